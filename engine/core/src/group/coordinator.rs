@@ -63,6 +63,8 @@ struct InFlight {
     /// The transaction with which they do, if not then.
     producer: Option<ProducerId>,
     then: Vec<Then>,
+    /// How many of those came with it; the others only wait for it.
+    own: usize,
     /// Groups that the batch forgets.
     forgotten: Vec<(GroupId, Group)>,
     /// How to undo what the batch has changed already.
@@ -295,7 +297,8 @@ impl GroupCoordinator {
                 }
                 restored.extend(batch.before.iter().map(|before| before.group().clone()));
                 outcome::take_back(groups, batch.before, error, turn);
-                then.extend(batch.then.into_iter().map(|then| (then, error)));
+                let errors = (0..).map(|at| if at < batch.own { error } else { behind });
+                then.extend(batch.then.into_iter().zip(errors));
             }
             for id in restored {
                 if let Some(group) = groups.get_mut(&id) {
@@ -382,8 +385,8 @@ impl GroupCoordinator {
                 Record::Offset(key, committed) => Some((key.clone(), committed.clone())),
                 _ => None,
             });
-            let offsets = offsets.collect();
-            let batch = InFlight { number, offsets, producer: None, then, forgotten, before };
+            let (offsets, own) = (offsets.collect(), then.len());
+            let batch = InFlight { number, offsets, producer: None, then, own, forgotten, before };
             self.in_flight.push_back(batch);
             return Output { batch: Some((number, records)), replies, ..Output::default() };
         }
