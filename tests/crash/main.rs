@@ -2,7 +2,8 @@
 //! acknowledged must be there.
 //!
 //! `world` and `ledger` know what must be found; `writer`, `tail` and `admin` make the load;
-//! `verify` reads everything back; `rounds`, `cores`, `churn`, `full` and `clock` are the tests.
+//! `verify` reads everything back; `rounds`, `cores`, `churn`, `full`, `clock` and `directories`
+//! are the tests.
 
 mod options;
 
@@ -19,6 +20,7 @@ mod tail;
 mod writer;
 
 mod cores;
+mod directories;
 mod full;
 mod mount;
 mod rounds;
@@ -33,7 +35,7 @@ use options::{Cli, Part};
 fn main() -> ExitCode {
     let Cli { options, only } = Cli::parse();
     let wanted = |part| only.is_none_or(|only| only == part);
-    if wanted(Part::Full) {
+    if wanted(Part::Full) || wanted(Part::Directories) {
         mount::make_private();
     }
     println!("seed {}", options.seed);
@@ -52,6 +54,9 @@ fn main() -> ExitCode {
     }
     if wanted(Part::Clock) {
         clock::run(&options, &mut report);
+    }
+    if wanted(Part::Directories) {
+        directories::run(&options, &mut report);
     }
     report.close()
 }

@@ -6,12 +6,17 @@ use std::io;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::thread::sleep;
+use std::time::Duration;
 
 use corelog_tests::live::report::NotPassed;
 use rustix::process::geteuid;
 
 /// Set where mounts are seen by this process and its children alone, and end with them.
 const PRIVATE: &str = "CRASH_TESTS_PRIVATE_MOUNTS";
+
+const UNMOUNT_TRIES: usize = 200;
+const UNMOUNT_PAUSE: Duration = Duration::from_millis(50);
 
 /// A mounted image. Unmounted and removed when dropped.
 pub(crate) struct Mount {
@@ -43,8 +48,28 @@ impl Mount {
         fs::create_dir_all(&mount.point)?;
         File::create(&mount.image)?.set_len(bytes)?;
         run(Command::new("mkfs.ext4").args(["-q", "-F", "-m", "0"]).arg(&mount.image))?;
-        run(Command::new("mount").args(["-o", "loop"]).arg(&mount.image).arg(&mount.point))?;
+        mount.mount()?;
         Ok(mount)
+    }
+
+    fn mount(&self) -> Result<(), NotPassed> {
+        run(Command::new("mount").args(["-o", "loop"]).arg(&self.image).arg(&self.point))
+    }
+
+    /// The file system gives up, as after an error of its disk: nothing is written any more.
+    pub(crate) fn abort(&self) -> Result<(), NotPassed> {
+        run(Command::new("mount").args(["-o", "remount,abort"]).arg(&self.point))
+    }
+
+    /// Mounts it anew, with what had reached its disk, once nobody has a file of it.
+    pub(crate) fn repair(&self) -> Result<(), NotPassed> {
+        for _ in 0..UNMOUNT_TRIES {
+            if run(Command::new("umount").arg(&self.point)).is_ok() {
+                return self.mount();
+            }
+            sleep(UNMOUNT_PAUSE);
+        }
+        Err(NotPassed::Failed(format!("{} stays in use", self.point.display())))
     }
 
     /// Where it is.

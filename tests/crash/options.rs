@@ -47,6 +47,8 @@ pub(crate) enum Part {
     Full,
     /// A clock that is set an hour ahead and back; needs libfaketime
     Clock,
+    /// Several data directories: moves between them, and one that is gone or fails
+    Directories,
 }
 
 fn seconds(text: &str) -> Result<Duration, std::num::ParseIntError> {

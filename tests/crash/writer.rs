@@ -285,6 +285,8 @@ impl Session<'_> {
             OutOfOrderSequenceNumber if self.is_behind_another(partition, id) => {
                 self.refused_for_now(partition, id, code);
             }
+            // The broker is busy, and has stored nothing of it.
+            ErrorCode::NotEnoughReplicas => self.refused_for_now(partition, id, code),
             code if calls::is_transient(code) => self.refused_for_now(partition, id, code),
             code => {
                 self.world.fault(format!("{id} for {partition:?} refused: {code}"));

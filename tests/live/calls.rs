@@ -127,7 +127,7 @@ pub fn eventually<T>(
     }
 }
 
-fn accepted(code: ErrorCode) -> Result<(), CallError> {
+pub(super) fn accepted(code: ErrorCode) -> Result<(), CallError> {
     match code {
         ErrorCode::None => Ok(()),
         code => Err(CallError::Refused(code)),

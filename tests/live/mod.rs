@@ -5,5 +5,6 @@
 
 pub mod calls;
 pub mod client;
+pub mod log_dirs;
 pub mod process;
 pub mod report;

@@ -1,4 +1,4 @@
-//! The core under a seed: shards in virtual time on a simulated disk, clients, crashes at every
+//! The core under a seed: shards in virtual time on simulated disks, clients, crashes at every
 //! effect, and a shadow model that knows what was promised.
 //!
 //! - [`scenario`]: what a seed draws

@@ -130,7 +130,7 @@ pub struct Faults {
 /// How the broker is set up for one life.
 #[derive(Clone, Debug)]
 pub struct Geometry {
-    /// How many shards.
+    /// How many shards, unless there are more directories.
     pub shards: u16,
     /// Bounds of each.
     pub limits: ShardLimits,
@@ -260,6 +260,7 @@ impl Geometry {
                 room: rng.pick(&[32_768, 131_072, 1 << 20]),
             },
             copy_slab_bytes: rng.pick(&[4096, 16_384, 1 << 20]),
+            move_bytes_per_second: rng.pick(&[0, 0, 300_000, 5_000_000]),
             dirty_bytes: capacity / rng.within(2..=4),
             tail_bytes: rng.spread(16 << 10..=1 << 20),
             index_bytes: rng.pick(&[0, 100, 1 << 20]),

@@ -10,7 +10,9 @@ use crate::io::context::Context;
 use crate::io::job::{Job, RunJob};
 use crate::io::message::{Answer, Message, OwnerCall};
 use crate::io::request::{Append, AppendError, MetadataError};
+use crate::io::setup::ShardSetup;
 use crate::metadata::job::{Change, Decided, Undecidable, Undecided};
+use crate::metadata::record::DirectoryId;
 use crate::metadata::{Command, Controller, Outcome as Answered, Refusal};
 use crate::partition::{Partitions, Waiter};
 use crate::queue::Queue;
@@ -18,6 +20,9 @@ use crate::queue::Queue;
 /// Bytes of the records of several commands that become one batch, about. What one alone needs
 /// beyond that goes alone: if it is too much for the journal, only that one is refused.
 const BYTES_TOGETHER: usize = 64 << 10;
+
+/// Partitions of lost directories that one command gives others.
+const REASSIGNED: usize = 100;
 
 /// A command's answer, to be given when its records are durable and published.
 #[derive(Debug)]
@@ -49,13 +54,46 @@ enum Stage {
 pub(crate) struct ActiveController {
     shards: u16,
     controller: Controller,
+    /// Directories that have not failed.
+    usable: Vec<DirectoryId>,
+    /// Directories that the operator has given up.
+    lost: Vec<DirectoryId>,
     waiting: Queue<OwnerCall, Command>,
     stage: Stage,
 }
 
 impl ActiveController {
-    pub(crate) fn new(controller: Controller, shards: u16) -> ActiveController {
-        ActiveController { shards, controller, waiting: Queue::default(), stage: Stage::Idle }
+    /// `None` on other shards than 0.
+    pub(crate) fn new(setup: &ShardSetup) -> Option<ActiveController> {
+        Some(ActiveController {
+            shards: setup.shards,
+            controller: setup.controller.clone()?,
+            usable: setup.directories.to_vec(),
+            lost: setup.lost.clone(),
+            waiting: Queue::default(),
+            stage: Stage::Idle,
+        })
+    }
+
+    /// Has the partitions of directories that were given up begin anew in others.
+    pub(crate) fn start(&mut self, cx: &mut Context<'_>) {
+        let image = self.controller.image().clone();
+        self.lost.retain(|id| image.directories().contains_key(id) && !self.usable.contains(id));
+        for lost in std::mem::take(&mut self.lost) {
+            let all = image.topics().flat_map(|topic| topic.partitions_from(0));
+            let its = all.filter(|partition| image.directory(*partition) == Some(lost));
+            for some in
+                its.map(|partition| (partition, None)).collect::<Vec<_>>().chunks(REASSIGNED)
+            {
+                let call = OwnerCall { from: cx.shard, id: cx.next_call() };
+                self.on_command(call, Command::AssignDirectories(some.to_vec()), cx);
+            }
+        }
+    }
+
+    /// A directory has failed: it gets no new partitions.
+    pub(crate) fn avoid(&mut self, directory: DirectoryId) {
+        self.usable.retain(|other| *other != directory);
     }
 
     /// Commands that wait to be decided, and jobs that decide.
@@ -106,7 +144,7 @@ impl ActiveController {
         let (calls, commands) = self.take_together();
         let id = cx.next_effect();
         self.stage = Stage::Deciding(id, calls);
-        let controller = self.controller.clone();
+        let controller = self.controller.clone().using(self.usable.clone());
         let undecided = Box::new(Undecided { controller, commands, now: cx.now.wall });
         cx.fx.jobs.push(RunJob { id, job: Job::Decide(undecided) });
     }

@@ -176,6 +176,15 @@ impl fmt::Debug for TopicPartition {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ShardId(pub u16);
 
+/// A data directory, by its place among those that this start uses.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct DirectoryIndex(pub u16);
+
+impl DirectoryIndex {
+    /// The one that has the metadata.
+    pub const METADATA: DirectoryIndex = DirectoryIndex(0);
+}
+
 /// The driver's name for a request; comes back with the reply. Chosen by the driver, unique among
 /// the requests that are open on one shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

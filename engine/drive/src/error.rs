@@ -68,6 +68,34 @@ pub enum RunError {
         /// What says that there was a start.
         meta: PathBuf,
     },
+    /// The directory that has the metadata is not among those that can be used.
+    NoMetadataDirectory {
+        /// One that goes by them.
+        path: PathBuf,
+        /// The id of the one that is missing, as Kafka spells it.
+        wanted: String,
+    },
+    /// Two paths lead to one directory, or to copies of one.
+    SameDirectory {
+        /// One.
+        path: PathBuf,
+        /// The other.
+        other: PathBuf,
+    },
+    /// A directory goes by other metadata than the rest.
+    UnrelatedDirectory {
+        /// That one.
+        path: PathBuf,
+        /// The one that has the metadata of the rest.
+        other: PathBuf,
+    },
+    /// A directory has seen later starts than the metadata: those are an older copy.
+    OlderMetadata {
+        /// That one.
+        path: PathBuf,
+        /// The one that has the metadata.
+        other: PathBuf,
+    },
     /// An address cannot be listened on.
     Bind {
         /// The address.
@@ -92,7 +120,12 @@ impl fmt::Display for RunError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             RunError::NoCores => f.write_str("no core to run on"),
-            RunError::Preflight(obstacles) => write!(f, "the host lacks something: {obstacles:?}"),
+            RunError::Preflight(obstacles) => match &obstacles[..] {
+                [Obstacle::DirectoryUnusable { directory, error }] => {
+                    write!(f, "writing to {}: {error}", directory.display())
+                }
+                _ => write!(f, "the host lacks something: {obstacles:?}"),
+            },
             RunError::DirectoryInUse { path, pid: Some(pid) } => {
                 write!(f, "{} is in use by process {pid}", path.display())
             }
@@ -115,6 +148,18 @@ impl fmt::Display for RunError {
                 write!(f, "{} is missing, though {} is there", path.display(), meta.display())
             }
             RunError::NotOurs { path, why } => write!(f, "{}: {why}", path.display()),
+            RunError::NoMetadataDirectory { path, wanted } => {
+                write!(f, "{} goes by directory {wanted}, which is missing", path.display())
+            }
+            RunError::SameDirectory { path, other } => {
+                write!(f, "{} is the same as {}", path.display(), other.display())
+            }
+            RunError::UnrelatedDirectory { path, other } => {
+                write!(f, "{} does not belong with {}", path.display(), other.display())
+            }
+            RunError::OlderMetadata { path, other } => {
+                write!(f, "{} is newer than the metadata in {}", path.display(), other.display())
+            }
             RunError::Bind { address, error } => write!(f, "cannot listen on {address}: {error}"),
             RunError::Refused(refusal) => write!(f, "recovery refused: {refusal}"),
             RunError::Io { path, doing, error } => {

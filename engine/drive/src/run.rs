@@ -1,16 +1,15 @@
-//! A run from start to end: lock and recover the data directory, start the shards, wait for them.
+//! A run from start to end: lock and recover the data directories, start the shards, wait.
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::num::TryFromIntError;
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
 use std::time::Duration;
 
-use corelog_core::boot::{BootPlan, BootReport, Recovered};
+use corelog_core::boot::{BootPlan, BootReport, Recovered, Role};
 use corelog_core::id::{LeaderEpoch, ShardId};
-use corelog_core::io::setup::{ShardLimits, quorum_epoch};
+use corelog_core::io::setup::{ShardLimits, ShardSetup, quorum_epoch};
 use corelog_core::journal::commit::Incarnation;
 use corelog_core::limits::DirectLimits;
 use corelog_core::metadata::record::Broker;
@@ -35,10 +34,10 @@ use crate::settings::Settings;
 use crate::shard::handle::ShardHandle;
 use crate::shard::start::{RunContext, ShardParts, run_shard};
 use crate::shard::stop::Stop;
+use crate::storage::directories::DataDirectories;
 use crate::storage::directory::DataDirectory;
 use crate::storage::identity::{Identity, random};
-use crate::storage::recovery;
-use crate::storage::sweep::Sweeper;
+use crate::storage::layout::Layouts;
 use crate::threads::{HelperSetup, HelperThreads};
 
 /// Bytes of locked memory for each shard: what the executor registers, and the rings.
@@ -80,22 +79,18 @@ pub fn run<S: Service>(
     let clock = Clock::start();
     keep_freed_memory();
     let cores = cores(&settings)?;
-    let connections = check_host(&settings, cores.len())?;
-    let directory = DataDirectory::open(&settings)?;
+    let connections = check_host(&settings, cores.len().max(settings.data_dirs.len()))?;
+    let mut directories = DataDirectories::open(&settings)?;
     accept::check_free(&settings.listen)?;
-    let (layout, identity) = (directory.layout.clone(), directory.identity.clone());
-    let sweeper = Sweeper::start(&layout, identity.start).context("reading", layout.removed())?;
-    let plan = plan(&settings, &directory, clock);
-    let Recovered { shards, image, report } = recovery::recover(&directory, &sweeper, plan)?;
+    let recovered = directories.recover(|all, at, role| plan(&settings, all, at, role, clock))?;
+    let (Recovered { shards, image, report }, identity) = (recovered, directories.identity());
 
     let mut addresses = settings.listen.clone();
     let framing = Framing::SizePrefix { max_bytes: settings.max_frame_bytes };
     let listeners = accept::listen(&mut addresses, framing, shards.len())?;
-    let mailboxes = mailboxes(shards.len()).context("making eventfds for", layout.root())?;
+    let mailboxes = mailboxes(shards.len()).context("making eventfds for", "the shards")?;
     stop.set_shards(&mailboxes);
     let context = RunContext {
-        layout: layout.clone(),
-        lock: directory.lock.clone(),
         identity: Arc::new(identity.clone()),
         image,
         clock,
@@ -103,33 +98,40 @@ pub fn run<S: Service>(
         stop: stop.clone(),
         shutdown_progress: Arc::default(),
         connection_limit: Arc::new(ConnectionLimit::new(connections)),
-        cores: cores.clone(),
+        cores,
         record: settings.record.clone(),
         request_bytes: settings.request_bytes,
         work_bytes: settings.work_bytes,
         fetch_memory: FetchMemory::of(settings.answer_bytes),
         idle_connection_ms: settings.idle_connection_ms,
     };
-    let helper_setup = HelperSetup {
-        layout,
-        lock: directory.lock,
-        sweeper: Arc::new(sweeper),
-        cores,
-        clock,
-        journal_bytes: settings.limits.journal_file_bytes,
-        start: identity.start,
-        shards: shards.len(),
-        chunks: context.fetch_memory.chunks,
-    };
     let mut helpers = HelperThreads::default();
     let mut parts = Vec::new();
     for (setup, listeners) in shards.into_iter().zip(listeners) {
         let mailbox = &context.mailboxes[usize::from(setup.id.0)];
+        let helper_setup = helper_setup(&context, &directories.usable, &setup);
         let helpers = helpers.start(&helper_setup, setup.id, mailbox)?;
-        parts.push(ShardParts { context: context.clone(), setup, helpers, listeners });
+        let (HelperSetup { layouts, lock, .. }, context) = (helper_setup, context.clone());
+        parts.push(ShardParts { context, layouts, lock, setup, helpers, listeners });
     }
     let ready = || ready(&Ready { identity, addresses, report, took: clock.running() });
     run_shards(parts, &settings.cores, &stop, ready, service)
+}
+
+fn helper_setup(context: &RunContext, all: &[DataDirectory], shard: &ShardSetup) -> HelperSetup {
+    let own = shard.directory();
+    let DataDirectory { lock, sweeper, .. } = &all[usize::from(own.0)];
+    HelperSetup {
+        layouts: Layouts { all: all.iter().map(|one| one.layout.clone()).collect(), own },
+        lock: lock.clone(),
+        sweeper: sweeper.clone(),
+        cores: context.cores.clone(),
+        clock: context.clock,
+        journal_bytes: shard.limits.journal_file_bytes,
+        start: shard.start,
+        shards: shard.shards.into(),
+        chunks: context.fetch_memory.chunks,
+    }
 }
 
 fn mailboxes(shards: usize) -> io::Result<Arc<[Arc<Mailbox>]>> {
@@ -142,7 +144,7 @@ fn cores(settings: &Settings) -> Result<Vec<CoreId>, RunError> {
     }
     let cores = settings.cores.iter().map(|core| u16::try_from(*core).map(CoreId));
     let cores: Result<Vec<_>, TryFromIntError> = cores.collect();
-    cores.map_err(io::Error::other).context("reading the cores of", &settings.data_dir)
+    cores.map_err(io::Error::other).context("reading the cores of", "the settings")
 }
 
 /// What a run of this many shards needs of the host; says how many connections it can have.
@@ -154,9 +156,7 @@ fn check_host(settings: &Settings, shards: usize) -> Result<usize, RunError> {
         locked_memory: LOCKED_BYTES * shards as u64,
         open_files: own + FEWEST_CONNECTIONS * OF_CONNECTION,
     };
-    let directory: &Path = &settings.data_dir;
-    std::fs::create_dir_all(directory).context("creating", directory)?;
-    let obstacles = preflight::obstacles(needs, &[directory]);
+    let obstacles = preflight::obstacles(needs);
     if !obstacles.is_empty() {
         return Err(RunError::Preflight(obstacles));
     }
@@ -170,19 +170,26 @@ fn check_host(settings: &Settings, shards: usize) -> Result<usize, RunError> {
     })
 }
 
-fn plan(settings: &Settings, directory: &DataDirectory, clock: Clock) -> BootPlan {
-    let identity = &directory.identity;
+/// How the directory at this place among all is recovered.
+fn plan(
+    settings: &Settings,
+    all: &[DataDirectory],
+    at: usize,
+    role: Role,
+    clock: Clock,
+) -> BootPlan {
+    let (meta, shards) = (all[at].meta, settings.cores.len().max(all.len()));
     BootPlan {
-        start: identity.start,
-        settled: directory.settled,
-        incarnations: settings.cores.iter().map(|_| Incarnation(random())).collect(),
-        limits: limits(settings, directory),
+        start: meta.start,
+        settled: meta.settled,
+        incarnations: (0..shards).map(|_| Incarnation(random())).collect(),
+        limits: limits(settings, &all[at]),
         defaults: settings.defaults.clone(),
-        broker: Broker {
-            id: BrokerId(identity.node_id),
-            directory: DirectoryId(identity.directory_id),
-        },
-        least_epoch: match directory.told_epoch {
+        directories: all.iter().map(|one| DirectoryId(one.meta.directory_id)).collect(),
+        role,
+        lost: settings.lost_dirs.iter().copied().map(DirectoryId).collect(),
+        broker: Broker { id: BrokerId(meta.node_id), directory: DirectoryId(meta.metadata_id) },
+        least_epoch: match meta.told_epoch {
             0 => LeaderEpoch(0),
             told => quorum_epoch(told.saturating_add(1)),
         },
@@ -215,7 +222,7 @@ fn run_shards<S: Service>(
     let (sender, started) = channel();
     let mut executors = Vec::new();
     let mut result = Ok(());
-    for (parts, core) in parts.into_iter().zip(cores) {
+    for (parts, core) in parts.into_iter().zip(cores.iter().cycle()) {
         match spawn(parts, *core, service.clone(), sender.clone()) {
             Ok(executor) => executors.push(executor),
             Err(error) => result = result.and(Err(error)),

@@ -13,9 +13,13 @@ use crate::recording::Recording;
 /// checked them.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// The one directory that everything is stored in; created when it is missing.
-    pub data_dir: PathBuf,
-    /// One shard for each core, pinned to it. Not empty.
+    /// The directories that everything is stored in; created when they are missing. Not empty. The
+    /// first of the first start has the metadata.
+    pub data_dirs: Vec<PathBuf>,
+    /// Ids of directories that will not come back: their partitions begin anew, empty.
+    pub lost_dirs: Vec<[u8; 16]>,
+    /// One shard for each core, pinned to it; with more directories, one for each of those. Not
+    /// empty.
     pub cores: Vec<usize>,
     /// Addresses that every shard listens on. With port 0 the kernel chooses one port for all.
     pub listen: Vec<SocketAddr>,

@@ -77,15 +77,56 @@ fn what_is_newer_or_not_ours_is_left_alone() {
     Broker::start(settings(dir.path(), 1)).stop();
     let meta = dir.path().join("meta.properties");
     let original = fs::read_to_string(&meta).expect("readable");
-    edit(&meta, "corelog.format=3", "corelog.format=9");
+    edit(&meta, "corelog.format=4", "corelog.format=9");
     let error = refused(settings(dir.path(), 1));
-    assert!(matches!(error, RunError::NewerFormat { found: 9, known: 3, .. }), "{error}");
+    assert!(matches!(error, RunError::NewerFormat { found: 9, known: 4, .. }), "{error}");
     edit(&meta, "corelog.format=9\n", "version=1\n");
     assert!(matches!(refused(settings(dir.path(), 1)), RunError::NotOurs { .. }));
     fs::remove_file(&meta).expect("removable");
     assert!(matches!(refused(settings(dir.path(), 1)), RunError::NotOurs { .. }));
     fs::write(&meta, original).expect("writable");
     Broker::start(settings(dir.path(), 1)).stop();
+}
+
+#[test]
+fn directories_must_belong_together() {
+    let [first, second, stranger, empty] = [(); 4].map(|()| TestDir::new());
+    let of = |dirs: &[&TestDir]| {
+        let mut settings = settings(first.path(), 1);
+        settings.data_dirs = dirs.iter().map(|dir| dir.path().to_owned()).collect();
+        settings
+    };
+    Broker::start(of(&[&first, &second])).stop();
+    Broker::start(of(&[&stranger])).stop();
+    assert!(matches!(refused(of(&[&empty, &second])), RunError::NoMetadataDirectory { .. }));
+    assert!(matches!(refused(of(&[&first, &first])), RunError::SameDirectory { .. }));
+    assert!(matches!(refused(of(&[&stranger, &second])), RunError::UnrelatedDirectory { .. }));
+    edit(&second.path().join("meta.properties"), "start=1", "start=2");
+    assert!(matches!(refused(of(&[&first, &second])), RunError::OlderMetadata { .. }));
+}
+
+#[test]
+fn records_in_another_directory_than_the_metadata_say_are_kept() {
+    let (first, second) = (TestDir::new(), TestDir::new());
+    let mut alone = settings(first.path(), 1);
+    let mut both = alone.clone();
+    both.data_dirs.push(second.path().to_owned());
+    let broker = Broker::start(both.clone());
+    let mut client = Client::connect(broker.address());
+    let topic = client.create("two", 2);
+    client.append(partition(topic, 1), &batch(1, 100)).expect("appended");
+    alone.lost_dirs.push(broker.ready.identity.directories[1].id);
+    broker.stop();
+
+    let broker = Broker::start(alone);
+    let mut client = Client::connect(broker.address());
+    // Answered behind the command that gives the partition up.
+    client.create("more", 1);
+    assert_eq!(client.latest(partition(topic, 1)).ok(), Some(0));
+    broker.stop();
+
+    Broker::start(both).stop();
+    assert!(second.path().join(format!("orphans/{topic}-1/{:020}.log", 0)).exists());
 }
 
 /// Every file of a directory with its bytes, but for the lock.

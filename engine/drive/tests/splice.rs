@@ -46,6 +46,30 @@ fn make_cold_file(dir: &TestDir) -> (TopicPartition, Vec<u8>) {
 }
 
 #[test]
+fn no_shard_keeps_a_removed_file_open() {
+    let dir = TestDir::new();
+    let broker = Broker::start(settings(dir.path(), 2));
+    let mut clients = [0, 1].map(|shard| Client::connect_to_shard(broker.address(), shard));
+    let partition = partition(clients[0].create("removed", 1), 0);
+    let path = segment(&dir, partition);
+    fs::create_dir_all(path.parent().expect("a directory's file")).expect("a directory");
+    fs::write(path, [7; 4096]).expect("a file");
+    for client in &mut clients {
+        client.ask(&file_body(partition, 0, 0, 100)).expect("sent");
+    }
+    let root = fs::canonicalize(dir.path()).expect("there");
+    let open = || {
+        let all = fs::read_dir("/proc/self/fd").expect("readable").flatten();
+        let files = all.filter_map(|entry| fs::read_link(entry.path()).ok());
+        let places = [root.join("removed"), root.join("topics").join(partition.topic.to_string())];
+        files.filter(|file| places.iter().any(|place| file.starts_with(place))).count()
+    };
+    assert_eq!(open(), 2);
+    clients[0].delete(partition.topic);
+    eventually("its space comes free", || open() == 0);
+}
+
+#[test]
 fn ranges_are_sent_whole_from_any_position() {
     let dir = TestDir::new();
     let broker = Broker::start(settings(dir.path(), 1));

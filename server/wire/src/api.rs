@@ -278,7 +278,8 @@ apis! { $
     32 DescribeConfigs 1..=4, flexible 4,
         describe_configs::{DescribeConfigsRequest, DescribeConfigsResponse};
     33 AlterConfigs 0..=2, flexible 2, alter_configs::{AlterConfigsRequest, AlterConfigsResponse};
-    34 AlterReplicaLogDirs;
+    34 AlterReplicaLogDirs 1..=2, flexible 2,
+        alter_replica_log_dirs::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse};
     35 DescribeLogDirs 1..=5, flexible 2,
         describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResponse};
     36 SaslAuthenticate;

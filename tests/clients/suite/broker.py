@@ -36,19 +36,22 @@ class Broker:
         self.process = None
 
     @staticmethod
-    def reference(data, log, *settings):
-        """Apache Kafka."""
+    def reference(data, log, *settings, paths=()):
+        """Apache Kafka; `paths` are its directories below `data`, if it has several."""
         port = free_port()
         settings = CLEANING + EXPIRING + settings
+        if paths:
+            settings += ("log.dirs=" + ",".join(paths),)
         command = [HERE / "reference/start", str(port), data, *settings]
         return Broker("Apache Kafka", command, port, data, log)
 
     @staticmethod
-    def corelog(binary, data, log, *settings):
+    def corelog(binary, data, log, *settings, paths=()):
         """Corelog, small."""
         port = free_port()
         settings = SMALL + CLEANING + settings
-        command = [binary, "start", "--dev", "--listen", f"127.0.0.1:{port}", "--data-dir", data]
+        command = [binary, "start", "--dev", "--listen", f"127.0.0.1:{port}"]
+        command += ["--data-dir", ",".join(paths) or data]
         command += [part for setting in settings for part in ("--set", setting)]
         return Broker("Corelog", command, port, data, log)
 

@@ -3,10 +3,12 @@ key for every client, and a disk does not fill up under a writer that never stop
 
 import os
 import random
+import re
 import time
 
 from protocol import Record
 from report import expect
+from tools import DUMP_LOG, checked
 
 MIB = 1 << 20
 COMPACTED = {"cleanup_policy": "compact", "segment_bytes": str(MIB),
@@ -29,13 +31,15 @@ POLICIES = {
 # It has no idempotent producer, and ends at a batch without records, which compaction leaves of the
 # last of one.
 NOT_IF_IDEMPOTENT = ("kafka-go",)
-WRITE_S, PART = 30, 200  # records of a request
+WRITE_S = int(os.environ.get("CLEANING_SECONDS", "30"))
+PART = 200  # records of a request
 
 
-def run_all(report, broker, clients, helper, prefix):
+def run_all(report, broker, clients, helper, prefix, tools):
     for producers in ("plain", "idempotent"):
         report.test(f"cleaning/latest/{producers}", lambda: latest(
             clients, helper, f"{prefix}-latest-{producers}", producers == "idempotent"))
+    report.test("cleaning/dump-log", lambda: dumped(broker, helper, tools, f"{prefix}-dumped"))
     report.test("cleaning/flat", lambda: flat(broker, helper, f"{prefix}-flat"))
 
 
@@ -62,6 +66,26 @@ def latest(clients, helper, topic, idempotent):
         values = {record.key: record.value for record in found}
         values = {key: value for key, value in values.items() if value is not None}
         expect(values == wanted, True, f"{client.name} reads the latest values")
+
+
+def dumped(broker, helper, tools, topic):
+    """Kafka's kafka-dump-log finds in a compacted segment the records that a client reads."""
+    def first_segments():
+        return set(broker.data.rglob("0" * 20 + "*.log"))
+
+    others = {path.parent for path in first_segments()}
+    helper.create(topic, **COMPACTED)
+    helper.produce(topic, keyed(random.Random(1), deletes=False))
+    deadline = time.monotonic() + PATIENCE_S
+    while len(left := read(helper, topic)) == WRITTEN:
+        expect(time.monotonic() < deadline, True, "the log is compacted in time")
+    files = [path for path in first_segments()
+             if path.parent not in others and left[0].value in path.read_bytes()]
+    smallest = min(files, key=lambda path: path.stat().st_size)
+    output = checked([*tools.java, DUMP_LOG, "--deep-iteration", "--files", str(smallest)])
+    expect("isvalid: false" in output or "invalid bytes" in output, False, "damage in the segment")
+    offsets = [int(found) for found in re.findall(r"\| offset: (\d+)", output)]
+    expect(offsets, [record.offset for record in left[:max(len(offsets), 1)]], "its offsets")
 
 
 def keyed(chance, deletes):

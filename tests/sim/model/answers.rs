@@ -61,7 +61,7 @@ impl Model {
             }
             Ok(_) if known.state == TopicState::Gone => Err(format!("batch {uid} is in no topic")),
             Ok(appended) => self.acknowledged(uid, partition, known, appended),
-            Err(error) => self.refused(uid, partition, error),
+            Err(error) => self.refused(uid, partition, known, error),
         };
         self.batch(uid).open -= 1;
         outcome
@@ -90,7 +90,13 @@ impl Model {
         Ok(())
     }
 
-    fn refused(&mut self, uid: Uid, partition: TopicPartition, error: &AppendError) -> Check {
+    fn refused(
+        &mut self,
+        uid: Uid,
+        partition: TopicPartition,
+        known: Known,
+        error: &AppendError,
+    ) -> Check {
         let gone = matches!(self.state(partition), TopicState::Deleting | TopicState::Gone);
         let (copied, was_cut) = (self.is_copied(partition), self.was_cut(partition));
         let batch = self.batch(uid);
@@ -104,7 +110,8 @@ impl Model {
             // After a cut the log may have gone on in a later epoch than the batch's.
             AppendError::Misplaced { end } => copied && (end.0 > base || was_cut),
             AppendError::TooLarge { max } => batch.bytes.len() > *max as usize,
-            AppendError::DiskFull => self.excuses.full,
+            AppendError::DiskFull => self.excuses.full(partition),
+            AppendError::Moved => self.was_moving(partition, known.wall),
             AppendError::Offline => {
                 batch.lost = true;
                 self.excuses.offline(partition)
@@ -216,6 +223,7 @@ impl Model {
             // The files of a topic go while the last answers are on their way.
             ReadError::Offline => self.excuses.offline(part.partition) || gone,
             ReadError::Damaged => self.excuses.lost,
+            ReadError::Moved => self.was_moving(part.partition, known.wall),
         };
         if excused { Ok(()) } else { Err(format!("{error:?}, {known:?}")) }
     }

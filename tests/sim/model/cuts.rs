@@ -74,6 +74,12 @@ impl Model {
             // Until the next start nobody knows what it is.
             Some(Err(ReadError::Offline)) if self.excuses.offline(partition) => return Ok(()),
             Some(Err(ReadError::UnknownPartition)) if !self.is_there(partition) => return Ok(()),
+            Some(Err(ReadError::Moved)) if self.was_moving(partition, self.wall) => {
+                // Nothing is cut off, but answers were not looked at meanwhile.
+                let log = self.logs.entry(partition).or_default();
+                log.cuts = Cuts { count: log.cuts.count + 1, under_way: None };
+                return Ok(());
+            }
             other => return Err(format!("{deletion:?} is answered {other:?}")),
         };
         let lets_go = self.lets_go(partition);

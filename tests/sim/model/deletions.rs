@@ -82,6 +82,7 @@ impl Model {
                 wanted < 0 || (wanted > known.high && wanted > end.0)
             }
             Err(ReadError::Offline) => self.excuses.offline(partition) || gone,
+            Err(ReadError::Moved) => self.was_moving(partition, known.wall),
             Err(_) => false,
         };
         let log = self.logs.entry(partition).or_default();

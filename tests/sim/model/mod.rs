@@ -15,6 +15,8 @@ mod compaction;
 mod cuts;
 mod deletions;
 mod epochs;
+mod excuses;
+mod moves;
 mod producers;
 mod retention;
 
@@ -31,6 +33,8 @@ use corelog_core::record::{BatchHeader, ProducerFields};
 pub use self::answers::{Knowledge, Read};
 pub use self::compaction::UID;
 pub use self::cuts::Cuts;
+pub use self::excuses::Excuses;
+use self::moves::Places;
 pub use self::producers::Remembered;
 pub use self::retention::Retention;
 
@@ -153,29 +157,6 @@ struct Log {
     cuts: Cuts,
 }
 
-/// Which errors the faults of a run excuse.
-#[derive(Clone, Debug, Default)]
-pub struct Excuses {
-    /// Offline partitions.
-    pub offline: bool,
-    /// A full disk.
-    pub full: bool,
-    /// Files that have lost what a failed barrier was to cover, which the broker may not know yet.
-    pub lost: bool,
-    /// Partitions that are offline in this life, since a segment took no more.
-    pub rescued: BTreeSet<TopicPartition>,
-    /// Groups that could not be read.
-    pub groups: bool,
-}
-
-impl Excuses {
-    /// Whether this partition may be offline.
-    #[must_use]
-    pub fn offline(&self, partition: TopicPartition) -> bool {
-        self.offline || self.rescued.contains(&partition)
-    }
-}
-
 /// What a client knows when it asks.
 #[derive(Clone, Copy, Debug)]
 pub struct Known {
@@ -187,6 +168,10 @@ pub struct Known {
     pub state: TopicState,
     /// How often the log was cut.
     pub cuts: Cuts,
+    /// Whether it is being moved, or just was.
+    pub is_moving: bool,
+    /// The time of day.
+    pub wall: i64,
 }
 
 /// The model.
@@ -203,6 +188,7 @@ pub struct Model {
     /// Batches by name.
     pub batches: BTreeMap<Uid, Batch>,
     logs: BTreeMap<TopicPartition, Log>,
+    places: Places,
 }
 
 impl Model {
@@ -256,6 +242,8 @@ impl Model {
             high: self.high(partition),
             start: self.start_of(partition),
             state: self.state(partition),
+            is_moving: self.was_moving(partition, self.wall),
+            wall: self.wall,
             cuts: self.logs.get(&partition).map_or(Cuts::default(), |log| log.cuts),
         }
     }

@@ -5,6 +5,7 @@ mod batches;
 mod deletions;
 mod fetches;
 mod groups;
+mod moves;
 mod producers;
 mod topics;
 mod transactions;
@@ -17,8 +18,8 @@ use corelog_core::id::{
     Instant, LeaderEpoch, Offset, ShardId, Ticket, Timestamp, TopicId, TopicPartition,
 };
 use corelog_core::io::request::{
-    Append, AppendError, Appended, Deletion, Fetch, FoundOffset, Lookup, MetadataError, Request,
-    Target,
+    Append, AppendError, Appended, Deletion, Fetch, FoundOffset, Lookup, MetadataError, Move,
+    Request, Target,
 };
 use corelog_core::log::ReadError;
 use corelog_core::metadata::{Image, Outcome};
@@ -27,6 +28,7 @@ use corelog_core::transaction::request::TransactionError;
 pub use self::batches::Sizes;
 use self::fetches::Consumer;
 use self::groups::{Asked, Groups};
+use self::moves::Mover;
 use self::producers::Producer;
 use self::transactions::Transactions;
 use crate::sim::model::{Check, Knowledge, Known, Model, Read, TopicState, Uid};
@@ -57,6 +59,8 @@ pub enum Answer {
     Lookup(Vec<Result<FoundOffset, ReadError>>),
     /// To a deletion of records.
     Delete(Vec<Option<Result<Offset, ReadError>>>),
+    /// To moves.
+    Move(Vec<Result<(), ReadError>>),
     /// To a command.
     Metadata(Result<Outcome, MetadataError>),
     /// To a question to a group.
@@ -77,6 +81,7 @@ enum Wish {
     Lookup(Vec<(Lookup, Known)>),
     DeleteRecords(Vec<(Deletion, Known)>),
     Cut(Deletion),
+    Move(Vec<(Move, Known)>),
     Create(TopicId),
     Delete(TopicId),
     ProducerIds,
@@ -121,6 +126,7 @@ pub struct Workload {
     /// Where partitions that are copies go on, and in which epoch.
     copies: BTreeMap<TopicPartition, (i64, i32)>,
     groups: Groups,
+    mover: Mover,
     /// Those who write in transactions.
     pub(crate) transactions: Transactions,
     tickets: u64,
@@ -138,6 +144,8 @@ pub struct Setting {
     pub wall: Timestamp,
     /// How many shards there are.
     pub shards: u16,
+    /// How many directories are in use.
+    pub directories: u16,
     /// Whether bytes are welcome.
     pub bytes: bool,
 }
@@ -157,6 +165,7 @@ impl Workload {
             copies: BTreeMap::new(),
             groups: Groups::new(&mut Rng::stream(seed, "groups")),
             transactions: Transactions::new(&mut Rng::stream(seed, "transactions")),
+            mover: Mover::new(&mut Rng::stream(seed, "moves")),
             tickets: 0,
             uids: 0,
             topics: 0,
@@ -167,6 +176,9 @@ impl Workload {
 
     /// What a client asks next; nothing when there is nothing to do for those whose turn it is.
     pub fn next(&mut self, model: &mut Model, setting: Setting) -> Option<Asking> {
+        if self.is_for_moves(setting) {
+            return self.move_partitions(model, setting);
+        }
         if self.is_for_transactions() {
             return self.transactions(model, setting);
         }
@@ -236,7 +248,7 @@ impl Workload {
         let home = open.home;
         match &open.wish {
             Wish::Create(_) | Wish::Delete(_) | Wish::ProducerIds => return None,
-            Wish::Group(_) | Wish::Cut(_) => return None,
+            Wish::Group(_) | Wish::Cut(_) | Wish::Move(_) => return None,
             Wish::Transaction(_) | Wish::Write(_) | Wish::Committed(_) => return None,
             Wish::TransactionOffset(_) => return None,
             Wish::Lookup(_) | Wish::DeleteRecords(_) => {}
@@ -272,7 +284,11 @@ impl Workload {
             }
             return Err(format!("{ticket:?} was not asked, or is answered twice: {answer:?}"));
         };
-        match (open.wish, answer) {
+        self.take_answer(model, now, open.wish, answer)
+    }
+
+    fn take_answer(&mut self, model: &mut Model, now: u64, wish: Wish, answer: Answer) -> Check {
+        match (wish, answer) {
             (Wish::Produce(parts), Answer::Produce(results)) if parts.len() == results.len() => {
                 let mut checks = parts.into_iter().zip(results);
                 checks.try_for_each(|(sending, result)| self.produced(model, sending, &result, now))
@@ -299,6 +315,10 @@ impl Workload {
             }
             (Wish::Cut(deletion), Answer::Delete(results)) if results.len() == 1 => {
                 self.was_cut(model, &deletion, &results[0])
+            }
+            (Wish::Move(parts), Answer::Move(results)) if parts.len() == results.len() => {
+                let mut checks = parts.into_iter().zip(results);
+                checks.try_for_each(|((one, known), told)| model.move_answered(&one, known, told))
             }
             (Wish::Create(id), Answer::Metadata(result)) => topics::created(model, id, &result),
             (Wish::Delete(id), Answer::Metadata(result)) => topics::deleted(model, id, &result),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 
-use corelog_core::id::TopicId;
+use corelog_core::id::{TopicId, TopicPartition};
 use corelog_core::io::request::{AppendError, MetadataError, Request};
 use corelog_core::metadata::Outcome;
 use corelog_core::metadata::command::{
@@ -202,8 +202,9 @@ pub(super) fn deleted(
 
 /// Only a shard that is offline writes no metadata; what becomes of it the next start tells.
 fn excused(model: &Model, result: &Result<Outcome, MetadataError>) -> Check {
+    let may_fail = model.excuses.offline(TopicPartition::METADATA);
     match result {
-        Err(MetadataError::Unwritten(AppendError::Offline)) if model.excuses.offline => Ok(()),
+        Err(MetadataError::Unwritten(AppendError::Offline)) if may_fail => Ok(()),
         other => Err(format!("a command is answered {other:?}")),
     }
 }

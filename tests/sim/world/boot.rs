@@ -3,73 +3,113 @@
 
 use bytes::Bytes;
 use corelog_core::boot::effect::{BootAnswer, BootEffect, BootStep};
-use corelog_core::boot::{Boot, BootPlan, BootRefusal, Recovered};
+use corelog_core::boot::{Boot, BootPlan, BootRefusal, Recovered, Role};
 use corelog_core::file::EntryFile;
-use corelog_core::id::LeaderEpoch;
+use corelog_core::id::{DirectoryIndex, LeaderEpoch};
 use corelog_core::journal::commit::Incarnation;
-use corelog_core::metadata::record::Broker;
-use corelog_core::metadata::record::{BrokerId, DirectoryId};
+use corelog_core::metadata::record::{Broker, BrokerId};
 
-use super::{Step, World, broken};
-use crate::sim::disk::{Landing, Name, Op};
+use super::{FIRST, Step, World, broken};
+use crate::sim::disk::{Disk, Landing, Name, Op};
 
 /// Steps of a boot after which it is taken to hang.
 const MOST_STEPS: u64 = 100_000;
 
 /// What an injected error says.
-pub(super) const INJECTED: &str = "injected";
-
-/// What a boot has come to.
-pub(super) enum Booted {
-    /// Shards can run.
-    Ready(Box<Recovered>),
-    /// The directory is refused.
-    Refused(BootRefusal),
-}
+const INJECTED: &str = "injected";
 
 impl World {
-    /// Starts the broker once.
-    pub(super) fn boot(&mut self) -> Step<Booted> {
-        let incarnations = (0..self.geometry.shards).map(|_| Incarnation(self.rng.setup.id()));
-        let mut boot = Boot::new(BootPlan {
+    /// Recovers all directories; nothing if a fault has the first one refused. Without another
+    /// one it begins all over.
+    pub(super) fn boot(&mut self) -> Step<Option<Recovered>> {
+        let plan = self.boot_plan();
+        let Some(mut all) = self.recover(FIRST, plan.clone())? else { return Ok(None) };
+        for on in self.directories.indexes().skip(1) {
+            let (role, settled) = (Role::Data(on, all.image.clone()), self.directories[on].settled);
+            let Some(more) = self.recover(on, BootPlan { role, settled, ..plan.clone() })? else {
+                self.directories.leave_out(on);
+                self.model.start += 1;
+                return self.boot();
+            };
+            all.shards.extend(more.shards);
+            all.report.add(more.report);
+        }
+        all.shards.sort_by_key(|setup| setup.id);
+        Ok(Some(all))
+    }
+
+    /// That of the first directory.
+    fn boot_plan(&mut self) -> BootPlan {
+        let shards = self.geometry.shards.max(self.directories.count());
+        BootPlan {
             start: self.model.start,
-            settled: self.settled,
-            incarnations: incarnations.collect(),
+            settled: self.directories[FIRST].settled,
+            incarnations: (0..shards).map(|_| Incarnation(self.rng.setup.id())).collect(),
             limits: self.geometry.limits.clone(),
             defaults: self.geometry.defaults.clone(),
-            broker: Broker { id: BrokerId(1), directory: DirectoryId([7; 16]) },
+            broker: Broker { id: BrokerId(1), directory: self.directories[FIRST].id },
+            directories: self.directories.ids(),
+            role: Role::Metadata,
+            lost: Vec::new(),
             least_epoch: LeaderEpoch(0),
             now: self.time().wall,
             features: Vec::new(),
-        });
-        self.trace.note(self.now, "boot", &[u64::from(self.model.start)], &self.geometry);
-        let mut answers = Vec::new();
+        }
+    }
+
+    /// Recovers one directory; nothing if a fault has it refused.
+    fn recover(&mut self, on: DirectoryIndex, plan: BootPlan) -> Step<Option<Recovered>> {
+        let facts = [u64::from(plan.start), u64::from(on.0), plan.incarnations.len() as u64];
+        self.trace.note(self.now, "boot", &facts, &(&plan.directories, &self.geometry));
+        let was_clean = std::mem::take(&mut self.directories[on].is_clean);
+        let (mut boot, mut answers) = (Boot::new(plan), Vec::new());
         for _ in 0..MOST_STEPS {
             match boot.step(std::mem::take(&mut answers)) {
-                BootStep::Perform(effects) => answers = self.carry_out(&effects)?,
+                BootStep::Perform(effects) => answers = self.carry_out(on, &effects)?,
                 BootStep::Ready(recovered) => {
+                    let report = &recovered.report;
+                    if report.offline.iter().any(|(_, why)| !self.is_injected(on, why)) {
+                        return broken(format!("offline: {report:?}"));
+                    }
+                    if was_clean && report.replayed_entries > 0 {
+                        return broken(format!("a stop left entries: {report:?}"));
+                    }
                     // The note of it is a change of its own.
                     self.burn()?;
-                    self.settled = self.model.start;
-                    return Ok(Booted::Ready(recovered));
+                    self.directories[on].settled = self.model.start;
+                    return Ok(Some(*recovered));
                 }
-                BootStep::Refuse(refusal) => return Ok(Booted::Refused(refusal)),
+                BootStep::Refuse(BootRefusal::Io(why)) if self.may_refuse(on, &why) => {
+                    return Ok(None);
+                }
+                BootStep::Refuse(refusal) => return broken(format!("refused: {refusal}")),
             }
         }
         broken("the boot goes on and on")
     }
 
-    fn carry_out(&mut self, effects: &[BootEffect]) -> Step<Vec<BootAnswer>> {
+    fn is_injected(&self, on: DirectoryIndex, error: &str) -> bool {
+        self.directories[on].has_faults && self.faults.errors.boot > 0 && error == INJECTED
+    }
+
+    fn may_refuse(&self, on: DirectoryIndex, error: &str) -> bool {
+        let may_be_full = self.directories[on].disk.capacity.is_some();
+        self.is_injected(on, error) || (may_be_full && error == "full")
+    }
+
+    fn carry_out(&mut self, on: DirectoryIndex, effects: &[BootEffect]) -> Step<Vec<BootAnswer>> {
         let mut order: Vec<usize> = (0..effects.len()).collect();
         self.rng.schedule.shuffle(&mut order);
         let mut answers = vec![BootAnswer::Done; effects.len()];
         for at in order {
             self.now += self.rng.disk.spread(1..=500);
             self.burn()?;
-            answers[at] = if self.rng.faults.one_in(self.faults.errors.boot) {
+            answers[at] = if self.directories[on].has_faults
+                && self.rng.faults.one_in(self.faults.errors.boot)
+            {
                 BootAnswer::Failed(INJECTED.to_owned())
             } else {
-                self.act(&effects[at])?
+                self.act(on, &effects[at])?
             };
             let facts = [at as u64, length(&answers[at])];
             self.trace.note(self.now, "recover", &facts, &effects[at]);
@@ -77,123 +117,135 @@ impl World {
         Ok(answers)
     }
 
-    fn act(&mut self, effect: &BootEffect) -> Step<BootAnswer> {
+    fn act(&mut self, on: DirectoryIndex, effect: &BootEffect) -> Step<BootAnswer> {
+        let disk = &self.directories[on].disk;
         Ok(match effect {
-            BootEffect::ListFiles => self.list_files(),
+            BootEffect::ListFiles => list_files(disk),
             BootEffect::ListTopics => {
-                let topics = self.disk.partitions().into_iter().map(|partition| partition.topic);
+                let topics = disk.partitions().into_iter().map(|partition| partition.topic);
                 let mut topics: Vec<_> = topics.collect();
                 topics.dedup();
                 BootAnswer::Topics(topics)
             }
-            BootEffect::ListSegments(partition) => {
-                BootAnswer::Segments(self.disk.segments(*partition))
+            BootEffect::ListPartitions(topic) => {
+                let all = disk.partitions().into_iter();
+                BootAnswer::Partitions(all.filter(|partition| partition.topic == *topic).collect())
             }
+            BootEffect::ListSegments(partition) => BootAnswer::Segments(disk.segments(*partition)),
             BootEffect::ReadManifest(manifest) => {
-                self.get(Name::Manifest(*manifest), 0, u64::MAX >> 1)
+                get(disk, Name::Manifest(*manifest), 0, u64::MAX >> 1)
             }
             BootEffect::ReadEntries(EntryFile::Journal(file), at, len) => {
-                self.get(Name::Journal(*file), *at, *len)
+                get(disk, Name::Journal(*file), *at, *len)
             }
             BootEffect::ReadEntries(EntryFile::Rescue(file), at, len) => {
-                self.get(Name::Rescue(*file), *at, *len)
+                get(disk, Name::Rescue(*file), *at, *len)
             }
             BootEffect::ReadSegment(segment, at, len) => {
-                self.get(Name::Segment(*segment), *at, u64::from(*len))
+                get(disk, Name::Segment(*segment), *at, u64::from(*len))
             }
-            other => self.alter(other)?,
+            other => self.alter(on, other)?,
         })
     }
 
-    fn alter(&mut self, effect: &BootEffect) -> Step<BootAnswer> {
+    fn alter(&mut self, on: DirectoryIndex, effect: &BootEffect) -> Step<BootAnswer> {
+        let disk = &mut self.directories[on].disk;
         Ok(match effect {
             BootEffect::WriteSegment(segment, at, bytes) => {
                 let name = Name::Segment(*segment);
                 let end = at + bytes.len() as u64;
-                if end.saturating_sub(self.disk.len(name).unwrap_or(0)) > self.disk.free() {
+                if end.saturating_sub(disk.len(name).unwrap_or(0)) > disk.free() {
                     return Ok(BootAnswer::Full("full".to_owned()));
                 }
-                let op = self.disk.write(name, *at, Bytes::copy_from_slice(bytes));
-                self.finish(op, Landing::Volatile)?
+                let op = disk.write(name, *at, Bytes::copy_from_slice(bytes));
+                self.finish(on, op, Landing::Volatile)?
             }
             BootEffect::Truncate(segment, len) => {
-                let op = self.disk.cut(Name::Segment(*segment), *len);
-                self.finish(op, Landing::Volatile)?
+                let op = disk.cut(Name::Segment(*segment), *len);
+                self.finish(on, op, Landing::Volatile)?
             }
             BootEffect::Barrier => {
-                self.disk.settle_all();
+                disk.settle_all();
                 BootAnswer::Done
             }
             BootEffect::DraftManifest(manifest, at, bytes) => {
+                disk.draft(*manifest, *at, bytes);
                 self.burn()?;
-                self.disk.draft(*manifest, *at, bytes);
                 BootAnswer::Done
             }
             BootEffect::ReplaceManifest(manifest, at, bytes) => {
-                self.disk.draft(*manifest, *at, bytes);
-                let op = self.disk.replace_by_draft(*manifest);
-                self.finish(op, Landing::Durable)?
+                disk.draft(*manifest, *at, bytes);
+                let op = disk.replace_by_draft(*manifest);
+                self.finish(on, op, Landing::Durable)?
             }
-            BootEffect::RemoveManifest(manifest) => self.remove(Name::Manifest(*manifest))?,
+            BootEffect::RemoveManifest(manifest) => self.remove(on, Name::Manifest(*manifest))?,
             BootEffect::Rescue(file, bytes) => {
-                if bytes.len() as u64 > self.disk.free() {
+                if bytes.len() as u64 > disk.free() {
                     return Ok(BootAnswer::Full("full".to_owned()));
                 }
-                let op = self.disk.replace(Name::Rescue(*file), bytes);
-                self.finish(op, Landing::Durable)?
+                let op = disk.replace(Name::Rescue(*file), bytes);
+                self.finish(on, op, Landing::Durable)?
             }
-            BootEffect::RemoveRescue(file) => self.remove(Name::Rescue(*file))?,
-            BootEffect::RemoveJournal(file) => self.remove(Name::Journal(*file))?,
-            BootEffect::RemoveTopic(topic) | BootEffect::Orphan(topic) => {
-                if matches!(effect, BootEffect::Orphan(_)) {
-                    self.disk.orphans.insert(*topic);
-                }
-                let of_topic = |name: Name| name.partition().is_some_and(|p| p.topic == *topic);
-                let op = self.disk.remove(of_topic);
-                self.finish(op, Landing::Volatile)?
-            }
-            // Only blocks that a commit which never counted had referred to.
-            BootEffect::OrphanSegment(segment) | BootEffect::RemoveSegment(segment) => {
-                let (segment, index) = (Name::Segment(*segment), Name::Index(*segment));
-                let op = self.disk.remove(|name| name == segment || name == index);
-                self.finish(op, Landing::Volatile)?
-            }
-            // No change, or one of generations, which nothing makes yet.
-            _ => return broken(format!("{effect:?} is not expected")),
+            BootEffect::RemoveRescue(file) => self.remove(on, Name::Rescue(*file))?,
+            BootEffect::RemoveJournal(file) => self.remove(on, Name::Journal(*file))?,
+            other => self.remove_logs(on, other)?,
         })
     }
 
-    fn remove(&mut self, file: Name) -> Step<BootAnswer> {
-        let op = self.disk.remove(|name| name == file);
-        self.finish(op, Landing::Durable)
+    fn remove_logs(&mut self, on: DirectoryIndex, effect: &BootEffect) -> Step<BootAnswer> {
+        let disk = &mut self.directories[on].disk;
+        let op = match effect {
+            BootEffect::RemoveTopic(topic) | BootEffect::Orphan(topic) => {
+                if matches!(effect, BootEffect::Orphan(_)) {
+                    disk.orphans.insert(*topic);
+                }
+                disk.remove(|name| name.partition().is_some_and(|p| p.topic == *topic))
+            }
+            // What a move has left.
+            BootEffect::RemovePartition(partition) | BootEffect::OrphanPartition(partition) => {
+                disk.remove(|name| name.partition() == Some(*partition))
+            }
+            // Only blocks that a commit which never counted had referred to.
+            BootEffect::OrphanSegment(segment) | BootEffect::RemoveSegment(segment) => {
+                disk.remove(|name| name == Name::Segment(*segment) || name == Name::Index(*segment))
+            }
+            // No change, or one of generations, which nothing makes yet.
+            _ => return broken(format!("{effect:?} is not expected")),
+        };
+        self.finish(on, op, Landing::Volatile)
+    }
+
+    fn remove(&mut self, on: DirectoryIndex, file: Name) -> Step<BootAnswer> {
+        let op = self.directories[on].disk.remove(|name| name == file);
+        self.finish(on, op, Landing::Durable)
     }
 
     /// The world may end while a change is in flight.
-    fn finish(&mut self, op: Op, landing: Landing) -> Step<BootAnswer> {
+    fn finish(&mut self, on: DirectoryIndex, op: Op, landing: Landing) -> Step<BootAnswer> {
         self.burn()?;
-        self.disk.land(op, landing);
+        self.directories[on].disk.land(op, landing);
         Ok(BootAnswer::Done)
     }
+}
 
-    fn list_files(&self) -> BootAnswer {
-        let mut journals = Vec::new();
-        let (mut manifests, mut rescues) = (Vec::new(), Vec::new());
-        for name in self.disk.names() {
-            match name {
-                Name::Journal(file) => journals.push((file, self.disk.len(name).unwrap_or(0))),
-                Name::Manifest(manifest) => manifests.push(manifest),
-                Name::Rescue(file) => rescues.push((file, self.disk.len(name).unwrap_or(0))),
-                _ => {}
-            }
+fn list_files(disk: &Disk) -> BootAnswer {
+    let mut journals = Vec::new();
+    let (mut manifests, mut rescues) = (Vec::new(), Vec::new());
+    for name in disk.names() {
+        match name {
+            Name::Journal(file) => journals.push((file, disk.len(name).unwrap_or(0))),
+            Name::Manifest(manifest) => manifests.push(manifest),
+            Name::Rescue(file) => rescues.push((file, disk.len(name).unwrap_or(0))),
+            _ => {}
         }
-        BootAnswer::Files { journals, manifests, rescues }
     }
+    BootAnswer::Files { journals, manifests, rescues }
+}
 
-    fn get(&self, name: Name, at: u64, len: u64) -> BootAnswer {
-        match self.disk.find(name) {
-            Some(inode) => BootAnswer::Bytes(self.disk.read(inode, at, len)),
-            None => BootAnswer::Failed(format!("{name:?} is missing")),
-        }
+fn get(disk: &Disk, name: Name, at: u64, len: u64) -> BootAnswer {
+    match disk.find(name) {
+        Some(inode) => BootAnswer::Bytes(disk.read(inode, at, len)),
+        None => BootAnswer::Failed(format!("{name:?} is missing")),
     }
 }
 

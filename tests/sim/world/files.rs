@@ -75,7 +75,7 @@ impl World {
             FileAction::Rescue(..) => errors.files,
             _ => errors.files,
         };
-        let fails = self.rng.faults.one_in(odds);
+        let fails = self.fails(shard, odds);
         let act = self.begin(shard, effect.action, cover);
         self.host(shard).doing = Some(Doing { id: effect.id, act, fails });
         let at = self.now + self.latency();
@@ -90,57 +90,61 @@ impl World {
                 let bytes = self.geometry.limits.journal_file_bytes;
                 let zeros = Bytes::from(vec![0; bytes as usize]);
                 let name = Name::Journal(JournalFile { shard, slot });
-                Act::Format { op: self.disk.write(name, 0, zeros), name, grows: bytes }
+                Act::Format { op: self.disk(shard).write(name, 0, zeros), name, grows: bytes }
             }
             FileAction::Barrier => Act::Barrier(cover),
             FileAction::AppendManifest(bytes) => {
                 let (at, grows) = (self.host(shard).manifest_end, bytes.len() as u64);
-                let op = self.disk.write(Name::Manifest(manifest), at, bytes);
+                let op = self.disk(shard).write(Name::Manifest(manifest), at, bytes);
                 Act::Manifest { op, landing: Landing::Bytes, grows, end: at + grows }
             }
             FileAction::DraftManifest(at, bytes) => {
-                self.disk.draft(manifest, at, &bytes);
+                self.disk(shard).draft(manifest, at, &bytes);
                 Act::Draft { manifest, grows: at + bytes.len() as u64 }
             }
             FileAction::ReplaceManifest(at, bytes) => {
                 let end = at + bytes.len() as u64;
-                self.disk.draft(manifest, at, &bytes);
-                let op = self.disk.replace_by_draft(manifest);
+                self.disk(shard).draft(manifest, at, &bytes);
+                let op = self.disk(shard).replace_by_draft(manifest);
                 Act::Manifest { op, landing: Landing::Durable, grows: end, end }
             }
             FileAction::Allocate(Allocation { segment, until, .. }) => {
                 let name = Name::Segment(segment);
-                Act::Allocate { op: self.disk.write(name, 0, Bytes::new()), name, until }
+                Act::Allocate { op: self.disk(shard).write(name, 0, Bytes::new()), name, until }
             }
             FileAction::Truncate(segment, _)
-                if self.disk.find(Name::Segment(segment)).is_none() =>
+                if self.disk(shard).find(Name::Segment(segment)).is_none() =>
             {
                 Act::Missing
             }
             FileAction::Truncate(segment, len) => {
-                self.change(|disk| disk.cut(Name::Segment(segment), len))
+                self.change(shard, |disk| disk.cut(Name::Segment(segment), len))
             }
             FileAction::WriteIndex(segment, pages) => {
                 let grows = pages.bytes.len() as u64;
-                let op = self.disk.write(Name::Index(segment), pages.at, pages.bytes);
+                let op = self.disk(shard).write(Name::Index(segment), pages.at, pages.bytes);
                 Act::Change { op, landing: Landing::Volatile, grows }
             }
-            FileAction::RemoveSegment(segment) => self.change(|disk| {
+            FileAction::RemoveSegment(segment) => self.change(shard, |disk| {
                 disk.remove(|name| name == Name::Segment(segment) || name == Name::Index(segment))
             }),
             FileAction::RemovePartition(partition) => {
-                self.change(|disk| disk.remove(|name| name.partition() == Some(partition)))
+                self.change(shard, |disk| disk.remove(|name| name.partition() == Some(partition)))
             }
             FileAction::Rescue(file, bytes) => {
                 let grows = bytes.len() as u64;
-                let op = self.disk.replace(Name::Rescue(file), &bytes);
+                let op = self.disk(shard).replace(Name::Rescue(file), &bytes);
                 Act::Change { op, landing: Landing::Durable, grows }
             }
         }
     }
 
-    fn change(&mut self, begin: impl FnOnce(&mut crate::sim::disk::Disk) -> Op) -> Act {
-        let op = begin(&mut self.disk);
+    fn change(
+        &mut self,
+        shard: ShardId,
+        begin: impl FnOnce(&mut crate::sim::disk::Disk) -> Op,
+    ) -> Act {
+        let op = begin(self.disk(shard));
         Act::Change { op, landing: Landing::Volatile, grows: 0 }
     }
 
@@ -149,41 +153,28 @@ impl World {
         let Some(Doing { id, act, fails }) = self.host(shard).doing.take() else { return Ok(()) };
         let mut reports = Vec::new();
         let outcome = match act {
-            // Each shard hears once of what is lost: by its next barrier, and by no later one.
-            Act::Barrier(cover)
-                if fails || (self.barrier_failed && !self.told_of_loss.contains(&shard)) =>
-            {
-                self.told_of_loss.insert(shard);
-                self.barrier_failed = true;
-                self.model.excuses.lost = true;
-                self.disk.fail_barrier(cover, &mut self.rng.disk);
-                Outcome::Failed(Failure::Io(EIO))
-            }
-            Act::Barrier(cover) => {
-                self.disk.settle(cover);
-                Outcome::Done
-            }
+            Act::Barrier(cover) => self.end_barrier(shard, cover, fails),
             Act::Change { op, landing, grows } => {
                 reports = vec![op];
-                self.end_change(op, landing, grows, fails)
+                self.end_change(shard, op, landing, grows, fails)
             }
             Act::Allocate { op, name, until } => {
                 reports = vec![op];
-                self.end_allocation(op, name, until, fails)
+                self.end_allocation(shard, op, name, until, fails)
             }
             Act::Missing => Outcome::Failed(Failure::Missing),
-            Act::Draft { manifest, grows } => self.end_draft(manifest, grows, fails),
+            Act::Draft { manifest, grows } => self.end_draft(shard, manifest, grows, fails),
             Act::Format { op, name, grows } => {
-                let outcome = self.end_change(op, Landing::Durable, grows, fails);
+                let outcome = self.end_change(shard, op, Landing::Durable, grows, fails);
                 reports = vec![op];
                 if matches!(outcome, Outcome::Failed(_)) {
-                    let removal = self.disk.remove(|other| other == name);
-                    self.disk.land(removal, Landing::Volatile);
+                    let removal = self.disk(shard).remove(|other| other == name);
+                    self.disk(shard).land(removal, Landing::Volatile);
                 }
                 outcome
             }
             Act::Manifest { op, landing, grows, end } => {
-                let outcome = self.end_change(op, landing, grows, fails);
+                let outcome = self.end_change(shard, op, landing, grows, fails);
                 let host = self.host(shard);
                 host.manifest_refused = matches!(outcome, Outcome::Failed(Failure::Full));
                 if matches!(outcome, Outcome::Done) {
@@ -199,20 +190,47 @@ impl World {
         self.next_file(shard)
     }
 
-    fn end_allocation(&mut self, op: Op, name: Name, until: u64, fails: bool) -> Outcome {
-        let grows = until.saturating_sub(self.disk.allocated(name));
-        let outcome = self.end_change(op, Landing::Durable, grows, fails);
+    /// Each shard of a disk hears once of what is lost: by its next barrier, and by no later one.
+    fn end_barrier(&mut self, shard: ShardId, cover: Cover, fails: bool) -> Outcome {
+        let directory = &mut self.directories[shard];
+        if fails || (directory.barrier_failed && !self.told_of_loss.contains(&shard)) {
+            self.told_of_loss.insert(shard);
+            directory.barrier_failed = true;
+            self.model.excuses.lost = true;
+            directory.disk.fail_barrier(cover, &mut self.rng.disk);
+            return Outcome::Failed(Failure::Io(EIO));
+        }
+        directory.disk.settle(cover);
+        Outcome::Done
+    }
+
+    fn end_allocation(
+        &mut self,
+        shard: ShardId,
+        op: Op,
+        name: Name,
+        until: u64,
+        fails: bool,
+    ) -> Outcome {
+        let grows = until.saturating_sub(self.disk(shard).allocated(name));
+        let outcome = self.end_change(shard, op, Landing::Durable, grows, fails);
         if matches!(outcome, Outcome::Done) {
-            self.disk.allocate(name, until);
+            self.disk(shard).allocate(name, until);
         }
         outcome
     }
 
     /// As that of a manifest, which is then no manifest.
-    fn end_draft(&mut self, manifest: ManifestName, grows: u64, fails: bool) -> Outcome {
-        let full = grows > self.disk.free();
+    fn end_draft(
+        &mut self,
+        shard: ShardId,
+        manifest: ManifestName,
+        grows: u64,
+        fails: bool,
+    ) -> Outcome {
+        let full = grows > self.disk(shard).free();
         if fails || full {
-            self.disk.drop_draft(manifest);
+            self.disk(shard).drop_draft(manifest);
         }
         match (fails, full) {
             (true, _) => Outcome::Failed(Failure::Io(EIO)),
@@ -221,15 +239,22 @@ impl World {
         }
     }
 
-    fn end_change(&mut self, op: Op, landing: Landing, grows: u64, fails: bool) -> Outcome {
+    fn end_change(
+        &mut self,
+        shard: ShardId,
+        op: Op,
+        landing: Landing,
+        grows: u64,
+        fails: bool,
+    ) -> Outcome {
         if fails {
-            self.disk.spoil(op, &mut self.rng.disk);
+            self.directories[shard].disk.spoil(op, &mut self.rng.disk);
             Outcome::Failed(Failure::Io(EIO))
-        } else if grows > self.disk.free() {
-            self.disk.overflow(op, &mut self.rng.disk);
+        } else if grows > self.disk(shard).free() {
+            self.directories[shard].disk.overflow(op, &mut self.rng.disk);
             Outcome::Failed(Failure::Full)
         } else {
-            self.disk.land(op, landing);
+            self.disk(shard).land(op, landing);
             Outcome::Done
         }
     }

@@ -1,11 +1,13 @@
-//! Shards, a disk and clients in virtual time, under one seed.
+//! Shards, disks and clients in virtual time, under one seed.
 //!
 //! Everything that happens is in one queue, by time. A shard takes some of the events that have
 //! come for it, ends its turn, and has its effects carried out in their order; the world may end
 //! between any two of them. Messages of a pair of shards arrive in order, everything else in any.
 
 mod boot;
+mod directories;
 mod files;
+mod leftovers;
 mod perform;
 mod replies;
 mod run;
@@ -15,12 +17,13 @@ mod verify;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use corelog_core::file::ManifestName;
-use corelog_core::id::{EffectId, Instant, Now, ShardId, Ticket, Timestamp};
+use corelog_core::id::{DirectoryIndex, EffectId, Instant, Now, ShardId, Ticket, Timestamp};
 use corelog_core::io::effect::{Effects, FileEffect, Notice};
 use corelog_core::io::event::{Event, Failure, Outcome};
 use corelog_core::io::message::Pressure;
 use corelog_core::shard::Shard;
 
+use self::directories::Directories;
 use self::files::Doing;
 use self::perform::Writing;
 use self::replies::Delivery;
@@ -35,6 +38,9 @@ pub use self::run::{Broken, Summary, run};
 
 /// The time of day at the start of the world, in milliseconds.
 const WALL: i64 = 1_800_000_000_000;
+
+/// The directory that has the metadata.
+const FIRST: DirectoryIndex = DirectoryIndex(0);
 
 /// Microseconds between two looks at the free space.
 const SPACE_EVERY: u64 = 1_000_000;
@@ -76,8 +82,8 @@ enum Due {
     Deliver(Ticket, Delivery),
     Space,
     Client,
-    /// The disk fills, or is freed.
-    Fill,
+    /// A disk fills, or is freed.
+    Fill(DirectoryIndex),
 }
 
 /// A journal or segment write that ends.
@@ -139,7 +145,7 @@ struct World {
     /// When the last message of each pair arrives.
     lines: BTreeMap<(ShardId, ShardId), u64>,
     hosts: Vec<Host>,
-    disk: Disk,
+    directories: Directories,
     model: Model,
     workload: Workload,
     trace: Trace,
@@ -152,15 +158,15 @@ struct World {
     pace: u64,
     /// When an operator restarts a broker that is ill.
     restart_at: Option<u64>,
-    /// A barrier has failed in this life, on any shard.
-    barrier_failed: bool,
-    /// The shards that have heard of it.
+    /// The shards were told to stop, which ends their moves.
+    is_stopping: bool,
+    /// The shards that have heard of a failed barrier of their disk.
     told_of_loss: BTreeSet<ShardId>,
     direct: Option<Answer>,
     asked: u64,
     notices: u64,
-    /// The last start whose manifests were all durable, as a broker would note it.
-    settled: u32,
+    /// Moves that have ended well.
+    moves: u64,
 }
 
 /// Randomness, by concern.
@@ -183,7 +189,7 @@ impl World {
         let full = plan.faults.fills;
         let errors = plan.faults.errors.any();
         World {
-            settled: 0,
+            moves: 0,
             faults: plan.faults,
             geometry,
             sizes,
@@ -193,7 +199,7 @@ impl World {
             queue: BTreeMap::new(),
             lines: BTreeMap::new(),
             hosts: Vec::new(),
-            disk: Disk::default(),
+            directories: Directories::draw(Rng::stream(seed, "directories")),
             model: Model::new(Excuses { offline: errors, full, ..Excuses::default() }),
             workload: Workload::new(seed, sizes.largest()),
             trace: Trace::new(detail),
@@ -209,7 +215,7 @@ impl World {
             steps: 0,
             pace: 1000,
             restart_at: None,
-            barrier_failed: false,
+            is_stopping: false,
             told_of_loss: BTreeSet::new(),
             direct: None,
             asked: 0,
@@ -225,6 +231,14 @@ impl World {
 
     fn host(&mut self, shard: ShardId) -> &mut Host {
         &mut self.hosts[usize::from(shard.0)]
+    }
+
+    fn disk(&mut self, shard: ShardId) -> &mut Disk {
+        &mut self.directories[shard].disk
+    }
+
+    fn is_moving(&self) -> bool {
+        self.hosts.iter().any(|host| host.shard.is_moving())
     }
 
     fn schedule(&mut self, at: u64, due: Due) {
@@ -285,7 +299,7 @@ impl World {
             Due::Deliver(ticket, delivery) => self.deliver(ticket, delivery),
             Due::Space => self.tell_space(),
             Due::Client => self.client(),
-            Due::Fill => self.fill(),
+            Due::Fill(on) => self.fill(on),
         }
     }
 
@@ -308,7 +322,7 @@ impl World {
             let Some(arrived) = self.host(id).inbox.pop_front() else { break };
             only_time &= matches!(arrived.event, Event::Tick);
             self.burn()?;
-            arrived.reports.into_iter().for_each(|op| self.disk.report(op));
+            arrived.reports.into_iter().for_each(|op| self.disk(id).report(op));
             self.note_event(id, &arrived.event);
             self.host(id).shard.step(now, arrived.event, &mut effects);
             self.host(id).shard.check();
@@ -316,6 +330,9 @@ impl World {
         self.host(id).shard.end_of_turn(now, &mut effects);
         self.host(id).shard.check();
         self.perform(id, effects)?;
+        if self.restart_at.is_none() && !self.is_stopping && !self.is_moving() {
+            check(self.model.moves_ended())?;
+        }
         let again = self.later(1, 200);
         let host = self.host(id);
         host.turn = !host.inbox.is_empty();
@@ -354,8 +371,8 @@ impl World {
     }
 
     fn tell_space(&mut self) -> Step<()> {
-        let free = self.disk.free();
         for shard in (0..self.hosts.len() as u16).map(ShardId) {
+            let free = self.disk(shard).free();
             self.arrive(shard, Event::DiskFree(free), Vec::new());
             let room = self.rng.faults.spread(1..=1 << 21).cast_signed() - (1 << 20);
             self.arrive(shard, Event::MemoryFree(room), Vec::new());
@@ -372,6 +389,7 @@ impl World {
             now: self.now,
             wall: self.time().wall,
             shards: self.hosts.len() as u16,
+            directories: self.directories.count(),
             bytes: open || !self.plan.heeds_pressure,
         };
         if let Some(asking) = self.workload.next(&mut self.model, setting) {
@@ -392,22 +410,23 @@ impl World {
         Ok(())
     }
 
-    /// The disk is almost full for a while, then has room again.
-    fn fill(&mut self) -> Step<()> {
-        let used = self.disk.used();
-        let next = match self.disk.capacity {
+    /// A disk is almost full for a while, then has room again.
+    fn fill(&mut self, on: DirectoryIndex) -> Step<()> {
+        let disk = &mut self.directories[on].disk;
+        let used = disk.used();
+        let next = match disk.capacity {
             None => {
                 let room = self.rng.faults.spread(1..=256 << 10);
-                self.disk.capacity = Some(used + room);
+                disk.capacity = Some(used + room);
                 self.rng.faults.spread(100_000..=8_000_000)
             }
             Some(_) => {
-                self.disk.capacity = None;
+                disk.capacity = None;
                 self.rng.faults.spread(500_000..=20_000_000)
             }
         };
-        self.trace.note(self.now, "capacity", &[used], &self.disk.capacity);
-        self.schedule(self.now + next, Due::Fill);
+        self.trace.note(self.now, "capacity", &[u64::from(on.0), used], &disk.capacity);
+        self.schedule(self.now + next, Due::Fill(on));
         Ok(())
     }
 
@@ -426,24 +445,32 @@ impl World {
     fn notice(&mut self, shard: ShardId, notice: &Notice) -> Step<()> {
         self.notices += 1;
         self.trace.note(self.now, "notice", &[u64::from(shard.0)], notice);
+        let has_faults = self.directories[shard].has_faults;
         let excused = match notice {
             Notice::ShardOffline(..)
             | Notice::DirectoryOffline(..)
             | Notice::PartitionOffline(..) => {
                 let at = self.now + self.rng.crash.spread(1_000..=8_000_000);
                 self.restart_at.get_or_insert(at);
-                self.model.excuses.offline
+                has_faults && self.model.excuses.offline
             }
-            Notice::DiskFull(_) => self.model.excuses.full,
+            Notice::DiskFull(_) => has_faults && self.model.excuses.full,
             Notice::DiskFreed { .. } => true,
             Notice::IndexRebuilt(..) => true,
-            Notice::Damaged(..) => self.model.excuses.lost,
+            Notice::Damaged(..) => has_faults && self.model.excuses.lost,
             Notice::Rebalanced(..) => true,
+            Notice::Moved(partition, _) => {
+                self.moves += 1;
+                self.model.was_moving(*partition, self.model.wall)
+            }
+            Notice::NotMoved(partition, to, _) => {
+                self.model.not_moved(*partition, *to) || self.is_stopping
+            }
             Notice::LateTransaction(_) => false,
             Notice::Uncleanable(..) => {
                 let excuses = &self.model.excuses;
                 let fails = self.faults.errors.any();
-                fails || excuses.full || excuses.lost || excuses.offline
+                has_faults && (fails || excuses.full || excuses.lost || excuses.offline)
             }
             Notice::CoordinatorUnreadable(..) => {
                 self.model.excuses.groups = true;

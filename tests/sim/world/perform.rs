@@ -32,6 +32,7 @@ impl World {
     pub(super) fn perform(&mut self, shard: ShardId, effects: Effects) -> Step<()> {
         effects.notices.iter().for_each(|notice| self.excuse_errors(notice));
         if let Some(image) = effects.published {
+            self.model.published(&image);
             self.workload.learn(image);
         }
         for write in effects.journal {
@@ -44,7 +45,7 @@ impl World {
         }
         for file in effects.files {
             self.burn()?;
-            let cover = self.disk.cover();
+            let cover = self.disk(shard).cover();
             self.trace.note(self.now, "file", &[u64::from(shard.0), file.id.0], &file.action);
             self.host(shard).files.push_back((file, cover));
             self.next_file(shard)?;
@@ -85,6 +86,11 @@ impl World {
         self.rng.disk.spread(20..=2000) * slow
     }
 
+    /// Whether an operation of a shard fails, as it does once in so many times on a bad disk.
+    pub(super) fn fails(&mut self, shard: ShardId, odds: u64) -> bool {
+        self.directories[shard].has_faults && self.rng.faults.one_in(odds)
+    }
+
     fn write_journal(&mut self, shard: ShardId, write: &WriteJournal) -> Step<()> {
         let (at, len) = (write.at, write.bytes.len() as u64);
         let file = JournalFile { shard, slot: write.slot };
@@ -94,7 +100,7 @@ impl World {
             &[u64::from(shard.0), write.id.0, u64::from(write.slot), at, digest(&write.bytes)],
             &len,
         );
-        let whole = self.disk.len(Name::Journal(file));
+        let whole = self.disk(shard).len(Name::Journal(file));
         let fits = whole == Some(self.geometry.limits.journal_file_bytes)
             && at + len <= self.geometry.limits.journal_file_bytes;
         let blocks = at.is_multiple_of(BLOCK as u64) && write.bytes.is_aligned() && len > 0;
@@ -106,8 +112,9 @@ impl World {
             return broken(format!("shard {} writes {write:?} beside {flying:?}", shard.0));
         }
         flying.push((write.id, write.slot, at, at + len));
-        let op = self.disk.write(Name::Journal(file), at, Bytes::copy_from_slice(&write.bytes));
-        let fails = self.rng.faults.one_in(self.faults.errors.journal);
+        let op =
+            self.disk(shard).write(Name::Journal(file), at, Bytes::copy_from_slice(&write.bytes));
+        let fails = self.fails(shard, self.faults.errors.journal);
         let fails = fails.then_some(Failure::Io(EIO));
         let (landing, grows) = (Landing::Bytes, 0);
         let at = self.now + self.latency();
@@ -127,7 +134,7 @@ impl World {
         let pieces = write.bytes.iter().all(|piece| piece.is_aligned() && !piece.is_empty());
         let blocks = write.at.is_multiple_of(BLOCK as u64) && pieces && !bytes.is_empty();
         let name = Name::Segment(write.segment);
-        let len = self.disk.len(name).unwrap_or(0);
+        let len = self.disk(shard).len(name).unwrap_or(0);
         let end = write.at + bytes.len() as u64;
         let is_durable = write.durability == Durability::Durable;
         let writing = &mut self.host(shard).writing;
@@ -137,20 +144,20 @@ impl World {
         let (id, segment, from) = (write.id, write.segment, write.at);
         writing.push(Writing { id, segment, from, to: end, is_durable });
         // Between a failed barrier and the shard's hearing of it, the file may have lost bytes.
-        let is_hole = write.at > len && !self.barrier_failed && !is_durable;
+        let is_hole = write.at > len && !self.directories[shard].barrier_failed && !is_durable;
         if !blocks || !alone || is_hole {
             return broken(format!("shard {} writes {write:?}, {len} bytes there", shard.0));
         }
         let (landing, grows) = match is_durable {
-            true if end > self.disk.allocated(name) => {
+            true if end > self.disk(shard).allocated(name) => {
                 return broken(format!("no room: {write:?}"));
             }
             true => (Landing::Bytes, 0),
             false => (Landing::Volatile, end.saturating_sub(len)),
         };
-        let op = self.disk.write(name, write.at, bytes);
-        let is_unsynced = is_durable && self.rng.faults.one_in(self.faults.errors.barrier);
-        let fails = match self.rng.faults.one_in(self.faults.errors.segment) {
+        let op = self.disk(shard).write(name, write.at, bytes);
+        let is_unsynced = is_durable && self.fails(shard, self.faults.errors.barrier);
+        let fails = match self.fails(shard, self.faults.errors.segment) {
             true => Some(Failure::Io(EIO)),
             false => is_unsynced.then_some(Failure::Lost),
         };
@@ -168,14 +175,14 @@ impl World {
         host.writing.retain(|other| other.id != id);
         let mut reports = Vec::new();
         let outcome = if let Some(failure) = fails {
-            self.disk.spoil(op, &mut self.rng.disk);
+            self.directories[shard].disk.spoil(op, &mut self.rng.disk);
             self.shorten_fuse();
             Outcome::Failed(failure)
-        } else if grows > self.disk.free() {
-            self.disk.overflow(op, &mut self.rng.disk);
+        } else if grows > self.disk(shard).free() {
+            self.directories[shard].disk.overflow(op, &mut self.rng.disk);
             Outcome::Failed(Failure::Full)
         } else {
-            self.disk.land(op, landing);
+            self.disk(shard).land(op, landing);
             reports.push(op);
             Outcome::Done
         };
@@ -201,11 +208,11 @@ impl World {
         at: u64,
         len: u64,
     ) -> Step<()> {
-        let fails = self.rng.faults.one_in(self.faults.errors.read);
-        let outcome = match self.disk.find(name) {
+        let fails = self.fails(shard, self.faults.errors.read);
+        let outcome = match self.disk(shard).find(name) {
             _ if fails => Outcome::Failed(Failure::Io(EIO)),
             None => Outcome::Failed(Failure::Missing),
-            Some(inode) => Outcome::Read(self.disk.read(inode, at, len)),
+            Some(inode) => Outcome::Read(self.disk(shard).read(inode, at, len)),
         };
         self.arrive(shard, Event::Done(id, outcome), Vec::new());
         Ok(())

@@ -1,10 +1,11 @@
 //! Replies on their way to clients. Pieces of files are read when they arrive: what a plan names
-//! must stay as it is, even when its file is removed.
+//! must stay as it is, and where it is unless its topic is deleted.
 
 use bytes::{Bytes, BytesMut};
-use corelog_core::id::{Offset, ProducerId, ShardId, Ticket, TopicPartition};
+use corelog_core::file::SegmentId;
+use corelog_core::id::{DirectoryIndex, Offset, ProducerId, ShardId, Ticket};
 use corelog_core::io::request::{Fetched, Reply};
-use corelog_core::log::{EpochEnd, Piece, ReadError};
+use corelog_core::log::{EpochEnd, FileLease, Piece, ReadError};
 
 use super::{Due, Step, World, broken, check};
 use crate::sim::disk::{Inode, Name};
@@ -31,7 +32,14 @@ struct Planned {
 #[derive(Debug)]
 enum Held {
     Memory(Bytes),
-    File(TopicPartition, Inode, u64, u64),
+    File {
+        directory: DirectoryIndex,
+        segment: SegmentId,
+        inode: Inode,
+        at: u64,
+        len: u64,
+        _lease: FileLease,
+    },
 }
 
 impl World {
@@ -41,7 +49,8 @@ impl World {
             Reply::Produce(results) => Answer::Produce(results),
             Reply::Lookup(results) => Answer::Lookup(results),
             Reply::Delete(results) => Answer::Delete(results),
-            Reply::Describe(_) | Reply::Producers(_) => {
+            Reply::Move(results) => Answer::Move(results),
+            Reply::Describe(_) | Reply::Producers(_) | Reply::Directories(_) => {
                 return broken("nobody has asked for a description");
             }
             Reply::Transaction(result) => Answer::Transaction(result),
@@ -76,10 +85,10 @@ impl World {
     fn hold(&self, fetched: Fetched) -> Result<Planned, ReadError> {
         let hold = |piece| match piece {
             Piece::Memory(bytes) => Ok(Held::Memory(bytes)),
-            Piece::File { segment, at, len, .. } => {
-                let inode = self.disk.find(Name::Segment(segment));
+            Piece::File { directory, segment, at, len, lease, .. } => {
+                let inode = self.directories[directory].disk.find(Name::Segment(segment));
                 let inode = inode.ok_or(ReadError::UnknownPartition)?;
-                Ok(Held::File(segment.partition, inode, at, len))
+                Ok(Held::File { directory, segment, inode, at, len, _lease: lease })
             }
         };
         let pieces = fetched.pieces.into_iter().map(hold).collect::<Result<_, _>>()?;
@@ -104,11 +113,17 @@ impl World {
             match piece {
                 Held::Memory(memory) => bytes.extend_from_slice(memory),
                 // A write that failed since may have torn what was there.
-                Held::File(partition, ..) if self.model.excuses.rescued.contains(partition) => {
+                Held::File { segment, .. }
+                    if self.model.excuses.rescued.contains(&segment.partition) =>
+                {
                     return Err(ReadError::Offline);
                 }
-                Held::File(_, inode, at, len) => {
-                    let read = self.disk.read(*inode, *at, *len);
+                Held::File { directory, segment, inode, at, len, .. } => {
+                    let disk = &self.directories[*directory].disk;
+                    if disk.find(Name::Segment(*segment)) != Some(*inode) {
+                        return Err(ReadError::UnknownPartition);
+                    }
+                    let read = disk.read(*inode, *at, *len);
                     if read.len() as u64 != *len {
                         return Err(ReadError::Offline);
                     }

@@ -3,19 +3,18 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use corelog_core::boot::{BootRefusal, Recovered};
-use corelog_core::file::{JournalFile, ManifestName, SegmentId};
-use corelog_core::id::{ShardId, Ticket, TopicPartition};
+use corelog_core::boot::Recovered;
+use corelog_core::file::{JournalFile, ManifestName};
+use corelog_core::id::{ShardId, Ticket};
 use corelog_core::io::effect::Effects;
 use corelog_core::io::event::Event;
 use corelog_core::shard::Shard;
 use corelog_core::shard::holdings::Holdings;
 
-use super::boot::{Booted, INJECTED};
 use super::replies::DIRECT;
-use super::{Due, Halt, Host, SPACE_EVERY, Step, World, broken, check};
+use super::{Due, FIRST, Halt, Host, SPACE_EVERY, Step, World, broken, check};
 use crate::sim::disk::Name;
-use crate::sim::model::{Excuses, TopicState};
+use crate::sim::model::Excuses;
 use crate::sim::scenario::{Faults, Geometry, Scenario};
 use crate::sim::trace::Detail;
 
@@ -31,6 +30,8 @@ pub struct Summary {
     pub events: u64,
     /// Starts of the broker.
     pub starts: u32,
+    /// Moves of partitions that have ended well.
+    pub moves: u64,
 }
 
 /// A broken promise.
@@ -63,6 +64,7 @@ pub fn run(seed: u64, scenario: Scenario, detail: Detail) -> Result<Summary, Bro
             hash: world.trace.hash(),
             events: world.events,
             starts: world.model.start,
+            moves: world.moves,
         }),
         Err(why) => Err(Broken {
             why,
@@ -78,20 +80,19 @@ const ONE_APPEND: u64 = 512;
 impl World {
     fn live(&mut self) -> Result<(), String> {
         self.model.start = 1;
-        let mut end = End::Sudden;
         for _ in 0..self.plan.lives {
             self.fuse = match self.faults.crash {
                 0 => None,
                 crash => Some(self.rng.crash.spread(1..=crash)),
             };
-            end = match self.life(end) {
+            let end = match self.life() {
                 Ok(end) => end,
                 Err(Halt::Crash) => End::Sudden,
                 Err(Halt::Broken(why)) => return Err(why),
             };
             self.end(end);
         }
-        match self.last_life(end) {
+        match self.last_life() {
             Ok(()) => Ok(()),
             Err(Halt::Crash) => Err("the world ended without a reason".to_owned()),
             Err(Halt::Broken(why)) => Err(why),
@@ -99,8 +100,9 @@ impl World {
     }
 
     /// One life; how it has ended.
-    fn life(&mut self, before: End) -> Step<End> {
-        if !self.start(before)? {
+    fn life(&mut self) -> Step<End> {
+        self.directories.use_most();
+        if !self.start()? {
             return Ok(End::Sudden);
         }
         if !self.rng.crash.one_in(4) {
@@ -114,10 +116,10 @@ impl World {
         }
     }
 
-    /// Waits for the last answers, and for what was cancelled; whether all have come.
+    /// Waits for the last answers, for moves, and for what was cancelled; whether all have come.
     fn drain(&mut self) -> Step<bool> {
         let until = self.now + PATIENCE;
-        while !self.workload.is_idle() {
+        while !self.workload.is_idle() || self.is_moving() {
             self.advance()?;
             if self.now > until {
                 return Ok(false);
@@ -128,18 +130,20 @@ impl World {
     }
 
     /// The end of all faults: everything succeeds, stops, and is still there afterwards.
-    fn last_life(&mut self, before: End) -> Step<()> {
+    fn last_life(&mut self) -> Step<()> {
         self.faults = Faults::default();
         self.fuse = None;
-        self.disk.capacity = None;
+        self.directories.use_all();
+        self.directories.all_mut().for_each(|directory| directory.disk.capacity = None);
         self.model.excuses = Excuses::default();
-        if !self.start(before)? {
+        if !self.start()? {
             return broken("it does not start without faults");
         }
         self.verify()?;
         self.work(self.plan.steps / 2)?;
         if !self.drain()? {
-            return check(self.workload.check_prompt(u64::MAX)).and(broken("no answer"));
+            let why = if self.is_moving() { "a move does not end" } else { "no answer" };
+            return check(self.workload.check_prompt(u64::MAX)).and(broken(why));
         }
         self.append_everywhere()?;
         self.verify()?;
@@ -148,46 +152,33 @@ impl World {
             return broken("it does not stop");
         }
         self.check_holdings()?;
+        self.check_places()?;
         self.end(End::Clean);
-        if !self.start(End::Clean)? {
+        if !self.start()? {
             return broken("it does not start after a stop");
         }
         self.verify()?;
         self.verify_transactions()?;
-        self.check_leftovers()
+        self.check_places()?;
+        self.directories.indexes().try_for_each(|on| self.check_leftovers(on))
     }
 
     /// Starts the broker; whether it runs.
-    fn start(&mut self, before: End) -> Step<bool> {
-        match self.boot()? {
-            Booted::Ready(recovered) => {
-                self.run_shards(*recovered, before)?;
-                Ok(true)
-            }
-            Booted::Refused(BootRefusal::Io(error)) if self.may_refuse(&error) => Ok(false),
-            Booted::Refused(refusal) => broken(format!("refused: {refusal}")),
-        }
+    fn start(&mut self) -> Step<bool> {
+        let Some(recovered) = self.boot()? else { return Ok(false) };
+        self.run_shards(recovered)?;
+        Ok(true)
     }
 
-    fn may_refuse(&self, error: &str) -> bool {
-        let injected = self.faults.errors.boot > 0 && error == INJECTED;
-        injected || (self.faults.fills && error == "full")
-    }
-
-    fn run_shards(&mut self, recovered: Recovered, before: End) -> Step<()> {
+    fn run_shards(&mut self, recovered: Recovered) -> Step<()> {
         let Recovered { shards, image, report } = recovered;
         self.trace.note(self.now, "recovered", &[report.replayed_entries as u64], &report);
         check(self.model.recovered(&image))?;
         self.workload.learn(image.clone());
-        let excused = |why: &str| self.faults.errors.boot > 0 && why == INJECTED;
-        if report.offline.iter().any(|(_, why)| !excused(why)) {
-            return broken(format!("offline: {report:?}"));
-        }
+        let with_faults = self.directories.used().filter(|one| one.has_faults).map(|one| one.id);
+        self.model.place(self.directories.ids(), with_faults.collect(), &image);
         let offline = report.offline.iter().map(|(partition, _)| *partition);
         self.model.excuses.rescued = offline.collect();
-        if before == End::Clean && report.replayed_entries > 0 {
-            return broken(format!("a stop left entries: {report:?}"));
-        }
         let start = self.model.start;
         for setup in shards {
             let id = setup.id;
@@ -219,13 +210,15 @@ impl World {
     fn work(&mut self, steps: u64) -> Step<()> {
         self.steps = self.rng.setup.spread(1..=steps.max(1));
         self.schedule(self.now, Due::Client);
-        if self.faults.fills {
-            let at = self.now + self.rng.faults.spread(1..=10_000_000);
-            self.schedule(at, Due::Fill);
+        for on in self.directories.indexes() {
+            if self.faults.fills && self.directories[on].has_faults {
+                let at = self.now + self.rng.faults.spread(1..=10_000_000);
+                self.schedule(at, Due::Fill(on));
+            }
         }
         while self.steps > 0 && self.restart_at.is_none_or(|at| self.now < at) {
             self.advance()?;
-            if self.disk.capacity.is_some() && !self.has_journals() {
+            if self.directories[FIRST].disk.capacity.is_some() && !self.has_journals() {
                 self.workload.excuse_commands(self.now);
             }
             check(self.workload.check_prompt(self.now))?;
@@ -233,26 +226,28 @@ impl World {
         Ok(())
     }
 
-    /// Whether every shard has found room for a journal since it started, and for its name.
+    /// Whether every shard beside the metadata has found room for a journal since it started, and
+    /// for its name.
     fn has_journals(&self) -> bool {
+        let disk = &self.directories[FIRST].disk;
         let bytes = self.geometry.limits.journal_file_bytes;
         // One alone never comes free: the next is begun before.
         let has = |shard: ShardId| {
             let made = |slot: &u16| {
-                let len = self.disk.len(Name::Journal(JournalFile { shard, slot: *slot }));
+                let len = disk.len(Name::Journal(JournalFile { shard, slot: *slot }));
                 len == Some(bytes)
             };
             (0..self.geometry.limits.journal_files).filter(made).count() >= 2
         };
-        let named = !self.hosts.iter().any(|host| host.manifest_refused);
+        let mut hosts = self.hosts.iter().step_by(usize::from(self.directories.count()));
         // Without room for a word in the manifest no journal file comes free.
-        named
-            && self.disk.free() >= ONE_APPEND
-            && (0..self.hosts.len() as u16).map(ShardId).all(has)
+        disk.free() >= ONE_APPEND
+            && hosts.all(|host| !host.manifest_refused && has(host.shard.id()))
     }
 
     /// Stops the broker as an operator does.
     fn stop(&mut self) -> Step<End> {
+        self.is_stopping = true;
         for shard in (0..self.hosts.len() as u16).map(ShardId) {
             let ticket = Ticket(DIRECT + u64::from(shard.0));
             self.arrive(shard, Event::Stop(ticket), Vec::new());
@@ -260,7 +255,8 @@ impl World {
         let until = self.now + PATIENCE;
         while self.hosts.iter().any(|host| !host.stopped) {
             if self.now > until {
-                let quiet = self.restart_at.is_none() && self.disk.capacity.is_none();
+                let has_room = self.directories.used().all(|one| one.disk.capacity.is_none());
+                let quiet = self.restart_at.is_none() && has_room;
                 return if quiet { broken("it does not stop") } else { Ok(End::Sudden) };
             }
             self.advance()?;
@@ -273,19 +269,27 @@ impl World {
     /// Everything in memory is gone, and what the disk had not made durable, perhaps.
     fn end(&mut self, end: End) {
         self.trace.note(self.now, "end", &[u64::from(self.model.start)], &end);
-        if self.rng.crash.one_in(3) {
-            self.disk.kill(&mut self.rng.disk);
-        } else {
-            self.disk.cut_power(&mut self.rng.disk);
+        let is_killed = self.rng.crash.one_in(3);
+        for directory in self.directories.all_mut() {
+            let disk = &mut directory.disk;
+            if is_killed {
+                disk.kill(&mut self.rng.disk);
+            } else {
+                disk.cut_power(&mut self.rng.disk);
+            }
+            disk.capacity = disk.capacity.filter(|_| self.rng.faults.one_in(2));
+            directory.barrier_failed = false;
+        }
+        for on in self.directories.indexes() {
+            self.directories[on].is_clean = end == End::Clean;
         }
         self.queue = BTreeMap::new();
         self.lines = BTreeMap::new();
         self.hosts = Vec::new();
         self.restart_at = None;
-        self.barrier_failed = false;
+        self.is_stopping = false;
         self.told_of_loss.clear();
         (self.model.excuses.lost, self.model.excuses.groups) = (false, false);
-        self.disk.capacity = self.disk.capacity.filter(|_| self.rng.faults.one_in(2));
         self.workload.restart(&mut self.model);
         self.model.restart(end == End::Clean, self.model.start + 1);
         if self.rng.crash.one_in(2) {
@@ -307,63 +311,5 @@ impl World {
             }
         }
         Ok(())
-    }
-
-    /// Whether all records of a segment are deleted: the next one starts where the log does, or
-    /// before.
-    fn is_deleted(&self, segment: SegmentId) -> bool {
-        let start = self.model.start_of(segment.partition);
-        self.disk.names().any(|name| match name {
-            Name::Segment(next) => {
-                let follows = next.partition == segment.partition && next.base > segment.base;
-                follows && next.base.0 <= start
-            }
-            _ => false,
-        })
-    }
-
-    /// Whether a segment may just have been replaced by a cleaned one.
-    fn is_compacted(&self, segment: SegmentId) -> bool {
-        let topic = self.model.topics.get(&segment.partition.topic);
-        topic.is_some_and(|topic| topic.apart || topic.compacted.is_some())
-    }
-
-    /// Whether a segment was cut off: one of a later generation has its offsets.
-    fn is_cut_off(&self, segment: SegmentId) -> bool {
-        self.disk.names().any(|name| match name {
-            Name::Segment(other) => {
-                let before = other.partition == segment.partition && other.base <= segment.base;
-                before && other.generation.cut > segment.generation.cut
-            }
-            _ => false,
-        })
-    }
-
-    /// Nothing is left on the disk that no start will use.
-    fn check_leftovers(&mut self) -> Step<()> {
-        let start = self.model.start;
-        for name in self.disk.names() {
-            let wanted = match name {
-                Name::Manifest(manifest) => manifest.start == start,
-                Name::Journal(file) => file.slot < self.geometry.limits.journal_files,
-                Name::Rescue(_) => false,
-                // Where records go by themselves, some may just have gone.
-                Name::Segment(segment) if self.model.lets_go(segment.partition) => true,
-                Name::Segment(segment) | Name::Index(segment) if self.is_compacted(segment) => true,
-                Name::Segment(segment) if self.is_deleted(segment) => false,
-                Name::Segment(segment) if self.is_cut_off(segment) => false,
-                _ => name.partition().is_none_or(|partition| {
-                    partition == TopicPartition::METADATA
-                        || self.model.state(partition) == TopicState::Live
-                }),
-            };
-            if !wanted {
-                return broken(format!("{name:?} is left over"));
-            }
-        }
-        match self.disk.orphans.first() {
-            Some(topic) => broken(format!("{topic} is an orphan")),
-            None => Ok(()),
-        }
     }
 }

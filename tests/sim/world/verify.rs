@@ -212,7 +212,7 @@ impl World {
         let excuses = &self.model.excuses;
         match result {
             Err(AppendError::Busy) => Ok(()),
-            Err(AppendError::DiskFull) if excuses.full => Ok(()),
+            Err(AppendError::DiskFull) if excuses.full(partition) => Ok(()),
             Err(AppendError::Offline) if excuses.offline(partition) => Ok(()),
             other => broken(format!("{what}: {other:?}")),
         }

@@ -16,6 +16,8 @@ pub enum BootEffect {
     ListFiles,
     /// Which topics have a directory.
     ListTopics,
+    /// Which partitions of a topic have one.
+    ListPartitions(TopicId),
     /// Which segments a partition's directory holds, with the lengths of their files.
     ListSegments(TopicPartition),
     /// A whole manifest.
@@ -52,6 +54,10 @@ pub enum BootEffect {
     RemoveTopic(TopicId),
     /// Moves a directory that belongs to no known topic to `orphans/`.
     Orphan(TopicId),
+    /// Removes a copy that a move has not finished.
+    RemovePartition(TopicPartition),
+    /// Moves a partition to `orphans/` that is another directory's.
+    OrphanPartition(TopicPartition),
 }
 
 impl BootEffect {
@@ -61,6 +67,7 @@ impl BootEffect {
         match self {
             BootEffect::ListFiles
             | BootEffect::ListTopics
+            | BootEffect::ListPartitions(_)
             | BootEffect::ListSegments(_)
             | BootEffect::ReadManifest(_)
             | BootEffect::ReadEntries(..)
@@ -77,6 +84,8 @@ impl BootEffect {
             | BootEffect::RemoveRescue(_)
             | BootEffect::RemoveJournal(_)
             | BootEffect::RemoveTopic(_)
+            | BootEffect::RemovePartition(_)
+            | BootEffect::OrphanPartition(_)
             | BootEffect::Orphan(_) => true,
         }
     }
@@ -96,6 +105,8 @@ pub enum BootAnswer {
     },
     /// To `ListTopics`.
     Topics(Vec<TopicId>),
+    /// To `ListPartitions`.
+    Partitions(Vec<TopicPartition>),
     /// To `ListSegments`: with the lengths of their files, ascending; empty when there is none.
     Segments(Vec<(SegmentId, u64)>),
     /// To the reads.

@@ -17,7 +17,7 @@ use crate::io::setup::quorum_epoch;
 use crate::journal::entry::{EntryHead, EntryKind};
 use crate::journal::rescue;
 use crate::little_endian::length_of;
-use crate::metadata::record::{PartitionChange, Record};
+use crate::metadata::record::{Broker, PartitionChange, Record};
 use crate::metadata::{Controller, batch, first_state};
 use crate::position::{Boundary, LogVersion};
 use crate::record::BatchHeader;
@@ -39,6 +39,9 @@ impl Recovered {
 impl Settle {
     /// Gives all partitions new epochs.
     pub(super) fn give_epochs(&mut self, plan: &BootPlan) -> Result<Vec<BootEffect>, BootRefusal> {
+        if self.metadata_log().is_none() {
+            return self.rescue(plan, &[]);
+        }
         let partitions = self.image().topics().flat_map(|topic| topic.partitions_from(0));
         let epochs = partitions.filter_map(|one| self.next_epoch(plan, one));
         // Those that an earlier Corelog did not have.
@@ -62,9 +65,11 @@ impl Settle {
         let latest = self.logs().get(&partition).map_or(LeaderEpoch(-1), Recovered::latest_epoch);
         if latest <= epochs.leader && plan.least_epoch <= epochs.leader.next() {
             let leader = Some(plan.broker.id);
-            return Some(Record::PartitionChange(PartitionChange { topic: id, index, leader }));
+            let change = PartitionChange { topic: id, index, leader, directory: None };
+            return Some(Record::PartitionChange(change));
         }
-        let mut state = first_state(plan.broker, id, index);
+        let directory = self.image().directory(partition).unwrap_or(plan.broker.directory);
+        let mut state = first_state(Broker { directory, ..plan.broker }, id, index);
         state.leader_epoch = latest.next().max(plan.least_epoch);
         state.partition_epoch = epochs.partition.saturating_add(1);
         Some(Record::Partition(state))

@@ -1,6 +1,6 @@
 //! The metadata partition, recovered before all others: it tells which topics there are.
 
-use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use corelog_mem::SlabSlice;
 
@@ -9,12 +9,12 @@ use crate::boot::inventory::Inventory;
 use crate::boot::partitions::{LogState, Replayed};
 use crate::boot::{BootPlan, BootRefusal, Phase, Progress};
 use crate::file::SegmentId;
-use crate::id::{Offset, TopicId, TopicPartition};
+use crate::id::{Offset, TopicPartition};
 use crate::log::LogImage;
-use crate::metadata::{Controller, Image, Record, batch};
+use crate::metadata::{Controller, Image, batch};
 use crate::position::{Boundary, Position, SegmentEnd};
+use crate::record::BatchHeader;
 use crate::record::batch::{HEADER_LEN, stamp};
-use crate::record::{BatchHeader, records};
 
 /// Bytes of the log that are read in one go, unless a batch is larger.
 const READ_AT_ONCE: u32 = 1 << 20;
@@ -22,16 +22,16 @@ const READ_AT_ONCE: u32 = 1 << 20;
 /// The metadata, and the log that holds it.
 #[derive(Debug)]
 pub(super) struct Loaded {
-    pub(super) log: LogImage,
-    pub(super) image: Image,
-    /// Topics that were deleted.
-    pub(super) removed: BTreeSet<TopicId>,
+    /// `None` when it is in another directory.
+    pub(super) log: Option<LogImage>,
+    pub(super) image: Arc<Image>,
 }
 
 /// The metadata partition being read.
 #[derive(Debug)]
 pub(super) struct LoadMetadata {
-    loaded: Loaded,
+    log: LogImage,
+    image: Image,
     /// Where the next batch starts.
     next: Boundary,
     /// Bytes that are read next; grows only for a batch that is known to be so long.
@@ -53,13 +53,13 @@ pub(super) fn start(
         LogState::Offline { why, .. } => return Err(BootRefusal::Metadata(why.to_string())),
     };
     let first = log.segments.first().map_or(Offset::ZERO, |segment| segment.base);
-    let (image, removed) = (Image::default(), BTreeSet::new());
     let mut load = LoadMetadata {
-        loaded: Loaded { log, image, removed },
+        log,
+        image: Image::default(),
         next: Boundary { offset: first, position: Position::start_of(first) },
         asked: READ_AT_ONCE,
     };
-    let wanted = if load.loaded.log.end == Boundary::default() {
+    let wanted = if load.log.end == Boundary::default() {
         load.bootstrap(plan).map_err(BootRefusal::Metadata)?
     } else {
         Vec::new()
@@ -77,12 +77,12 @@ impl LoadMetadata {
         let epoch = crate::io::setup::quorum_epoch(plan.start);
         stamp(&mut bytes, Offset::ZERO, epoch);
         let header = BatchHeader::parse(&bytes).map_err(|error| error.to_string())?;
-        batch::load(&mut self.loaded.image, &header, &bytes)?;
-        self.loaded.log.take_batch(&header, &bytes, Position::default());
+        batch::load(&mut self.image, &header, &bytes)?;
+        self.log.take_batch(&header, &bytes, Position::default());
         let position = Position { segment: Offset::ZERO, at: bytes.len() as u64 };
-        self.loaded.log.end = Boundary { offset: header.next_offset(), position };
-        self.loaded.log.synced = position;
-        self.next = self.loaded.log.end;
+        self.log.end = Boundary { offset: header.next_offset(), position };
+        self.log.synced = position;
+        self.next = self.log.end;
         Ok(vec![BootEffect::WriteSegment(self.segment(), 0, SlabSlice::padded(&bytes))])
     }
 
@@ -96,20 +96,16 @@ impl LoadMetadata {
             }
         }
         self.skip_ends();
-        if self.next.position >= self.loaded.log.end.position {
-            let empty = Loaded {
-                log: LogImage::empty(self.loaded.log.version),
-                image: Image::default(),
-                removed: BTreeSet::new(),
-            };
-            return Ok(Progress::Over(std::mem::replace(&mut self.loaded, empty)));
+        if self.next.position >= self.log.end.position {
+            let (log, image) = (Some(self.log.clone()), Arc::new(std::mem::take(&mut self.image)));
+            return Ok(Progress::Over(Loaded { log, image }));
         }
         let at = self.next.position.at;
         Ok(Progress::More(vec![BootEffect::ReadSegment(self.segment(), at, self.asked)]))
     }
 
     fn segment(&self) -> SegmentId {
-        self.loaded.log.segment_id(TopicPartition::METADATA, self.next.position.segment)
+        self.log.segment_id(TopicPartition::METADATA, self.next.position.segment)
     }
 
     /// Goes on to the next segment at the end of one.
@@ -121,14 +117,14 @@ impl LoadMetadata {
     }
 
     fn segment_end(&self) -> Option<SegmentEnd> {
-        let segments = &self.loaded.log.segments;
+        let segments = &self.log.segments;
         segments.iter().find(|segment| segment.base == self.next.position.segment)?.end
     }
 
     /// Takes in the whole batches of a read. Each read brings one, or tells how long the one is
     /// that it does not hold whole: otherwise the log is damaged, and no further read would help.
     fn take(&mut self, bytes: &[u8]) -> Result<(), String> {
-        let end = self.segment_end().map_or(self.loaded.log.end.position.at, |end| end.bytes);
+        let end = self.segment_end().map_or(self.log.end.position.at, |end| end.bytes);
         let mut at = 0;
         while self.next.position.at < end {
             let rest = bytes.get(at..).unwrap_or_default();
@@ -145,8 +141,7 @@ impl LoadMetadata {
                 self.asked = self.asked.max(larger);
                 return Ok(());
             };
-            self.note_removals(&header, batch);
-            let loaded = batch::load(&mut self.loaded.image, &header, batch);
+            let loaded = batch::load(&mut self.image, &header, batch);
             loaded.map_err(|why| self.damaged(&why))?;
             at += header.total_len();
             let position = self.next.position.plus(header.total_len() as u64);
@@ -166,16 +161,6 @@ impl LoadMetadata {
             return Err(self.damaged(&format!("a batch of {len} bytes, where {left} are left")));
         }
         Ok(())
-    }
-
-    fn note_removals(&mut self, header: &BatchHeader, batch: &[u8]) {
-        let limit = crate::record::compress::MAX_DECOMPRESSED;
-        let Ok(records) = records::Records::open(header, batch, limit) else { return };
-        for record in records.iter().flatten() {
-            if let Ok(Record::RemoveTopic(id)) = Record::decode(record.value.unwrap_or_default()) {
-                self.loaded.removed.insert(id);
-            }
-        }
     }
 
     fn damaged(&self, why: &dyn std::fmt::Display) -> String {

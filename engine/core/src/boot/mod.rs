@@ -11,6 +11,7 @@
 //! - `rescan`: partitions whose manifest is lost, from their segments
 //! - `epochs`: the leader epochs of this start
 //! - `settle`: what replaces all that, and what is removed
+//! - `strays`: topics and partitions that do not belong into the directory
 //!
 //! [`BootEffect`]: effect::BootEffect
 
@@ -27,6 +28,7 @@ mod replay;
 mod report;
 mod rescan;
 mod settle;
+mod strays;
 #[cfg(test)]
 mod tests;
 
@@ -34,16 +36,17 @@ use std::sync::Arc;
 
 use crate::boot::effect::{BootAnswer, BootStep};
 use crate::boot::inventory::{Inventory, Reading};
-use crate::boot::metadata::LoadMetadata;
+use crate::boot::metadata::{LoadMetadata, Loaded};
 use crate::boot::partitions::Partitions;
 use crate::boot::rescan::Rescan;
 use crate::boot::settle::Settle;
-use crate::id::{LeaderEpoch, Timestamp};
+use crate::id::{DirectoryIndex, LeaderEpoch, Timestamp};
 use crate::io::setup::{ShardLimits, ShardSetup};
 use crate::journal::commit::Incarnation;
 use crate::log::LogConfig;
 use crate::metadata::Image;
-use crate::metadata::record::Broker;
+use crate::metadata::record::{Broker, DirectoryId};
+use crate::placement::Placement;
 
 pub use replay::{Offline, Verdict};
 pub use report::{BootRefusal, BootReport};
@@ -62,6 +65,12 @@ pub struct BootPlan {
     pub limits: ShardLimits,
     /// How logs are kept unless their topic says otherwise.
     pub defaults: Arc<LogConfig>,
+    /// The directories in use; the first has the metadata.
+    pub directories: Arc<[DirectoryId]>,
+    /// Which of them is recovered.
+    pub role: Role,
+    /// Directories that the operator has given up: their partitions begin anew, empty.
+    pub lost: Vec<DirectoryId>,
     /// This broker, as metadata records name it.
     pub broker: Broker,
     /// No partition may have a lower leader epoch: clients were told of all below it.
@@ -72,10 +81,34 @@ pub struct BootPlan {
     pub features: Vec<(&'static str, i16)>,
 }
 
+/// What a directory has.
+#[derive(Clone, Debug)]
+pub enum Role {
+    /// The metadata, and partitions. It is recovered first.
+    Metadata,
+    /// Partitions alone: those that these metadata say.
+    Data(DirectoryIndex, Arc<Image>),
+}
+
+impl BootPlan {
+    /// The directory that is recovered.
+    #[must_use]
+    pub fn directory(&self) -> DirectoryIndex {
+        match self.role {
+            Role::Metadata => DirectoryIndex::METADATA,
+            Role::Data(directory, _) => directory,
+        }
+    }
+
+    fn placement(&self, image: &Arc<Image>) -> Placement {
+        Placement::new(self.incarnations.len() as u16, self.directories.clone(), image.clone())
+    }
+}
+
 /// All is durable and known.
 #[derive(Debug)]
 pub struct Recovered {
-    /// The shards, in order of their ids.
+    /// The shards of the directory, in order of their ids.
     pub shards: Vec<ShardSetup>,
     /// The metadata.
     pub image: Arc<Image>,
@@ -190,6 +223,10 @@ impl Boot {
         &mut self,
         mut inventory: Inventory,
     ) -> Result<(Phase, Vec<effect::BootEffect>), BootRefusal> {
+        if let Role::Data(_, image) = &self.plan.role {
+            let loaded = Loaded { log: None, image: image.clone() };
+            return Ok((rescan::start(loaded, inventory, &self.plan), Vec::new()));
+        }
         let log = inventory.take_metadata(&self.plan)?;
         Ok((Phase::MetadataLog(log, inventory), Vec::new()))
     }

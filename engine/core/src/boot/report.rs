@@ -5,6 +5,7 @@ use std::fmt;
 use crate::file::{JournalFile, ManifestName, Newer};
 use crate::id::{ShardId, TopicPartition};
 use crate::journal::scan::Damage;
+use crate::metadata::record::DirectoryId;
 
 /// What recovery found and did.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -25,6 +26,27 @@ pub struct BootReport {
     pub orphaned_segments: usize,
     /// Partitions that are not served, and why.
     pub offline: Vec<(TopicPartition, String)>,
+    /// Partitions that are kept in `orphans/`, since they are another directory's.
+    pub orphaned_partitions: usize,
+    /// Directories that are neither in use nor given up, and how many partitions they have.
+    pub absent: Vec<(DirectoryId, u64)>,
+}
+
+impl BootReport {
+    /// Adds that of another directory.
+    pub fn add(&mut self, other: BootReport) {
+        self.partitions += other.partitions;
+        self.replayed_entries += other.replayed_entries;
+        self.written_bytes += other.written_bytes;
+        self.unknown_entries += other.unknown_entries;
+        self.rescanned += other.rescanned;
+        self.removed_segments += other.removed_segments;
+        self.orphaned_segments += other.orphaned_segments;
+        self.offline.extend(other.offline);
+        self.orphaned_partitions += other.orphaned_partitions;
+        // All go by the same metadata.
+        self.absent = other.absent;
+    }
 }
 
 /// Why a directory is not served.

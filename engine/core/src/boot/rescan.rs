@@ -11,6 +11,7 @@ use crate::boot::metadata::Loaded;
 use crate::boot::partitions::{Partitions, Work};
 use crate::boot::replay::{Offline, Replay};
 use crate::boot::settle::Settle;
+use crate::boot::strays::Strays;
 use crate::boot::{BootPlan, Phase, Progress};
 use crate::file::{RescueFile, SegmentGeneration, SegmentId};
 use crate::id::{Offset, TopicPartition};
@@ -72,22 +73,21 @@ pub(super) struct Rescan {
 /// Starts with those partitions that no manifest knows although one is lost, and those that an
 /// earlier start had lost; with all others, what the manifests say stands.
 pub(super) fn start(loaded: Loaded, mut inventory: Inventory, plan: &BootPlan) -> Phase {
+    let strays = Strays::new(plan.directory(), &inventory);
     let mut states = std::mem::take(&mut inventory.states);
     let entries = std::mem::take(&mut inventory.entries);
     let (whole, damaged) = (inventory.whole, inventory.damaged.clone());
     let was_lost = std::mem::take(&mut inventory.lost);
-    let settle = Settle::new(loaded, inventory);
+    let settle = Settle::new(plan, loaded, inventory, strays);
     let mut lost = VecDeque::new();
     let mut known = BTreeMap::new();
-    for topic in settle.image().topics() {
-        for partition in topic.partitions_from(0) {
-            match states.remove(&partition) {
-                Some(state) => _ = known.insert(partition, state),
-                None if whole == Manifests::Lost || was_lost.contains(&partition) => {
-                    lost.push_back(partition);
-                }
-                None => {}
+    for partition in settle.partitions() {
+        match states.remove(&partition) {
+            Some(state) => _ = known.insert(partition, state),
+            None if whole == Manifests::Lost || was_lost.contains(&partition) => {
+                lost.push_back(partition);
             }
+            None => {}
         }
     }
     let version = LogVersion { start: plan.start, change: 0 };
@@ -172,11 +172,9 @@ impl Rescan {
         settle.note_rescanned(self.rescanned.len());
         let mut entries = std::mem::take(&mut self.entries);
         let mut works = Vec::new();
-        for topic in settle.image().topics() {
-            for partition in topic.partitions_from(0) {
-                let entries = entries.remove(&partition).unwrap_or_default();
-                works.push(self.work(partition, entries));
-            }
+        for partition in settle.partitions() {
+            let entries = entries.remove(&partition).unwrap_or_default();
+            works.push(self.work(partition, entries));
         }
         settle.skip_unknown(&entries);
         Some((Partitions::new(works), settle))

@@ -2,7 +2,7 @@
 //! one barrier; then the manifests of this start, and only when all of them are durable, what they
 //! replace is removed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -12,9 +12,10 @@ use crate::boot::manifest::snapshot;
 use crate::boot::metadata::Loaded;
 use crate::boot::partitions::{LogState, Replayed, payload, read_entry};
 use crate::boot::replay::Offline;
+use crate::boot::strays::Strays;
 use crate::boot::{BootPlan, BootRefusal, BootReport, Progress};
 use crate::file::{JournalFile, ManifestName, RescueFile};
-use crate::id::{ShardId, TopicId, TopicPartition};
+use crate::id::{DirectoryIndex, ShardId, TopicPartition};
 use crate::io::event::{Adopted, Health};
 use crate::io::setup::{ShardSetup, quorum_epoch};
 use crate::journal::commit::Seq;
@@ -25,7 +26,7 @@ use crate::log::{Compaction, LogConfig, LogImage, ManifestEntry, Retention};
 use crate::manifest::parts::Part;
 use crate::manifest::record::{Header, Record};
 use crate::metadata::{self, Controller, Image};
-use crate::placement::owner;
+use crate::placement::Placement;
 use crate::position::LogVersion;
 
 #[derive(Debug)]
@@ -41,7 +42,7 @@ pub(super) enum Stage {
     Manifests(Bound<TopicPartition>),
     Listing,
     Removing,
-    Over,
+    Strays,
 }
 
 #[derive(Debug)]
@@ -74,7 +75,11 @@ type Unplaced = (TopicPartition, Vec<FoundEntry>);
 #[derive(Debug)]
 pub(super) struct Settle {
     image: Arc<Image>,
-    removed: BTreeSet<TopicId>,
+    placement: Placement,
+    directory: DirectoryIndex,
+    /// Those of the directory.
+    shards: Vec<ShardId>,
+    strays: Strays,
     logs: BTreeMap<TopicPartition, Recovered>,
     journals: Vec<(JournalFile, u64)>,
     manifests: Vec<ManifestName>,
@@ -97,12 +102,21 @@ pub(super) struct Settle {
 }
 
 impl Settle {
-    pub(super) fn new(loaded: Loaded, inventory: Inventory) -> Settle {
-        let metadata = Recovered::Online(loaded.log);
+    pub(super) fn new(
+        plan: &BootPlan,
+        loaded: Loaded,
+        inventory: Inventory,
+        strays: Strays,
+    ) -> Settle {
+        let metadata = loaded.log.map(|log| (TopicPartition::METADATA, Recovered::Online(log)));
+        let (placement, directory) = (plan.placement(&loaded.image), plan.directory());
         Settle {
-            image: Arc::new(loaded.image),
-            removed: loaded.removed,
-            logs: BTreeMap::from([(TopicPartition::METADATA, metadata)]),
+            image: loaded.image,
+            shards: placement.shards_of(directory).collect(),
+            placement,
+            directory,
+            strays,
+            logs: BTreeMap::from_iter(metadata),
             journals: inventory.journals,
             manifests: inventory.manifests,
             rescues: inventory.rescues,
@@ -116,6 +130,12 @@ impl Settle {
             manifest_bytes: Vec::new(),
             stage: Stage::Epochs,
         }
+    }
+
+    /// The partitions of the directory, but for the metadata.
+    pub(super) fn partitions(&self) -> impl Iterator<Item = TopicPartition> {
+        let all = self.image.topics().flat_map(|topic| topic.partitions_from(0));
+        all.filter(|partition| self.placement.directory(*partition) == Some(self.directory))
     }
 
     /// Takes in replayed partitions.
@@ -137,7 +157,8 @@ impl Settle {
 
     /// Counts those of these entries that belong to no topic, not even a deleted one.
     pub(super) fn skip_unknown(&mut self, entries: &BTreeMap<TopicPartition, Vec<FoundEntry>>) {
-        self.unknown_entries = count_unknown(entries, &self.removed);
+        let is_known = |of: TopicPartition| self.image.has(of) || self.image.was_removed(of.topic);
+        self.unknown_entries = count_unknown(entries, is_known);
     }
 
     /// So many partitions were made anew from their segments.
@@ -187,12 +208,12 @@ impl Settle {
                 vec![BootEffect::ListTopics]
             }
             Stage::Removing => {
-                self.stage = Stage::Over;
+                self.stage = Stage::Strays;
                 self.removals(plan, answers)
             }
-            Stage::Over => {
-                self.stage = Stage::Over;
-                Vec::new()
+            Stage::Strays => {
+                self.stage = Stage::Strays;
+                self.strays.step(&self.placement, answers)
             }
         };
         Ok(if wanted.is_empty() { Progress::Over(()) } else { Progress::More(wanted) })
@@ -222,7 +243,7 @@ impl Settle {
         }
         let Some((partition, entries)) = self.unplaced.pop() else {
             self.stage = Stage::Manifests(Bound::Unbounded);
-            self.manifest_bytes = vec![0; plan.incarnations.len()];
+            self.manifest_bytes = vec![0; self.shards.len()];
             return Ok(vec![BootEffect::Barrier]);
         };
         let reads = entries.iter().map(read_entry).collect();
@@ -254,21 +275,20 @@ impl Settle {
 
     /// Rescue files of a shard's partitions that stay.
     fn named_of(&self, plan: &BootPlan, shard: ShardId) -> impl Iterator<Item = (RescueFile, u64)> {
-        let shards = plan.incarnations.len() as u16;
         let named = self.named.iter().map(|(file, bytes)| (*file, *bytes));
         named.filter(move |(file, _)| {
-            owner(file.partition, shards) == shard && !self.is_spent(plan, *file)
+            self.placement.owner_in(self.directory, file.partition) == shard
+                && !self.is_spent(plan, *file)
         })
     }
 
     /// The next part of each manifest, until all logs are in them.
     fn new_manifests(&mut self, plan: &BootPlan, from: Bound<TopicPartition>) -> Vec<BootEffect> {
-        let shards = plan.incarnations.len() as u16;
         let version = LogVersion { start: plan.start, change: 0 };
         let mut parts = self.begin_parts(plan);
         let mut next = None;
         for (partition, log) in self.logs.range_mut((from, Bound::Unbounded)) {
-            let part = &mut parts[usize::from(owner(*partition, shards).0)];
+            let part = &mut parts[place(&self.shards, self.placement.owner(*partition))];
             if part.is_full() {
                 next = Some(*partition);
                 break;
@@ -277,12 +297,12 @@ impl Settle {
         }
         self.stage = next.map_or(Stage::Listing, |next| Stage::Manifests(Bound::Included(next)));
         if next.is_none() {
-            for (shard, part) in (0..).map(ShardId).zip(&mut parts) {
+            for (shard, part) in self.shards.iter().copied().zip(&mut parts) {
                 self.names(plan, shard).into_iter().for_each(|name| part.record(name));
                 part.record(Record::Needed(Seq(1)));
             }
         }
-        let parts = (0..).map(ShardId).zip(parts).zip(&mut self.manifest_bytes);
+        let parts = self.shards.iter().copied().zip(parts).zip(&mut self.manifest_bytes);
         let told = parts.filter(|((_, part), _)| !part.is_empty());
         let effects = told.map(|((shard, part), written)| {
             let (name, bytes) = (ManifestName { start: plan.start, shard }, part.finish());
@@ -298,12 +318,11 @@ impl Settle {
 
     /// A part for each manifest; the first begins with its header.
     fn begin_parts(&self, plan: &BootPlan) -> Vec<Part> {
-        let shards = plan.incarnations.len() as u16;
-        let incarnations = (0..).map(ShardId).zip(&plan.incarnations).zip(&self.manifest_bytes);
-        let parts = incarnations.map(|((shard, incarnation), written)| {
+        let shards = self.shards.len() as u16;
+        let parts = self.shards.iter().zip(&self.manifest_bytes).map(|(&shard, written)| {
             let mut part = Part::new(plan.limits.manifest);
             if *written == 0 {
-                let incarnation = *incarnation;
+                let incarnation = plan.incarnations[usize::from(shard.0)];
                 let header = Header { start: plan.start, shard, shards, incarnation };
                 part.record(Record::Header(header));
             }
@@ -317,36 +336,22 @@ impl Settle {
         let manifests = self.manifests.iter().filter(|name| name.start != plan.start);
         effects.extend(manifests.map(|name| BootEffect::RemoveManifest(*name)));
         for (file, len) in &self.journals {
-            if !is_reusable(plan, *file, *len) {
+            if !self.shards.contains(&file.shard) || !is_reusable(plan, *file, *len) {
                 effects.push(BootEffect::RemoveJournal(*file));
             }
         }
         let spent = self.rescues.iter().filter(|file| self.is_spent(plan, **file));
         effects.extend(spent.map(|file| BootEffect::RemoveRescue(*file)));
-        for answer in answers {
-            let BootAnswer::Topics(topics) = answer else { continue };
-            effects.extend(topics.iter().filter_map(|topic| self.stray(*topic)));
-        }
+        effects.extend(self.strays.step(&self.placement, answers));
         effects
     }
 
     /// Whether what a rescue file holds is in segments now, or in a newer one, or is nobody's.
     fn is_spent(&self, plan: &BootPlan, file: RescueFile) -> bool {
         let known = self.logs.contains_key(&file.partition);
-        let deleted = self.removed.contains(&file.partition.topic);
+        let deleted = self.image.was_removed(file.partition.topic);
         let taken_over = known && file.start != plan.start && !self.damaged.contains_key(&file);
         taken_over || deleted
-    }
-
-    /// What becomes of a directory that belongs to no topic.
-    fn stray(&self, topic: TopicId) -> Option<BootEffect> {
-        if topic == TopicId::METADATA || self.image.topic_by_id(topic).is_some() {
-            None
-        } else if self.removed.contains(&topic) {
-            Some(BootEffect::RemoveTopic(topic))
-        } else {
-            Some(BootEffect::Orphan(topic))
-        }
     }
 
     /// The shards of this start.
@@ -355,9 +360,12 @@ impl Settle {
         plan: &BootPlan,
         report: &mut BootReport,
     ) -> (Vec<ShardSetup>, Arc<Image>) {
-        let shards = plan.incarnations.len() as u16;
-        let mut setups: Vec<ShardSetup> =
-            (0..shards).map(|shard| self.setup(plan, ShardId(shard))).collect();
+        let mut setups: Vec<_> = self.shards.iter().map(|id| self.setup(plan, *id)).collect();
+        let directories = self.image.directories().iter().map(|(id, count)| (*id, *count));
+        report.absent = directories
+            .filter(|(id, _)| !plan.directories.contains(id) && !plan.lost.contains(id))
+            .collect();
+        report.orphaned_partitions = self.strays.orphaned;
         report.unknown_entries = self.unknown_entries;
         report.rescanned = self.rescanned;
         for (partition, log) in self.logs {
@@ -381,7 +389,7 @@ impl Settle {
                 }
             };
             let adopted = Adopted { partition, log, config, epoch, health, entry };
-            setups[usize::from(owner(partition, shards).0)].partitions.push(adopted);
+            setups[place(&self.shards, self.placement.owner(partition))].partitions.push(adopted);
         }
         (setups, self.image)
     }
@@ -393,11 +401,13 @@ impl Settle {
         ShardSetup {
             id,
             shards: plan.incarnations.len() as u16,
+            directories: plan.directories.clone(),
+            lost: plan.lost.clone(),
             start: plan.start,
             incarnation: plan.incarnations[usize::from(id.0)],
             formatted: reusable.map(|(file, _)| FileSlot(file.slot)).collect(),
             rescues: self.named_of(plan, id).collect(),
-            manifest_bytes: self.manifest_bytes[usize::from(id.0)],
+            manifest_bytes: self.manifest_bytes[place(&self.shards, id)],
             limits: plan.limits.clone(),
             defaults: plan.defaults.clone(),
             partitions: Vec::new(),
@@ -407,12 +417,15 @@ impl Settle {
     }
 }
 
+/// Which of these shards one is.
+fn place(shards: &[ShardId], shard: ShardId) -> usize {
+    shards.partition_point(|other| *other < shard)
+}
+
 /// Whether a journal file of an earlier start serves this one as it is: what it holds is stale once
 /// the new manifests are durable.
 fn is_reusable(plan: &BootPlan, file: JournalFile, len: u64) -> bool {
-    usize::from(file.shard.0) < plan.incarnations.len()
-        && file.slot < plan.limits.journal_files
-        && len == plan.limits.journal_file_bytes
+    file.slot < plan.limits.journal_files && len == plan.limits.journal_file_bytes
 }
 
 fn config_of(
@@ -432,11 +445,11 @@ fn config_of(
     }
 }
 
-/// Entries of no topic that ever was, as far as the metadata partition says.
+/// Entries of no partition that ever was.
 pub(super) fn count_unknown(
     entries: &BTreeMap<TopicPartition, Vec<FoundEntry>>,
-    removed: &BTreeSet<TopicId>,
+    is_known: impl Fn(TopicPartition) -> bool,
 ) -> usize {
-    let unknown = entries.iter().filter(|(partition, _)| !removed.contains(&partition.topic));
+    let unknown = entries.iter().filter(|(partition, _)| !is_known(**partition));
     unknown.map(|(_, entries)| entries.len()).sum()
 }

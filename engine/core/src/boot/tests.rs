@@ -1,7 +1,5 @@
 //! The table of entries in docs/storage.md, row by row, and recovery of whole partitions.
 
-use std::collections::BTreeSet;
-
 use bytes::Bytes;
 use corelog_mem::BLOCK;
 
@@ -323,7 +321,7 @@ fn the_entry_table_topics_that_are_no_more() {
     for (name, left, expected) in rows {
         let left: Vec<(TopicPartition, usize)> = left;
         let entries = left.into_iter().map(|(partition, count)| (partition, vec![entry; count]));
-        let counted = count_unknown(&entries.collect(), &BTreeSet::from([deleted]));
+        let counted = count_unknown(&entries.collect(), |of| of.topic == deleted);
         assert_eq!(counted, expected, "{name}");
     }
 }

@@ -1,6 +1,8 @@
 //! What coordinators want of others: markers on partitions of any shard, and producer ids of the
 //! controller.
 
+use std::collections::BTreeMap;
+
 use crate::coordinate::{Coordinator, Coordinators, Output};
 use crate::id::{CallId, ShardId, TopicPartition};
 use crate::io::context::Context;
@@ -9,7 +11,6 @@ use crate::io::request::{Append, AppendError, MetadataError};
 use crate::metadata::command::PRODUCER_ID_BLOCK;
 use crate::metadata::{Command, Outcome};
 use crate::partition::Partitions;
-use crate::placement::owner;
 use crate::storage::LogSlot;
 use crate::transaction::coordinator::{Marked, Markers};
 use crate::transaction::state::TransactionalId;
@@ -33,9 +34,11 @@ impl<C: Coordinator> Coordinators<C> {
             return;
         }
         let Markers { id, header, batch, decided, partitions } = markers;
-        for to in (0..self.shards).map(ShardId) {
-            let of_owner = partitions.iter().filter(|part| owner(**part, self.shards) == to);
-            let of_owner: Vec<TopicPartition> = of_owner.copied().collect();
+        let mut owners: BTreeMap<ShardId, Vec<TopicPartition>> = BTreeMap::new();
+        for partition in partitions.iter() {
+            owners.entry(cx.placement.owner(*partition)).or_default().push(*partition);
+        }
+        for (to, of_owner) in owners {
             for some in of_owner.chunks(MARKERS) {
                 let append = |partition: &TopicPartition| {
                     let append = Append::new(*partition, *header, batch.clone());

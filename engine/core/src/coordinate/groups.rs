@@ -119,7 +119,9 @@ impl From<group::Output> for Output {
 /// (`CoordinatorOperationExceptionHelper`).
 fn why(error: &AppendError) -> GroupError {
     match error {
-        AppendError::UnknownPartition | AppendError::Offline => GroupError::NotCoordinator,
+        AppendError::UnknownPartition | AppendError::Moved | AppendError::Offline => {
+            GroupError::NotCoordinator
+        }
         AppendError::Busy | AppendError::DiskFull => GroupError::CoordinatorNotAvailable,
         AppendError::TooLarge { .. }
         | AppendError::Misplaced { .. }

@@ -29,7 +29,6 @@ use crate::log::Log;
 use crate::map::Map;
 use crate::metadata::Image;
 use crate::partition::{Partitions, Waiter};
-use crate::placement::owner;
 use crate::record::TransactionEnd;
 use crate::storage::LogSlot;
 use backlog::Backlog;
@@ -48,7 +47,6 @@ const REQUESTS: usize = if cfg!(test) { 2 } else { 100 };
 #[derive(Debug)]
 pub(crate) struct Coordinators<C: Coordinator> {
     settings: C::Settings,
-    shards: u16,
     hosts: Map<LogSlot, Host<C>>,
     /// What has come while partitions were loaded, and is not attended to yet.
     backlog: Backlog<C::Request>,
@@ -113,10 +111,9 @@ impl<C: Coordinator> Host<C> {
 }
 
 impl<C: Coordinator> Coordinators<C> {
-    pub(crate) fn new(settings: C::Settings, shards: u16, image: &Arc<Image>) -> Coordinators<C> {
+    pub(crate) fn new(settings: C::Settings, image: &Arc<Image>) -> Coordinators<C> {
         Coordinators {
             settings,
-            shards,
             hosts: Map::default(),
             backlog: Backlog::default(),
             reads: Map::default(),
@@ -136,11 +133,27 @@ impl<C: Coordinator> Coordinators<C> {
     pub(crate) fn begin_all(&mut self, topic: &str, partitions: &Partitions, cx: &Context<'_>) {
         let topic = self.image.topic(topic).cloned();
         let all = topic.into_iter().flat_map(|topic| topic.partitions_from(0));
-        let shards = self.shards;
-        for partition in all.filter(|partition| owner(*partition, shards) == cx.shard) {
-            if let Some(slot) = partitions.online(partition) {
-                self.begin(slot, partition, partitions, cx.now);
-            }
+        all.for_each(|partition| self.begin_one(partition, partitions, cx));
+    }
+
+    /// The same for one partition, if it is this shard's.
+    pub(crate) fn begin_one(
+        &mut self,
+        of: TopicPartition,
+        partitions: &Partitions,
+        cx: &Context<'_>,
+    ) {
+        if let Some(slot) = partitions.online(of) {
+            self.begin(slot, of, partitions, cx.now);
+        }
+    }
+
+    /// A partition has come from another shard, whose coordinator may have counted further. No
+    /// shard takes a thousand requests in a microsecond.
+    pub(crate) fn take_over(&mut self, cx: &Context<'_>) {
+        self.next_asker = self.next_asker.max(cx.now.instant.0 * 1_000);
+        if cx.placement.image().version() > self.image.version() {
+            self.image = cx.placement.image().clone();
         }
     }
 

@@ -116,7 +116,9 @@ impl From<transaction::Output> for Output {
 /// (`TransactionStateManager.appendTransactionToLog`).
 fn why(error: &AppendError) -> TransactionError {
     match error {
-        AppendError::UnknownPartition | AppendError::Offline => TransactionError::NotCoordinator,
+        AppendError::UnknownPartition | AppendError::Moved | AppendError::Offline => {
+            TransactionError::NotCoordinator
+        }
         AppendError::Busy | AppendError::DiskFull => TransactionError::NotAvailable,
         AppendError::TooLarge { .. }
         | AppendError::Misplaced { .. }

@@ -10,15 +10,16 @@ use std::collections::BTreeSet;
 use crate::answers::Answers;
 use crate::id::{CallId, Instant, ShardId, Ticket, TopicPartition};
 use crate::io::context::Context;
+use crate::io::event::Health;
 use crate::io::message::{Answer, Call, Message};
 use crate::io::request::{
-    Append, AppendError, Appended, Described, FoundOffset, Lookup, Reply, Request,
+    Append, AppendError, Appended, Described, FoundOffset, Lookup, Move, Reply, Request,
 };
 use crate::log::ReadError;
 use crate::map::Map;
 use crate::metadata::Command;
-use crate::placement::owner;
-use calls::Calls;
+use crate::placement::Placement;
+use calls::{Calls, OpenCall};
 use delete::DeleteJoin;
 use fetch::FetchJoin;
 
@@ -28,6 +29,7 @@ enum Join {
     Produce(Answers<Result<Appended, AppendError>>),
     Lookup(LookupJoin),
     Describe(Answers<Result<Described, ReadError>>),
+    Move(Answers<Result<(), ReadError>>),
     Producers,
     Delete(DeleteJoin),
     Fetch(FetchJoin),
@@ -48,7 +50,6 @@ struct LookupJoin {
 /// The requests of a shard's connections that are not answered.
 #[derive(Debug)]
 pub(crate) struct Home {
-    shards: u16,
     joins: Map<Ticket, Join>,
     calls: Calls,
     /// Long polls and deletions by when they must be answered.
@@ -58,16 +59,24 @@ pub(crate) struct Home {
 impl Home {
     pub(crate) fn new(shards: u16) -> Home {
         let (joins, deadlines) = (Map::default(), BTreeSet::new());
-        Home { shards, joins, calls: Calls::new(shards), deadlines }
+        Home { joins, calls: Calls::new(shards), deadlines }
     }
 
     /// A connection asks for something.
-    pub(crate) fn on_request(&mut self, ticket: Ticket, request: Request, cx: &mut Context<'_>) {
+    pub(crate) fn on_request(
+        &mut self,
+        ticket: Ticket,
+        request: Request,
+        directories: &[Health],
+        cx: &mut Context<'_>,
+    ) {
         match request {
             Request::Produce(parts) => self.produce(ticket, parts, cx),
             Request::Fetch(fetch) => self.fetch(ticket, fetch, cx),
             Request::Lookup(parts) => self.look_up(ticket, parts, cx),
             Request::Describe(parts) => self.describe(ticket, &parts, cx),
+            Request::Move(parts) => self.move_partitions(ticket, &parts, cx),
+            Request::Directories => cx.reply(ticket, Reply::Directories(directories.to_vec())),
             Request::Producers(partition) => self.list_producers(ticket, partition, cx),
             Request::Delete(delete) => self.delete(ticket, &delete, cx),
             Request::Metadata(command) => self.command(ticket, command, cx),
@@ -86,7 +95,7 @@ impl Home {
         if parts.is_empty() {
             return cx.reply(ticket, Reply::Produce(Vec::new()));
         }
-        let owners = by_owner(parts.iter().map(|part| part.partition), self.shards);
+        let owners = by_owner(parts.iter().map(|part| part.partition), &cx.placement);
         self.joins.insert(ticket, Join::Produce(Answers::new(parts.len())));
         let mut parts: Vec<Option<Append>> = parts.into_iter().map(Some).collect();
         for (to, indexes) in owners {
@@ -119,10 +128,20 @@ impl Home {
         self.joins.insert(ticket, Join::Describe(Answers::new(parts.len())));
     }
 
+    fn move_partitions(&mut self, ticket: Ticket, parts: &[Move], cx: &mut Context<'_>) {
+        if parts.is_empty() {
+            return cx.reply(ticket, Reply::Move(Vec::new()));
+        }
+        for (to, id, asked) in self.split(ticket, parts, |part| part.partition, cx) {
+            self.calls.send(to, id, Call::Move(asked), cx);
+        }
+        self.joins.insert(ticket, Join::Move(Answers::new(parts.len())));
+    }
+
     fn list_producers(&mut self, ticket: Ticket, partition: TopicPartition, cx: &mut Context<'_>) {
         let id = self.calls.open(ticket, Vec::new(), cx);
         self.joins.insert(ticket, Join::Producers);
-        self.calls.send(owner(partition, self.shards), id, Call::Producers(partition), cx);
+        self.calls.send(cx.placement.owner(partition), id, Call::Producers(partition), cx);
     }
 
     /// What each owner is to be asked of a request, with a name for the call.
@@ -133,7 +152,7 @@ impl Home {
         partition: fn(&Q) -> TopicPartition,
         cx: &mut Context<'_>,
     ) -> Vec<(ShardId, CallId, Vec<Q>)> {
-        let owners = by_owner(parts.iter().map(partition), self.shards);
+        let owners = by_owner(parts.iter().map(partition), &cx.placement);
         let calls = owners.into_iter().map(|(to, indexes)| {
             let asked = indexes.iter().map(|index| parts[*index as usize]).collect();
             (to, self.calls.open(ticket, indexes, cx), asked)
@@ -155,7 +174,7 @@ impl Home {
         cx: &mut Context<'_>,
     ) {
         let id = self.calls.open(ticket, Vec::new(), cx);
-        let to = owner(partition, self.shards);
+        let to = cx.placement.owner(partition);
         self.joins.insert(ticket, Join::Coordinator(to, id));
         cx.send(to, message(id));
     }
@@ -176,9 +195,9 @@ impl Home {
             self.calls.return_credit(from, cx);
         }
         match answer {
-            Answer::Append(results) => self.join_produce(id, results, cx),
-            Answer::Lookup(results) => self.join_lookup(id, results, cx),
-            Answer::Describe(results) => self.join_described(id, results, cx),
+            Answer::Append(_) | Answer::Lookup(_) | Answer::Describe(_) | Answer::Move(_) => {
+                self.join_parts(id, answer, cx)
+            }
             Answer::Producers(result) => self.join_one(id, Reply::Producers(result), cx),
             Answer::Read(results) => self.join_fetch(id, results, cx),
             Answer::Delete(results) => self.join_delete(id, results, cx),
@@ -188,48 +207,27 @@ impl Home {
         }
     }
 
-    fn join_produce(
-        &mut self,
-        id: CallId,
-        results: Vec<Result<Appended, AppendError>>,
-        cx: &mut Context<'_>,
-    ) {
-        let Some(call) = self.calls.close(id) else { return };
-        let Some(Join::Produce(parts)) = self.joins.get_mut(&call.ticket) else { return };
-        if parts.put_all(&call.indexes, results) {
-            let results = parts.take();
-            self.joins.remove(&call.ticket);
-            cx.reply(call.ticket, Reply::Produce(results));
-        }
-    }
-
-    fn join_lookup(
-        &mut self,
-        id: CallId,
-        results: Vec<Result<FoundOffset, ReadError>>,
-        cx: &mut Context<'_>,
-    ) {
-        let Some(call) = self.calls.close(id) else { return };
-        let Some(Join::Lookup(join)) = self.joins.get_mut(&call.ticket) else { return };
-        if join.parts.put_all(&call.indexes, results) {
-            let results = join.parts.take();
-            self.joins.remove(&call.ticket);
-            cx.reply(call.ticket, Reply::Lookup(results));
-        }
-    }
-
-    fn join_described(
-        &mut self,
-        id: CallId,
-        results: Vec<Result<Described, ReadError>>,
-        cx: &mut Context<'_>,
-    ) {
-        let Some(call) = self.calls.close(id) else { return };
-        let Some(Join::Describe(parts)) = self.joins.get_mut(&call.ticket) else { return };
-        if parts.put_all(&call.indexes, results) {
-            let results = parts.take();
-            self.joins.remove(&call.ticket);
-            cx.reply(call.ticket, Reply::Describe(results));
+    /// An owner has answered its parts of a request; with the last one the request is.
+    fn join_parts(&mut self, id: CallId, answer: Answer, cx: &mut Context<'_>) {
+        let Some(OpenCall { ticket, indexes }) = self.calls.close(id) else { return };
+        let reply = match (self.joins.get_mut(&ticket), answer) {
+            (Some(Join::Produce(parts)), Answer::Append(results)) => {
+                parts.put_all(&indexes, results).then(|| Reply::Produce(parts.take()))
+            }
+            (Some(Join::Lookup(LookupJoin { parts, .. })), Answer::Lookup(results)) => {
+                parts.put_all(&indexes, results).then(|| Reply::Lookup(parts.take()))
+            }
+            (Some(Join::Describe(parts)), Answer::Describe(results)) => {
+                parts.put_all(&indexes, results).then(|| Reply::Describe(parts.take()))
+            }
+            (Some(Join::Move(parts)), Answer::Move(results)) => {
+                parts.put_all(&indexes, results).then(|| Reply::Move(parts.take()))
+            }
+            _ => None,
+        };
+        if let Some(reply) = reply {
+            self.joins.remove(&ticket);
+            cx.reply(ticket, reply);
         }
     }
 
@@ -251,7 +249,8 @@ impl Home {
             Some(Join::Metadata(id)) => self.calls.cancel(ShardId(0), id, cx),
             Some(Join::Coordinator(to, id)) => self.calls.cancel(to, id, cx),
             Some(Join::Delete(delete)) => self.end_delete(ticket, &delete, cx),
-            Some(Join::Produce(_) | Join::Describe(_) | Join::Producers) | None => {}
+            Some(Join::Produce(_) | Join::Describe(_) | Join::Move(_) | Join::Producers) | None => {
+            }
         }
     }
 
@@ -290,11 +289,11 @@ impl Home {
 /// The places of parts by owner; owners in order.
 fn by_owner(
     partitions: impl Iterator<Item = TopicPartition>,
-    shards: u16,
+    placement: &Placement,
 ) -> Vec<(ShardId, Vec<u32>)> {
     let mut owners: Vec<(ShardId, Vec<u32>)> = Vec::new();
     for (index, partition) in (0..).zip(partitions) {
-        let owner = owner(partition, shards);
+        let owner = placement.owner(partition);
         match owners.binary_search_by_key(&owner, |(owner, _)| *owner) {
             Ok(at) => owners[at].1.push(index),
             Err(at) => owners.insert(at, (owner, vec![index])),

@@ -2,17 +2,21 @@
 //! what it wants done.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use crate::id::{CallId, EffectId, Now, ShardId, Ticket};
 use crate::io::effect::{Effects, FileAction, FileEffect, Notice};
 use crate::io::message::Message;
 use crate::io::request::Reply;
+use crate::placement::Placement;
 
 /// One step's surroundings.
 #[derive(Debug)]
 pub(crate) struct Context<'a> {
     /// Whose it is.
     pub(crate) shard: ShardId,
+    /// Where partitions are, as far as this shard knows.
+    pub(crate) placement: Arc<Placement>,
     /// Both clocks.
     pub(crate) now: Now,
     /// What is wanted so far.

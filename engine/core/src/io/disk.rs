@@ -1,4 +1,4 @@
-//! Facts about the room on the disk that shards and the operator are told.
+//! Facts about the disk that shards and the operator are told.
 
 use crate::id::TopicId;
 
@@ -38,4 +38,13 @@ pub struct DiskFull {
     pub shortage: Shortage,
     /// The largest topics with their bytes, on all shards; the largest first.
     pub largest: Vec<(TopicId, u64)>,
+}
+
+/// Whether a partition, or a directory, can be written and read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Health {
+    /// Yes.
+    Online,
+    /// No, after an I/O error or because recovery could not tell what it holds.
+    Offline,
 }

@@ -12,7 +12,7 @@ use corelog_mem::SlabSlice;
 use crate::file::{RescueFile, SegmentId};
 use crate::group::history::Rebalance;
 use crate::group::name::GroupId;
-use crate::id::{EffectId, Offset, ProducerId, ShardId, Ticket, TopicPartition};
+use crate::id::{DirectoryIndex, EffectId, Offset, ProducerId, ShardId, Ticket, TopicPartition};
 use crate::io::disk::DiskFull;
 use crate::io::event::{Failure, FileName};
 use crate::io::job::RunJob;
@@ -202,6 +202,10 @@ pub enum Notice {
     CoordinatorUnreadable(TopicPartition, String),
     /// A transaction is open for longer than any may.
     LateTransaction(LateTransaction),
+    /// A partition has been moved to this directory.
+    Moved(TopicPartition, DirectoryIndex),
+    /// It could not be, for this reason.
+    NotMoved(TopicPartition, DirectoryIndex, String),
     /// A group has rebalanced.
     Rebalanced(GroupId, Box<Rebalance>),
 }

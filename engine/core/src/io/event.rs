@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use crate::file::SegmentId;
 use crate::id::{EffectId, LeaderEpoch, ShardId, Ticket, TopicPartition};
+pub use crate::io::disk::Health;
 use crate::io::job::Finished;
 use crate::io::message::Message;
 use crate::io::request::Request;
@@ -62,15 +63,6 @@ impl Adopted {
         let (epoch, health, entry) = (LeaderEpoch(0), Health::Online, ManifestEntry::Missing);
         Adopted { partition, log, config, epoch, health, entry }
     }
-}
-
-/// Whether a partition can be written and read.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Health {
-    /// Yes.
-    Online,
-    /// No, after an I/O error or because recovery could not tell what it holds.
-    Offline,
 }
 
 /// How an effect went. An effect that can only succeed or fail answers `Done`.

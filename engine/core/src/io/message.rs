@@ -9,9 +9,10 @@ use crate::group::request as group;
 use crate::group::request::GroupError;
 use crate::id::{CallId, Offset, ShardId, TopicId, TopicPartition};
 use crate::io::disk::Intake;
+use crate::io::moving::MoveStep;
 use crate::io::request::{
     Append, AppendError, Appended, Deletion, Described, FetchPart, Fetched, FoundOffset, GroupCall,
-    Lookup, MetadataError, TransactionCall,
+    Lookup, MetadataError, Move, TransactionCall,
 };
 use crate::log::{Isolation, ReadError};
 use crate::metadata;
@@ -35,15 +36,21 @@ pub enum Message {
     Publish(Arc<metadata::Delta>),
     /// That change is applied here (to shard 0); carries the delta's version.
     Applied(u64),
-    /// The directory is offline after an I/O error (from the shard that met it).
+    /// The directory of the shard that says so is offline after an I/O error.
     DirectoryOffline,
+    /// The shard that says so is, after an error of its journal; or the metadata that it has are.
+    ShardOffline,
+    /// To the next owner of a partition that is being moved.
+    Move(TopicPartition, MoveStep),
+    /// Its answer: the step is done, or why it is not.
+    MoveDone(Result<(), String>),
     /// Whether the shard that says so would rather not be sent more bytes.
     Pressure(Pressure),
-    /// Whether the shard that says so has room on the disk (to shard 0).
+    /// Whether the shard that says so has room on the disk (to the first of its directory).
     Disk(Intake),
-    /// Shard 0 wants to know how large topics are.
+    /// The first shard of the directory wants to know how large topics are.
     Weigh,
-    /// The largest topics of the shard that says so, with their bytes there (to shard 0).
+    /// The largest topics of the shard that says so, with their bytes there.
     Weighed(Vec<(TopicId, u64)>),
     /// A command for the metadata, from a connection on another shard than 0.
     Command(CallId, metadata::Command),
@@ -75,6 +82,8 @@ pub enum Call {
     Delete(Vec<Deletion>),
     /// Describe logs.
     Describe(Vec<TopicPartition>),
+    /// Move partitions; answered when that has been noted.
+    Move(Vec<Move>),
     /// List the producers of a partition.
     Producers(TopicPartition),
 }
@@ -92,6 +101,8 @@ pub enum Answer {
     Delete(Vec<Result<Offset, ReadError>>),
     /// To `Describe`.
     Describe(Vec<Result<Described, ReadError>>),
+    /// To `Move`.
+    Move(Vec<Result<(), ReadError>>),
     /// To `Producers`.
     Producers(Result<Vec<ActiveProducer>, ReadError>),
     /// To a `Command`.

@@ -7,5 +7,6 @@ pub mod effect;
 pub mod event;
 pub mod job;
 pub mod message;
+pub mod moving;
 pub mod request;
 pub mod setup;

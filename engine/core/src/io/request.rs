@@ -8,8 +8,10 @@ use bytes::Bytes;
 use crate::group::request as group;
 use crate::group::request::GroupError;
 use crate::id::{
-    Instant, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp, TopicPartition,
+    DirectoryIndex, Instant, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp,
+    TopicPartition,
 };
+use crate::io::disk::Health;
 use crate::log::{EpochEnd, Isolation, LogDescription, Offsets, Piece, ReadError};
 use crate::metadata;
 use crate::producer::{ActiveProducer, Decision};
@@ -30,6 +32,10 @@ pub enum Request {
     Delete(Delete),
     /// Describe logs; answered [`Reply::Describe`].
     Describe(Vec<TopicPartition>),
+    /// Move partitions to other directories; answered [`Reply::Move`] when that has been noted.
+    Move(Vec<Move>),
+    /// Which directories have failed? Answered [`Reply::Directories`].
+    Directories,
     /// Who has written to a partition? Answered [`Reply::Producers`].
     Producers(TopicPartition),
     /// Change or allocate metadata; answered [`Reply::Metadata`] when it is durable and every shard
@@ -77,6 +83,10 @@ pub enum Reply {
     Delete(Vec<Option<Result<Offset, ReadError>>>),
     /// To [`Request::Describe`], part by part.
     Describe(Vec<Result<Described, ReadError>>),
+    /// To [`Request::Move`], part by part.
+    Move(Vec<Result<(), ReadError>>),
+    /// To [`Request::Directories`], by their indexes.
+    Directories(Vec<Health>),
     /// To [`Request::Producers`].
     Producers(Result<Vec<ActiveProducer>, ReadError>),
     /// To [`Request::Metadata`].
@@ -132,6 +142,8 @@ pub struct Appended {
 pub enum AppendError {
     /// No such partition (any more).
     UnknownPartition,
+    /// It is just going over to another directory; try again.
+    Moved,
     /// Batches of this idempotent producer are missing before this one.
     OutOfOrder {
         /// The sequence that must come next.
@@ -287,11 +299,35 @@ pub enum DeletedRange {
     All(Offset),
 }
 
+/// Moves a partition to a directory (KIP-113). To the one that it is in: it stays there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Move {
+    /// Which one.
+    pub partition: TopicPartition,
+    /// Where to.
+    pub to: DirectoryIndex,
+}
+
+/// The copy of a log that is being moved.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FutureLog {
+    /// Where it is.
+    pub directory: DirectoryIndex,
+    /// Bytes that it has.
+    pub bytes: u64,
+    /// Offsets that it lacks, estimated from the bytes.
+    pub lag: u64,
+}
+
 /// A log, and how its compaction has gone since the start.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Described {
     /// The log.
     pub log: LogDescription,
+    /// Where it is.
+    pub directory: DirectoryIndex,
+    /// Its copy, if it is being moved.
+    pub future: Option<FutureLog>,
     /// Milliseconds since it was compacted last; `None` if it was not.
     pub cleaned_ms_ago: Option<u64>,
     /// Why it could not be compacted since.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::file::RescueFile;
 use crate::group::GroupSettings;
-use crate::id::{LeaderEpoch, ShardId, TopicPartition};
+use crate::id::{DirectoryIndex, LeaderEpoch, ShardId, TopicPartition};
 use crate::io::event::Adopted;
 use crate::journal::commit::{Incarnation, largest_batch};
 use crate::journal::ring::FileSlot;
@@ -13,6 +13,8 @@ use crate::limits::{COPY_SLAB_BYTES, DirectLimits, ManifestLimits};
 use crate::log::LogConfig;
 use crate::metadata::Controller;
 use crate::metadata::Image;
+use crate::metadata::record::DirectoryId;
+use crate::placement::Placement;
 use crate::transaction::TransactionSettings;
 
 /// Bounds of a shard's cleaner.
@@ -43,6 +45,7 @@ pub struct ShardLimits {
     /// What goes past the journal.
     pub direct: DirectLimits,
     /// Bytes of the slabs, whole blocks, into which a work thread copies a batch that fills two.
+    /// A log is copied to another directory in pieces of this size.
     pub copy_slab_bytes: usize,
     /// Bytes that may be in memory and journal only.
     pub dirty_bytes: u64,
@@ -56,6 +59,9 @@ pub struct ShardLimits {
     pub retention_check_ms: u64,
     /// How logs are compacted.
     pub cleaner: CleanerLimits,
+    /// Bytes a second that are copied to other directories at most; 0 is no bound
+    /// (`replica.alter.log.dirs.io.max.bytes.per.second`).
+    pub move_bytes_per_second: u64,
     /// Bytes of the disk that produce leaves free.
     pub disk_reserve: u64,
     /// Bounds and times of groups.
@@ -71,6 +77,10 @@ pub struct ShardSetup {
     pub id: ShardId,
     /// How many there are.
     pub shards: u16,
+    /// The directories in use; the first has the metadata.
+    pub directories: Arc<[DirectoryId]>,
+    /// Directories that the operator has given up.
+    pub lost: Vec<DirectoryId>,
     /// The number of this start.
     pub start: u32,
     /// This life of the journal; random.
@@ -124,6 +134,7 @@ impl ShardLimits {
                 piece_bytes: 64 << 10,
                 bytes_per_second: 0,
             },
+            move_bytes_per_second: 0,
             disk_reserve: 1 << 20,
             groups: GroupSettings::default(),
             transactions: TransactionSettings::default(),
@@ -132,6 +143,18 @@ impl ShardLimits {
 }
 
 impl ShardSetup {
+    /// Where partitions are at the start.
+    #[must_use]
+    pub fn placement(&self) -> Placement {
+        Placement::new(self.shards, self.directories.clone(), self.image.clone())
+    }
+
+    /// The shard's own directory.
+    #[must_use]
+    pub fn directory(&self) -> DirectoryIndex {
+        self.placement().directory_of(self.id)
+    }
+
     /// The only shard of a first start, with [small limits](ShardLimits::small), its journal files
     /// and these partitions, which are new. For tests and benchmarks too.
     #[must_use]
@@ -143,6 +166,8 @@ impl ShardSetup {
         ShardSetup {
             id: ShardId(0),
             shards: 1,
+            directories: [DirectoryId([3; 16])].into(),
+            lost: Vec::new(),
             start,
             incarnation: Incarnation([1; 16]),
             formatted: (0..limits.journal_files).map(FileSlot).collect(),

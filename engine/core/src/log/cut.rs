@@ -6,7 +6,7 @@
 
 use crate::file::{SegmentGeneration, SegmentId};
 use crate::id::{Offset, Timestamp};
-use crate::log::{Index, Log, LogImage, ManifestEntry, ReadError, Segment, Window};
+use crate::log::{FileLease, Index, Log, LogImage, ManifestEntry, ReadError, Segment, Window};
 use crate::position::{Boundary, LogVersion, Position, SegmentEnd};
 use crate::producer::{Producers, Rewind};
 use crate::record::BatchHeader;
@@ -298,13 +298,13 @@ impl Log {
     }
 
     /// Goes on as what it once was, with the producers that it knew then, or without any. The
-    /// manifest is to hear of it, and only then are files changed that lose records: which, and
-    /// what remains of them.
+    /// manifest is to hear of it, and only then are files changed that lose records: which, what
+    /// remains of them, and what keeps them for readers.
     pub fn begin_anew(
         &mut self,
         mut image: LogImage,
         producers: Option<Rewind>,
-    ) -> Vec<(SegmentId, Remains)> {
+    ) -> Vec<(SegmentId, Remains, FileLease)> {
         self.check(self.is_settled(), || format!("it is cut, but not settled: {self:?}"));
         if let Some(rewind) = producers {
             let known = std::mem::replace(&mut self.producers, Producers::new(1));
@@ -318,13 +318,13 @@ impl Log {
                 Some(new) if new.end == old.end => return None,
                 Some(new) => Remains::Bytes(new.end?.bytes),
             };
-            Some((old.id(self.partition), remains))
+            Some((old.id(self.partition), remains, old.lease.clone()))
         };
         let files = self.segments.iter().enumerate().filter_map(of).collect();
         let (partition, config, epoch) = (self.partition, self.config.clone(), self.epoch);
         let layout = self.layout.next();
         let log = Log::new(partition, image, config, epoch, ManifestEntry::Missing);
-        *self = Log { layout, ..log };
+        *self = Log { layout, directory: self.directory, ..log };
         files
     }
 }

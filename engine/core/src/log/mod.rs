@@ -9,6 +9,7 @@
 //! - `start`: records that are deleted; `retention`: which are for their age or number
 //! - `cleaning`: segments that are compacted
 //! - `cut`: a log that ends earlier than it did
+//! - `moving`: what goes to another directory
 
 mod aborted;
 mod append;
@@ -24,6 +25,7 @@ mod index;
 mod index_file;
 mod journaling;
 mod manifest;
+mod moving;
 mod plan;
 mod points;
 mod read;
@@ -37,7 +39,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use crate::file::SegmentId;
-use crate::id::{Instant, LeaderEpoch, Offset, Timestamp, TopicPartition};
+use crate::id::{DirectoryIndex, Instant, LeaderEpoch, Offset, Timestamp, TopicPartition};
 use crate::invariant;
 use crate::journal::commit::Seq;
 use crate::limits;
@@ -62,6 +64,7 @@ pub use index::{Index, NotLoaded};
 pub use index_file::{Decoded, Lack, PAGE_SPAN, Pages, whole_index};
 pub use journaling::Journaling;
 pub use manifest::ManifestUpdate;
+pub use moving::{Copies, Difference};
 pub use plan::{Found, Oversize, Plan, Want, Window};
 pub use points::{POINT_SPACING, Points};
 pub use read::{FileLease, Piece, ReadError};
@@ -138,6 +141,7 @@ enum Flushing {
 #[derive(Debug)]
 pub struct Log {
     partition: TopicPartition,
+    directory: DirectoryIndex,
     config: Arc<LogConfig>,
     version: LogVersion,
     /// What this broker's appends are stamped with.
@@ -217,6 +221,7 @@ impl Log {
         let recorded = Recorded { entry, sync };
         Log {
             partition,
+            directory: DirectoryIndex::default(),
             config,
             version: image.version,
             epoch,
@@ -240,6 +245,12 @@ impl Log {
             next_start: NextStart::default(),
             last_append: Instant::default(),
         }
+    }
+
+    /// The same, with its files in this directory.
+    #[must_use]
+    pub fn in_directory(self, directory: DirectoryIndex) -> Log {
+        Log { directory, ..self }
     }
 
     /// Which partition's log this is.

@@ -287,7 +287,8 @@ impl Log {
             let len = memory.at - from.at;
             let lease = self.segment(from.segment).map(|segment| segment.lease.clone());
             let lease = lease.unwrap_or_default();
-            pieces.push(Piece::File { segment, at: from.at, len, flushed, lease });
+            let directory = self.directory;
+            pieces.push(Piece::File { directory, segment, at: from.at, len, flushed, lease });
         }
         if memory < to {
             pieces.extend(self.tail.bytes(memory, to).into_iter().map(Piece::Memory));

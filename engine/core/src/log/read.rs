@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::file::SegmentId;
-use crate::id::Offset;
+use crate::id::{DirectoryIndex, Offset};
 
 /// Consecutive stored bytes: an owned plan, which borrows no partition.
 #[derive(Clone, Debug)]
@@ -14,6 +14,8 @@ pub enum Piece {
     Memory(Bytes),
     /// Bytes of a segment's file, flushed and never changed again.
     File {
+        /// Where the file is.
+        directory: DirectoryIndex,
         /// The segment.
         segment: SegmentId,
         /// Bytes from the start of the file.
@@ -79,6 +81,8 @@ impl Piece {
 pub enum ReadError {
     /// No such partition (any more).
     UnknownPartition,
+    /// It is just going over to another directory; try again.
+    Moved,
     /// The offset is before the first or behind the last.
     OutOfRange {
         /// The first offset that can be read.

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
-use crate::id::{ProducerId, TopicId};
+use crate::id::{ProducerId, TopicId, TopicPartition};
 use crate::metadata::image::Configs;
-use crate::metadata::record::BrokerId;
+use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::metadata::refusal::{AlterRefusal, CreateRefusal, DeleteRefusal, GrowRefusal};
 
 /// The most records of one command. Kafka (`MAX_RECORDS_PER_USER_OP`) takes 10,000, with which it
@@ -29,6 +29,9 @@ pub enum Command {
     CreatePartitions(CreatePartitions),
     /// Change the configs of topics and groups.
     AlterConfigs(AlterConfigs),
+    /// Note that partitions are in other directories (KIP-858): the one named, or else one that is
+    /// chosen as for a new partition. Those that exist no more are left out.
+    AssignDirectories(Vec<(TopicPartition, Option<DirectoryId>)>),
     /// Give away the next producer ids.
     AllocateProducerIds {
         /// How many.
@@ -55,6 +58,7 @@ impl Command {
                 };
                 weigh(&command.alterations, weight, most)
             }
+            Command::AssignDirectories(all) => all.len().saturating_mul(RECORD_BYTES),
             Command::AllocateProducerIds { .. } => RECORD_BYTES,
         }
     }
@@ -66,7 +70,9 @@ impl Command {
             Command::CreateTopics(command) => command.mode,
             Command::CreatePartitions(command) => command.mode,
             Command::AlterConfigs(command) => command.mode,
-            Command::DeleteTopics(_) | Command::AllocateProducerIds { .. } => Mode::Apply,
+            Command::DeleteTopics(_)
+            | Command::AssignDirectories(_)
+            | Command::AllocateProducerIds { .. } => Mode::Apply,
         }
     }
 }
@@ -269,6 +275,8 @@ pub enum Outcome {
     Grown(Vec<Result<(), GrowRefusal>>),
     /// To `AlterConfigs`: what became of each resource, in the order asked for.
     Altered(Vec<Result<Altered, AlterRefusal>>),
+    /// To `AssignDirectories`.
+    Assigned,
     /// To `AllocateProducerIds`.
     ProducerIds(ProducerIdBlock),
 }

@@ -7,10 +7,11 @@ use std::sync::Arc;
 use crate::id::ProducerId;
 use crate::metadata::command::{Command, MAX_RECORDS, Mode, Outcome, ProducerIdBlock};
 use crate::metadata::delta::Delta;
+use crate::metadata::directories::Directories;
 use crate::metadata::image::{
     Image, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSIONS, ReplayError,
 };
-use crate::metadata::record::{Broker, Record};
+use crate::metadata::record::{Broker, DirectoryId, Record};
 use crate::metadata::refusal::Refusal;
 use crate::metadata::{alter, create, delete, grow};
 
@@ -30,6 +31,8 @@ pub struct Decision {
 #[derive(Clone, Debug)]
 pub struct Controller {
     broker: Broker,
+    /// The directories that take new partitions.
+    usable: Vec<DirectoryId>,
     image: Arc<Image>,
 }
 
@@ -37,7 +40,13 @@ impl Controller {
     /// A controller that goes on from `image`, the whole log replayed.
     #[must_use]
     pub fn new(broker: Broker, image: Image) -> Controller {
-        Controller { broker, image: Arc::new(image) }
+        Controller { broker, usable: vec![broker.directory], image: Arc::new(image) }
+    }
+
+    /// The same, spreading new partitions over these directories.
+    #[must_use]
+    pub fn using(self, usable: Vec<DirectoryId>) -> Controller {
+        Controller { usable, ..self }
     }
 
     /// The durable metadata.
@@ -70,7 +79,7 @@ impl Controller {
     /// Decides one command against the durable image. Changes nothing.
     #[must_use]
     pub fn decide(&self, command: &Command) -> Decision {
-        decide(self.broker, &self.image, command)
+        decide(self, &self.image, command)
     }
 
     /// Decides commands in order, each as if those before it were durable already. Changes nothing.
@@ -84,7 +93,7 @@ impl Controller {
         let mut image = Image::clone(&self.image);
         let mut decisions = Vec::with_capacity(commands.len());
         for command in commands {
-            let decision = decide(self.broker, &image, command);
+            let decision = decide(self, &image, command);
             for record in &decision.records {
                 image.replay(record)?;
             }
@@ -108,18 +117,20 @@ impl Controller {
     }
 }
 
-fn decide(broker: Broker, image: &Image, command: &Command) -> Decision {
-    match try_decide(broker, image, command) {
+fn decide(controller: &Controller, image: &Image, command: &Command) -> Decision {
+    match try_decide(controller, image, command) {
         Ok((records, outcome)) => Decision { records, outcome: Ok(outcome) },
         Err(refusal) => Decision { records: Vec::new(), outcome: Err(refusal) },
     }
 }
 
 fn try_decide(
-    broker: Broker,
+    controller: &Controller,
     image: &Image,
     command: &Command,
 ) -> Result<(Vec<Record>, Outcome), Refusal> {
+    let (broker, mut directories) =
+        (controller.broker, Directories::new(&controller.usable, image));
     let (mut records, outcome) = match command {
         Command::CreateTopics(command) => {
             let (records, results) = create::decide(broker, image, command)?;
@@ -137,6 +148,9 @@ fn try_decide(
             let (records, results) = alter::decide(image, command);
             (records, Outcome::Altered(results))
         }
+        Command::AssignDirectories(wanted) => {
+            (directories.assign(image, wanted), Outcome::Assigned)
+        }
         Command::AllocateProducerIds { count } => allocate(broker, image, *count)?,
     };
     if records.len() > MAX_RECORDS {
@@ -145,6 +159,7 @@ fn try_decide(
     if command.mode() == Mode::ValidateOnly {
         records.clear();
     }
+    directories.spread(&mut records);
     Ok((records, outcome))
 }
 

@@ -39,6 +39,8 @@ pub enum Fate {
     Removed,
     /// They existed before, and their topic's configs are these now.
     Configured(Configs),
+    /// They are in another directory now; their topic has these configs.
+    Moved(Configs),
 }
 
 impl Change {
@@ -70,6 +72,11 @@ impl Delta {
 
     fn add_topic(&mut self, old: Option<&Arc<Topic>>, new: &Topic) {
         let before = old.map_or(0, |old| old.partitions);
+        for index in (0..before).map(PartitionIndex) {
+            if old.is_some_and(|old| old.directory(index) != new.directory(index)) {
+                self.add(new.id, index.0..index.0 + 1, Fate::Moved(new.configs.clone()));
+            }
+        }
         if old.is_some_and(|old| old.configs != new.configs) {
             self.add(new.id, 0..before, Fate::Configured(new.configs.clone()));
         }

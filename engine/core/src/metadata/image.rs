@@ -1,17 +1,20 @@
 //! What the metadata records so far add up to. A value: cloning it is cheap and shares almost
 //! everything, replaying a record is the only way to change it.
 
+mod error;
+
 use std::collections::BTreeMap;
-use std::fmt;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use crate::id::{LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicId, TopicPartition};
 use crate::metadata::name;
 use crate::metadata::record::{
-    ConfigRecord, ConfigResource, DecodeError, PartitionChange, PartitionRecord, Record,
+    ConfigRecord, ConfigResource, DirectoryId, PartitionChange, PartitionRecord, Record,
 };
 use crate::metadata::sorted::Sorted;
+
+pub use error::{LoadError, LoadFault, ReplayError};
 
 /// The feature that says which records the log may hold.
 pub const METADATA_VERSION: &str = "metadata.version";
@@ -49,6 +52,7 @@ pub struct Topic {
     pub configs: Configs,
     /// Those of its partitions, in order.
     epochs: Vec<PartitionEpochs>,
+    directories: Vec<Option<DirectoryId>>,
 }
 
 /// What rises when a partition changes.
@@ -74,6 +78,12 @@ impl Topic {
         self.epochs.get(index.0 as usize).copied().unwrap_or(first)
     }
 
+    /// The directory of a partition, if there is such a partition and its records name one.
+    #[must_use]
+    pub fn directory(&self, index: PartitionIndex) -> Option<DirectoryId> {
+        self.directories.get(index.0 as usize).copied().flatten()
+    }
+
     /// Its partitions, from the one numbered `first` on.
     pub fn partitions_from(&self, first: u32) -> impl Iterator<Item = TopicPartition> + use<> {
         let topic = self.id;
@@ -94,9 +104,12 @@ pub struct Image {
     ids: Sorted<(Arc<str>, TopicId)>,
     /// The names that can collide, those that do beside each other.
     collidable: Sorted<Arc<str>>,
+    /// Topics that were deleted.
+    removed: Sorted<TopicId>,
     /// Groups that have configs, by name.
     groups: Sorted<(Arc<str>, Configs)>,
     partitions: u64,
+    directories: Arc<BTreeMap<DirectoryId, u64>>,
     next_producer_id: ProducerId,
     ignored: u64,
 }
@@ -139,6 +152,12 @@ impl Image {
         self.by_id.get(|topic| topic.id.cmp(&id))
     }
 
+    /// Whether there was a topic of this id, which has been deleted.
+    #[must_use]
+    pub fn was_removed(&self, id: TopicId) -> bool {
+        self.removed.get(|other| other.cmp(&id)).is_some()
+    }
+
     /// All topics, by ascending name.
     pub fn topics(&self) -> impl Iterator<Item = &Arc<Topic>> {
         self.ids.iter().filter_map(|(_, id)| self.topic_by_id(*id))
@@ -172,6 +191,24 @@ impl Image {
     #[must_use]
     pub fn partition_count(&self) -> u64 {
         self.partitions
+    }
+
+    /// Whether there is such a partition.
+    #[must_use]
+    pub fn has(&self, partition: TopicPartition) -> bool {
+        self.topic_by_id(partition.topic).is_some_and(|topic| partition.index.0 < topic.partitions)
+    }
+
+    /// As [`Topic::directory`].
+    #[must_use]
+    pub fn directory(&self, partition: TopicPartition) -> Option<DirectoryId> {
+        self.topic_by_id(partition.topic)?.directory(partition.index)
+    }
+
+    /// The directories that have partitions, and how many.
+    #[must_use]
+    pub fn directories(&self) -> &BTreeMap<DirectoryId, u64> {
+        &self.directories
     }
 
     /// The name of a topic that differs from `name` at most in `.` against `_`.
@@ -258,6 +295,7 @@ impl Image {
             replication_factor: 0,
             configs: Configs::default(),
             epochs: Vec::new(),
+            directories: Vec::new(),
         });
         self.by_id.insert(topic, |other| other.id.cmp(&id));
         self.ids.insert((name.clone(), id), |(other, _)| other.cmp(name));
@@ -281,12 +319,30 @@ impl Image {
         }
         if index == topic.partitions {
             topic.partitions += 1;
+            topic.directories.push(None);
             if index == 0 {
                 topic.replication_factor = record.replicas.len() as u16;
             }
             self.partitions += 1;
         }
+        self.assign(id, record.index, record.directories.first().copied());
         Ok(())
+    }
+
+    /// A partition that exists is in this directory now, if one is named.
+    fn assign(&mut self, id: TopicId, index: PartitionIndex, to: Option<DirectoryId>) {
+        let Some((to, topic)) = to.and_then(|to| Some((to, self.topic_mut(id)?))) else { return };
+        let from = topic.directories[index.0 as usize].replace(to);
+        *Arc::make_mut(&mut self.directories).entry(to).or_default() += 1;
+        from.into_iter().for_each(|from| self.unassign(from));
+    }
+
+    fn unassign(&mut self, from: DirectoryId) {
+        let directories = Arc::make_mut(&mut self.directories);
+        match directories.get_mut(&from) {
+            Some(count @ 2..) => *count -= 1,
+            _ => _ = directories.remove(&from),
+        }
     }
 
     fn replay_change(&mut self, change: &PartitionChange) -> Result<(), ReplayError> {
@@ -299,6 +355,7 @@ impl Image {
         if change.leader.is_some() {
             epochs.leader = epochs.leader.next();
         }
+        self.assign(id, change.index, change.directory);
         Ok(())
     }
 
@@ -334,9 +391,11 @@ impl Image {
     fn replay_removal(&mut self, id: TopicId) -> Result<(), ReplayError> {
         let removed = self.by_id.remove(|topic| topic.id.cmp(&id));
         let topic = removed.ok_or(ReplayError::UnknownTopicId(id))?;
+        self.removed.insert(id, |other| other.cmp(&id));
         self.ids.remove(|(other, _)| other.cmp(&topic.name));
         self.collidable.remove(collidable_place(&topic.name));
         self.partitions -= u64::from(topic.partitions);
+        topic.directories.iter().flatten().for_each(|directory| self.unassign(*directory));
         Ok(())
     }
 
@@ -378,109 +437,3 @@ fn set_config(configs: &mut Configs, record: &ConfigRecord) {
 fn collidable_place(name: &str) -> impl Fn(&Arc<str>) -> std::cmp::Ordering {
     move |other| name::collision_order(other, name).then_with(|| other.as_ref().cmp(name))
 }
-
-/// A record that contradicts those before it: the log is damaged, or of a newer program.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ReplayError {
-    /// A second topic of one name.
-    TopicNameTaken {
-        /// The name.
-        name: Arc<str>,
-    },
-    /// A second topic of one id.
-    TopicIdTaken {
-        /// The id.
-        id: TopicId,
-        /// The topic that has it.
-        by: Arc<str>,
-    },
-    /// A partition or the removal of a topic that does not exist.
-    UnknownTopicId(TopicId),
-    /// A config of a topic that does not exist.
-    UnknownTopicName(String),
-    /// A partition that leaves out others.
-    PartitionGap {
-        /// The topic.
-        id: TopicId,
-        /// The partition's number.
-        index: u32,
-        /// How many partitions the topic has.
-        partitions: u32,
-    },
-    /// Producer ids that were given away before, or none at all.
-    ProducerIdsGivenTwice {
-        /// The first that was not given away yet.
-        current: ProducerId,
-        /// What the record says is the first from now on.
-        next: ProducerId,
-    },
-    /// A level of `metadata.version` outside [`METADATA_VERSIONS`].
-    MetadataVersion(i16),
-    /// Earlier records are taken back. Only Kafka's own controller does that, when it fails over.
-    Aborted,
-}
-
-impl fmt::Display for ReplayError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ReplayError::TopicNameTaken { name } => write!(f, "a second topic named '{name}'"),
-            ReplayError::TopicIdTaken { id, by } => {
-                write!(f, "a second topic with the id {id}, which '{by}' has")
-            }
-            ReplayError::UnknownTopicId(id) => write!(f, "there is no topic with the id {id}"),
-            ReplayError::UnknownTopicName(name) => write!(f, "there is no topic named '{name}'"),
-            ReplayError::PartitionGap { id, index, partitions } => {
-                write!(f, "partition {index} of the topic {id}, which has only {partitions}")
-            }
-            ReplayError::ProducerIdsGivenTwice { current, next } => {
-                write!(f, "producer ids start at {} again, after {}", next.0, current.0)
-            }
-            ReplayError::MetadataVersion(level) => write!(
-                f,
-                "metadata.version {level} is not among {} to {}, which this program reads; start \
-                 the one that wrote it",
-                METADATA_VERSIONS.start(),
-                METADATA_VERSIONS.end()
-            ),
-            ReplayError::Aborted => write!(f, "an aborted metadata transaction is not supported"),
-        }
-    }
-}
-
-impl std::error::Error for ReplayError {}
-
-/// The metadata log cannot be loaded further.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LoadError {
-    /// The offset of the record at which loading stopped.
-    pub offset: Offset,
-    /// Why.
-    pub fault: LoadFault,
-}
-
-/// Why a stored record was not replayed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum LoadFault {
-    /// It is not the next one.
-    Order {
-        /// The offset of the next one.
-        expected: u64,
-    },
-    /// Its bytes are no metadata record.
-    Malformed(DecodeError),
-    /// It contradicts those before it.
-    Contradiction(ReplayError),
-}
-
-impl fmt::Display for LoadError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "metadata log, offset {}: ", self.offset)?;
-        match &self.fault {
-            LoadFault::Order { expected } => write!(f, "expected offset {expected}"),
-            LoadFault::Malformed(error) => error.fmt(f),
-            LoadFault::Contradiction(error) => error.fmt(f),
-        }
-    }
-}
-
-impl std::error::Error for LoadError {}

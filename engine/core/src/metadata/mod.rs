@@ -19,6 +19,7 @@
 //! - [`command`]: what may be asked, and the answers; [`refusal`]: the answers that are no
 //! - `create`, `delete`, `grow`: what becomes of a request to create topics, to delete them, or to
 //!   give them more partitions; `alter`: of one to change configs
+//! - `directories`: which directory a partition gets
 //! - [`delta`]: what a replay has changed
 //! - [`controller`]: decides and replays; [`job`]: the same apart from it, for a helper thread
 
@@ -29,6 +30,7 @@ pub mod controller;
 mod create;
 mod delete;
 pub mod delta;
+mod directories;
 mod grow;
 pub mod image;
 pub mod job;

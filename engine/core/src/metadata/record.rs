@@ -34,6 +34,7 @@ const PARTITION_VERSION_WITH_ELIGIBLE_LEADERS: u16 = 2;
 const PARTITION_CHANGE_VERSION: u16 = 2;
 
 const TAG_NEW_LEADER: u32 = 1;
+const TAG_NEW_DIRECTORIES: u32 = 8;
 /// What a `PartitionChangeRecord` has in the place of a leader when that stays.
 const SAME_LEADER: BrokerId = BrokerId(-2);
 
@@ -62,7 +63,7 @@ pub struct DirectoryId(pub [u8; 16]);
 pub struct Broker {
     /// Its number.
     pub id: BrokerId,
-    /// Its one log directory.
+    /// The log directory that has the metadata.
     pub directory: DirectoryId,
 }
 
@@ -151,6 +152,8 @@ pub struct PartitionChange {
     pub index: PartitionIndex,
     /// Who leads it from now on, in the next leader epoch; `None` when nothing is said of that.
     pub leader: Option<BrokerId>,
+    /// Where its first replica is from now on; `None` when nothing is said of that.
+    pub directory: Option<DirectoryId>,
 }
 
 /// Whether a leader was elected from the in-sync replicas.
@@ -342,17 +345,27 @@ impl PartitionChange {
         out.extend_from_slice(&(self.index.0 as i32).to_be_bytes());
         out.extend_from_slice(&self.topic.0);
         let leader = self.leader.map(|leader| BytesMut::from(&leader.0.to_be_bytes()[..]));
-        let fields: Vec<_> = leader.into_iter().map(|leader| (TAG_NEW_LEADER, leader)).collect();
+        let mut fields = Vec::from_iter(leader.map(|leader| (TAG_NEW_LEADER, leader)));
+        if let Some(directory) = self.directory {
+            let mut field = BytesMut::new();
+            put_directories(&mut field, &[directory]);
+            fields.push((TAG_NEW_DIRECTORIES, field));
+        }
         put_tagged(out, &fields);
     }
 
     fn read(reader: &mut Reader<'_>) -> Result<Record, DecodeError> {
         let index = partition_index(reader)?;
-        let mut change = PartitionChange { topic: TopicId(reader.array()?), index, leader: None };
+        let topic = TopicId(reader.array()?);
+        let mut change = PartitionChange { topic, index, leader: None, directory: None };
         reader.tagged(|tag, field| {
             match tag {
                 TAG_NEW_LEADER => {
                     change.leader = Some(broker(field)?).filter(|leader| *leader != SAME_LEADER);
+                }
+                TAG_NEW_DIRECTORIES => {
+                    let directories = field.nullable_list(directory)?;
+                    change.directory = directories.and_then(|all| all.first().copied());
                 }
                 _ => _ = field.rest(),
             }
@@ -373,7 +386,7 @@ impl PartitionRecord {
         out.extend_from_slice(&self.leader.0.to_be_bytes());
         out.extend_from_slice(&self.leader_epoch.0.to_be_bytes());
         out.extend_from_slice(&self.partition_epoch.to_be_bytes());
-        put_list(out, &self.directories, |out, directory| out.extend_from_slice(&directory.0));
+        put_directories(out, &self.directories);
         put_tagged(out, &self.tagged());
     }
 
@@ -415,7 +428,7 @@ impl PartitionRecord {
             last_eligible_leaders: None,
         };
         if version >= PARTITION_VERSION_WITH_DIRECTORIES {
-            partition.directories = reader.list(|reader| reader.array().map(DirectoryId))?;
+            partition.directories = reader.list(directory)?;
         }
         reader.tagged(|tag, field| partition.read_tagged(version, tag, field))?;
         Ok(Record::Partition(partition))
@@ -456,4 +469,12 @@ fn broker(reader: &mut Reader<'_>) -> Result<BrokerId, DecodeError> {
 
 fn put_brokers(out: &mut BytesMut, brokers: &[BrokerId]) {
     put_list(out, brokers, |out, broker| out.extend_from_slice(&broker.0.to_be_bytes()));
+}
+
+fn directory(reader: &mut Reader<'_>) -> Result<DirectoryId, DecodeError> {
+    reader.array().map(DirectoryId)
+}
+
+fn put_directories(out: &mut BytesMut, directories: &[DirectoryId]) {
+    put_list(out, directories, |out, directory| out.extend_from_slice(&directory.0));
 }

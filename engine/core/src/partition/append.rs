@@ -8,7 +8,7 @@ use crate::io::context::Context;
 use crate::io::event::Failure;
 use crate::io::message::{Answer, Message, OwnerCall};
 use crate::io::request::{Append, AppendError, Appended};
-use crate::log::CopiedBatch;
+use crate::log::{CopiedBatch, ReadError};
 use crate::partition::{Ack, Partition, PartitionNews, Partitions, Waiter};
 use crate::record::Marker;
 use crate::storage::{Appending, LogSlot, Source};
@@ -54,7 +54,13 @@ impl Partitions {
         waiter: Waiter,
         cx: &mut Context<'_>,
     ) -> Result<(), AppendError> {
-        let slot = self.slot(append.partition).ok_or(AppendError::UnknownPartition)?;
+        let Some(slot) = self.slot(append.partition) else {
+            return Err(match self.why_missing(append.partition) {
+                ReadError::Offline => AppendError::Offline,
+                ReadError::Moved => AppendError::Moved,
+                _ => AppendError::UnknownPartition,
+            });
+        };
         match self.storage.append(slot, &append, waiter.source(), cx)? {
             Some(appending) => self.acknowledge_at(slot, (waiter, &append), appending, cx),
             None => {

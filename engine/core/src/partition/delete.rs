@@ -53,6 +53,9 @@ impl Partitions {
         cx: &mut Context<'_>,
     ) -> Result<(), ReadError> {
         let (slot, log) = self.log(deletion.partition, None)?;
+        if self.storage.is_leaving(slot) {
+            return Err(ReadError::Moved);
+        }
         let (high, start) = (log.high_watermark().offset, log.watermarks().log_start());
         let before = match deletion.range {
             DeletedRange::Before(before) => before.unwrap_or(high),

@@ -5,12 +5,16 @@
 //! - `read`: what memory and indexes tell at once, else after a look at stored bytes
 //! - `lookup`, `search`: offsets by position, epoch and time
 //! - `delete`: records that go from the start of a log; `cut`: from its end
+//! - `moving`: to another directory
+//! - `holdings`: all that waits, counted
 
 mod append;
 mod cut;
 mod delete;
 mod describe;
+mod holdings;
 mod lookup;
+mod moving;
 mod pieces;
 mod read;
 mod search;
@@ -22,15 +26,17 @@ use crate::answers::Answers;
 use crate::cleaner::{Uncleanable, Worked};
 use crate::file::SegmentId;
 use crate::group::coordinator::BatchNumber;
-use crate::id::{EffectId, Instant, Offset, ProducerId, Ticket, TopicPartition};
+use crate::id::{EffectId, Instant, Offset, ProducerId, ShardId, Ticket, TopicPartition};
 use crate::io::context::Context;
 use crate::io::effect::ReadFile;
 use crate::io::event::{Adopted, Outcome};
 use crate::io::job::Match;
 use crate::io::message::{Call, CallPart, OwnerCall};
 use crate::io::request::{Append, AppendError, Appended, FoundOffset};
+use crate::io::setup::ShardSetup;
 use crate::log::{CopiedBatch, LogConfig, ReadError, Window};
 use crate::map::Map;
+use crate::placement::Placement;
 use crate::position::Position;
 use crate::record::TransactionEnd;
 use crate::storage::{LogSlot, Readable, Storage, StorageNews};
@@ -118,7 +124,7 @@ pub(crate) enum PartitionNews {
     Decided(Waiter, Result<(), AppendError>),
     /// A transaction of this producer has ended on a partition, durably.
     Ended(LogSlot, ProducerId, TransactionEnd),
-    /// What is known of a partition's records counts no more: it is offline, or was cut.
+    /// What is known of a partition's records counts no more: it is offline, cut or moved.
     Reset(LogSlot),
     /// Everything is written, as was asked for.
     Stopped(Ticket),
@@ -151,6 +157,8 @@ struct Partition {
 /// All partitions of a shard, and the calls that are not answered.
 #[derive(Debug)]
 pub(crate) struct Partitions {
+    shard: ShardId,
+    placement: Arc<Placement>,
     storage: Storage,
     slots: Map<TopicPartition, LogSlot>,
     all: BTreeMap<LogSlot, Partition>,
@@ -177,9 +185,11 @@ pub(crate) struct Partitions {
 }
 
 impl Partitions {
-    pub(crate) fn new(storage: Storage) -> Partitions {
+    pub(crate) fn new(setup: &ShardSetup) -> Partitions {
         Partitions {
-            storage,
+            shard: setup.id,
+            placement: Arc::new(setup.placement()),
+            storage: Storage::new(setup),
             slots: Map::default(),
             all: BTreeMap::new(),
             appends: Map::default(),
@@ -263,6 +273,7 @@ impl Partitions {
             Call::Lookup(parts) => self.lookup_call(call, &parts, cx),
             Call::Delete(parts) => self.delete_call(call, &parts, cx),
             Call::Describe(parts) => self.describe_call(call, &parts, cx),
+            Call::Move(parts) => self.move_call(call, &parts, cx),
             Call::Producers(partition) => self.producers_call(call, partition, cx),
         }
     }
@@ -320,6 +331,13 @@ impl Partitions {
             StorageNews::Prepared(slot, prepared) => self.on_prepared(slot, prepared, cx),
             StorageNews::Index(slot, readers, result) => {
                 readers.into_iter().for_each(|reader| self.resume(slot, reader, result, cx));
+            }
+            StorageNews::Moved(slot) => {
+                self.fail_waiters(slot, &AppendError::Moved, cx);
+                self.fail_deletes(slot, ReadError::Moved, cx);
+                // The turn has ended already.
+                self.wake_readers(cx);
+                return Some(PartitionNews::Reset(slot));
             }
             StorageNews::Offline(slot) => {
                 self.fail_waiters(slot, &AppendError::Offline, cx);
@@ -440,50 +458,4 @@ impl Partitions {
         ];
         left.into_iter().find_map(|(due, what)| due.map(|_| what))
     }
-
-    /// Ends the process unless who waits does so in order, and for room that is charged. For tests:
-    /// it looks at every partition.
-    pub(crate) fn check_all(&self) {
-        self.storage.check_all();
-        for (slot, partition) in &self.all {
-            let ascend = partition.acks.iter().is_sorted_by_key(|ack| ack.end);
-            assert!(ascend, "acknowledgements of {slot:?} are out of order: {:?}", partition.acks);
-        }
-        let parked = self.all.values().flat_map(|partition| &partition.parked);
-        let parked: usize = parked.map(|(append, _)| append.batch.len()).sum();
-        assert_eq!(parked as u64, self.storage.waiting(), "bytes that wait for last blocks");
-    }
-
-    /// What they hold for others now.
-    pub(crate) fn held(&self) -> Held {
-        let waiters = self.all.values().map(|partition| {
-            let deletions = partition.deleting.len() + partition.cuts.len();
-            partition.acks.len() + partition.parked.len() + deletions
-        });
-        let watchers: usize = self.all.values().map(|partition| partition.watchers.len()).sum();
-        Held {
-            calls: [self.appends.len(), self.reads.len(), self.lookups.len(), self.deletes.len()]
-                .iter()
-                .sum(),
-            watchers: watchers + self.watched.len() + self.wakes.len(),
-            searches: self.searches.waiting(),
-            waiters: waiters.sum(),
-            effects: self.looks.len() + self.finds.len(),
-        }
-    }
-}
-
-/// What the partitions hold for others, counted.
-#[derive(Debug)]
-pub(crate) struct Held {
-    /// Calls that are not answered.
-    pub(crate) calls: usize,
-    /// Readers that watch partitions, as partitions and as calls know them.
-    pub(crate) watchers: usize,
-    /// Searches by time that wait for their turn.
-    pub(crate) searches: usize,
-    /// Appends that wait to be durable, or for their log's last block.
-    pub(crate) waiters: usize,
-    /// Looks at stored bytes, and jobs, that are under way.
-    pub(crate) effects: usize,
 }

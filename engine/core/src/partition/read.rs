@@ -116,7 +116,7 @@ impl Partitions {
         partition: TopicPartition,
         epoch: Option<LeaderEpoch>,
     ) -> Result<(LogSlot, &Log), ReadError> {
-        let slot = self.slot(partition).ok_or(ReadError::UnknownPartition)?;
+        let slot = self.slot(partition).ok_or_else(|| self.why_missing(partition))?;
         let log = self.storage.log(slot)?;
         match epoch {
             Some(known) if known < log.leader_epoch() => Err(ReadError::FencedEpoch),

@@ -387,7 +387,7 @@ impl Partitions {
             return self.searches.wait(cx.now, search, Next::Begin);
         }
         let (Ok(log), Ok(bytes)) = (log, bytes) else {
-            return self.search_done(search, Err(ReadError::Offline), cx);
+            return self.search_done(search, Err(log.err().unwrap_or(ReadError::Offline)), cx);
         };
         let Window { position, len, .. } = window;
         let Some(whole) = log.complete(window, &bytes) else {

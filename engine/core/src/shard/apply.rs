@@ -8,18 +8,19 @@ use crate::id::{Instant, Now, ShardId, TopicPartition};
 use crate::log::LogConfig;
 use crate::metadata::Delta;
 use crate::metadata::delta::Fate;
-use crate::placement::owner;
+use crate::placement::Placement;
 
 /// Partitions that are taken in, or let go of, in one step: about a millisecond's worth.
 const PIECE: usize = if cfg!(test) { 3 } else { 512 };
 
 /// Partitions that are looked at in one step, most of which may be other shards'.
-const LOOKS: usize = if cfg!(test) { 8 } else { 32 << 10 };
+const LOOKS: usize = if cfg!(test) { 8 } else { 8 << 10 };
 
 /// Changes that are not taken in whole.
 #[derive(Debug)]
 pub(crate) struct Applying {
-    shards: u16,
+    /// Where partitions were before the first.
+    before: Placement,
     defaults: Arc<LogConfig>,
     deltas: VecDeque<Arc<Delta>>,
     /// How far the first is.
@@ -44,18 +45,27 @@ pub(super) enum Change {
     Created(TopicPartition, Arc<LogConfig>),
     Configured(TopicPartition, Arc<LogConfig>),
     Removed(TopicPartition),
+    /// It has come from another directory.
+    Arrived(TopicPartition, Arc<LogConfig>),
+    /// It has gone to one.
+    Departed(TopicPartition),
 }
 
 impl Applying {
-    pub(super) fn new(shards: u16, defaults: Arc<LogConfig>) -> Applying {
+    pub(super) fn new(before: Placement, defaults: Arc<LogConfig>) -> Applying {
         let (deltas, at) = (VecDeque::new(), Position::default());
-        Applying { shards, defaults, deltas, at, due: None }
+        Applying { before, defaults, deltas, at, due: None }
     }
 
     /// The metadata has changed; whether that is to be taken in now, as nothing else is.
     pub(super) fn push(&mut self, delta: Arc<Delta>) -> bool {
         self.deltas.push_back(delta);
         self.deltas.len() == 1
+    }
+
+    /// Where partitions are by the change that is being taken in.
+    pub(super) fn placement(&self) -> Option<Placement> {
+        self.deltas.front().map(|delta| self.before.with(delta.image.clone()))
     }
 
     pub(super) fn next_deadline(&self) -> Option<Instant> {
@@ -70,6 +80,7 @@ impl Applying {
     ) -> (Vec<Change>, Option<Arc<Delta>>) {
         let Some(delta) = self.deltas.front().cloned() else { return (Vec::new(), None) };
         self.due = Some(now.instant);
+        let after = self.before.with(delta.image.clone());
         let (mut changes, mut looks) = (Vec::new(), LOOKS);
         while let Some(change) = delta.changes.get(self.at.change) {
             for index in change.partitions.clone().skip(self.at.partitions as usize) {
@@ -79,14 +90,13 @@ impl Applying {
                 looks -= 1;
                 self.at.partitions += 1;
                 let partition = change.partition(index);
-                if owner(partition, self.shards) == shard {
-                    changes.push(self.change(partition, &change.fate));
-                }
+                changes.extend(self.change(partition, &change.fate, shard, &after));
             }
             self.at = Position { change: self.at.change + 1, ..Default::default() };
             looks = looks.saturating_sub(1);
         }
         self.deltas.pop_front();
+        self.before = after;
         self.at = Position::default();
         if self.deltas.is_empty() {
             self.due = None;
@@ -94,15 +104,33 @@ impl Applying {
         (changes, Some(delta))
     }
 
-    fn change(&mut self, partition: TopicPartition, fate: &Fate) -> Change {
+    /// What a partition's fate means to a shard.
+    fn change(
+        &mut self,
+        partition: TopicPartition,
+        fate: &Fate,
+        shard: ShardId,
+        after: &Placement,
+    ) -> Option<Change> {
         let mut config = |configs| {
             let made = || Arc::new(self.defaults.with(configs));
             self.at.config.get_or_insert_with(made).clone()
         };
-        match fate {
-            Fate::Removed => Change::Removed(partition),
-            Fate::Created(configs) => Change::Created(partition, config(configs)),
+        let was_here = || self.before.owner(partition) == shard;
+        Some(match fate {
+            Fate::Removed => was_here().then_some(Change::Removed(partition))?,
+            Fate::Moved(_) if after.owner(partition) != shard => {
+                was_here().then_some(Change::Departed(partition))?
+            }
+            _ if after.owner(partition) != shard => return None,
+            Fate::Moved(configs) if self.before.directory(partition).is_some() => {
+                Change::Arrived(partition, config(configs))
+            }
+            // Nothing comes along from a directory that was given up.
+            Fate::Created(configs) | Fate::Moved(configs) => {
+                Change::Created(partition, config(configs))
+            }
             Fate::Configured(configs) => Change::Configured(partition, config(configs)),
-        }
+        })
     }
 }

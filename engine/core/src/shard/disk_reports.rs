@@ -1,4 +1,4 @@
-//! What the operator is told of a disk without room: once for all shards, by shard 0.
+//! What the operator is told of a disk without room: once for a directory, by its first shard.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -25,11 +25,12 @@ enum Reported {
     NoRoom,
 }
 
-/// What shard 0 was told of this shard's disk; on shard 0 also what shards find, and what the
-/// operator was told.
+/// What the first shard was told of this one's disk; on the first also what shards find, and what
+/// the operator was told.
 #[derive(Debug)]
 pub(super) struct DiskReports {
-    shards: u16,
+    /// Those of the directory.
+    shards: Vec<ShardId>,
     own: Reported,
     short: BTreeMap<ShardId, Shortage>,
     reported: Reported,
@@ -42,12 +43,12 @@ pub(super) struct DiskReports {
 #[derive(Debug)]
 struct Census {
     shortage: Shortage,
-    open: u16,
+    open: usize,
     topics: BTreeMap<TopicId, u64>,
 }
 
 impl DiskReports {
-    pub(super) fn new(shards: u16) -> DiskReports {
+    pub(super) fn new(shards: Vec<ShardId>) -> DiskReports {
         let (own, reported) = (Reported::Room, Reported::Room);
         let (short, silent_until) = (BTreeMap::new(), Instant::default());
         DiskReports { shards, own, short, reported, silent_until, census: None }
@@ -59,12 +60,12 @@ impl DiskReports {
         waits.then_some(self.silent_until)
     }
 
-    /// Tells shard 0 whether there is room, when that has changed.
+    /// Tells the first shard whether there is room, when that has changed.
     pub(super) fn end_of_turn(&mut self, storage: &Storage, cx: &mut Context<'_>) {
         let intake = storage.intake();
         let own = if intake == Intake::Open { Reported::Room } else { Reported::NoRoom };
         if mem::replace(&mut self.own, own) != own {
-            cx.send(ShardId(0), Message::Disk(intake));
+            cx.send(self.shards[0], Message::Disk(intake));
         }
     }
 
@@ -94,9 +95,9 @@ impl DiskReports {
             (Reported::Room, Some(shortage)) if cx.now.instant >= self.silent_until => {
                 self.reported = Reported::NoRoom;
                 self.silent_until = cx.now.instant.plus_ms(DISK_FULL_TOLD_MS);
-                let (open, topics) = (self.shards, BTreeMap::new());
+                let (open, topics) = (self.shards.len(), BTreeMap::new());
                 self.census = Some(Census { shortage, open, topics });
-                for shard in (0..self.shards).map(ShardId) {
+                for &shard in &self.shards {
                     cx.send(shard, Message::Weigh);
                 }
             }
@@ -131,15 +132,15 @@ impl DiskReports {
     }
 }
 
-/// Shard 0 asks how large topics are here. The metadata are nobody's to delete.
-pub(super) fn weigh(storage: &Storage, cx: &mut Context<'_>) {
+/// A shard asks how large topics are here. The metadata are nobody's to delete.
+pub(super) fn weigh(asker: ShardId, storage: &Storage, cx: &mut Context<'_>) {
     let mut topics: BTreeMap<TopicId, u64> = BTreeMap::new();
     for log in storage.logs() {
         if log.partition() != TopicPartition::METADATA {
             *topics.entry(log.partition().topic).or_default() += log.size();
         }
     }
-    cx.send(ShardId(0), Message::Weighed(largest(topics, LARGEST_OF_SHARD)));
+    cx.send(asker, Message::Weighed(largest(topics, LARGEST_OF_SHARD)));
 }
 
 fn largest(topics: impl IntoIterator<Item = (TopicId, u64)>, most: usize) -> Vec<(TopicId, u64)> {

@@ -55,6 +55,12 @@ impl Shard {
         }
     }
 
+    /// Whether a partition is on its way to or from this shard.
+    #[must_use]
+    pub fn is_moving(&self) -> bool {
+        self.partitions.storage().is_moving()
+    }
+
     /// Bytes of slabs.
     #[must_use]
     pub fn slabs(&self) -> usize {

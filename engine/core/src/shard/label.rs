@@ -92,6 +92,8 @@ impl Request {
             }
             Request::Describe(parts) => Label::at("a description", parts.first().copied()),
             Request::Producers(partition) => Label::at("a list of producers", Some(*partition)),
+            Request::Move(_) => Label::of("a request to move partitions"),
+            Request::Directories => Label::of("a list of directories"),
             Request::Metadata(_) => Label::of("a command to the metadata"),
             Request::Group(call) => Label::at(call.request.kind(), Some(call.partition)),
             Request::Transaction(call) => Label::at(call.request.kind(), Some(call.partition)),
@@ -120,12 +122,16 @@ impl Message {
             Message::Call(_, Call::Producers(partition)) => {
                 Label::at("a list of producers", Some(*partition))
             }
+            Message::Call(_, Call::Move(_)) => Label::of("a request to move partitions"),
+            Message::Move(partition, _) => Label::at("a step of a move", Some(*partition)),
+            Message::MoveDone(_) => Label::of("a step of a move"),
             Message::Answer(_, answer) => Label::of(match answer {
                 Answer::Append(_) => "an append's answer",
                 Answer::Read(_) => "a read's answer",
                 Answer::Lookup(_) => "a lookup's answer",
                 Answer::Delete(_) => "a deletion's answer",
                 Answer::Describe(_) => "a description's answer",
+                Answer::Move(_) => "a move's answer",
                 Answer::Producers(_) => "the producers of a partition",
                 Answer::Metadata(_) => "a command's answer",
                 Answer::Group(_) | Answer::Transaction(_) => "a coordinator's answer",
@@ -135,6 +141,7 @@ impl Message {
             Message::Publish(_) => Label::of("changed metadata"),
             Message::Applied(_) => Label::of("metadata taken in"),
             Message::DirectoryOffline => Label::of("a directory that is offline"),
+            Message::ShardOffline => Label::of("a shard that is offline"),
             Message::Pressure(_) => Label::of("another shard's pressure"),
             Message::Disk(_) => Label::of("another shard's room on the disk"),
             Message::Weigh => Label::of("the largest topics"),

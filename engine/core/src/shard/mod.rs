@@ -7,6 +7,7 @@
 //! They talk in messages, which are queued even within one shard.
 
 mod apply;
+mod changes;
 mod disk_reports;
 pub mod holdings;
 pub mod label;
@@ -25,15 +26,14 @@ use crate::home::Home;
 use crate::id::{Instant, Now, Offset, ShardId, TopicPartition};
 use crate::io::context::{Context, Names};
 use crate::io::effect::Effects;
-use crate::io::event::{Adopted, Event};
+use crate::io::event::Event;
 use crate::io::message::{Message, OwnerCall, Pressure};
 use crate::io::setup::ShardSetup;
 use crate::metadata::name::TRANSACTION_STATE;
 use crate::partition::Partitions;
-use crate::shard::apply::{Applying, Change};
+use crate::shard::apply::Applying;
 use crate::shard::disk_reports::DiskReports;
 use crate::shard::pressure::FullShards;
-use crate::storage::Storage;
 use crate::transaction::TransactionCoordinator;
 
 /// One core's share of the broker.
@@ -59,7 +59,9 @@ impl Shard {
     /// A shard with its partitions; call [`start`](Self::start) before the first event.
     #[must_use]
     pub fn new(setup: ShardSetup) -> Shard {
-        let mut partitions = Partitions::new(Storage::new(&setup));
+        let mut partitions = Partitions::new(&setup);
+        let (placement, controller) = (setup.placement(), ActiveController::new(&setup));
+        let disk_reports = DiskReports::new(placement.shards_of(setup.directory()).collect());
         setup.partitions.into_iter().for_each(|adopted| partitions.adopt(adopted));
         let shards = setup.shards;
         Shard {
@@ -67,11 +69,11 @@ impl Shard {
             start: setup.start,
             home: Home::new(shards),
             partitions,
-            groups: Coordinators::new(setup.limits.groups, shards, &setup.image),
-            transactions: Coordinators::new(setup.limits.transactions, shards, &setup.image),
-            controller: setup.controller.map(|decided| ActiveController::new(decided, shards)),
-            applying: Applying::new(shards, setup.defaults),
-            disk_reports: DiskReports::new(shards),
+            groups: Coordinators::new(setup.limits.groups, &setup.image),
+            transactions: Coordinators::new(setup.limits.transactions, &setup.image),
+            controller,
+            applying: Applying::new(placement, setup.defaults),
+            disk_reports,
             full_shards: FullShards::new(shards),
             names: Names::default(),
             own: VecDeque::new(),
@@ -83,6 +85,7 @@ impl Shard {
         self.within(Now::default(), effects, |shard, cx| {
             shard.partitions.storage_mut().make_journal(cx);
             shard.transactions.begin_all(TRANSACTION_STATE, &shard.partitions, cx);
+            shard.controller.iter_mut().for_each(|controller| controller.start(cx));
         });
     }
 
@@ -95,7 +98,14 @@ impl Shard {
     /// Takes in one event.
     pub fn step(&mut self, now: Now, event: Event, effects: &mut Effects) {
         self.within(now, effects, |shard, cx| match event {
-            Event::Request(ticket, request) => shard.home.on_request(ticket, request, cx),
+            Event::Request(ticket, request) => {
+                shard.home.on_request(
+                    ticket,
+                    request,
+                    shard.partitions.storage().directories(),
+                    cx,
+                );
+            }
             Event::Cancel(ticket) => shard.home.cancel(ticket, cx),
             Event::Message(from, message) => shard.on_message(from, message, cx),
             Event::Done(id, outcome) => shard.on_done(id, outcome, cx),
@@ -127,7 +137,8 @@ impl Shard {
         act: impl FnOnce(&mut Shard, &mut Context<'_>),
     ) {
         let (own, names) = (mem::take(&mut self.own), self.names);
-        let cx = &mut Context { shard: self.id, now, fx: effects, own, names };
+        let placement = self.partitions.placement().clone();
+        let cx = &mut Context { shard: self.id, placement, now, fx: effects, own, names };
         act(self, cx);
         while self.route_next(cx) {}
         (self.own, self.names) = (mem::take(&mut cx.own), cx.names);
@@ -160,7 +171,7 @@ impl Shard {
     }
 
     fn on_message(&mut self, from: ShardId, message: Message, cx: &mut Context<'_>) {
-        let storage = self.partitions.storage();
+        let storage = self.partitions.storage_mut();
         match message {
             Message::Call(id, call) => self.partitions.on_call(OwnerCall { from, id }, call, cx),
             Message::Answer(id, answer) if self.groups.awaits(id) => {
@@ -169,6 +180,7 @@ impl Shard {
             Message::Answer(id, answer) if self.transactions.awaits(id) => {
                 self.transactions.on_answer(id, answer, &mut self.partitions, cx);
             }
+            Message::Answer(id, answer) if storage.awaits(id) => storage.on_assigned(&answer, cx),
             Message::Answer(id, answer) => self.home.on_answer(from, id, answer, cx),
             Message::Wake(id) => self.home.on_wake(id, cx),
             Message::Cancel(id) => self.on_cancel(OwnerCall { from, id }, cx),
@@ -181,10 +193,13 @@ impl Shard {
                 let controller = self.controller.iter_mut();
                 controller.for_each(|controller| controller.on_applied(from, version, cx));
             }
-            Message::DirectoryOffline => self.partitions.storage_mut().go_offline(cx),
+            Message::DirectoryOffline => self.on_directory_offline(from, cx),
+            Message::ShardOffline => self.on_shard_offline(from, cx),
+            Message::Move(partition, step) => storage.on_move_step((from, partition), step, cx),
+            Message::MoveDone(result) => storage.on_move_done(result, cx),
             Message::Pressure(pressure) => self.full_shards.on_pressure(from, pressure),
             Message::Disk(intake) => self.disk_reports.on_intake(from, intake, storage, cx),
-            Message::Weigh => disk_reports::weigh(storage, cx),
+            Message::Weigh => disk_reports::weigh(from, storage, cx),
             Message::Weighed(topics) => self.disk_reports.on_weighed(topics, storage, cx),
             Message::Command(id, command) => {
                 let (controller, call) = (self.controller.as_mut(), OwnerCall { from, id });
@@ -224,31 +239,6 @@ impl Shard {
         self.transactions.on_tick(&mut self.partitions, cx);
         self.apply_piece(cx);
         self.disk_reports.tell_operator(self.partitions.storage(), cx);
-    }
-
-    /// Takes in the next piece of what has been published.
-    fn apply_piece(&mut self, cx: &mut Context<'_>) {
-        let (changes, applied) = self.applying.next_piece(self.id, cx.now);
-        changes.into_iter().for_each(|change| self.apply(change, cx));
-        let Some(delta) = applied else { return };
-        if delta.removes_topics() {
-            self.groups.topics_deleted(&delta.image, cx.now);
-        }
-        cx.fx.published = Some(delta.image.clone());
-        cx.send(ShardId(0), Message::Applied(delta.version));
-    }
-
-    fn apply(&mut self, change: Change, cx: &mut Context<'_>) {
-        match change {
-            Change::Created(partition, config) => {
-                self.partitions.adopt(Adopted::created(partition, self.start, config));
-            }
-            Change::Configured(partition, config) => self.partitions.set_config(partition, config),
-            Change::Removed(partition) => {
-                let removed = self.partitions.remove(partition, cx);
-                removed.into_iter().for_each(|slot| self.unload(slot, cx));
-            }
-        }
     }
 
     /// Ends the process unless what must hold between any two events does, sums over all partitions

@@ -53,7 +53,7 @@ impl Storage {
             return Err(AppendError::Offline);
         }
         if !stored.is_open() {
-            return Err(AppendError::Busy);
+            return Err(if self.is_leaving(slot) { AppendError::Moved } else { AppendError::Busy });
         }
         let is_ready = !stored.log.needs_tail() && !self.is_large(append);
         if is_ready && !self.preparing.contains(&slot) {
@@ -150,6 +150,9 @@ impl Storage {
         cx: &mut Context<'_>,
     ) -> Result<Appending, AppendError> {
         let growth = self.memory.growth();
+        if self.is_leaving(slot) {
+            return Err(AppendError::Moved);
+        }
         let stored = self.logs.get_mut(&slot).ok_or(AppendError::UnknownPartition)?;
         if !stored.is_open() {
             return Err(AppendError::Busy);

@@ -164,7 +164,7 @@ impl Storage {
             (seen, last) = (seen + 1, Some(*slot));
             self.cleaner.has_compacted |= stored.log.config().compaction.compacts;
             let is_open = stored.health == Health::Online && stored.is_open();
-            let dirt = stored.log.dirt(time).filter(|_| is_open);
+            let dirt = stored.log.dirt(time).filter(|_| is_open && !self.departures.is_at(*slot));
             let Some(dirt) = dirt.filter(|_| self.cleaner.is_ready(*slot, now)) else { continue };
             if self.cleaner.dirtiest.is_none_or(|(most, _)| dirt.share > most.share) {
                 self.cleaner.dirtiest = Some((dirt, *slot));

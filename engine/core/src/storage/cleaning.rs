@@ -225,6 +225,7 @@ impl Storage {
         let cleaning = self.cleaner.cleaning.as_mut().ok_or(Stopped::Changed)?;
         let stored = self.logs.get(&cleaning.slot).ok_or(Stopped::Changed)?;
         let is_same = stored.log.layout() == cleaning.layout && stored.is_open();
+        let is_over = is_over || self.departures.is_at(cleaning.slot);
         let is_wanted = stored.log.config().compaction.compacts && stored.health == Health::Online;
         match is_same && is_wanted && !is_over && cleaning.stopped.is_none() {
             true => Ok(cleaning),

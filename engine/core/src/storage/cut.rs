@@ -6,14 +6,14 @@ use crate::file::SegmentId;
 use crate::id::Instant;
 use crate::io::context::Context;
 use crate::io::event::Health;
-use crate::log::{Finish, LogImage, Remains};
+use crate::log::{FileLease, Finish, LogImage, Remains};
 use crate::producer::Rewind;
 use crate::storage::{LogSlot, Storage, StorageNews, Stored};
 
 /// Logs that are settled at a time.
 const AT_ONCE: usize = 64;
 
-/// Whether a log is being cut.
+/// Whether a log is being cut, or takes no batches because it is being moved.
 #[derive(Debug)]
 pub(super) enum Cutting {
     No,
@@ -22,7 +22,9 @@ pub(super) enum Cutting {
     /// It is.
     Settled,
     /// It has begun anew, of which the manifest is being told; then this becomes of its files.
-    Begun(Vec<(SegmentId, Remains)>),
+    Begun(Vec<(SegmentId, Remains, FileLease)>),
+    /// It is a copy, of which the manifest is being told; then it is settled.
+    Arrived,
 }
 
 impl Stored {
@@ -37,7 +39,7 @@ impl Stored {
             Cutting::No => self.log.has_next_start() || self.log.has_replaced(),
             Cutting::Settling => self.log.has_replaced(),
             Cutting::Settled => false,
-            Cutting::Begun(_) => true,
+            Cutting::Begun(_) | Cutting::Arrived => true,
         }
     }
 }
@@ -106,9 +108,12 @@ impl Storage {
     /// time.
     pub(super) fn cut_recorded(&mut self, slot: LogSlot, at: Instant) {
         let Some(stored) = self.logs.get_mut(&slot) else { return };
+        if let Cutting::Arrived = stored.cutting {
+            stored.cutting = Cutting::Settled;
+        }
         let Cutting::Begun(files) = &mut stored.cutting else { return };
-        for (file, remains) in std::mem::take(files) {
-            self.deleted_files.add_cut(at, file, remains);
+        for (file, remains, lease) in std::mem::take(files) {
+            self.deleted_files.add_cut(at, file, remains, lease);
         }
         stored.cutting = Cutting::No;
         self.news.push_back(StorageNews::Cut(slot));

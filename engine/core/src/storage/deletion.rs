@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::file::SegmentId;
-use crate::id::{Instant, Offset};
+use crate::id::{Instant, Offset, TopicPartition};
 use crate::io::context::Context;
 use crate::io::effect::FileAction;
 use crate::io::event::Health;
 use crate::limits::BARRIER_LOGS;
-use crate::log::{FileLease, Remains, SyncPoint};
+use crate::log::{FileLease, Log, Remains, SyncPoint};
 use crate::storage::{LogSlot, Operation, Storage, StorageNews, Stored};
 
 /// Files that are removed in one step at most.
@@ -20,9 +20,14 @@ const REMOVALS: usize = 100;
 /// Milliseconds after which a file that somebody still reads is looked at again.
 const READ_MS: u64 = 1_000;
 
-/// Files of deleted segments, by when they change, and what remains of them then.
+/// Files that are to go.
 #[derive(Debug, Default)]
-pub(crate) struct DeletedFiles(BTreeMap<(Instant, SegmentId), (Remains, Leases)>);
+pub(crate) struct DeletedFiles {
+    /// Those of deleted segments, by when they change, and what remains of them then.
+    files: BTreeMap<(Instant, SegmentId), (Remains, Leases)>,
+    /// All of logs that are deleted or moved, and when they are looked at.
+    logs: BTreeMap<TopicPartition, (Instant, Vec<Leases>)>,
+}
 
 /// Those of all files that were deleted together: they go when nobody reads any of them. Were some
 /// of them left, a start without a manifest would take them for the log.
@@ -30,7 +35,33 @@ type Leases = Arc<Vec<FileLease>>;
 
 impl DeletedFiles {
     pub(super) fn next_deadline(&self) -> Option<Instant> {
-        self.0.first_key_value().map(|((at, _), _)| *at)
+        let files = self.files.first_key_value().map(|((at, _), _)| *at);
+        self.logs.values().map(|(at, _)| *at).chain(files).min()
+    }
+
+    /// All files of a log are to be removed, together: it may come back, with the same names.
+    pub(super) fn add_log(&mut self, at: Instant, log: Log) {
+        let partition = log.partition();
+        let deleted = self.files.extract_if(.., |(_, file), _| file.partition == partition);
+        let leases = deleted.map(|(_, (_, leases))| leases).chain([Arc::new(log.into_leases())]);
+        self.logs.insert(partition, (at, leases.collect()));
+    }
+
+    pub(super) fn has_log(&self, partition: TopicPartition) -> bool {
+        self.logs.contains_key(&partition)
+    }
+
+    pub(super) fn has_logs(&self) -> bool {
+        !self.logs.is_empty()
+    }
+
+    /// Takes out the logs that nobody reads any more.
+    fn take_unread(&mut self, now: Instant) -> Vec<TopicPartition> {
+        let unread = self.logs.extract_if(.., |_, (at, leases)| {
+            *at = now.plus_ms(READ_MS);
+            !leases.iter().flat_map(|some| some.iter()).any(FileLease::is_shared)
+        });
+        unread.map(|(partition, _)| partition).collect()
     }
 
     /// These are to be removed.
@@ -43,12 +74,20 @@ impl DeletedFiles {
         let leases = Arc::new(leases);
         let removed =
             files.into_iter().map(|file| ((at, file), (Remains::Nothing, leases.clone())));
-        self.0.extend(removed);
+        self.files.extend(removed);
     }
 
     /// A file is to lose what was cut off.
-    pub(super) fn add_cut(&mut self, at: Instant, file: SegmentId, remains: Remains) {
-        self.0.insert((at, file), (remains, Leases::default()));
+    pub(super) fn add_cut(
+        &mut self,
+        at: Instant,
+        file: SegmentId,
+        remains: Remains,
+        lease: FileLease,
+    ) {
+        // The log goes on with the lease of a file that stays.
+        let leases = matches!(remains, Remains::Nothing).then_some(lease);
+        self.files.insert((at, file), (remains, Arc::new(leases.into_iter().collect())));
     }
 }
 
@@ -112,17 +151,21 @@ impl Storage {
 
     /// Removes the files of deleted segments whose time has come, and that nobody reads.
     pub(super) fn remove_deleted(&mut self, cx: &mut Context<'_>) {
+        for partition in self.deleted_files.take_unread(cx.now.instant) {
+            let id = self.begin(Operation::Nothing, cx);
+            cx.file(id, FileAction::RemovePartition(partition));
+        }
         for _ in 0..REMOVALS {
             let due = |at: Instant| at <= cx.now.instant;
             if !self.deleted_files.next_deadline().is_some_and(due) {
                 return;
             }
-            let Some(((_, file), (remains, leases))) = self.deleted_files.0.pop_first() else {
+            let Some(((_, file), (remains, leases))) = self.deleted_files.files.pop_first() else {
                 return;
             };
             if leases.iter().any(FileLease::is_shared) {
                 let again = cx.now.instant.plus_ms(READ_MS);
-                self.deleted_files.0.insert((again, file), (remains, leases));
+                self.deleted_files.files.insert((again, file), (remains, leases));
                 continue;
             }
             let id = self.begin(Operation::Nothing, cx);

@@ -10,8 +10,11 @@ impl Storage {
     pub(crate) fn describe(&mut self, slot: LogSlot, now: Now) -> Result<Described, ReadError> {
         let time = self.expiry.time.at(now);
         let runs = self.cleaner.runs(slot);
+        let log = self.log(slot)?;
         Ok(Described {
-            log: self.log(slot)?.describe(time),
+            log: log.describe(time),
+            directory: self.directory,
+            future: self.departures.future(slot, log),
             cleaned_ms_ago: runs.cleaned.map(|at| now.instant.ms_since(at)),
             uncleanable: runs.failure,
         })

@@ -17,7 +17,7 @@ use crate::limits::{
     EVICTIONS, FLUSH_LOOKS, HOUSEKEEPING_MS, QUIET_MS, SEGMENT_WRITE_BYTES, SEGMENT_WRITES,
     SEGMENT_WRITES_AT_EASE, WORTH_FLUSHING,
 };
-use crate::log::{Finish, SegmentWrite};
+use crate::log::{Finish, Log, SegmentWrite};
 use crate::storage::release::Releasing;
 use crate::storage::{LogSlot, Operation, Rescue, Storage, StorageNews};
 
@@ -177,6 +177,8 @@ impl Storage {
     pub(crate) fn end_of_turn(&mut self, cx: &mut Context<'_>) {
         self.build_commits(cx);
         self.flush(cx);
+        self.move_on(cx);
+        self.attend_arrivals(cx);
         self.check();
     }
 
@@ -197,6 +199,7 @@ impl Storage {
             self.deleted_files.next_deadline(),
             self.expiry.next_deadline(),
             self.cleaner.next_deadline(),
+            self.departures.next_deadline(),
         ];
         times.into_iter().flatten().min()
     }
@@ -462,7 +465,17 @@ impl Storage {
 
     /// A log is gone: so are its bytes and its claims on the journal.
     pub(crate) fn remove(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
-        let Some(mut partition) = self.logs.remove(&slot) else { return };
+        let Some(log) = self.take_log(slot) else { return };
+        if log.is_read() {
+            return self.deleted_files.add_log(cx.now.instant, log);
+        }
+        let id = self.begin(Operation::Nothing, cx);
+        cx.file(id, FileAction::RemovePartition(log.partition()));
+    }
+
+    /// Lets go of a log, but not of its files.
+    pub(super) fn take_log(&mut self, slot: LogSlot) -> Option<Log> {
+        let mut partition = self.logs.remove(&slot)?;
         self.expiry.open.forget(slot);
         if let Some(seq) = partition.aged {
             self.flusher.by_age.remove(&(seq, slot));
@@ -478,7 +491,7 @@ impl Storage {
         self.flusher.settling.remove(&slot);
         self.memory.index_unloaded(self.indexes.forget(slot));
         self.cleaner.forget(slot);
-        let id = self.begin(Operation::Nothing, cx);
-        cx.file(id, FileAction::RemovePartition(partition.log.partition()));
+        self.departures.forget(slot);
+        Some(partition.log)
     }
 }

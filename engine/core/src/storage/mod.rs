@@ -9,6 +9,7 @@
 //! - `deletion`: records that go from the start of a log; `cut`: from its end
 //! - `retention`: records that are too old or too many; `steady_time`: how old they are
 //! - `cleaner`: which log is compacted; `cleaning`: one that is; `reading`: its segments
+//! - `move_out`, `move_in`: logs that go to another directory, and come from one
 //! - `memory`, `disk`: how much room there is
 //! - `offline`: what happens after an I/O error
 //! - `invariants`: what must hold of all these together
@@ -29,6 +30,8 @@ mod invariants;
 mod late;
 mod memory;
 mod merge;
+mod move_in;
+mod move_out;
 mod offline;
 mod pauses;
 mod reading;
@@ -42,14 +45,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::file::SegmentId;
-use crate::id::{EffectId, ShardId, Ticket};
+use crate::id::{DirectoryIndex, EffectId, ShardId, Ticket, TopicPartition};
 use crate::io::context::Context;
 use crate::io::event::{Adopted, Failure, Health, Outcome};
 use crate::io::message::CallPart;
 use crate::io::setup::{ShardLimits, ShardSetup};
 use crate::journal::commit::Seq;
 use crate::journal::ring::FileSlot;
-use crate::log::{Allocation, CopiedBatch, Log, LogConfig, ReadError};
+use crate::log::{Allocation, CopiedBatch, Difference, Log, LogConfig, ReadError};
 use crate::map::Map;
 use crate::position::LogVersion;
 use cleaner::Cleaner;
@@ -60,6 +63,8 @@ use disk::DiskRoom;
 use flusher::Flusher;
 use index::{Indexes, Rebuild};
 use memory::Memory;
+use move_in::Arrival;
+use move_out::Departures;
 use retention::Expiry;
 
 pub(crate) use append::{Appending, Source};
@@ -98,6 +103,10 @@ enum Operation {
     Rebuild(LogSlot, Rebuild),
     /// Something of a cleaning.
     Cleaning,
+    /// What the copy of a log lacks is read.
+    Departing(Difference),
+    /// A change of a copy that is made here.
+    Arriving(TopicPartition),
     /// Nothing depends on it.
     Nothing,
 }
@@ -113,6 +122,8 @@ pub(crate) enum StorageNews {
     Settled(LogSlot),
     /// A log is cut, and takes batches again.
     Cut(LogSlot),
+    /// A log is served no more: it goes over to another directory.
+    Moved(LogSlot),
     /// A log, or all of them, is offline.
     Offline(LogSlot),
     /// What waits to be appended to a log goes on, or cannot: its last block is in memory, or the
@@ -168,7 +179,12 @@ enum Queued {
 #[derive(Debug)]
 pub(crate) struct Storage {
     shard: ShardId,
+    directory: DirectoryIndex,
+    /// Those of its directory.
     shards: u16,
+    /// Of all directories: whether a shard of theirs has failed.
+    directories: Vec<Health>,
+    defaults: Arc<LogConfig>,
     version: LogVersion,
     limits: ShardLimits,
     logs: BTreeMap<LogSlot, Stored>,
@@ -193,14 +209,23 @@ pub(crate) struct Storage {
     deleted_files: DeletedFiles,
     expiry: Expiry,
     cleaner: Cleaner,
+    departures: Departures,
+    arrivals: BTreeMap<TopicPartition, Arrival>,
+    /// Logs that have gone over to another directory, for reads that were under way.
+    moved: BTreeSet<LogSlot>,
     news: VecDeque<StorageNews>,
 }
 
 impl Storage {
     pub(crate) fn new(setup: &ShardSetup) -> Storage {
+        let directory = setup.directory();
+        let shards = setup.placement().shards_of(directory).len() as u16;
         Storage {
             shard: setup.id,
-            shards: setup.shards,
+            directory,
+            shards,
+            directories: vec![Health::Online; setup.directories.len()],
+            defaults: setup.defaults.clone(),
             version: LogVersion { start: setup.start, change: 0 },
             limits: setup.limits.clone(),
             logs: BTreeMap::new(),
@@ -211,7 +236,7 @@ impl Storage {
             lacking_room: BTreeSet::new(),
             flusher: Flusher::new(setup.manifest_bytes, setup.rescues.clone()),
             memory: Memory::new(&setup.limits),
-            disk: DiskRoom::new(&setup.limits, setup.shards),
+            disk: DiskRoom::new(&setup.limits, shards),
             health: Health::Online,
             preparing: BTreeSet::new(),
             unrescued: BTreeSet::new(),
@@ -222,6 +247,9 @@ impl Storage {
                 u64::from(setup.limits.transactions.max_timeout_ms.unsigned_abs()),
             ),
             cleaner: Cleaner::new(setup),
+            departures: Departures::default(),
+            arrivals: BTreeMap::new(),
+            moved: BTreeSet::new(),
             news: VecDeque::new(),
         }
     }
@@ -235,7 +263,7 @@ impl Storage {
         if config.compaction.compacts {
             self.cleaner.wake();
         }
-        let log = Log::new(partition, log, config, epoch, entry);
+        let log = Log::new(partition, log, config, epoch, entry).in_directory(self.directory);
         if health == Health::Online && log.next_sync().is_some() {
             self.flusher.wants_sync(slot);
         }
@@ -247,6 +275,9 @@ impl Storage {
 
     /// A log, unless it is offline.
     pub(crate) fn log(&self, slot: LogSlot) -> Result<&Log, ReadError> {
+        if self.moved.contains(&slot) {
+            return Err(ReadError::Moved);
+        }
         let stored = self.logs.get(&slot).ok_or(ReadError::UnknownPartition)?;
         match self.is_offline() || stored.health == Health::Offline {
             true => Err(ReadError::Offline),
@@ -303,6 +334,8 @@ impl Storage {
             }
             Operation::Rebuild(slot, rebuild) => self.on_rebuild(slot, rebuild, outcome, cx),
             Operation::Cleaning => self.on_cleaning(outcome, cx),
+            Operation::Departing(lacked) => self.on_departing(lacked, outcome, cx),
+            Operation::Arriving(partition) => self.on_arriving(partition, &outcome, cx),
             // A job, whose end is told otherwise.
             Operation::Copying(_) | Operation::Nothing => {}
         }
@@ -329,6 +362,9 @@ impl Storage {
             Operation::Cleaning => {
                 let log = self.cleaner.cleaning.as_ref().map(|cleaning| cleaning.slot);
                 ("a piece of a log being cleaned", log)
+            }
+            Operation::Departing(_) | Operation::Arriving(_) => {
+                ("a piece of a log being moved", None)
             }
             Operation::Nothing => ("a file's end", None),
         })

@@ -1,6 +1,7 @@
 //! What happens after an I/O error: a failed write or sync is never retried and believed.
 
 use crate::file::RescueFile;
+use crate::id::{DirectoryIndex, TopicPartition};
 use crate::io::context::Context;
 use crate::io::effect::{FileAction, Notice};
 use crate::io::event::{Failure, FileName, Health, Outcome};
@@ -13,17 +14,27 @@ impl Storage {
     pub(super) fn shard_offline(&mut self, file: FileName, failure: Failure, cx: &mut Context<'_>) {
         cx.notice(Notice::ShardOffline(file, failure));
         self.stop_promising();
+        cx.placement.shards().for_each(|shard| cx.send(shard, Message::ShardOffline));
     }
 
-    /// The barrier or the manifest failed, here or on another shard: the same for all shards.
+    /// The barrier or the manifest failed, here or on another shard: the same for all shards of
+    /// the directory.
     pub(crate) fn go_offline(&mut self, cx: &mut Context<'_>) {
         if self.is_offline() {
             return;
         }
         self.stop_promising();
-        for other in (0..self.shards).map(crate::id::ShardId).filter(|other| *other != self.shard) {
-            cx.fx.messages.push((other, Message::DirectoryOffline));
-        }
+        cx.placement.shards().for_each(|shard| cx.send(shard, Message::DirectoryOffline));
+    }
+
+    /// A shard of this directory has failed.
+    pub(crate) fn note_failed(&mut self, directory: DirectoryIndex) {
+        self.directories[usize::from(directory.0)] = Health::Offline;
+    }
+
+    /// Of each directory, whether all of its shards work.
+    pub(crate) fn directories(&self) -> &[Health] {
+        &self.directories
     }
 
     /// Whether nothing may be promised any more.
@@ -67,6 +78,9 @@ impl Storage {
         let entries: Vec<_> = entries.into_iter().map(|entry| (entry.head, entry.pieces)).collect();
         partition.rescue = Rescue::Writing(rescue::encode(&entries).into());
         cx.notice(Notice::PartitionOffline(segment, failure));
+        if segment.partition == TopicPartition::METADATA {
+            cx.placement.shards().for_each(|shard| cx.send(shard, Message::ShardOffline));
+        }
         self.write_rescue(slot, cx);
         self.forget_memory(slot);
         self.age_again(slot);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use corelog_core::boot::effect::BootStep;
-use corelog_core::boot::{Boot, BootPlan, BootRefusal, BootReport};
+use corelog_core::boot::{Boot, BootPlan, BootRefusal, BootReport, Role};
 use corelog_core::file::{JournalFile, ManifestName, SegmentId};
 use corelog_core::group::request as group;
 use corelog_core::id::{
@@ -85,6 +85,9 @@ fn plan(directory: &Directory, shards: u16) -> BootPlan {
         limits: limits(),
         defaults: Arc::new(LogConfig { segment_bytes: 24 << 10, ..LogConfig::default() }),
         broker: Identity { id: BrokerId(1), directory: DirectoryId([3; 16]) },
+        directories: [DirectoryId([3; 16])].into(),
+        role: Role::Metadata,
+        lost: Vec::new(),
         least_epoch: directory.least_epoch,
         now: Timestamp(1),
         features: Vec::new(),

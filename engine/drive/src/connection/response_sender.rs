@@ -10,7 +10,6 @@ use std::mem;
 use std::rc::Rc;
 
 use bytes::{Buf, Bytes};
-use corelog_core::file::SegmentId;
 use corelog_core::log::{FileLease, Piece};
 use corelog_os::SharedFd;
 use corelog_os::net::Rest;
@@ -23,6 +22,7 @@ use crate::ring::ShardRing;
 use crate::ring::reads::FileKind;
 use crate::runtime::oneshot::{Receiver, channel};
 use crate::runtime::tasks::Tasks;
+use crate::storage::layout::SegmentFile;
 use crate::threads::bulk::BulkThread;
 use crate::threads::bulk::chunk_cache::FileRange;
 use crate::threads::bulk::transfers::{Transfer, TransferError, TransferPart};
@@ -115,21 +115,27 @@ impl ResponseSender {
         for piece in pieces {
             parts.push(match piece {
                 Piece::Memory(bytes) => OpenPiece::Memory(bytes),
-                Piece::File { segment, at, len, flushed, .. }
+                Piece::File { directory, segment, at, len, flushed, .. }
                     if len >= MIN_SPLICE_BYTES && self.transport.can_splice() =>
                 {
-                    let range = FileRange { segment, at, end: at + len, flushed };
-                    OpenPiece::Splice { file: self.file(segment, FileKind::Buffered).await?, range }
+                    let range =
+                        FileRange { segment: (directory, segment), at, end: at + len, flushed };
+                    OpenPiece::Splice {
+                        file: self.file((directory, segment), FileKind::Buffered).await?,
+                        range,
+                    }
                 }
-                Piece::File { segment, at, len, .. } => {
-                    OpenPiece::Read { file: self.file(segment, FileKind::Direct).await?, at, len }
-                }
+                Piece::File { directory, segment, at, len, .. } => OpenPiece::Read {
+                    file: self.file((directory, segment), FileKind::Direct).await?,
+                    at,
+                    len,
+                },
             });
         }
         Ok(parts)
     }
 
-    async fn file(&self, segment: SegmentId, kind: FileKind) -> Result<SharedFd, ConnectionEnd> {
+    async fn file(&self, segment: SegmentFile, kind: FileKind) -> Result<SharedFd, ConnectionEnd> {
         let opening = self.ring.borrow_mut().open(segment, kind);
         match opening.await {
             Ok(Ok(file)) => Ok(file),

@@ -33,8 +33,14 @@ mod tests {
         use corelog_core::id::{Offset, PartitionIndex, TopicId, TopicPartition};
         let partition = TopicPartition { topic: TopicId([0; 16]), index: PartitionIndex(0) };
         let segment = SegmentId::new(partition, Offset(0));
-        let file =
-            |len| Piece::File { segment, at: 0, len, flushed: len, lease: FileLease::default() };
+        let file = |len| Piece::File {
+            directory: Default::default(),
+            segment,
+            at: 0,
+            len,
+            flushed: len,
+            lease: FileLease::default(),
+        };
         let memory = |len| Piece::Memory(Bytes::from(vec![0; len]));
         for (pieces, expected) in [
             (vec![memory(10), memory(20)], 30),

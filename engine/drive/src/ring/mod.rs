@@ -12,7 +12,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use corelog_core::file::SegmentId;
 use corelog_core::id::EffectId;
 use corelog_core::io::effect::{ReadFile, WriteJournal};
 use corelog_core::io::event::{Event, Outcome};
@@ -20,11 +19,11 @@ use corelog_os::SharedFd;
 use corelog_os::cpu::CoreId;
 use corelog_os::ring::{Completion, Op, Readiness, Ring, WorkerLimits};
 
+use crate::removed::Removals;
 use crate::runtime::mailbox::Mailbox;
 use crate::runtime::oneshot::{Receiver, Sender, channel};
 use crate::storage::failure::{NOT_WHOLE, failure};
-use crate::storage::layout::Layout;
-use crate::storage::removed::Removed;
+use crate::storage::layout::{Layouts, SegmentFile};
 use reads::{FileKind, ReadError};
 use reads::{Opening, SegmentRead, SegmentReads};
 
@@ -61,7 +60,7 @@ impl ShardRing {
     /// A ring for the present thread. It holds the directory's `lock` until its last write is
     /// complete. `reads` limits the bytes of read buffers in flight.
     pub(crate) fn new(
-        layout: Layout,
+        layouts: Layouts,
         lock: &SharedFd,
         cores: &[CoreId],
         mailbox: Arc<Mailbox>,
@@ -72,7 +71,7 @@ impl ShardRing {
         ring.limit_workers(WORKERS)?;
         ring.place_workers(cores)?;
         let (journals, completed) = (Vec::new(), VecDeque::new());
-        let reads = SegmentReads::new(layout, reads);
+        let reads = SegmentReads::new(layouts, reads);
         let mut ring = ShardRing { ring, journals, reads, completed, mailbox };
         ring.poll_waker();
         Ok(ring)
@@ -127,7 +126,7 @@ impl ShardRing {
     /// Opens a segment for reading, unless it is open.
     pub(crate) fn open(
         &mut self,
-        segment: SegmentId,
+        segment: SegmentFile,
         kind: FileKind,
     ) -> Receiver<Result<SharedFd, ReadError>> {
         let (sender, receiver) = channel();
@@ -144,7 +143,7 @@ impl ShardRing {
     }
 
     /// Closes removed files once nobody reads them.
-    pub(crate) fn forget(&mut self, removed: Removed) {
+    pub(crate) fn forget(&mut self, removed: &Removals) {
         self.reads.forget(removed);
     }
 

@@ -19,12 +19,12 @@ use corelog_os::file::{self, Access, Existence, OpenHow};
 use corelog_os::ring::Op;
 
 use super::RingOp;
+use crate::removed::Removals;
 use crate::runtime::oneshot::Sender;
 use crate::storage::aligned::{aligned_len, block_start, into_bytes};
 use crate::storage::failure::{NOT_WHOLE, failure};
 use crate::storage::fd_cache::FdCache;
-use crate::storage::layout::Layout;
-use crate::storage::removed::Removed;
+use crate::storage::layout::{Layouts, SegmentFile};
 
 /// Descriptors kept open for the next read, of both kinds together.
 const OPEN_FILES: usize = 256;
@@ -42,7 +42,7 @@ pub(crate) enum FileKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ReadError(pub(crate) Failure);
 
-type Key = (SegmentId, FileKind);
+type Key = (SegmentFile, FileKind);
 
 /// Who has asked for a read.
 enum Requester {
@@ -72,7 +72,7 @@ struct OpenWaiters {
 
 /// All reads of a shard. The functions return the operations to submit.
 pub(super) struct SegmentReads {
-    layout: Layout,
+    layouts: Layouts,
     files: FdCache<Key>,
     opening: HashMap<Key, OpenWaiters>,
     in_flight: usize,
@@ -82,14 +82,15 @@ pub(super) struct SegmentReads {
 }
 
 impl SegmentReads {
-    pub(super) fn new(layout: Layout, max_bytes: usize) -> SegmentReads {
+    pub(super) fn new(layouts: Layouts, max_bytes: usize) -> SegmentReads {
         let (files, opening) = (FdCache::new(OPEN_FILES), HashMap::new());
-        SegmentReads { layout, files, opening, in_flight: 0, max_bytes, queue: VecDeque::new() }
+        SegmentReads { layouts, files, opening, in_flight: 0, max_bytes, queue: VecDeque::new() }
     }
 
-    pub(super) fn forget(&mut self, removed: Removed) {
-        self.files.forget(|(segment, _)| removed.covers(segment));
-        let opening = self.opening.iter_mut().filter(|((segment, _), _)| removed.covers(*segment));
+    pub(super) fn forget(&mut self, removed: &Removals) {
+        self.files.forget(|((_, segment), _)| removed.covers(segment));
+        let opening =
+            self.opening.iter_mut().filter(|(((_, segment), _), _)| removed.covers(*segment));
         opening.for_each(|(_, waiting)| waiting.removed = true);
     }
 
@@ -116,7 +117,7 @@ impl SegmentReads {
         id: EffectId,
     ) -> Vec<(Op, RingOp)> {
         let read = SegmentRead { at, len, requester: Requester::Core(id), received: Vec::new() };
-        let key = (segment, FileKind::Direct);
+        let key = ((self.layouts.own, segment), FileKind::Direct);
         if let Some(file) = self.files.get(key) {
             self.queue.push_back((read, file));
             return self.start_queued();
@@ -126,7 +127,7 @@ impl SegmentReads {
 
     pub(super) fn open(
         &mut self,
-        segment: SegmentId,
+        segment: SegmentFile,
         kind: FileKind,
         sender: Sender<Result<SharedFd, ReadError>>,
     ) -> Vec<(Op, RingOp)> {
@@ -149,7 +150,7 @@ impl SegmentReads {
             FileKind::Buffered => Access::Read,
         };
         let how = OpenHow { access, existence: Existence::Present };
-        let path = c_path(&self.layout.segment(key.0));
+        let path = c_path(&self.layouts.segment(key.0));
         vec![(Op::Open { path, how }, RingOp::Open(Opening(key)))]
     }
 

@@ -13,6 +13,7 @@ use corelog_core::io::event::Outcome;
 use corelog_core::io::job::Finished;
 use corelog_core::io::message::Message;
 
+use crate::removed::Removals;
 use crate::runtime::thread_waker::ThreadWaker;
 
 /// A message to a shard from another thread.
@@ -26,6 +27,8 @@ pub(crate) enum MailboxMessage {
     JobDone(EffectId, Finished),
     /// A journal file is formatted, open and locked.
     JournalReady(EffectId, u16, Arc<OwnedFd>),
+    /// Another shard removes these files. While one is open, its space does not come free.
+    Removed(Removals),
     /// Bytes free on the disk.
     DiskFree(u64),
     /// Bytes of memory that the shard may take, or is to give back.

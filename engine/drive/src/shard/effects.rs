@@ -1,6 +1,7 @@
 //! Performs the effects of a turn, in the order that the core relies on.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -9,10 +10,10 @@ use corelog_core::io::effect::{Effects, FileAction};
 use corelog_core::io::job::Job;
 
 use crate::connection::service::Service;
+use crate::removed::{Removals, Removed};
 use crate::ring::ShardRing;
 use crate::runtime::mailbox::{Mailbox, MailboxMessage};
 use crate::shard::state::ShardState;
-use crate::storage::removed::Removed;
 use crate::threads::HelperHandles;
 
 /// Everything that performs a shard's effects.
@@ -37,12 +38,14 @@ impl<S: Service> EffectHandler<S> {
             ring.flush()?;
         }
         effects.segments.drain(..).for_each(|write| self.helpers.bulk.write(write));
-        for effect in effects.files.drain(..) {
-            if let Some(removed) = removed_by(&effect.action) {
-                ring.forget(removed);
-            }
-            self.helpers.files.perform(effect);
+        let removed =
+            BTreeSet::from_iter(effects.files.iter().filter_map(|one| removed_by(&one.action)));
+        if !removed.is_empty() {
+            let removed = Removals(Arc::new(removed));
+            ring.forget(&removed);
+            self.tell_removed(&removed);
         }
+        effects.files.drain(..).for_each(|effect| self.helpers.files.perform(effect));
         effects.reads.drain(..).for_each(|read| ring.read_file(read));
         effects.indexes.drain(..).for_each(|read| self.helpers.bulk.read_index(read));
         for job in effects.jobs.drain(..) {
@@ -60,6 +63,12 @@ impl<S: Service> EffectHandler<S> {
         effects.replies.drain(..).for_each(|(ticket, reply)| self.state.reply(ticket, reply));
         effects.notices.drain(..).for_each(|notice| self.service.notice(&notice));
         Ok(())
+    }
+
+    /// Any shard may have sent a file to a client, and have it open still.
+    fn tell_removed(&self, removed: &Removals) {
+        let others = self.mailboxes.iter().filter(|one| !Arc::ptr_eq(one, self.state.mailbox()));
+        others.for_each(|other| other.send(MailboxMessage::Removed(removed.clone())));
     }
 
     /// Sends all messages, then wakes each receiver once.

@@ -133,6 +133,11 @@ impl<S: Service> ShardLoop<S> {
                 }
                 MailboxMessage::DiskFree(bytes) => Event::DiskFree(bytes),
                 MailboxMessage::MemoryFree(bytes) => Event::MemoryFree(bytes),
+                MailboxMessage::Removed(all) => {
+                    ring.forget(&all);
+                    self.effect_handler.helpers.bulk.close(all);
+                    continue;
+                }
                 MailboxMessage::WakeTask(task) => {
                     task.wake();
                     continue;

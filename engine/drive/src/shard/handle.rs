@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use corelog_core::id::{Now, ShardId, Ticket};
+use corelog_core::id::{DirectoryIndex, Now, ShardId, Ticket};
 use corelog_core::io::event::Event;
 use corelog_core::io::message::Pressure;
 use corelog_core::io::request::{Reply, Request};
@@ -77,6 +77,12 @@ impl ShardHandle {
     #[must_use]
     pub fn shard(&self) -> ShardId {
         self.0.id()
+    }
+
+    /// The directory that has its journal and its partitions.
+    #[must_use]
+    pub fn directory(&self) -> DirectoryIndex {
+        self.0.directory
     }
 
     /// How many shards there are.

@@ -33,7 +33,7 @@ use crate::shard::shutdown::ShutdownProgress;
 use crate::shard::state::{ShardState, ShardStateSetup};
 use crate::shard::stop::Stop;
 use crate::storage::identity::Identity;
-use crate::storage::layout::Layout;
+use crate::storage::layout::Layouts;
 use crate::threads::HelperHandles;
 use crate::threads::abort::AbortOnPanic;
 use crate::threads::files::open_journal;
@@ -44,9 +44,6 @@ const LAST_ROUNDS: usize = 1000;
 /// What every shard starts with.
 #[derive(Clone)]
 pub(crate) struct RunContext {
-    pub(crate) layout: Layout,
-    /// The data directory's.
-    pub(crate) lock: SharedFd,
     pub(crate) identity: Arc<Identity>,
     pub(crate) image: Arc<Image>,
     pub(crate) clock: Clock,
@@ -80,6 +77,9 @@ impl RunContext {
 /// What one shard starts with.
 pub(crate) struct ShardParts {
     pub(crate) context: RunContext,
+    pub(crate) layouts: Layouts,
+    /// That of its directory.
+    pub(crate) lock: SharedFd,
     pub(crate) setup: ShardSetup,
     pub(crate) helpers: HelperHandles,
     pub(crate) listeners: Vec<ListeningSocket>,
@@ -92,7 +92,7 @@ pub(crate) async fn run_shard<S: Service>(
     started: Sender<Result<(), RunError>>,
 ) -> Result<(), RunError> {
     let _abort = AbortOnPanic;
-    let (stop, layout) = (parts.context.stop.clone(), parts.context.layout.clone());
+    let (stop, layout) = (parts.context.stop.clone(), parts.layouts.own().clone());
     let event_loop = match prepare(parts, service) {
         Ok(event_loop) => event_loop,
         Err(error) => {
@@ -127,9 +127,9 @@ fn prepare<S: Service>(
     parts: ShardParts,
     service: impl Fn(ShardHandle) -> S,
 ) -> Result<ShardLoop<S>, RunError> {
-    let ShardParts { context, setup, helpers, listeners } = parts;
+    let ring = Rc::new(RefCell::new(open_ring(&parts)?));
+    let ShardParts { context, setup, helpers, listeners, .. } = parts;
     let (clock, budgets) = (context.clock, context.budgets());
-    let ring = Rc::new(RefCell::new(open_ring(&context, &setup)?));
     let mailbox = context.mailboxes[usize::from(setup.id.0)].clone();
     let stall_detector = Rc::new(StallDetector::new(setup.id, clock));
     let tasks = Rc::new(Tasks::new(mailbox.clone(), stall_detector.clone()));
@@ -137,6 +137,7 @@ fn prepare<S: Service>(
     let state = Rc::new(ShardState::new(ShardStateSetup {
         id: setup.id,
         shards: setup.shards,
+        directory: setup.directory(),
         identity: context.identity.clone(),
         clock,
         mailbox,
@@ -199,10 +200,11 @@ fn connections(
 }
 
 /// The shard's ring, with the journal files that it has.
-fn open_ring(context: &RunContext, setup: &ShardSetup) -> Result<ShardRing, RunError> {
-    let RunContext { layout, lock, cores, mailboxes, .. } = context;
+fn open_ring(parts: &ShardParts) -> Result<ShardRing, RunError> {
+    let ShardParts { context, setup, layouts, lock, .. } = parts;
+    let (RunContext { cores, mailboxes, .. }, layout) = (context, layouts.own());
     let mailbox = mailboxes[usize::from(setup.id.0)].clone();
-    let ring = ShardRing::new(layout.clone(), lock, cores, mailbox, context.fetch_memory.reads);
+    let ring = ShardRing::new(layouts.clone(), lock, cores, mailbox, context.fetch_memory.reads);
     let mut ring = ring.context("making a ring for", layout.root())?;
     for slot in &setup.formatted {
         let journal = JournalFile { shard: setup.id, slot: slot.0 };

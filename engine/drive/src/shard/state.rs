@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::task::Waker;
 
-use corelog_core::id::{ShardId, Ticket};
+use corelog_core::id::{DirectoryIndex, ShardId, Ticket};
 use corelog_core::io::event::Event;
 use corelog_core::io::message::Pressure;
 use corelog_core::io::request::Reply;
@@ -24,6 +24,7 @@ use crate::threads::work::WorkThread;
 pub(crate) struct ShardState {
     id: ShardId,
     shards: u16,
+    pub(super) directory: DirectoryIndex,
     pub(super) identity: Arc<Identity>,
     pub(super) clock: Clock,
     mailbox: Arc<Mailbox>,
@@ -42,6 +43,7 @@ pub(crate) struct ShardState {
 pub(crate) struct ShardStateSetup {
     pub(crate) id: ShardId,
     pub(crate) shards: u16,
+    pub(crate) directory: DirectoryIndex,
     pub(crate) identity: Arc<Identity>,
     pub(crate) clock: Clock,
     pub(crate) mailbox: Arc<Mailbox>,
@@ -53,11 +55,22 @@ pub(crate) struct ShardStateSetup {
 
 impl ShardState {
     pub(crate) fn new(setup: ShardStateSetup) -> ShardState {
-        let ShardStateSetup { id, shards, identity, clock, mailbox, image, budgets, work, tasks } =
-            setup;
+        let ShardStateSetup {
+            id,
+            shards,
+            identity,
+            clock,
+            mailbox,
+            image,
+            budgets,
+            work,
+            tasks,
+            ..
+        } = setup;
         ShardState {
             id,
             shards,
+            directory: setup.directory,
             identity,
             clock,
             mailbox,

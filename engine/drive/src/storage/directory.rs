@@ -1,23 +1,26 @@
-//! Taking possession of the data directory: lock it, see whose it is and that it is all there. The
+//! Taking possession of a data directory: lock it, see whose it is and that it is all there. The
 //! start is noted before the first change, so that one that is refused leaves no trace.
 
 use std::fs;
 use std::io::ErrorKind;
 use std::os::fd::OwnedFd;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use corelog_os::SharedFd;
 use corelog_os::file::{self, Access, Existence};
 use corelog_os::lock::{LockError, Patience, lock_exclusive};
+use corelog_os::preflight::directory_obstacle;
 use corelog_os::process::is_alive;
 
 use crate::error::{IoContext, RunError};
 use crate::settings::Settings;
-use crate::storage::identity::{Identity, random};
+use crate::storage::identity::random;
 use crate::storage::layout::{Layout, parse_manifest};
 use crate::storage::meta_properties::{BadMeta, FORMAT, MetaProperties, spelled};
 use crate::storage::replace::replace_file;
+use crate::storage::sweep::Sweeper;
 
 /// A process that was killed holds its lock until the kernel has cleaned up behind it.
 const LOCK_PATIENCE: Patience = Patience { tries: 200, pause: Duration::from_millis(10) };
@@ -31,11 +34,11 @@ pub(crate) const WRITE_PATIENCE: Patience =
 #[derive(Debug)]
 pub(crate) struct DataDirectory {
     pub(crate) layout: Layout,
-    pub(crate) identity: Identity,
-    /// The last start whose manifests were all durable.
-    pub(crate) settled: u32,
-    /// The highest leader epoch that clients may know of partitions whose own are lower.
-    pub(crate) told_epoch: u32,
+    /// What this start goes by.
+    pub(crate) meta: MetaProperties,
+    /// Whether no start has noted itself in it.
+    pub(crate) is_fresh: bool,
+    pub(crate) sweeper: Arc<Sweeper>,
     /// Held by every ring that writes, so that it is free only when the last write of this process
     /// is: a write that is still in a hung device when the process is killed would else land where
     /// the next one has written meanwhile.
@@ -44,36 +47,37 @@ pub(crate) struct DataDirectory {
 
 impl DataDirectory {
     /// Locks the directory, making it when it is missing, and finds the number of this start.
-    pub(crate) fn open(settings: &Settings) -> Result<DataDirectory, RunError> {
-        let layout = Layout::new(&settings.data_dir);
+    pub(crate) fn open(path: &Path, settings: &Settings) -> Result<DataDirectory, RunError> {
+        let layout = Layout::new(path);
         fs::create_dir_all(layout.root()).context("creating", layout.root())?;
+        if let Some(obstacle) = directory_obstacle(path) {
+            return Err(RunError::Preflight(vec![obstacle]));
+        }
         let lock = lock(&layout)?;
         let meta = next_meta(&layout, settings)?;
         for directory in layout.directories() {
             fs::create_dir_all(&directory).context("creating", directory)?;
         }
         file::sync_directory(layout.root()).context("syncing", layout.root())?;
-        let MetaProperties { cluster_id, node_id, directory_id, start, .. } = meta;
-        let identity = Identity { cluster_id, node_id, start, directory_id };
-        let (settled, told_epoch) = (meta.settled, meta.told_epoch);
-        Ok(DataDirectory { layout, identity, settled, told_epoch, lock: Arc::new(lock) })
+        let sweeper = Sweeper::start(&layout, meta.start).context("reading", layout.removed())?;
+        let (is_fresh, sweeper) = (!layout.meta().exists(), Arc::new(sweeper));
+        Ok(DataDirectory { layout, meta, is_fresh, sweeper, lock: Arc::new(lock) })
+    }
+
+    pub(crate) fn path(&self) -> PathBuf {
+        self.layout.root().to_path_buf()
     }
 
     /// Notes this start, durably: from now on it may leave its number in other files.
     pub(crate) fn begin(&self) -> Result<(), RunError> {
-        self.note(self.settled, self.told_epoch)
+        let path = self.layout.meta();
+        replace_file(&path, self.meta.encode().as_bytes()).context("writing", path)
     }
 
     /// Notes that all manifests of this start are durable, and the leader epochs that it has given.
-    pub(crate) fn settle(&self) -> Result<(), RunError> {
-        self.note(self.identity.start, 0)
-    }
-
-    fn note(&self, settled: u32, told_epoch: u32) -> Result<(), RunError> {
-        let Identity { cluster_id, node_id, start, directory_id } = self.identity;
-        let meta = MetaProperties { cluster_id, node_id, directory_id, start, settled, told_epoch };
-        let path = self.layout.meta();
-        replace_file(&path, meta.encode().as_bytes()).context("writing", path)
+    pub(crate) fn settle(&mut self) -> Result<(), RunError> {
+        (self.meta.settled, self.meta.told_epoch, self.is_fresh) = (self.meta.start, 0, false);
+        self.begin()
     }
 }
 
@@ -174,10 +178,12 @@ fn fresh_meta(layout: &Layout, settings: &Settings) -> Result<MetaProperties, Ru
             return Err(RunError::NotOurs { path: layout.meta(), why });
         }
     }
+    let directory_id = random();
     Ok(MetaProperties {
         cluster_id: settings.cluster_id.unwrap_or_else(random),
         node_id: settings.node_id,
-        directory_id: random(),
+        directory_id,
+        metadata_id: directory_id,
         start: 0,
         settled: 0,
         told_epoch: 0,
@@ -186,8 +192,6 @@ fn fresh_meta(layout: &Layout, settings: &Settings) -> Result<MetaProperties, Ru
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
     use super::*;
 
     #[test]

@@ -1,5 +1,7 @@
 //! Which directory, broker and start this is.
 
+use std::path::PathBuf;
+
 /// Facts about the directory and the run, known once recovery is done.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
@@ -9,8 +11,21 @@ pub struct Identity {
     pub node_id: i32,
     /// How many starts the directory has seen, this one included.
     pub start: u32,
-    /// The directory's own id.
+    /// The id of the directory that has the metadata.
     pub directory_id: [u8; 16],
+    /// The directories in use, by their indexes.
+    pub directories: Vec<LogDirectory>,
+    /// Those of the settings that are not, and why.
+    pub unusable: Vec<(PathBuf, String)>,
+}
+
+/// A data directory in use.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LogDirectory {
+    /// As the settings name it.
+    pub path: PathBuf,
+    /// `directory.id` of its `meta.properties`.
+    pub id: [u8; 16],
 }
 
 /// Random bytes from the kernel.

@@ -9,17 +9,19 @@
 //! topics/<topic id>/<partition>/        <base offset>.log, and .index from its first megabyte on;
 //!                                       <base offset>.<generation>.log once it was cut or cleaned
 //! orphans/<topic id>/                   what belongs to no known topic
+//! orphans/<topic id>-<partition>/       a partition that is another directory's
 //! orphans/<topic id>-<partition>-<segment>.log    a segment of which no manifest tells
 //! rescue/<topic id>-<partition>-<start>.rescue    what a failing segment would not take
 //! removed/                              what is no more, until its space is free
 //! ```
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use corelog_core::file::{
     EntryFile, JournalFile, ManifestName, RescueFile, SegmentGeneration, SegmentId,
 };
-use corelog_core::id::{Offset, PartitionIndex, ShardId, TopicId, TopicPartition};
+use corelog_core::id::{DirectoryIndex, Offset, PartitionIndex, ShardId, TopicId, TopicPartition};
 
 /// Digits of a base offset in a file name, as Kafka pads them.
 const OFFSET_DIGITS: usize = 20;
@@ -118,6 +120,26 @@ impl Layout {
     }
 }
 
+/// A segment's file in one of the directories. While a log is moved, two have one of that name.
+pub(crate) type SegmentFile = (DirectoryIndex, SegmentId);
+
+/// The paths below all data directories: a shard writes its own, and sends files of any.
+#[derive(Clone, Debug)]
+pub(crate) struct Layouts {
+    pub(crate) all: Arc<[Layout]>,
+    pub(crate) own: DirectoryIndex,
+}
+
+impl Layouts {
+    pub(crate) fn own(&self) -> &Layout {
+        &self.all[usize::from(self.own.0)]
+    }
+
+    pub(crate) fn segment(&self, (directory, segment): SegmentFile) -> PathBuf {
+        self.all[usize::from(directory.0)].segment(segment)
+    }
+}
+
 /// The file beside `path` that is written first and renamed to it.
 pub(crate) fn temporary(path: &Path) -> PathBuf {
     path.with_added_extension("tmp")
@@ -147,6 +169,11 @@ pub(crate) fn parse_rescue(name: &str) -> Option<RescueFile> {
     let index = PartitionIndex(number(index)?);
     let partition = TopicPartition { topic: TopicId::parse(topic)?, index };
     Some(RescueFile { partition, start: number(start)? })
+}
+
+/// Which partition of a topic has a directory of this name.
+pub(crate) fn parse_partition(topic: TopicId, name: &str) -> Option<TopicPartition> {
+    Some(TopicPartition { topic, index: PartitionIndex(number(name)?) })
 }
 
 /// Which segment of a partition has this file name.

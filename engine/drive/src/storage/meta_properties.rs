@@ -8,9 +8,10 @@ use corelog_core::id::TopicId;
 
 /// The newest layout and formats that this program reads and writes.
 ///
+/// Up to format 3 a broker had one directory.
 /// Up to format 2 every partition had the number of the start for its leader epoch. Format 1,
 /// besides, does not tell which start was settled; manifests of that time name no other files.
-pub(crate) const FORMAT: u32 = 3;
+pub(crate) const FORMAT: u32 = 4;
 
 /// The contents of `meta.properties`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +19,8 @@ pub(crate) struct MetaProperties {
     pub(crate) cluster_id: [u8; 16],
     pub(crate) node_id: i32,
     pub(crate) directory_id: [u8; 16],
+    /// The directory whose metadata say what is in this one; may be this one.
+    pub(crate) metadata_id: [u8; 16],
     /// How many starts there have been.
     pub(crate) start: u32,
     /// The last start whose manifests were all durable: since then there are manifests. 0 when
@@ -50,6 +53,7 @@ impl MetaProperties {
             ("cluster.id", spelled(self.cluster_id)),
             ("node.id", self.node_id.to_string()),
             ("directory.id", spelled(self.directory_id)),
+            ("metadata.directory.id", spelled(self.metadata_id)),
             ("settled", self.settled.to_string()),
             ("start", self.start.to_string()),
             ("told.epoch", self.told_epoch.to_string()),
@@ -75,12 +79,15 @@ impl MetaProperties {
         let number = |key: &str| value(key).and_then(|number| number.parse().ok());
         let told = if format < Some(3) { number("start") } else { number("told.epoch") };
         let id = |key: &str| value(key).and_then(TopicId::parse).map(|id| id.0);
+        let metadata = if format < Some(4) { "directory.id" } else { "metadata.directory.id" };
         Ok(MetaProperties {
             cluster_id: id("cluster.id").ok_or(BadMeta::Foreign("no readable cluster.id"))?,
             node_id: value("node.id")
                 .and_then(|node| node.parse().ok())
                 .ok_or(BadMeta::Foreign("no readable node.id"))?,
             directory_id: id("directory.id").ok_or(BadMeta::Foreign("no readable directory.id"))?,
+            metadata_id: id(metadata)
+                .ok_or(BadMeta::Foreign("no readable metadata.directory.id"))?,
             start: number("start").ok_or(BadMeta::Foreign("no readable start"))?,
             settled: settled.ok_or(BadMeta::Foreign("no readable settled"))?,
             told_epoch: told.ok_or(BadMeta::Foreign("no readable told.epoch"))?,
@@ -96,6 +103,7 @@ mod tests {
         cluster_id: [1; 16],
         node_id: 7,
         directory_id: [2; 16],
+        metadata_id: [2; 16],
         start: 41,
         settled: 40,
         told_epoch: 0,
@@ -106,7 +114,9 @@ mod tests {
         assert_eq!(MetaProperties::decode(&META.encode()), Ok(META));
         let commented = format!("# a remark\n{}", META.encode());
         assert_eq!(MetaProperties::decode(&commented), Ok(META));
-        let second = META.encode().replace("format=3", "format=2").replace("told.epoch=0\n", "");
+        let third = META.encode().replace("format=4", "format=3").replace("metadata.", "#");
+        assert_eq!(MetaProperties::decode(&third), Ok(META));
+        let second = third.replace("format=3", "format=2").replace("told.epoch=0\n", "");
         let first = second.replace("format=2", "format=1").replace("settled=40\n", "");
         for (earlier, settled) in [(second, 40), (first, 0)] {
             let read = MetaProperties { settled, told_epoch: 41, ..META };
@@ -117,7 +127,7 @@ mod tests {
     #[test]
     fn other_files_are_told_apart() {
         let kafka = "version=1\ncluster.id=AAAAAAAAAAAAAAAAAAAAAQ\nnode.id=1\n";
-        let newer = META.encode().replace("corelog.format=3", "corelog.format=4");
+        let newer = META.encode().replace("corelog.format=4", "corelog.format=5");
         let without = |key: &str| -> String {
             META.encode()
                 .lines()
@@ -127,7 +137,7 @@ mod tests {
         };
         let rows = [
             (kafka.to_owned(), BadMeta::Foreign("no corelog.format: not Corelog's")),
-            (newer, BadMeta::Newer(4)),
+            (newer, BadMeta::Newer(5)),
             (without("cluster.id"), BadMeta::Foreign("no readable cluster.id")),
             (without("node.id"), BadMeta::Foreign("no readable node.id")),
             (without("directory.id"), BadMeta::Foreign("no readable directory.id")),

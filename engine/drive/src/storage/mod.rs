@@ -1,6 +1,7 @@
 //! The data directory: what is in it, who may use it, its recovery, and how its files are changed.
 
 pub(crate) mod aligned;
+pub(crate) mod directories;
 pub(crate) mod directory;
 pub(crate) mod failure;
 pub(crate) mod fd_cache;
@@ -8,7 +9,6 @@ pub(crate) mod identity;
 pub(crate) mod layout;
 pub(crate) mod meta_properties;
 pub(crate) mod recovery;
-pub(crate) mod removed;
 pub(crate) mod replace;
 pub(crate) mod segment_file;
 pub(crate) mod sweep;

@@ -31,11 +31,10 @@ const THREADS: usize = 8;
 
 /// Recovers the directory.
 pub(crate) fn recover(
-    directory: &DataDirectory,
-    sweeper: &Sweeper,
+    directory: &mut DataDirectory,
     plan: BootPlan,
 ) -> Result<Recovered, RunError> {
-    let layout = &directory.layout;
+    let DataDirectory { layout, sweeper, .. } = &*directory;
     outwait_dead_writers(layout)?;
     remove_drafts(layout)?;
     let root = file::open_directory(layout.root()).context("opening", layout.root())?;
@@ -127,6 +126,9 @@ impl RecoveryFiles<'_> {
         let answer = match effect {
             BootEffect::ListFiles => self.list_files(),
             BootEffect::ListTopics => self.list_topics().map(BootAnswer::Topics),
+            BootEffect::ListPartitions(topic) => {
+                self.list_partitions(*topic).map(BootAnswer::Partitions)
+            }
             BootEffect::ListSegments(partition) => {
                 self.list_segments(*partition).map(BootAnswer::Segments)
             }
@@ -178,7 +180,15 @@ impl RecoveryFiles<'_> {
             BootEffect::Orphan(topic) => {
                 self.orphan(&self.layout.topic(*topic), &topic.to_string())
             }
+            BootEffect::RemovePartition(partition) => {
+                self.sweeper.discard(&self.layout.partition(*partition))
+            }
+            BootEffect::OrphanPartition(partition) => {
+                let name = format!("{}-{}", partition.topic, partition.index.0);
+                self.orphan(&self.layout.partition(*partition), &name)
+            }
             BootEffect::ListFiles
+            | BootEffect::ListPartitions(_)
             | BootEffect::ListTopics
             | BootEffect::ListSegments(_)
             | BootEffect::ReadManifest(_)
@@ -208,6 +218,11 @@ impl RecoveryFiles<'_> {
     fn list_topics(&self) -> io::Result<Vec<TopicId>> {
         let names = text_names(&self.layout.topics())?;
         Ok(names.iter().filter_map(|name| TopicId::parse(name)).collect())
+    }
+
+    fn list_partitions(&self, topic: TopicId) -> io::Result<Vec<TopicPartition>> {
+        let names = text_names(&self.layout.topic(topic))?;
+        Ok(names.iter().filter_map(|name| layout::parse_partition(topic, name)).collect())
     }
 
     fn list_segments(&self, partition: TopicPartition) -> io::Result<Vec<(SegmentId, u64)>> {

@@ -33,7 +33,9 @@ pub(crate) fn open_or_make(layout: &Layout, segment: SegmentId) -> (io::Result<O
     let path = layout.segment(segment);
     match file::open(&path, Access::WriteDirect, Existence::Present) {
         Err(error) if error.kind() == ErrorKind::NotFound => {
-            let directory = fs::create_dir_all(layout.partition(segment.partition));
+            // Another shard removes the topic's directory when its last partition there has left.
+            let make = || fs::create_dir_all(layout.partition(segment.partition));
+            let directory = make().or_else(|_| make());
             let open = |()| file::open(&path, Access::WriteDirect, Existence::Either);
             (directory.and_then(open), Names::Changed)
         }

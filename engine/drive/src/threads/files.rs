@@ -23,10 +23,10 @@ use corelog_os::lock::{LockError, Patience, lock_exclusive};
 use corelog_os::memory::Memory;
 
 use crate::error::{IoContext, RunError};
+use crate::removed::Removed;
 use crate::runtime::mailbox::{Mailbox, MailboxMessage};
 use crate::storage::failure::outcome;
 use crate::storage::layout::Layout;
-use crate::storage::removed::Removed;
 use crate::storage::replace::{publish_draft, replace_file, sync_parent, write_draft};
 use crate::storage::segment_file;
 use crate::storage::sweep::Sweeper;

@@ -16,7 +16,7 @@ use corelog_os::cpu::CoreId;
 use crate::clock::Clock;
 use crate::error::RunError;
 use crate::runtime::mailbox::Mailbox;
-use crate::storage::layout::Layout;
+use crate::storage::layout::Layouts;
 use crate::storage::sweep::Sweeper;
 use crate::storage::unsynced::UnsyncedFiles;
 use crate::threads::bulk::{BulkSetup, BulkThread};
@@ -30,9 +30,9 @@ const PIPES: usize = 48;
 /// Pipes of a shard, at least.
 const PIPES_OF_SHARD: usize = 2;
 
-/// What all helper threads are started with.
+/// What the helper threads of a shard are started with.
 pub(crate) struct HelperSetup {
-    pub(crate) layout: Layout,
+    pub(crate) layouts: Layouts,
     /// The directory's.
     pub(crate) lock: SharedFd,
     pub(crate) sweeper: Arc<Sweeper>,
@@ -73,7 +73,7 @@ impl HelperThreads {
         let unsynced = Arc::new(UnsyncedFiles::default());
         let (bulk, thread) = BulkThread::start(BulkSetup {
             shard,
-            layout: setup.layout.clone(),
+            layouts: setup.layouts.clone(),
             lock: setup.lock.clone(),
             cores: setup.cores.clone(),
             clock: setup.clock,
@@ -85,7 +85,7 @@ impl HelperThreads {
         self.bulks.push((bulk.clone(), thread));
         let (files, thread) = FilesThread::start(FilesSetup {
             manifest: ManifestName { start: setup.start, shard },
-            layout: setup.layout.clone(),
+            layout: setup.layouts.own().clone(),
             shards: u16::try_from(setup.shards).unwrap_or(u16::MAX),
             cores: setup.cores.clone(),
             journal_bytes: setup.journal_bytes,
@@ -97,7 +97,8 @@ impl HelperThreads {
         self.files.push(thread);
         let mut start = |purpose| {
             let (cores, mailbox) = (setup.cores.clone(), mailbox.clone());
-            let (work, thread) = WorkThread::start(purpose, shard, &setup.layout, cores, mailbox)?;
+            let (work, thread) =
+                WorkThread::start(purpose, shard, setup.layouts.own(), cores, mailbox)?;
             self.works.push((work.clone(), thread));
             Ok::<_, RunError>(work)
         };

@@ -23,7 +23,8 @@ use service::Tiny;
 pub(crate) fn settings(dir: &Path, shards: usize) -> Settings {
     let cores = corelog_os::cpu::allowed_cores().expect("affinity");
     Settings {
-        data_dir: dir.to_path_buf(),
+        data_dirs: vec![dir.to_path_buf()],
+        lost_dirs: Vec::new(),
         cores: (0..shards).map(|shard| usize::from(cores[shard % cores.len()].0)).collect(),
         listen: vec![SocketAddr::from(([127, 0, 0, 1], 0))],
         cluster_id: None,

@@ -114,7 +114,8 @@ impl Session for TinySession {
                 let segment = SegmentId::new(partition, Offset(frame.get_i64_le()));
                 let (at, len) = (frame.get_u64_le(), frame.get_u64_le());
                 let (flushed, lease) = (frame.get_u64_le(), FileLease::default());
-                let piece = Piece::File { segment, at, len, flushed, lease };
+                let piece =
+                    Piece::File { directory: Default::default(), segment, at, len, flushed, lease };
                 Box::pin(async move { Ok(answer(0, &[], vec![piece])) })
             }
             TOPICS => {

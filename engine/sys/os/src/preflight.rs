@@ -98,9 +98,9 @@ const OPERATIONS: [(u8, &str); 7] = [
     (opcode::AsyncCancel::CODE, "IORING_OP_ASYNC_CANCEL"),
 ];
 
-/// Everything in the way of a start with data in `directories`; empty when nothing is.
+/// Everything in the way of a start on this host; empty when nothing is.
 #[must_use]
-pub fn obstacles(needs: Needs, directories: &[&Path]) -> Vec<Obstacle> {
+pub fn obstacles(needs: Needs) -> Vec<Obstacle> {
     let mut found = io_uring_obstacles();
     found.extend(locked_memory_obstacle(
         needs.locked_memory,
@@ -108,7 +108,6 @@ pub fn obstacles(needs: Needs, directories: &[&Path]) -> Vec<Obstacle> {
         may_lock_without_limit(),
     ));
     found.extend(open_files_obstacle(needs.open_files, Limit::OpenFiles.current()));
-    found.extend(directories.iter().filter_map(|directory| directory_obstacle(directory)));
     found
 }
 
@@ -168,7 +167,9 @@ fn open_files_obstacle(needed: u64, limit: Allowance) -> Option<Obstacle> {
     (!limit.covers(needed)).then_some(Obstacle::OpenFilesTooFew { limit, needed })
 }
 
-fn directory_obstacle(directory: &Path) -> Option<Obstacle> {
+/// What keeps a directory from holding data.
+#[must_use]
+pub fn directory_obstacle(directory: &Path) -> Option<Obstacle> {
     let owned = || directory.to_path_buf();
     let unusable = |error| Some(Obstacle::DirectoryUnusable { directory: owned(), error });
     if let Err(error) = in_test_file(directory, Access::Write, |_| Ok(())) {
@@ -228,7 +229,8 @@ mod tests {
     fn a_usable_host_has_no_obstacles_and_keeps_no_traces() {
         let dir = TestDir::new();
         let needs = Needs { locked_memory: 1 << 20, open_files: 64 };
-        let found = obstacles(needs, &[dir.path()]);
+        let mut found = obstacles(needs);
+        found.extend(directory_obstacle(dir.path()));
         assert!(found.is_empty(), "{found:?}");
         assert!(file::names(dir.path()).expect("names").is_empty());
     }

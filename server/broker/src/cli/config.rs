@@ -71,7 +71,7 @@ fn outcome(file: &Path, strict: bool) -> Result<Loaded, Rejected> {
         unknown: unknown_names(strict),
         flags: Flags::default(),
         host_name: host_name(),
-        memory_per_core: memory_per_core(),
+        memory_per_core,
     })
 }
 

@@ -26,8 +26,8 @@ pub(super) struct StartArguments {
     /// Settings: TOML, or a Kafka server.properties as it is
     #[arg(long, value_name = "FILE", env = CONFIG_FILE_VARIABLE)]
     config: Option<PathBuf>,
-    /// The directory that holds everything [default: ./corelog-data]
-    #[arg(long, value_name = "DIR")]
+    /// The directory that holds everything, or one for each disk [default: ./corelog-data]
+    #[arg(long, value_name = "DIR[,DIR...]")]
     data_dir: Option<String>,
     /// Where to listen; an empty host is every address, port 0 a free port
     #[arg(long, value_name = "HOST:PORT")]
@@ -66,7 +66,7 @@ fn sources(arguments: StartArguments) -> Result<Sources, Rejected> {
         unknown: unknown_names(strict),
         flags: Flags { set, data_dir, listen, advertise, cores },
         host_name: host_name(),
-        memory_per_core: memory_per_core(),
+        memory_per_core,
     })
 }
 
@@ -99,10 +99,11 @@ pub(super) fn host_name() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()
 }
 
-/// Half of the memory that this process may use, divided by its cores: the other half is for
-/// whatever else runs on the machine, and for the page cache.
-pub(super) fn memory_per_core() -> u64 {
+/// Half of the memory that this process may use, divided by its cores, or by the directories if
+/// they are more: the other half is for whatever else runs here, and for the page cache.
+pub(super) fn memory_per_core(directories: usize) -> u64 {
     let Ok(memory) = MachineMemory::now() else { return DEFAULT_MEMORY };
-    let cores = std::thread::available_parallelism().map_or(1, usize::from) as u64;
-    (memory.total / 2 / cores / LEAST_MEMORY * LEAST_MEMORY).max(LEAST_MEMORY)
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let shards = cores.max(directories) as u64;
+    (memory.total / 2 / shards / LEAST_MEMORY * LEAST_MEMORY).max(LEAST_MEMORY)
 }

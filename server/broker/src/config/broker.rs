@@ -34,8 +34,12 @@ pub(crate) struct Config {
     pub listeners: Vec<Listener>,
     /// Limits on connections.
     pub connections: Connections,
-    /// Where all data is.
-    pub data_dir: PathBuf,
+    /// Where all data is; at least one, each absolute.
+    pub data_dirs: Vec<PathBuf>,
+    /// Ids of directories whose records are given up.
+    pub lost_dirs: Vec<[u8; 16]>,
+    /// Bytes a second that all cores copy between directories at most; `None` is no bound.
+    pub move_bytes_per_second: Option<u64>,
     /// Which cores to run on.
     pub cores: Cores,
     /// The memory of one core.
@@ -204,13 +208,16 @@ impl Config {
     fn assemble(settings: Settings, listeners: Vec<Listener>) -> Config {
         let s = &settings;
         let memory = Memory::of(s);
+        let move_rate = s.number("replica.alter.log.dirs.io.max.bytes.per.second");
         Config {
             node_id: i32::try_from(s.number("node.id")).unwrap_or(i32::MAX),
             cluster_id: s.optional_text("cluster.id"),
             rack: s.optional_text("broker.rack"),
             listeners,
             connections: connections(s, memory),
-            data_dir: PathBuf::from(s.text("data.dir")),
+            data_dirs: form::directories(s.text("data.dir")).unwrap_or_default(),
+            lost_dirs: s.list("lost.log.dirs").iter().filter_map(|text| form::id(text)).collect(),
+            move_bytes_per_second: (move_rate < i64::MAX).then_some(move_rate.unsigned_abs()),
             cores: cores(s.text("cores")),
             memory,
             journal: Journal::of(s),

@@ -65,19 +65,39 @@ const NETWORK: &[Setting] = &[
 ];
 
 const MACHINE: &[Setting] = &[
-    row("data.dir", Kind::Text(Form::Path))
+    row("data.dir", Kind::Text(Form::Directories))
         .aliases(&["log.dirs", "log.dir"])
         .default("./corelog-data")
-        .doc("The directory that holds everything Corelog writes."),
+        .doc(
+            "The directories that hold everything Corelog writes, one for each disk. The one that \
+             is first at the very first start has the metadata for good: without it there is no \
+             start. Any other that fails, or is left out, takes only its own partitions offline. \
+             A new partition goes to the working one that has the fewest.",
+        ),
+    row("lost.log.dirs", Kind::List(Form::DirectoryId)).doc(
+        "Directories that will never come back, by the ids that the log names at a start without \
+         them. Their records are given up: their partitions begin anew, empty, in the others. \
+         Until then no empty directory is taken into use, since it may be a disk that is not \
+         mounted.",
+    ),
+    row("replica.alter.log.dirs.io.max.bytes.per.second", long(1, LONG_MAX).of(Unit::Bytes))
+        .default("9223372036854775807")
+        .doc(
+            "Bytes a second that are copied of partitions that move to another directory; each \
+             core has an equal part of it. A partition that is written faster never arrives. A \
+             restart cancels moves that are not finished.",
+        ),
     row("cores", Kind::Text(Form::Cores)).default("all").doc(
         "The processor cores to run on, one thread pinned to each: `all` that the process may \
-         use, or a list such as `0,1,4-7`.",
+         use, or a list such as `0,1,4-7`. With more directories than cores there is a thread for \
+         each directory, and each has the memory and the journal of a core.",
     ),
     row("memory.per.core", long(64 * MIB, 1024 * GIB).of(Unit::Bytes)).default("512MiB").doc(
         "The memory that each core may use for requests, records and indexes. It is a limit, not \
          a reservation. By default it is half of what the machine, or the process's cgroup, has, \
-         divided by the cores; `512MiB` where that is not told. The newest records give memory \
-         back when less than a sixteenth of the machine's is free.",
+         divided by the cores, or by the directories if they are more; `512MiB` where that is not \
+         told. The newest records give memory back when less than a sixteenth of the machine's is \
+         free.",
     ),
     share("memory.share.requests").default("20").doc(
         "Percent of `memory.per.core` for requests: one half while they are \

@@ -1,6 +1,9 @@
 //! Checks and parses the text of settings that have a certain form.
 
 use std::collections::BTreeSet;
+use std::path::{self, PathBuf};
+
+use corelog_core::id::TopicId;
 
 use super::listener::{Address, ListenerSpec};
 use super::setting::Form;
@@ -8,6 +11,8 @@ use super::value::Invalid;
 
 /// The highest core number that can be listed.
 const CORE_MAX: u16 = 1023;
+/// The most data directories: each has at least one shard.
+const DIRECTORIES_MAX: usize = 256;
 
 impl Form {
     /// `text`, trimmed, in its canonical spelling.
@@ -27,6 +32,8 @@ impl Form {
             Form::ProtocolMap => text.split(',').all(is_mapping),
             Form::Cores => cores(text).is_some(),
             Form::Path => !text.contains(',') && !text.contains('\0'),
+            Form::Directories => directories(text).is_some(),
+            Form::DirectoryId => id(text).is_some(),
             Form::ClusterId => {
                 text.len() <= 64
                     && text.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_".contains(&b))
@@ -48,6 +55,8 @@ impl Form {
             Form::ProtocolMap => "NAME:PROTOCOL,NAME:PROTOCOL,...",
             Form::Cores => "\"all\", or numbers and ranges such as 0,1,4-7",
             Form::Path => "one path, without commas",
+            Form::Directories => "1 to 256 paths, comma-separated, none twice or within another",
+            Form::DirectoryId => "the 22 characters of a directory.id",
             Form::ClusterId => "at most 64 letters, digits, - and _",
         }
     }
@@ -73,6 +82,26 @@ pub(super) fn cores(text: &str) -> Option<Vec<u16>> {
         }
     }
     Some(listed.into_iter().collect())
+}
+
+/// The paths in `text`, absolute; `None` when one is empty, named twice, or within another.
+pub(super) fn directories(text: &str) -> Option<Vec<PathBuf>> {
+    let mut listed: Vec<PathBuf> = Vec::new();
+    for item in text.split(',').map(str::trim) {
+        let absolute = path::absolute(item).unwrap_or_else(|_| item.into());
+        let path: PathBuf = absolute.components().collect();
+        let overlaps = listed.iter().any(|one| one.starts_with(&path) || path.starts_with(one));
+        if overlaps || item.is_empty() || item.contains('\0') || listed.len() == DIRECTORIES_MAX {
+            return None;
+        }
+        listed.push(path);
+    }
+    Some(listed)
+}
+
+/// The id of a directory, which has the form of a topic's.
+pub(super) fn id(text: &str) -> Option<[u8; 16]> {
+    TopicId::parse(text).map(|id| id.0)
 }
 
 fn is_mapping(text: &str) -> bool {
@@ -114,6 +143,7 @@ mod tests {
             (Form::Cores, "all", "all"),
             (Form::Cores, "0,1,4-7", "0,1,4-7"),
             (Form::Path, "/var/lib/corelog", "/var/lib/corelog"),
+            (Form::Directories, "/a, /ab,c", "/a, /ab,c"),
             (Form::ClusterId, "MkU3OEVBNTcwNTJENDM2Qk", "MkU3OEVBNTcwNTJENDM2Qk"),
         ];
         for (form, text, expected) in good {
@@ -138,6 +168,11 @@ mod tests {
             (Form::Cores, "0-1024"),
             (Form::Cores, "1,"),
             (Form::Path, "/a,/b"),
+            (Form::Directories, "/a,"),
+            (Form::Directories, "a,./a/"),
+            (Form::Directories, "/a,/b,/a/c"),
+            (Form::Directories, "/a/c,/a"),
+            (Form::DirectoryId, "/a"),
             (Form::ClusterId, "a b"),
         ];
         for (form, text) in bad {

@@ -200,8 +200,7 @@ pub(super) const IGNORED: &[Ignored] = &[
                 alter.log.dirs.replication.quota.window.num \
                 alter.log.dirs.replication.quota.window.size.seconds controller.quota.window.num \
                 controller.quota.window.size.seconds leader.replication.throttled.rate \
-                follower.replication.throttled.rate \
-                replica.alter.log.dirs.io.max.bytes.per.second",
+                follower.replication.throttled.rate",
     },
     Ignored {
         why: "no Java class is loaded for metrics",

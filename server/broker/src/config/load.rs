@@ -39,8 +39,8 @@ pub(crate) struct Sources {
     pub unknown: UnknownNames,
     /// The machine's name, which is advertised for listeners on every address.
     pub host_name: String,
-    /// The memory of each core, in bytes, unless a source says otherwise.
-    pub memory_per_core: u64,
+    /// The memory of each core, in bytes, with so many directories, unless a source says otherwise.
+    pub memory_per_core: fn(usize) -> u64,
 }
 
 /// What the broker is started for.
@@ -148,8 +148,7 @@ pub(crate) struct Loaded {
 /// # Errors
 /// All invalid entries, or if there are none, all conflicts between settings.
 pub(crate) fn load(sources: &Sources) -> Result<Loaded, Rejected> {
-    let mut settings = Settings::defaults();
-    settings.assign_default("memory.per.core", sources.memory_per_core);
+    let settings = Settings::defaults();
     let mut loader = Loader { settings, notices: Vec::new(), problems: Vec::new() };
     if sources.mode == Mode::Dev {
         loader.level(vec![dev_entry()], Names::Ours);
@@ -161,6 +160,8 @@ pub(crate) fn load(sources: &Sources) -> Result<Loaded, Rejected> {
     loader.level(entries, Names::Ours);
     let entries = loader.flags(&sources.flags);
     loader.level(entries, Names::Ours);
+    let directories = loader.settings.text("data.dir").split(',').count();
+    loader.settings.assign_default("memory.per.core", (sources.memory_per_core)(directories));
     loader.finish(sources)
 }
 

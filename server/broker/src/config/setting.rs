@@ -120,6 +120,10 @@ pub(crate) enum Form {
     Cores,
     /// One directory or file.
     Path,
+    /// Directories, comma-separated; none is another one, or within it.
+    Directories,
+    /// The `directory.id` of a data directory.
+    DirectoryId,
     /// Letters, digits, `-` and `_`.
     ClusterId,
 }

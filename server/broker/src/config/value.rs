@@ -130,7 +130,9 @@ impl Setting {
             }
             Kind::Text(form) => {
                 let text = match raw {
-                    Raw::List(items) if form == Form::Cores => items.join(","),
+                    Raw::List(items) if matches!(form, Form::Cores | Form::Directories) => {
+                        items.join(",")
+                    }
                     other => other.text("a string")?.to_owned(),
                 };
                 form.parse(text.trim()).map(Value::Text)

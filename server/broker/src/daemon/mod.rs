@@ -12,6 +12,7 @@
 mod start;
 pub(crate) use start::{MISCONFIGURED, start};
 
+mod directories;
 mod ready;
 mod run_settings;
 mod storage;

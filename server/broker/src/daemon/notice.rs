@@ -1,14 +1,16 @@
 //! Log lines for the notices of the core. Each ends with what to do.
 
+use std::path::{self, Path};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use corelog_core::file::SegmentId;
-use corelog_core::id::{ShardId, TopicId, TopicPartition};
+use corelog_core::id::{DirectoryIndex, ShardId, TopicId, TopicPartition};
 use corelog_core::io::disk::{DiskFull, Evidence, Shortage};
 use corelog_core::io::effect::{LateTransaction, Notice};
 use corelog_core::io::event::{Failure, FileName};
 use corelog_core::log::Lack;
 use corelog_core::metadata::Image;
+use corelog_drive::{LogDirectory, ShardHandle};
 
 use super::refusal::Refusal;
 
@@ -28,9 +30,11 @@ enum Severity {
 /// Whether a completed index has been logged at level info.
 static INDEX_COMPLETED: AtomicBool = AtomicBool::new(false);
 
-/// Logs a notice of one shard. The image gives topics their names.
-pub(crate) fn log(shard: ShardId, image: &Image, notice: &Notice) {
-    let (severity, words) = words(shard, image, notice);
+/// Logs a notice of one shard.
+pub(crate) fn log(shard: &ShardHandle, notice: &Notice) {
+    let (image, directories) = (&shard.image(), &shard.identity().directories);
+    let names = Names { shard: shard.shard(), directory: shard.directory(), directories, image };
+    let (severity, words) = words(&names, notice);
     match severity {
         Severity::Once if INDEX_COMPLETED.swap(true, Ordering::Relaxed) => {
             tracing::debug!("{words}")
@@ -42,8 +46,7 @@ pub(crate) fn log(shard: ShardId, image: &Image, notice: &Notice) {
     }
 }
 
-fn words(shard: ShardId, image: &Image, notice: &Notice) -> (Severity, Refusal) {
-    let names = Names { shard, image };
+fn words(names: &Names<'_>, notice: &Notice) -> (Severity, Refusal) {
     match notice {
         Notice::ShardOffline(file, failure) => {
             (Severity::Error, names.shard_offline(*file, *failure))
@@ -55,7 +58,11 @@ fn words(shard: ShardId, image: &Image, notice: &Notice) -> (Severity, Refusal) 
             (Severity::Error, names.partition_offline(*segment, *failure))
         }
         Notice::DiskFull(full) => (Severity::Error, names.disk_full(full)),
-        Notice::DiskFreed { free } => (Severity::Info, disk_freed(*free)),
+        Notice::DiskFreed { free } => (Severity::Info, names.disk_freed(*free)),
+        Notice::Moved(partition, to) => (Severity::Info, names.moved(*partition, *to)),
+        Notice::NotMoved(partition, to, why) => {
+            (Severity::Warn, names.not_moved(*partition, *to, why))
+        }
         Notice::IndexRebuilt(segment, Lack::Unfinished) => {
             (Severity::Once, names.index_completed(*segment))
         }
@@ -80,9 +87,12 @@ fn words(shard: ShardId, image: &Image, notice: &Notice) -> (Severity, Refusal) 
     }
 }
 
-/// Finds the names of topics and partitions.
+/// Finds the names of directories, topics and partitions.
 struct Names<'a> {
     shard: ShardId,
+    /// The shard's.
+    directory: DirectoryIndex,
+    directories: &'a [LogDirectory],
     image: &'a Image,
 }
 
@@ -90,7 +100,7 @@ impl Names<'_> {
     fn shard_offline(&self, file: FileName, failure: Failure) -> Refusal {
         let (shard, file, reason) = (self.shard.0, self.file(file), reason(failure));
         Refusal::new(
-            format!("shard {shard} is offline: writing {file} failed: {reason}"),
+            format!("shard {shard} is offline: writing {file} in {} failed: {reason}", self.here()),
             "its partitions answer KAFKA_STORAGE_ERROR; see `dmesg` for the disk, repair it, then \
              restart the broker: what was acknowledged is on disk",
         )
@@ -100,8 +110,8 @@ impl Names<'_> {
         let did = if matches!(file, FileName::Segment(_)) { "reading back" } else { "syncing" };
         let (file, reason) = (self.file(file), reason(failure));
         Refusal::new(
-            format!("the data directory is offline: {did} {file} failed: {reason}"),
-            "all partitions answer KAFKA_STORAGE_ERROR; see `dmesg` for the disk, repair it, then \
+            format!("data directory {} is offline: {did} {file} failed: {reason}", self.here()),
+            "its partitions answer KAFKA_STORAGE_ERROR; see `dmesg` for the disk, repair it, then \
              restart the broker",
         )
     }
@@ -120,7 +130,11 @@ impl Names<'_> {
             }
         };
         Refusal::new(
-            format!("partition {partition} is offline: writing segment {segment} failed: {reason}"),
+            format!(
+                "partition {partition} is offline: writing segment {segment} in {} failed: \
+                 {reason}",
+                self.here()
+            ),
             remedy,
         )
     }
@@ -147,10 +161,31 @@ impl Names<'_> {
             false => format!("; the largest topics are {}", topics.join(", ")),
         };
         Refusal::new(
-            format!("the disk is full, producers are refused: {found}{topics}"),
+            format!("the disk is full, producers are refused: in {}, {found}{topics}", self.here()),
             "reading and deleting go on; delete topics, make room or enlarge the disk, and \
              producers are served again without a restart; `disk.reserve.bytes` says what is kept \
              back",
+        )
+    }
+
+    fn disk_freed(&self, free: u64) -> Refusal {
+        let (here, free) = (self.here(), size(free));
+        Refusal::new(
+            format!("the disk has room again, producers are served: in {here}, {free} are free"),
+            "nothing to do",
+        )
+    }
+
+    fn moved(&self, partition: TopicPartition, to: DirectoryIndex) -> Refusal {
+        let (partition, to) = (self.partition(partition), self.path(to));
+        Refusal::new(format!("partition {partition} has moved to {to}"), "nothing to do")
+    }
+
+    fn not_moved(&self, partition: TopicPartition, to: DirectoryIndex, why: &str) -> Refusal {
+        let (partition, to) = (self.partition(partition), self.path(to));
+        Refusal::new(
+            format!("partition {partition} has not moved to {to}: {why}"),
+            "all of it stays where it was; ask for the move again when the cause is gone",
         )
     }
 
@@ -169,7 +204,9 @@ impl Names<'_> {
         let (partition, segment) = (self.partition(segment.partition), segment.name());
         Refusal::new(
             format!(
-                "the index of segment {segment} of {partition} was damaged and has been rebuilt"
+                "the index of segment {segment} of {partition} in {} was damaged and has been \
+                 rebuilt",
+                self.here()
             ),
             "nothing to do, unless it happens again: then see `dmesg`",
         )
@@ -180,7 +217,8 @@ impl Names<'_> {
         Refusal::new(
             format!(
                 "a stored batch of {partition} does not match its checksum, at byte {at} of \
-                 segment {segment}"
+                 segment {segment} in {}",
+                self.here()
             ),
             "consumers get CORRUPT_MESSAGE there; the disk has changed what was written: see \
              `dmesg` and `smartctl`, and copy the topic from a replica or mirror",
@@ -213,6 +251,16 @@ impl Names<'_> {
         )
     }
 
+    /// The directory of this shard.
+    fn here(&self) -> path::Display<'_> {
+        self.path(self.directory)
+    }
+
+    fn path(&self, index: DirectoryIndex) -> path::Display<'_> {
+        let directory = self.directories.get(usize::from(index.0));
+        directory.map_or(Path::new("an unknown directory"), |one| &one.path).display()
+    }
+
     fn file(&self, file: FileName) -> String {
         let shard = self.shard.0;
         match file {
@@ -236,11 +284,6 @@ impl Names<'_> {
             None => format!("{topic}-{}", index.0),
         }
     }
-}
-
-fn disk_freed(free: u64) -> Refusal {
-    let found = format!("the disk has room again, producers are served: {} are free", size(free));
-    Refusal::new(found, "nothing to do")
 }
 
 /// Bytes for people: three digits or more.
@@ -288,19 +331,19 @@ mod tests {
             (
                 Notice::ShardOffline(FileName::Journal(2), eio),
                 Severity::Error,
-                "shard 1 is offline: writing journal file 2 of shard 1 failed: Input/output error",
+                "shard 1 is offline: writing journal file 2 of shard 1 in /b failed: Input/output",
                 "restart",
             ),
             (
                 Notice::ShardOffline(FileName::Manifest, Failure::Missing),
                 Severity::Error,
-                "the manifest of shard 1 failed: the file is missing",
+                "the manifest of shard 1 in /b failed: the file is missing",
                 "restart",
             ),
             (
                 Notice::DirectoryOffline(FileName::Directory, eio),
                 Severity::Error,
-                "the data directory is offline: syncing all segments failed",
+                "data directory /b is offline: syncing all segments failed",
                 "restart",
             ),
             (
@@ -312,20 +355,20 @@ mod tests {
             (
                 Notice::PartitionOffline(segment(), Failure::Missing),
                 Severity::Error,
-                "00042 failed: the file is missing",
+                "00042 in /b failed: the file is missing",
                 "put the file back",
             ),
             (
                 Notice::PartitionOffline(segment(), Failure::Full),
                 Severity::Error,
                 "partition AAAAAAAAAAAAAAAAAAAAAA-3 is offline: writing segment \
-                 00000000000000000042 failed: no space left",
+                 00000000000000000042 in /b failed: no space left",
                 "rescue/",
             ),
             (
                 Notice::IndexRebuilt(segment(), Lack::Damaged),
                 Severity::Warn,
-                "00042 of AAAAAAAAAAAAAAAAAAAAAA-3 was damaged",
+                "00042 of AAAAAAAAAAAAAAAAAAAAAA-3 in /b was damaged",
                 "dmesg",
             ),
             (
@@ -346,8 +389,8 @@ mod tests {
             (
                 disk_full(Evidence::Measured),
                 Severity::Error,
-                "the disk is full, producers are refused: 300 MiB are free, 336 MiB are kept back; \
-                 the largest topics are AAAAAAAAAAAAAAAAAAAAAA (20 GiB), \
+                "the disk is full, producers are refused: in /b, 300 MiB are free, 336 MiB are \
+                 kept back; the largest topics are AAAAAAAAAAAAAAAAAAAAAA (20 GiB), \
                  CQkJCQkJCQkJCQkJCQkJCQ (1000 B)",
                 "disk.reserve.bytes",
             ),
@@ -360,7 +403,7 @@ mod tests {
             (
                 Notice::DiskFreed { free: 9 << 10 },
                 Severity::Info,
-                "the disk has room again, producers are served: 9216 B are free",
+                "the disk has room again, producers are served: in /b, 9216 B are free",
                 "nothing to do",
             ),
         ] {
@@ -368,8 +411,19 @@ mod tests {
         }
     }
 
+    #[test]
+    fn moves_name_their_target() {
+        let (partition, to) = (segment().partition, DirectoryIndex(0));
+        check(&Notice::Moved(partition, to), Severity::Info, "-3 has moved to /a", "nothing");
+        let failed = Notice::NotMoved(partition, to, "why".into());
+        check(&failed, Severity::Warn, "-3 has not moved to /a: why", "again");
+    }
+
     fn check(notice: &Notice, severity: Severity, what: &str, remedy: &str) {
-        let (found, words) = words(ShardId(1), &Image::default(), notice);
+        let directories = &["/a", "/b"].map(|path| LogDirectory { path: path.into(), id: [0; 16] });
+        let image = &Image::default();
+        let names = Names { shard: ShardId(1), directory: DirectoryIndex(1), directories, image };
+        let (found, words) = words(&names, notice);
         assert_eq!(found, severity, "{words}");
         assert!(words.what.contains(what), "{words} lacks {what}");
         assert!(words.remedy.contains(remedy), "{words} lacks {remedy}");

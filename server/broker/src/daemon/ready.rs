@@ -1,29 +1,30 @@
 //! The one line on standard output. Scripts read it: its form does not change.
 
 use std::fmt;
-use std::path::PathBuf;
 
 use corelog_drive::Ready;
 use corelog_wire::uuid::Uuid;
 
-use super::run_settings::comma_separated;
+use super::run_settings::{comma_separated, resolved};
 
-/// `corelog ready on ADDRESS[,ADDRESS...], data in DIRECTORY, cores N[,N...], cluster ID`
+/// `corelog ready on ADDRESS[,ADDRESS...], data in DIR[,DIR...], cores N[,N...], cluster ID`,
+/// with the directories that are in use.
 pub(super) struct ReadyLine<'a> {
     pub(super) ready: &'a Ready,
-    /// Absolute.
-    pub(super) data_dir: PathBuf,
     pub(super) cores: &'a [usize],
 }
 
 impl fmt::Display for ReadyLine<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let addresses: Vec<String> = self.ready.addresses.iter().map(ToString::to_string).collect();
+        let directories = self.ready.identity.directories.iter();
+        let paths: Vec<_> =
+            directories.map(|one| resolved(&one.path).display().to_string()).collect();
         write!(
             f,
             "corelog ready on {}, data in {}, cores {}, cluster {}",
             addresses.join(","),
-            self.data_dir.display(),
+            paths.join(","),
             comma_separated(self.cores),
             Uuid(self.ready.identity.cluster_id)
         )
@@ -36,12 +37,19 @@ mod tests {
     use std::time::Duration;
 
     use corelog_core::boot::BootReport;
-    use corelog_drive::Identity;
+    use corelog_drive::{Identity, LogDirectory};
 
     #[test]
-    fn the_line_names_addresses_directory_cores_and_cluster() {
-        let identity =
-            Identity { cluster_id: [1; 16], node_id: 1, start: 3, directory_id: [2; 16] };
+    fn the_line_names_addresses_directories_cores_and_cluster() {
+        let directory = |path: &str, id| LogDirectory { path: path.into(), id: [id; 16] };
+        let identity = Identity {
+            cluster_id: [1; 16],
+            node_id: 1,
+            start: 3,
+            directory_id: [2; 16],
+            directories: vec![directory("/disk/a", 2), directory("/disk/b", 3)],
+            unusable: vec![("/disk/c".into(), "why".into())],
+        };
         let addresses = ["127.0.0.1:9092", "[::1]:9092"];
         let ready = Ready {
             identity,
@@ -49,10 +57,10 @@ mod tests {
             report: BootReport::default(),
             took: Duration::ZERO,
         };
-        let line = ReadyLine { ready: &ready, data_dir: "/var/lib/corelog".into(), cores: &[0, 2] };
+        let line = ReadyLine { ready: &ready, cores: &[0, 2] };
         assert_eq!(
             line.to_string(),
-            "corelog ready on 127.0.0.1:9092,[::1]:9092, data in /var/lib/corelog, cores 0,2, \
+            "corelog ready on 127.0.0.1:9092,[::1]:9092, data in /disk/a,/disk/b, cores 0,2, \
              cluster AQEBAQEBAQEBAQEBAQEBAQ"
         );
     }

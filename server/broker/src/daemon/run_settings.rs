@@ -61,9 +61,10 @@ fn assemble(config: &Config, allowed: &[usize], any: IpAddr) -> Result<Settings,
     if !refusals.is_empty() {
         return Err(refusals);
     }
-    let limits = limits(config, cores.len());
+    let limits = limits(config, cores.len().max(config.data_dirs.len()));
     Ok(Settings {
-        data_dir: std::path::absolute(&config.data_dir).unwrap_or(config.data_dir.clone()),
+        data_dirs: config.data_dirs.clone(),
+        lost_dirs: config.lost_dirs.clone(),
         cores,
         listen,
         cluster_id: config.cluster_id.as_deref().and_then(cluster_id),
@@ -132,7 +133,7 @@ fn address(bind: &Address, any: IpAddr) -> io::Result<SocketAddr> {
     first.copied().ok_or_else(|| io::ErrorKind::NotFound.into())
 }
 
-fn limits(config: &Config, cores: usize) -> ShardLimits {
+fn limits(config: &Config, shards: usize) -> ShardLimits {
     ShardLimits {
         journal_file_bytes: config.journal.file_bytes,
         // At most 64, says the table of settings.
@@ -145,7 +146,8 @@ fn limits(config: &Config, cores: usize) -> ShardLimits {
         index_bytes: config.memory.indexes,
         manifest: ManifestLimits::default(),
         retention_check_ms: config.topics.retention_check_ms,
-        cleaner: cleaner(config.topics.cleaner, cores),
+        cleaner: cleaner(config.topics.cleaner, shards),
+        move_bytes_per_second: part_of_rate(config.move_bytes_per_second, shards),
         disk_reserve: config.disk_reserve_bytes,
         groups: config.groups.coordinator.clone(),
         transactions: config.transactions.coordinator.clone(),
@@ -158,15 +160,19 @@ const LEAST_BACKOFF_MS: u64 = 100;
 /// Bytes that a core has at least for the keys of a log.
 const LEAST_KEY_BYTES: u64 = 1 << 20;
 
-/// A core's part of the bounds of compaction.
-fn cleaner(all: Cleaner, cores: usize) -> CleanerLimits {
-    let cores = cores.max(1) as u64;
+/// A shard's part of so many bytes a second; 0 is no bound.
+fn part_of_rate(all: Option<u64>, shards: usize) -> u64 {
+    all.map_or(0, |bytes| (bytes / shards as u64).max(1))
+}
+
+/// A shard's part of the bounds of compaction.
+fn cleaner(all: Cleaner, shards: usize) -> CleanerLimits {
     CleanerLimits {
         is_enabled: all.is_enabled,
         backoff_ms: all.backoff_ms.max(LEAST_BACKOFF_MS),
-        map_bytes: (all.key_bytes / cores).max(LEAST_KEY_BYTES),
+        map_bytes: (all.key_bytes / shards as u64).max(LEAST_KEY_BYTES),
         piece_bytes: all.piece_bytes,
-        bytes_per_second: all.bytes_per_second.map_or(0, |bytes| (bytes / cores).max(1)),
+        bytes_per_second: part_of_rate(all.bytes_per_second, shards),
     }
 }
 
@@ -222,7 +228,7 @@ mod tests {
             environment: Vec::new(),
             flags: Flags::default(),
             host_name: "host".to_owned(),
-            memory_per_core: 512 << 20,
+            memory_per_core: |_| 512 << 20,
             unknown: UnknownNames::Ignored,
         };
         load(&sources).expect("a valid configuration").config
@@ -233,7 +239,9 @@ mod tests {
         let properties = "\
             listeners=PLAINTEXT://127.0.0.1:0,OTHER://:9093\n\
             listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OTHER:PLAINTEXT\n\
-            cluster.id=AQEBAQEBAQEBAQEBAQEBAQ\nnode.id=7\ncores=1\ndata.dir=/d\n\
+            cluster.id=AQEBAQEBAQEBAQEBAQEBAQ\nnode.id=7\ncores=1\ndata.dir=/d,/e\n\
+            lost.log.dirs=CQkJCQkJCQkJCQkJCQkJCQ\n\
+            replica.alter.log.dirs.io.max.bytes.per.second=2MiB\n\
             memory.per.core=1GiB\nmemory.share.requests=10\nmemory.share.dirty=1\n\
             memory.share.tail=30\njournal.file.bytes=8MiB\njournal.files=5\n\
             disk.reserve.bytes=3\nmax.connections=9\nconnections.max.idle.ms=-1\n\
@@ -241,7 +249,9 @@ mod tests {
         let settings = assemble(&config(properties), &[0, 1], ANY).expect("usable");
         let limits = &settings.limits;
         let percent = (1u64 << 30) / 100;
-        assert_eq!(settings.data_dir, Path::new("/d"));
+        assert_eq!(settings.data_dirs, ["/d", "/e"].map(Path::new));
+        assert_eq!(settings.lost_dirs, [[9; 16]]);
+        assert_eq!(limits.move_bytes_per_second, 1 << 20);
         assert_eq!(settings.cores, [1]);
         let listen: Vec<String> = settings.listen.iter().map(SocketAddr::to_string).collect();
         assert_eq!(listen, ["127.0.0.1:0", "[::]:9093"]);

@@ -8,7 +8,7 @@ use corelog_drive::{Ready, RunError, Settings, Stop};
 
 use super::ready::ReadyLine;
 use super::refusal::Refusal;
-use super::{logging, panic_hook, remedy, run_settings, signals, storage};
+use super::{directories, logging, panic_hook, remedy, run_settings, signals};
 use crate::config::load::Loaded;
 use crate::config::notice::Notice;
 use crate::requests;
@@ -57,12 +57,10 @@ fn run<S: corelog_drive::Service>(
     service: impl Fn(corelog_drive::ShardHandle) -> S + Clone + Send + 'static,
 ) -> Result<(), RunError> {
     let seen = settings.clone();
-    let cores = settings.cores.clone();
     let ready = |ready: &Ready| {
         log_recovery(ready);
-        log_storage(&seen);
-        let data_dir = run_settings::resolved(&seen.data_dir);
-        let line = ReadyLine { ready, data_dir, cores: &cores };
+        directories::log(ready, &seen);
+        let line = ReadyLine { ready, cores: &seen.cores };
         // The broker runs whether or not anybody reads the line.
         let mut out = io::stdout().lock();
         let _ = writeln!(out, "{line}").and_then(|()| out.flush());
@@ -75,16 +73,6 @@ fn refuse(refusals: &[Refusal], code: u8) -> ExitCode {
         tracing::error!("{refusal}");
     }
     ExitCode::from(code)
-}
-
-fn log_storage(settings: &Settings) {
-    let told = storage::look(settings);
-    if let Some(forgetful) = told.forgetful {
-        tracing::warn!("{forgetful}");
-    }
-    if let Some(small) = told.small {
-        tracing::info!("{small}");
-    }
 }
 
 fn log_recovery(ready: &Ready) {
@@ -198,7 +186,7 @@ mod tests {
             environment: Vec::new(),
             flags,
             host_name: "machine".to_owned(),
-            memory_per_core: 512 << 20,
+            memory_per_core: |_| 512 << 20,
             unknown: UnknownNames::Refused,
         });
         let config = loaded.expect("a configuration").config;

@@ -1,13 +1,13 @@
 //! Warnings about the file system that holds the data: that it does not survive a restart, or that
 //! little of it is left for records.
 
-use std::fs;
 use std::path::Path;
 
-use corelog_drive::Settings;
+use corelog_core::io::setup::ShardLimits;
 use rustix::fs::{StatFs, statfs};
 
 use super::refusal::Refusal;
+use super::run_settings::resolved;
 
 /// File systems whose files do not survive the machine or the container, by their magic numbers in
 /// Linux's `magic.h`.
@@ -20,7 +20,7 @@ const FORGETFUL: [(u32, &str); 3] = [
 /// There is a warning when more than this part of the file system is not for records.
 const WORTH_SAYING: u64 = 10;
 
-/// Warnings about the file system of `settings.data_dir`.
+/// Warnings about the file system of a data directory.
 pub(super) struct Warnings {
     /// The files do not survive a restart.
     pub(super) forgetful: Option<Refusal>,
@@ -28,13 +28,14 @@ pub(super) struct Warnings {
     pub(super) small: Option<Refusal>,
 }
 
-/// Checks the file system. Without warnings if it cannot be examined.
-pub(super) fn look(settings: &Settings) -> Warnings {
-    let directory = fs::canonicalize(&settings.data_dir).unwrap_or(settings.data_dir.clone());
+/// Checks the file system of a directory that so many shards write to. Without warnings if it
+/// cannot be examined.
+pub(super) fn look(directory: &Path, shards: usize, limits: &ShardLimits) -> Warnings {
+    let directory = resolved(directory);
     let Ok(found) = statfs(&directory) else { return Warnings { forgetful: None, small: None } };
     Warnings {
         forgetful: forgetful(&directory, found.f_type as u32),
-        small: small(&directory, total(&found), &Taken::by(settings)),
+        small: small(&directory, total(&found), &Taken::by(shards as u64, limits)),
     }
 }
 
@@ -61,8 +62,7 @@ struct Taken {
 }
 
 impl Taken {
-    fn by(settings: &Settings) -> Taken {
-        let (cores, limits) = (settings.cores.len() as u64, &settings.limits);
+    fn by(cores: u64, limits: &ShardLimits) -> Taken {
         let (files, file_bytes) = (u64::from(limits.journal_files), limits.journal_file_bytes);
         let journals = cores.saturating_mul(files).saturating_mul(file_bytes);
         let dirty = cores.saturating_mul(limits.dirty_bytes);

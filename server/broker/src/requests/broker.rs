@@ -1,10 +1,14 @@
 //! What the requests on a shard share: the shard, the settings, and a few caches.
 
 use std::cell::RefCell;
+use std::path::PathBuf;
 use std::sync::Arc;
 
-use corelog_core::id::{Instant, Offset, TopicPartition};
-use corelog_core::io::request::{Delete, Deletion, Described, FoundOffset, Lookup, Reply, Request};
+use corelog_core::id::{DirectoryIndex, Instant, Offset, TopicPartition};
+use corelog_core::io::event::Health;
+use corelog_core::io::request::{
+    Delete, Deletion, Described, FoundOffset, Lookup, Move, Reply, Request,
+};
 use corelog_core::log::ReadError;
 use corelog_core::metadata::Image;
 use corelog_core::metadata::command::ProducerIdBlock;
@@ -17,6 +21,17 @@ use crate::requests::topics::TopicCache;
 
 /// Partitions or offsets of one engine request, which takes less than a millisecond.
 pub(crate) const AT_ONCE: usize = 1_000;
+
+/// How often a log is asked for again that was just between two directories.
+const AGAIN_IF_MOVED: usize = 8;
+
+/// A data directory of the settings.
+pub(crate) struct Directory {
+    /// Absolute.
+    pub(crate) path: PathBuf,
+    /// Its number, if it is in use and has not failed.
+    pub(crate) online: Option<DirectoryIndex>,
+}
 
 /// One shard's view of the broker.
 pub(crate) struct Broker {
@@ -74,8 +89,51 @@ impl Broker {
         .await
     }
 
+    /// Begins to move partitions to other directories; a result for each.
+    pub(crate) async fn begin_moves(&self, moves: Vec<Move>) -> Vec<Result<(), ReadError>> {
+        self.ask_in_portions(moves, Err(ReadError::Offline), Request::Move, |reply| match reply {
+            Reply::Move(noted) => Some(noted),
+            _ => None,
+        })
+        .await
+    }
+
+    /// Every directory of the settings, in their order.
+    pub(crate) async fn directories(&self) -> Vec<Directory> {
+        let health = match self.shard.submit(Request::Directories).await {
+            Reply::Directories(health) => health,
+            _ => Vec::new(),
+        };
+        let in_use = &self.shard.identity().directories;
+        let directory = |path: &PathBuf| {
+            let index = in_use.iter().position(|one| one.path == *path);
+            let index = index.filter(|index| health.get(*index) == Some(&Health::Online));
+            Directory { path: path.clone(), online: index.map(|at| DirectoryIndex(at as u16)) }
+        };
+        self.config.data_dirs.iter().map(directory).collect()
+    }
+
     /// Describes logs; a result for each.
     pub(crate) async fn describe(
+        &self,
+        partitions: &[TopicPartition],
+    ) -> Vec<Result<Described, ReadError>> {
+        let mut logs = Vec::with_capacity(partitions.len());
+        for some in partitions.chunks(AT_ONCE) {
+            let mut places: Vec<usize> = (logs.len()..logs.len() + some.len()).collect();
+            logs.extend(self.describe_once(some.to_vec()).await);
+            for _ in 0..AGAIN_IF_MOVED {
+                places.retain(|place| matches!(logs[*place], Err(ReadError::Moved)));
+                let moved = places.iter().map(|place| partitions[*place]).collect();
+                for (place, log) in places.iter().zip(self.describe_once(moved).await) {
+                    logs[*place] = log;
+                }
+            }
+        }
+        logs
+    }
+
+    async fn describe_once(
         &self,
         partitions: Vec<TopicPartition>,
     ) -> Vec<Result<Described, ReadError>> {

@@ -55,6 +55,7 @@ pub(crate) async fn alter(
         results.push(
             match twice.contains(&(resource.resource_type, &resource.resource_name[..])) {
                 true => Some(Err(invalid("Each resource must appear at most once."))),
+                false if unsets_on_broker(broker, resource) => Some(Ok(())),
                 false => check(broker, resource).err().map(Err),
             },
         );
@@ -91,6 +92,15 @@ pub(crate) fn refuse_nulls(names: &[&str]) -> Result<(), ApiError> {
         [] => Ok(()),
         names => Err(invalid(format!("Null value not supported for : {}", names.join(", ")))),
     }
+}
+
+/// Whether it only takes back what clients have set on this broker, which is nothing. That is how
+/// `kafka-reassign-partitions --verify` ends, for throttles.
+fn unsets_on_broker(broker: &Broker, resource: &ResourceChanges) -> bool {
+    let Ok(Changes::Some(changes)) = &resource.changes else { return false };
+    resource.resource_type == BROKER
+        && resource.resource_name.parse() == Ok(broker.id())
+        && changes.iter().all(|(_, change)| *change == AlterOp::Delete)
 }
 
 /// Checks what does not depend on the current settings.

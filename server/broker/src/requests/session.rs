@@ -5,9 +5,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use corelog_core::id::{ProducerId, ShardId};
+use corelog_core::id::ProducerId;
 use corelog_core::io::effect::Notice;
-use corelog_core::metadata::Image;
 use corelog_core::metadata::command::ProducerIdBlock;
 use corelog_drive::{Close, ConnectionContext, Execution, Response, Service, Session, ShardHandle};
 use corelog_wire::api::ApiKey;
@@ -24,8 +23,8 @@ use crate::requests::fetch_context;
 use crate::requests::fetch_sessions::SessionCache;
 use crate::requests::topics::TopicCache;
 
-/// Logs what the core of a shard noticed. The image gives topics their names.
-pub(crate) type LogNotice = fn(ShardId, &Image, &Notice);
+/// Logs what the core of a shard noticed.
+pub(crate) type LogNotice = fn(&ShardHandle, &Notice);
 
 /// One shard's broker.
 pub(crate) struct BrokerService {
@@ -53,7 +52,7 @@ impl Service for BrokerService {
     }
 
     fn notice(&self, notice: &Notice) {
-        (self.log)(self.broker.shard.shard(), &self.broker.image(), notice);
+        (self.log)(&self.broker.shard, notice);
     }
 }
 

@@ -167,6 +167,10 @@ pub(crate) fn append(error: &AppendError) -> ApiError {
             ErrorCode::NotEnoughReplicas,
             "More is waiting for the disk than the core's budget allows; retry after a pause.",
         ),
+        AppendError::Moved => ApiError::new(
+            ErrorCode::NotLeaderOrFollower,
+            "The partition is moving to another directory of this broker; retry.",
+        ),
         AppendError::DiskFull => ApiError::new(
             ErrorCode::KafkaStorageError,
             "The disk is full; records are accepted again once there is room.",
@@ -190,6 +194,7 @@ pub(crate) fn read(error: ReadError) -> ErrorCode {
         ReadError::FencedEpoch => ErrorCode::FencedLeaderEpoch,
         ReadError::UnknownEpoch => ErrorCode::UnknownLeaderEpoch,
         ReadError::Offline => ErrorCode::KafkaStorageError,
+        ReadError::Moved => ErrorCode::NotLeaderOrFollower,
         ReadError::Damaged => ErrorCode::CorruptMessage,
     }
 }

@@ -3,6 +3,10 @@
 use corelog_wire::messages::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
 };
+use corelog_wire::messages::alter_replica_log_dirs::{
+    AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
+};
+use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
 use corelog_wire::messages::describe_quorum::{
     DescribeQuorumRequest, PartitionRequest, TopicRequest,
 };
@@ -30,6 +34,7 @@ pub(crate) fn ask_everything(asker: &mut Asker, names: &[Str]) {
     asker.ask_all(&DescribeQuorumRequest::default());
     elections(asker, names);
     reassignments(asker, names);
+    moves(asker, names);
     let cursors = names.iter().flat_map(|name| [0, 1, -1].map(|index| Some((name.clone(), index))));
     for cursor in cursors.chain([None]) {
         for response_partition_limit in [-1, 1, i32::MAX] {
@@ -77,4 +82,16 @@ fn reassignments(asker: &mut Asker, names: &[Str]) {
     for topics in [None, Some(names.iter().map(topic).collect())] {
         asker.ask_all(&ListPartitionReassignmentsRequest { timeout_ms: 1, topics });
     }
+}
+
+fn moves(asker: &mut Asker, names: &[Str]) {
+    let mut described = asker.ask(4, &DescribeLogDirsRequest::default()).expect("an answer");
+    let topic =
+        |name: &Str| AlterReplicaLogDirTopic { name: name.clone(), partitions: vec![0, 0, 9, -1] };
+    for path in [described.results.remove(0).log_dir, "/nowhere".into(), "".into()] {
+        let topics = names.iter().chain([&METADATA]).map(topic).collect();
+        let dirs = vec![AlterReplicaLogDir { path, topics }];
+        asker.ask_all(&AlterReplicaLogDirsRequest { dirs });
+    }
+    asker.ask_all(&AlterReplicaLogDirsRequest::default());
 }

@@ -145,7 +145,7 @@ impl Workload {
         let excused = |error: GroupError| match error {
             // More waits for the disk than there is room for, or for the coordinator.
             GroupError::CoordinatorNotAvailable | GroupError::LoadInProgress => true,
-            GroupError::NotCoordinator => model.excuses.groups || self.is_offline(model),
+            GroupError::NotCoordinator => model.excuses.groups || self.is_away(model),
             _ => false,
         };
         let refused = |error| if excused(error) { Ok(()) } else { wrong() };
@@ -191,11 +191,14 @@ impl Workload {
         }
     }
 
-    fn is_offline(&self, model: &Model) -> bool {
+    /// Whether a partition of the groups may be offline, or on its way to another directory.
+    fn is_away(&self, model: &Model) -> bool {
         let of = |index| {
             let topic = self.groups.topic?;
             Some(TopicPartition { topic, index: PartitionIndex(index) })
         };
-        (0..PARTITIONS).filter_map(of).any(|partition| model.excuses.offline(partition))
+        (0..PARTITIONS).filter_map(of).any(|partition| {
+            model.excuses.offline(partition) || model.was_moving(partition, model.wall)
+        })
     }
 }

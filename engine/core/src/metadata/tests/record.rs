@@ -57,7 +57,7 @@ fn partition() -> PartitionRecord {
 }
 
 fn change(leader: Option<BrokerId>) -> PartitionChange {
-    PartitionChange { topic: ID, index: PartitionIndex(3), leader }
+    PartitionChange { topic: ID, index: PartitionIndex(3), leader, directory: None }
 }
 
 fn reassigned() -> PartitionRecord {

@@ -120,7 +120,7 @@ fn an_image_is_what_its_records_add_up_to() {
 fn epochs_rise_as_records_say() {
     let change = |index, leader| {
         let index = PartitionIndex(index);
-        Record::PartitionChange(PartitionChange { topic: id(1), index, leader })
+        Record::PartitionChange(PartitionChange { topic: id(1), index, leader, directory: None })
     };
     let (led, none, same) = (Some(BROKER.id), Some(BrokerId::NONE), None);
     let before = [named("t", 1), partition(1, 0), partition(1, 1)];
@@ -256,6 +256,7 @@ fn a_delta_names_the_partitions_that_came_went_or_changed() {
         let changes = delta.changes.iter().map(|change| {
             let (what, configs) = match &change.fate {
                 Fate::Created(configs) => ("created", configs.clone()),
+                Fate::Moved(configs) => ("moved", configs.clone()),
                 Fate::Removed => ("removed", Configs::default()),
                 Fate::Configured(configs) => ("configured", configs.clone()),
             };
@@ -381,13 +382,13 @@ impl Shard {
             for partition in change.partitions.clone().map(|index| change.partition(index)) {
                 let before = match &change.fate {
                     Fate::Removed => self.partitions.remove(&partition),
-                    Fate::Created(configs) | Fate::Configured(configs) => {
+                    Fate::Created(configs) | Fate::Configured(configs) | Fate::Moved(configs) => {
                         self.partitions.insert(partition, configs.clone())
                     }
                 };
                 match &change.fate {
                     Fate::Created(_) => assert_eq!(before, None),
-                    Fate::Removed => assert!(before.is_some()),
+                    Fate::Removed | Fate::Moved(_) => assert!(before.is_some()),
                     Fate::Configured(configs) => {
                         assert!(before.is_some_and(|before| before != *configs));
                     }

@@ -7,7 +7,6 @@
 use std::collections::{HashSet, VecDeque};
 use std::io;
 
-use corelog_core::file::SegmentId;
 use corelog_os::SharedFd;
 use corelog_os::aligned::AlignedBuf;
 use corelog_os::file::{self, Access, Existence};
@@ -15,9 +14,9 @@ use corelog_os::ring::{Op, Ring};
 
 use super::BulkOp;
 use crate::memory::fetch_memory::CHUNK_BYTES;
+use crate::removed::Removed;
 use crate::storage::fd_cache::FdCache;
-use crate::storage::layout::Layout;
-use crate::storage::removed::Removed;
+use crate::storage::layout::{Layouts, SegmentFile};
 
 /// Chunks of read-ahead.
 const READ_AHEAD: u64 = 2;
@@ -33,7 +32,7 @@ const OPEN_FILES: usize = 16;
 /// Part of a segment's file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct FileRange {
-    pub(crate) segment: SegmentId,
+    pub(crate) segment: SegmentFile,
     /// From the start of the file.
     pub(crate) at: u64,
     /// Position after the last byte.
@@ -45,7 +44,7 @@ pub(crate) struct FileRange {
 /// A chunk of a segment, by its number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Chunk {
-    segment: SegmentId,
+    segment: SegmentFile,
     number: u64,
 }
 
@@ -107,8 +106,8 @@ pub(super) struct ChunkRead {
 
 /// A shard's chunks in memory.
 pub(super) struct ChunkCache {
-    layout: Layout,
-    files: FdCache<SegmentId>,
+    layouts: Layouts,
+    files: FdCache<SegmentFile>,
     cached: Vec<CachedChunk>,
     max_cached: usize,
     /// Reads that are not submitted yet.
@@ -121,9 +120,9 @@ pub(super) struct ChunkCache {
 
 impl ChunkCache {
     /// Has at most `max_cached` chunks in memory.
-    pub(super) fn new(layout: Layout, max_cached: usize) -> ChunkCache {
+    pub(super) fn new(layouts: Layouts, max_cached: usize) -> ChunkCache {
         ChunkCache {
-            layout,
+            layouts,
             files: FdCache::new(OPEN_FILES),
             cached: Vec::new(),
             max_cached,
@@ -245,11 +244,11 @@ impl ChunkCache {
     }
 
     /// `None` when the file system has no direct reads, or the file is gone.
-    fn file(&mut self, segment: SegmentId) -> Option<SharedFd> {
+    fn file(&mut self, segment: SegmentFile) -> Option<SharedFd> {
         if let Some(file) = self.files.get(segment) {
             return Some(file);
         }
-        let path = self.layout.segment(segment);
+        let path = self.layouts.segment(segment);
         let file = file::open(&path, Access::ReadDirect, Existence::Present).ok()?;
         let file = SharedFd::new(file);
         self.files.insert(segment, file.clone());
@@ -284,8 +283,8 @@ impl ChunkCache {
 
     /// Drops what is removed, except chunks that are being read.
     pub(super) fn forget(&mut self, removed: Removed) {
-        self.files.forget(|segment| removed.covers(segment));
-        self.cached.retain(|entry| !(entry.is_loaded() && removed.covers(entry.chunk.segment)));
+        self.files.forget(|(_, segment)| removed.covers(segment));
+        self.cached.retain(|entry| !(entry.is_loaded() && removed.covers(entry.chunk.segment.1)));
     }
 }
 

@@ -25,11 +25,11 @@ use crossbeam_queue::SegQueue;
 
 use crate::clock::Clock;
 use crate::error::{IoContext, RunError};
+use crate::removed::{Removals, Removed};
 use crate::runtime::mailbox::{Mailbox, MailboxMessage};
 use crate::runtime::thread_waker::ThreadWaker;
 use crate::storage::failure::failure;
-use crate::storage::layout::Layout;
-use crate::storage::removed::Removed;
+use crate::storage::layout::{Layout, Layouts};
 use crate::storage::unsynced::UnsyncedFiles;
 use crate::threads::abort::AbortOnPanic;
 use chunk_cache::{Chunk, ChunkCache};
@@ -49,7 +49,7 @@ const MAX_COMMANDS: usize = 64;
 /// What a bulk thread is started with.
 pub(crate) struct BulkSetup {
     pub(crate) shard: ShardId,
-    pub(crate) layout: Layout,
+    pub(crate) layouts: Layouts,
     /// The directory's lock, which lasts as long as this thread's writes.
     pub(crate) lock: SharedFd,
     /// Where this thread and the kernel's threads behind it may run.
@@ -69,6 +69,8 @@ enum BulkCommand {
     ReadIndex(ReadIndex),
     /// Close removed files. Answered once no write to them is in flight.
     Forget(Removed, SyncSender<()>),
+    /// Close files that another shard removes.
+    Close(Removals),
     Stop,
 }
 
@@ -84,7 +86,7 @@ pub(crate) struct BulkThread(Arc<BulkQueue>);
 impl BulkThread {
     /// Starts the thread.
     pub(crate) fn start(setup: BulkSetup) -> Result<(BulkThread, JoinHandle<()>), RunError> {
-        let path = setup.layout.root().to_path_buf();
+        let path = setup.layouts.own().root().to_path_buf();
         let waker = ThreadWaker::new().context("making an eventfd for", &path)?;
         let bulk = BulkThread(Arc::new(BulkQueue { queue: SegQueue::new(), waker }));
         let (started, outcome) = mpsc::channel();
@@ -130,6 +132,11 @@ impl BulkThread {
         self.send(BulkCommand::Forget(removed, sender));
         // An error means that the thread has ended, and its writes with it.
         let _ = done.recv();
+    }
+
+    /// Closes files that another shard removes, and this one may have sent.
+    pub(crate) fn close(&self, removed: Removals) {
+        self.send(BulkCommand::Close(removed));
     }
 
     /// Ends the thread once the writes in flight are complete.
@@ -179,18 +186,18 @@ impl BulkWorker {
             commands,
             ring,
             segments: SegmentWrites::new(
-                setup.layout.clone(),
+                setup.layouts.own().clone(),
                 setup.mailbox.clone(),
                 setup.unsynced,
                 setup.clock,
             ),
             transfers: Transfers::new(
                 setup.pipes,
-                ChunkCache::new(setup.layout.clone(), setup.chunks),
+                ChunkCache::new(setup.layouts.clone(), setup.chunks),
                 setup.clock,
             ),
             clock: setup.clock,
-            layout: setup.layout,
+            layout: setup.layouts.own().clone(),
             mailbox: setup.mailbox,
             forgetting: Vec::new(),
             ending: false,
@@ -234,6 +241,7 @@ impl BulkWorker {
                 self.transfers.forget(removed);
                 self.forgetting.push((removed, done));
             }
+            BulkCommand::Close(all) => all.0.iter().for_each(|one| self.transfers.forget(*one)),
             BulkCommand::Stop => self.ending = true,
         }
     }
@@ -327,14 +335,16 @@ mod tests {
     fn both_rings_of_a_shard_hold_the_directorys_lock() {
         let mailbox = Arc::new(Mailbox::new().expect("eventfd"));
         let cores = allowed_cores().expect("affinity");
+        let only =
+            |layout: &Layout| Layouts { all: [layout.clone()].into(), own: Default::default() };
         let ring = |layout: &Layout, lock: SharedFd| {
-            ShardRing::new(layout.clone(), &lock, &cores, mailbox.clone(), 1 << 20).expect("a ring")
+            ShardRing::new(only(layout), &lock, &cores, mailbox.clone(), 1 << 20).expect("a ring")
         };
         assert!(outlasts(ring, drop));
         let bulk = |layout: &Layout, lock: SharedFd| {
             BulkThread::start(BulkSetup {
                 shard: ShardId(0),
-                layout: layout.clone(),
+                layouts: only(layout),
                 lock,
                 cores: cores.clone(),
                 clock: Clock::start(),

@@ -15,11 +15,11 @@ use corelog_os::ring::{Op, Ring};
 
 use super::BulkOp;
 use crate::clock::Clock;
+use crate::removed::Removed;
 use crate::runtime::mailbox::{Mailbox, MailboxMessage};
 use crate::storage::failure::{NOT_WHOLE, failure};
 use crate::storage::fd_cache::FdCache;
 use crate::storage::layout::Layout;
-use crate::storage::removed::Removed;
 use crate::storage::segment_file;
 use crate::storage::unsynced::{Names, UnsyncedFiles};
 

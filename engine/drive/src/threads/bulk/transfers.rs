@@ -19,8 +19,8 @@ use super::BulkOp;
 use super::chunk_cache::{Cached, Chunk, ChunkCache, ChunkRead, FileRange};
 use super::progress::TransferProgress;
 use crate::clock::Clock;
+use crate::removed::Removed;
 use crate::runtime::oneshot::Sender;
-use crate::storage::removed::Removed;
 use crate::transport::Transport;
 
 /// Capacity of a pipe: the most that an ordinary user may have.

@@ -3,6 +3,7 @@
 
 use std::fmt;
 
+use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::describe_log_dirs::{
     DescribableLogDirTopic, DescribeLogDirsPartition, DescribeLogDirsRequest,
     DescribeLogDirsResponse,
@@ -76,8 +77,12 @@ fn rows(name: &str, response: DescribeLogDirsResponse) -> Result<Vec<LogRow>, Fa
     let what = || format!("logs of topic `{name}`");
     check(response.error_code, None, what)?;
     let mut rows = Vec::new();
+    // As long as one directory works, the partitions of the others are shown as offline.
+    let any_works = response.results.iter().any(|one| one.error_code == ErrorCode::None);
     for directory in response.results {
-        check(directory.error_code, None, what)?;
+        if !any_works {
+            check(directory.error_code, None, what)?;
+        }
         let partitions = directory.topics.into_iter().flat_map(|topic| topic.partitions);
         rows.extend(partitions.filter(|partition| !partition.is_future_key).map(LogRow::new));
     }
@@ -164,7 +169,6 @@ impl fmt::Display for TopicRetention {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use corelog_wire::error_code::ErrorCode;
     use corelog_wire::messages::describe_log_dirs::{
         DescribeLogDirsResult, DescribeLogDirsTopic, LogRetention,
     };
@@ -224,7 +228,16 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_that_is_offline_is_an_error() {
+    fn copies_and_other_directories_that_are_offline_are_passed_over() {
+        let mut response = answer(vec![LogRetention::default(); 2]);
+        response.results[0].topics[0].partitions[1].is_future_key = true;
+        let error_code = ErrorCode::KafkaStorageError;
+        response.results.push(DescribeLogDirsResult { error_code, ..Default::default() });
+        assert_eq!(rows("t", response).expect("rows").len(), 1);
+    }
+
+    #[test]
+    fn the_only_directory_being_offline_is_an_error() {
         let mut response = answer(Vec::new());
         response.results[0].error_code = ErrorCode::KafkaStorageError;
         let text = rows("t", response).expect_err("refused").to_string();

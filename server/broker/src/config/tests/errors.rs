@@ -107,9 +107,9 @@ fn a_properties_file_with_one_mistake() {
              not of a broker; remove it",
         ),
         (
-            "log.dirs=/a,/b",
-            "s.properties:1: log.dirs = /a,/b: expected one path, without commas; or leave it out, \
-             the default is `./corelog-data`",
+            "log.dirs=/a,/a/b",
+            "s.properties:1: log.dirs = /a,/a/b: expected 1 to 256 paths, comma-separated, none \
+             twice or within another; or leave it out, the default is `./corelog-data`",
         ),
         (
             "node.id=1\nbroker.id=2",

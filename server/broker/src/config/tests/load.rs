@@ -20,7 +20,7 @@ fn nothing_written_is_the_defaults() {
         advertised: at("127.0.0.1", 9092),
     };
     assert_eq!(config.listeners, [listener]);
-    assert_eq!(config.data_dir, PathBuf::from("./corelog-data"));
+    assert_eq!(config.data_dirs, [std::path::absolute("corelog-data").unwrap()]);
     assert_eq!(config.cores, Cores::All);
     assert_eq!(
         (config.node_id, config.cluster_id.as_deref(), config.rack.as_deref()),
@@ -122,7 +122,7 @@ log.retention.check.interval.ms=300000
 fn a_server_properties_of_kafka_is_read_as_it_is() {
     let found = properties(KAFKA_FILE);
     let config = found.config;
-    assert_eq!(config.data_dir, PathBuf::from("/tmp/kraft-combined-logs"));
+    assert_eq!(config.data_dirs, [PathBuf::from("/tmp/kraft-combined-logs")]);
     assert_eq!(config.listeners.len(), 1);
     assert_eq!(config.listeners[0].bind.to_string(), ":9092");
     assert_eq!(config.listeners[0].advertised.to_string(), "localhost:9092");
@@ -233,7 +233,7 @@ fn named_flags_are_settings() {
         cores: Some("1".to_owned()),
     };
     let config = accepted(load(&from)).config;
-    assert_eq!(config.data_dir, PathBuf::from("/d"));
+    assert_eq!(config.data_dirs, [PathBuf::from("/d")]);
     assert_eq!(config.listeners[0].bind.to_string(), "0.0.0.0:9192");
     assert_eq!(config.listeners[0].advertised.to_string(), "broker:9092");
     assert_eq!(config.cores, Cores::Listed(vec![1]));
@@ -268,7 +268,7 @@ fn variables_of_container_platforms_are_not_settings() {
         ("CORELOG_LOG_DIRS", "/data"),
     ];
     let found = accepted(loaded((None, &environment, &[])));
-    assert_eq!(found.config.data_dir, PathBuf::from("/data"));
+    assert_eq!(found.config.data_dirs, [PathBuf::from("/data")]);
     assert_eq!(found.notices, []);
 }
 
@@ -328,4 +328,13 @@ fn what_is_set_over_the_protocol_is_stronger_than_the_file() {
     assert_eq!(found.listeners, config.listeners);
     let back = found.with_dynamic(&map(&[]), &map(&[])).unwrap();
     assert_eq!(back, config);
+}
+
+#[test]
+fn several_directories_share_the_memory() {
+    for config in [properties("log.dirs=/b/, /a").config, toml(r#"data.dir = ["/b", "/a"]"#)] {
+        assert_eq!(config.data_dirs, ["/b", "/a"].map(PathBuf::from));
+        assert_eq!(config.memory.total, 256 << 20);
+        assert_eq!(config.move_bytes_per_second, None);
+    }
 }

@@ -25,7 +25,7 @@ fn sources((file, environment, set): Written<'_>) -> Sources {
         environment: environment.iter().map(owned).collect(),
         flags: Flags { set: set.iter().map(|s| (*s).to_owned()).collect(), ..Flags::default() },
         host_name: "machine".to_owned(),
-        memory_per_core: 512 << 20,
+        memory_per_core: |directories| (512 << 20) / directories as u64,
         unknown: UnknownNames::Ignored,
     }
 }

@@ -58,6 +58,23 @@ fn of_directory(error: &RunError) -> Refusal {
              directory; a Kafka broker's topics can be mirrored, not taken over"
                 .to_owned()
         }
+        RunError::NoMetadataDirectory { wanted, .. } => format!(
+            "mount or repair the directory whose meta.properties has directory.id={wanted}, and \
+             name it in `log.dirs`; there is no start without it"
+        ),
+        RunError::SameDirectory { .. } => {
+            "name only one of the two in `log.dirs`; a new directory must be empty".to_owned()
+        }
+        RunError::OlderMetadata { .. } => {
+            "restore all directories as they were at one moment; or, to go on and find what is \
+             newer in orphans/, give `start` in each meta.properties the highest of their values"
+                .to_owned()
+        }
+        RunError::UnrelatedDirectory { .. } => {
+            "see that the right disks are mounted, and name only the directories of one broker in \
+             `log.dirs`"
+                .to_owned()
+        }
         _ => "set `cores` to `all`, or to cores that this process may use".to_owned(),
     };
     Refusal { what: directory_fact(error), remedy }

@@ -103,6 +103,18 @@ fn directories() {
 }
 
 #[test]
+fn several_directories() {
+    let (path, other) = (|| PathBuf::from("/a"), || PathBuf::from("/b"));
+    for (error, what, remedy) in [
+        (RunError::NoMetadataDirectory { path: path(), wanted: "x".into() }, "/a", "id=x"),
+        (RunError::SameDirectory { path: path(), other: other() }, "/b", "one of the two"),
+        (RunError::UnrelatedDirectory { path: path(), other: other() }, "/b", "of one broker"),
+    ] {
+        check(&error, what, remedy);
+    }
+}
+
+#[test]
 fn addresses() {
     for (address, code, what, remedy) in [
         ("127.0.0.1:9092", EADDRINUSE, "cannot listen on 127.0.0.1:9092", "`ss -ltnp 'sport = :90"),

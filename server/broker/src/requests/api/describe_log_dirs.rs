@@ -1,12 +1,12 @@
-//! DescribeLogDirs: the data directory, with the size of each log. Kafka's rules are in
+//! DescribeLogDirs: the data directories, with the size of each log. Kafka's rules are in
 //! `ReplicaManager.describeLogDirs`. `corelog topic retention` also asks what holds their records.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
-use corelog_core::id::TopicPartition;
-use corelog_core::io::request::Described;
+use corelog_core::id::{DirectoryIndex, TopicPartition};
+use corelog_core::io::request::{Described, FutureLog};
 use corelog_core::log::ReadError;
 use corelog_core::metadata::{Image, Topic};
 use corelog_drive::{Answer, Close};
@@ -19,12 +19,13 @@ use corelog_wire::text::Str;
 use rustix::fs::statvfs;
 
 use crate::requests::api::Handler;
+use crate::requests::broker::Directory;
 use crate::requests::call::Call;
 use crate::requests::cost::{Cost, ExtraMemory};
 use crate::requests::topics;
 
-/// Memory for a partition: in the response, and in requests to the engine and back.
-const PARTITION: u64 = 640;
+/// Memory for a partition: in the response, twice if it moves, and to the engine and back.
+const PARTITION: u64 = 896;
 
 /// The logs that are described.
 struct Chosen {
@@ -46,20 +47,20 @@ impl Handler for DescribeLogDirsRequest {
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let (broker, charge) = (call.broker.clone(), call.charge);
-        let (image, directory) = (broker.image(), broker.config.data_dir.clone());
-        let look = move || (Chosen::by(&image, self.topics), described(&directory), charge);
-        let (chosen, directory, charge) = broker.shard.offload(look).await;
+        let image = broker.image();
+        let choose = move || (Chosen::by(&image, self.topics), charge);
+        let (chosen, charge) = broker.shard.offload(choose).await;
         let call = Call { charge, ..call };
-        // That of the metadata is there as long as the directory is.
-        let asked = chosen.partitions.iter().copied().chain([TopicPartition::METADATA]);
-        let mut logs = broker.describe(asked.collect()).await;
-        let is_offline = logs.pop().is_none_or(|log| log.is_err());
-        if is_offline {
-            return call.respond(offline(directory)).await;
-        }
-        call.respond_offloaded(move || DescribeLogDirsResponse {
-            results: vec![with_logs(directory, chosen, logs, self.include_retention)],
-            ..DescribeLogDirsResponse::default()
+        let logs = broker.describe(&chosen.partitions).await;
+        let directories = broker.directories().await;
+        call.respond_offloaded(move || {
+            let mut topics = by_directory(chosen, logs, self.include_retention);
+            let result = |Directory { path, online }| match online {
+                Some(index) => described(&path, topics.remove(&index).unwrap_or_default()),
+                None => offline(&path),
+            };
+            let results = directories.into_iter().map(result).collect();
+            DescribeLogDirsResponse { results, ..DescribeLogDirsResponse::default() }
         })
         .await
     }
@@ -91,54 +92,68 @@ impl Chosen {
     }
 }
 
-/// The data directory, without its logs.
-fn described(directory: &Path) -> DescribeLogDirsResult {
-    let absolute = std::path::absolute(directory).unwrap_or_else(|_| directory.to_owned());
-    let log_dir = Str::from(absolute.display().to_string());
+fn described(directory: &Path, topics: Vec<DescribeLogDirsTopic>) -> DescribeLogDirsResult {
     let (total, usable) = match statvfs(directory) {
         Ok(found) => {
             let bytes = |blocks: u64| signed(blocks.saturating_mul(found.f_frsize));
             (bytes(found.f_blocks), bytes(found.f_bavail))
         }
         Err(error) => {
-            tracing::warn!(%error, directory = %absolute.display(), "cannot examine the disk");
+            tracing::warn!(%error, directory = %directory.display(), "cannot examine the disk");
             (-1, -1)
         }
     };
     DescribeLogDirsResult {
-        log_dir,
+        log_dir: Str::from(directory.display().to_string()),
+        topics,
         total_bytes: total,
         usable_bytes: usable,
         ..DescribeLogDirsResult::default()
     }
 }
 
-fn offline(directory: DescribeLogDirsResult) -> DescribeLogDirsResponse {
-    let result = DescribeLogDirsResult {
+fn offline(directory: &Path) -> DescribeLogDirsResult {
+    DescribeLogDirsResult {
         error_code: ErrorCode::KafkaStorageError,
-        log_dir: directory.log_dir,
+        log_dir: Str::from(directory.display().to_string()),
         ..DescribeLogDirsResult::default()
-    };
-    DescribeLogDirsResponse { results: vec![result], ..DescribeLogDirsResponse::default() }
+    }
 }
 
-fn with_logs(
-    directory: DescribeLogDirsResult,
+/// The logs of each directory. One that moves is in two.
+fn by_directory(
     chosen: Chosen,
     logs: Vec<Result<Described, ReadError>>,
     include_retention: bool,
-) -> DescribeLogDirsResult {
+) -> BTreeMap<DirectoryIndex, Vec<DescribeLogDirsTopic>> {
     let mut logs = chosen.partitions.into_iter().zip(logs);
-    let topics = chosen.topics.into_iter().map(|(topic, count)| {
-        let some = logs.by_ref().take(count);
-        let partitions = some.filter_map(|(partition, log)| {
-            Some(row(partition.index.0 as i32, &log.ok()?, include_retention))
-        });
+    let mut topics: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for (topic, count) in chosen.topics {
+        let mut rows: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (partition, log) in logs.by_ref().take(count) {
+            let (index, Ok(log)) = (partition.index.0 as i32, log) else { continue };
+            rows.entry(log.directory).or_default().push(row(index, &log, include_retention));
+            if let Some(future) = &log.future {
+                rows.entry(future.directory).or_default().push(future_row(index, future));
+            }
+        }
         let name = Str::from(topic.name.to_string());
-        DescribeLogDirsTopic { name, partitions: partitions.collect() }
-    });
-    let topics = topics.filter(|topic| !topic.partitions.is_empty()).collect();
-    DescribeLogDirsResult { topics, ..directory }
+        for (directory, partitions) in rows {
+            let topic = DescribeLogDirsTopic { name: name.clone(), partitions };
+            topics.entry(directory).or_default().push(topic);
+        }
+    }
+    topics
+}
+
+fn future_row(partition_index: i32, future: &FutureLog) -> DescribeLogDirsPartition {
+    DescribeLogDirsPartition {
+        partition_index,
+        partition_size: signed(future.bytes),
+        offset_lag: signed(future.lag),
+        is_future_key: true,
+        retention: LogRetention::default(),
+    }
 }
 
 fn row(
@@ -186,6 +201,6 @@ mod tests {
         let response = size_of::<DescribeLogDirsPartition>() + size_of::<DescribeLogDirsTopic>();
         // Chosen, asked for by owner, and joined again.
         let engine = 3 * size_of::<TopicPartition>() + 2 * (size_of::<Described>() + 32);
-        assert!((response + engine) as u64 <= PARTITION, "{response} + {engine}");
+        assert!((2 * response + engine) as u64 <= PARTITION, "{response} + {engine}");
     }
 }

@@ -1,0 +1,75 @@
+//! What the metadata say of partitions, and shards of their directories, goes to whom it concerns.
+
+use std::sync::Arc;
+
+use crate::id::{ShardId, TopicPartition};
+use crate::io::context::Context;
+use crate::io::event::Adopted;
+use crate::io::message::Message;
+use crate::metadata::name::TRANSACTION_STATE;
+use crate::shard::Shard;
+use crate::shard::apply::Change;
+
+impl Shard {
+    /// Takes in the next piece of what has been published.
+    pub(super) fn apply_piece(&mut self, cx: &mut Context<'_>) {
+        let Some(placement) = self.applying.placement() else { return };
+        cx.placement = Arc::new(placement);
+        self.partitions.set_placement(cx.placement.clone());
+        let (changes, applied) = self.applying.next_piece(self.id, cx.now);
+        changes.into_iter().for_each(|change| self.apply(change, cx));
+        let Some(delta) = applied else { return };
+        if delta.removes_topics() {
+            self.groups.topics_deleted(&delta.image, cx.now);
+        }
+        cx.fx.published = Some(delta.image.clone());
+        cx.send(ShardId(0), Message::Applied(delta.version));
+    }
+
+    pub(super) fn apply(&mut self, change: Change, cx: &mut Context<'_>) {
+        match change {
+            Change::Created(partition, config) => {
+                let new = Adopted::created(partition, self.start, config);
+                let topic = cx.placement.image().topic_by_id(partition.topic);
+                let epoch = topic.map_or(new.epoch, |topic| topic.epochs(partition.index).leader);
+                self.partitions.adopt(Adopted { epoch, ..new });
+            }
+            Change::Arrived(partition, config) => {
+                self.partitions.arrive(partition, config);
+                self.take_over(partition, cx);
+            }
+            Change::Departed(partition) => self.partitions.depart(partition, cx),
+            Change::Configured(partition, config) => self.partitions.set_config(partition, config),
+            Change::Removed(partition) => {
+                let removed = self.partitions.remove(partition, cx);
+                removed.into_iter().for_each(|slot| self.unload(slot, cx));
+            }
+        }
+    }
+
+    /// If a partition keeps transactions, they go on here although nobody may ask for them.
+    fn take_over(&mut self, partition: TopicPartition, cx: &Context<'_>) {
+        let topic = cx.placement.image().topic(TRANSACTION_STATE);
+        if topic.is_some_and(|topic| topic.id == partition.topic) {
+            self.transactions.take_over(cx);
+            self.transactions.begin_one(partition, &self.partitions, cx);
+        }
+    }
+
+    /// A shard has failed: nothing new goes to its directory.
+    pub(super) fn on_shard_offline(&mut self, shard: ShardId, cx: &Context<'_>) {
+        let directory = cx.placement.directory_of(shard);
+        self.partitions.storage_mut().note_failed(directory);
+        if let Some(controller) = &mut self.controller {
+            controller.avoid(cx.placement.directories()[usize::from(directory.0)]);
+        }
+    }
+
+    /// A shard's directory has failed, which may be this one's too.
+    pub(super) fn on_directory_offline(&mut self, shard: ShardId, cx: &mut Context<'_>) {
+        self.on_shard_offline(shard, cx);
+        if cx.placement.directory_of(shard) == cx.placement.directory_of(self.id) {
+            self.partitions.storage_mut().go_offline(cx);
+        }
+    }
+}

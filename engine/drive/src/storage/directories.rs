@@ -1,0 +1,169 @@
+//! All data directories of a start: which has the metadata, which can be used, and their recovery.
+//! One that fails is left out, unless it has the metadata (docs/directories.md).
+
+use std::fs;
+use std::ops::Range;
+use std::path::PathBuf;
+use std::thread;
+
+use corelog_core::boot::{BootPlan, Recovered, Role};
+use corelog_core::id::DirectoryIndex;
+
+use crate::error::RunError;
+use crate::settings::Settings;
+use crate::storage::directory::DataDirectory;
+use crate::storage::identity::{Identity, LogDirectory};
+use crate::storage::meta_properties::spelled;
+use crate::storage::recovery::recover;
+
+/// An empty directory may be where a disk is not mounted.
+const NOT_FORMATTED: &str = "it is empty, and a directory with partitions is missing";
+
+/// The data directories, ours alone until this is dropped.
+#[derive(Debug)]
+pub(crate) struct DataDirectories {
+    /// By their indexes: that of the metadata first, fresh ones last.
+    pub(crate) usable: Vec<DataDirectory>,
+    unusable: Vec<(PathBuf, String)>,
+}
+
+/// Directories that are to be left out, by their indexes, and why.
+type Failures = Vec<(usize, String)>;
+
+impl DataDirectories {
+    /// Locks them all, and sees that they belong together.
+    pub(crate) fn open(settings: &Settings) -> Result<DataDirectories, RunError> {
+        let (mut usable, mut failed) = (Vec::<DataDirectory>::new(), Vec::new());
+        for path in &settings.data_dirs {
+            let real = fs::canonicalize(path).ok();
+            let is_same = |other: &PathBuf| real.is_some() && fs::canonicalize(other).ok() == real;
+            if let Some(other) = usable.iter().map(DataDirectory::path).find(is_same) {
+                return Err(RunError::SameDirectory { path: path.clone(), other });
+            }
+            match DataDirectory::open(path, settings) {
+                Ok(directory) => usable.push(directory),
+                Err(error) if is_of_disk(&error) => failed.push((path.clone(), error)),
+                Err(error) => return Err(error),
+            }
+        }
+        usable.sort_by_key(|one| (one.is_fresh, !has_metadata(one)));
+        let is_found = usable.first().is_some_and(|first| has_metadata(first) && !first.is_fresh);
+        if !is_found && !failed.is_empty() {
+            // That one may have them.
+            return Err(failed.swap_remove(0).1);
+        }
+        let unusable = failed.into_iter().map(|(path, error)| (path, error.to_string())).collect();
+        let mut all = DataDirectories { usable, unusable };
+        all.join()?;
+        Ok(all)
+    }
+
+    /// Has all go by the metadata of the first.
+    fn join(&mut self) -> Result<(), RunError> {
+        let first = self.usable[0].meta;
+        if !has_metadata(&self.usable[0]) {
+            let (path, wanted) = (self.usable[0].path(), spelled(first.metadata_id));
+            return Err(RunError::NoMetadataDirectory { path, wanted });
+        }
+        for at in 1..self.usable.len() {
+            let (before, rest) = self.usable.split_at_mut(at);
+            let (path, DataDirectory { meta, is_fresh, .. }) = (rest[0].path(), &mut rest[0]);
+            if let Some(other) =
+                before.iter().find(|one| one.meta.directory_id == meta.directory_id)
+            {
+                return Err(RunError::SameDirectory { path, other: other.path() });
+            } else if *is_fresh {
+                (meta.cluster_id, meta.metadata_id) = (first.cluster_id, first.metadata_id);
+            } else if meta.metadata_id != first.metadata_id {
+                return Err(RunError::UnrelatedDirectory { path, other: before[0].path() });
+            } else if meta.start > first.start {
+                return Err(RunError::OlderMetadata { path, other: before[0].path() });
+            }
+            meta.start = first.start;
+        }
+        Ok(())
+    }
+
+    /// Recovers them by plans for the directories that are in use. Which shards a directory has
+    /// depends on how many those are: when one is left out, all begins again, as the next start.
+    pub(crate) fn recover(
+        &mut self,
+        plan: impl Fn(&[DataDirectory], usize, Role) -> BootPlan,
+    ) -> Result<Recovered, RunError> {
+        loop {
+            let first = plan(&self.usable, 0, Role::Metadata);
+            let mut all = recover(&mut self.usable[0], first)?;
+            let used = self.usable.partition_point(|one| !one.is_fresh);
+            let fresh = used..self.usable.len();
+            let mut failures = self.recover_others(1..used, &plan, &mut all);
+            if !all.report.absent.is_empty() {
+                failures.extend(fresh.map(|at| (at, NOT_FORMATTED.to_owned())));
+            } else if failures.is_empty() {
+                failures = self.recover_others(fresh, &plan, &mut all);
+            }
+            if failures.is_empty() {
+                all.shards.sort_by_key(|shard| shard.id);
+                return Ok(all);
+            }
+            for (at, why) in failures.into_iter().rev() {
+                self.unusable.push((self.usable.remove(at).path(), why));
+            }
+            self.usable.iter_mut().for_each(|one| one.meta.start += 1);
+        }
+    }
+
+    /// Recovers some that do not have the metadata, side by side.
+    fn recover_others(
+        &mut self,
+        some: Range<usize>,
+        plan: impl Fn(&[DataDirectory], usize, Role) -> BootPlan,
+        all: &mut Recovered,
+    ) -> Failures {
+        let role = |at| Role::Data(DirectoryIndex(at as u16), all.image.clone());
+        let plans: Vec<_> = some.clone().map(|at| plan(&self.usable, at, role(at))).collect();
+        let results: Vec<_> = thread::scope(|scope| {
+            let each = self.usable[some.clone()].iter_mut().zip(plans);
+            let threads =
+                Vec::from_iter(each.map(|(one, plan)| scope.spawn(|| recover(one, plan))));
+            threads.into_iter().map(|one| one.join().expect("a panic ends the process")).collect()
+        });
+        let mut failures = Failures::new();
+        for (at, result) in some.zip(results) {
+            match result {
+                Ok(Recovered { shards, report, .. }) => {
+                    all.shards.extend(shards);
+                    all.report.add(report);
+                }
+                Err(error) => failures.push((at, error.to_string())),
+            }
+        }
+        failures
+    }
+
+    pub(crate) fn identity(&self) -> Identity {
+        let meta = self.usable[0].meta;
+        let named =
+            |one: &DataDirectory| LogDirectory { path: one.path(), id: one.meta.directory_id };
+        Identity {
+            cluster_id: meta.cluster_id,
+            node_id: meta.node_id,
+            start: meta.start,
+            directory_id: meta.directory_id,
+            directories: self.usable.iter().map(named).collect(),
+            unusable: self.unusable.clone(),
+        }
+    }
+}
+
+fn has_metadata(directory: &DataDirectory) -> bool {
+    directory.meta.metadata_id == directory.meta.directory_id
+}
+
+/// Whether a failing disk can be the cause, and not only wrong settings.
+fn is_of_disk(error: &RunError) -> bool {
+    use RunError::{DirectoryMissing, Io, NotOurs, Preflight, StillWriting};
+    matches!(
+        error,
+        Io { .. } | Preflight(_) | StillWriting { .. } | DirectoryMissing { .. } | NotOurs { .. }
+    )
+}

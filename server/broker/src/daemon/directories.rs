@@ -1,0 +1,87 @@
+//! What a start says about the data directories: those in use, and those that it goes without.
+
+use std::path::Path;
+
+use corelog_core::metadata::record::DirectoryId;
+use corelog_drive::{Ready, Settings};
+use corelog_wire::uuid::Uuid;
+
+use super::refusal::Refusal;
+use super::storage;
+
+/// Logs all of it.
+pub(super) fn log(ready: &Ready, settings: &Settings) {
+    log_those_in_use(ready, settings);
+    for (path, why) in &ready.identity.unusable {
+        tracing::error!("{}", unusable(path, why));
+    }
+    for (id, partitions) in &ready.report.absent {
+        tracing::error!("{}", absent(*id, *partitions));
+    }
+    for id in &settings.lost_dirs {
+        let is_in_use = ready.identity.directories.iter().any(|one| one.id == *id);
+        tracing::warn!("{}", lost(Uuid(*id), is_in_use));
+    }
+    if ready.report.orphaned_partitions > 0 {
+        tracing::warn!(
+            partitions = ready.report.orphaned_partitions,
+            "moved partitions to orphans/ that the metadata have in another directory, as after a \
+             move that was interrupted or a directory that was given up; they are not served from \
+             there, and may be removed"
+        );
+    }
+}
+
+fn log_those_in_use(ready: &Ready, settings: &Settings) {
+    let directories = &ready.identity.directories;
+    let shards = settings.cores.len().max(directories.len());
+    for (index, directory) in directories.iter().enumerate() {
+        let shards = (index..shards).step_by(directories.len()).count();
+        if settings.data_dirs.len() > 1 {
+            let (path, id) = (directory.path.display(), Uuid(directory.id));
+            let metadata = directory.id == ready.identity.directory_id;
+            tracing::info!(%id, shards, metadata, "data directory {path} is in use");
+        }
+        let told = storage::look(&directory.path, shards, &settings.limits);
+        if let Some(forgetful) = told.forgetful {
+            tracing::warn!("{forgetful}");
+        }
+        if let Some(small) = told.small {
+            tracing::info!("{small}");
+        }
+    }
+}
+
+fn unusable(path: &Path, why: &str) -> Refusal {
+    Refusal::new(
+        format!("data directory {} is not in use: {why}", path.display()),
+        "the others are served; see that its disk is mounted, and `dmesg` for errors of it, then \
+         restart the broker",
+    )
+}
+
+fn lost(id: Uuid, is_in_use: bool) -> Refusal {
+    match is_in_use {
+        true => Refusal::new(
+            format!("the directory with id {id} is in use, though `lost.log.dirs` names it"),
+            "take it out of that setting, or the first start without it gives up its records",
+        ),
+        false => Refusal::new(
+            format!("the directory with id {id} is given up: its partitions begin anew, empty"),
+            "take it out of `lost.log.dirs` once they are served; offsets of groups and states of \
+             transactions may be among them: end those that hang with `corelog transaction abort`",
+        ),
+    }
+}
+
+fn absent(id: DirectoryId, partitions: u64) -> Refusal {
+    let id = Uuid(id.0);
+    Refusal::new(
+        format!("{partitions} partitions are offline: their directory, with id {id}, is missing"),
+        format!(
+            "they answer KAFKA_STORAGE_ERROR; bring it back, name it in `log.dirs` and restart the \
+             broker; if it is lost for good, `lost.log.dirs={id}` gives up their records, and they \
+             begin anew, empty"
+        ),
+    )
+}

@@ -1,0 +1,130 @@
+//! The data directories, each on a disk of its own: which there are, and which a life has.
+
+use std::ops::{Index, IndexMut};
+use std::sync::Arc;
+
+use corelog_core::id::{DirectoryIndex, ShardId};
+use corelog_core::metadata::record::DirectoryId;
+
+use crate::sim::disk::Disk;
+use crate::sim::rng::Rng;
+
+/// A data directory.
+#[derive(Debug)]
+pub(super) struct Directory {
+    pub(super) id: DirectoryId,
+    pub(super) disk: Disk,
+    /// Whether the faults of the run happen here.
+    pub(super) has_faults: bool,
+    /// The last start whose manifests were all durable, as a broker would note it.
+    pub(super) settled: u32,
+    /// The last thing that happened to it was a clean stop.
+    pub(super) is_clean: bool,
+    /// A barrier has failed in this life, on any of its shards.
+    pub(super) barrier_failed: bool,
+}
+
+/// All of them. Those in use are found by their index, or by one of their shards.
+#[derive(Debug)]
+pub(super) struct Directories {
+    /// Those in use come first; the very first has the metadata.
+    all: Vec<Directory>,
+    used: usize,
+    /// Once in so many lives one is left out; 0 is never. One that the first life leaves out is
+    /// added by a later one.
+    absence: u64,
+    rng: Rng,
+}
+
+impl Directories {
+    /// Those of a seed.
+    pub(super) fn draw(mut rng: Rng) -> Directories {
+        let count = rng.pick(&[1, 1, 2, 3]);
+        let only = rng.one_in(2).then(|| rng.below(count));
+        let directory = |number| Directory {
+            id: DirectoryId(rng.id()),
+            disk: Disk::default(),
+            has_faults: only.is_none_or(|only| only == number),
+            settled: 0,
+            is_clean: false,
+            barrier_failed: false,
+        };
+        let all: Vec<_> = (0..count).map(directory).collect();
+        Directories { used: all.len(), all, absence: rng.pick(&[0, 3]), rng }
+    }
+
+    /// The next life has all of them, in any order behind the first.
+    pub(super) fn use_all(&mut self) {
+        self.used = self.all.len();
+        self.rng.shuffle(&mut self.all[1..]);
+    }
+
+    /// As above, but sometimes without one.
+    pub(super) fn use_most(&mut self) {
+        self.use_all();
+        if self.used > 1 && self.rng.one_in(self.absence) {
+            self.used -= 1;
+        }
+    }
+
+    /// This life goes without one.
+    pub(super) fn leave_out(&mut self, index: DirectoryIndex) {
+        self.all[usize::from(index.0)..].rotate_left(1);
+        self.used -= 1;
+    }
+
+    /// How many are in use.
+    pub(super) fn count(&self) -> u16 {
+        self.used as u16
+    }
+
+    pub(super) fn indexes(&self) -> impl Iterator<Item = DirectoryIndex> + use<> {
+        (0..self.count()).map(DirectoryIndex)
+    }
+
+    pub(super) fn of(&self, shard: ShardId) -> DirectoryIndex {
+        DirectoryIndex(shard.0 % self.count())
+    }
+
+    pub(super) fn used(&self) -> impl Iterator<Item = &Directory> {
+        self.all[..self.used].iter()
+    }
+
+    pub(super) fn ids(&self) -> Arc<[DirectoryId]> {
+        self.used().map(|directory| directory.id).collect()
+    }
+
+    /// Those that are left out, too.
+    pub(super) fn all_mut(&mut self) -> impl Iterator<Item = &mut Directory> {
+        self.all.iter_mut()
+    }
+}
+
+impl Index<DirectoryIndex> for Directories {
+    type Output = Directory;
+
+    fn index(&self, index: DirectoryIndex) -> &Directory {
+        &self.all[..self.used][usize::from(index.0)]
+    }
+}
+
+impl IndexMut<DirectoryIndex> for Directories {
+    fn index_mut(&mut self, index: DirectoryIndex) -> &mut Directory {
+        &mut self.all[..self.used][usize::from(index.0)]
+    }
+}
+
+impl Index<ShardId> for Directories {
+    type Output = Directory;
+
+    fn index(&self, shard: ShardId) -> &Directory {
+        &self[self.of(shard)]
+    }
+}
+
+impl IndexMut<ShardId> for Directories {
+    fn index_mut(&mut self, shard: ShardId) -> &mut Directory {
+        let index = self.of(shard);
+        &mut self[index]
+    }
+}
