@@ -163,6 +163,22 @@ mod tests {
     use crate::id::Instant;
 
     #[test]
+    fn jitter_closes_segments_earlier_each_by_its_own_time() {
+        let config = LogConfig { segment_ms: 100, segment_jitter_ms: 30, ..LogConfig::default() };
+        let age_when_closed = |first: i64| {
+            let mut segment = Segment::new(Offset(0));
+            segment.note(Offset(0), 0, Timestamp(first), Timestamp(first));
+            (0..).find(|age| {
+                let max_timestamp = Timestamp(first + age);
+                let batch = Incoming { bytes: 1, last_offset: Offset(1), max_timestamp };
+                segment.should_roll(&config, Now::default(), 1, batch)
+            })
+        };
+        let ages: Vec<i64> = (1_000..2_000).filter_map(age_when_closed).collect();
+        assert_eq!((ages.iter().min(), ages.iter().max()), (Some(&71), Some(&101)));
+    }
+
+    #[test]
     fn a_segment_rolls_as_kafkas_does() {
         let config = LogConfig { segment_bytes: 1000, segment_ms: 50, ..LogConfig::default() };
         let rows = [
