@@ -1,9 +1,11 @@
 //! Freeing the space of what is removed, aside: unlinking a large file takes the file system's
 //! time, and no barrier shall wait for it. What is removed disappears by a rename, at once; a
-//! thread then unlinks it, and the next start what was left.
+//! thread then unlinks it, and the next start what was left. It does so in steps, and rests behind
+//! each as long as that took: journal writes wait for the discards of a step, not of a gigabyte.
 
 use std::fs;
 use std::io::{self, ErrorKind};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -12,9 +14,13 @@ use std::thread;
 use corelog_core::file::SegmentId;
 use corelog_os::file;
 
+use crate::clock::Clock;
 use crate::storage::layout::Layout;
 
-/// Removes files and directories. One for all shards.
+/// Bytes that are freed in one step. A multiple of any page: one that is being sent stays whole.
+const STEP: u64 = 16 << 20;
+
+/// Removes files and directories. One for all shards of a directory.
 #[derive(Debug)]
 pub(crate) struct Sweeper {
     removed: PathBuf,
@@ -67,12 +73,56 @@ fn drain(work: &Receiver<PathBuf>) {
 }
 
 fn unlink(path: &Path) {
-    let is_directory = fs::symlink_metadata(path).is_ok_and(|facts| facts.is_dir());
-    let done = if is_directory { fs::remove_dir_all(path) } else { fs::remove_file(path) };
-    match done {
+    match free(path) {
         Err(error) if error.kind() != ErrorKind::NotFound => {
             tracing::warn!(path = %path.display(), %error, "cannot free removed data");
         }
         _ => {}
+    }
+}
+
+fn free(path: &Path) -> io::Result<()> {
+    let facts = fs::symlink_metadata(path)?;
+    if facts.is_dir() {
+        file::names(path)?.iter().try_for_each(|name| free(&path.join(name)))?;
+        return fs::remove_dir(path);
+    }
+    if facts.len() > STEP && is_ours_alone(&facts) {
+        let file = fs::File::options().write(true).open(path)?;
+        (1..facts.len().div_ceil(STEP))
+            .rev()
+            .try_for_each(|left| paced(|| file.set_len(left * STEP)))?;
+    }
+    paced(|| fs::remove_file(path))
+}
+
+/// Whether it is a file that has no other name, as one in a backup of hard links.
+pub(super) fn is_ours_alone(facts: &fs::Metadata) -> bool {
+    facts.is_file() && facts.nlink() == 1
+}
+
+fn paced(step: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+    let clock = Clock::start();
+    step().inspect(|()| thread::sleep(clock.running()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testdir::TestDir;
+
+    #[test]
+    fn what_has_another_name_keeps_its_bytes() {
+        let dir = TestDir::new();
+        let [gone, linked, target] = ["gone", "linked", "target"].map(|name| dir.path().join(name));
+        fs::create_dir(&gone).expect("made");
+        for path in [&gone.join("plain"), &linked, &target] {
+            fs::File::create(path).and_then(|file| file.set_len(3 * STEP)).expect("made");
+        }
+        fs::hard_link(&linked, gone.join("hard")).expect("linked");
+        std::os::unix::fs::symlink(&target, gone.join("soft")).expect("linked");
+        free(&gone).expect("freed");
+        let lengths = [gone, linked, target].map(|path| fs::metadata(path).ok().map(|f| f.len()));
+        assert_eq!(lengths, [None, Some(3 * STEP), Some(3 * STEP)]);
     }
 }
