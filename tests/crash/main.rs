@@ -23,6 +23,7 @@ mod cores;
 mod directories;
 mod full;
 mod mount;
+mod power;
 mod rounds;
 
 use std::process::ExitCode;
@@ -31,17 +32,21 @@ use clap::Parser;
 use corelog_tests::live::report::Report;
 
 use options::{Cli, Part};
+use rounds::Crash;
 
 fn main() -> ExitCode {
     let Cli { options, only } = Cli::parse();
     let wanted = |part| only.is_none_or(|only| only == part);
-    if wanted(Part::Full) || wanted(Part::Directories) {
+    if wanted(Part::Full) || wanted(Part::Power) || wanted(Part::Directories) {
         mount::make_private();
     }
     println!("seed {}", options.seed);
     let mut report = Report::default();
     if wanted(Part::Kill) {
-        rounds::run(&options, &mut report);
+        rounds::run(&options, Crash::Kill, &mut report);
+    }
+    if wanted(Part::Power) {
+        rounds::run(&options, Crash::PowerCut, &mut report);
     }
     if wanted(Part::Cores) {
         cores::run(&options, &mut report);

@@ -40,14 +40,16 @@ impl Mount {
     /// # Errors
     /// This user cannot mount, or a tool is missing: the test is skipped.
     pub(crate) fn ext4(dir: &Path, bytes: u64) -> Result<Mount, NotPassed> {
-        if env::var_os(PRIVATE).is_none() {
-            let why = "needs root and unshare(1), to mount a file system";
-            return Err(NotPassed::Skipped(why.into()));
-        }
-        let mount = Mount { image: dir.join("disk.img"), point: dir.join("disk") };
+        let image = dir.join("disk.img");
+        fs::create_dir_all(dir)?;
+        make_ext4(&image, bytes)?;
+        Mount::image(image, dir.join("disk"))
+    }
+
+    /// Mounts an image that has a file system.
+    pub(crate) fn image(image: PathBuf, point: PathBuf) -> Result<Mount, NotPassed> {
+        let mount = Mount { image, point };
         fs::create_dir_all(&mount.point)?;
-        File::create(&mount.image)?.set_len(bytes)?;
-        run(Command::new("mkfs.ext4").args(["-q", "-F", "-m", "0"]).arg(&mount.image))?;
         mount.mount()?;
         Ok(mount)
     }
@@ -93,7 +95,17 @@ impl Drop for Mount {
     }
 }
 
-fn run(command: &mut Command) -> Result<(), NotPassed> {
+/// Makes an image of an empty ext4, if it could be mounted.
+pub(crate) fn make_ext4(image: &Path, bytes: u64) -> Result<(), NotPassed> {
+    if env::var_os(PRIVATE).is_none() {
+        return Err(NotPassed::Skipped("needs root and unshare(1), to mount a file system".into()));
+    }
+    File::create(image)?.set_len(bytes)?;
+    run(Command::new("mkfs.ext4").args(["-q", "-F", "-m", "0"]).arg(image))
+}
+
+/// Runs a tool, without which the test is skipped.
+pub(crate) fn run(command: &mut Command) -> Result<(), NotPassed> {
     let output = command.output().map_err(|e| NotPassed::Skipped(format!("{command:?}: {e}")))?;
     match output.status.success() {
         true => Ok(()),

@@ -39,6 +39,8 @@ pub(crate) struct Options {
 pub(crate) enum Part {
     /// kill -9 under load
     Kill,
+    /// The same with a power cut of the disk; needs root and qemu-storage-daemon
+    Power,
     /// Start with another number of cores
     Cores,
     /// Members of groups that come and go

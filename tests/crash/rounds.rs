@@ -1,5 +1,5 @@
-//! `kill -9` at random moments under load, again and again on the same directory; after each
-//! restart everything is held against the ledgers.
+//! `kill -9`, or a power cut, at random moments under load, again and again on the same directory;
+//! after each restart everything is held against the ledgers.
 
 use std::fs;
 use std::io;
@@ -14,6 +14,7 @@ use corelog_wire::populate::Seed;
 
 use crate::load::{self, load};
 use crate::options::Options;
+use crate::power::RecordedDisk;
 use crate::verify::{Compared, verify};
 use crate::world::{Phase, World};
 use crate::writer::Writer;
@@ -32,11 +33,20 @@ const KILLED_START_MS_MAX: usize = 250;
 const JOURNAL_FILE_BYTES: [&str; 2] = ["6MiB", "32MiB"];
 const CORES: [&str; 3] = ["0", "1", "0,1"];
 
+/// How a broker ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Crash {
+    Kill,
+    /// Its disk loses what was not flushed.
+    PowerCut,
+}
+
 /// One directory with its brokers, one after the other.
 struct Campaign {
     dir: PathBuf,
     launch: Launch,
     broker: Option<Broker>,
+    disk: Option<RecordedDisk>,
     cores: &'static str,
     world: World,
     writers: Vec<Writer>,
@@ -45,16 +55,17 @@ struct Campaign {
 
 /// Runs the rounds, each a test. After a failure the directory is left as evidence, and the next
 /// round begins with an empty one.
-pub(crate) fn run(options: &Options, report: &mut Report) {
+pub(crate) fn run(options: &Options, crash: Crash, report: &mut Report) {
     let mut seed = Seed(options.seed);
     let mut campaign = None;
+    let name = if crash == Crash::Kill { "kill" } else { "power" };
     for round in 1..=options.rounds {
-        let passed = report.test(&format!("kill/round-{round}"), || {
+        let passed = report.test(&format!("{name}/round-{round}"), || {
             let mut current = match campaign.take() {
                 Some(campaign) => campaign,
                 None => {
-                    let dir = options.dir.join(format!("kill-from-round-{round}"));
-                    Campaign::begin(options, dir, seed.next_u64())?
+                    let dir = options.dir.join(format!("{name}-from-round-{round}"));
+                    Campaign::begin(options, crash, dir, seed.next_u64())?
                 }
             };
             let line = current.round()?;
@@ -65,26 +76,35 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
             println!("  the data and the log of the broker are kept in {}", options.dir.display());
         }
     }
-    if let Some(Campaign { broker, dir, .. }) = campaign {
-        drop(broker);
+    if let Some(Campaign { broker, disk, dir, .. }) = campaign {
+        drop((broker, disk));
         // Nobody needs it; a rest of it does no harm.
         let _ = fs::remove_dir_all(dir);
     }
 }
 
 impl Campaign {
-    fn begin(options: &Options, dir: PathBuf, seed: u64) -> io::Result<Campaign> {
+    fn begin(
+        options: &Options,
+        crash: Crash,
+        dir: PathBuf,
+        seed: u64,
+    ) -> Result<Campaign, NotPassed> {
         let mut seed = Seed(seed);
         // What an earlier run has kept there for somebody to look at.
         let _ = fs::remove_dir_all(&dir);
         let mut launch = Launch::new(&options.broker, &dir)?;
+        let disk = (crash == Crash::PowerCut).then(|| RecordedDisk::new(&dir)).transpose()?;
+        if let Some(disk) = &disk {
+            launch = launch.data(disk.path().join("data"));
+        }
         let journal = JOURNAL_FILE_BYTES[seed.below(JOURNAL_FILE_BYTES.len())];
         launch = launch.set(format!("journal.file.bytes={journal}"));
         let cores = CORES[seed.below(CORES.len())];
         let (broker, _) = launch.ready(cores, READY_WITHIN)?;
         let world = World::new(&mut seed);
         let writers = load::writers(&mut seed);
-        Ok(Campaign { dir, launch, broker: Some(broker), cores, world, writers, seed })
+        Ok(Campaign { dir, launch, broker: Some(broker), disk, cores, world, writers, seed })
     }
 
     fn round(&mut self) -> Outcome {
@@ -92,6 +112,7 @@ impl Campaign {
         let lived = self.load_and_kill()?;
         let acknowledged = self.world.acknowledged.load(Ordering::Relaxed);
         let unanswered: usize = self.writers.iter().map(Writer::unanswered).sum();
+        let cut = self.restore_power()?;
         let starts_killed = self.kill_starts()?;
         self.cores = CORES[self.seed.below(CORES.len())];
         let (broker, ready) = self.launch.ready(self.cores, READY_WITHIN)?;
@@ -104,7 +125,7 @@ impl Campaign {
             "killed on {cores} after {lived:.2} s, {starts_killed} starts killed, ready on {on} in \
              {ready:.3} s; {acknowledged} batches acknowledged, {unanswered} kept to send again, \
              {found} found that nobody was told of; {topics} topics, {batches} batches, {} MiB \
-             compared",
+             compared{cut}",
             bytes >> 20
         ))
     }
@@ -121,9 +142,20 @@ impl Campaign {
         load(address, world, &mut self.writers, Some(topics), time, || {
             let alive = broker.check_alive();
             world.enter(Phase::Killed);
-            alive.and_then(|()| broker.kill())
+            alive.and_then(|()| match &mut self.disk {
+                Some(disk) => disk.cut(|| broker.kill()),
+                None => broker.kill(),
+            })
         })?;
         Ok(began.elapsed())
+    }
+
+    /// Gives what there is to say of the cut, if there was one.
+    fn restore_power(&mut self) -> Result<String, NotPassed> {
+        let Some(disk) = self.disk.take() else { return Ok(String::new()) };
+        let (disk, unflushed) = disk.restore(&mut self.seed)?;
+        self.disk = Some(disk);
+        Ok(format!("; {unflushed} writes were not flushed"))
     }
 
     /// Sometimes kills starts at whatever they are doing; gives how many.
