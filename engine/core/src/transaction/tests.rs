@@ -223,6 +223,19 @@ fn an_end_is_answered_once_all_partitions_know_it() {
     assert!(matches!(world.reply(next), Some(Reply::Added(Ok(_)))));
 }
 
+#[test]
+fn a_producer_that_was_replaced_does_not_end_the_next_ones_transaction() {
+    for (how, raises_epoch) in [(Committed, true), (Aborted, true), (Committed, false)] {
+        let mut world = World::new();
+        let (old, new) = (world.begin_producer(), world.begin_producer());
+        world.answer(add(new, &[0], Missing::Added { raises_epoch }));
+        let ended = world.ask(end(old, how, raises_epoch));
+        let fenced = Err(TransactionError::ProducerFenced);
+        assert!(matches!(world.reply(ended), Some(Reply::Producer(told)) if told == fenced));
+        assert!(world.batches.is_empty(), "{how:?}, {raises_epoch}: nothing is written");
+    }
+}
+
 /// Kafka's table in `TransactionCoordinator`: an end that comes again has the epoch before.
 #[test]
 fn ends_are_judged_as_kafka_does() {

@@ -1,7 +1,8 @@
 //! Commits, and how they end.
 
 use super::*;
-use crate::group::request::{DeleteOffsetsRequest, GroupState};
+use crate::group::request::{DeleteOffsetsRequest, GroupState, Within};
+use crate::id::{Moment, ProducerEpoch, ProducerId};
 
 const HOUR: u64 = 3_600_000;
 
@@ -34,6 +35,27 @@ fn only_members_of_the_present_rebalance_commit() {
         (of(Generation(-1)), Err(GroupError::IllegalGeneration)),
         (stranger, Err(GroupError::UnknownMember)),
         (request(), Err(GroupError::UnknownMember)),
+    ] {
+        assert_eq!(world.commit(request.clone()), expected, "{request:?}");
+    }
+}
+
+/// KIP-447: whoever has lost a partition commits nothing for it, though its producer is not fenced.
+#[test]
+fn a_transaction_commits_for_a_member_of_the_present_rebalance_or_for_nobody() {
+    let mut world = World::new();
+    let joined = world.stable(&mut [Member::new("a")]).remove(0);
+    let within = Within { producer: ProducerId(1), epoch: ProducerEpoch(0), decided: Moment(1) };
+    let nobody = CommitRequest { within: Some(within), ..commit("t", 0, 1) };
+    let member = || by(&joined, nobody.clone());
+    for (request, expected) in [
+        (member(), Ok(vec![Ok(())])),
+        (nobody.clone(), Ok(vec![Ok(())])),
+        (
+            CommitRequest { generation: Generation(0), ..member() },
+            Err(GroupError::IllegalGeneration),
+        ),
+        (CommitRequest { member: "x".into(), ..member() }, Err(GroupError::UnknownMember)),
     ] {
         assert_eq!(world.commit(request.clone()), expected, "{request:?}");
     }
