@@ -221,7 +221,7 @@ impl Comparison<'_> {
         let code = if scenario.starts_brokers() {
             self.wait(&mut self.starting(rival, scenario, dir.path(), round)?)
         } else {
-            match rival.start(dir.path()) {
+            match rival.start(dir.path(), scenario.settings()) {
                 Ok((broker, launch)) => {
                     let code = self.wait(&mut self.load(rival, scenario, &broker, &launch, round)?);
                     broker.stop();
@@ -273,7 +273,7 @@ impl Comparison<'_> {
         dir: &Path,
         round: u32,
     ) -> Result<Command, Failure> {
-        let launch = rival.launch(dir)?;
+        let launch = rival.launch(dir, scenario.settings())?;
         let mut command = own_program()?;
         if let Some(words) = scenario.words(Part::Load, self.extent(), has_flag)? {
             command.arg(words.command).args(words.flags);

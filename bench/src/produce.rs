@@ -63,6 +63,9 @@ pub(crate) struct ProduceArgs {
     /// Send as an idempotent producer
     #[arg(long)]
     pub(crate) idempotent: bool,
+    /// Send each request as another idempotent producer
+    #[arg(long, conflicts_with = "idempotent")]
+    pub(crate) new_producers: bool,
     /// Load that is not measured, before that which is
     #[arg(long, default_value = "1s", value_parser = units::time)]
     pub(crate) warm_up: Duration,
@@ -115,7 +118,11 @@ impl ProduceArgs {
             connections: self.connections,
             partitions_per_request: self.partitions_per_request,
             acks: self.acks,
-            identity: if self.idempotent { Identity::Idempotent } else { Identity::None },
+            identity: match (self.idempotent, self.new_producers) {
+                (true, _) => Identity::Idempotent,
+                (_, true) => Identity::NewProducers,
+                _ => Identity::None,
+            },
             pacing,
             warm_up: self.warm_up,
             broker: self.result.broker(),
@@ -130,6 +137,8 @@ pub(crate) enum Identity {
     None,
     /// Each connection is a producer with an id and sequences.
     Idempotent,
+    /// See [`Stamp::NewProducer`].
+    NewProducers,
     /// See [`Stamp::Mark`].
     Mark(Marking),
 }
@@ -276,6 +285,7 @@ impl Plan<'_> {
         let stamp = match self.identity {
             Identity::None => Stamp::Nothing,
             Identity::Idempotent => Stamp::Sequence(producer(&mut connection)?),
+            Identity::NewProducers => Stamp::NewProducer(producer(&mut connection)?),
             Identity::Mark(marking) => Stamp::Mark(marking),
         };
         let parts = self.parts(share);

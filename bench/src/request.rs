@@ -54,6 +54,9 @@ pub(crate) enum Stamp {
     Nothing,
     /// Producer and sequences, as an idempotent producer does.
     Sequence(Producer),
+    /// The first batch of a new producer, as of clients that live for one request. Their ids are
+    /// made of this one, far above those that brokers give.
+    NewProducer(Producer),
     /// When it should have been sent.
     Mark(Marking),
 }
@@ -136,7 +139,9 @@ impl Prepared {
         let frame = encode_request(version, 0, Some(CLIENT_ID), &request)?;
         Ok(match stamp {
             Stamp::Nothing => Prepared::shared(frame, parts),
-            Stamp::Sequence(_) | Stamp::Mark(_) => Prepared::owned(frame, parts),
+            Stamp::Sequence(_) | Stamp::NewProducer(_) | Stamp::Mark(_) => {
+                Prepared::owned(frame, parts)
+            }
         })
     }
 
@@ -174,6 +179,10 @@ impl Prepared {
                     let next = i64::from(slot.next_sequence) + slot.records;
                     // Sequences wrap to zero.
                     slot.next_sequence = (next & i64::from(i32::MAX)) as i32;
+                }
+                Stamp::NewProducer(first) => {
+                    let id = ((first.id + 1) << 32) + i64::from(id);
+                    set_sequence(batch, Producer { id, ..first }, 0);
                 }
                 Stamp::Mark(Marking { run, epoch, value_len }) => {
                     let at_nanos = intended.saturating_duration_since(epoch).as_nanos() as u64;

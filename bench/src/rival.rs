@@ -112,17 +112,21 @@ impl Rival {
     ///
     /// # Errors
     /// There are none.
-    pub(crate) fn launch(&self, dir: &Path) -> Result<Launch, Failure> {
+    pub(crate) fn launch(&self, dir: &Path, settings: &[String]) -> Result<Launch, Failure> {
         let address = free_port(FURTHER_PORTS).map_err(Failure::NoPort)?;
-        Launch::new(self.words.clone(), dir, Some(&address))
+        Launch::new([&self.words, settings].concat(), dir, Some(&address))
     }
 
     /// Starts it with data in `dir`, and waits until it serves.
     ///
     /// # Errors
     /// It ends, or does not serve in time.
-    pub(crate) fn start(&self, dir: &Path) -> Result<(Broker, Launch), Failure> {
-        let launch = self.launch(dir)?;
+    pub(crate) fn start(
+        &self,
+        dir: &Path,
+        settings: &[String],
+    ) -> Result<(Broker, Launch), Failure> {
+        let launch = self.launch(dir, settings)?;
         let mut broker = launch.start()?;
         broker.wait_for(&match self.about.protocol {
             Protocol::Kafka => Sign::Answer(&launch.address),

@@ -39,6 +39,9 @@ struct Content {
     claim: String,
     #[serde(default)]
     systems: Vec<String>,
+    /// What brokers get otherwise than they ship, as `name=value` with Kafka's names.
+    #[serde(default)]
+    settings: Vec<String>,
     /// Whether it is among those that tell quickly that everything works.
     #[serde(default)]
     quick: bool,
@@ -122,6 +125,10 @@ impl Scenario {
     pub(crate) fn claim(self) -> Claim {
         let Content { title, claim, systems, goals, .. } = self.content;
         Claim { name: self.name, title, claim, systems, goals }
+    }
+
+    pub(crate) fn settings(&self) -> &[String] {
+        &self.content.settings
     }
 
     pub(crate) fn title(&self) -> &str {
