@@ -38,6 +38,7 @@ use crate::storage::directories::DataDirectories;
 use crate::storage::directory::DataDirectory;
 use crate::storage::identity::{Identity, random};
 use crate::storage::layout::Layouts;
+use crate::storage::spares::SpareLimits;
 use crate::threads::{HelperSetup, HelperThreads};
 
 /// Bytes of locked memory for each shard: what the executor registers, and the rings.
@@ -109,7 +110,7 @@ pub fn run<S: Service>(
     let mut parts = Vec::new();
     for (setup, listeners) in shards.into_iter().zip(listeners) {
         let mailbox = &context.mailboxes[usize::from(setup.id.0)];
-        let helper_setup = helper_setup(&context, &directories.usable, &setup);
+        let helper_setup = helper_setup(&settings, &context, &directories.usable, &setup);
         let helpers = helpers.start(&helper_setup, setup.id, mailbox)?;
         let (HelperSetup { layouts, lock, .. }, context) = (helper_setup, context.clone());
         parts.push(ShardParts { context, layouts, lock, setup, helpers, listeners });
@@ -118,13 +119,22 @@ pub fn run<S: Service>(
     run_shards(parts, &settings.cores, &stop, ready, service)
 }
 
-fn helper_setup(context: &RunContext, all: &[DataDirectory], shard: &ShardSetup) -> HelperSetup {
+fn helper_setup(
+    settings: &Settings,
+    context: &RunContext,
+    all: &[DataDirectory],
+    shard: &ShardSetup,
+) -> HelperSetup {
     let own = shard.directory();
     let DataDirectory { lock, sweeper, .. } = &all[usize::from(own.0)];
     HelperSetup {
         layouts: Layouts { all: all.iter().map(|one| one.layout.clone()).collect(), own },
         lock: lock.clone(),
         sweeper: sweeper.clone(),
+        spares: match settings.recycles_segments {
+            true => SpareLimits::of(&shard.limits, shard.shards),
+            false => SpareLimits::NONE,
+        },
         cores: context.cores.clone(),
         clock: context.clock,
         journal_bytes: shard.limits.journal_file_bytes,

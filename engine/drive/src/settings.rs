@@ -30,6 +30,8 @@ pub struct Settings {
     pub node_id: i32,
     /// Bounds of each shard.
     pub limits: ShardLimits,
+    /// Whether large runs are written over the files of deleted segments.
+    pub recycles_segments: bool,
     /// Bytes of requests, received or being received, that a shard holds at a time.
     pub request_bytes: u64,
     /// Bytes that a shard's requests being worked on, and their answers, hold at a time.

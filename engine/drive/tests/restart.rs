@@ -18,6 +18,8 @@ use common::dir::TestDir;
 use common::service::Tiny;
 use common::{Broker, eventually, settings};
 use corelog_core::id::{TopicId, TopicPartition};
+use corelog_core::limits::DirectLimits;
+use corelog_core::log::{LogConfig, Retention};
 use corelog_drive::{Stop, run};
 
 const DIR: &str = "CORELOG_DRIVE_TEST_DIR";
@@ -47,6 +49,42 @@ fn append_some(client: &mut Client, topic: TopicId, numbers: std::ops::Range<u64
 
 fn expected(topic: TopicId, numbers: std::ops::Range<u64>) -> Acknowledged {
     (0..3).map(|index| (partition(topic, index), numbers.clone().collect())).collect()
+}
+
+#[test]
+fn a_segment_in_the_file_of_a_deleted_one_has_only_its_own_batches() {
+    const LEN: usize = 500_000;
+    let dir = TestDir::new();
+    let mut settings = settings(dir.path(), 1);
+    (settings.limits.direct, settings.limits.retention_check_ms) = (DirectLimits::default(), 10);
+    let retention = Retention { deletes: true, ms: None, bytes: Some(6 << 20) };
+    let (segment_bytes, file_delete_delay_ms) = (5 << 20, 0);
+    let defaults =
+        LogConfig { retention, segment_bytes, file_delete_delay_ms, ..Default::default() };
+    settings.defaults = defaults.into();
+    let broker = Broker::start(settings.clone());
+    let mut client = Client::connect(broker.address());
+    let log = partition(client.create("recycled", 1), 0);
+    // Ten batches fill a segment: of one that has two, only a recycled file is that long.
+    let is_recycled = |base: u64| {
+        let path = dir.path().join(format!("topics/{}/0/{base:020}.log", log.topic));
+        std::fs::metadata(path).is_ok_and(|facts| facts.len() > 9 * LEN as u64)
+    };
+    let last = (0..1_000).find(|number| {
+        client.append(log, &batch(*number, LEN)).expect("appended");
+        number % 10 == 1 && is_recycled(number - 1)
+    });
+    let last = last.expect("a file is recycled");
+    broker.stop();
+
+    let broker = Broker::start(settings);
+    let mut client = Client::connect(broker.address());
+    assert_eq!(client.append(log, &batch(last + 1, LEN)), Ok(last as i64 + 1));
+    let found = client.fetch_all(log, last as i64 - 5);
+    assert_eq!(found.len(), 7);
+    for (number, found) in (last - 5..).zip(found) {
+        assert!(producers_part(&found) == producers_part(&batch(number, LEN)), "batch {number}");
+    }
 }
 
 #[test]

@@ -23,6 +23,7 @@
 //! What is stable never changes by itself; tests of detection use [`Disk::flip`].
 
 mod file;
+mod recycle;
 
 use std::collections::{BTreeMap, BTreeSet};
 

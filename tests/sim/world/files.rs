@@ -108,8 +108,11 @@ impl World {
                 let op = self.disk(shard).replace_by_draft(manifest);
                 Act::Manifest { op, landing: Landing::Durable, grows: end, end }
             }
-            FileAction::Allocate(Allocation { segment, until, .. }) => {
+            FileAction::Allocate(Allocation { segment, until, reach, .. }) => {
                 let name = Name::Segment(segment);
+                if reach == 0 && self.rng.disk.one_in(2) {
+                    self.disk(shard).recycle(segment);
+                }
                 Act::Allocate { op: self.disk(shard).write(name, 0, Bytes::new()), name, until }
             }
             FileAction::Truncate(segment, _)

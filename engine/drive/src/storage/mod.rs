@@ -11,5 +11,6 @@ pub(crate) mod meta_properties;
 pub(crate) mod recovery;
 pub(crate) mod replace;
 pub(crate) mod segment_file;
+pub(crate) mod spares;
 pub(crate) mod sweep;
 pub(crate) mod unsynced;

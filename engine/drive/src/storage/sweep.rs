@@ -46,15 +46,22 @@ impl Sweeper {
 
     /// Removes a file or a directory, if it is there.
     pub(crate) fn discard(&self, path: &Path) -> io::Result<()> {
+        self.set_aside(path).map(|aside| aside.into_iter().for_each(|aside| self.free(aside)))
+    }
+
+    /// Frees the space of what was set aside.
+    pub(super) fn free(&self, aside: PathBuf) {
+        // Without the thread the next start unlinks it.
+        let _ = self.queue.send(aside);
+    }
+
+    /// Moves a file or a directory to `removed/`, if it is there.
+    pub(super) fn set_aside(&self, path: &Path) -> io::Result<Option<PathBuf>> {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         let aside = self.removed.join(format!("{}-{number}", self.start));
         match fs::rename(path, &aside) {
-            Ok(()) => {
-                // Without the thread the next start unlinks it.
-                let _ = self.queue.send(aside);
-                Ok(())
-            }
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+            Ok(()) => Ok(Some(aside)),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             Err(error) => Err(error),
         }
     }

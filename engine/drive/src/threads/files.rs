@@ -7,7 +7,7 @@ use std::mem;
 use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
@@ -22,6 +22,7 @@ use corelog_os::file::{self, Access, Existence};
 use corelog_os::lock::{LockError, Patience, lock_exclusive};
 use corelog_os::memory::Memory;
 
+use crate::clock::Clock;
 use crate::error::{IoContext, RunError};
 use crate::removed::Removed;
 use crate::runtime::mailbox::{Mailbox, MailboxMessage};
@@ -29,6 +30,7 @@ use crate::storage::failure::outcome;
 use crate::storage::layout::Layout;
 use crate::storage::replace::{publish_draft, replace_file, sync_parent, write_draft};
 use crate::storage::segment_file;
+use crate::storage::spares::Spares;
 use crate::storage::sweep::Sweeper;
 use crate::storage::unsynced::{Names, UnsyncedFiles};
 use crate::threads::abort::AbortOnPanic;
@@ -39,6 +41,9 @@ const LOCK_PATIENCE: Patience = Patience { tries: 50, pause: Duration::from_mill
 
 /// Between two megabytes when a journal file is filled that no commit waits for.
 const PAUSE: Duration = Duration::from_millis(2);
+
+/// Between two looks at spares while nothing else happens.
+const SPARES_PAUSE: Duration = Duration::from_secs(1);
 
 /// The part of the memory that shards leave free: others may want it at once.
 const KEPT_FREE: u64 = 16;
@@ -57,6 +62,8 @@ pub(crate) struct FilesSetup {
     pub(crate) bulk: BulkThread,
     pub(crate) unsynced: Arc<UnsyncedFiles>,
     pub(crate) sweeper: Arc<Sweeper>,
+    pub(crate) spares: Spares,
+    pub(crate) clock: Clock,
 }
 
 enum FilesCommand {
@@ -126,7 +133,7 @@ impl FilesWorker {
         if let Err(error) = pin_current_thread(&self.setup.cores) {
             tracing::warn!(%error, "a helper thread runs on any core");
         }
-        while let Ok(command) = commands.recv() {
+        while let Some(command) = self.next(commands) {
             match command {
                 FilesCommand::Effect(effect) => {
                     let message = self.carry_out(effect);
@@ -137,8 +144,20 @@ impl FilesWorker {
         }
     }
 
-    fn measure(&self) {
-        match file::free_bytes(&self.root) {
+    fn next(&self, commands: &Receiver<FilesCommand>) -> Option<FilesCommand> {
+        if self.setup.spares.is_empty() {
+            return commands.recv().ok();
+        }
+        match commands.recv_timeout(SPARES_PAUSE) {
+            Err(RecvTimeoutError::Timeout) => Some(FilesCommand::Measure),
+            command => command.ok(),
+        }
+    }
+
+    fn measure(&mut self) {
+        let free = file::free_bytes(&self.root);
+        self.setup.spares.expire(self.setup.clock.instant(), *free.as_ref().unwrap_or(&0));
+        match free {
             Ok(bytes) => self.setup.mailbox.send(MailboxMessage::DiskFree(bytes)),
             Err(error) => tracing::warn!(%error, "cannot tell how much of the disk is free"),
         }
@@ -217,13 +236,19 @@ impl FilesWorker {
         Ok(())
     }
 
-    fn allocate(&self, allocation: Allocation) -> io::Result<()> {
+    fn allocate(&mut self, allocation: Allocation) -> io::Result<()> {
         let Allocation { segment, until, reach, is_named } = allocation;
         let layout = &self.setup.layout;
+        self.setup.spares.note_busy(segment.partition, self.setup.clock.instant());
+        let is_recycled = reach == 0 && !is_named && self.setup.spares.reuse(segment);
         let (file, names) = segment_file::open(layout, segment, reach);
-        if names == Names::Changed {
+        if names == Names::Changed || is_recycled {
             // Until all of this is done.
             self.setup.unsynced.add_names();
+        }
+        if is_recycled {
+            // A start frees whatever has a name there.
+            file::sync_directory(&layout.removed())?;
         }
         let file = file?;
         file::allocate(&file, until)?;
@@ -245,13 +270,15 @@ impl FilesWorker {
         Ok(())
     }
 
-    fn remove_segment(&self, segment: SegmentId) -> io::Result<()> {
+    fn remove_segment(&mut self, segment: SegmentId) -> io::Result<()> {
         self.setup.bulk.forget(Removed::Segment(segment));
+        self.setup.spares.keep(segment, self.setup.clock.instant())?;
         self.setup.sweeper.discard_segment(&self.setup.layout, segment)
     }
 
-    fn remove_partition(&self, partition: TopicPartition) -> io::Result<()> {
+    fn remove_partition(&mut self, partition: TopicPartition) -> io::Result<()> {
         self.setup.bulk.forget(Removed::Partition(partition));
+        self.setup.spares.forget(partition);
         let FilesSetup { layout, sweeper, .. } = &self.setup;
         sweeper.discard(&layout.partition(partition))?;
         // The topic's own directory goes with its last partition, which may be another shard's.

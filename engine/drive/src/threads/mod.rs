@@ -17,6 +17,7 @@ use crate::clock::Clock;
 use crate::error::RunError;
 use crate::runtime::mailbox::Mailbox;
 use crate::storage::layout::Layouts;
+use crate::storage::spares::{SpareLimits, Spares};
 use crate::storage::sweep::Sweeper;
 use crate::storage::unsynced::UnsyncedFiles;
 use crate::threads::bulk::{BulkSetup, BulkThread};
@@ -36,6 +37,7 @@ pub(crate) struct HelperSetup {
     /// The directory's.
     pub(crate) lock: SharedFd,
     pub(crate) sweeper: Arc<Sweeper>,
+    pub(crate) spares: SpareLimits,
     /// Where they may run.
     pub(crate) cores: Vec<CoreId>,
     pub(crate) clock: Clock,
@@ -93,6 +95,8 @@ impl HelperThreads {
             bulk: bulk.clone(),
             unsynced,
             sweeper: setup.sweeper.clone(),
+            spares: Spares::new(setup.layouts.own().clone(), setup.sweeper.clone(), setup.spares),
+            clock: setup.clock,
         })?;
         self.files.push(thread);
         let mut start = |purpose| {

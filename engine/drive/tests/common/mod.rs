@@ -37,6 +37,7 @@ pub(crate) fn settings(dir: &Path, shards: usize) -> Settings {
             disk_reserve: 64 << 20,
             ..ShardLimits::small()
         },
+        recycles_segments: true,
         request_bytes: 32 << 20,
         work_bytes: 8 << 20,
         answer_bytes: 8 << 20,

@@ -36,6 +36,8 @@ pub(crate) struct Config {
     pub connections: Connections,
     /// Where all data is; at least one, each absolute.
     pub data_dirs: Vec<PathBuf>,
+    /// Whether the files of deleted segments are written over.
+    pub recycles_segments: bool,
     /// Ids of directories whose records are given up.
     pub lost_dirs: Vec<[u8; 16]>,
     /// Bytes a second that all cores copy between directories at most; `None` is no bound.
@@ -216,6 +218,7 @@ impl Config {
             listeners,
             connections: connections(s, memory),
             data_dirs: form::directories(s.text("data.dir")).unwrap_or_default(),
+            recycles_segments: s.bool("log.segment.recycle"),
             lost_dirs: s.list("lost.log.dirs").iter().filter_map(|text| form::id(text)).collect(),
             move_bytes_per_second: (move_rate < i64::MAX).then_some(move_rate.unsigned_abs()),
             cores: cores(s.text("cores")),

@@ -131,6 +131,11 @@ const MACHINE: &[Setting] = &[
          straight to their segment, and the journal only refers to them: once, not twice. `1GiB` \
          is never; then the largest batch is a quarter of a journal file.",
     ),
+    row("log.segment.recycle", Kind::Bool).default("true").doc(
+        "A partition that gets large batches without a pause writes its next segments over the \
+         files that retention has freed of it, which is faster. Their space comes free up to \
+         `log.retention.check.interval.ms` later, and at once when the disk is nearly full.",
+    ),
     row("disk.reserve.bytes", long(0, LONG_MAX).of(Unit::Bytes)).default("256MiB").doc(
         "Bytes of the disk that producers leave free. They are refused, whatever the size of what \
          they send, while less is free than this and, for each core, its memory for \

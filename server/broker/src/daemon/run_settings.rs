@@ -64,6 +64,7 @@ fn assemble(config: &Config, allowed: &[usize], any: IpAddr) -> Result<Settings,
     let limits = limits(config, cores.len().max(config.data_dirs.len()));
     Ok(Settings {
         data_dirs: config.data_dirs.clone(),
+        recycles_segments: config.recycles_segments,
         lost_dirs: config.lost_dirs.clone(),
         cores,
         listen,
