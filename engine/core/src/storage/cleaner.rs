@@ -80,7 +80,7 @@ impl Cleaner {
     /// A step has taken from `began` until now, for so many bytes: when the next one may begin.
     pub(super) fn pause(&mut self, began: Instant, now: Instant, bytes: u64, is_busy: bool) {
         let took_us = now.0.saturating_sub(began.0);
-        let for_others = if is_busy { took_us * self.pauses.next() } else { 0 };
+        let for_others = if is_busy { self.pauses.after(took_us) } else { 0 };
         let for_rate = bytes.saturating_mul(1_000_000).checked_div(self.limits.bytes_per_second);
         let for_rate = for_rate.unwrap_or(0).saturating_sub(took_us);
         self.due = Some(Instant(now.0.saturating_add(for_others.max(for_rate))));

@@ -7,6 +7,10 @@ const LEAST: u64 = 3;
 /// And at most: it must get on.
 const MOST: u64 = 48;
 
+/// Microseconds beyond which a pause is only the least: a step that has waited for a busy disk or
+/// processor would else stop compaction for many seconds.
+const LONG_US: u64 = 100_000;
+
 /// What journal writes take now and then, in microseconds.
 #[derive(Clone, Copy, Debug, Default)]
 struct Average(Option<u64>);
@@ -54,8 +58,13 @@ impl Pauses {
         }
     }
 
+    /// Microseconds to wait after a step that has taken so many.
+    pub(super) fn after(&mut self, took_us: u64) -> u64 {
+        (took_us * self.next()).min(LONG_US).max(took_us * LEAST)
+    }
+
     /// A step has ended: how many times as long as that the next one has to wait.
-    pub(super) fn next(&mut self) -> u64 {
+    fn next(&mut self) -> u64 {
         let is_news = std::mem::take(&mut self.is_news);
         if let (true, Some(usual), Some(now)) = (is_news, self.usual.0, self.beside_cleaning.0) {
             let is_felt = now > usual + usual / 2;
@@ -68,6 +77,13 @@ impl Pauses {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_slow_step_does_not_stop_compaction() {
+        for (took_us, pause_us) in [(1_000, 48_000), (10_000, 100_000), (500_000, 1_500_000)] {
+            assert_eq!(Pauses { times: MOST, ..Pauses::default() }.after(took_us), pause_us);
+        }
+    }
 
     #[test]
     fn pauses_grow_while_the_journal_feels_it() {
