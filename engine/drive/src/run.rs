@@ -16,7 +16,7 @@ use corelog_core::metadata::record::Broker;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_os::cpu::CoreId;
 use corelog_os::file;
-use corelog_os::heap::keep_freed_memory;
+use corelog_os::heap::{give_back_freed_memory, keep_freed_memory};
 use corelog_os::preflight::{self, Needs};
 use corelog_os::process::{Allowance, Limit};
 use glommio::{ExecutorJoinHandle, Placement};
@@ -85,6 +85,7 @@ pub fn run<S: Service>(
     accept::check_free(&settings.listen)?;
     let recovered = directories.recover(|all, at, role| plan(&settings, all, at, role, clock))?;
     let (Recovered { shards, image, report }, identity) = (recovered, directories.identity());
+    give_back_freed_memory();
 
     let mut addresses = settings.listen.clone();
     let framing = Framing::SizePrefix { max_bytes: settings.max_frame_bytes };

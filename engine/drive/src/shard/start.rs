@@ -102,6 +102,8 @@ pub(crate) async fn run_shard<S: Service>(
         }
     };
     let connections = event_loop.acceptor.connections.clone();
+    // Making the shard was no step: nobody could be waiting yet.
+    event_loop.stall_detector.start_step();
     let tasks = event_loop.acceptor.start();
     let _ = started.send(Ok(()));
     drop(started);

@@ -8,6 +8,7 @@ pub(crate) mod fd_cache;
 pub(crate) mod identity;
 pub(crate) mod layout;
 pub(crate) mod meta_properties;
+mod read_files;
 pub(crate) mod recovery;
 pub(crate) mod replace;
 pub(crate) mod segment_file;

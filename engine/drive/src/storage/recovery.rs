@@ -1,7 +1,9 @@
 //! Carries out what recovery wants, with plain blocking calls on a few threads: no shard runs yet.
 
+use std::collections::HashMap;
 use std::fs;
 use std::io::{self, ErrorKind};
+use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -22,6 +24,7 @@ use crate::storage::aligned::{aligned_len, into_bytes};
 use crate::storage::directory::{DataDirectory, WRITE_PATIENCE};
 use crate::storage::failure::failure;
 use crate::storage::layout::{self, Layout};
+use crate::storage::read_files::ReadFiles;
 use crate::storage::replace::{publish_draft, replace_file, sync_parent, write_draft};
 use crate::storage::segment_file;
 use crate::storage::sweep::Sweeper;
@@ -38,8 +41,11 @@ pub(crate) fn recover(
     outwait_dead_writers(layout)?;
     remove_drafts(layout)?;
     let root = file::open_directory(layout.root()).context("opening", layout.root())?;
-    file::sync_filesystem(root).context("syncing", layout.root())?;
-    let files = RecoveryFiles { layout, sweeper };
+    file::sync_filesystem(&root).context("syncing", layout.root())?;
+    // What the directory's shards will have for their logs.
+    let shards = (plan.incarnations.len() / plan.directories.len()) as u64;
+    let read = ReadFiles::new(plan.limits.tail_bytes.saturating_mul(shards));
+    let files = RecoveryFiles { layout, sweeper, root, read, is_new: Mutex::default() };
     let mut boot = Boot::new(plan);
     let mut answers = Vec::new();
     let mut begun = false;
@@ -93,6 +99,11 @@ fn remove_drafts(layout: &Layout) -> Result<(), RunError> {
 struct RecoveryFiles<'a> {
     layout: &'a Layout,
     sweeper: &'a Sweeper,
+    /// Open from before the first write, so that a barrier hears of all that have failed.
+    root: OwnedFd,
+    read: ReadFiles,
+    /// Of the segments that were written to, whether this start has made their files.
+    is_new: Mutex<HashMap<SegmentId, bool>>,
 }
 
 impl RecoveryFiles<'_> {
@@ -164,7 +175,7 @@ impl RecoveryFiles<'_> {
                 self.sweeper.discard_segment(self.layout, *segment)
             }
             BootEffect::OrphanSegment(segment) => self.orphan_segment(*segment),
-            BootEffect::Barrier => file::sync_filesystem(file::open_directory(self.layout.root())?),
+            BootEffect::Barrier => file::sync_filesystem(&self.root),
             BootEffect::DraftManifest(name, at, bytes) => {
                 write_draft(&self.layout.manifest(*name), *at, bytes).map(drop)
             }
@@ -243,12 +254,19 @@ impl RecoveryFiles<'_> {
         fs::read(self.layout.manifest(name)).map(Bytes::from)
     }
 
-    fn read_entries(&self, file: EntryFile, at: u64, len: u64) -> io::Result<Bytes> {
-        let path = self.layout.entries(file);
+    fn read_entries(&self, name: EntryFile, at: u64, len: u64) -> io::Result<Bytes> {
+        if let Some(bytes) = self.read.get(name, at, len) {
+            return Ok(bytes);
+        }
+        let path = self.layout.entries(name);
         let file = file::open(&path, Access::ReadDirect, Existence::Present)?;
         let mut buffer = AlignedBuf::zeroed(aligned_len(0, len as usize));
         let count = file::read_at(file, &mut buffer, at)?;
-        Ok(into_bytes(buffer, 0..count.min(len as usize)))
+        let bytes = into_bytes(buffer, 0..count.min(len as usize));
+        if at == 0 {
+            self.read.keep(name, &bytes);
+        }
+        Ok(bytes)
     }
 
     fn read_segment(&self, segment: SegmentId, at: u64, len: u32) -> io::Result<Bytes> {
@@ -262,7 +280,14 @@ impl RecoveryFiles<'_> {
     fn write(&self, segment: SegmentId, at: u64, bytes: &[u8]) -> io::Result<()> {
         // The writes of a batch come in any order, so that any of them may be the one that makes
         // the file: recovery has looked at what there is. Its barrier covers names.
-        let (file, _) = segment_file::open_or_make(self.layout, segment);
+        let mut known = self.is_new.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_new =
+            *known.entry(segment).or_insert_with(|| !self.layout.segment(segment).exists());
+        drop(known);
+        // The barrier writes thousands of new files far faster than one by one. A bad block of an
+        // old one is found here, and concerns only its partition.
+        let access = if is_new { Access::Write } else { Access::WriteDirect };
+        let (file, _) = segment_file::open_or_make(self.layout, segment, access);
         file::write_all_at(file?, bytes, at)
     }
 

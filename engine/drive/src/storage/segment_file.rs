@@ -17,7 +17,7 @@ use crate::storage::unsynced::Names;
 /// changed even when that fails.
 pub(crate) fn open(layout: &Layout, segment: SegmentId, at: u64) -> (io::Result<OwnedFd>, Names) {
     if at == 0 {
-        return open_or_make(layout, segment);
+        return open_or_make(layout, segment, Access::WriteDirect);
     }
     let file = open_present(layout, segment);
     (file.and_then(|file| reaches(&file, at).map(|()| file)), Names::Same)
@@ -29,14 +29,18 @@ pub(crate) fn open_present(layout: &Layout, segment: SegmentId) -> io::Result<Ow
 }
 
 /// Opens a segment, or makes it, and its directory.
-pub(crate) fn open_or_make(layout: &Layout, segment: SegmentId) -> (io::Result<OwnedFd>, Names) {
+pub(crate) fn open_or_make(
+    layout: &Layout,
+    segment: SegmentId,
+    access: Access,
+) -> (io::Result<OwnedFd>, Names) {
     let path = layout.segment(segment);
-    match file::open(&path, Access::WriteDirect, Existence::Present) {
+    match file::open(&path, access, Existence::Present) {
         Err(error) if error.kind() == ErrorKind::NotFound => {
             // Another shard removes the topic's directory when its last partition there has left.
             let make = || fs::create_dir_all(layout.partition(segment.partition));
             let directory = make().or_else(|_| make());
-            let open = |()| file::open(&path, Access::WriteDirect, Existence::Either);
+            let open = |()| file::open(&path, access, Existence::Either);
             (directory.and_then(open), Names::Changed)
         }
         file => (file, Names::Same),

@@ -25,3 +25,12 @@ pub fn keep_freed_memory() {
         unsafe { libc::mallopt(parameter, value) };
     }
 }
+
+/// Gives the kernel what is free now, after work that will not come again. Takes milliseconds.
+pub fn give_back_freed_memory() {
+    // SAFETY: touches only memory that the allocator has for free, under its own locks.
+    #[cfg(target_env = "gnu")]
+    unsafe {
+        libc::malloc_trim(0)
+    };
+}
