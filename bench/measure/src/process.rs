@@ -78,18 +78,23 @@ fn parse_switches(status: &str) -> u64 {
     counts.sum()
 }
 
-/// Processor time of the whole machine, in the kernel's ticks.
+/// Processor time of the whole machine, in the kernel's ticks, and what it has written.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Machine {
     all: u64,
     stolen: u64,
+    /// Bytes that have gone to its block devices.
+    pub written: u64,
 }
 
 impl Machine {
     /// Up to now.
     fn now() -> io::Result<Machine> {
         let stat = fs::read_to_string("/proc/stat")?;
-        Machine::parse(&stat).ok_or_else(|| io::ErrorKind::InvalidData.into())
+        let machine = Machine::parse(&stat).ok_or(io::ErrorKind::InvalidData)?;
+        let counters = fs::read_to_string("/proc/vmstat")?;
+        let kib = counters.lines().find_map(|line| line.strip_prefix("pgpgout ")?.parse().ok());
+        Ok(Machine { written: kib.unwrap_or(0) << 10, ..machine })
     }
 
     /// The first line has the sums of all cores: user, nice, system, idle, iowait, irq, softirq,
@@ -99,12 +104,13 @@ impl Machine {
         let fields: Vec<u64> =
             line.split_ascii_whitespace().map_while(|field| field.parse().ok()).take(8).collect();
         let stolen = *fields.get(7)?;
-        Some(Machine { all: fields.iter().sum(), stolen })
+        Some(Machine { all: fields.iter().sum(), stolen, written: 0 })
     }
 
     fn since(self, earlier: Machine) -> Machine {
         let all = self.all.saturating_sub(earlier.all);
-        Machine { all, stolen: self.stolen.saturating_sub(earlier.stolen) }
+        let written = self.written.saturating_sub(earlier.written);
+        Machine { all, written, stolen: self.stolen.saturating_sub(earlier.stolen) }
     }
 
     /// What a virtual machine wanted and its host gave to others, in percent of all time. Nothing

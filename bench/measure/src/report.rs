@@ -163,6 +163,11 @@ impl Report {
         if let Some(broker) = usage.broker.filter(|_| bytes > 0) {
             let both = (usage.client.cpu + broker.cpu).as_secs_f64();
             self.reading("cpu per GB", both / gigabytes, "s");
+            self.reading(
+                "written to disks per GB",
+                usage.machine.written as f64 / bytes as f64,
+                "GB",
+            );
         }
         usage.sides().for_each(|side| self.cost(side, gigabytes, "GB"));
     }
