@@ -2,8 +2,8 @@
 //! acknowledged must be there.
 //!
 //! `world` and `ledger` know what must be found; `writer`, `tail` and `admin` make the load;
-//! `verify` reads everything back; `rounds`, `cores`, `churn`, `full`, `clock` and `directories`
-//! are the tests.
+//! `verify` reads everything back; `rounds`, `recycled`, `cores`, `churn`, `full`, `clock` and
+//! `directories` are the tests.
 
 mod options;
 
@@ -24,6 +24,7 @@ mod directories;
 mod full;
 mod mount;
 mod power;
+mod recycled;
 mod rounds;
 
 use std::process::ExitCode;
@@ -46,6 +47,7 @@ fn main() -> ExitCode {
         rounds::run(&options, Crash::Kill, &mut report);
     }
     if wanted(Part::Power) {
+        recycled::run(&options, &mut report);
         rounds::run(&options, Crash::PowerCut, &mut report);
     }
     if wanted(Part::Cores) {

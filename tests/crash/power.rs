@@ -1,6 +1,6 @@
 //! A disk whose power can be cut, under a real ext4. `qemu-storage-daemon` records each write and
-//! flush (in the format of dm-log-writes); after a cut the disk has all that was flushed, and of the
-//! rest whatever chance says.
+//! flush (in the format of dm-log-writes); after a cut the disk has all that was flushed, and of
+//! the rest whatever chance says.
 
 use std::fs::{self, File};
 use std::io;

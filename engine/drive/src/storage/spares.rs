@@ -189,6 +189,12 @@ mod tests {
             assert_eq!(spares.reuse(segment), expected, "{name}");
             let len = fs::metadata(spares.layout.segment(segment)).map(|facts| facts.len());
             assert_eq!(len.ok() == Some(LEAST_BYTES), expected, "{name}");
+            spares.expire(at(IDLE_MS), 100);
+            let is_free = |_| {
+                std::thread::sleep(std::time::Duration::from_millis(10));
+                fs::read_dir(spares.layout.removed()).is_ok_and(|all| all.count() == 0)
+            };
+            assert!((0..1_000).any(is_free), "{name}: a spare is left");
         }
     }
 }

@@ -91,14 +91,16 @@ fn unlink(path: &Path) {
 fn free(path: &Path) -> io::Result<()> {
     let facts = fs::symlink_metadata(path)?;
     if facts.is_dir() {
-        file::names(path)?.iter().try_for_each(|name| free(&path.join(name)))?;
+        file::names(path)?.iter().for_each(|name| unlink(&path.join(name)));
         return fs::remove_dir(path);
     }
     if facts.len() > STEP && is_ours_alone(&facts) {
-        let file = fs::File::options().write(true).open(path)?;
-        (1..facts.len().div_ceil(STEP))
-            .rev()
-            .try_for_each(|left| paced(|| file.set_len(left * STEP)))?;
+        let mut lengths = (1..facts.len().div_ceil(STEP)).rev().map(|left| left * STEP);
+        // What cannot be cut is freed in one step.
+        let _ = fs::File::options()
+            .write(true)
+            .open(path)
+            .and_then(|file| lengths.try_for_each(|len| paced(|| file.set_len(len))));
     }
     paced(|| fs::remove_file(path))
 }

@@ -133,8 +133,9 @@ const MACHINE: &[Setting] = &[
     ),
     row("log.segment.recycle", Kind::Bool).default("true").doc(
         "A partition that gets large batches without a pause writes its next segments over the \
-         files that retention has freed of it, which is faster. Their space comes free up to \
-         `log.retention.check.interval.ms` later, and at once when the disk is nearly full.",
+         files that retention has freed of it, which is faster. Those that it does not use come \
+         free up to `log.retention.check.interval.ms` later, at once when the disk is nearly full; \
+         the active segment takes the room of a whole one.",
     ),
     row("disk.reserve.bytes", long(0, LONG_MAX).of(Unit::Bytes)).default("256MiB").doc(
         "Bytes of the disk that producers leave free. They are refused, whatever the size of what \
