@@ -22,7 +22,12 @@ pub(crate) struct BadSize {
 
 impl fmt::Display for BadSize {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "a frame of {} bytes; 1 to {} are allowed", self.size, self.max_bytes)
+        write!(
+            f,
+            "a frame of {} bytes; 1 to {} are allowed, by socket.request.max.bytes and \
+             memory.share.requests of memory.per.core",
+            self.size, self.max_bytes
+        )
     }
 }
 
