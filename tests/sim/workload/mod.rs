@@ -91,6 +91,7 @@ enum Wish {
     Write(transactions::Asked),
     /// A commit of an offset within a transaction.
     TransactionOffset(transactions::Asked),
+    TransactionPast,
     /// A read of committed records by the reader of this partition.
     Committed(usize),
 }
@@ -205,7 +206,7 @@ impl Workload {
             Wish::Fetch { fetch, .. } => Some(fetch.deadline.0),
             Wish::Produce(_) | Wish::Group(_) | Wish::DeleteRecords(_) | Wish::Cut(_) => None,
             Wish::Transaction(_) | Wish::Write(_) | Wish::Committed(_) => None,
-            Wish::TransactionOffset(_) => None,
+            Wish::TransactionOffset(_) | Wish::TransactionPast => None,
             _ => Some(setting.now),
         };
         self.open.insert(ticket, Open { wish, home, answerable });
@@ -250,7 +251,7 @@ impl Workload {
             Wish::Create(_) | Wish::Delete(_) | Wish::ProducerIds => return None,
             Wish::Group(_) | Wish::Cut(_) | Wish::Move(_) => return None,
             Wish::Transaction(_) | Wish::Write(_) | Wish::Committed(_) => return None,
-            Wish::TransactionOffset(_) => return None,
+            Wish::TransactionOffset(_) | Wish::TransactionPast => return None,
             Wish::Lookup(_) | Wish::DeleteRecords(_) => {}
             Wish::Fetch { consumer, .. } => {
                 if let Some(consumer) = consumer {
@@ -329,6 +330,10 @@ impl Workload {
             (Wish::Transaction(of), Answer::Transaction(told)) => self.coordinated(of, told),
             (Wish::Write(asked), Answer::Produce(results)) if results.len() == 1 => {
                 self.wrote(asked, &results[0])
+            }
+            (Wish::TransactionPast, Answer::Produce(_)) => {
+                self.wrote_past();
+                Ok(())
             }
             (Wish::TransactionOffset(of), Answer::Group(told)) => self.offset_committed(of, &told),
             (Wish::Committed(index), Answer::Fetch(results)) if results.len() == 1 => {

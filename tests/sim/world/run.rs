@@ -208,7 +208,7 @@ impl World {
 
     /// Clients do so many things; the end comes early for a broker that is ill.
     fn work(&mut self, steps: u64) -> Step<()> {
-        self.steps = self.rng.setup.spread(1..=steps.max(1));
+        self.steps = self.workload.with_transactions(self.rng.setup.spread(1..=steps.max(1)));
         self.schedule(self.now, Due::Client);
         for on in self.directories.indexes() {
             if self.faults.fills && self.directories[on].has_faults {

@@ -8,6 +8,7 @@ mod fetch_sessions;
 mod groups;
 mod member;
 mod requests;
+mod transaction_errors;
 mod transaction_requests;
 mod transactions;
 mod wire;

@@ -21,7 +21,18 @@ fn open(broker: &BrokerProcess) -> i64 {
     };
     let producer = connection.call(4, &begins);
     assert_eq!(producer.error_code, ErrorCode::None);
-    let data = PartitionProduceData { index: 1, records: Some(batch(&producer)) };
+    // From this version on that makes the partition a part of the transaction.
+    assert_eq!(write(&mut connection, 12, &producer), ErrorCode::None);
+    producer.producer_id
+}
+
+/// Sends the first record of `orders` to partition 1 of `t`.
+pub(crate) fn write(
+    connection: &mut RawConnection,
+    version: i16,
+    producer: &InitProducerIdResponse,
+) -> ErrorCode {
+    let data = PartitionProduceData { index: 1, records: Some(batch(producer)) };
     let writes = ProduceRequest {
         transactional_id: Some("orders".into()),
         acks: -1,
@@ -32,10 +43,7 @@ fn open(broker: &BrokerProcess) -> i64 {
             ..Default::default()
         }],
     };
-    // From this version on that makes the partition a part of the transaction.
-    let written = connection.call(12, &writes);
-    assert_eq!(written.responses[0].partition_responses[0].error_code, ErrorCode::None);
-    producer.producer_id
+    connection.call(version, &writes).responses[0].partition_responses[0].error_code
 }
 
 fn batch(producer: &InitProducerIdResponse) -> bytes::Bytes {

@@ -1,9 +1,11 @@
 //! Transactions, on a topic of their own that nobody else writes: producers that begin, write, end,
 //! retry, are replaced and go on all the same (`writer`), offsets that they commit with that
-//! (`offsets`), and what readers of committed records may see of it (`outcome`).
+//! (`offsets`), and what readers of committed records may see of it (`outcome`). Some begin with
+//! their epochs nearly used up (`past`).
 
 mod offsets;
 mod outcome;
+mod past;
 mod writer;
 
 use std::sync::Arc;
@@ -34,6 +36,9 @@ pub(crate) struct Transactions {
     state: Option<TopicId>,
     data: Option<TopicId>,
     writers: Vec<Writer>,
+    /// How many writers are still to get a past, and how many pasts are on their way.
+    pasts: usize,
+    open_pasts: usize,
     outcomes: Outcomes,
     /// Where the reader of each partition is, and whether it waits.
     readers: [(i64, bool); PARTITIONS as usize],
@@ -41,11 +46,14 @@ pub(crate) struct Transactions {
 
 impl Transactions {
     pub(super) fn new(rng: &mut Rng) -> Transactions {
+        let (share, writers) = (rng.pick(&[0, 0, 5, 40, 95]), rng.within(1..=4) as usize);
         Transactions {
-            share: rng.pick(&[0, 0, 5, 40]),
+            share,
             state: None,
             data: None,
-            writers: (0..rng.within(1..=4) as usize).map(Writer::new).collect(),
+            writers: (0..writers).map(Writer::new).collect(),
+            pasts: rng.pick(&[0, writers]),
+            open_pasts: 0,
             outcomes: Outcomes::default(),
             readers: [(0, false); PARTITIONS as usize],
         }
@@ -54,6 +62,7 @@ impl Transactions {
     /// The broker is gone, and with it every answer.
     pub(super) fn restart(&mut self) {
         self.writers.iter_mut().for_each(Writer::unanswered);
+        self.open_pasts = 0;
         self.readers.iter_mut().for_each(|reader| reader.1 = false);
     }
 
@@ -81,6 +90,11 @@ fn part(topic: TopicId, index: u32) -> TopicPartition {
 }
 
 impl Workload {
+    /// How many steps leave so many to others: a transaction takes dozens.
+    pub(crate) fn with_transactions(&self, steps: u64) -> u64 {
+        steps * 100 / (100 - self.transactions.share)
+    }
+
     /// Whether it is the turn of transactions.
     pub(super) fn is_for_transactions(&mut self) -> bool {
         self.transactions.share > 0 && self.rng.below(100) < self.transactions.share
@@ -106,7 +120,8 @@ impl Workload {
             return None;
         }
         if setting.bytes && !self.rng.one_in(5) {
-            self.write(setting)
+            let is_early = self.transactions.pasts + self.transactions.open_pasts > 0;
+            if is_early { self.write_past(setting) } else { self.write(setting) }
         } else {
             self.follow(setting)
         }

@@ -133,7 +133,7 @@ impl Writer {
         }
     }
 
-    fn id(&self) -> TransactionalId {
+    pub(super) fn id(&self) -> TransactionalId {
         TransactionalId(format!("writer-{}", self.who).into())
     }
 

@@ -1,0 +1,229 @@
+//! The error codes of transactions: each version gets the one that Kafka gives it.
+
+use std::ops::RangeInclusive;
+
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::add_offsets_to_txn::AddOffsetsToTxnRequest;
+use corelog_wire::messages::add_partitions_to_txn::{
+    AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
+};
+use corelog_wire::messages::end_txn::EndTxnRequest;
+use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
+use corelog_wire::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
+use corelog_wire::messages::offset_fetch::{
+    OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic,
+};
+use corelog_wire::messages::txn_offset_commit::{
+    TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
+};
+
+use crate::broker::{BrokerProcess, Directory};
+use crate::transactions::write;
+use crate::wire::RawConnection;
+use crate::{printed, refused};
+
+const ID: &str = "orders";
+const GROUP: &str = "g";
+const OFFSET: i64 = 7;
+const MAX_TIMEOUT_MS: i32 = 900_000;
+
+/// The name of a request, how it is sent, some versions, and what those are answered.
+type Row = (&'static str, fn(&mut Producer, i16) -> ErrorCode, RangeInclusive<i16>, ErrorCode);
+
+/// A producer with a broker of its own. All its requests are about partition 1 of `t`.
+struct Producer {
+    connection: RawConnection,
+    identity: InitProducerIdResponse,
+    _broker: (BrokerProcess, Directory),
+}
+
+fn begins(transaction_timeout_ms: i32) -> InitProducerIdRequest {
+    let transactional_id = Some(ID.into());
+    InitProducerIdRequest { transactional_id, transaction_timeout_ms, ..Default::default() }
+}
+
+impl Producer {
+    fn start() -> Producer {
+        let directory = Directory::new();
+        let broker = BrokerProcess::start(&directory);
+        printed(broker.ask(&["topic", "create", "t", "--partitions", "2"]));
+        let mut connection = RawConnection::open(broker.address());
+        // These make the topics that keep groups and transactions.
+        connection.call(0, &FindCoordinatorRequest { key: GROUP.into(), ..Default::default() });
+        refused(&broker.ask(&["transaction", "describe", ID]), 1, &["there is no"]);
+        let identity = connection.call(4, &begins(MAX_TIMEOUT_MS));
+        assert_eq!(identity.error_code, ErrorCode::None);
+        Producer { connection, identity, _broker: (broker, directory) }
+    }
+
+    #[track_caller]
+    fn check(&mut self, rows: &[Row]) {
+        for (name, send, versions, expected) in rows {
+            for version in versions.clone() {
+                assert_eq!(send(self, version), *expected, "{name} {version}");
+            }
+        }
+    }
+
+    fn init(&mut self, version: i16) -> ErrorCode {
+        let InitProducerIdResponse { producer_id, producer_epoch, .. } = self.identity;
+        let request = InitProducerIdRequest { producer_id, producer_epoch, ..begins(60_000) };
+        self.connection.call(version, &request).error_code
+    }
+
+    fn add(&mut self, version: i16) -> ErrorCode {
+        self.add_or_verify(version, false)
+    }
+
+    fn verify(&mut self, version: i16) -> ErrorCode {
+        self.add_or_verify(version, true)
+    }
+
+    fn add_or_verify(&mut self, version: i16, verify_only: bool) -> ErrorCode {
+        let InitProducerIdResponse { producer_id, producer_epoch, .. } = self.identity;
+        let topics = vec![AddPartitionsToTxnTopic { name: "t".into(), partitions: vec![1] }];
+        let mut request = AddPartitionsToTxnRequest::default();
+        let topics = if version <= 3 {
+            request.v3_and_below_transactional_id = ID.into();
+            request.v3_and_below_producer_id = producer_id;
+            request.v3_and_below_producer_epoch = producer_epoch;
+            request.v3_and_below_topics = topics;
+            self.connection.call(version, &request).results_by_topic_v3_and_below
+        } else {
+            request.transactions.push(AddPartitionsToTxnTransaction {
+                transactional_id: ID.into(),
+                producer_id,
+                producer_epoch,
+                verify_only,
+                topics,
+            });
+            self.connection.call(version, &request).results_by_transaction.remove(0).topic_results
+        };
+        topics[0].results_by_partition[0].partition_error_code
+    }
+
+    fn add_offsets(&mut self, version: i16) -> ErrorCode {
+        let InitProducerIdResponse { producer_id, producer_epoch, .. } = self.identity;
+        let (transactional_id, group_id) = (ID.into(), GROUP.into());
+        let request =
+            AddOffsetsToTxnRequest { transactional_id, producer_id, producer_epoch, group_id };
+        self.connection.call(version, &request).error_code
+    }
+
+    fn produce(&mut self, version: i16) -> ErrorCode {
+        write(&mut self.connection, version, &self.identity)
+    }
+
+    fn commit_offset(&mut self, version: i16) -> ErrorCode {
+        let partitions = vec![TxnOffsetCommitRequestPartition {
+            partition_index: 1,
+            committed_offset: OFFSET,
+            ..Default::default()
+        }];
+        let request = TxnOffsetCommitRequest {
+            transactional_id: ID.into(),
+            group_id: GROUP.into(),
+            producer_id: self.identity.producer_id,
+            producer_epoch: self.identity.producer_epoch,
+            topics: vec![TxnOffsetCommitRequestTopic { name: "t".into(), partitions }],
+            ..Default::default()
+        };
+        self.connection.call(version, &request).topics[0].partitions[0].error_code
+    }
+
+    fn end(&mut self, version: i16) -> ErrorCode {
+        let InitProducerIdResponse { producer_id, producer_epoch, .. } = self.identity;
+        let (transactional_id, committed) = (ID.into(), true);
+        let request = EndTxnRequest { transactional_id, producer_id, producer_epoch, committed };
+        self.connection.call(version, &request).error_code
+    }
+
+    fn fetch_offset(&mut self, version: i16, require_stable: bool) -> (ErrorCode, i64) {
+        let mut request = OffsetFetchRequest { require_stable, ..Default::default() };
+        let partitions = if version <= 7 {
+            let topic = OffsetFetchRequestTopic { name: "t".into(), partition_indexes: vec![1] };
+            (request.group_id, request.topics) = (GROUP.into(), Some(vec![topic]));
+            self.connection.call(version, &request).topics.remove(0).partitions
+        } else {
+            let (group_id, topics) = (GROUP.into(), None);
+            request.groups.push(OffsetFetchRequestGroup { group_id, topics, ..Default::default() });
+            self.connection.call(version, &request).groups[0].topics.remove(0).partitions
+        };
+        (partitions[0].error_code, partitions[0].committed_offset)
+    }
+}
+
+#[test]
+fn a_replaced_producer_is_fenced_with_a_code_that_it_knows() {
+    use ErrorCode::{InvalidProducerEpoch, ProducerFenced};
+    let mut producer = Producer::start();
+    assert_eq!(producer.connection.call(4, &begins(60_000)).producer_epoch, 1);
+    producer.check(&[
+        ("InitProducerId", Producer::init, 3..=3, InvalidProducerEpoch),
+        ("InitProducerId", Producer::init, 4..=5, ProducerFenced),
+        ("AddPartitionsToTxn", Producer::add, 0..=1, InvalidProducerEpoch),
+        ("AddPartitionsToTxn", Producer::add, 2..=5, ProducerFenced),
+        ("verify only", Producer::verify, 4..=5, ProducerFenced),
+        ("AddOffsetsToTxn", Producer::add_offsets, 0..=1, InvalidProducerEpoch),
+        ("AddOffsetsToTxn", Producer::add_offsets, 2..=4, ProducerFenced),
+        ("EndTxn", Producer::end, 0..=1, InvalidProducerEpoch),
+        ("EndTxn", Producer::end, 2..=5, ProducerFenced),
+        ("Produce", Producer::produce, 3..=12, InvalidProducerEpoch),
+        ("TxnOffsetCommit", Producer::commit_offset, 0..=5, InvalidProducerEpoch),
+    ]);
+}
+
+#[test]
+fn a_partition_that_was_not_added_is_refused_or_added() {
+    use ErrorCode::{InvalidTxnState, TransactionAbortable};
+    Producer::start().check(&[
+        ("EndTxn", Producer::end, 0..=5, InvalidTxnState),
+        ("verify only", Producer::verify, 4..=5, TransactionAbortable),
+        ("Produce", Producer::produce, 3..=10, InvalidTxnState),
+        ("Produce", Producer::produce, 11..=11, TransactionAbortable),
+        ("Produce", Producer::produce, 12..=12, ErrorCode::None),
+        ("verify only", Producer::verify, 4..=5, ErrorCode::None),
+        ("TxnOffsetCommit", Producer::commit_offset, 0..=3, InvalidTxnState),
+        ("TxnOffsetCommit", Producer::commit_offset, 4..=4, TransactionAbortable),
+        ("TxnOffsetCommit", Producer::commit_offset, 5..=5, ErrorCode::None),
+    ]);
+}
+
+#[test]
+fn an_offset_is_unstable_while_a_transaction_has_one() {
+    let mut producer = Producer::start();
+    let opens: [Row; 2] = [
+        ("AddOffsetsToTxn", Producer::add_offsets, 3..=3, ErrorCode::None),
+        ("TxnOffsetCommit", Producer::commit_offset, 3..=3, ErrorCode::None),
+    ];
+    let ends: [Row; 1] = [("EndTxn", Producer::end, 3..=3, ErrorCode::None)];
+    let (stable, unstable) = ((ErrorCode::None, OFFSET), (ErrorCode::UnstableOffsetCommit, -1));
+    producer.check(&opens);
+    assert_eq!(producer.fetch_offset(7, true), unstable);
+    assert_eq!(producer.fetch_offset(7, false), (ErrorCode::None, -1));
+    for (rows, expected) in [(&ends[..], stable), (&opens[..], unstable)] {
+        producer.check(rows);
+        for version in 1..=10 {
+            assert_eq!(producer.fetch_offset(version, false), stable, "version {version}");
+        }
+        for version in 7..=10 {
+            assert_eq!(producer.fetch_offset(version, true), expected, "version {version}");
+        }
+    }
+}
+
+#[test]
+fn a_timeout_is_positive_and_at_most_what_the_broker_allows() {
+    let mut producer = Producer::start();
+    for (timeouts, expected) in [
+        (&[-1, 0, MAX_TIMEOUT_MS + 1][..], ErrorCode::InvalidTransactionTimeout),
+        (&[1, MAX_TIMEOUT_MS][..], ErrorCode::None),
+    ] {
+        for ms in timeouts {
+            for version in 0..=5 {
+                let found = producer.connection.call(version, &begins(*ms)).error_code;
+                assert_eq!(found, expected, "{ms} ms in version {version}");
+            }
+        }
+    }
+}
