@@ -55,6 +55,13 @@ class Broker:
         command += [part for setting in settings for part in ("--set", setting)]
         return Broker("Corelog", command, port, data, log)
 
+    @staticmethod
+    def plain_corelog(binary, data, log, setting):
+        """Corelog with all its defaults but one."""
+        port = free_port()
+        command = [binary, "start", "--listen", f"127.0.0.1:{port}", "--data-dir", data]
+        return Broker("Corelog", [*command, "--set", setting], port, data, log)
+
     def start(self):
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(self.command, stdout=log, stderr=log)
