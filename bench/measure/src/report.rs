@@ -266,7 +266,8 @@ mod tests {
         let process = Pid::own();
         let taken =
             |millis| Taken { process, cpu: Duration::from_millis(millis), switches: millis };
-        let machine = Machine::default();
+        let mut machine = Machine::default();
+        machine.written = 750_000_000;
         Usage { machine, client: taken(client), broker: broker.map(taken) }
     }
 
@@ -295,8 +296,8 @@ mod tests {
     fn programs_read_it_as_json() {
         let value = serde_json::to_value(report()).expect("JSON");
         assert_eq!(value["settings"], serde_json::json!({"acks": 1, "later": "known"}));
-        let readings: Vec<_> = (0..7).map(|i| value["readings"][i]["value"].as_f64()).collect();
-        assert_eq!(readings, [250.0, 3.0, 2.0, 1.0, 0.0, 500.0, 250.0].map(Some));
+        let readings: Vec<_> = (0..8).map(|i| value["readings"][i]["value"].as_f64()).collect();
+        assert_eq!(readings, [250.0, 3.0, 1.5, 2.0, 1.0, 0.0, 500.0, 250.0].map(Some));
         assert_eq!((&value["scenario"], &value["round"]), (&"s".into(), &2.into()));
         assert!(value["started_ms"].as_u64() > Some(1_600_000_000_000));
         assert_eq!(value["timeline"], Value::Array(vec![]));
