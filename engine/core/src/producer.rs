@@ -282,11 +282,12 @@ impl Producers {
     }
 
     /// Forgets the producers whose last batch or marker has a timestamp that is `max_age_ms`
-    /// (`producer.id.expiration.ms`) or more before `now`.
+    /// (`producer.id.expiration.ms`) or more before `now`. One whose batch has no timestamp stays
+    /// until its place is needed; Kafka forgets it at once, and stores that batch twice.
     pub fn expire(&mut self, now: Timestamp, max_age_ms: i64) {
         let expired: Vec<ProducerId> = self
             .iter()
-            .filter(|producer| producer.open.is_none())
+            .filter(|producer| producer.open.is_none() && producer.timestamp > Timestamp::NONE)
             .filter(|producer| now.ms_since(producer.timestamp) >= max_age_ms)
             .map(|producer| producer.id)
             .collect();

@@ -237,7 +237,7 @@ fn idle_producers_expire() {
     );
     producers.expire(Timestamp(NOW.0 + 110), 100);
     let left: Vec<i64> = producers.iter().map(|producer| producer.id.0).collect();
-    assert_eq!(left, [2], "the age of producer 1 is exactly the limit");
+    assert_eq!(left, [2, 3], "the age of producer 1 is exactly the limit, that of 3 unknown");
     assert_eq!(producers.check(&batch(1, 0, 77, 1, 0), Decision::default()), Verdict::Accept);
 }
 
