@@ -186,7 +186,8 @@ impl Comparison<'_> {
 
     /// Those who can be had of whom a scenario is run with.
     fn contestants<'a>(&self, scenario: &'a Scenario) -> Vec<&'a str> {
-        let echo = scenario.only_produces().then_some(ECHO);
+        // It takes no settings.
+        let echo = (scenario.only_produces() && scenario.settings().is_empty()).then_some(ECHO);
         let others = scenario.systems().iter().map(String::as_str).chain(echo);
         let all = [OWN].into_iter().chain(others.filter(|_| !self.args.quick));
         all.filter(|system| self.has(system)).collect()
