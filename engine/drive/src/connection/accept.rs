@@ -3,7 +3,7 @@
 
 use std::cell::RefCell;
 use std::io::{self, ErrorKind};
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -41,7 +41,7 @@ const BIND_PAUSE: Duration = Duration::from_millis(20);
 const OUT_OF_DESCRIPTORS_MS: u64 = 100;
 
 /// Refuses addresses that somebody listens on. The shards' own sockets share their port, and would
-/// share it with another broker's too.
+/// share it with another broker's too. Nothing listens yet: to a probe that would say "ready".
 pub(crate) fn check_free(addresses: &[SocketAddr]) -> Result<(), RunError> {
     for address in addresses.iter().filter(|address| address.port() != 0) {
         bind_once(address).map_err(|error| RunError::Bind { address: *address, error })?;
@@ -53,7 +53,7 @@ pub(crate) fn check_free(addresses: &[SocketAddr]) -> Result<(), RunError> {
 fn bind_once(address: &SocketAddr) -> io::Result<()> {
     let mut tries = BIND_TRIES;
     loop {
-        match TcpListener::bind(address) {
+        match net::bind_unshared(*address) {
             Ok(_) => return Ok(()),
             Err(error) if error.kind() != ErrorKind::AddrInUse || tries == 0 => return Err(error),
             Err(_) => std::thread::sleep(BIND_PAUSE),

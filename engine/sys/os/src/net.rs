@@ -23,6 +23,24 @@ const MOST_PIECES: usize = 1024;
 /// # Errors
 /// AddrInUse, or what the kernel says.
 pub fn listen(address: SocketAddr, backlog: u32) -> io::Result<OwnedFd> {
+    let socket = socket_for(address)?;
+    sockopt::set_socket_reuseport(&socket, true)?;
+    bind(&socket, &address)?;
+    start_listening(&socket, i32::try_from(backlog).unwrap_or(i32::MAX))?;
+    Ok(socket)
+}
+
+/// A socket that is bound to an address that nobody listens on. It accepts no connection.
+///
+/// # Errors
+/// As [`listen`], also where that would share the port.
+pub fn bind_unshared(address: SocketAddr) -> io::Result<OwnedFd> {
+    let socket = socket_for(address)?;
+    bind(&socket, &address)?;
+    Ok(socket)
+}
+
+fn socket_for(address: SocketAddr) -> io::Result<OwnedFd> {
     let family = match address {
         SocketAddr::V4(_) => AddressFamily::INET,
         SocketAddr::V6(_) => AddressFamily::INET6,
@@ -30,9 +48,6 @@ pub fn listen(address: SocketAddr, backlog: u32) -> io::Result<OwnedFd> {
     let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
     let socket = socket_with(family, SocketType::STREAM, flags, None)?;
     sockopt::set_socket_reuseaddr(&socket, true)?;
-    sockopt::set_socket_reuseport(&socket, true)?;
-    bind(&socket, &address)?;
-    start_listening(&socket, i32::try_from(backlog).unwrap_or(i32::MAX))?;
     Ok(socket)
 }
 
@@ -160,6 +175,16 @@ mod tests {
         let (socket, peer) = accept(&listener).expect("accept");
         assert_eq!(peer, client.local_addr().expect("address"));
         (socket, client)
+    }
+
+    #[test]
+    fn the_check_of_an_address_finds_a_listener_and_is_none() {
+        let any = SocketAddr::from(([127, 0, 0, 1], 0));
+        let listener = listen(any, 1).expect("listens");
+        let taken = bind_unshared(local_address(&listener).expect("bound"));
+        assert_eq!(taken.err().map(|error| error.kind()), Some(io::ErrorKind::AddrInUse));
+        let check = bind_unshared(any).expect("bound");
+        assert!(std::net::TcpStream::connect(local_address(&check).expect("bound")).is_err());
     }
 
     #[test]
