@@ -15,7 +15,7 @@ from librdkafka_transactions import Transactions, acknowledged
 from protocol import Record, Unsupported, serve
 
 WAIT_S = 30
-UNKNOWN_TOPIC, PRODUCER_FENCED = 3, 90
+UNKNOWN_TOPIC, NETWORK_EXCEPTION, PRODUCER_FENCED = 3, 13, 90
 OFFSET_SPECS = {
     "earliest": OffsetSpec.earliest, "latest": OffsetSpec.latest, "stable": OffsetSpec.latest,
     "max_timestamp": OffsetSpec.max_timestamp}
@@ -151,6 +151,7 @@ def code_of(error):
     local = {
         KafkaError._AUTO_OFFSET_RESET: 1, KafkaError._LOG_TRUNCATION: 1,
         KafkaError._FENCED: PRODUCER_FENCED,
+        KafkaError._DESTROY_BROKER: NETWORK_EXCEPTION,  # it bootstraps anew after a restart
         KafkaError._UNKNOWN_TOPIC: UNKNOWN_TOPIC,
         KafkaError._UNKNOWN_PARTITION: UNKNOWN_TOPIC, KafkaError._NOENT: UNKNOWN_TOPIC}
     return local.get(code, code if code > 0 else None)

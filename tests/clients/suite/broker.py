@@ -10,6 +10,7 @@ import time
 
 HERE = pathlib.Path(__file__).resolve().parent.parent
 START_S = 60
+READY = "corelog ready on"
 SMALL = ("memory.per.core=128MiB", "journal.file.bytes=8MiB", "journal.files=2",
          "group.initial.rebalance.delay.ms=0")
 
@@ -64,13 +65,15 @@ class Broker:
 
     def start(self):
         with open(self.log, "ab") as log:
+            begun = log.tell()
             self.process = subprocess.Popen(self.command, stdout=log, stderr=log)
         deadline = time.monotonic() + START_S
         while self.process.poll() is None and time.monotonic() < deadline:
-            with contextlib.suppress(OSError), socket.create_connection(self.address):
-                return
-            time.sleep(0.1)
-        sys.exit(f"{self.name} did not start; see {self.log}")
+            if self.name != "Corelog" or READY in logged(self.log, begun):
+                with contextlib.suppress(OSError), socket.create_connection(self.address):
+                    return
+            time.sleep(0.02)
+        sys.exit(f"{self.name} did not start; {last_lines(self.log)}")
 
     def stop(self):
         if self.process is not None:
@@ -92,9 +95,12 @@ class Broker:
         """Ends at once; what it has handed to the kernel stays."""
         self.process.kill()
         self.process.wait()
-        with contextlib.suppress(OSError):
-            while True:  # with io_uring the kernel accepts connections for some milliseconds more
-                socket.create_connection(self.address).close()
+        # With io_uring each shard's socket listens for some milliseconds more. One that closes
+        # resets a connection, while another may still accept the next.
+        with contextlib.suppress(ConnectionRefusedError):
+            while True:
+                with contextlib.suppress(ConnectionResetError):
+                    socket.create_connection(self.address).close()
 
     def crash(self):
         """Ends at once, and what was written since `keep` has not reached the disk."""
@@ -102,6 +108,17 @@ class Broker:
         shutil.rmtree(self.data)
         self.data.with_suffix(".kept").rename(self.data)
         self.start()
+
+
+def logged(log, since=0):
+    with open(log, "rb") as file:
+        file.seek(since)
+        return file.read().decode(errors="replace")
+
+
+def last_lines(log):
+    """For who sees nothing but the suite's output."""
+    return "\n".join([f"{log} ends:", *logged(log).splitlines()[-8:]])
 
 
 def free_port():
