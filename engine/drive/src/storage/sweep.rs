@@ -1,15 +1,16 @@
 //! Freeing the space of what is removed, aside: unlinking a large file takes the file system's
 //! time, and no barrier shall wait for it. What is removed disappears by a rename, at once; a
 //! thread then unlinks it, and the next start what was left. It does so in steps, and rests behind
-//! each as long as that took: journal writes wait for the discards of a step, not of a gigabyte.
+//! each: journal writes wait for the discards of a step, not of a gigabyte.
 
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::mpsc::{Sender, channel};
 use std::thread;
+use std::time::Duration;
 
 use corelog_core::file::SegmentId;
 use corelog_os::file;
@@ -17,8 +18,41 @@ use corelog_os::file;
 use crate::clock::Clock;
 use crate::storage::layout::Layout;
 
-/// Bytes that are freed in one step. A multiple of any page: one that is being sent stays whole.
-const STEP: u64 = 16 << 20;
+/// Steps double whenever something has waited so long: freeing keeps up with any writer.
+const DOUBLE_AFTER: Duration = Duration::from_secs(10);
+
+/// With less than one of so many blocks free, space matters more than latency.
+const SCARCE: u64 = 8;
+
+/// How fast space is freed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Pace {
+    /// Bytes of a step. A multiple of any page: one that is being sent stays whole.
+    step: u64,
+    /// The rest behind a step is so many times as long as that took.
+    rest: u32,
+}
+
+impl Pace {
+    /// Its discards take about as long as a journal write.
+    const GENTLE: Pace = Pace { step: 128 << 10, rest: 3 };
+    const URGENT: Pace = Pace { step: 16 << 20, rest: 1 };
+
+    /// For what has waited so long, on a disk that has so many of its blocks free.
+    fn of(waited: Duration, free: u64, blocks: u64) -> Pace {
+        let doublings = waited.as_secs() / DOUBLE_AFTER.as_secs();
+        let step = Pace::GENTLE.step << doublings.min(u32::BITS.into());
+        match step >= Pace::URGENT.step || free < blocks / SCARCE {
+            true => Pace::URGENT,
+            false => Pace { step, ..Pace::GENTLE },
+        }
+    }
+
+    fn run(self, step: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+        let clock = Clock::start();
+        step().inspect(|()| thread::sleep(clock.running() * self.rest))
+    }
+}
 
 /// Removes files and directories. One for all shards of a directory.
 #[derive(Debug)]
@@ -26,19 +60,21 @@ pub(crate) struct Sweeper {
     removed: PathBuf,
     start: u32,
     next: AtomicU64,
-    queue: Sender<PathBuf>,
+    /// Each with a clock that runs since it was given up.
+    queue: Sender<(PathBuf, Clock)>,
 }
 
 impl Sweeper {
     /// Starts the thread; what an earlier run has left goes first.
     pub(crate) fn start(layout: &Layout, start: u32) -> io::Result<Sweeper> {
         let removed = layout.removed();
-        let (queue, work) = channel();
+        let (queue, work) = channel::<(PathBuf, Clock)>();
         let left = file::names(&removed)?;
         let left: Vec<PathBuf> = left.into_iter().map(|name| removed.join(name)).collect();
         let sweep = move || {
-            left.iter().for_each(|path| unlink(path));
-            drain(&work);
+            let started = Clock::start();
+            left.iter().for_each(|path| unlink(path, started));
+            work.iter().for_each(|(path, since)| unlink(&path, since));
         };
         thread::Builder::new().name("corelog-sweep".to_owned()).spawn(sweep)?;
         Ok(Sweeper { removed, start, next: AtomicU64::new(0), queue })
@@ -52,7 +88,7 @@ impl Sweeper {
     /// Frees the space of what was set aside.
     pub(super) fn free(&self, aside: PathBuf) {
         // Without the thread the next start unlinks it.
-        let _ = self.queue.send(aside);
+        let _ = self.queue.send((aside, Clock::start()));
     }
 
     /// Moves a file or a directory to `removed/`, if it is there.
@@ -73,14 +109,8 @@ impl Sweeper {
     }
 }
 
-fn drain(work: &Receiver<PathBuf>) {
-    while let Ok(path) = work.recv() {
-        unlink(&path);
-    }
-}
-
-fn unlink(path: &Path) {
-    match free(path) {
+fn unlink(path: &Path, since: Clock) {
+    match free(path, since) {
         Err(error) if error.kind() != ErrorKind::NotFound => {
             tracing::warn!(path = %path.display(), %error, "cannot free removed data");
         }
@@ -88,31 +118,34 @@ fn unlink(path: &Path) {
     }
 }
 
-fn free(path: &Path) -> io::Result<()> {
+fn free(path: &Path, since: Clock) -> io::Result<()> {
     let facts = fs::symlink_metadata(path)?;
     if facts.is_dir() {
-        file::names(path)?.iter().for_each(|name| unlink(&path.join(name)));
+        file::names(path)?.iter().for_each(|name| unlink(&path.join(name), since));
         return fs::remove_dir(path);
     }
-    if facts.len() > STEP && is_ours_alone(&facts) {
-        let mut lengths = (1..facts.len().div_ceil(STEP)).rev().map(|left| left * STEP);
+    if facts.len() > Pace::GENTLE.step && is_ours_alone(&facts) {
         // What cannot be cut is freed in one step.
-        let _ = fs::File::options()
-            .write(true)
-            .open(path)
-            .and_then(|file| lengths.try_for_each(|len| paced(|| file.set_len(len))));
+        let _ = shorten(path, facts.len(), since);
     }
-    paced(|| fs::remove_file(path))
+    Pace::URGENT.run(|| fs::remove_file(path))
+}
+
+/// Cuts a file of `len` bytes to nothing.
+fn shorten(path: &Path, mut len: u64, since: Clock) -> io::Result<()> {
+    let file = fs::File::options().write(true).open(path)?;
+    while len > 0 {
+        let disk = rustix::fs::fstatvfs(&file)?;
+        let pace = Pace::of(since.running(), disk.f_bavail, disk.f_blocks);
+        len = (len - 1) / pace.step * pace.step;
+        pace.run(|| file.set_len(len))?;
+    }
+    Ok(())
 }
 
 /// Whether it is a file that has no other name, as one in a backup of hard links.
 pub(super) fn is_ours_alone(facts: &fs::Metadata) -> bool {
     facts.is_file() && facts.nlink() == 1
-}
-
-fn paced(step: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
-    let clock = Clock::start();
-    step().inspect(|()| thread::sleep(clock.running()))
 }
 
 #[cfg(test)]
@@ -121,17 +154,33 @@ mod tests {
     use crate::testdir::TestDir;
 
     #[test]
+    fn steps_are_small_until_time_or_space_runs_out() {
+        for (seconds, free, expected) in [
+            (0, 500, Pace::GENTLE),
+            (9, 125, Pace::GENTLE),
+            (30, 500, Pace { step: 1 << 20, ..Pace::GENTLE }),
+            (70, 500, Pace::URGENT),
+            (u64::MAX, 500, Pace::URGENT),
+            (0, 124, Pace::URGENT),
+        ] {
+            let pace = Pace::of(Duration::from_secs(seconds), free, 1_000);
+            assert_eq!(pace, expected, "after {seconds} s, {free} free");
+        }
+    }
+
+    #[test]
     fn what_has_another_name_keeps_its_bytes() {
+        const LEN: u64 = 3 * Pace::URGENT.step;
         let dir = TestDir::new();
         let [gone, linked, target] = ["gone", "linked", "target"].map(|name| dir.path().join(name));
         fs::create_dir(&gone).expect("made");
         for path in [&gone.join("plain"), &linked, &target] {
-            fs::File::create(path).and_then(|file| file.set_len(3 * STEP)).expect("made");
+            fs::File::create(path).and_then(|file| file.set_len(LEN)).expect("made");
         }
         fs::hard_link(&linked, gone.join("hard")).expect("linked");
         std::os::unix::fs::symlink(&target, gone.join("soft")).expect("linked");
-        free(&gone).expect("freed");
+        free(&gone, Clock::start()).expect("freed");
         let lengths = [gone, linked, target].map(|path| fs::metadata(path).ok().map(|f| f.len()));
-        assert_eq!(lengths, [None, Some(3 * STEP), Some(3 * STEP)]);
+        assert_eq!(lengths, [None, Some(LEN), Some(LEN)]);
     }
 }
