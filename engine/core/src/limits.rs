@@ -79,7 +79,7 @@ pub struct ManifestLimits {
 
 impl Default for ManifestLimits {
     fn default() -> ManifestLimits {
-        ManifestLimits { least_bytes: 1 << 20, part_logs: 1024, part_bytes: 256 << 10 }
+        ManifestLimits { least_bytes: 1 << 20, part_logs: 1024, part_bytes: 64 << 10 }
     }
 }
 

@@ -39,6 +39,9 @@ use crate::record::{BatchHeader, Marker, ProducerFields, Sequence, TransactionEn
 /// The version of snapshots that this broker writes. It reads earlier ones too.
 const VERSION: u8 = 3;
 
+/// Producers that expire in one step.
+const EXPIRED_AT_ONCE: usize = 1_000;
+
 /// The producers of one partition.
 ///
 /// Invariants: `ages` has exactly one element for each of `entries`; what a snapshot taken now
@@ -284,16 +287,18 @@ impl Producers {
     /// Forgets the producers whose last batch or marker has a timestamp that is `max_age_ms`
     /// (`producer.id.expiration.ms`) or more before `now`. One whose batch has no timestamp stays
     /// until its place is needed; Kafka forgets it at once, and stores that batch twice.
-    pub fn expire(&mut self, now: Timestamp, max_age_ms: i64) {
+    ///
+    /// It forgets a thousand at most, and says whether those were all.
+    pub fn expire(&mut self, now: Timestamp, max_age_ms: i64) -> bool {
         let expired: Vec<ProducerId> = self
             .iter()
             .filter(|producer| producer.open.is_none() && producer.timestamp > Timestamp::NONE)
             .filter(|producer| now.ms_since(producer.timestamp) >= max_age_ms)
             .map(|producer| producer.id)
+            .take(EXPIRED_AT_ONCE)
             .collect();
-        for id in expired {
-            self.forget(id);
-        }
+        expired.iter().for_each(|id| self.forget(*id));
+        expired.len() < EXPIRED_AT_ONCE
     }
 
     /// Encodes what changed since the last snapshot, as of a log that ends at `end`: batches from
@@ -303,13 +308,28 @@ impl Producers {
     /// the batches before are missing: they are known to be acknowledged.
     pub fn take_dirty(&mut self, end: Offset) -> Vec<u8> {
         let dirty = std::mem::take(&mut self.dirty);
-        if dirty.is_empty() {
-            return Vec::new();
-        }
+        self.take(dirty, end)
+    }
+
+    /// Like [`Producers::take_dirty`], for every producer: what a rewritten snapshot starts with.
+    pub fn take_all(&mut self, end: Offset) -> Vec<u8> {
+        self.dirty.clear();
+        self.take(Vec::from_iter(self.entries.keys().copied()), end)
+    }
+
+    /// Encodes the producers with these ids, which ascend.
+    fn take(&mut self, ids: impl IntoIterator<Item = ProducerId>, end: Offset) -> Vec<u8> {
+        let mut ids = ids.into_iter().peekable();
+        let Some(first) = ids.peek() else { return Vec::new() };
         let mut out = vec![VERSION];
         let before = self.transactions.before(end);
-        for id in dirty {
-            let Some(entry) = self.entries.get_mut(&id) else {
+        let mut entries = self.entries.range_mut(*first..).peekable();
+        for id in ids {
+            // Where there are thousands, most are neighbours, and need no search.
+            if entries.peek().is_some_and(|(next, _)| **next < id) {
+                entries = self.entries.range_mut(id..).peekable();
+            }
+            let Some((_, entry)) = entries.next_if(|(next, _)| **next == id) else {
                 entry::encode_forgotten(id, &mut out);
                 continue;
             };
@@ -324,12 +344,6 @@ impl Producers {
             }
         }
         out
-    }
-
-    /// Like [`Producers::take_dirty`], for every producer: what a rewritten snapshot starts with.
-    pub fn take_all(&mut self, end: Offset) -> Vec<u8> {
-        self.dirty = self.entries.keys().copied().collect();
-        self.take_dirty(end)
     }
 
     /// No snapshot will be taken as of a log that ends before `end`.

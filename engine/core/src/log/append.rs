@@ -126,9 +126,10 @@ impl Log {
 
     /// Forgets producers that have been silent for too long, now and then.
     fn expire_producers(&mut self, now: Now) {
-        if now.instant.ms_since(self.looked_for_expired) >= EXPIRE_PRODUCERS_MS {
+        if now.instant.ms_since(self.looked_for_expired) >= EXPIRE_PRODUCERS_MS
+            && self.producers.expire(now.wall, self.config.producers.expiration_ms)
+        {
             self.looked_for_expired = now.instant;
-            self.producers.expire(now.wall, self.config.producers.expiration_ms);
         }
     }
 

@@ -241,6 +241,16 @@ fn idle_producers_expire() {
     assert_eq!(producers.check(&batch(1, 0, 77, 1, 0), Decision::default()), Verdict::Accept);
 }
 
+#[test]
+fn very_many_expire_in_steps() {
+    let mut producers = Producers::new(10_000);
+    for id in 0..2_500 {
+        append(&mut producers, &batch(id, 0, 0, 1, id), None);
+    }
+    let steps = [(); 3].map(|()| (producers.expire(Timestamp(i64::MAX), 0), producers.len()));
+    assert_eq!(steps, [(false, 1_500), (false, 500), (true, 0)]);
+}
+
 /// What follows from snapshots, oldest first.
 fn restored(snapshots: &[Vec<u8>]) -> Producers {
     let mut producers = Producers::new(100);
