@@ -162,6 +162,9 @@ pub(super) fn created(
     id: TopicId,
     result: &Result<Outcome, MetadataError>,
 ) -> Check {
+    if is_refused(model, result) {
+        model.topics.entry(id).and_modify(|topic| topic.state = TopicState::Gone);
+    }
     let Ok(Outcome::Topics(topics)) = result else { return excused(model, result) };
     let (name, contested) = (model.topics[&id].name.clone(), model.topics[&id].contested);
     // What stood in its way may be gone by the time that this is heard.
@@ -191,6 +194,9 @@ pub(super) fn deleted(
     id: TopicId,
     result: &Result<Outcome, MetadataError>,
 ) -> Check {
+    if is_refused(model, result) {
+        model.topics.entry(id).and_modify(|topic| topic.state = TopicState::Live);
+    }
     match result {
         Ok(Outcome::Deleted(topics)) if topics.iter().all(|topic| topic.result.is_ok()) => {
             model.topics.entry(id).and_modify(|topic| topic.state = TopicState::Gone);
@@ -200,11 +206,18 @@ pub(super) fn deleted(
     }
 }
 
-/// Only a shard that is offline writes no metadata; what becomes of it the next start tells.
+/// Whether a command has changed nothing, since disk and journal are full.
+fn is_refused(model: &Model, result: &Result<Outcome, MetadataError>) -> bool {
+    matches!(result, Err(MetadataError::Unwritten(AppendError::DiskFull)))
+        && model.excuses.full(TopicPartition::METADATA)
+}
+
+/// Else only a shard that is offline writes no metadata; what becomes of it the next start tells.
 fn excused(model: &Model, result: &Result<Outcome, MetadataError>) -> Check {
     let may_fail = model.excuses.offline(TopicPartition::METADATA);
     match result {
         Err(MetadataError::Unwritten(AppendError::Offline)) if may_fail => Ok(()),
+        _ if is_refused(model, result) => Ok(()),
         other => Err(format!("a command is answered {other:?}")),
     }
 }

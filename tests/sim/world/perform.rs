@@ -9,6 +9,9 @@ use corelog_core::io::effect::{
 };
 use corelog_core::io::event::{Event, Failure, Outcome};
 use corelog_core::io::job::RunJob;
+use corelog_core::io::message::{Answer, Message};
+use corelog_core::io::request::{AppendError, MetadataError};
+use corelog_core::metadata::Command;
 use corelog_mem::{BLOCK, SlabSlice};
 
 use super::{Due, Step, World, Written, broken};
@@ -65,10 +68,14 @@ impl World {
         }
         for (to, message) in effects.messages {
             self.burn()?;
-            let earliest = self.lines.get(&(shard, to)).copied().unwrap_or(0);
+            let (from, to, message) = match self.refuse_move(&message) {
+                Some(refusal) => (to, shard, refusal),
+                None => (shard, to, message),
+            };
+            let earliest = self.lines.get(&(from, to)).copied().unwrap_or(0);
             let at = self.later(1, 500).max(earliest);
-            self.lines.insert((shard, to), at);
-            self.schedule(at, Due::Arrive(to, Event::Message(shard, message)));
+            self.lines.insert((from, to), at);
+            self.schedule(at, Due::Arrive(to, Event::Message(from, message)));
         }
         for (ticket, reply) in effects.replies {
             self.burn()?;
@@ -84,6 +91,18 @@ impl World {
     pub(super) fn latency(&mut self) -> u64 {
         let slow = if self.rng.disk.one_in(self.faults.slow) { 100 } else { 1 };
         self.rng.disk.spread(20..=2000) * slow
+    }
+
+    /// What the controller answers to the last step of a move if its journal is full, too. By
+    /// itself it is that in one of ten thousand seeds.
+    fn refuse_move(&mut self, message: &Message) -> Option<Message> {
+        let Message::Command(call, Command::AssignDirectories(moves)) = message else {
+            return None;
+        };
+        let is_move = moves.iter().all(|(_, to)| to.is_some());
+        let refusal = Answer::Metadata(Err(MetadataError::Unwritten(AppendError::DiskFull)));
+        (is_move && self.faults.fills && self.fails(ShardId(0), 4))
+            .then_some(Message::Answer(*call, refusal))
     }
 
     /// Whether an operation of a shard fails, as it does once in so many times on a bad disk.

@@ -48,7 +48,7 @@ impl Shard {
     }
 
     /// If a partition keeps transactions, they go on here although nobody may ask for them.
-    fn take_over(&mut self, partition: TopicPartition, cx: &Context<'_>) {
+    pub(super) fn take_over(&mut self, partition: TopicPartition, cx: &Context<'_>) {
         let topic = cx.placement.image().topic(TRANSACTION_STATE);
         if topic.is_some_and(|topic| topic.id == partition.topic) {
             self.transactions.take_over(cx);

@@ -180,7 +180,11 @@ impl Shard {
             Message::Answer(id, answer) if self.transactions.awaits(id) => {
                 self.transactions.on_answer(id, answer, &mut self.partitions, cx);
             }
-            Message::Answer(id, answer) if storage.awaits(id) => storage.on_assigned(&answer, cx),
+            Message::Answer(id, answer) if storage.awaits(id) => {
+                if let Some(stays) = storage.on_assigned(&answer, cx) {
+                    self.take_over(stays, cx);
+                }
+            }
             Message::Answer(id, answer) => self.home.on_answer(from, id, answer, cx),
             Message::Wake(id) => self.home.on_wake(id, cx),
             Message::Cancel(id) => self.on_cancel(OwnerCall { from, id }, cx),

@@ -130,6 +130,7 @@ impl Storage {
         }
         let full = !self.has_journal_for(bytes);
         match source {
+            Source::Controller if self.is_stuck_for(bytes) => return Err(AppendError::DiskFull),
             Source::Controller => return Ok(()),
             Source::Coordinator if full => return Err(AppendError::Busy),
             Source::Coordinator => return Ok(()),

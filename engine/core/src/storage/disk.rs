@@ -8,6 +8,7 @@ use crate::io::context::Context;
 use crate::io::disk::{Evidence, Intake, Shortage};
 use crate::io::event::Health;
 use crate::io::setup::ShardLimits;
+use crate::journal::commit::buffer_for;
 use crate::storage::Storage;
 
 /// Producers that are refused are served again once this part more than what is kept back is free,
@@ -122,6 +123,12 @@ impl Storage {
     /// told again soon, although nothing else happens.
     pub(crate) fn lacks_disk(&self) -> bool {
         !self.disk.is_open()
+    }
+
+    /// Whether a batch of `bytes` would wait until somebody else makes room on the disk: the
+    /// journal is filled to its end, and nothing of it can be released.
+    pub(super) fn is_stuck_for(&mut self, bytes: u64) -> bool {
+        self.disk.is_full() && !self.commits.ring().fits(buffer_for(bytes as usize) as u64)
     }
 
     /// A write has found the disk full.

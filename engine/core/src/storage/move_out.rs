@@ -13,7 +13,7 @@ use crate::io::effect::{Notice, ReadFile, ReadIndex};
 use crate::io::event::{Health, Outcome};
 use crate::io::message::{Answer, Message};
 use crate::io::moving::MoveStep;
-use crate::io::request::FutureLog;
+use crate::io::request::{AppendError, FutureLog, MetadataError};
 use crate::log::{Copies, Difference, Log, ReadError};
 use crate::metadata::Command;
 use crate::storage::cut::Cutting;
@@ -255,10 +255,20 @@ impl Storage {
         self.departures.current.as_ref().is_some_and(|one| one.stage == Stage::Assigning(call))
     }
 
-    /// The controller has answered, after all shards have taken in what it has decided.
-    pub(crate) fn on_assigned(&mut self, answer: &Answer, cx: &mut Context<'_>) {
-        let Some(mut current) = self.departures.current.take() else { return };
+    /// The controller has answered, after all shards have taken in what it has decided. Gives the
+    /// partition if it is served here again.
+    pub(crate) fn on_assigned(
+        &mut self,
+        answer: &Answer,
+        cx: &mut Context<'_>,
+    ) -> Option<TopicPartition> {
+        let mut current = self.departures.current.take()?;
         let Departure { slot, partition, to, .. } = current;
+        if let Answer::Metadata(Err(MetadataError::Unwritten(AppendError::DiskFull))) = answer {
+            self.moved.remove(&slot);
+            self.fail_move(current, "the disk with the metadata is full".to_owned(), cx);
+            return Some(partition);
+        }
         self.departures.forget(slot);
         if !cx.placement.image().has(partition) {
             current.ask(MoveStep::Abort, cx);
@@ -271,6 +281,7 @@ impl Storage {
             let why = "the metadata cannot be written; it is offline until the next start";
             cx.notice(Notice::NotMoved(partition, to, why.to_owned()));
         }
+        None
     }
 
     fn fail_move(&mut self, current: Departure, why: String, cx: &mut Context<'_>) {
