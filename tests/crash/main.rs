@@ -2,8 +2,8 @@
 //! acknowledged must be there.
 //!
 //! `world` and `ledger` know what must be found; `writer`, `tail` and `admin` make the load;
-//! `verify` reads everything back; `rounds`, `recycled`, `cores`, `churn`, `full`, `clock` and
-//! `directories` are the tests.
+//! `verify` reads everything back; `rounds`, `recycled`, `cores`, `churn`, `commits`, `full`,
+//! `clock` and `directories` are the tests.
 
 mod options;
 
@@ -19,6 +19,7 @@ mod load;
 mod tail;
 mod writer;
 
+mod commits;
 mod cores;
 mod directories;
 mod full;
@@ -55,6 +56,7 @@ fn main() -> ExitCode {
     }
     if wanted(Part::Groups) {
         churn::run(&options, &mut report);
+        commits::run(&options, &mut report);
     }
     if wanted(Part::Full) {
         full::run(&options, &mut report);

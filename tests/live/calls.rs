@@ -127,7 +127,11 @@ pub fn eventually<T>(
     }
 }
 
-pub(super) fn accepted(code: ErrorCode) -> Result<(), CallError> {
+/// An error code as a result.
+///
+/// # Errors
+/// Any code but that of no error.
+pub fn accepted(code: ErrorCode) -> Result<(), CallError> {
     match code {
         ErrorCode::None => Ok(()),
         code => Err(CallError::Refused(code)),

@@ -41,6 +41,18 @@ pub fn held(client: &mut Client, path: &str, topic: &str) -> Result<Held, CallEr
     Ok(held)
 }
 
+/// Bytes of all logs of a topic.
+///
+/// # Errors
+/// No response.
+pub fn topic_bytes(client: &mut Client, topic: &str) -> Result<i64, CallError> {
+    let request = DescribeLogDirsRequest { topics: None, include_retention: false };
+    let response = client.call(DESCRIBE_LOG_DIRS, &request)?;
+    let topics = response.results.iter().flat_map(|result| &result.topics);
+    let logs = topics.filter(|one| &*one.name == topic).flat_map(|one| &one.partitions);
+    Ok(logs.map(|log| log.partition_size).sum())
+}
+
 /// Begins to move a partition to the directory at `path`.
 ///
 /// # Errors

@@ -145,7 +145,7 @@ fn group(number: usize) -> String {
     format!("churn-{number}")
 }
 
-fn find_coordinator(client: &mut Client, group: &str) -> Result<(), CallError> {
+pub(crate) fn find_coordinator(client: &mut Client, group: &str) -> Result<(), CallError> {
     let request = FindCoordinatorRequest {
         coordinator_keys: vec![Str::from(group)],
         ..FindCoordinatorRequest::default()
@@ -229,17 +229,22 @@ fn rest(site: &Site) -> Result<(), NotPassed> {
             return Err(failed(format!("of {group}, only {all:?} are read")));
         }
         let mut client = Client::connect(site.address, PATIENCE)?;
-        let found = committed(&mut client, site, &group)?;
+        let found = committed(&mut client, &group, site.topic, PARTITIONS)?;
         site.ledger.check(&group, &found).map_err(failed)?;
     }
     Ok(())
 }
 
 /// What is committed for each partition, -1 where nothing is.
-fn committed(client: &mut Client, site: &Site, group: &str) -> Result<Vec<(i32, i64)>, CallError> {
+pub(crate) fn committed(
+    client: &mut Client,
+    group: &str,
+    topic_id: Uuid,
+    partitions: i32,
+) -> Result<Vec<(i32, i64)>, CallError> {
     let topics = vec![OffsetFetchRequestTopics {
-        topic_id: site.topic,
-        partition_indexes: (0..PARTITIONS).collect(),
+        topic_id,
+        partition_indexes: (0..partitions).collect(),
         ..OffsetFetchRequestTopics::default()
     }];
     let groups = vec![OffsetFetchRequestGroup {

@@ -381,9 +381,10 @@ const GROUPS: &[Setting] = &[
         "How many partitions the topic gets that keeps groups. It matters only until the first \
          group makes it.",
     ),
-    row("offsets.topic.segment.bytes", int(1 << 20, INT_MAX).of(Unit::Bytes))
-        .default("100MiB")
-        .doc("The size of a segment of the topic that keeps groups."),
+    row("offsets.topic.segment.bytes", int(1 << 20, INT_MAX).of(Unit::Bytes)).default("4MiB").doc(
+        "The size of a segment of the topic that keeps groups. A start reads the last one \
+             whole, so it is smaller than Kafka's.",
+    ),
 ];
 
 const OPERATION: &[Setting] = &[
