@@ -124,6 +124,9 @@ impl Broker {
             logs.extend(self.describe_once(some.to_vec()).await);
             for _ in 0..AGAIN_IF_MOVED {
                 places.retain(|place| matches!(logs[*place], Err(ReadError::Moved)));
+                if places.is_empty() {
+                    break;
+                }
                 let moved = places.iter().map(|place| partitions[*place]).collect();
                 for (place, log) in places.iter().zip(self.describe_once(moved).await) {
                     logs[*place] = log;
