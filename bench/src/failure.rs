@@ -34,6 +34,8 @@ pub(crate) enum Failure {
     Remainder { there: usize, each: usize },
     #[error("a thread for each member cannot be started: {0}; take fewer of them")]
     Spawn(io::Error),
+    #[error("topic {0} has not shrunk meanwhile; measure for longer, or choose another --by")]
+    NotCleaned(String),
     #[error("a thread panicked")]
     Thread,
     #[error("the account of a process cannot be read: {0}")]

@@ -2,6 +2,7 @@
 
 use clap::{CommandFactory, Parser, Subcommand};
 
+use crate::cleaning;
 use crate::closed;
 use crate::failure::Failure;
 use crate::fetch;
@@ -28,6 +29,8 @@ pub(crate) enum Measurement {
     Tail(tail::TailArgs),
     /// Produce at a given rate while some consumers follow and others catch up
     Mixed(mixed::MixedArgs),
+    /// Produce at a given rate, alone and while another topic is compacted or deleted
+    Cleaning(cleaning::CleaningArgs),
     /// Raise the rate until clients wait too long
     Ramp(ramp::RampArgs),
     /// Members of consumer groups that commit, are heard of, and rebalance
@@ -60,6 +63,7 @@ impl Measurement {
             Measurement::Fetch(args) => fetch::run(args),
             Measurement::Tail(args) => tail::run(args),
             Measurement::Mixed(args) => mixed::run(args),
+            Measurement::Cleaning(args) => cleaning::run(args),
             Measurement::Ramp(args) => ramp::run(args),
             Measurement::Groups(args) => groups::run(args),
             Measurement::Transactions(args) => transactions::run(args),

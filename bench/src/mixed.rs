@@ -5,7 +5,6 @@ use std::thread;
 use std::time::Duration;
 
 use clap::Args;
-use corelog_measure::latencies::Latencies;
 use corelog_measure::units::{self, mb_per_second};
 use serde::Serialize;
 
@@ -14,7 +13,7 @@ use crate::failure::Failure;
 use crate::fetch::{Check, FetchOutcome, FetchPlan, ReadExtent, Sizes};
 use crate::load::Order;
 use crate::memory::MemoryArgs;
-use crate::open::tell;
+use crate::open::{tell, tell_rise};
 use crate::produce::{Extent, FILL_BATCH, Identity, Outcome, Pacing, Plan, ProduceArgs, fill};
 use crate::request::Marking;
 use crate::supply::Supply;
@@ -91,11 +90,7 @@ pub(crate) fn run(args: &MixedArgs) -> Result<(), Failure> {
         report.latencies("fetch", &tally.answers);
     }
     if let Some(alone) = alone {
-        let p99 = |latencies: &Latencies| latencies.at(0.99).as_secs_f64();
-        report.errors(&alone.tally.errors);
-        report.latencies("answer alone", &alone.tally.answers);
-        let rise = p99(&outcome.tally.answers) / p99(&alone.tally.answers);
-        report.reading("rise of answer p99", rise, "x");
+        tell_rise(&mut report, &alone, &outcome);
     }
     if args.tails > 0 {
         let measured = received.measured(outcome.measure_from);

@@ -13,7 +13,7 @@ use crate::load::Order;
 use crate::produce::{Outcome, Pacing, ProduceArgs, SEED};
 
 /// Batches of this size unless the flags say otherwise.
-const BATCH: Fill = Fill::Records(1);
+pub(crate) const BATCH: Fill = Fill::Records(1);
 
 /// Flags of `open`.
 #[derive(Args, Clone, Debug, Serialize)]
@@ -72,4 +72,12 @@ pub(crate) fn tell(report: &mut Report, outcome: Outcome) {
     report.latencies("sending lag", &tally.lags);
     report.timeline(timeline);
     report.errors(&tally.errors);
+}
+
+/// How much longer producers wait beside something else than alone.
+pub(crate) fn tell_rise(report: &mut Report, alone: &Outcome, beside: &Outcome) {
+    let p99 = |outcome: &Outcome| outcome.tally.answers.at(0.99).as_secs_f64();
+    report.errors(&alone.tally.errors);
+    report.latencies("answer alone", &alone.tally.answers);
+    report.reading("rise of answer p99", p99(beside) / p99(alone), "x");
 }

@@ -17,8 +17,18 @@ const COMMAND: &str = "command";
 /// The flag of what a quick run leaves out.
 const STEADY: &str = "steady";
 /// What a load can be.
-const COMMANDS: [&str; 9] =
-    ["produce", "open", "fetch", "tail", "mixed", "ramp", "groups", "transactions", START];
+const COMMANDS: [&str; 10] = [
+    "produce",
+    "open",
+    "fetch",
+    "tail",
+    "mixed",
+    "cleaning",
+    "ramp",
+    "groups",
+    "transactions",
+    START,
+];
 /// The one that starts brokers itself.
 const START: &str = "start";
 

@@ -50,7 +50,7 @@ impl TopicArgs {
     }
 }
 
-fn name_and_value(text: &str) -> Result<(String, String), String> {
+pub(crate) fn name_and_value(text: &str) -> Result<(String, String), String> {
     let parts = text.split_once('=').ok_or_else(|| format!("`{text}` is not name=value"))?;
     Ok((parts.0.to_owned(), parts.1.to_owned()))
 }

@@ -1,0 +1,90 @@
+//! `cleaning`: whether producers at a given rate feel that another topic is compacted or deleted.
+
+use std::time::Duration;
+
+use clap::Args;
+use corelog_measure::units;
+use corelog_wire::api::ApiKey;
+use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
+use corelog_wire::messages::incremental_alter_configs::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+};
+use serde::Serialize;
+
+use crate::client::{ClientError, Connection, accepted};
+use crate::failure::Failure;
+use crate::load::Order;
+use crate::open::{BATCH, tell, tell_rise};
+use crate::produce::{Pacing, ProduceArgs};
+use crate::topic::name_and_value;
+
+/// Kafka's `ConfigResource.Type.TOPIC` and `AlterConfigOp.OpType.SET`.
+const TOPIC: i8 = 2;
+const SET: i8 = 0;
+
+/// Flags of `cleaning`.
+#[derive(Args, Clone, Debug, Serialize)]
+pub(crate) struct CleaningArgs {
+    #[command(flatten)]
+    produce: ProduceArgs,
+    /// Requests per second, of all connections together
+    #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..))]
+    rate: u32,
+    /// How long to measure, first without cleaning and then beside it
+    #[arg(long, default_value = "10s", value_parser = units::time)]
+    seconds: Duration,
+    /// The other topic, which has been filled
+    #[arg(long)]
+    cleaned: String,
+    /// The setting of that topic that starts its cleaning, as name=value
+    #[arg(long, value_parser = name_and_value)]
+    by: (String, String),
+}
+
+/// Runs the load twice and reports.
+///
+/// # Errors
+/// As [`ProduceArgs::run`], or the other topic has not shrunk meanwhile.
+pub(crate) fn run(args: &CleaningArgs) -> Result<(), Failure> {
+    let (rate, time) = (args.rate, args.seconds);
+    let pacing = Pacing::Open { rate, order: Order::InTurn, time, in_flight: usize::MAX };
+    let mut report = args.produce.result.report("cleaning", args);
+    let alone = args.produce.run(BATCH, pacing)?;
+
+    let mut connection = Connection::open(&args.produce.topic.bootstrap)?;
+    let before = args.bytes(&mut connection)?;
+    args.begin(&mut connection)?;
+    let at_once = ProduceArgs { steady: None, warm_up: Duration::ZERO, ..args.produce.clone() };
+    let beside = at_once.run(BATCH, pacing)?;
+    let left = args.bytes(&mut connection)?;
+    if left >= before {
+        return Err(Failure::NotCleaned(args.cleaned.clone()));
+    }
+    report.reading("cleaned meanwhile", (before - left) as f64 / 1e6, "MB");
+    report.reading("left", left as f64 / 1e6, "MB");
+    tell_rise(&mut report, &alone, &beside);
+    tell(&mut report, beside);
+    args.produce.result.publish(&report)
+}
+
+impl CleaningArgs {
+    fn begin(&self, connection: &mut Connection) -> Result<(), ClientError> {
+        let (name, value) = (self.by.0.as_str().into(), Some(self.by.1.as_str().into()));
+        let resources = vec![AlterConfigsResource {
+            resource_type: TOPIC,
+            resource_name: self.cleaned.as_str().into(),
+            configs: vec![AlterableConfig { name, config_operation: SET, value }],
+        }];
+        let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
+        let mut answers = connection.call(&request)?.responses.into_iter();
+        answers.try_for_each(|one| accepted(ApiKey::IncrementalAlterConfigs, one.error_code))
+    }
+
+    /// What the other topic has on this broker.
+    fn bytes(&self, connection: &mut Connection) -> Result<i64, ClientError> {
+        let request = DescribeLogDirsRequest { topics: None, include_retention: false };
+        let all = connection.call(&request)?.results.into_iter().flat_map(|one| one.topics);
+        let logs = all.filter(|one| *one.name == *self.cleaned).flat_map(|one| one.partitions);
+        Ok(logs.map(|log| log.partition_size).sum())
+    }
+}
