@@ -436,8 +436,11 @@ impl Storage {
             return;
         }
         self.flusher.overdue = Overdue::Flush;
-        // What waits for the journal has no age yet, and is dirty all the same.
+        // What waits for the journal has no age yet, and is dirty all the same. A segment that
+        // retention has closed is not dirty, and has yet to be sealed.
         let busy = self.memory.dirty() > 0
+            || self.commits_open()
+            || !self.flusher.by_age.is_empty()
             || !self.flusher.unsynced.is_empty()
             || !self.flusher.releasing.is_idle();
         let busy = busy && !self.is_offline();
