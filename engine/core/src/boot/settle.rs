@@ -15,7 +15,7 @@ use crate::boot::replay::Offline;
 use crate::boot::strays::Strays;
 use crate::boot::{BootPlan, BootRefusal, BootReport, Progress};
 use crate::file::{JournalFile, ManifestName, RescueFile};
-use crate::id::{DirectoryIndex, ShardId, TopicPartition};
+use crate::id::{DirectoryIndex, ShardId, Timestamp, TopicPartition};
 use crate::io::event::{Adopted, Health};
 use crate::io::setup::{ShardSetup, quorum_epoch};
 use crate::journal::commit::Seq;
@@ -75,6 +75,7 @@ type Unplaced = (TopicPartition, Vec<FoundEntry>);
 #[derive(Debug)]
 pub(super) struct Settle {
     image: Arc<Image>,
+    now: Timestamp,
     placement: Placement,
     directory: DirectoryIndex,
     /// Those of the directory.
@@ -112,6 +113,7 @@ impl Settle {
         let (placement, directory) = (plan.placement(&loaded.image), plan.directory());
         Settle {
             image: loaded.image,
+            now: plan.now,
             shards: placement.shards_of(directory).collect(),
             placement,
             directory,
@@ -143,7 +145,12 @@ impl Settle {
         for Replayed { partition, state, leftovers } in logs {
             self.leftovers.extend(leftovers);
             let recovered = match state {
-                LogState::Online(image) => Recovered::Online(image),
+                LogState::Online(mut image) => {
+                    let end = image.end.offset;
+                    let written = image.segments.iter_mut().filter(|segment| segment.base < end);
+                    written.for_each(|segment| segment.recovered_at(self.now));
+                    Recovered::Online(image)
+                }
                 LogState::Offline { why, before, entries } => {
                     if !entries.is_empty() {
                         self.unplaced.push((partition, entries));

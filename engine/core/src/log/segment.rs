@@ -105,12 +105,23 @@ impl Segment {
         self.appended = now;
     }
 
+    /// Batches that a start has found do not say when they were appended. Where their timestamps do
+    /// not tell their age either, it counts from `now`.
+    pub(crate) fn recovered_at(&mut self, now: Timestamp) {
+        if self.appended == Timestamp::NONE && !self.has_timestamp_by(now) {
+            self.appended = now;
+        }
+    }
+
+    fn has_timestamp_by(&self, now: Timestamp) -> bool {
+        self.max_timestamp > Timestamp::NONE && self.max_timestamp <= now
+    }
+
     /// Milliseconds since its newest record was written, 0 where nobody can tell. A record that
     /// says that it is of a later time than now is as old as its append.
     #[must_use]
     pub fn age(&self, now: Timestamp) -> u64 {
-        let is_known = self.max_timestamp > Timestamp::NONE && self.max_timestamp <= now;
-        let newest = if is_known { self.max_timestamp } else { self.appended };
+        let newest = if self.has_timestamp_by(now) { self.max_timestamp } else { self.appended };
         let is_known = newest > Timestamp::NONE;
         if is_known { u64::try_from(now.ms_since(newest)).unwrap_or(0) } else { 0 }
     }
