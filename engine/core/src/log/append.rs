@@ -104,7 +104,6 @@ impl Log {
         self.push(now, position, &stored, (batch.bytes, copied));
         self.active().note(base, position.at, max_timestamp, now.wall);
         self.epochs.append(epoch, base, end);
-        self.expire_producers(now);
         self.note_producer(&stored, batch.bytes, position);
         self.watermarks
             .set_end(Boundary { offset: last_offset.plus(1), position: position.plus(size) });
@@ -124,11 +123,16 @@ impl Log {
         self.producers.ended(producer, at);
     }
 
-    /// Forgets producers that have been silent for too long, now and then.
-    fn expire_producers(&mut self, now: Now) {
-        if now.instant.ms_since(self.looked_for_expired) >= EXPIRE_PRODUCERS_MS
-            && self.producers.expire(now.wall, self.config.producers.expiration_ms)
-        {
+    /// Whether it is time to look for producers that have been silent for too long.
+    #[must_use]
+    pub fn has_producers_to_check(&self, now: Now) -> bool {
+        let is_due = now.instant.ms_since(self.looked_for_expired) >= EXPIRE_PRODUCERS_MS;
+        is_due && !self.producers.is_empty()
+    }
+
+    /// Forgets those; of very many only some, and it is still time then.
+    pub fn expire_producers(&mut self, now: Now) {
+        if self.producers.expire(now.wall, self.config.producers.expiration_ms) {
             self.looked_for_expired = now.instant;
         }
     }
@@ -216,6 +220,7 @@ mod tests {
         let bytes = batch.build().expect("small");
         let header = BatchHeader::parse(&bytes).expect("a batch");
         log.append(now, &PreparedAppend { bytes: &bytes, header, offsets: Offsets::Assigned });
+        log.expire_producers(now);
     }
 
     #[test]

@@ -1,9 +1,10 @@
 //! Retention: now and then all logs are asked which of their records are too old or too many. Those
-//! are deleted as if a client had asked for it. Transactions that nobody ends are told then, too.
+//! are deleted as if a client had asked for it. Transactions that nobody ends are told then, too,
+//! and silent producers forgotten.
 
 use std::ops::Bound;
 
-use crate::id::Instant;
+use crate::id::{Instant, Now};
 use crate::io::context::Context;
 use crate::io::event::Health;
 use crate::storage::late::OpenTransactions;
@@ -12,6 +13,9 @@ use crate::storage::{LogSlot, Storage};
 
 /// Logs that are asked in one step.
 const LOGS: usize = if cfg!(test) { 2 } else { 1_000 };
+
+/// A step ends once it has looked at so many producers.
+const PRODUCERS: usize = 1_000;
 
 /// When logs are asked.
 #[derive(Debug)]
@@ -49,8 +53,17 @@ impl Storage {
         let time = self.expiry.time.at(cx.now);
         let from = self.expiry.after.map_or(Bound::Unbounded, Bound::Excluded);
         let logs = self.logs.range_mut((from, Bound::Unbounded)).take(LOGS);
-        let (mut asked, mut last, mut expired, mut late) = (0, None, Vec::new(), Vec::new());
+        let (mut asked, mut last, mut expired, mut late) =
+            (0, self.expiry.after, Vec::new(), Vec::new());
+        let mut producers = 0;
         for (slot, stored) in logs {
+            if stored.is_open() && stored.log.has_producers_to_check(cx.now) {
+                producers += stored.log.producers().len();
+                stored.log.expire_producers(Now { wall: time, ..cx.now });
+            }
+            if producers >= PRODUCERS {
+                break;
+            }
             (asked, last) = (asked + 1, Some(*slot));
             let open = stored.log.producers().oldest_open();
             let open = open.map(|(first, open)| (first, open.producer));
@@ -63,7 +76,7 @@ impl Storage {
             }
         }
         late.into_iter().for_each(|notice| cx.notice(notice));
-        let is_over = asked < LOGS;
+        let is_over = asked < LOGS && producers < PRODUCERS;
         self.expiry.after = last.filter(|_| !is_over);
         if !is_over {
             self.expiry.due = cx.now.instant;

@@ -1,6 +1,7 @@
 //! The time of day by which records grow old. A clock that is put forward does not make them old at
 //! once: what it is ahead of the time that has passed counts when it has been ahead for an hour.
-//! The same holds for the time in which the broker did not run.
+//! The same holds for the time in which the broker did not run: a start goes on from the last
+//! append that a manifest tells of, by the clock of then, right or wrong.
 
 use crate::id::{Instant, Now, Timestamp};
 

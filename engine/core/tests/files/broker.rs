@@ -181,11 +181,14 @@ impl Broker {
 
     /// Time passes, a tick at a time.
     pub(crate) fn pass(&mut self, ms: u64) {
-        for _ in 0..ms.div_ceil(100) {
-            self.now.instant.0 += 100_000;
-            self.now.wall.0 += 100;
-            self.settle((0..self.shards.len()).map(|at| (at, Event::Tick)).collect());
-        }
+        (0..ms.div_ceil(100)).for_each(|_| self.leap(100));
+    }
+
+    /// Time passes, and then there is one tick.
+    pub(crate) fn leap(&mut self, ms: u64) {
+        self.now.instant.0 += ms * 1_000;
+        self.now.wall.0 += ms as i64;
+        self.settle((0..self.shards.len()).map(|at| (at, Event::Tick)).collect());
     }
 
     /// So many bytes of the disk are free.

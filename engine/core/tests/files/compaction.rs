@@ -227,3 +227,39 @@ fn without_a_manifest_the_compacted_files_count() {
         append(&mut again, offset + 1..offset + 3);
     }
 }
+
+#[test]
+fn lags_and_the_dirty_ratio_say_when() {
+    let never = ("min.cleanable.dirty.ratio", "1");
+    // Whether it is compacted after 40 and after 120 seconds.
+    for (configs, expected) in [
+        (&[][..], [true, true]),
+        (&[("min.compaction.lag.ms", "60000")], [false, true]),
+        (&[never], [false, false]),
+        (&[never, ("max.compaction.lag.ms", "60000")], [false, true]),
+    ] {
+        let mut broker = Broker::start(&mut Directory::default(), SHARDS).expect("fresh");
+        broker.create_with(PARTITIONS as i32, &[CONFIGS, configs].concat());
+        append(&mut broker, 0..80);
+        let found = [A_WHILE_MS, 2 * A_WHILE_MS].map(|ms| {
+            broker.pass(ms);
+            read(&mut broker).len() < 80
+        });
+        assert_eq!(found, expected, "{configs:?}");
+    }
+}
+
+#[test]
+fn an_error_can_be_asked_for_until_a_later_run_succeeds() {
+    let mut broker = written();
+    broker.pass(10_000);
+    let first = Name::Segment(files(&broker.directory)[0]);
+    // The first round damages a record, the second mends it.
+    for expected in [(true, false, Some(1_000_000)), (false, true, Some(0))] {
+        broker.directory.files.get_mut(&first).expect("a file")[100] ^= 1;
+        broker.pass(4 * A_WHILE_MS);
+        let told = broker.describe(index());
+        let found = (told.uncleanable.is_some(), told.cleaned_ms_ago.is_some(), told.log.dirty);
+        assert_eq!(found, expected, "{told:?}");
+    }
+}

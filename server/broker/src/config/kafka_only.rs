@@ -153,7 +153,7 @@ pub(super) const IGNORED: &[Ignored] = &[
         names: "transaction.abort.timed.out.transaction.cleanup.interval.ms",
     },
     Ignored {
-        why: "silent producers are looked for when others write",
+        why: "silent producers are looked for with retention, ten minutes apart",
         names: "producer.id.expiration.check.interval.ms",
     },
     Ignored {

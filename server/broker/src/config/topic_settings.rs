@@ -214,7 +214,7 @@ pub(super) const TOPIC: &[Setting] = &[
     .doc(
         "Drop segments whose newest record is older; -1 is no limit. A record of a later time \
          than now is as old as its append. A clock that is put forward, and time in which the \
-         broker did not run, count after an hour.",
+         broker did not run, count after an hour; a start believes the clock of the last append.",
     ),
     topic_row("segment.bytes", int(MIB, INT_MAX).of(Unit::Bytes), &[same("log.segment.bytes")])
         .default("1GiB")

@@ -25,7 +25,8 @@ fn the_list_for_programs_has_every_setting() {
         "inherits_from": ["log.retention.ms", "log.retention.minutes", "log.retention.hours"],
         "documentation": "Drop segments whose newest record is older; -1 is no limit. A record of \
                           a later time than now is as old as its append. A clock that is put \
-                          forward, and time in which the broker did not run, count after an hour.",
+                          forward, and time in which the broker did not run, count after an hour; \
+                          a start believes the clock of the last append.",
     });
     assert_eq!(*retention, expected);
 }
