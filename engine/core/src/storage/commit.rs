@@ -57,7 +57,7 @@ pub(crate) struct Commits {
     pub(super) in_flight: CommitsInFlight,
     max_in_flight: usize,
     /// Logs with something to journal, first come, first served.
-    queue: VecDeque<LogSlot>,
+    pub(super) queue: VecDeque<LogSlot>,
     buffers: Vec<SlabWriter>,
     durable: Seq,
     /// The highest seq that some commit on disk says was durable.
