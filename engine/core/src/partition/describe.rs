@@ -13,7 +13,7 @@ impl Partitions {
         cx: &mut Context<'_>,
     ) {
         let described = parts.iter().map(|partition| {
-            let (slot, _) = self.log(*partition, None)?;
+            let slot = self.slot(*partition).ok_or_else(|| self.why_missing(*partition))?;
             self.storage.describe(slot, cx.now)
         });
         let described = described.collect();

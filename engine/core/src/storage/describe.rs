@@ -10,7 +10,11 @@ impl Storage {
     pub(crate) fn describe(&mut self, slot: LogSlot, now: Now) -> Result<Described, ReadError> {
         let time = self.expiry.time.at(now);
         let runs = self.cleaner.runs(slot);
-        let log = self.log(slot)?;
+        let log = match self.log(slot) {
+            // Until the next owner has it, nobody else tells of it.
+            Err(ReadError::Moved) => &self.logs.get(&slot).ok_or(ReadError::Moved)?.log,
+            other => other?,
+        };
         Ok(Described {
             log: log.describe(time),
             directory: self.directory,
