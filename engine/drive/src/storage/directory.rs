@@ -20,7 +20,7 @@ use crate::storage::identity::random;
 use crate::storage::layout::{Layout, parse_manifest};
 use crate::storage::meta_properties::{BadMeta, FORMAT, MetaProperties, spelled};
 use crate::storage::replace::replace_file;
-use crate::storage::sweep::Sweeper;
+use crate::storage::sweep::{Sweeper, scarce_bytes};
 
 /// A process that was killed holds its lock until the kernel has cleaned up behind it.
 const LOCK_PATIENCE: Patience = Patience { tries: 200, pause: Duration::from_millis(10) };
@@ -59,7 +59,9 @@ impl DataDirectory {
             fs::create_dir_all(&directory).context("creating", directory)?;
         }
         file::sync_directory(layout.root()).context("syncing", layout.root())?;
-        let sweeper = Sweeper::start(&layout, meta.start).context("reading", layout.removed())?;
+        let scarce = scarce_bytes(&settings.limits, settings.cores.len() as u64);
+        let sweeper =
+            Sweeper::start(&layout, meta.start, scarce).context("reading", layout.removed())?;
         let (is_fresh, sweeper) = (!layout.meta().exists(), Arc::new(sweeper));
         Ok(DataDirectory { layout, meta, is_fresh, sweeper, lock: Arc::new(lock) })
     }

@@ -15,7 +15,7 @@ use corelog_core::io::setup::ShardLimits;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 
 use crate::storage::layout::Layout;
-use crate::storage::sweep::{Sweeper, is_ours_alone};
+use crate::storage::sweep::{Sweeper, is_ours_alone, scarce_bytes};
 
 /// A log that has asked for no room for so many milliseconds gets few large runs.
 const IDLE_MS: u64 = 5_000;
@@ -28,7 +28,7 @@ const LEAST_BYTES: u64 = 4 << 20;
 pub(crate) struct SpareLimits {
     /// Milliseconds after which retention has brought new ones.
     age_ms: u64,
-    /// Bytes of the disk that must be free: twice as many as when producers are refused.
+    /// Bytes of the disk that must be free.
     free: u64,
 }
 
@@ -37,8 +37,7 @@ impl SpareLimits {
     pub(crate) const NONE: SpareLimits = SpareLimits { age_ms: 0, free: u64::MAX };
 
     pub(crate) fn of(limits: &ShardLimits, shards: u16) -> SpareLimits {
-        let dirty = limits.dirty_bytes.saturating_mul(shards.into());
-        let free = limits.disk_reserve.saturating_add(dirty).saturating_mul(2);
+        let free = scarce_bytes(limits, shards.into());
         SpareLimits { age_ms: limits.retention_check_ms.saturating_add(IDLE_MS), free }
     }
 }
@@ -177,7 +176,7 @@ mod tests {
             let needed =
                 [layout.removed(), layout.partition(LOG), layout.partition(other.partition)];
             needed.iter().try_for_each(fs::create_dir_all).expect("made");
-            let sweeper = Arc::new(Sweeper::start(&layout, 1).expect("started"));
+            let sweeper = Arc::new(Sweeper::start(&layout, 1, 0).expect("started"));
             let mut spares = Spares::new(layout, sweeper, SpareLimits { age_ms: 1_000, free: 100 });
             spares.expire(at(0), 100);
             spares.note_busy(LOG, at(0));

@@ -13,6 +13,7 @@ use std::thread;
 use std::time::Duration;
 
 use corelog_core::file::SegmentId;
+use corelog_core::io::setup::ShardLimits;
 use corelog_os::file;
 
 use crate::clock::Clock;
@@ -21,8 +22,12 @@ use crate::storage::layout::Layout;
 /// Steps double whenever something has waited so long: freeing keeps up with any writer.
 const DOUBLE_AFTER: Duration = Duration::from_secs(10);
 
-/// With less than one of so many blocks free, space matters more than latency.
-const SCARCE: u64 = 8;
+/// With fewer bytes free, space matters more than speed or latency: twice as many as when producers
+/// are refused.
+pub(super) fn scarce_bytes(limits: &ShardLimits, shards: u64) -> u64 {
+    let dirty = limits.dirty_bytes.saturating_mul(shards);
+    limits.disk_reserve.saturating_add(dirty).saturating_mul(2)
+}
 
 /// How fast space is freed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,11 +43,11 @@ impl Pace {
     const GENTLE: Pace = Pace { step: 128 << 10, rest: 3 };
     const URGENT: Pace = Pace { step: 16 << 20, rest: 1 };
 
-    /// For what has waited so long, on a disk that has so many of its blocks free.
-    fn of(waited: Duration, free: u64, blocks: u64) -> Pace {
+    /// For what has waited so long, on a disk that has so many bytes free.
+    fn of(waited: Duration, free: u64, scarce: u64) -> Pace {
         let doublings = waited.as_secs() / DOUBLE_AFTER.as_secs();
         let step = Pace::GENTLE.step << doublings.min(u32::BITS.into());
-        match step >= Pace::URGENT.step || free < blocks / SCARCE {
+        match step >= Pace::URGENT.step || free < scarce {
             true => Pace::URGENT,
             false => Pace { step, ..Pace::GENTLE },
         }
@@ -65,16 +70,17 @@ pub(crate) struct Sweeper {
 }
 
 impl Sweeper {
-    /// Starts the thread; what an earlier run has left goes first.
-    pub(crate) fn start(layout: &Layout, start: u32) -> io::Result<Sweeper> {
+    /// Starts the thread; what an earlier run has left goes first. For `scarce` see
+    /// [`scarce_bytes`].
+    pub(crate) fn start(layout: &Layout, start: u32, scarce: u64) -> io::Result<Sweeper> {
         let removed = layout.removed();
         let (queue, work) = channel::<(PathBuf, Clock)>();
         let left = file::names(&removed)?;
         let left: Vec<PathBuf> = left.into_iter().map(|name| removed.join(name)).collect();
         let sweep = move || {
             let started = Clock::start();
-            left.iter().for_each(|path| unlink(path, started));
-            work.iter().for_each(|(path, since)| unlink(&path, since));
+            left.iter().for_each(|path| unlink(path, started, scarce));
+            work.iter().for_each(|(path, since)| unlink(&path, since, scarce));
         };
         thread::Builder::new().name("corelog-sweep".to_owned()).spawn(sweep)?;
         Ok(Sweeper { removed, start, next: AtomicU64::new(0), queue })
@@ -109,8 +115,8 @@ impl Sweeper {
     }
 }
 
-fn unlink(path: &Path, since: Clock) {
-    match free(path, since) {
+fn unlink(path: &Path, since: Clock, scarce: u64) {
+    match free(path, since, scarce) {
         Err(error) if error.kind() != ErrorKind::NotFound => {
             tracing::warn!(path = %path.display(), %error, "cannot free removed data");
         }
@@ -118,25 +124,25 @@ fn unlink(path: &Path, since: Clock) {
     }
 }
 
-fn free(path: &Path, since: Clock) -> io::Result<()> {
+fn free(path: &Path, since: Clock, scarce: u64) -> io::Result<()> {
     let facts = fs::symlink_metadata(path)?;
     if facts.is_dir() {
-        file::names(path)?.iter().for_each(|name| unlink(&path.join(name), since));
+        file::names(path)?.iter().for_each(|name| unlink(&path.join(name), since, scarce));
         return fs::remove_dir(path);
     }
     if facts.len() > Pace::GENTLE.step && is_ours_alone(&facts) {
         // What cannot be cut is freed in one step.
-        let _ = shorten(path, facts.len(), since);
+        let _ = shorten(path, facts.len(), since, scarce);
     }
     Pace::URGENT.run(|| fs::remove_file(path))
 }
 
 /// Cuts a file of `len` bytes to nothing.
-fn shorten(path: &Path, mut len: u64, since: Clock) -> io::Result<()> {
+fn shorten(path: &Path, mut len: u64, since: Clock, scarce: u64) -> io::Result<()> {
     let file = fs::File::options().write(true).open(path)?;
     while len > 0 {
         let disk = rustix::fs::fstatvfs(&file)?;
-        let pace = Pace::of(since.running(), disk.f_bavail, disk.f_blocks);
+        let pace = Pace::of(since.running(), disk.f_bavail.saturating_mul(disk.f_frsize), scarce);
         len = (len - 1) / pace.step * pace.step;
         pace.run(|| file.set_len(len))?;
     }
@@ -163,7 +169,7 @@ mod tests {
             (u64::MAX, 500, Pace::URGENT),
             (0, 124, Pace::URGENT),
         ] {
-            let pace = Pace::of(Duration::from_secs(seconds), free, 1_000);
+            let pace = Pace::of(Duration::from_secs(seconds), free, 125);
             assert_eq!(pace, expected, "after {seconds} s, {free} free");
         }
     }
@@ -179,7 +185,7 @@ mod tests {
         }
         fs::hard_link(&linked, gone.join("hard")).expect("linked");
         std::os::unix::fs::symlink(&target, gone.join("soft")).expect("linked");
-        free(&gone, Clock::start()).expect("freed");
+        free(&gone, Clock::start(), 0).expect("freed");
         let lengths = [gone, linked, target].map(|path| fs::metadata(path).ok().map(|f| f.len()));
         assert_eq!(lengths, [None, Some(LEN), Some(LEN)]);
     }
