@@ -113,6 +113,11 @@ fn expect_offline(site: &mut Site, offline: &[i32], when: &str) -> Step {
         let wanted = if offline.contains(&partition) { KafkaStorageError } else { ErrorCode::None };
         expect(&format!("{when}: reading {partition}"), found, wanted)?;
     }
+    let topics = calls::topics(&mut client)?.into_iter().filter(|one| one.topic_id == site.topic);
+    let all = topics.flat_map(|topic| topic.partitions);
+    let unled = all.filter(|one| one.leader_id < 0 && !one.offline_replicas.is_empty());
+    let unled: Vec<i32> = unled.map(|one| one.partition_index).collect();
+    expect(&format!("{when}: partitions without a leader"), &unled[..], offline)?;
     site.create(when)?;
     let held = log_dirs::held(&mut client, &site.path("a"), when)?;
     expect(&format!("{when}: new partitions in a"), held.current, (0..PARTITIONS).collect())

@@ -27,7 +27,7 @@ pub(super) fn log(ready: &Ready, settings: &Settings) {
             partitions = ready.report.orphaned_partitions,
             "moved partitions to orphans/ that the metadata have in another directory, as after a \
              move that was interrupted or a directory that was given up; they are not served from \
-             there, and may be removed"
+             there; those of such a directory are the only copy of its records"
         );
     }
 }
@@ -67,7 +67,7 @@ fn lost(id: Uuid, is_in_use: bool) -> Refusal {
             "take it out of that setting, or the first start without it gives up its records",
         ),
         false => Refusal::new(
-            format!("the directory with id {id} is given up: its partitions begin anew, empty"),
+            format!("the directory with id {id} is given up: any partitions of it begin anew"),
             "take it out of `lost.log.dirs` once they are served; offsets of groups and states of \
              transactions may be among them: end those that hang with `corelog transaction abort`",
         ),

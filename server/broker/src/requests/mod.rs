@@ -22,6 +22,7 @@ mod fetch_context;
 mod fetch_sessions;
 mod groups;
 mod internal_topics;
+mod leadership;
 mod offsets;
 mod portions;
 mod response;

@@ -54,7 +54,8 @@ struct Compaction {
 pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
     let mut cluster = Cluster::connect(&client.bootstrap)?;
     let topic = cluster.topic(name)?;
-    let indexes = topic.partitions.iter().map(|partition| partition.index);
+    let led = topic.partitions.iter().filter(|partition| partition.leader.is_some());
+    let indexes = led.map(|partition| partition.index);
     let mut partitions = Vec::new();
     for (leader, partitions_there) in by_leader(&topic, indexes, |index| *index)? {
         let response = cluster.broker(leader)?.call(&request(&topic, partitions_there))?;

@@ -19,6 +19,7 @@ use crate::requests::api::Handler;
 use crate::requests::authorized_operations;
 use crate::requests::call::Call;
 use crate::requests::cost::{Cost, ExtraMemory};
+use crate::requests::leadership::Leadership;
 
 /// Partitions of a response (Kafka's default of `max.request.partition.size.limit`).
 const MOST: i32 = 2_000;
@@ -36,9 +37,9 @@ impl Handler for DescribeTopicPartitionsRequest {
     };
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
-        let (image, broker) = (call.broker.image(), call.broker.id());
+        let leaders = Leadership::of(&call.broker).await;
         call.respond_offloaded(move || match is_valid(&self) {
-            true => describe(&image, broker, &self),
+            true => describe(&leaders, &self),
             false => refuse(&self),
         })
         .await
@@ -69,15 +70,14 @@ fn refuse(request: &DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsRe
 }
 
 fn describe(
-    image: &Image,
-    broker: i32,
+    leaders: &Leadership,
     request: &DescribeTopicPartitionsRequest,
 ) -> DescribeTopicPartitionsResponse {
     let (from, first) =
         request.cursor.as_ref().map_or(("", 0), |at| (&at.topic_name, at.partition_index as u32));
     let mut response = DescribeTopicPartitionsResponse::default();
     let mut left = limit(request);
-    for (name, topic) in wanted(image, request, from) {
+    for (name, topic) in wanted(&leaders.image, request, from) {
         let first = if *name == *from { first } else { 0 };
         if left == 0 {
             response.next_cursor = Some(Cursor { topic_name: name, partition_index: 0 });
@@ -88,7 +88,7 @@ fn describe(
             continue;
         };
         let next = topic.partitions.min(first.saturating_add(left as u32));
-        let partitions = (first..next).map(|index| partition(&topic, index, broker));
+        let partitions = (first..next).map(|index| partition(&topic, index, leaders));
         response.topics.push(DescribeTopicPartitionsResponseTopic {
             name: Some(name.clone()),
             topic_id: Uuid(topic.id.0),
@@ -136,13 +136,19 @@ fn missing(name: Str) -> DescribeTopicPartitionsResponseTopic {
     }
 }
 
-fn partition(topic: &Topic, index: u32, broker: i32) -> DescribeTopicPartitionsResponsePartition {
+fn partition(
+    topic: &Topic,
+    index: u32,
+    leaders: &Leadership,
+) -> DescribeTopicPartitionsResponsePartition {
+    let (leader_id, offline_replicas) = leaders.of_partition(topic, index);
     DescribeTopicPartitionsResponsePartition {
         partition_index: index as i32,
-        leader_id: broker,
+        leader_id,
+        offline_replicas,
         leader_epoch: topic.epochs(PartitionIndex(index)).leader.0,
-        replica_nodes: vec![broker],
-        isr_nodes: vec![broker],
+        replica_nodes: vec![leaders.broker],
+        isr_nodes: vec![leaders.broker],
         eligible_leader_replicas: Some(Vec::new()),
         last_known_elr: Some(Vec::new()),
         ..DescribeTopicPartitionsResponsePartition::default()
@@ -155,6 +161,10 @@ mod tests {
 
     use super::*;
     use crate::requests::topics::tests::image_of;
+
+    fn leading(topics: &[(&str, u32)]) -> Leadership {
+        Leadership { image: image_of(topics).into(), broker: 1, offline: Vec::new() }
+    }
 
     fn request(
         names: &[&str],
@@ -173,12 +183,12 @@ mod tests {
 
     #[test]
     fn a_cursor_leads_from_part_to_part() {
-        let image = image_of(&[("a", 3), ("b", 1), ("c", 2)]);
+        let leaders = leading(&[("a", 3), ("b", 1), ("c", 2)]);
         for limit in 1..8 {
             let (mut found, mut at) = (Vec::new(), None::<(String, i32)>);
             loop {
                 let from = at.as_ref().map(|(topic, index)| (topic.as_str(), *index));
-                let told = describe(&image, 1, &request(&[], limit, from));
+                let told = describe(&leaders, &request(&[], limit, from));
                 let topics = told.topics.iter();
                 let partitions = topics.flat_map(|topic| {
                     let name = topic.name.as_deref().unwrap_or_default().to_owned();
@@ -196,8 +206,8 @@ mod tests {
 
     #[test]
     fn each_topic_is_told_once_and_missing_ones_with_why() {
-        let image = image_of(&[("a", 1), ("b", 1)]);
-        let told = describe(&image, 1, &request(&["b", "?", "a", "b", "x"], 100, None));
+        let leaders = leading(&[("a", 1), ("b", 1)]);
+        let told = describe(&leaders, &request(&["b", "?", "a", "b", "x"], 100, None));
         let codes = told.topics.iter().map(|t| (t.name.as_deref().unwrap_or("-"), t.error_code));
         let expected = [
             ("?", ErrorCode::InvalidTopicException),

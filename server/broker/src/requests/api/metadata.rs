@@ -24,6 +24,7 @@ use crate::requests::authorized_operations;
 use crate::requests::broker::Broker;
 use crate::requests::call::Call;
 use crate::requests::cost::{Cost, ExtraMemory};
+use crate::requests::leadership::Leadership;
 use crate::requests::topic_creation;
 use crate::requests::translate;
 
@@ -84,10 +85,10 @@ impl Handler for MetadataRequest {
             true => BTreeMap::new(),
             false => create(&broker, missing).await,
         };
-        let image = broker.image();
-        match is_short && image.partition_count() <= QUICK {
-            true => call.respond(query.answer(&image, &failures)).await,
-            false => call.respond_offloaded(move || query.answer(&image, &failures)).await,
+        let leaders = Leadership::of(&broker).await;
+        match is_short && leaders.image.partition_count() <= QUICK {
+            true => call.respond(query.answer(&leaders, &failures)).await,
+            false => call.respond_offloaded(move || query.answer(&leaders, &failures)).await,
         }
     }
 }
@@ -189,7 +190,11 @@ impl Query {
         names.into_iter().map(Arc::from).collect()
     }
 
-    fn answer(&self, image: &Image, failures: &BTreeMap<Arc<str>, ErrorCode>) -> MetadataResponse {
+    fn answer(
+        &self,
+        leaders: &Leadership,
+        failures: &BTreeMap<Arc<str>, ErrorCode>,
+    ) -> MetadataResponse {
         let broker = MetadataResponseBroker {
             node_id: self.config.node_id,
             host: Str::from(self.advertised.host.clone()),
@@ -201,7 +206,7 @@ impl Query {
             brokers: vec![broker],
             cluster_id: Some(self.cluster_id.clone()),
             controller_id: self.config.node_id,
-            topics: self.topics(image, failures),
+            topics: self.topics(leaders, failures),
             cluster_authorized_operations: authorized_operations::of(
                 include,
                 authorized_operations::CLUSTER,
@@ -212,35 +217,37 @@ impl Query {
 
     fn topics(
         &self,
-        image: &Image,
+        leaders: &Leadership,
         failures: &BTreeMap<Arc<str>, ErrorCode>,
     ) -> Vec<MetadataResponseTopic> {
         match self.selection() {
-            TopicSelection::All => image.topics().map(|topic| self.known(topic)).collect(),
+            TopicSelection::All => {
+                leaders.image.topics().map(|topic| self.known(leaders, topic)).collect()
+            }
             TopicSelection::Named(names) => {
-                names.into_iter().map(|name| self.named(image, name, failures)).collect()
+                names.into_iter().map(|name| self.named(leaders, name, failures)).collect()
             }
             TopicSelection::Identified(ids) => {
-                ids.into_iter().map(|id| self.identified(image, id)).collect()
+                ids.into_iter().map(|id| self.identified(leaders, id)).collect()
             }
         }
     }
 
-    fn identified(&self, image: &Image, id: TopicId) -> MetadataResponseTopic {
-        match image.topic_by_id(id) {
-            Some(topic) => self.known(topic),
+    fn identified(&self, leaders: &Leadership, id: TopicId) -> MetadataResponseTopic {
+        match leaders.image.topic_by_id(id) {
+            Some(topic) => self.known(leaders, topic),
             None => unknown(ErrorCode::UnknownTopicId, None, Uuid(id.0)),
         }
     }
 
     fn named(
         &self,
-        image: &Image,
+        leaders: &Leadership,
         name: &Str,
         failures: &BTreeMap<Arc<str>, ErrorCode>,
     ) -> MetadataResponseTopic {
-        if let Some(topic) = image.topic(name) {
-            return self.known(topic);
+        if let Some(topic) = leaders.image.topic(name) {
+            return self.known(leaders, topic);
         }
         let error = match failures.get(&name[..]) {
             Some(error) => *error,
@@ -250,15 +257,21 @@ impl Query {
         unknown(error, Some(name.clone()), Uuid::ZERO)
     }
 
-    fn known(&self, topic: &Topic) -> MetadataResponseTopic {
+    fn known(&self, leaders: &Leadership, topic: &Topic) -> MetadataResponseTopic {
         let broker = self.config.node_id;
-        let partitions = (0..topic.partitions).map(|index| MetadataResponsePartition {
-            partition_index: index as i32,
-            leader_id: broker,
-            leader_epoch: topic.epochs(PartitionIndex(index)).leader.0,
-            replica_nodes: vec![broker],
-            isr_nodes: vec![broker],
-            ..MetadataResponsePartition::default()
+        let partitions = (0..topic.partitions).map(|index| {
+            let (leader_id, offline_replicas) = leaders.of_partition(topic, index);
+            let error_code =
+                if leader_id < 0 { ErrorCode::LeaderNotAvailable } else { ErrorCode::None };
+            MetadataResponsePartition {
+                error_code,
+                partition_index: index as i32,
+                leader_id,
+                leader_epoch: topic.epochs(PartitionIndex(index)).leader.0,
+                replica_nodes: vec![broker],
+                isr_nodes: vec![broker],
+                offline_replicas,
+            }
         });
         let include = self.request.include_topic_authorized_operations;
         MetadataResponseTopic {
