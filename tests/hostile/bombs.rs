@@ -29,7 +29,9 @@ fn explode(site: &Site, codec: Codec, bytes: usize) -> Outcome {
     let zeros = vec![0; bytes];
     batch.append(NewRecord { value: Some(&zeros), key: Some(b"k"), ..NewRecord::default() });
     drop(zeros);
-    throw(site, codec.name(), &batch.build()?)
+    // A megabyte of the other two cannot expand beyond the caps.
+    let is_refused = matches!(codec, Codec::Gzip | Codec::Zstd);
+    throw(site, codec.name(), &batch.build()?, is_refused)
 }
 
 /// A frame of zstd that asks for a window of 2 GiB, and has one block of 128 KiB, all zeros.
@@ -43,10 +45,10 @@ fn zstd_window(site: &Site) -> Outcome {
     batch[8..12].copy_from_slice(&((61 - 12 + frame.len()) as i32).to_be_bytes());
     let crc = crc32c::crc32c(&batch[21..]);
     batch[17..21].copy_from_slice(&crc.to_be_bytes());
-    throw(site, "zstd-window", &batch.into())
+    throw(site, "zstd-window", &batch.into(), true)
 }
 
-fn throw(site: &Site, name: &str, bomb: &Bytes) -> Outcome {
+fn throw(site: &Site, name: &str, bomb: &Bytes, is_refused: bool) -> Outcome {
     let (_, topic) = site.topic(&format!("hostile-bomb-{name}"), &[])?;
     let clients = (0..ATTACKERS).map(|_| site.connect(PATIENCE)).collect::<Result<Vec<_>, _>>()?;
     let answers = scope(|scope| {
@@ -58,7 +60,12 @@ fn throw(site: &Site, name: &str, bomb: &Bytes) -> Outcome {
     for answer in answers {
         told.push(answer.map_err(|_| NotPassed::Failed("an attacker panicked".into()))??);
     }
-    Ok(format!("{} KiB: {}", bomb.len() >> 10, told.join(", ")))
+    let outcome = format!("{} KiB: {}", bomb.len() >> 10, told.join(", "));
+    let expected = if is_refused { "INVALID_RECORD" } else { "accepted" };
+    match told.iter().all(|answer| answer.starts_with(expected)) {
+        true => Ok(outcome),
+        false => Err(NotPassed::Failed(outcome)),
+    }
 }
 
 /// What the broker says to it.

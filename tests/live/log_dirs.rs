@@ -26,12 +26,16 @@ pub struct Held {
 /// What the directory at `path` has of a topic.
 ///
 /// # Errors
-/// No response, or the directory is not in it.
+/// No response, or the directory is not in it, or is online without its sizes.
 pub fn held(client: &mut Client, path: &str, topic: &str) -> Result<Held, CallError> {
     let request = DescribeLogDirsRequest { topics: None, include_retention: false };
     let response = client.call(DESCRIBE_LOG_DIRS, &request)?;
     let found = response.results.iter().find(|result| &*result.log_dir == path);
     let found = found.ok_or(CallError::Missing)?;
+    let has_sizes = (1..=found.total_bytes).contains(&found.usable_bytes);
+    if found.error_code == ErrorCode::None && !has_sizes {
+        return Err(CallError::Missing);
+    }
     let mut held = Held { error: found.error_code, ..Held::default() };
     let topics = found.topics.iter().filter(|one| &*one.name == topic);
     for log in topics.flat_map(|one| &one.partitions) {

@@ -93,6 +93,8 @@ class Broker:
 
     def kill(self):
         """Ends at once; what it has handed to the kernel stays."""
+        if (status := self.process.poll()) is not None:
+            raise AssertionError(f"{self.name} has ended by itself, with status {status}")
         self.process.kill()
         self.process.wait()
         # With io_uring each shard's socket listens for some milliseconds more. One that closes
@@ -118,7 +120,9 @@ def logged(log, since=0):
 
 def last_lines(log):
     """For who sees nothing but the suite's output."""
-    return "\n".join([f"{log} ends:", *logged(log).splitlines()[-8:]])
+    lines = logged(log).splitlines()
+    errors = [line for line in lines[:-6] if "ERROR" in line or "panicked" in line]
+    return "\n".join([f"{log} ends:", *errors[-3:], *lines[-6:]])
 
 
 def free_port():

@@ -7,7 +7,7 @@ import re
 import time
 
 from protocol import Record
-from report import expect
+from report import eventually, expect
 from tools import DUMP_LOG, checked
 
 MIB = 1 << 20
@@ -123,6 +123,19 @@ def flat(broker, helper, prefix):
     print(say, flush=True)
     if last > 1.5 * warm or last > written / 2:
         raise AssertionError(say)
+    for topic, configs in zip(topics, POLICIES.values()):
+        # Whole segments go, and the active one is not compacted.
+        most = int(configs.get("retention_bytes", 0)) + int(configs.get("segment_bytes", MIB)) + MIB
+        most = 0 if "retention_ms" in configs else most
+        eventually(lambda: max(kept(helper, topic, configs), most), most,
+                   f"bytes that {topic} keeps", PATIENCE_S)
+
+
+def kept(helper, topic, configs):
+    """Bytes of the values that a topic has."""
+    if configs.get("cleanup_policy") == "compact":
+        return len(read(helper, topic)) * VALUE_BYTES
+    return (helper.offset(topic, "latest") - helper.offset(topic, "earliest")) * VALUE_BYTES
 
 
 def stored(directory):
@@ -130,7 +143,7 @@ def stored(directory):
     found = 0
     for folder, _, names in os.walk(directory):
         for name in names:
-            if name.endswith((".log", ".deleted", ".cleaned", ".swap")):
+            if name.endswith((".log", ".deleted", ".cleaned", ".swap")) or folder.endswith("removed"):
                 try:
                     found += os.stat(os.path.join(folder, name)).st_size
                 except FileNotFoundError:

@@ -139,6 +139,9 @@ fn what_is_produced_is_consumed_with_every_codec() {
         assert_eq!(printed(consumed), lines, "{codec}");
         first += 2000;
     }
+    let held = json(broker.ask(&["topic", "retention", "t", "-o", "json"]));
+    let expires = held["partitions"][0]["oldest_segment"]["expires_in_ms"].as_u64();
+    assert_eq!(expires.map(|ms| ms.div_ceil(3_600_000)), Some(7 * 24), "{held}");
     for (before, left) in [("5", "5"), ("end", "10000")] {
         let deleted = broker.ask(&["topic", "delete-records", "t", "--before", before]);
         assert_eq!(printed(deleted), format!("partition  earliest\n0          {left}\n"));

@@ -7,6 +7,7 @@ use corelog_wire::messages::add_offsets_to_txn::AddOffsetsToTxnRequest;
 use corelog_wire::messages::add_partitions_to_txn::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
 };
+use corelog_wire::messages::api_versions::ApiVersionsRequest;
 use corelog_wire::messages::end_txn::EndTxnRequest;
 use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
 use corelog_wire::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
@@ -226,4 +227,14 @@ fn a_timeout_is_positive_and_at_most_what_the_broker_allows() {
             }
         }
     }
+}
+
+/// Without it clients take the older protocol, and say nothing.
+#[test]
+fn the_second_version_of_transactions_is_finalized() {
+    let (client_software_name, client_software_version) = ("test".into(), "1".into());
+    let request = ApiVersionsRequest { client_software_name, client_software_version };
+    let features = Producer::start().connection.call(3, &request).finalized_features;
+    let found = features.iter().find(|feature| &*feature.name == "transaction.version");
+    assert_eq!(found.map(|feature| feature.max_version_level), Some(2));
 }
