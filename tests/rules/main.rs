@@ -38,7 +38,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     (
         "server/broker",
         &["corelog-core", "corelog-drive", "corelog-wire"],
-        &["glommio", "io-uring", "corelog-os", "tokio"],
+        &["glommio", "io-uring", "corelog-os"],
     ),
     (
         "bench",
@@ -46,7 +46,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
         &["corelog-drive", "glommio", "tokio", "async-nats", "rabbitmq-stream-client"],
     ),
     ("bench/measure", &[], &["clap", "glommio", "tokio"]),
-    // Tokio is here for the clients of other brokers, and nowhere else.
+    // Tokio is here for the clients of other brokers.
     ("bench/streams", &["corelog-measure"], &["glommio"]),
     (
         "tests",
@@ -82,6 +82,8 @@ const BANNED: &[(&str, &[&str])] = &[
     ("engine/drive/src", &["ErrorCode", "corelog_wire"]),
     ("server/wire/src", &["corelog_core", "corelog_drive", "std::net", "std::fs", "await"]),
     ("server/broker/src", &["corelog_os", "glommio", "io_uring"]),
+    // Tokio is for the control thread, and never runs on a shard.
+    ("server/broker/src/requests", &["tokio", "axum", "hyper"]),
     ("", &["todo!", "unimplemented!", "dbg!"]),
 ];
 
@@ -133,6 +135,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "engine/drive/src/",
         &[
             "run",
+            "peek",
             "shard",
             "connection",
             "threads",

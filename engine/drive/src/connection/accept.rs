@@ -121,6 +121,7 @@ impl<S: Service> Acceptor<S> {
         let mut tasks: Vec<_> =
             self.listeners.iter().map(accept).map(|task| self.tasks.spawn(task)).collect();
         tasks.push(self.tasks.spawn(self.connections.clone().close_silent()));
+        tasks.push(self.tasks.spawn(self.service.background()));
         tasks
     }
 

@@ -22,6 +22,12 @@ pub trait Service: 'static {
 
     /// The core has something to tell the operator.
     fn notice(&self, notice: &Notice);
+
+    /// A task of no connection, which runs from the shard's start until its end at most. It must
+    /// submit nothing once a [stop is requested](crate::Stop::is_requested).
+    fn background(&self) -> Pin<Box<dyn Future<Output = ()>>> {
+        Box::pin(async {})
+    }
 }
 
 /// One for each connection.

@@ -79,6 +79,11 @@ impl Budget {
         Charge { budget: self.clone(), limit: self.limit_for(size), bytes: 0, exempt: false }
     }
 
+    /// Bytes that are charged, and the limit.
+    pub(crate) fn usage(&self) -> (u64, u64) {
+        (self.used.load(Ordering::Relaxed), self.limit)
+    }
+
     /// The limit for a charge of `size` bytes.
     fn limit_for(&self, size: u64) -> u64 {
         let reserved = if size > LARGE { self.limit / SMALL_SHARE } else { 0 };

@@ -100,7 +100,6 @@ impl StallDetector {
     }
 
     /// Steps that took too long.
-    #[cfg(test)]
     pub(crate) fn stalls(&self) -> u64 {
         self.stalls.get()
     }

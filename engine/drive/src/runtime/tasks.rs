@@ -114,6 +114,11 @@ impl Tasks {
         self.stall_detector.now().0.saturating_sub(self.slice_start.get().0) >= SLICE_US
     }
 
+    /// Steps of the shard that took too long.
+    pub(crate) fn stalls(&self) -> u64 {
+        self.stall_detector.stalls()
+    }
+
     /// Says what the running task does, for the log if it takes too long.
     pub(crate) fn set_label(&self, label: &'static str) {
         self.stall_detector.set_label(label);

@@ -7,17 +7,19 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use corelog_core::id::{DirectoryIndex, Now, ShardId, Ticket};
+use corelog_core::id::{DirectoryIndex, Instant, Now, ShardId, Ticket};
 use corelog_core::io::event::Event;
 use corelog_core::io::message::Pressure;
 use corelog_core::io::request::{Reply, Request};
 use corelog_core::log::Piece;
 use corelog_core::metadata::Image;
+use corelog_os::process::thread_cpu_time;
 use futures_lite::future;
 
 use crate::memory::budget::Charge;
 use crate::memory::response_memory::response_memory;
 use crate::shard::state::ShardState;
+use crate::shard::usage::{MemoryUsage, Usage};
 use crate::storage::identity::{Identity, random};
 
 /// Submits requests to a shard's core. Cheap to clone; stays on the shard's thread.
@@ -61,10 +63,38 @@ impl ShardHandle {
         self.0.clock.now()
     }
 
+    /// The monotonic clock alone: microseconds since the run began.
+    #[must_use]
+    pub fn instant(&self) -> Instant {
+        self.0.clock.instant()
+    }
+
+    /// What the shard uses of the machine.
+    #[must_use]
+    pub fn usage(&self) -> Usage {
+        let all = &self.0.budgets;
+        let classes = [("frames", &all.frames), ("work", &all.work), ("fetches", &all.records)];
+        Usage {
+            cpu_time: thread_cpu_time(),
+            stalls: self.0.tasks.stalls(),
+            holds_back_appends: self.0.pressure.get() == Pressure::Full,
+            memory: classes.map(|(class, budget)| {
+                let (used, limit) = budget.usage();
+                MemoryUsage { class, used, limit }
+            }),
+        }
+    }
+
     /// The metadata as this shard knows it.
     #[must_use]
     pub fn image(&self) -> Arc<Image> {
         self.0.image.borrow().clone()
+    }
+
+    /// The version of that image, without touching a count that all shards share.
+    #[must_use]
+    pub fn image_version(&self) -> u64 {
+        self.0.image.borrow().version()
     }
 
     /// Facts about the directory and the run.

@@ -8,3 +8,4 @@ pub(crate) mod shutdown;
 pub(crate) mod start;
 pub(crate) mod state;
 pub(crate) mod stop;
+pub(crate) mod usage;

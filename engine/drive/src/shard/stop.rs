@@ -52,6 +52,12 @@ impl Stop {
         self.wake_shards();
     }
 
+    /// Whether the run was asked to end.
+    #[must_use]
+    pub fn is_requested(&self) -> bool {
+        self.urgency() != Urgency::None
+    }
+
     pub(crate) fn urgency(&self) -> Urgency {
         match self.0.urgency.load(Ordering::SeqCst) {
             0 => Urgency::None,

@@ -1,0 +1,27 @@
+//! What a shard uses of the machine, for metrics.
+
+use std::time::Duration;
+
+/// A shard at one moment.
+#[derive(Clone, Copy, Debug)]
+pub struct Usage {
+    /// Processor time of its thread since the start.
+    pub cpu_time: Duration,
+    /// Steps that took too long.
+    pub stalls: u64,
+    /// Whether producers have to wait for the disk.
+    pub holds_back_appends: bool,
+    /// The classes of memory that connections hold.
+    pub memory: [MemoryUsage; 3],
+}
+
+/// A class of memory.
+#[derive(Clone, Copy, Debug)]
+pub struct MemoryUsage {
+    /// Its name.
+    pub class: &'static str,
+    /// Bytes that are charged.
+    pub used: u64,
+    /// Bytes of its budget.
+    pub limit: u64,
+}
