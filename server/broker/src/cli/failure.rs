@@ -74,6 +74,8 @@ pub(super) enum Failure {
     BadBatch { partition: i32, offset: i64, why: String },
     #[error("a record batch cannot be made: {0}")]
     Batch(#[from] corelog_core::record::builder::BatchTooLarge),
+    #[error("{url}: {why}; does the broker run, and is --http its http.listener?")]
+    Http { url: String, why: String },
     #[error("standard input cannot be read: {0}")]
     Input(io::Error),
     #[error("standard output cannot be written: {0}")]

@@ -11,14 +11,19 @@ mod client;
 mod client_error;
 mod clock;
 mod failure;
+mod http_client;
 mod output;
 mod place;
+mod rates;
 mod separator;
 mod unread;
 
 mod consume;
+mod generate;
 mod group;
 mod produce;
+mod status;
+mod top;
 mod topic;
 mod transaction;
 
@@ -40,6 +45,13 @@ struct Cli {
 enum Command {
     /// Run the broker.
     Start(start::StartArguments),
+    /// Show how a broker is, and what to do; exit code 10 if it is unhealthy.
+    Status(http_client::WatchArguments),
+    /// Show a broker's busiest clients, topics and cores.
+    Top(top::TopArguments),
+    /// Print a dashboard or alert rules.
+    #[command(subcommand)]
+    Generate(generate::GenerateCommand),
     /// Show what can be set, and check settings.
     #[command(subcommand)]
     Config(config::ConfigCommand),
@@ -63,6 +75,9 @@ enum Command {
 pub(crate) fn run() -> ExitCode {
     let done = match Cli::parse().command {
         Command::Start(arguments) => return start::run(arguments),
+        Command::Status(arguments) => return status::run(&arguments).unwrap_or_else(report),
+        Command::Top(arguments) => top::run(&arguments),
+        Command::Generate(command) => generate::run(&command),
         Command::Config(command) => return config::run(command),
         Command::Topic(command) => topic::run(command),
         Command::Group(command) => group::run(command),

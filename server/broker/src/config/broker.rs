@@ -1,6 +1,7 @@
 //! The parsed settings of the broker, with sizes in bytes and times in milliseconds.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use corelog_core::group::GroupSettings;
@@ -64,6 +65,10 @@ pub(crate) struct Config {
     pub transactions: Transactions,
     /// The log level.
     pub log_level: LogLevel,
+    /// Where metrics and health are served, if at all.
+    pub http_listener: Option<SocketAddr>,
+    /// Series of one metric, at most.
+    pub max_series: usize,
     /// The level of Kafka's `metadata.version` feature.
     pub metadata_version: i16,
     /// Record every core's events to files that begin with this path.
@@ -235,6 +240,8 @@ impl Config {
             groups: groups(s),
             transactions: transactions(s),
             log_level: log_level(s.text("log.level")),
+            http_listener: s.text("http.listener").parse().ok(),
+            max_series: s.count32("metrics.series.max") as usize,
             metadata_version: i16::try_from(s.number("feature.metadata.version")).unwrap_or(0),
             record_path: s.optional_text("record.path").map(PathBuf::from),
             settings,

@@ -10,6 +10,9 @@ use super::topic_settings::TOPIC;
 const ONE_REPLICA: Effect = Effect::Partly("a partition has one replica, more are refused");
 const LEVEL_30: Effect = Effect::Later("it is always 30");
 
+/// On the port that the JMX exporter usually has beside Kafka.
+pub(crate) const DEFAULT_HTTP_LISTENER: &str = "127.0.0.1:9404";
+
 /// Everything that the broker may set.
 pub(super) const BROKER: &[SettingGroup] = &[
     SettingGroup { title: "Identity and network", rows: NETWORK },
@@ -391,6 +394,14 @@ const OPERATION: &[Setting] = &[
     row("log.level", Kind::Choice(&["error", "warn", "info", "debug", "trace"]))
         .default("info")
         .doc("How much the broker says about itself."),
+    row("http.listener", Kind::Text(Form::AddressOrOff)).default(DEFAULT_HTTP_LISTENER).doc(
+        "Where metrics and health are served (`docs/metrics.md`). If the address is taken, that is \
+         an error if it was set, and a warning if it is the default.",
+    ),
+    row("metrics.series.max", int(0, 100_000).of(Unit::Count)).default("1000").doc(
+        "How many topics, partitions, groups and partitions of groups have series in `/metrics`, \
+         of each kind: the largest, and those that lag most.",
+    ),
     row("feature.metadata.version", int(7, 30).of(Unit::Count)).default("30").effect(LEVEL_30).doc(
         "The level of Kafka's `metadata.version` feature that clients are told; 30 is Kafka 4.3.",
     ),

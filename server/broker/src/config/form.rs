@@ -1,6 +1,7 @@
 //! Checks and parses the text of settings that have a certain form.
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::path::{self, PathBuf};
 
 use corelog_core::id::TopicId;
@@ -29,6 +30,7 @@ impl Form {
             Form::Any | Form::OneOf(_) => true,
             Form::ThrottledReplica => text.is_empty() || text == "*" || is_replica(text),
             Form::Listener => return listener(text).ok_or(Invalid::Malformed(self.expected())),
+            Form::AddressOrOff => text == "off" || text.parse::<SocketAddr>().is_ok(),
             Form::ProtocolMap => text.split(',').all(is_mapping),
             Form::Cores => cores(text).is_some(),
             Form::Path => !text.contains(',') && !text.contains('\0'),
@@ -52,6 +54,7 @@ impl Form {
             Form::OneOf(_) => "one of the words",
             Form::ThrottledReplica => "partition:broker, or `*` alone",
             Form::Listener => "NAME://host:port, or host:port",
+            Form::AddressOrOff => "an IP address and a port, such as 0.0.0.0:9404, or off",
             Form::ProtocolMap => "NAME:PROTOCOL,NAME:PROTOCOL,...",
             Form::Cores => "\"all\", or numbers and ranges such as 0,1,4-7",
             Form::Path => "one path, without commas",

@@ -14,6 +14,7 @@
 pub(crate) mod setting;
 
 mod broker_settings;
+pub(crate) use broker_settings::DEFAULT_HTTP_LISTENER;
 mod group_settings;
 pub(crate) mod table;
 mod topic_settings;

@@ -114,6 +114,8 @@ pub(crate) enum Form {
     ThrottledReplica,
     /// `NAME://host:port` or `host:port`.
     Listener,
+    /// An IP address with a port, or `off`.
+    AddressOrOff,
     /// `NAME:PROTOCOL`, comma-separated.
     ProtocolMap,
     /// `all`, or numbers and ranges: `0,1,4-7`.

@@ -1,7 +1,7 @@
 //! The broker as a process: start, output, signals, exit code.
 //!
 //! ```text
-//! settings (checked) -> logging -> signals -> corelog_drive::run -> exit code
+//! settings (checked) -> logging -> signals -> HTTP -> corelog_drive::run -> exit code
 //! ```
 //!
 //! One line goes to standard output, when the broker is ready; everything else is a log line on
@@ -12,6 +12,7 @@
 mod start;
 pub(crate) use start::{MISCONFIGURED, start};
 
+mod control;
 mod directories;
 mod ready;
 mod run_settings;

@@ -8,9 +8,10 @@ use corelog_drive::{Ready, RunError, Settings, Stop};
 
 use super::ready::ReadyLine;
 use super::refusal::Refusal;
-use super::{directories, logging, panic_hook, remedy, run_settings, signals};
+use super::{control, directories, logging, panic_hook, remedy, run_settings, signals};
 use crate::config::load::Loaded;
 use crate::config::notice::Notice;
+use crate::metrics::monitor::Monitor;
 use crate::requests;
 
 /// Wrong flags or settings.
@@ -40,7 +41,12 @@ pub(crate) fn start(loaded: Loaded) -> ExitCode {
             return refuse(&[refusal], FAILED);
         }
     };
-    let ended = run(settings, stop, requests::service(Arc::new(config), super::notice::log));
+    let monitor = Monitor::new(stop.clone());
+    if let Err(refusal) = control::start(&config, monitor.clone()) {
+        return refuse(&[refusal], FAILED);
+    }
+    let service = requests::service(Arc::new(config), monitor.clone(), super::notice::log);
+    let ended = run(settings, stop, &monitor, service);
     match ended {
         Err(error) => refuse(&remedy::of_run(&error), FAILED),
         Ok(()) if received.at_once() => ExitCode::from(signals::NOT_GRACEFUL),
@@ -54,10 +60,12 @@ pub(crate) fn start(loaded: Loaded) -> ExitCode {
 fn run<S: corelog_drive::Service>(
     settings: Settings,
     stop: Stop,
+    monitor: &Monitor,
     service: impl Fn(corelog_drive::ShardHandle) -> S + Clone + Send + 'static,
 ) -> Result<(), RunError> {
     let seen = settings.clone();
     let ready = |ready: &Ready| {
+        monitor.set_ready(ready);
         log_recovery(ready);
         directories::log(ready, &seen);
         let line = ReadyLine { ready, cores: &seen.cores };
@@ -192,12 +200,14 @@ mod tests {
         let config = loaded.expect("a configuration").config;
         panic_hook::install(logging::start(config.log_level).lines());
         let settings = run_settings::of(&config).expect("a machine for it");
-        let service = requests::service(Arc::new(config), crate::daemon::notice::log);
+        let monitor = Monitor::new(Stop::new());
+        let service =
+            requests::service(Arc::new(config), monitor.clone(), crate::daemon::notice::log);
         let broken = move |shard: ShardHandle| {
             drop(shard.submit(Request::Produce(vec![backwards()])));
             service(shard)
         };
-        run(settings, Stop::new(), broken).expect("it goes on");
+        run(settings, Stop::new(), &monitor, broken).expect("it goes on");
     }
 
     fn backwards() -> Append {

@@ -36,6 +36,7 @@ impl UndecodedRequest {
         let UndecodedRequest { broker, client, header, body } = self;
         broker.shard.label_task(R::API.name());
         let client_id = client.id(&header.client_id);
+        let meter = client.meter.begin(R::API, &client_id);
         let decoder = Decoder {
             version: header.version,
             client_id: header.client_id,
@@ -47,7 +48,7 @@ impl UndecodedRequest {
         let (request, charge) = admit(&broker, decoder).await?;
         let RequestHeader { version, correlation_id, .. } = header;
         let header = ResponseHeader { version, correlation_id };
-        Ok((request, Call { broker, client, client_id, header, charge, grown: 0 }))
+        Ok((request, Call { broker, client, client_id, header, charge, grown: 0, meter }))
     }
 }
 

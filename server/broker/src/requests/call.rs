@@ -6,6 +6,7 @@ use std::sync::Arc;
 use corelog_drive::{Answer, Charge, Close};
 use corelog_wire::api::Response;
 
+use crate::metrics::shard::RequestMeter;
 use crate::requests::broker::Broker;
 use crate::requests::client::Client;
 use crate::requests::response::ResponseHeader;
@@ -25,6 +26,7 @@ pub(crate) struct Call {
     pub(crate) charge: Charge,
     /// The part of it that was added while the response was made.
     pub(crate) grown: u64,
+    pub(crate) meter: RequestMeter,
 }
 
 impl Call {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use crate::config::broker::Config;
 use crate::config::listener::Address;
+use crate::metrics::shard::ConnectionMeter;
 
 /// Who the client is, and the address that it is to connect to.
 pub(crate) struct Client {
@@ -13,6 +14,7 @@ pub(crate) struct Client {
     pub(crate) advertised: Address,
     /// The client's address as Java prints it (`/127.0.0.1`), for descriptions of groups.
     pub(crate) host: Arc<str>,
+    pub(crate) meter: ConnectionMeter,
     /// The `client.id` of its last request.
     id: RefCell<Arc<str>>,
     /// Name and version of its library, from ApiVersions (KIP-511); empty until then.
@@ -20,10 +22,16 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    pub(crate) fn new(config: &Config, peer: SocketAddr, local: SocketAddr) -> Client {
+    pub(crate) fn new(
+        config: &Config,
+        peer: SocketAddr,
+        local: SocketAddr,
+        meter: ConnectionMeter,
+    ) -> Client {
         Client {
             advertised: advertised(config, local),
             host: format!("/{}", peer.ip()).into(),
+            meter,
             id: RefCell::default(),
             software: RefCell::default(),
         }

@@ -38,13 +38,16 @@ use std::sync::Arc;
 use corelog_drive::ShardHandle;
 
 use crate::config::broker::Config;
+use crate::metrics::monitor::Monitor;
 
+pub(crate) use groups::OFFSETS_TOPIC;
 pub(crate) use session::{BrokerService, LogNotice};
 
 /// Makes the broker of each shard. Notices of the core are logged by `log`.
 pub(crate) fn service(
     config: Arc<Config>,
+    monitor: Arc<Monitor>,
     log: LogNotice,
 ) -> impl Fn(ShardHandle) -> BrokerService + Clone + Send + 'static {
-    move |shard| BrokerService::new(config.clone(), shard, log)
+    move |shard| BrokerService::new(config.clone(), shard, monitor.clone(), log)
 }

@@ -1,6 +1,7 @@
 //! Takes the requests of a connection from their frames to the handlers of their APIs.
 
 use std::future::Future;
+use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -15,6 +16,8 @@ use corelog_wire::match_api;
 use corelog_wire::reader::Reader;
 
 use crate::config::broker::Config;
+use crate::metrics::monitor::Monitor;
+use crate::metrics::shard::{ConnectionMeter, ShardCounters, answer_questions};
 use crate::requests::admission::UndecodedRequest;
 use crate::requests::api::{Dispatch, api_versions};
 use crate::requests::broker::Broker;
@@ -29,17 +32,25 @@ pub(crate) type LogNotice = fn(&ShardHandle, &Notice);
 /// One shard's broker.
 pub(crate) struct BrokerService {
     broker: Rc<Broker>,
+    counters: Rc<ShardCounters>,
+    monitor: Arc<Monitor>,
     log: LogNotice,
 }
 
 impl BrokerService {
-    pub(crate) fn new(config: Arc<Config>, shard: ShardHandle, log: LogNotice) -> BrokerService {
+    pub(crate) fn new(
+        config: Arc<Config>,
+        shard: ShardHandle,
+        monitor: Arc<Monitor>,
+        log: LogNotice,
+    ) -> BrokerService {
+        let counters = ShardCounters::new(shard.clone());
         let topics = TopicCache::new(config.clone());
         let producer_ids = ProducerIdBlock::new(ProducerId(0), ProducerId(0)).into();
         let limits = fetch_context::session_limits(&config, shard.shards());
         let fetch_sessions = SessionCache::new(limits, shard.shard(), shard.shards()).into();
         let broker = Broker { config, shard, topics, producer_ids, fetch_sessions };
-        BrokerService { broker: Rc::new(broker), log }
+        BrokerService { broker: Rc::new(broker), counters, monitor, log }
     }
 }
 
@@ -47,12 +58,18 @@ impl Service for BrokerService {
     type Session = ClientConnection;
 
     fn connect(&self, context: &ConnectionContext) -> ClientConnection {
-        let client = Rc::new(Client::new(&self.broker.config, context.peer, context.local));
+        let meter = ConnectionMeter::new(&self.counters);
+        let client = Rc::new(Client::new(&self.broker.config, context.peer, context.local, meter));
         ClientConnection { broker: self.broker.clone(), client }
     }
 
     fn notice(&self, notice: &Notice) {
+        self.counters.notice(notice);
         (self.log)(&self.broker.shard, notice);
+    }
+
+    fn background(&self) -> Pin<Box<dyn Future<Output = ()>>> {
+        Box::pin(answer_questions(&self.monitor, self.counters.clone()))
     }
 }
 

@@ -113,6 +113,14 @@ impl BrokerProcess {
         &self.address
     }
 
+    /// Waits for a log line with these words; the rest of it. The log up to there is gone then.
+    pub(crate) fn logged_after(&mut self, words: &str) -> String {
+        // Byte by byte, so that later lines stay in the pipe.
+        let log = BufReader::with_capacity(1, self.child.stderr.as_mut().expect("piped"));
+        let mut lines = log.lines().map_while(Result::ok);
+        lines.find_map(|line| Some(line.split_once(words)?.1.to_owned())).expect(words)
+    }
+
     /// A client command against this broker.
     pub(crate) fn ask(&self, arguments: &[&str]) -> Output {
         self.feed(arguments, b"")

@@ -7,6 +7,7 @@ mod configs;
 mod fetch_sessions;
 mod groups;
 mod member;
+mod monitoring;
 mod requests;
 mod transaction_errors;
 mod transaction_requests;

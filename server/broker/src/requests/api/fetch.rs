@@ -67,7 +67,7 @@ impl Handler for FetchRequest {
             shard.records_released().await;
         };
         let aborted = results.iter().flatten().map(|fetched| fetched.aborted.len()).sum::<usize>();
-        let mut records = draft.fill(shard, results, call.header.version, &leader).await;
+        let mut records = draft.fill(&call, &fetch.parts, results, &leader).await;
         context.end(&call, &mut draft.response).await;
         let (header, is_quick, charge) =
             (call.header, call.is_quick() && aborted < ONE_STEP, call.charge);
@@ -160,7 +160,10 @@ async fn draft(call: &Call, request: &FetchRequest) -> (FetchDraft, Vec<FetchPar
                     parts.push(part(found, partition));
                     partitions.push(failed(partition.partition, ErrorCode::None));
                 }
-                Err(error) => partitions.push(failed(partition.partition, error)),
+                Err(error) => {
+                    call.meter.failed(topic.as_ref().ok().map(|topic| topic.id), error);
+                    partitions.push(failed(partition.partition, error));
+                }
             }
         }
         draft.response.responses.push(FetchableTopicResponse {
@@ -211,13 +214,14 @@ impl FetchDraft {
     /// Adds the engine's results. Returns the records, for which the response has holes.
     async fn fill(
         &mut self,
-        shard: &ShardHandle,
+        call: &Call,
+        parts: &[FetchPart],
         results: Vec<Result<Fetched, ReadError>>,
-        version: i16,
         leader: &Leader,
     ) -> Vec<Vec<Piece>> {
+        let (shard, version) = (&call.broker.shard, call.header.version);
         let mut bodies = Vec::new();
-        for ((topic, partition), result) in self.places.iter().zip(results) {
+        for (((topic, partition), part), result) in self.places.iter().zip(parts).zip(results) {
             shard.yield_if_needed().await;
             let topic = &mut self.response.responses[*topic];
             let by_id = !topic.topic_id.is_zero();
@@ -237,6 +241,7 @@ impl FetchDraft {
                     }
                     let (id, len) = (bodies.len() as u32, fetched.len() as u32);
                     data.records = Some(Records::Hole { id, len });
+                    call.meter.fetched(part.partition.topic, len.into());
                     bodies.push(fetched.pieces);
                 }
                 Err(error) => {
@@ -248,6 +253,7 @@ impl FetchDraft {
                         }
                         code => code,
                     };
+                    call.meter.failed(Some(part.partition.topic), data.error_code);
                     if error == ReadError::FencedEpoch && version >= 16 {
                         data.current_leader = leader.of(topic.topic_id, data.partition_index);
                         self.response.node_endpoints = vec![leader.endpoint.clone()];

@@ -15,6 +15,7 @@ use corelog_wire::messages::produce::{
 };
 use corelog_wire::text::Str;
 
+use crate::metrics::shard::Batch;
 use crate::requests::admission::UndecodedRequest;
 use crate::requests::api::Dispatch;
 use crate::requests::call::Call;
@@ -54,7 +55,7 @@ struct RefusedBatch {
 struct ProduceDraft {
     response: ProduceResponse,
     /// For each append, the indexes of its topic and partition in the response.
-    places: Vec<(usize, usize)>,
+    places: Vec<(usize, usize, Batch)>,
     /// Rejected records that are listed.
     rejections: usize,
 }
@@ -71,7 +72,7 @@ impl Dispatch for ProduceRequest {
         let id = request.transactional_id.as_deref();
         let refused = transactional_appends::decide(&call, id, &mut appends).await;
         if !refused.is_empty() {
-            draft.leave_out(refused);
+            draft.leave_out(&call, refused);
         }
         if appends.is_empty() {
             return Ok(Box::pin(respond(call, draft.response, acks)));
@@ -134,10 +135,15 @@ async fn draft(
             let mut answer = unanswered(partition.index);
             match append {
                 Ok(append) => {
-                    draft.places.push((draft.response.responses.len(), partitions.len()));
+                    let batch = Batch::of(&append);
+                    draft.places.push((draft.response.responses.len(), partitions.len(), batch));
                     appends.push(append);
                 }
-                Err(refused) => draft.refuse(refused, &mut answer),
+                Err(refused) => {
+                    let topic = topic.as_ref().ok().map(|known| known.topic.id);
+                    call.meter.failed(topic, refused.error.code);
+                    draft.refuse(refused, &mut answer);
+                }
             }
             partitions.push(answer);
         }
@@ -229,10 +235,11 @@ impl ProduceDraft {
     }
 
     /// Answers appends that are refused after all; their places are ascending.
-    fn leave_out(&mut self, refused: Vec<(usize, ApiError)>) {
+    fn leave_out(&mut self, call: &Call, refused: Vec<(usize, ApiError)>) {
         let mut left_out = Vec::with_capacity(refused.len());
         for (place, error) in refused {
-            let (topic, partition) = self.places[place];
+            let (topic, partition, batch) = self.places[place];
+            call.meter.failed(Some(batch.topic), error.code);
             let answer = &mut self.response.responses[topic].partition_responses[partition];
             RefusedBatch::from(error).write_to(answer);
             left_out.push(place);
@@ -242,7 +249,7 @@ impl ProduceDraft {
     }
 
     async fn fill(&mut self, call: &Call, results: Vec<Result<Appended, AppendError>>) {
-        for ((topic, partition), result) in self.places.iter().zip(results) {
+        for ((topic, partition, batch), result) in self.places.iter().zip(results) {
             call.broker.shard.yield_if_needed().await;
             let topic = &mut self.response.responses[*topic];
             let by_id = !topic.topic_id.is_zero();
@@ -257,6 +264,10 @@ impl ProduceDraft {
                     RefusedBatch::from(ApiError::from(ErrorCode::UnknownTopicId)).write_to(answer);
                 }
                 Err(error) => RefusedBatch::from(translate::append(&error)).write_to(answer),
+            }
+            match answer.error_code {
+                ErrorCode::None => call.meter.produced(*batch),
+                error => call.meter.failed(Some(batch.topic), error),
             }
         }
     }
@@ -299,7 +310,7 @@ mod tests {
 
     #[test]
     fn partitions_are_charged_for() {
-        let response = size_of::<PartitionProduceResponse>() + size_of::<(usize, usize)>();
+        let response = size_of::<PartitionProduceResponse>() + size_of::<(usize, usize, Batch)>();
         let partition = response + size_of::<Append>() + size_of::<Appended>();
         assert!(partition as u64 <= COST.per_element, "{partition}");
     }

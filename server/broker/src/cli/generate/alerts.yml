@@ -1,0 +1,83 @@
+# Alert rules for Corelog. Name this file under `rule_files` in prometheus.yml.
+groups:
+  - name: corelog
+    rules:
+      - alert: CorelogDown
+        expr: up == 0 and on (job, instance) last_over_time(corelog_info[1d])
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} cannot be scraped'
+          description: 'See whether it runs, and what `corelog status` says.'
+
+      - alert: CorelogCheckFailing
+        expr: corelog_check_failing == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The check "{{ $labels.check }}" of {{ $labels.instance }} fails'
+          description: '`corelog status` has the reason and the remedy.'
+
+      - alert: CorelogDamagedBatch
+        expr: increase(corelog_damaged_batches_total[15m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} has found a damaged batch'
+          description: 'Its log names the file. See `dmesg` for the disk.'
+
+      - alert: CorelogDiskNearlyFull
+        expr: corelog_disk_free_bytes / corelog_disk_size_bytes < 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Less than 10% of {{ $labels.directory }} on {{ $labels.instance }} is free'
+          description: '`corelog topic retention` shows what holds records.'
+
+      - alert: CorelogProduceSlow
+        expr: >-
+          histogram_quantile(0.99, sum by (job, instance, le)
+          (rate(corelog_request_duration_seconds_bucket{api="Produce"}[5m]))) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Produce requests to {{ $labels.instance }} take more than 250 ms'
+          description: '`iostat -x 1` shows whether the disk keeps up.'
+
+      - alert: CorelogProduceErrors
+        expr: rate(corelog_errors_total{api="Produce"}[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} refuses batches with {{ $labels.error }}'
+          description: '`corelog top --sort errors` shows whose they are.'
+
+      - alert: CorelogShardBusy
+        expr: rate(corelog_shard_cpu_seconds_total[5m]) > 0.9
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Shard {{ $labels.shard }} of {{ $labels.instance }} is nearly always busy'
+          description: 'Spread the load over more partitions and connections, or add cores.'
+
+      - alert: CorelogGroupLags
+        expr: corelog_group_lag_seconds > 300
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Group {{ $labels.group }} is {{ $value | humanizeDuration }} behind'
+          description: '`corelog group describe` shows where. Delete a group that is not used.'
+
+      - alert: CorelogCompactionFails
+        expr: corelog_partitions_uncleanable > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} cannot compact {{ $value }} partitions'
+          description: 'Its log says which, and why.'
+
+      - alert: CorelogLateTransaction
+        expr: increase(corelog_late_transactions_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'A transaction on {{ $labels.instance }} is open for longer than any may be'
+          description: 'Its log says where. `corelog transaction abort` ends it.'

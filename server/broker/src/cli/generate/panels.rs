@@ -1,0 +1,197 @@
+//! What the dashboard shows.
+
+/// A graph over time.
+pub(super) struct Panel {
+    pub(super) title: &'static str,
+    /// As Grafana names it.
+    pub(super) unit: &'static str,
+    pub(super) legend: &'static str,
+    /// PromQL, with `@` for the chosen broker and `[]` for the range of a rate.
+    pub(super) query: &'static str,
+}
+
+/// With their titles.
+pub(super) const ROWS: &[(&str, [Panel; 4])] = &[
+    (
+        "Health",
+        [
+            Panel {
+                title: "Failing checks",
+                unit: "short",
+                legend: "{{check}}",
+                query: "corelog_check_failing{@}",
+            },
+            Panel {
+                title: "Offline partitions",
+                unit: "short",
+                legend: "offline",
+                query: "corelog_partitions_offline{@}",
+            },
+            Panel {
+                title: "Errors",
+                unit: "cps",
+                legend: "{{api}} {{error}}",
+                query: "rate(corelog_errors_total{@}[]) or on () vector(0)",
+            },
+            Panel {
+                title: "Connections",
+                unit: "short",
+                legend: "shard {{shard}}",
+                query: "corelog_connections{@}",
+            },
+        ],
+    ),
+    (
+        "Traffic",
+        [
+            Panel {
+                title: "Bytes in",
+                unit: "Bps",
+                legend: "{{topic}}",
+                query: "topk(10, rate(corelog_topic_produced_bytes_total{@}[]))",
+            },
+            Panel {
+                title: "Bytes out",
+                unit: "Bps",
+                legend: "{{topic}}",
+                query: "topk(10, rate(corelog_topic_fetched_bytes_total{@}[]))",
+            },
+            Panel {
+                title: "Records in",
+                unit: "cps",
+                legend: "all topics",
+                query: "sum(rate(corelog_produced_records_total{@}[]))",
+            },
+            Panel {
+                title: "Batch size",
+                unit: "bytes",
+                legend: "mean",
+                query: "sum(rate(corelog_produced_bytes_total{@}[])) \
+                        / sum(rate(corelog_produced_batches_total{@}[]))",
+            },
+        ],
+    ),
+    (
+        "Requests",
+        [
+            Panel {
+                title: "Requests",
+                unit: "reqps",
+                legend: "{{api}}",
+                query: "sum by (api) (rate(corelog_request_duration_seconds_count{@}[]))",
+            },
+            Panel {
+                title: "Produce, median",
+                unit: "s",
+                legend: "{{api}}",
+                query: "histogram_quantile(0.5, sum by (le, api) (rate(\
+                        corelog_request_duration_seconds_bucket\
+                        {@, api='Produce'}[])))",
+            },
+            Panel {
+                title: "Produce, p99",
+                unit: "s",
+                legend: "{{api}}",
+                query: "histogram_quantile(0.99, sum by (le, api) (rate(\
+                        corelog_request_duration_seconds_bucket\
+                        {@, api='Produce'}[])))",
+            },
+            Panel {
+                title: "Others that wait for no client, p99",
+                unit: "s",
+                legend: "{{api}}",
+                query: "histogram_quantile(0.99, sum by (le, api) (rate(\
+                        corelog_request_duration_seconds_bucket\
+                        {@, api!~'Produce|Fetch|JoinGroup|SyncGroup'}[])))",
+            },
+        ],
+    ),
+    (
+        "Groups",
+        [
+            Panel {
+                title: "Lag in records",
+                unit: "short",
+                legend: "{{group}}",
+                query: "topk(10, corelog_group_lag_records{@})",
+            },
+            Panel {
+                title: "Lag in time",
+                unit: "s",
+                legend: "{{group}}",
+                query: "topk(10, corelog_group_lag_seconds{@})",
+            },
+            Panel {
+                title: "Partitions that lag most",
+                unit: "short",
+                legend: "{{group}} {{topic}}-{{partition}}",
+                query: "topk(10, corelog_group_partition_lag_records{@})",
+            },
+            Panel {
+                title: "Rebalances",
+                unit: "cps",
+                legend: "all groups",
+                query: "rate(corelog_rebalances_total{@}[])",
+            },
+        ],
+    ),
+    (
+        "Cores and memory",
+        [
+            Panel {
+                title: "Busy",
+                unit: "percentunit",
+                legend: "shard {{shard}}",
+                query: "rate(corelog_shard_cpu_seconds_total{@}[])",
+            },
+            Panel {
+                title: "Steps that took too long",
+                unit: "cps",
+                legend: "shard {{shard}}",
+                query: "rate(corelog_shard_stalls_total{@}[])",
+            },
+            Panel {
+                title: "Budgets in use, fullest shard",
+                unit: "percentunit",
+                legend: "{{class}}",
+                query: "max by (class) \
+                        (corelog_memory_used_bytes{@} / corelog_memory_limit_bytes{@})",
+            },
+            Panel {
+                title: "Resident memory",
+                unit: "bytes",
+                legend: "process",
+                query: "process_resident_memory_bytes{@}",
+            },
+        ],
+    ),
+    (
+        "Disks",
+        [
+            Panel {
+                title: "Free space",
+                unit: "bytes",
+                legend: "{{directory}}",
+                query: "corelog_disk_free_bytes{@}",
+            },
+            Panel {
+                title: "Size of all logs",
+                unit: "bytes",
+                legend: "all topics",
+                query: "corelog_log_size_bytes{@}",
+            },
+            Panel {
+                title: "Largest topics",
+                unit: "bytes",
+                legend: "{{topic}}",
+                query: "topk(10, corelog_topic_size_bytes{@})",
+            },
+            Panel {
+                title: "Producers wait for the disk",
+                unit: "short",
+                legend: "shard {{shard}}",
+                query: "corelog_shard_backpressure{@}",
+            },
+        ],
+    ),
+];

@@ -1,0 +1,118 @@
+//! Puts together what each path of the HTTP listener answers with.
+
+use std::sync::Arc;
+
+use corelog_wire::uuid::Uuid;
+use tokio::sync::Mutex;
+
+use super::ages::Ages;
+use super::groups::{self, Lag};
+use super::logs::{self, Logs};
+use super::process::Process;
+use super::{counters, disk, health};
+use crate::metrics::monitor::{Monitor, Snapshot};
+use crate::metrics::report::{Problem, Summary};
+use crate::metrics::traffic::Traffic;
+
+/// All that a scrape has found.
+pub(crate) struct Scrape {
+    pub(crate) problems: Vec<Problem>,
+    pub(crate) summary: Summary,
+    pub(in crate::metrics) shards: Vec<Snapshot>,
+    pub(in crate::metrics) traffic: Traffic,
+    pub(in crate::metrics) logs: Logs,
+    pub(in crate::metrics) lag: Lag,
+    pub(in crate::metrics) process: Process,
+    /// The share of the time since the scrape before in which shards did not run.
+    pub(in crate::metrics) idle: f64,
+}
+
+/// What a scrape leaves for the next.
+#[derive(Default)]
+struct Previous {
+    ages: Ages,
+    /// Seconds that all shards together have run, and could have.
+    busy: (f64, f64),
+}
+
+/// Each method fails with the reason why the shards cannot be asked.
+pub(crate) struct Collector {
+    monitor: Arc<Monitor>,
+    offsets_topic: &'static str,
+    max_series: usize,
+    /// Locked during a scrape: there is one at a time.
+    previous: Mutex<Previous>,
+}
+
+impl Collector {
+    /// Groups are in `offsets_topic`. No list of a scrape is longer than `max_series`.
+    pub(crate) fn new(
+        monitor: Arc<Monitor>,
+        offsets_topic: &'static str,
+        max_series: usize,
+    ) -> Self {
+        Collector { monitor, offsets_topic, max_series, previous: Mutex::default() }
+    }
+
+    /// Sees whether each shard answers.
+    pub(crate) async fn ping(&self) -> Result<(), Problem> {
+        self.monitor.shards()?.snapshots().await.map(drop)
+    }
+
+    /// The checks that fail.
+    pub(crate) async fn problems(&self) -> Result<Vec<Problem>, Problem> {
+        let shards = self.monitor.shards()?;
+        let snapshots = shards.snapshots().await?;
+        let logs = logs::survey(shards, &snapshots[0].image, 0).await?;
+        let directories = health::directories(shards).await?;
+        Ok(health::problems(&snapshots, &directories, &logs))
+    }
+
+    /// The counters alone; the engine is not asked.
+    pub(crate) async fn traffic(&self) -> Result<Traffic, Problem> {
+        let shards = self.monitor.shards()?;
+        let traffic = counters::traffic(shards, &shards.snapshots().await?).await?;
+        counters::with_clients(shards, traffic).await
+    }
+
+    pub(crate) async fn scrape(&self) -> Result<Scrape, Problem> {
+        let shards = self.monitor.shards()?;
+        let mut previous = self.previous.lock().await;
+        let snapshots = shards.snapshots().await?;
+        let Snapshot { image, now, .. } = &snapshots[0];
+        let traffic = counters::traffic(shards, &snapshots).await?;
+        let logs = logs::survey(shards, image, self.max_series).await?;
+        let mut lag = groups::survey(shards, image, self.offsets_topic, self.max_series).await?;
+        previous.ages.fill(shards, now.wall, &mut lag).await;
+        let mut directories = health::directories(shards).await?;
+        for directory in &mut directories {
+            if directory.online {
+                directory.space = disk::space(directory.path.clone().into()).await;
+            }
+        }
+        let problems = health::problems(&snapshots, &directories, &logs);
+        let summary = Summary {
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            cluster_id: Uuid(shards.identity.cluster_id).to_string(),
+            node_id: shards.identity.node_id,
+            addresses: shards.addresses.iter().map(ToString::to_string).collect(),
+            uptime_seconds: traffic.seconds,
+            topics: image.topic_count() as u64,
+            partitions: image.partition_count(),
+            groups: lag.groups.len() as u64 + lag.omitted_groups,
+            directories,
+            lag: lag.groups.iter().filter(|group| group.records > 0).cloned().collect(),
+        };
+        let (process, idle) = (Process::now(), previous.idle_until(&traffic));
+        Ok(Scrape { problems, summary, shards: snapshots, traffic, logs, lag, process, idle })
+    }
+}
+
+impl Previous {
+    fn idle_until(&mut self, now: &Traffic) -> f64 {
+        let run: f64 = now.shards.iter().map(|shard| shard.cpu_seconds).sum();
+        let possible = now.seconds * now.shards.len() as f64;
+        let before = std::mem::replace(&mut self.busy, (run, possible));
+        (1.0 - (run - before.0) / (possible - before.1)).clamp(0.0, 1.0)
+    }
+}

@@ -1,0 +1,140 @@
+//! How many records each group is behind.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::Duration;
+
+use corelog_core::group::request::{self as group, FetchRequest, GroupState, Listing};
+use corelog_core::id::{Offset, PartitionIndex, TopicPartition};
+use corelog_core::io::request::{GroupCall, Reply, Request, Target};
+use corelog_core::metadata::Image;
+use tokio::time::timeout;
+
+use super::largest::Largest;
+use super::logs;
+use crate::metrics::label::shortened;
+use crate::metrics::monitor::Shards;
+use crate::metrics::report::{GroupLag, Problem};
+
+/// How long groups are asked. A scrape without some of them is better than one that times out.
+const PATIENCE: Duration = Duration::from_secs(3);
+
+/// How far a group is behind in a partition.
+pub(crate) struct PartitionLag {
+    pub(crate) group: Arc<str>,
+    pub(crate) topic: Arc<str>,
+    pub(crate) partition: TopicPartition,
+    pub(crate) committed: Offset,
+    pub(crate) records: u64,
+    pub(crate) seconds: Option<f64>,
+}
+
+/// The lag of groups, each list with the largest first.
+pub(crate) struct Lag {
+    pub(crate) groups: Vec<GroupLag>,
+    pub(crate) partitions: Vec<PartitionLag>,
+    pub(crate) omitted_groups: u64,
+    pub(crate) omitted_partitions: u64,
+    /// Whether all that was asked was answered in time.
+    pub(crate) is_complete: bool,
+}
+
+struct Survey<'a> {
+    shards: &'a Shards,
+    image: &'a Arc<Image>,
+    groups: Largest<u64, GroupLag>,
+    /// The worst partition of each group comes before all others, so that each group has an age.
+    partitions: Largest<(bool, u64), PartitionLag>,
+    is_complete: bool,
+}
+
+/// Asks the coordinators of all groups, and lists at most so many groups and partitions.
+pub(super) async fn survey(
+    shards: &Shards,
+    image: &Arc<Image>,
+    offsets_topic: &str,
+    most: usize,
+) -> Result<Lag, Problem> {
+    let (groups, partitions) = (Largest::new(most), Largest::new(most));
+    let mut survey = Survey { shards, image, groups, partitions, is_complete: true };
+    let in_time = timeout(PATIENCE, survey.add_all(offsets_topic)).await.ok().transpose()?;
+    Ok(Lag {
+        omitted_groups: survey.groups.omitted(),
+        omitted_partitions: survey.partitions.omitted(),
+        groups: survey.groups.into_vec(),
+        partitions: survey.partitions.into_vec(),
+        is_complete: survey.is_complete && in_time.is_some(),
+    })
+}
+
+impl Survey<'_> {
+    async fn add_all(&mut self, offsets_topic: &str) -> Result<(), Problem> {
+        let Some(topic) = self.image.topic(offsets_topic) else { return Ok(()) };
+        for coordinator in topic.partitions_from(0) {
+            let reply = self.ask(coordinator, group::Request::List).await?;
+            let Some(group::Reply::List(listed)) = reply else { continue };
+            for listing in listed {
+                let group = listing.group.clone();
+                let all = FetchRequest { group, member: None, stable: false, topics: None };
+                let reply = self.ask(coordinator, group::Request::Fetch(all)).await?;
+                if let Some(group::Reply::Fetch(Ok(topics))) = reply {
+                    self.add(&listing, &topics).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn ask(
+        &mut self,
+        partition: TopicPartition,
+        request: group::Request,
+    ) -> Result<Option<group::Reply>, Problem> {
+        let call = Box::new(GroupCall { partition, image: self.image.clone(), request });
+        if let Reply::Group(Ok(reply)) = self.shards.submit(Request::Group(call)).await? {
+            return Ok(Some(reply));
+        }
+        self.is_complete = false;
+        Ok(None)
+    }
+
+    async fn add(&mut self, of: &Listing, topics: &[group::TopicOffsets]) -> Result<(), Problem> {
+        let group: Arc<str> = shortened(of.group.as_str()).into();
+        let commits = commits(self.image, topics);
+        let partitions: Vec<_> = commits.iter().map(|(_, partition, _)| *partition).collect();
+        let ends = logs::offsets(self.shards, &partitions, Target::Latest).await?;
+        let mut lags = Vec::new();
+        for ((topic, partition, committed), end) in commits.into_iter().zip(ends) {
+            let Some(end) = end else { continue };
+            let records = u64::try_from(end.0 - committed.0).unwrap_or(0);
+            let (group, seconds) = (group.clone(), (records == 0).then_some(0.0));
+            lags.push(PartitionLag { group, topic, partition, committed, records, seconds });
+        }
+        let records = lags.iter().map(|lag| lag.records).fold(0, u64::saturating_add);
+        let (has_members, seconds) = (of.state != GroupState::Empty, (records == 0).then_some(0.0));
+        let group = group.to_string();
+        self.groups.add(records, GroupLag { group, has_members, records, seconds });
+        lags.sort_by_key(|lag| Reverse(lag.records));
+        for (rank, lag) in lags.into_iter().enumerate() {
+            self.partitions.add((rank == 0 && lag.records > 0, lag.records), lag);
+        }
+        Ok(())
+    }
+}
+
+/// The committed offsets that mean something: in topics that exist, and not negative.
+fn commits(
+    image: &Image,
+    topics: &[group::TopicOffsets],
+) -> Vec<(Arc<str>, TopicPartition, Offset)> {
+    let mut commits = Vec::new();
+    for offsets in topics {
+        let Some(topic) = image.topic(&offsets.topic) else { continue };
+        commits.extend(offsets.partitions.iter().filter_map(|(index, committed)| {
+            let index = PartitionIndex(u32::try_from(*index).ok()?);
+            let offset = committed.as_ref().map(|one| one.offset).filter(|at| at.0 >= 0)?;
+            Some((topic.name.clone(), TopicPartition { topic: topic.id, index }, offset))
+        }));
+    }
+    commits
+}

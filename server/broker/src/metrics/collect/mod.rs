@@ -1,0 +1,15 @@
+//! Gathers reports on the control thread, by many small questions to the shards.
+
+mod ages;
+mod collector;
+mod counters;
+mod disk;
+mod groups;
+mod health;
+mod largest;
+mod logs;
+mod process;
+
+pub(crate) use collector::{Collector, Scrape};
+pub(super) use groups::PartitionLag;
+pub(super) use logs::{PartitionLog, TopicLogs};

@@ -1,0 +1,116 @@
+//! The names that dashboards and alerts for Kafka read: as Strimzi's rules for the JMX exporter and
+//! its metrics reporter spell them, and those of kafka_exporter.
+
+use super::family::{Family, Labels, counter, gauge};
+
+const PARTITION: Labels = &["topic", "partition"];
+const COMMIT: Labels = &["consumergroup", "topic", "partition"];
+
+pub(super) const FAMILIES: &[Family] = &[
+    counter("kafka_server_brokertopicmetrics_bytesin_total", &["topic"])
+        .alias("kafka_server_brokertopicmetrics_bytesinpersec_total")
+        .help("Bytes of acknowledged batches.")
+        .of(|s, out| out.traffic_and_total(s, |counts| counts.bytes_in)),
+    counter("kafka_server_brokertopicmetrics_bytesout_total", &["topic"])
+        .alias("kafka_server_brokertopicmetrics_bytesoutpersec_total")
+        .help("Bytes of batches in responses to Fetch.")
+        .of(|s, out| out.traffic_and_total(s, |counts| counts.bytes_out)),
+    counter("kafka_server_brokertopicmetrics_messagesin_total", &["topic"])
+        .alias("kafka_server_brokertopicmetrics_messagesinpersec_total")
+        .help("Records of acknowledged batches.")
+        .of(|s, out| out.traffic_and_total(s, |counts| counts.records_in)),
+    counter("kafka_server_brokertopicmetrics_totalproducerequests_total", &["topic"])
+        .alias("kafka_server_brokertopicmetrics_totalproducerequestspersec_total")
+        .help("Partitions of Produce requests.")
+        .of(|s, out| out.traffic_and_total(s, |counts| counts.batches_in + counts.refused_batches)),
+    counter("kafka_server_brokertopicmetrics_failedproducerequests_total", &["topic"])
+        .alias("kafka_server_brokertopicmetrics_failedproducerequestspersec_total")
+        .help("Partitions of Produce requests that were answered with any error.")
+        .of(|s, out| out.traffic_and_total(s, |counts| counts.refused_batches)),
+    counter("kafka_server_brokertopicmetrics_totalfetchrequests_total", &["topic"])
+        .alias("kafka_server_brokertopicmetrics_totalfetchrequestspersec_total")
+        .help("Partitions of Fetch requests.")
+        .of(|s, out| out.traffic_and_total(s, |counts| counts.reads)),
+    counter("kafka_server_brokertopicmetrics_failedfetchrequests_total", &["topic"])
+        .alias("kafka_server_brokertopicmetrics_failedfetchrequestspersec_total")
+        .help("Partitions of Fetch requests that were answered with any error.")
+        .of(|s, out| out.traffic_and_total(s, |counts| counts.failed_reads)),
+    gauge("kafka_server_replicamanager_partitioncount", &[])
+        .help("Partitions.")
+        .of(|s, out| out.add(&[], s.summary.partitions)),
+    gauge("kafka_server_replicamanager_leadercount", &[])
+        .help("Partitions that are online.")
+        .of(|s, out| out.add(&[], s.summary.partitions.saturating_sub(s.logs.offline))),
+    gauge("kafka_server_replicamanager_underreplicatedpartitions", &[])
+        .help("0: a partition has one replica.")
+        .of(|_, out| out.add(&[], 0)),
+    gauge("kafka_server_replicamanager_underminisrpartitioncount", &[])
+        .help("0: no produce is refused for a lack of replicas.")
+        .of(|_, out| out.add(&[], 0)),
+    gauge("kafka_controller_kafkacontroller_activecontrollercount", &[])
+        .help("1: the broker is its own controller.")
+        .of(|_, out| out.add(&[], 1)),
+    gauge("kafka_controller_kafkacontroller_offlinepartitionscount", &[])
+        .help("Partitions that are not served.")
+        .of(|s, out| out.add(&[], s.logs.offline)),
+    counter("kafka_controller_controllerstats_uncleanleaderelections_total", &[])
+        .help("0: there is no other replica to elect.")
+        .of(|_, out| out.add(&[], 0)),
+    gauge("kafka_log_logmanager_offlinelogdirectorycount", &[])
+        .help("Data directories that are not in use.")
+        .of(|s, out| out.add(&[], s.summary.directories.iter().filter(|one| !one.online).count())),
+    gauge("kafka_network_socketserver_networkprocessoravgidle_percent", &[])
+        .alias("kafka_network_socketserver_networkprocessoravgidlepercent")
+        .help("The share of time, 0 to 1, in which shards did not run since the last scrape.")
+        .of(|s, out| out.add(&[], s.idle)),
+    gauge("kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent", &[])
+        .help("The share of time, 0 to 1, in which shards did not run since the last scrape.")
+        .of(|s, out| out.add(&[], s.idle)),
+    gauge("kafka_server_socket_server_metrics_connection_count", &["networkProcessor"])
+        .help("Open connections of a shard, on all listeners.")
+        .of(|s, out| out.shards(s, |shard| shard.totals.connections)),
+    gauge("kafka_server_kafkaserver_linux_disk_read_bytes", &[])
+        .help("Bytes that the process has read from disks.")
+        .of(|s, out| out.add_known(&[], s.process.read_bytes)),
+    gauge("kafka_server_kafkaserver_linux_disk_write_bytes", &[])
+        .help("Bytes that the process has written to disks.")
+        .of(|s, out| out.add_known(&[], s.process.written_bytes)),
+    gauge("kafka_log_log_size", PARTITION)
+        .help("Bytes of the partition.")
+        .of(|s, out| out.partitions(s, |log| Some(log.bytes))),
+    gauge("kafka_cluster_partition_underminisr", PARTITION)
+        .help("0: no produce is refused for a lack of replicas.")
+        .of(|s, out| out.partitions(s, |_| Some(0))),
+    gauge("kafka_brokers", &[]).help("1: there is one broker.").of(|_, out| out.add(&[], 1)),
+    gauge("kafka_broker_info", &["id", "address"])
+        .help("Always 1; the address is that of the first listener.")
+        .of(|s, out| out.add(&[&s.summary.node_id, &s.summary.addresses[0]], 1)),
+    gauge("kafka_topic_partitions", &["topic"])
+        .help("Partitions of the topic.")
+        .of(|s, out| out.topics(s, |logs| logs.topic.partitions.into())),
+    gauge("kafka_topic_partition_current_offset", PARTITION)
+        .help("The high watermark.")
+        .of(|s, out| out.partitions(s, |log| Some(log.end?.0))),
+    gauge("kafka_topic_partition_oldest_offset", PARTITION)
+        .help("The log start.")
+        .of(|s, out| out.partitions(s, |log| Some(log.start?.0))),
+    gauge("kafka_topic_partition_leader", PARTITION)
+        .help("This broker's node.id.")
+        .of(|s, out| out.partitions(s, |_| Some(s.summary.node_id))),
+    gauge("kafka_topic_partition_replicas", PARTITION)
+        .alias("kafka_cluster_partition_replicascount")
+        .help("1: a partition has one replica.")
+        .of(|s, out| out.partitions(s, |_| Some(1))),
+    gauge("kafka_topic_partition_in_sync_replica", PARTITION)
+        .help("1: a partition has one replica.")
+        .of(|s, out| out.partitions(s, |_| Some(1))),
+    gauge("kafka_topic_partition_under_replicated_partition", PARTITION)
+        .help("0: a partition has one replica.")
+        .of(|s, out| out.partitions(s, |_| Some(0))),
+    gauge("kafka_consumergroup_current_offset", COMMIT)
+        .help("The committed offset.")
+        .of(|s, out| out.commits(s, |lag| Some(lag.committed.0))),
+    gauge("kafka_consumergroup_lag", COMMIT)
+        .help("The high watermark less the committed offset.")
+        .of(|s, out| out.commits(s, |lag| Some(lag.records))),
+];

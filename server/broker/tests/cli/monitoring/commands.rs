@@ -1,0 +1,71 @@
+//! `corelog status`, `top` and `generate`.
+
+use regex::Regex;
+use serde_json::Value;
+
+use super::watched::Watched;
+use crate::broker::{Directory, corelog, run};
+use crate::{json, printed, refused};
+
+/// With a busy topic that a group lags in, and one with an error.
+fn used(directory: &Directory) -> (Watched, f64) {
+    let watched = Watched::start(directory, &[]);
+    watched.ask("topic create busy");
+    watched.ask("topic create wrong");
+    let bytes = watched.produce("busy", 0, 48.0);
+    watched.produce("wrong", 1, 0.0);
+    watched.ask("group reset g --topic busy --to earliest");
+    (watched, bytes)
+}
+
+#[test]
+fn status_names_who_lags_who_is_busy_and_what_to_do() {
+    let directory = Directory::new();
+    let (watched, _) = used(&directory);
+    let page = printed(watched.watch("status --since-start"));
+    assert!(page.starts_with("healthy\n"), "{page}");
+    for words in ["slowest request", "`g` is 2 d behind: it has no members", "`test` got 1 error"] {
+        assert!(page.contains(words), "{words} is not in: {page}");
+    }
+    let found = json(watched.watch("status --since-start -o json"));
+    assert_eq!(found["broker"]["lag"][0]["records"], 2);
+    assert_eq!(found["activity"]["busiest_clients"][0]["name"], "test");
+    assert!(printed(watched.watch("status --interval 100ms")).contains("no requests in the last"));
+
+    let nobody = Watched { http: "127.0.0.1:1".to_owned(), ..watched };
+    refused(&nobody.watch("status"), 1, &["127.0.0.1:1", "--http"]);
+}
+
+#[test]
+fn top_ranks_what_has_happened_in_its_time() {
+    let directory = Directory::new();
+    let (watched, bytes) = used(&directory);
+    for (order, first) in [("bytes", "busy"), ("errors", "wrong"), ("batch-size", "busy")] {
+        let top = json(watched.watch(&format!("top --since-start --sort {order} -o json")));
+        assert_eq!(top["topics"][0]["name"], first, "{order}");
+        assert_eq!(top["clients"][0]["batch_bytes"], bytes as u64);
+    }
+    let page = printed(watched.watch("top --since-start --rows 1"));
+    assert!(page.contains("\nbusy ") && !page.contains("\nwrong "), "{page}");
+    let pages = printed(watched.watch("top --interval 100ms -n 2 -o json"));
+    assert_eq!(pages.lines().filter(|page| page.contains("\"topics\":[]")).count(), 2, "{pages}");
+}
+
+#[test]
+fn dashboard_and_alerts_read_only_series_that_there_are() {
+    let directory = Directory::new();
+    let scraped = used(&directory).0.scrape();
+    let [dashboard, alerts] = ["dashboard", "alerts"].map(|what| {
+        let mut command = corelog();
+        command.args(["generate", what]);
+        printed(run(command, b""))
+    });
+    assert_eq!(serde_json::from_str::<Value>(&dashboard).expect("JSON")["title"], "Corelog");
+    let names = Regex::new(r"(corelog|process)_\w+").expect("a pattern");
+    for text in [dashboard, alerts] {
+        assert!(names.is_match(&text));
+        for name in names.find_iter(&text).map(|found| found.as_str()) {
+            assert!(scraped.series(name) > 0 || scraped.value(name) >= 0.0);
+        }
+    }
+}

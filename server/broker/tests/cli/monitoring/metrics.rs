@@ -1,0 +1,92 @@
+//! `/metrics` says what has happened.
+
+use super::watched::{HOUR, Watched};
+use crate::broker::Directory;
+
+#[test]
+fn traffic_and_errors_are_counted_under_our_names_and_kafkas() {
+    let directory = Directory::new();
+    let watched = Watched::start(&directory, &[]);
+    watched.ask("topic create t");
+    let bytes = watched.produce("t", 0, 0.0) + watched.produce("t", 0, 0.0);
+    watched.produce("t", 7, 0.0);
+    watched.produce("unknown", 0, 0.0);
+    watched.ask("consume t");
+    watched.scrape().has(&[
+        ("corelog_produced_bytes_total{shard='0'}", bytes),
+        ("corelog_produced_batches_total{shard='0'}", 2.0),
+        ("corelog_topic_produced_records_total{topic='t'}", 4.0),
+        ("corelog_topic_fetched_bytes_total{topic='t'}", bytes),
+        ("corelog_errors_total{api='Produce',error='UNKNOWN_TOPIC_OR_PARTITION'}", 2.0),
+        ("corelog_request_duration_seconds_bucket{shard='0',api='Produce',le='+Inf'}", 4.0),
+        ("kafka_server_brokertopicmetrics_bytesin_total{topic='t'}", bytes),
+        ("kafka_server_brokertopicmetrics_bytesoutpersec_total", bytes),
+        ("kafka_server_brokertopicmetrics_failedproducerequests_total{topic='t'}", 1.0),
+        ("kafka_server_brokertopicmetrics_totalproducerequests_total", 4.0),
+        ("kafka_log_log_size{topic='t',partition='0'}", bytes),
+        ("kafka_topic_partition_current_offset{topic='t',partition='0'}", 4.0),
+    ]);
+    watched.ask("topic delete t");
+    let scraped = watched.scrape();
+    assert!(!scraped.0.contains("topic=\""), "{}", scraped.0);
+    scraped.has(&[("kafka_server_brokertopicmetrics_bytesin_total", bytes)]);
+}
+
+#[track_caller]
+fn lags(watched: &Watched, records: f64, hours: f64) {
+    let scraped = watched.scrape();
+    scraped.has(&[
+        ("corelog_lag_complete", 1.0),
+        ("corelog_group_lag_records{group='g'}", records),
+        ("kafka_consumergroup_lag{consumergroup='g',topic='t',partition='0'}", records),
+    ]);
+    let seconds = scraped.value("corelog_group_lag_seconds{group='g'}");
+    assert_eq!((seconds / HOUR).round(), hours);
+}
+
+#[test]
+fn lag_is_known_in_records_and_seconds_from_memory_and_from_disk() {
+    let directory = Directory::new();
+    let watched = Watched::start(&directory, &[]);
+    watched.ask("topic create t");
+    for hours in [30.0, 20.0, 10.0] {
+        watched.produce("t", 0, hours);
+    }
+    watched.ask("group reset g --topic t --to earliest");
+    lags(&watched, 6.0, 30.0);
+    watched.ask("group reset g --topic t --to 3");
+    lags(&watched, 3.0, 20.0);
+    assert!(watched.broker.terminate().0.success());
+
+    let watched = Watched::start(&directory, &[]);
+    lags(&watched, 3.0, 20.0);
+    watched.ask("topic delete-records t --before 4 --partition 0");
+    lags(&watched, 3.0, 10.0);
+    watched.ask("group reset g --topic t --to latest");
+    lags(&watched, 0.0, 0.0);
+}
+
+#[test]
+fn only_the_largest_have_series_and_any_name_is_a_label() {
+    let directory = Directory::new();
+    let watched = Watched::start(&directory, &["metrics.series.max=1"]);
+    watched.ask("topic create a --partitions 600");
+    watched.ask("topic create b --partitions 2");
+    watched.produce("a", 599, 0.0);
+    let bytes = watched.produce("b", 1, 0.0) + watched.produce("b", 1, 0.0);
+    watched.ask("group reset near --topic b --to latest");
+    watched.ask("group reset f\"a\\r\n --topic b --to earliest");
+    let scraped = watched.scrape();
+    scraped.has(&[
+        ("kafka_log_log_size{topic='b',partition='1'}", bytes),
+        (r"corelog_group_partition_lag_records{group='f\'a\\r\n',topic='b',partition='1'}", 4.0),
+        ("kafka_server_brokertopicmetrics_messagesin_total", 6.0),
+        ("corelog_series_omitted{kind='topics'}", 2.0),
+        ("corelog_series_omitted{kind='partitions'}", 603.0),
+        ("corelog_series_omitted{kind='groups'}", 1.0),
+        ("corelog_series_omitted{kind='group_partitions'}", 3.0),
+    ]);
+    for name in ["corelog_topic_size_bytes", "kafka_log_log_size", "kafka_consumergroup_lag"] {
+        assert_eq!(scraped.series(name), 1, "{name}");
+    }
+}

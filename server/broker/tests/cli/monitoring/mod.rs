@@ -1,0 +1,6 @@
+//! The HTTP listener, and the commands that read it.
+
+mod commands;
+mod health;
+mod metrics;
+mod watched;

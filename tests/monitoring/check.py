@@ -1,0 +1,119 @@
+"""The dashboard and the alert rules against a real Prometheus. Run by scripts/monitoring."""
+
+import contextlib
+import json
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+from urllib.parse import urlencode
+from urllib.request import ProxyHandler, build_opener
+
+BINARY = Path(sys.argv[1]).resolve()
+ATTEMPTS = 120
+
+
+def free_addresses(count):
+    with contextlib.ExitStack() as stack:
+        held = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
+        return [f"127.0.0.1:{one.getsockname()[1]}" for one in held]
+
+
+KAFKA, HTTP, PROMETHEUS = free_addresses(3)
+
+
+def run(*command, given=""):
+    return subprocess.check_output(command, input=given, text=True)
+
+
+def client(words, given=""):
+    run(BINARY, *words.split(), "--bootstrap", KAFKA, given=given)
+
+
+def get(url):
+    with build_opener(ProxyHandler({})).open(f"http://{url}", timeout=30) as response:
+        return response.read().decode()
+
+
+def has_data(query):
+    query = query.replace("$instance", HTTP).replace("$__rate_interval", "1m")
+    answer = json.loads(get(f"{PROMETHEUS}/api/v1/query?{urlencode({'query': query})}"))
+    return any(series["value"][1] != "NaN" for series in answer["data"]["result"])
+
+
+def expect(what, holds, meanwhile=lambda: None):
+    for _ in range(ATTEMPTS):
+        with contextlib.suppress(OSError):
+            if holds():
+                return print(f"ok  {what}")
+        meanwhile()
+        time.sleep(0.5)
+    sys.exit(f"FAILED  {what}")
+
+
+@contextlib.contextmanager
+def server(*command):
+    with subprocess.Popen(command) as process:
+        try:
+            yield
+        finally:
+            process.terminate()
+
+
+def prometheus(folder):
+    (folder / "alerts.yml").write_text(run(BINARY, "generate", "alerts"))
+    print(run("promtool", "check", "rules", folder / "alerts.yml").strip())
+    config = {
+        "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
+        "rule_files": ["alerts.yml"],
+        "scrape_configs": [{"job_name": "corelog", "static_configs": [{"targets": [HTTP]}]}],
+    }
+    (folder / "prometheus.yml").write_text(json.dumps(config))
+    return server(
+        "prometheus",
+        f"--config.file={folder}/prometheus.yml",
+        f"--storage.tsdb.path={folder}/tsdb",
+        f"--web.listen-address={PROMETHEUS}",
+        "--log.level=error",
+    )
+
+
+def traffic():
+    client("produce events", given="one\ntwo\n")
+    client("consume events")
+
+
+def rules_are_evaluated():
+    groups = json.loads(get(f"{PROMETHEUS}/api/v1/rules"))["data"]["groups"]
+    return groups and all(rule["health"] == "ok" for rule in groups[0]["rules"])
+
+
+def check_running_broker():
+    expect("the broker is ready", lambda: get(f"{HTTP}/readyz"))
+    client("topic create events --partitions 4")
+    client("group reset readers --topic events --to earliest")
+    for panel in json.loads(run(BINARY, "generate", "dashboard"))["panels"]:
+        for target in panel.get("targets", []):
+            expect(f"panel: {panel['title']}", lambda: has_data(target["expr"]), traffic)
+    expect("all rules are evaluated", rules_are_evaluated)
+    expect("nothing is critical", lambda: not has_data('ALERTS{severity="critical"}'))
+    # Kafka's names are what they are, conventions or not.
+    own = [line for line in get(f"{HTTP}/metrics").splitlines(True) if "kafka_" not in line]
+    run("promtool", "check", "metrics", given="".join(own))
+    print("ok  promtool has no objection to our own names")
+
+
+def main():
+    if not (shutil.which("prometheus") and shutil.which("promtool")):
+        sys.exit("prometheus or promtool is missing: install the package prometheus")
+    with tempfile.TemporaryDirectory(dir=BINARY.parent) as folder, prometheus(Path(folder)):
+        flags = ["--listen", KAFKA, "--data-dir", f"{folder}/data"]
+        with server(BINARY, "start", *flags, "--set", f"http.listener={HTTP}"):
+            check_running_broker()
+        expect("the broker is missed", lambda: has_data('ALERTS{alertname="CorelogDown"}'))
+
+
+main()
