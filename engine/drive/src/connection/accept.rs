@@ -187,6 +187,7 @@ impl<S: Service> Acceptor<S> {
             },
             budget: self.budget.clone(),
             framing: context.listener.framing,
+            timers: self.timers.clone(),
             receive_buffer: self.receive_buffer.clone(),
         };
         let task = async move {

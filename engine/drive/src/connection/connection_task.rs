@@ -21,6 +21,7 @@ use crate::connection::service::{Close, Execution, Session};
 use crate::connection::state::{ConnectionState, Receiving};
 use crate::memory::budget::Budget;
 use crate::runtime::oneshot;
+use crate::runtime::timers::Timers;
 
 /// A frame that lacks at least so many bytes is received in place, not through the shared buffer.
 const MIN_DIRECT_BYTES: usize = 16 << 10;
@@ -40,13 +41,14 @@ pub(crate) struct ConnectionTask<S> {
     pub(crate) sender: ResponseSender,
     pub(crate) budget: Arc<Budget>,
     pub(crate) framing: Framing,
+    pub(crate) timers: Rc<Timers>,
     pub(crate) receive_buffer: Rc<RefCell<Vec<u8>>>,
 }
 
 impl<S: Session> ConnectionTask<S> {
     /// Serves the connection to its end. An error is worth a log line.
     pub(crate) async fn serve(self) -> Result<(), ConnectionEnd> {
-        let ConnectionTask { session, sender, budget, framing, receive_buffer } = self;
+        let ConnectionTask { session, sender, budget, framing, timers, receive_buffer } = self;
         let state = sender.state.clone();
         let responses = ResponseQueue::new(state.clone());
         let reader = RequestReader {
@@ -57,6 +59,7 @@ impl<S: Session> ConnectionTask<S> {
             emptied: false,
             state: state.clone(),
             budget,
+            timers,
             receive_buffer,
             responses: &responses,
         };
@@ -94,6 +97,7 @@ struct RequestReader<'a> {
     state: Rc<ConnectionState>,
     budget: Arc<Budget>,
     receive_buffer: Rc<RefCell<Vec<u8>>>,
+    timers: Rc<Timers>,
     responses: &'a ResponseQueue,
 }
 
@@ -136,6 +140,7 @@ impl RequestReader<'_> {
             while let Some(frame) = self.frames.next() {
                 let execution = execution(&session, &frame);
                 self.wait_watching_peer(self.responses.wait_until_allowed(execution), sender).await;
+                self.wait_while_muted(&session).await?;
                 sender.tasks.yield_if_late().await;
                 if let Some(response) = session.request(frame).await? {
                     self.responses.push(execution, response);
@@ -143,6 +148,7 @@ impl RequestReader<'_> {
             }
             bad?;
             self.wait_until_wanted(sender).await;
+            self.wait_while_muted(&session).await?;
             if self.frames.is_out_of_budget() {
                 self.budget.released().await;
                 self.state.begin_receiving();
@@ -159,6 +165,27 @@ impl RequestReader<'_> {
                 Err(end) => Err(end),
             };
         }
+    }
+
+    /// Waits while the session is muted, but not when the broker stops. That time counts as the
+    /// peer's silence, so that no mute keeps a socket for good, or memory that others wait for.
+    async fn wait_while_muted(&self, session: &impl Session) -> Result<(), Close> {
+        let mut ms = session.muted_ms()?;
+        if ms == 0 {
+            return Ok(());
+        }
+        let amid = self.frames.is_amid_frame();
+        self.state.set_receiving(if amid { Receiving::AmidFrame } else { Receiving::Nothing });
+        while ms > 0 && !self.state.is_draining() {
+            // Whoever drains the connection wakes it.
+            let drains =
+                poll_fn(|_| if self.state.is_draining() { Poll::Ready(()) } else { Poll::Pending });
+            future::or(self.timers.sleep_ms(ms), drains).await;
+            ms = session.muted_ms()?;
+        }
+        self.state.set_receiving(Receiving::Paused);
+        self.state.begin_receiving();
+        Ok(())
     }
 
     /// Waits until the next request can be taken. Behind a serial request no more is received than

@@ -46,6 +46,15 @@ pub trait Session: 'static {
     /// # Errors
     /// [`Close`] closes the connection; responses that are not sent are dropped.
     fn request(&mut self, frame: Bytes) -> impl Future<Output = Result<Option<Response>, Close>>;
+
+    /// Milliseconds for which the connection is muted: nothing is received and no request begun,
+    /// while responses still leave. It is asked again after them, until it says 0.
+    ///
+    /// # Errors
+    /// [`Close`] closes the connection.
+    fn muted_ms(&self) -> Result<u64, Close> {
+        Ok(0)
+    }
 }
 
 /// How a request is executed beside others of its connection.
