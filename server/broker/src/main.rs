@@ -8,6 +8,7 @@ mod cli;
 mod config;
 mod daemon;
 mod http;
+mod loggers;
 mod metrics;
 mod requests;
 

@@ -307,8 +307,10 @@ apis! { $
         };
     47 OffsetDelete 0..=0, flexible 32767,
         offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
-    48 DescribeClientQuotas;
-    49 AlterClientQuotas;
+    48 DescribeClientQuotas 0..=1, flexible 1,
+        describe_client_quotas::{DescribeClientQuotasRequest, DescribeClientQuotasResponse};
+    49 AlterClientQuotas 0..=1, flexible 1,
+        alter_client_quotas::{AlterClientQuotasRequest, AlterClientQuotasResponse};
     50 DescribeUserScramCredentials;
     51 AlterUserScramCredentials;
     52 Vote;
@@ -317,7 +319,8 @@ apis! { $
     55 DescribeQuorum 0..=2, flexible 0,
         describe_quorum::{DescribeQuorumRequest, DescribeQuorumResponse};
     56 AlterPartition;
-    57 UpdateFeatures;
+    57 UpdateFeatures 0..=2, flexible 0,
+        update_features::{UpdateFeaturesRequest, UpdateFeaturesResponse};
     58 Envelope;
     59 FetchSnapshot;
     60 DescribeCluster 0..=2, flexible 0,
@@ -326,7 +329,8 @@ apis! { $
         describe_producers::{DescribeProducersRequest, DescribeProducersResponse};
     62 BrokerRegistration;
     63 BrokerHeartbeat;
-    64 UnregisterBroker;
+    64 UnregisterBroker 0..=0, flexible 0,
+        unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
     65 DescribeTransactions 0..=0, flexible 0,
         describe_transactions::{DescribeTransactionsRequest, DescribeTransactionsResponse};
     66 ListTransactions 0..=2, flexible 0,

@@ -32,6 +32,9 @@ pub trait Field: Sized {
     /// Appends the value.
     fn write(&self, writer: &mut Writer, version: Version);
 
+    /// Sets the field `throttle_time_ms`, if it is a struct that has one.
+    fn set_throttle_time(&mut self, _ms: i32) {}
+
     /// Generates a value that this version can carry.
     #[cfg(feature = "populate")]
     fn populate<S: crate::populate::Source>(seed: &mut S, version: Version) -> Self;
@@ -90,6 +93,26 @@ macro_rules! big_endian {
 }
 
 big_endian!(i8, i16, u16, i32, i64);
+
+impl Field for f64 {
+    fn min_size(_: Version) -> usize {
+        size_of::<f64>()
+    }
+
+    fn read(reader: &mut Reader, _: Version) -> Result<Self, DecodeError> {
+        reader.take().map(f64::from_be_bytes)
+    }
+
+    fn write(&self, writer: &mut Writer, _: Version) {
+        writer.put(&self.to_be_bytes());
+    }
+
+    /// Never NaN, which is not equal to itself.
+    #[cfg(feature = "populate")]
+    fn populate<S: crate::populate::Source>(seed: &mut S, _: Version) -> Self {
+        f64::from(i32::from_be_bytes(seed.array())) / 2.0
+    }
+}
 
 /// Any byte but 0 is true, as in Kafka.
 impl Field for bool {

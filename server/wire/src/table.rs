@@ -132,6 +132,8 @@ macro_rules! messages {
                     }
                 }
 
+                $(throttle_setter!($field);)*
+
                 #[cfg(feature = "populate")]
                 fn populate<S: $crate::populate::Source>(seed: &mut S, version: Version) -> Self {
                     $name {
@@ -170,6 +172,15 @@ macro_rules! messages {
             }
         };
     )*};
+}
+
+macro_rules! throttle_setter {
+    (throttle_time_ms) => {
+        fn set_throttle_time(&mut self, ms: i32) {
+            self.throttle_time_ms = ms;
+        }
+    };
+    ($other:ident) => {};
 }
 
 macro_rules! path {

@@ -64,7 +64,10 @@ fn decode<M: Message>(frame: &Bytes, version: i16) -> Option<M> {
 fn attack<M: Message>(frame: &[u8], version: i16) {
     let Some(body) = decode::<M>(&Bytes::copy_from_slice(frame), version) else { return };
     let again = decode::<M>(&encode(&body, version), version);
-    assert_eq!(again.as_ref(), Some(&body), "{} {version}", M::NAME);
+    if again.as_ref() != Some(&body) {
+        // NaN is not equal to itself, but prints the same.
+        assert_eq!(format!("{again:?}"), format!("{:?}", Some(body)), "{} {version}", M::NAME);
+    }
 }
 
 fn positions(len: usize, seed: &mut Seed) -> Vec<usize> {

@@ -16,6 +16,7 @@ use crate::boot::strays::Strays;
 use crate::boot::{BootPlan, BootRefusal, BootReport, Progress};
 use crate::file::{JournalFile, ManifestName, RescueFile};
 use crate::id::{DirectoryIndex, ShardId, Timestamp, TopicPartition};
+use crate::io::dynamic::DynamicConfigs;
 use crate::io::event::{Adopted, Health};
 use crate::io::setup::{ShardSetup, quorum_epoch};
 use crate::journal::commit::Seq;
@@ -375,8 +376,11 @@ impl Settle {
         report.orphaned_partitions = self.strays.orphaned;
         report.unknown_entries = self.unknown_entries;
         report.rescanned = self.rescanned;
+        let dynamic = DynamicConfigs::of(&self.image, plan.broker.id);
+        let of_topics = Arc::new(dynamic.log_defaults(&plan.defaults));
         for (partition, log) in self.logs {
-            let config = config_of(&self.image, partition, &plan.defaults);
+            let defaults = if self.image.has(partition) { &of_topics } else { &plan.defaults };
+            let config = config_of(&self.image, partition, defaults);
             let epoch = match self.image.topic_by_id(partition.topic) {
                 Some(topic) => topic.epochs(partition.index).leader,
                 None => quorum_epoch(plan.start),
@@ -406,6 +410,7 @@ impl Settle {
         let controller =
             (id == ShardId(0)).then(|| Controller::new(plan.broker, Image::clone(&self.image)));
         ShardSetup {
+            broker: plan.broker.id,
             id,
             shards: plan.incarnations.len() as u16,
             directories: plan.directories.clone(),

@@ -3,6 +3,7 @@
 
 pub(crate) mod context;
 pub mod disk;
+pub mod dynamic;
 pub mod effect;
 pub mod event;
 pub mod job;

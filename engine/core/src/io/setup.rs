@@ -13,7 +13,7 @@ use crate::limits::{COPY_SLAB_BYTES, DirectLimits, ManifestLimits};
 use crate::log::LogConfig;
 use crate::metadata::Controller;
 use crate::metadata::Image;
-use crate::metadata::record::DirectoryId;
+use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::placement::Placement;
 use crate::transaction::TransactionSettings;
 
@@ -73,6 +73,8 @@ pub struct ShardLimits {
 /// Everything that a shard starts with.
 #[derive(Clone, Debug)]
 pub struct ShardSetup {
+    /// Which broker.
+    pub broker: BrokerId,
     /// Which shard.
     pub id: ShardId,
     /// How many there are.
@@ -93,7 +95,7 @@ pub struct ShardSetup {
     pub manifest_bytes: u64,
     /// Bounds.
     pub limits: ShardLimits,
-    /// How logs are kept unless their topic says otherwise.
+    /// How logs are kept unless their topic or a dynamic config says otherwise.
     pub defaults: Arc<LogConfig>,
     /// The partitions that it owns.
     pub partitions: Vec<Adopted>,
@@ -164,6 +166,7 @@ impl ShardSetup {
         let partitions = partitions.into_iter().map(created).collect();
         let limits = ShardLimits::small();
         ShardSetup {
+            broker: BrokerId(1),
             id: ShardId(0),
             shards: 1,
             directories: [DirectoryId([3; 16])].into(),

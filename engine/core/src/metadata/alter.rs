@@ -2,8 +2,6 @@
 //! `ConfigurationControlManager`, but that the new configs are made and checked by the caller, who
 //! knows what each config means: they hold only if nobody else has changed them meanwhile.
 
-use std::sync::Arc;
-
 use crate::metadata::command::{AlterConfigs, Alteration, Altered, Configured};
 use crate::metadata::image::{Configs, Image};
 use crate::metadata::record::{ConfigRecord, ConfigResource, MAX_STRING, Record};
@@ -50,6 +48,7 @@ fn present(image: &Image, of: &Configured) -> Result<Configs, AlterRefusal> {
             None => Err(AlterRefusal::UnknownTopic(name.clone())),
         },
         Configured::Group(name) => Ok(image.group_configs(name).cloned().unwrap_or_default()),
+        Configured::Broker(broker) => Ok(image.broker_configs(*broker)),
     }
 }
 
@@ -59,20 +58,24 @@ fn is_new_group(Alteration { of, from, to }: &Alteration) -> bool {
 
 /// A record for each config that becomes another or goes.
 fn changes(Alteration { of, from, to }: &Alteration) -> impl Iterator<Item = Record> {
-    let (resource, resource_name): (_, &Arc<str>) = match of {
-        Configured::Topic(name) => (ConfigResource::Topic, name),
-        Configured::Group(name) => (ConfigResource::Group, name),
+    let (resource, resource_name) = match of {
+        Configured::Topic(name) => (ConfigResource::Topic, name.to_string()),
+        Configured::Group(name) => (ConfigResource::Group, name.to_string()),
+        Configured::Broker(None) => (ConfigResource::Broker, String::new()),
+        Configured::Broker(Some(id)) => (ConfigResource::Broker, id.0.to_string()),
     };
     let record = move |config: &String, value: Option<&String>| {
         Record::Config(ConfigRecord {
             resource,
-            resource_name: resource_name.to_string(),
+            resource_name: resource_name.clone(),
             name: config.clone(),
             value: value.cloned(),
         })
     };
     let gone = from.keys().filter(|config| !to.contains_key(*config));
-    let gone = gone.map(move |config| record(config, None));
     let others = to.iter().filter(|(config, value)| from.get(*config) != Some(value));
-    gone.chain(others.map(move |(config, value)| record(config, Some(value))))
+    let others = others.map(|(config, value)| (config, Some(value)));
+    gone.map(|config| (config, None))
+        .chain(others)
+        .map(move |(config, value)| record(config, value))
 }

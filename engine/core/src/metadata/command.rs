@@ -7,8 +7,10 @@ use std::sync::Arc;
 
 use crate::id::{ProducerId, TopicId, TopicPartition};
 use crate::metadata::image::Configs;
-use crate::metadata::record::{BrokerId, DirectoryId};
-use crate::metadata::refusal::{AlterRefusal, CreateRefusal, DeleteRefusal, GrowRefusal};
+use crate::metadata::record::{BrokerId, DirectoryId, QuotaEntity, QuotaValue};
+use crate::metadata::refusal::{
+    AlterRefusal, CreateRefusal, DeleteRefusal, FeatureRefusal, GrowRefusal,
+};
 
 /// The most records of one command. Kafka (`MAX_RECORDS_PER_USER_OP`) takes 10,000, with which it
 /// can make a topic of 9,998 partitions.
@@ -27,8 +29,12 @@ pub enum Command {
     DeleteTopics(Vec<TopicRef>),
     /// Give topics more partitions.
     CreatePartitions(CreatePartitions),
-    /// Change the configs of topics and groups.
+    /// Change the configs of topics, groups and brokers.
     AlterConfigs(AlterConfigs),
+    /// Change the quotas of clients.
+    AlterQuotas(AlterQuotas),
+    /// Change the levels of features, each named once: all of them or none.
+    UpdateFeatures(Vec<FeatureUpdate>, Mode),
     /// Note that partitions are in other directories (KIP-858): the one named, or else one that is
     /// chosen as for a new partition. Those that exist no more are left out.
     AssignDirectories(Vec<(TopicPartition, Option<DirectoryId>)>),
@@ -58,6 +64,10 @@ impl Command {
                 };
                 weigh(&command.alterations, weight, most)
             }
+            Command::AlterQuotas(command) => {
+                weigh(&command.alterations, QuotaAlteration::weight, most)
+            }
+            Command::UpdateFeatures(all, _) => all.len().saturating_mul(RECORD_BYTES),
             Command::AssignDirectories(all) => all.len().saturating_mul(RECORD_BYTES),
             Command::AllocateProducerIds { .. } => RECORD_BYTES,
         }
@@ -70,6 +80,8 @@ impl Command {
             Command::CreateTopics(command) => command.mode,
             Command::CreatePartitions(command) => command.mode,
             Command::AlterConfigs(command) => command.mode,
+            Command::AlterQuotas(command) => command.mode,
+            Command::UpdateFeatures(_, mode) => *mode,
             Command::DeleteTopics(_)
             | Command::AssignDirectories(_)
             | Command::AllocateProducerIds { .. } => Mode::Apply,
@@ -225,7 +237,7 @@ pub struct AlterConfigs {
     pub max_groups: usize,
 }
 
-/// New configs of a topic or group, found valid by the caller.
+/// New configs of a topic, group or broker, found valid by the caller.
 #[derive(Clone, Debug)]
 pub struct Alteration {
     /// What they are of.
@@ -243,6 +255,46 @@ pub enum Configured {
     Topic(Arc<str>),
     /// The group of this name, whether there is one or not.
     Group(Arc<str>),
+    /// This broker, or with `None` all brokers.
+    Broker(Option<BrokerId>),
+}
+
+/// A request to change quotas.
+#[derive(Clone, Debug)]
+pub struct AlterQuotas {
+    /// What is to change.
+    pub alterations: Vec<QuotaAlteration>,
+    /// Whether to do it or only to say what would become of it.
+    pub mode: Mode,
+    /// The most entities that may have quotas.
+    pub max_entities: usize,
+}
+
+/// Changes of one entity's quotas, found valid by the caller.
+#[derive(Clone, Debug)]
+pub struct QuotaAlteration {
+    /// Whom they are for.
+    pub entity: QuotaEntity,
+    /// New values by key; `None` removes one.
+    pub changes: BTreeMap<String, Option<QuotaValue>>,
+}
+
+impl QuotaAlteration {
+    fn weight(&self) -> usize {
+        let names: usize = self.entity.values().flatten().map(String::len).sum();
+        self.changes.len().saturating_mul(names + RECORD_BYTES)
+    }
+}
+
+/// A new level of a feature.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FeatureUpdate {
+    /// The feature.
+    pub name: String,
+    /// Its level; 0 is off.
+    pub level: i16,
+    /// Whether the level is meant to fall, not to rise.
+    pub is_downgrade: bool,
 }
 
 /// Whether new configs hold.
@@ -273,8 +325,10 @@ pub enum Outcome {
     Deleted(Vec<DeleteResult>),
     /// To `CreatePartitions`: what became of each topic, in the order asked for.
     Grown(Vec<Result<(), GrowRefusal>>),
-    /// To `AlterConfigs`: what became of each resource, in the order asked for.
+    /// To `AlterConfigs` and `AlterQuotas`: what became of each alteration, in the order asked for.
     Altered(Vec<Result<Altered, AlterRefusal>>),
+    /// To `UpdateFeatures`.
+    Features(Result<(), FeatureRefusal>),
     /// To `AssignDirectories`.
     Assigned,
     /// To `AllocateProducerIds`.

@@ -13,7 +13,7 @@ use crate::metadata::image::{
 };
 use crate::metadata::record::{Broker, DirectoryId, Record};
 use crate::metadata::refusal::Refusal;
-use crate::metadata::{alter, create, delete, grow};
+use crate::metadata::{alter, create, delete, features, grow, quotas};
 
 /// The epoch of a broker that has not registered; this one never does.
 const NO_BROKER_EPOCH: i64 = -1;
@@ -69,7 +69,7 @@ impl Controller {
     pub fn missing_features(features: &[(&'static str, i16)], image: &Image) -> Vec<Record> {
         let own = [METADATA_VERSION, KRAFT_VERSION];
         let is_missing = |(name, level): &&(&str, i16)| {
-            *level > 0 && !own.contains(name) && !image.features().contains_key(*name)
+            *level > 0 && !own.contains(name) && !image.knows_feature(name)
         };
         let mut missing: Vec<_> = features.iter().filter(is_missing).collect();
         missing.sort_unstable();
@@ -147,6 +147,14 @@ fn try_decide(
         Command::AlterConfigs(command) => {
             let (records, results) = alter::decide(image, command);
             (records, Outcome::Altered(results))
+        }
+        Command::AlterQuotas(command) => {
+            let (records, results) = quotas::decide(image, command);
+            (records, Outcome::Altered(results))
+        }
+        Command::UpdateFeatures(updates, _) => {
+            let (records, result) = features::decide(image, updates);
+            (records, Outcome::Features(result))
         }
         Command::AssignDirectories(wanted) => {
             (directories.assign(image, wanted), Outcome::Assigned)

@@ -37,7 +37,7 @@ pub enum Fate {
     Created(Configs),
     /// They exist no more. Their ids never come back.
     Removed,
-    /// They existed before, and their topic's configs are these now.
+    /// They existed before, and their topic's configs, which are these, or their defaults are new.
     Configured(Configs),
     /// They are in another directory now; their topic has these configs.
     Moved(Configs),
@@ -60,24 +60,29 @@ impl Delta {
     /// What `records` have made of `old`.
     pub(super) fn between(old: &Image, new: &Arc<Image>, records: &[Record]) -> Delta {
         let mut delta = Delta { version: new.version(), image: new.clone(), changes: Vec::new() };
-        for id in touched(old, new, records) {
+        let mut ids = touched(old, new, records);
+        let has_new_defaults = records.iter().any(is_broker_config);
+        if has_new_defaults {
+            ids.extend(new.topics().map(|topic| topic.id));
+        }
+        for id in ids {
             match (old.topic_by_id(id), new.topic_by_id(id)) {
                 (Some(old), None) => delta.add(id, 0..old.partitions, Fate::Removed),
-                (old, Some(new)) => delta.add_topic(old, new),
+                (old, Some(new)) => delta.add_topic(old, new, has_new_defaults),
                 (None, None) => {}
             }
         }
         delta
     }
 
-    fn add_topic(&mut self, old: Option<&Arc<Topic>>, new: &Topic) {
+    fn add_topic(&mut self, old: Option<&Arc<Topic>>, new: &Topic, has_new_defaults: bool) {
         let before = old.map_or(0, |old| old.partitions);
         for index in (0..before).map(PartitionIndex) {
             if old.is_some_and(|old| old.directory(index) != new.directory(index)) {
                 self.add(new.id, index.0..index.0 + 1, Fate::Moved(new.configs.clone()));
             }
         }
-        if old.is_some_and(|old| old.configs != new.configs) {
+        if has_new_defaults || old.is_some_and(|old| old.configs != new.configs) {
             self.add(new.id, 0..before, Fate::Configured(new.configs.clone()));
         }
         self.add(new.id, before..new.partitions, Fate::Created(new.configs.clone()));
@@ -88,6 +93,10 @@ impl Delta {
             self.changes.push(Change { topic, partitions, fate });
         }
     }
+}
+
+fn is_broker_config(record: &Record) -> bool {
+    matches!(record, Record::Config(config) if config.resource == ConfigResource::Broker)
 }
 
 /// The topics that `records` are about.

@@ -2,19 +2,21 @@
 //! everything, replaying a record is the only way to change it.
 
 mod error;
+mod quotas;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use crate::id::{LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicId, TopicPartition};
 use crate::metadata::name;
 use crate::metadata::record::{
-    ConfigRecord, ConfigResource, DirectoryId, PartitionChange, PartitionRecord, Record,
+    BrokerId, ConfigRecord, ConfigResource, DirectoryId, PartitionChange, PartitionRecord, Record,
 };
 use crate::metadata::sorted::Sorted;
 
 pub use error::{LoadError, LoadFault, ReplayError};
+pub use quotas::{ClientQuotas, Quotas};
 
 /// The feature that says which records the log may hold.
 pub const METADATA_VERSION: &str = "metadata.version";
@@ -99,6 +101,8 @@ pub struct Image {
     /// The version of the last change to topics or their partitions.
     topics_version: u64,
     features: Arc<BTreeMap<String, i16>>,
+    /// Features that were turned off at some time.
+    disabled: Arc<BTreeSet<String>>,
     by_id: Sorted<Arc<Topic>>,
     /// By name.
     ids: Sorted<(Arc<str>, TopicId)>,
@@ -108,6 +112,9 @@ pub struct Image {
     removed: Sorted<TopicId>,
     /// Groups that have configs, by name.
     groups: Sorted<(Arc<str>, Configs)>,
+    /// Dynamic configs of brokers; `None` has those for all.
+    brokers: Arc<BTreeMap<Option<BrokerId>, Configs>>,
+    quotas: ClientQuotas,
     partitions: u64,
     directories: Arc<BTreeMap<DirectoryId, u64>>,
     next_producer_id: ProducerId,
@@ -131,6 +138,12 @@ impl Image {
     #[must_use]
     pub fn features(&self) -> &BTreeMap<String, i16> {
         &self.features
+    }
+
+    /// Whether a record has given this feature a level, be it 0.
+    #[must_use]
+    pub fn knows_feature(&self, name: &str) -> bool {
+        self.features.contains_key(name) || self.disabled.contains(name)
     }
 
     /// The level of `metadata.version`; `None` before a directory's first records.
@@ -185,6 +198,18 @@ impl Image {
     #[must_use]
     pub fn configured_group_count(&self) -> usize {
         self.groups.len()
+    }
+
+    /// The dynamic configs of one broker, or with `None` those for all brokers.
+    #[must_use]
+    pub fn broker_configs(&self, broker: Option<BrokerId>) -> Configs {
+        self.brokers.get(&broker).cloned().unwrap_or_default()
+    }
+
+    /// The quotas of clients.
+    #[must_use]
+    pub fn quotas(&self) -> &ClientQuotas {
+        &self.quotas
     }
 
     /// How many partitions all topics have together.
@@ -264,6 +289,7 @@ impl Image {
             Record::Partition(partition) => self.replay_partition(partition)?,
             Record::PartitionChange(change) => self.replay_change(change)?,
             Record::Config(config) => self.replay_config(config)?,
+            Record::ClientQuota(quota) => self.quotas.replay(quota),
             Record::RemoveTopic(id) => self.replay_removal(*id)?,
             Record::FeatureLevel { name, level } => self.replay_feature(name, *level)?,
             Record::ProducerIds { next, .. } => self.replay_producer_ids(*next)?,
@@ -363,7 +389,8 @@ impl Image {
         match record.resource {
             ConfigResource::Topic => self.replay_topic_config(record)?,
             ConfigResource::Group => self.replay_group_config(record),
-            ConfigResource::Broker | ConfigResource::Other(_) => self.ignored += 1,
+            ConfigResource::Broker => self.replay_broker_config(record),
+            ConfigResource::Other(_) => self.ignored += 1,
         }
         Ok(())
     }
@@ -388,6 +415,15 @@ impl Image {
         }
     }
 
+    fn replay_broker_config(&mut self, record: &ConfigRecord) {
+        let broker = record.resource_name.parse().ok().map(BrokerId);
+        if broker.is_some() || record.resource_name.is_empty() {
+            set_config(Arc::make_mut(&mut self.brokers).entry(broker).or_default(), record);
+        } else {
+            self.ignored += 1;
+        }
+    }
+
     fn replay_removal(&mut self, id: TopicId) -> Result<(), ReplayError> {
         let removed = self.by_id.remove(|topic| topic.id.cmp(&id));
         let topic = removed.ok_or(ReplayError::UnknownTopicId(id))?;
@@ -405,7 +441,10 @@ impl Image {
         }
         match (name, level) {
             (KRAFT_VERSION, _) => self.ignored += 1,
-            (_, 0) => _ = Arc::make_mut(&mut self.features).remove(name),
+            (_, 0) => {
+                Arc::make_mut(&mut self.features).remove(name);
+                Arc::make_mut(&mut self.disabled).insert(name.to_owned());
+            }
             _ => _ = Arc::make_mut(&mut self.features).insert(name.to_owned(), level),
         }
         Ok(())

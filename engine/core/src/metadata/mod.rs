@@ -18,7 +18,8 @@
 //! - [`batch`]: records as the batch that the log stores
 //! - [`command`]: what may be asked, and the answers; [`refusal`]: the answers that are no
 //! - `create`, `delete`, `grow`: what becomes of a request to create topics, to delete them, or to
-//!   give them more partitions; `alter`: of one to change configs
+//!   give them more partitions; `alter`, `quotas`, `features`: of one to change configs, quotas of
+//!   clients, or levels of features
 //! - `directories`: which directory a partition gets
 //! - [`delta`]: what a replay has changed
 //! - [`controller`]: decides and replays; [`job`]: the same apart from it, for a helper thread
@@ -31,10 +32,12 @@ mod create;
 mod delete;
 pub mod delta;
 mod directories;
+mod features;
 mod grow;
 pub mod image;
 pub mod job;
 pub mod name;
+mod quotas;
 pub mod record;
 pub mod refusal;
 mod sorted;

@@ -5,6 +5,8 @@
 //! Read are all released versions of the records that the image is made of; written are the
 //! versions of `metadata.version` 30 (Kafka 4.3). Records of other types are kept as they came.
 
+mod quota;
+
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
@@ -15,6 +17,8 @@ use crate::big_endian::{
 pub use crate::big_endian::{DecodeError, Fault};
 use crate::id::{LeaderEpoch, PartitionIndex, ProducerId, TopicId};
 
+pub use quota::{ClientQuotaRecord, QuotaEntity, QuotaValue};
+
 const FRAME_VERSION: u32 = 1;
 
 const TOPIC: u16 = 2;
@@ -23,6 +27,7 @@ const CONFIG: u16 = 4;
 const PARTITION_CHANGE: u16 = 5;
 const REMOVE_TOPIC: u16 = 9;
 const FEATURE_LEVEL: u16 = 12;
+const CLIENT_QUOTA: u16 = 14;
 const PRODUCER_IDS: u16 = 15;
 
 /// The newest version of `PartitionRecord`, and the one written.
@@ -92,6 +97,8 @@ pub enum Record {
         /// Its level; 0 is off.
         level: i16,
     },
+    /// One quota of clients.
+    ClientQuota(ClientQuotaRecord),
     /// A block of producer ids has been given away.
     ProducerIds {
         /// To which broker.
@@ -233,6 +240,7 @@ impl Record {
             Record::Config(_) => (CONFIG, 0),
             Record::RemoveTopic(_) => (REMOVE_TOPIC, 0),
             Record::FeatureLevel { .. } => (FEATURE_LEVEL, 0),
+            Record::ClientQuota(_) => (CLIENT_QUOTA, 0),
             Record::ProducerIds { .. } => (PRODUCER_IDS, 0),
             Record::Opaque { key, version, .. } => (*key, *version),
         }
@@ -247,6 +255,7 @@ impl Record {
             Record::Partition(partition) => return partition.put(out),
             Record::PartitionChange(change) => return change.put(out),
             Record::Config(config) => config.put(out),
+            Record::ClientQuota(quota) => quota.put(out),
             Record::RemoveTopic(id) => out.extend_from_slice(&id.0),
             Record::FeatureLevel { name, level } => {
                 put_string(out, name);
@@ -279,13 +288,13 @@ impl Record {
         let record = match (key, version) {
             (PARTITION, 0..=PARTITION_VERSION) => PartitionRecord::read(&mut reader, version)?,
             (PARTITION_CHANGE, 0..=PARTITION_CHANGE_VERSION) => PartitionChange::read(&mut reader)?,
-            (TOPIC | CONFIG | REMOVE_TOPIC | FEATURE_LEVEL | PRODUCER_IDS, 0) => {
+            (TOPIC | CONFIG | REMOVE_TOPIC | FEATURE_LEVEL | CLIENT_QUOTA | PRODUCER_IDS, 0) => {
                 let record = Record::read_body(key, &mut reader)?;
                 reader.no_tagged()?;
                 record
             }
             (TOPIC | PARTITION | CONFIG | PARTITION_CHANGE, _)
-            | (REMOVE_TOPIC | FEATURE_LEVEL | PRODUCER_IDS, _) => {
+            | (REMOVE_TOPIC | FEATURE_LEVEL | CLIENT_QUOTA | PRODUCER_IDS, _) => {
                 return reader.fault(Fault::RecordVersion { key, version });
             }
             _ => Record::Opaque { key, version, body: Bytes::copy_from_slice(reader.rest()) },
@@ -304,6 +313,7 @@ impl Record {
                 name: reader.string()?.to_owned(),
                 value: reader.nullable_string()?.map(str::to_owned),
             }),
+            CLIENT_QUOTA => Record::ClientQuota(ClientQuotaRecord::read(reader)?),
             REMOVE_TOPIC => Record::RemoveTopic(TopicId(reader.array()?)),
             FEATURE_LEVEL => {
                 Record::FeatureLevel { name: reader.string()?.to_owned(), level: reader.i16()? }

@@ -3,6 +3,7 @@
 //! answers is named with each.
 
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use crate::id::{ProducerId, TopicId};
@@ -162,6 +163,49 @@ pub enum AlterRefusal {
     },
     /// `POLICY_VIOLATION`: so many groups have configs of their own, and no more may.
     TooManyGroups(usize),
+    /// `POLICY_VIOLATION`: so many entities have quotas, and no more may.
+    TooManyEntities(usize),
+}
+
+/// `INVALID_UPDATE_VERSION`: why no feature was updated.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FeatureRefusal {
+    /// The first feature that cannot be.
+    pub name: String,
+    /// The level that was asked for.
+    pub level: i16,
+    /// Why not.
+    pub fault: FeatureFault,
+}
+
+/// Why a feature cannot have a level.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FeatureFault {
+    /// There is no such feature.
+    Unknown,
+    /// Only these levels are supported.
+    Unsupported(RangeInclusive<i16>),
+    /// An upgrade, from this higher level.
+    Lower(i16),
+    /// A downgrade, from this lower level.
+    Higher(i16),
+    /// The log has records that the level does not know.
+    LosesMetadata,
+}
+
+impl fmt::Display for FeatureRefusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "no feature was updated, since {} cannot be {}: ", self.name, self.level)?;
+        match &self.fault {
+            FeatureFault::Unknown => write!(f, "it is unknown; name one that the broker describes"),
+            FeatureFault::Unsupported(levels) => {
+                write!(f, "choose a supported level, {} to {}", levels.start(), levels.end())
+            }
+            FeatureFault::Lower(now) => write!(f, "it is {now} now; ask for a downgrade"),
+            FeatureFault::Higher(now) => write!(f, "it is {now} now; ask for an upgrade"),
+            FeatureFault::LosesMetadata => write!(f, "metadata could be lost; leave it as it is"),
+        }
+    }
 }
 
 impl fmt::Display for Refusal {
@@ -323,6 +367,10 @@ impl fmt::Display for AlterRefusal {
             AlterRefusal::TooLong { length } => {
                 write!(f, "a config of {length} bytes; names and values have at most {MAX_STRING}")
             }
+            AlterRefusal::TooManyEntities(limit) => write!(
+                f,
+                "{limit} entities have quotas, the most that may; replace some by a default"
+            ),
             AlterRefusal::TooManyGroups(limit) => write!(
                 f,
                 "{limit} groups have configs of their own, the most that may; delete those of some"

@@ -5,9 +5,12 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use crate::id::{Instant, Now, ShardId, TopicPartition};
+use crate::io::dynamic::DynamicConfigs;
+use crate::io::setup::{ShardLimits, ShardSetup};
 use crate::log::LogConfig;
 use crate::metadata::Delta;
 use crate::metadata::delta::Fate;
+use crate::metadata::record::BrokerId;
 use crate::placement::Placement;
 
 /// Partitions that are taken in, or let go of, in one step: about a millisecond's worth.
@@ -21,7 +24,10 @@ const LOOKS: usize = if cfg!(test) { 8 } else { 8 << 10 };
 pub(crate) struct Applying {
     /// Where partitions were before the first.
     before: Placement,
+    broker: BrokerId,
+    /// These two are without the dynamic configs.
     defaults: Arc<LogConfig>,
+    limits: ShardLimits,
     deltas: VecDeque<Arc<Delta>>,
     /// How far the first is.
     at: Position,
@@ -52,9 +58,22 @@ pub(super) enum Change {
 }
 
 impl Applying {
-    pub(super) fn new(before: Placement, defaults: Arc<LogConfig>) -> Applying {
-        let (deltas, at) = (VecDeque::new(), Position::default());
-        Applying { before, defaults, deltas, at, due: None }
+    pub(super) fn new(setup: &ShardSetup) -> Applying {
+        Applying {
+            before: setup.placement(),
+            broker: setup.broker,
+            defaults: setup.defaults.clone(),
+            limits: setup.limits.clone(),
+            deltas: VecDeque::new(),
+            at: Position::default(),
+            due: None,
+        }
+    }
+
+    /// The shard's limits by the changes that have been taken in.
+    pub(super) fn limits(&self) -> ShardLimits {
+        let dynamic = DynamicConfigs::of(self.before.image(), self.broker);
+        dynamic.limits(&self.limits, self.before.shards().len())
     }
 
     /// The metadata has changed; whether that is to be taken in now, as nothing else is.
@@ -81,6 +100,7 @@ impl Applying {
         let Some(delta) = self.deltas.front().cloned() else { return (Vec::new(), None) };
         self.due = Some(now.instant);
         let after = self.before.with(delta.image.clone());
+        let defaults = DynamicConfigs::of(&delta.image, self.broker).log_defaults(&self.defaults);
         let (mut changes, mut looks) = (Vec::new(), LOOKS);
         while let Some(change) = delta.changes.get(self.at.change) {
             for index in change.partitions.clone().skip(self.at.partitions as usize) {
@@ -90,7 +110,7 @@ impl Applying {
                 looks -= 1;
                 self.at.partitions += 1;
                 let partition = change.partition(index);
-                changes.extend(self.change(partition, &change.fate, shard, &after));
+                changes.extend(self.change(partition, &change.fate, shard, &after, &defaults));
             }
             self.at = Position { change: self.at.change + 1, ..Default::default() };
             looks = looks.saturating_sub(1);
@@ -111,9 +131,10 @@ impl Applying {
         fate: &Fate,
         shard: ShardId,
         after: &Placement,
+        defaults: &LogConfig,
     ) -> Option<Change> {
         let mut config = |configs| {
-            let made = || Arc::new(self.defaults.with(configs));
+            let made = || Arc::new(defaults.with(configs));
             self.at.config.get_or_insert_with(made).clone()
         };
         let was_here = || self.before.owner(partition) == shard;

@@ -19,11 +19,19 @@ impl Shard {
         let (changes, applied) = self.applying.next_piece(self.id, cx.now);
         changes.into_iter().for_each(|change| self.apply(change, cx));
         let Some(delta) = applied else { return };
+        self.apply_limits(cx);
         if delta.removes_topics() {
             self.groups.topics_deleted(&delta.image, cx.now);
         }
         cx.fx.published = Some(delta.image.clone());
         cx.send(ShardId(0), Message::Applied(delta.version));
+    }
+
+    /// Gives the storage the limits that dynamic configs can change.
+    pub(super) fn apply_limits(&mut self, cx: &Context<'_>) {
+        let (limits, storage) = (self.applying.limits(), self.partitions.storage_mut());
+        storage.set_cleaner_limits(limits.cleaner, cx.now.instant);
+        storage.set_move_rate(limits.move_bytes_per_second, cx.now.instant);
     }
 
     pub(super) fn apply(&mut self, change: Change, cx: &mut Context<'_>) {

@@ -62,6 +62,7 @@ impl Shard {
         let mut partitions = Partitions::new(&setup);
         let (placement, controller) = (setup.placement(), ActiveController::new(&setup));
         let disk_reports = DiskReports::new(placement.shards_of(setup.directory()).collect());
+        let applying = Applying::new(&setup);
         setup.partitions.into_iter().for_each(|adopted| partitions.adopt(adopted));
         let shards = setup.shards;
         Shard {
@@ -72,7 +73,7 @@ impl Shard {
             groups: Coordinators::new(setup.limits.groups, &setup.image),
             transactions: Coordinators::new(setup.limits.transactions, &setup.image),
             controller,
-            applying: Applying::new(placement, setup.defaults),
+            applying,
             disk_reports,
             full_shards: FullShards::new(shards),
             names: Names::default(),
@@ -83,6 +84,7 @@ impl Shard {
     /// Wants what must happen before and beside the first request: journal files formatted.
     pub fn start(&mut self, effects: &mut Effects) {
         self.within(Now::default(), effects, |shard, cx| {
+            shard.apply_limits(cx);
             shard.partitions.storage_mut().make_journal(cx);
             shard.transactions.begin_all(TRANSACTION_STATE, &shard.partitions, cx);
             shard.controller.iter_mut().for_each(|controller| controller.start(cx));

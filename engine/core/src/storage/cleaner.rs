@@ -137,6 +137,14 @@ impl Cleaner {
 }
 
 impl Storage {
+    /// Other limits end a pause that followed from the old ones.
+    pub(crate) fn set_cleaner_limits(&mut self, limits: CleanerLimits, now: Instant) {
+        if self.cleaner.limits != limits {
+            self.cleaner.limits = limits;
+            self.cleaner.due = self.cleaner.due.map(|due| due.min(now));
+        }
+    }
+
     /// Goes on with cleaning, if it is time.
     pub(super) fn clean(&mut self, cx: &mut Context<'_>) {
         if self.cleaner.due.is_none_or(|due| due > cx.now.instant) {

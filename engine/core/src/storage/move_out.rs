@@ -148,6 +148,14 @@ impl Storage {
         self.departures.current.insert(first).ask(MoveStep::Begin, cx);
     }
 
+    /// Another rate ends a pause that followed from the old one.
+    pub(crate) fn set_move_rate(&mut self, bytes_per_second: u64, now: Instant) {
+        if self.limits.move_bytes_per_second != bytes_per_second {
+            self.limits.move_bytes_per_second = bytes_per_second;
+            self.departures.pause = self.departures.pause.map(|end| end.min(now));
+        }
+    }
+
     fn step_move(&mut self, current: &mut Departure, cx: &mut Context<'_>) {
         let (slot, piece) = (current.slot, self.limits.copy_slab_bytes as u32);
         let Some(stored) = self.logs.get(&slot) else { return };

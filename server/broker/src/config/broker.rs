@@ -1,6 +1,5 @@
 //! The parsed settings of the broker, with sizes in bytes and times in milliseconds.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
@@ -15,12 +14,10 @@ use super::listener::{self, Listener};
 use super::memory::{Journal, Memory};
 use super::notice::Notice;
 use super::origin::Origin;
-use super::problem::{Problem, Wrong};
-use super::setting::{Unit, UpdateMode};
-use super::settings::{Assigned, Settings};
-use super::table;
+use super::problem::Problem;
+use super::setting::Unit;
+use super::settings::Settings;
 use super::units::pretty;
-use super::value::{Dialect, Raw};
 
 /// The settings with which the broker runs.
 #[derive(Clone, Debug, PartialEq)]
@@ -65,6 +62,8 @@ pub(crate) struct Config {
     pub transactions: Transactions,
     /// The log level.
     pub log_level: LogLevel,
+    /// Whether log lines are JSON.
+    pub logs_json: bool,
     /// Where metrics and health are served, if at all.
     pub http_listener: Option<SocketAddr>,
     /// Series of one metric, at most.
@@ -212,7 +211,7 @@ impl Config {
         }
     }
 
-    fn assemble(settings: Settings, listeners: Vec<Listener>) -> Config {
+    pub(super) fn assemble(settings: Settings, listeners: Vec<Listener>) -> Config {
         let s = &settings;
         let memory = Memory::of(s);
         let move_rate = s.number("replica.alter.log.dirs.io.max.bytes.per.second");
@@ -242,6 +241,7 @@ impl Config {
             log_level: log_level(s.text("log.level")),
             http_listener: s.text("http.listener").parse().ok(),
             max_series: s.count32("metrics.series.max") as usize,
+            logs_json: s.text("log.format") == "json",
             metadata_version: i16::try_from(s.number("feature.metadata.version")).unwrap_or(0),
             record_path: s.optional_text("record.path").map(PathBuf::from),
             settings,
@@ -263,51 +263,6 @@ impl Config {
     #[must_use]
     pub(crate) fn settings(&self) -> &Settings {
         &self.settings
-    }
-
-    /// This configuration with what was set over the protocol, for all brokers and for this one,
-    /// in place of what was set so before. The listeners stay.
-    ///
-    /// # Errors
-    /// Everything that is unknown, read only at the start, not allowed, or does not go together.
-    #[cfg_attr(not(test), allow(dead_code, reason = "clients cannot set them yet"))]
-    pub(crate) fn with_dynamic(
-        &self,
-        all: &BTreeMap<String, String>,
-        this: &BTreeMap<String, String>,
-    ) -> Result<Config, Vec<Problem>> {
-        let mut settings = self.settings.without_dynamic();
-        let mut problems = Vec::new();
-        for (entries, origin) in [(all, Origin::DynamicDefault), (this, Origin::DynamicBroker)] {
-            for (name, text) in entries {
-                match dynamic(name, text, &origin) {
-                    Ok((name, assigned)) => settings.assign(name, assigned),
-                    Err(wrong) => problems.push(Problem { origin: origin.clone(), wrong }),
-                }
-            }
-        }
-        if problems.is_empty() {
-            problems.extend(conflict::check(&settings).into_iter().map(Problem::from));
-        }
-        match problems.is_empty() {
-            true => Ok(Config::assemble(settings, self.listeners.clone())),
-            false => Err(problems),
-        }
-    }
-}
-
-#[cfg_attr(not(test), allow(dead_code, reason = "clients cannot set them yet"))]
-fn dynamic(name: &str, text: &str, origin: &Origin) -> Result<(&'static str, Assigned), Wrong> {
-    let Some(setting) = table::find_broker(name) else {
-        return Err(Wrong::UnknownKey { name: name.to_owned(), nearest: None });
-    };
-    if setting.change == UpdateMode::AtStart {
-        return Err(Wrong::NotLive(setting.name));
-    }
-    let raw = Raw::Plain(text.to_owned());
-    match setting.parse(&raw, Dialect::Digits) {
-        Ok(value) => Ok((setting.name, Assigned { value, origin: origin.clone() })),
-        Err(invalid) => Err(Wrong::bad_value(setting, name, &raw, invalid)),
     }
 }
 

@@ -85,6 +85,7 @@ const MACHINE: &[Setting] = &[
     ),
     row("replica.alter.log.dirs.io.max.bytes.per.second", long(1, LONG_MAX).of(Unit::Bytes))
         .default("9223372036854775807")
+        .live()
         .doc(
             "Bytes a second that are copied of partitions that move to another directory; each \
              core has an equal part of it. A partition that is written faster never arrives. A \
@@ -174,6 +175,7 @@ const TOPICS: &[Setting] = &[
          those of groups' offsets too.",
     ),
     row("log.cleaner.backoff.ms", long(0, LONG_MAX).of(Unit::Millis))
+        .live()
         .default("15s")
         .doc("How often to look for a log to compact when there was none; at least 100 ms."),
     row("log.cleaner.dedupe.buffer.size", long(MIB, LONG_MAX).of(Unit::Bytes))
@@ -188,6 +190,7 @@ const TOPICS: &[Setting] = &[
         .doc("How much of a log is read at a time to compact it."),
     row("log.cleaner.io.max.bytes.per.second", Kind::Double(0.0, f64::MAX))
         .default("1.7976931348623157E308")
+        .live()
         .doc(
             "How many bytes compaction reads and writes a second, at most, on all cores together. \
              While producers write, it also takes no more than a quarter of the time, and less \
@@ -246,6 +249,7 @@ const CLIENTS: &[Setting] = &[
              off, and every fetch is answered in full.",
         ),
     row("producer.id.expiration.ms", int(1, INT_MAX).of(Unit::Millis))
+        .live()
         .default("1d")
         .doc("How long a partition remembers an idempotent producer that is silent."),
     row("producers.per.partition.max", int(1, 1_000_000).of(Unit::Count)).default("10000").doc(
@@ -393,7 +397,11 @@ const GROUPS: &[Setting] = &[
 const OPERATION: &[Setting] = &[
     row("log.level", Kind::Choice(&["error", "warn", "info", "debug", "trace"]))
         .default("info")
-        .doc("How much the broker says about itself."),
+        .doc("How much the broker says about itself, until its loggers are given other levels."),
+    row("log.format", Kind::Choice(&["text", "json"])).default("text").doc(
+        "With `json` each log line is an object: `time`, `level`, `logger`, `message`, and the \
+         fields of the line.",
+    ),
     row("http.listener", Kind::Text(Form::AddressOrOff)).default(DEFAULT_HTTP_LISTENER).doc(
         "Where metrics and health are served (`docs/metrics.md`). If the address is taken, that is \
          an error if it was set, and a warning if it is the default.",
@@ -425,7 +433,10 @@ const fn default_of(topic: &str, name: &'static str) -> Setting {
             return Setting {
                 name,
                 scope: Scope::TopicDefault(of.name),
-                change: UpdateMode::Live,
+                change: match of.effect {
+                    Effect::Full | Effect::Partly(_) => UpdateMode::Live,
+                    Effect::Later(_) | Effect::Never(_) => UpdateMode::AtStart,
+                },
                 ..of
             };
         }

@@ -26,7 +26,11 @@ setting that it does not know or a value that is not allowed, and says all that 
 `corelog config check` says it beforehand. Only in a `server.properties` a name that nobody knows is
 a warning, as in Kafka, and with `--strict` refused there, too.
 
-*At start* settings are read when the broker starts. *Live* ones can be altered over the protocol.
+*At start* settings are read when the broker starts. *Live* ones are Kafka's dynamic configs:
+`kafka-configs.sh --alter --entity-type brokers` sets them with `--entity-default` or
+`--entity-name`. They are in effect when that returns, also for topics that exist, and after a
+restart. Any other name is refused there, also one that Kafka would store and ignore. Loggers,
+quotas and features are in `administration.md`.
 ";
 
 const TOPICS: &str = "

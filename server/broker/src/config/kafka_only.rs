@@ -193,14 +193,17 @@ pub(super) const IGNORED: &[Ignored] = &[
                 super.users allow.everyone.if.no.acl.found",
     },
     Ignored {
-        why: "there are no quotas",
+        why: "quotas are set with `kafka-configs`, and their window is ten seconds",
         names: "quota.producer.default quota.consumer.default quota.window.num \
-                quota.window.size.seconds replication.quota.window.num \
-                replication.quota.window.size.seconds \
+                quota.window.size.seconds controller.quota.window.num \
+                controller.quota.window.size.seconds",
+    },
+    Ignored {
+        why: "nothing is copied between brokers, and evenly between directories",
+        names: "replication.quota.window.num replication.quota.window.size.seconds \
                 alter.log.dirs.replication.quota.window.num \
-                alter.log.dirs.replication.quota.window.size.seconds controller.quota.window.num \
-                controller.quota.window.size.seconds leader.replication.throttled.rate \
-                follower.replication.throttled.rate",
+                alter.log.dirs.replication.quota.window.size.seconds \
+                leader.replication.throttled.rate follower.replication.throttled.rate",
     },
     Ignored {
         why: "no Java class is loaded for metrics",

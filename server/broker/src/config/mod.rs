@@ -40,6 +40,7 @@ pub(crate) mod problem;
 pub(crate) mod load;
 
 pub(crate) mod broker;
+mod dynamic;
 pub(crate) mod group;
 pub(crate) mod topic;
 mod topic_values;

@@ -22,10 +22,8 @@ pub(crate) enum Origin {
     /// On the command line, in this flag.
     Flag(String),
     /// Set over the protocol, for all brokers.
-    #[cfg_attr(not(test), allow(dead_code, reason = "clients cannot set them yet"))]
     DynamicDefault,
     /// Set over the protocol, for this broker.
-    #[cfg_attr(not(test), allow(dead_code, reason = "clients cannot set them yet"))]
     DynamicBroker,
 }
 
@@ -82,6 +80,8 @@ pub(crate) enum Source {
     Static = 4,
     /// The table.
     Default = 5,
+    /// The level of a logger.
+    Logger = 6,
     /// The group itself.
     Group = 8,
 }

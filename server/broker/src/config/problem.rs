@@ -84,7 +84,6 @@ pub(crate) enum Wrong {
     },
     /// Over the protocol, for a setting that is read at the start.
     #[error("`{0}` cannot be changed while the broker runs")]
-    #[cfg_attr(not(test), allow(dead_code, reason = "clients cannot set them yet"))]
     NotLive(&'static str),
     /// Listeners that do not go together.
     #[error(transparent)]

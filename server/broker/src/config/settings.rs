@@ -39,7 +39,6 @@ impl Settings {
 
     /// These settings without those set over the protocol.
     #[must_use]
-    #[cfg_attr(not(test), allow(dead_code, reason = "clients cannot set them yet"))]
     pub(super) fn without_dynamic(&self) -> Settings {
         let mut settings = self.clone();
         for layers in settings.assigned.values_mut() {

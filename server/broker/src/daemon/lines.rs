@@ -31,12 +31,19 @@ pub(super) struct LogLines {
 /// Writes what is queued, for a second at most, when it is dropped.
 pub(super) struct Flush(LogLines);
 
+/// Makes a line of a warning of the queue itself.
+pub(super) type Warning = fn(&str) -> String;
+
 /// Starts the thread. At most `capacity` lines wait.
-pub(super) fn start(out: impl Write + Send + 'static, capacity: usize) -> (LogLines, Flush) {
+pub(super) fn start(
+    out: impl Write + Send + 'static,
+    capacity: usize,
+    warning: Warning,
+) -> (LogLines, Flush) {
     let (queue, items) = mpsc::sync_channel(capacity);
     let dropped = Arc::new(AtomicU64::new(0));
     let lines = LogLines { queue, dropped: Arc::clone(&dropped) };
-    thread::spawn(move || write_lines(&items, out, &dropped));
+    thread::spawn(move || write_lines(&items, out, &dropped, warning));
     (lines.clone(), Flush(lines))
 }
 
@@ -82,7 +89,7 @@ impl Drop for Flush {
 }
 
 /// Lines are lost if the output fails, for example a closed pipe.
-fn write_lines(items: &Receiver<Item>, mut out: impl Write, dropped: &AtomicU64) {
+fn write_lines(items: &Receiver<Item>, mut out: impl Write, dropped: &AtomicU64, warning: Warning) {
     for item in items {
         let mark = match item {
             Item::Line(line) => {
@@ -93,7 +100,8 @@ fn write_lines(items: &Receiver<Item>, mut out: impl Write, dropped: &AtomicU64)
         };
         let dropped = dropped.swap(0, Ordering::Relaxed);
         if dropped > 0 {
-            let _ = out.write_all(dropped_line(dropped).as_bytes());
+            let message = format!("{dropped} lines dropped: standard error is read too slowly");
+            let _ = out.write_all(warning(&message).as_bytes());
         }
         if let Some(mark) = mark {
             // Whoever waits may have given up.
@@ -102,11 +110,17 @@ fn write_lines(items: &Receiver<Item>, mut out: impl Write, dropped: &AtomicU64)
     }
 }
 
-fn dropped_line(dropped: u64) -> String {
+/// A [`Warning`] as text.
+pub(super) fn text_warning(message: &str) -> String {
+    format!("{}  WARN {message}\n", time())
+}
+
+/// The time, as lines have it.
+pub(super) fn time() -> String {
     let mut time = String::new();
     // Writing to a string does not fail.
     let _ = SystemTime.format_time(&mut Writer::new(&mut time));
-    format!("{time}  WARN {dropped} lines dropped: standard error is read too slowly\n")
+    time
 }
 
 #[cfg(test)]
@@ -139,7 +153,8 @@ mod tests {
         let (waiting, waits) = mpsc::sync_channel(1);
         let (permit, permits) = mpsc::channel();
         let taken = Arc::new(Mutex::new(Vec::new()));
-        let (mut lines, flush) = start(Gate { waiting, permits, taken: taken.clone() }, 2);
+        let (mut lines, flush) =
+            start(Gate { waiting, permits, taken: taken.clone() }, 2, text_warning);
         lines.write_all(b"written\n").expect("never fails");
         waits.recv().expect("the thread holds the first line");
         for line in ["kept 1\n", "kept 2\n", "lost\n", "lost\n", "lost\n"] {
@@ -159,7 +174,8 @@ mod tests {
     fn the_end_does_not_wait_for_a_reader_forever() {
         let (waiting, waits) = mpsc::sync_channel(1);
         let (permit, permits) = mpsc::channel();
-        let (mut lines, flush) = start(Gate { waiting, permits, taken: Arc::default() }, 1);
+        let (mut lines, flush) =
+            start(Gate { waiting, permits, taken: Arc::default() }, 1, text_warning);
         lines.write_all(b"stuck\n").expect("never fails");
         waits.recv().expect("the thread holds the line");
         lines.write_all(b"queued\n").expect("never fails");

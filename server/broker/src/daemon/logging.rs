@@ -1,13 +1,19 @@
 //! Log lines: through `tracing` onto standard error. For people at a terminal short and coloured;
-//! for everything else `<UTC time> <LEVEL> <message> key=value`.
+//! for everything else `<UTC time> <LEVEL> <message> key=value`; JSON on request.
 
 use std::io::{self, IsTerminal};
 
 use tracing::Level;
+use tracing::level_filters::LevelFilter;
+use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::fmt::MakeWriter;
+use tracing_subscriber::layer::SubscriberExt;
 
+use super::json_lines::{self, JsonLines};
 use super::lines::{self, Flush, LogLines};
-use crate::config::broker::LogLevel;
+use super::panic_hook;
+use crate::config::broker::{Config, LogLevel};
+use crate::loggers::Logger;
 
 /// Lines in the queue to standard error.
 const QUEUED_LINES: usize = 8192;
@@ -21,6 +27,8 @@ enum Style {
     Compact,
     /// For a terminal.
     Coloured,
+    /// For collectors of logs (`log.format`).
+    Json,
 }
 
 impl Style {
@@ -36,9 +44,14 @@ impl Style {
 
 /// Starts logging. Dropping the returned value writes what is queued.
 #[must_use]
-pub(super) fn start(level: LogLevel) -> Flush {
-    let (lines, flush) = lines::start(io::stderr(), QUEUED_LINES);
-    let to_all = subscriber(max_level(level), Style::of_standard_error(), Sink(lines));
+pub(super) fn start(config: &Config) -> Flush {
+    let (style, warning): (_, lines::Warning) = match config.logs_json {
+        true => (Style::Json, json_lines::warning),
+        false => (Style::of_standard_error(), lines::text_warning),
+    };
+    Logger::ROOT.set_level(Some(max_level(config.log_level).into()));
+    let (lines, flush) = lines::start(io::stderr(), QUEUED_LINES, warning);
+    let to_all = subscriber(|module| Logger::of_module(module).level(), style, Sink(lines));
     // Only tests start twice in a process; the first logger stays.
     let _ = tracing::subscriber::set_global_default(to_all);
     flush
@@ -54,18 +67,29 @@ fn max_level(level: LogLevel) -> Level {
     }
 }
 
-fn subscriber<S>(level: Level, style: Style, sink: S) -> Box<dyn tracing::Subscriber + Send + Sync>
+/// Logs what `level_of` allows for its module. That is asked once for each place in the code, and
+/// again when a logger's level has changed.
+fn subscriber<S>(
+    level_of: impl Fn(&str) -> LevelFilter + Send + Sync + 'static,
+    style: Style,
+    sink: S,
+) -> Box<dyn tracing::Subscriber + Send + Sync>
 where
     S: for<'a> MakeWriter<'a> + Send + Sync + 'static,
 {
     let builder = tracing_subscriber::fmt()
-        .with_max_level(level)
-        .with_target(level >= Level::DEBUG)
+        .with_max_level(Level::TRACE)
+        .with_target(level_of("") >= Level::DEBUG)
         .with_ansi(style == Style::Coloured)
         .with_writer(sink);
+    let filter = filter_fn(move |place| {
+        // No level hides why the process ends.
+        place.target() == panic_hook::MODULE || *place.level() <= level_of(place.target())
+    });
     match style {
-        Style::Plain => Box::new(builder.finish()),
-        Style::Compact | Style::Coloured => Box::new(builder.compact().finish()),
+        Style::Plain => Box::new(builder.finish().with(filter)),
+        Style::Compact | Style::Coloured => Box::new(builder.compact().finish().with(filter)),
+        Style::Json => Box::new(builder.event_format(JsonLines).finish().with(filter)),
     }
 }
 
@@ -90,7 +114,8 @@ mod tests {
             let bytes = Arc::clone(&bytes);
             move || Shared(Arc::clone(&bytes))
         };
-        tracing::subscriber::with_default(subscriber(max_level(level), style, sink), || {
+        let level_of = move |_: &str| max_level(level).into();
+        tracing::subscriber::with_default(subscriber(level_of, style, sink), || {
             tracing::debug!(target: "place", "hidden by default");
             tracing::warn!(target: "place", partitions = 3, path = "/data", "recovered");
         });

@@ -9,6 +9,9 @@ use std::time::Duration;
 use super::lines::LogLines;
 use super::refusal::Refusal;
 
+/// The module that logs panics.
+pub(super) const MODULE: &str = module_path!();
+
 /// How long the process may wait for whoever reads its log.
 const PATIENCE: Duration = Duration::from_millis(100);
 

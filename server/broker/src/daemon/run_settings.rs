@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use corelog_core::id::TopicId;
+use corelog_core::io::dynamic::{LEAST_BACKOFF_MS, part_of_rate};
 use corelog_core::io::setup::{CleanerLimits, ShardLimits};
 use corelog_core::limits::{COPY_SLAB_BYTES, DirectLimits, ManifestLimits};
 use corelog_core::log::{Acknowledge, Compaction, LogConfig, ProducerMemory, Retention};
@@ -155,16 +156,8 @@ fn limits(config: &Config, shards: usize) -> ShardLimits {
     }
 }
 
-/// Milliseconds that are waited at least before the next look for a log to compact.
-const LEAST_BACKOFF_MS: u64 = 100;
-
 /// Bytes that a core has at least for the keys of a log.
 const LEAST_KEY_BYTES: u64 = 1 << 20;
-
-/// A shard's part of so many bytes a second; 0 is no bound.
-fn part_of_rate(all: Option<u64>, shards: usize) -> u64 {
-    all.map_or(0, |bytes| (bytes / shards as u64).max(1))
-}
 
 /// A shard's part of the bounds of compaction.
 fn cleaner(all: Cleaner, shards: usize) -> CleanerLimits {
@@ -216,8 +209,12 @@ pub(super) fn resolved(directory: &Path) -> PathBuf {
 
 #[cfg(test)]
 mod tests {
+    use corelog_core::io::dynamic::DynamicConfigs;
+
     use super::*;
     use crate::config::load::{ConfigFile, Flags, Mode, Sources, UnknownNames, load};
+    use crate::config::setting::{Kind, UpdateMode};
+    use crate::config::table;
 
     const ANY: IpAddr = IpAddr::V6(Ipv6Addr::UNSPECIFIED);
 
@@ -269,6 +266,32 @@ mod tests {
         assert_eq!(settings.defaults.segment_bytes, 2 << 20);
         assert_eq!(settings.defaults.segment_ms, 3_600_000);
         assert_eq!(settings.defaults.acknowledge, Acknowledge::Durable);
+    }
+
+    /// The engine reads dynamic configs from the metadata itself, and has to agree with the table.
+    #[test]
+    fn every_live_setting_has_the_effect_that_it_has_at_a_start() {
+        let of_engine = |limits: ShardLimits, logs: LogConfig| format!("{limits:?} {logs:?}");
+        let started = |config: &Config| of_engine(limits(config, 2), log_defaults(config));
+        let of_front = |config: &Config| TopicConfig::restore(config, &BTreeMap::new()).0;
+        for setting in table::broker().filter(|setting| setting.change == UpdateMode::Live) {
+            let (file, value) = match (setting.name, setting.kind) {
+                ("compression.gzip.level", _) => ("compression.type=gzip", "5"),
+                ("compression.zstd.level", _) => ("compression.type=zstd", "5"),
+                (_, Kind::Choice(words)) => ("", words[1]),
+                (_, Kind::List(_)) => ("", "compact"),
+                (_, Kind::Double(..)) => ("", "0.25"),
+                _ => ("", "2000000"),
+            };
+            let (name, before) = (setting.name, config(file));
+            let own = Arc::new([(name.to_owned(), value.to_owned())].into());
+            let dynamic = DynamicConfigs { own, ..DynamicConfigs::default() };
+            let after = before.with_dynamic(&dynamic.cluster, &dynamic.own).expect(name);
+            let logs = dynamic.log_defaults(&log_defaults(&before));
+            let live = of_engine(dynamic.limits(&limits(&before, 2), 2), logs);
+            assert_eq!(live, started(&after), "{name}");
+            assert!(live != started(&before) || of_front(&after) != of_front(&before), "{name}");
+        }
     }
 
     #[test]

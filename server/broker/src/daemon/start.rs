@@ -23,7 +23,7 @@ const FAILED: u8 = 1;
 pub(crate) fn start(loaded: Loaded) -> ExitCode {
     let Loaded { config, notices } = loaded;
     // Dropped last, so that every line is written before the process ends.
-    let flush = logging::start(config.log_level);
+    let flush = logging::start(&config);
     panic_hook::install(flush.lines());
     for line in Notice::lines(&notices) {
         tracing::warn!("{line}");
@@ -198,7 +198,7 @@ mod tests {
             unknown: UnknownNames::Refused,
         });
         let config = loaded.expect("a configuration").config;
-        panic_hook::install(logging::start(config.log_level).lines());
+        panic_hook::install(logging::start(&config).lines());
         let settings = run_settings::of(&config).expect("a machine for it");
         let monitor = Monitor::new(Stop::new());
         let service =

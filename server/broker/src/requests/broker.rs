@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::path::PathBuf;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use corelog_core::id::{DirectoryIndex, Instant, Offset, TopicPartition};
@@ -10,14 +11,15 @@ use corelog_core::io::request::{
     Delete, Deletion, Described, FoundOffset, Lookup, Move, Reply, Request,
 };
 use corelog_core::log::ReadError;
-use corelog_core::metadata::Image;
 use corelog_core::metadata::command::ProducerIdBlock;
+use corelog_core::metadata::{Image, Topic};
 use corelog_drive::ShardHandle;
 use corelog_wire::text::Str;
 
 use crate::config::broker::Config;
 use crate::requests::fetch_sessions::SessionCache;
-use crate::requests::topics::TopicCache;
+use crate::requests::live_config::LiveConfig;
+use crate::requests::topics::{KnownTopic, TopicCache};
 
 /// Partitions or offsets of one engine request, which takes less than a millisecond.
 pub(crate) const AT_ONCE: usize = 1_000;
@@ -35,7 +37,9 @@ pub(crate) struct Directory {
 
 /// One shard's view of the broker.
 pub(crate) struct Broker {
+    /// The settings of the start, without dynamic configs.
     pub(crate) config: Arc<Config>,
+    pub(crate) live: LiveConfig,
     pub(crate) shard: ShardHandle,
     pub(crate) topics: TopicCache,
     /// Producer ids that this shard can give to clients.
@@ -47,6 +51,16 @@ impl Broker {
     /// This shard's metadata image.
     pub(crate) fn image(&self) -> Arc<Image> {
         self.shard.image()
+    }
+
+    /// The settings with the dynamic configs over them.
+    pub(crate) fn live_config(&self) -> Arc<Config> {
+        self.live.get(&self.shard).clone()
+    }
+
+    /// A topic with its parsed settings.
+    pub(crate) fn known_topic(&self, topic: &Arc<Topic>) -> Rc<KnownTopic> {
+        self.topics.get(&self.live.get(&self.shard), topic)
     }
 
     /// This broker's `node.id`.

@@ -54,9 +54,15 @@ impl Call {
         self.charge.settle(self.charge.bytes().saturating_sub(bytes));
     }
 
+    /// For how long the client's quotas want it to send nothing.
+    pub(crate) fn throttle_time_ms(&self) -> i32 {
+        self.client.throttle.time_ms()
+    }
+
     /// Responds with this body.
-    pub(crate) async fn respond<R: Response>(self, body: R) -> Result<Answer, Close> {
+    pub(crate) async fn respond<R: Response>(self, mut body: R) -> Result<Answer, Close> {
         self.broker.shard.label_task(R::API.name());
+        body.set_throttle_time(self.throttle_time_ms());
         match self.is_quick() {
             true => self.header.answer(&body, self.charge),
             false => Box::pin(self.respond_offloaded(move || body)).await,
@@ -69,6 +75,12 @@ impl Call {
         self,
         body: impl FnOnce() -> R + Send + 'static,
     ) -> Result<Answer, Close> {
+        let throttle_time_ms = self.throttle_time_ms();
+        let body = move || {
+            let mut body = body();
+            body.set_throttle_time(throttle_time_ms);
+            body
+        };
         let Call { broker, header, charge, .. } = self;
         broker.shard.offload(move || header.answer(&body(), charge)).await
     }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use crate::config::broker::Config;
 use crate::config::listener::Address;
 use crate::metrics::shard::ConnectionMeter;
+use crate::requests::quotas::throttle::Throttle;
 
 /// Who the client is, and the address that it is to connect to.
 pub(crate) struct Client {
@@ -14,6 +15,8 @@ pub(crate) struct Client {
     pub(crate) advertised: Address,
     /// The client's address as Java prints it (`/127.0.0.1`), for descriptions of groups.
     pub(crate) host: Arc<str>,
+    /// Its quotas.
+    pub(crate) throttle: Throttle,
     pub(crate) meter: ConnectionMeter,
     /// The `client.id` of its last request.
     id: RefCell<Arc<str>>,
@@ -26,12 +29,14 @@ impl Client {
         config: &Config,
         peer: SocketAddr,
         local: SocketAddr,
+        throttle: Throttle,
         meter: ConnectionMeter,
     ) -> Client {
         Client {
             advertised: advertised(config, local),
             host: format!("/{}", peer.ip()).into(),
             meter,
+            throttle,
             id: RefCell::default(),
             software: RefCell::default(),
         }

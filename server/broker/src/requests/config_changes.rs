@@ -1,5 +1,5 @@
-//! Changes the settings of topics and groups, for IncrementalAlterConfigs and AlterConfigs. Rules:
-//! Kafka's `ConfigAdminManager` and `ControllerConfigurationValidator`.
+//! Changes the settings of topics, groups and brokers, for IncrementalAlterConfigs and
+//! AlterConfigs. Rules: Kafka's `ConfigAdminManager` and `ControllerConfigurationValidator`.
 //!
 //! The new settings are computed and checked here, from those in the metadata image. The controller
 //! only accepts them if nobody has changed those meanwhile; else they are computed again.
@@ -10,21 +10,29 @@ use std::sync::Arc;
 use corelog_core::io::request::{Reply, Request};
 use corelog_core::metadata::command::{AlterConfigs, Alteration, Altered, Configured, Mode};
 use corelog_core::metadata::image::Configs;
+use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::{Command, Image, Outcome, name};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::alter_configs::AlterConfigsResourceResponse;
 use corelog_wire::text::Str;
 
 use crate::config::alteration::{self, AlterOp};
+use crate::config::broker::Config;
 use crate::config::setting::Setting;
 use crate::config::topic::{self, TopicConfig};
 use crate::config::{group, table};
 use crate::requests::broker::Broker;
-use crate::requests::config_resource::{BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC};
-use crate::requests::translate::{self, ApiError};
+use crate::requests::config_resource::{
+    BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, check_broker,
+};
+use crate::requests::logger_configs;
+use crate::requests::translate::{self, ApiError, invalid_request};
 
 /// Groups that may have settings of their own. They need not exist, so nothing else limits them.
 const GROUPS: usize = 100_000;
+
+/// Changes of a broker's settings that are checked in one step; fewer settings are dynamic.
+const BROKER_CHANGES: usize = 100;
 
 /// A resource with the changes that are asked for.
 pub(crate) struct ResourceChanges {
@@ -54,8 +62,10 @@ pub(crate) async fn alter(
         broker.shard.yield_if_needed().await;
         results.push(
             match twice.contains(&(resource.resource_type, &resource.resource_name[..])) {
-                true => Some(Err(invalid("Each resource must appear at most once."))),
-                false if unsets_on_broker(broker, resource) => Some(Ok(())),
+                true => Some(Err(invalid_request("Each resource must appear at most once."))),
+                false if resource.resource_type == BROKER_LOGGER => {
+                    Some(alter_loggers(broker, resource, mode))
+                }
                 false => check(broker, resource).err().map(Err),
             },
         );
@@ -65,10 +75,6 @@ pub(crate) async fn alter(
     }
     let decided = resources.into_iter().zip(results.into_iter().flatten()).collect();
     broker.shard.map(decided, |(resource, result)| response(resource, result)).await
-}
-
-pub(crate) fn invalid(why: impl Into<String>) -> ApiError {
-    ApiError::new(ErrorCode::InvalidRequest, why)
 }
 
 async fn named_twice<'a>(
@@ -90,17 +96,21 @@ async fn named_twice<'a>(
 pub(crate) fn refuse_nulls(names: &[&str]) -> Result<(), ApiError> {
     match names {
         [] => Ok(()),
-        names => Err(invalid(format!("Null value not supported for : {}", names.join(", ")))),
+        names => {
+            Err(invalid_request(format!("Null value not supported for : {}", names.join(", "))))
+        }
     }
 }
 
-/// Whether it only takes back what clients have set on this broker, which is nothing. That is how
-/// `kafka-reassign-partitions --verify` ends, for throttles.
-fn unsets_on_broker(broker: &Broker, resource: &ResourceChanges) -> bool {
-    let Ok(Changes::Some(changes)) = &resource.changes else { return false };
-    resource.resource_type == BROKER
-        && resource.resource_name.parse() == Ok(broker.id())
-        && changes.iter().all(|(_, change)| *change == AlterOp::Delete)
+/// Levels of loggers are not in the metadata: they last until the broker stops, as in Kafka.
+fn alter_loggers(broker: &Broker, resource: &ResourceChanges, mode: Mode) -> Result<(), ApiError> {
+    check(broker, resource)?;
+    match &resource.changes {
+        Ok(Changes::Some(changes)) => logger_configs::alter(changes, mode),
+        _ => Err(invalid_request(
+            "Loggers cannot be replaced as a whole; use IncrementalAlterConfigs.",
+        )),
+    }
 }
 
 /// Checks what does not depend on the current settings.
@@ -111,30 +121,26 @@ fn check(broker: &Broker, resource: &ResourceChanges) -> Result<(), ApiError> {
     };
     let distinct: BTreeSet<_> = names.iter().collect();
     if distinct.len() < names.len() {
-        return Err(invalid("Name each config once."));
+        return Err(invalid_request("Name each config once."));
     }
     let resource_name = &resource.resource_name;
     match resource.resource_type {
         TOPIC if resource_name.is_empty() => {
-            Err(invalid("Default topic resources are not allowed."))
+            Err(invalid_request("Default topic resources are not allowed."))
         }
         TOPIC => name::check(resource_name)
             .map_err(|fault| ApiError::new(ErrorCode::InvalidTopicException, fault.to_string())),
         GROUP if resource_name.is_empty() => {
-            Err(invalid("Default group resources are not allowed."))
+            Err(invalid_request("Default group resources are not allowed."))
         }
         GROUP => Ok(()),
-        BROKER if !resource_name.is_empty() && resource_name.parse() != Ok(broker.id()) => {
-            let id = broker.id();
-            let why = format!("Unexpected broker id, expected {id}, but received {resource_name}");
-            Err(invalid(why))
-        }
-        BROKER | BROKER_LOGGER => Err(invalid(
-            "This broker's settings are taken up when it starts: change its file and start it \
-             again.",
-        )),
-        CLIENT_METRICS => Err(invalid("There are no client metrics on this broker.")),
-        other => Err(invalid(format!("Unknown resource type {other}"))),
+        BROKER | BROKER_LOGGER if names.len() > BROKER_CHANGES => Err(invalid_request(format!(
+            "Change at most {BROKER_CHANGES} configs of a broker at once."
+        ))),
+        BROKER if resource_name.is_empty() => Ok(()),
+        BROKER | BROKER_LOGGER => check_broker(broker.id(), resource_name),
+        CLIENT_METRICS => Err(invalid_request("There are no client metrics on this broker.")),
+        other => Err(invalid_request(format!("Unknown resource type {other}"))),
     }
 }
 
@@ -195,7 +201,11 @@ fn alteration(
 ) -> Result<Alteration, ApiError> {
     let name: Arc<str> = Arc::from(&resource.resource_name[..]);
     let changes = resource.changes.as_ref().map_err(ApiError::clone)?;
-    let config = &broker.config;
+    let config = &broker.live_config();
+    if resource.resource_type == BROKER {
+        let id = (!name.is_empty()).then_some(BrokerId(config.node_id));
+        return broker_alteration(config, image, id, changes);
+    }
     let refused = |why: String| ApiError::new(ErrorCode::InvalidConfig, why);
     let (of, from, to) = if resource.resource_type == GROUP {
         let from = image.group_configs(&name).cloned().unwrap_or_default();
@@ -212,6 +222,29 @@ fn alteration(
         (Configured::Topic(name), from, to)
     };
     Ok(Alteration { of, from, to: Arc::new(to) })
+}
+
+/// Of this broker's own settings, or without an id of those for all. Kafka has INVALID_REQUEST for
+/// whatever is wrong with them.
+fn broker_alteration(
+    config: &Config,
+    image: &Image,
+    id: Option<BrokerId>,
+    changes: &Changes,
+) -> Result<Alteration, ApiError> {
+    let from = image.broker_configs(id);
+    let to = after(table::find_broker, &from, changes)?;
+    let accepts = |name: &str, value: &str| config.accepts_dynamic(name, value);
+    let stored = |id| counting(&image.broker_configs(id), &Changes::Some(Vec::new()), accepts);
+    let (all, this) = match id {
+        Some(_) => (stored(None), counting(&to, changes, accepts)),
+        None => (counting(&to, changes, accepts), stored(Some(BrokerId(config.node_id)))),
+    };
+    config.with_dynamic(&all, &this).map_err(|problems| {
+        let told = problems.iter().map(|one| format!("{}; {}.", one.wrong, one.wrong.remedy()));
+        invalid_request(told.collect::<Vec<_>>().join(" "))
+    })?;
+    Ok(Alteration { of: Configured::Broker(id), from, to: Arc::new(to) })
 }
 
 fn after(

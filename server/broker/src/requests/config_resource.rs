@@ -1,7 +1,20 @@
-//! Kafka's `ConfigResource.Type`: the codes of what can have settings.
+//! What can have settings: the codes of Kafka's `ConfigResource.Type`, and the name of a broker.
+
+use corelog_wire::error_code::ErrorCode;
+
+use crate::requests::translate::ApiError;
 
 pub(crate) const TOPIC: i8 = 2;
 pub(crate) const BROKER: i8 = 4;
 pub(crate) const BROKER_LOGGER: i8 = 8;
 pub(crate) const CLIENT_METRICS: i8 = 16;
 pub(crate) const GROUP: i8 = 32;
+
+/// Checks that a resource names the broker of this id.
+pub(crate) fn check_broker(id: i32, name: &str) -> Result<(), ApiError> {
+    if name == id.to_string() {
+        return Ok(());
+    }
+    let why = format!("This is broker {id}; name it, or send the request to broker '{name}'.");
+    Err(ApiError::new(ErrorCode::InvalidRequest, why))
+}

@@ -23,8 +23,11 @@ mod fetch_sessions;
 mod groups;
 mod internal_topics;
 mod leadership;
+mod live_config;
+mod logger_configs;
 mod offsets;
 mod portions;
+mod quotas;
 mod response;
 mod session;
 mod topic_creation;
@@ -39,6 +42,7 @@ use corelog_drive::ShardHandle;
 
 use crate::config::broker::Config;
 use crate::metrics::monitor::Monitor;
+use crate::requests::quotas::buckets::Buckets;
 
 pub(crate) use groups::OFFSETS_TOPIC;
 pub(crate) use session::{BrokerService, LogNotice};
@@ -49,5 +53,6 @@ pub(crate) fn service(
     monitor: Arc<Monitor>,
     log: LogNotice,
 ) -> impl Fn(ShardHandle) -> BrokerService + Clone + Send + 'static {
-    move |shard| BrokerService::new(config.clone(), shard, monitor.clone(), log)
+    let buckets = Arc::<Buckets>::default();
+    move |shard| BrokerService::new(config.clone(), buckets.clone(), shard, monitor.clone(), log)
 }

@@ -24,6 +24,11 @@ use crate::requests::broker::Broker;
 use crate::requests::client::Client;
 use crate::requests::fetch_context;
 use crate::requests::fetch_sessions::SessionCache;
+use crate::requests::live_config::LiveConfig;
+use crate::requests::quotas::buckets::Buckets;
+use crate::requests::quotas::kind::QuotaKind;
+use crate::requests::quotas::stopwatch::Stopwatch;
+use crate::requests::quotas::throttle::Throttle;
 use crate::requests::topics::TopicCache;
 
 /// Logs what the core of a shard noticed.
@@ -32,6 +37,8 @@ pub(crate) type LogNotice = fn(&ShardHandle, &Notice);
 /// One shard's broker.
 pub(crate) struct BrokerService {
     broker: Rc<Broker>,
+    /// What clients have used of their quotas, on all shards.
+    buckets: Arc<Buckets>,
     counters: Rc<ShardCounters>,
     monitor: Arc<Monitor>,
     log: LogNotice,
@@ -40,17 +47,19 @@ pub(crate) struct BrokerService {
 impl BrokerService {
     pub(crate) fn new(
         config: Arc<Config>,
+        buckets: Arc<Buckets>,
         shard: ShardHandle,
         monitor: Arc<Monitor>,
         log: LogNotice,
     ) -> BrokerService {
         let counters = ShardCounters::new(shard.clone());
+        let live = LiveConfig::new(config.clone(), &shard);
         let topics = TopicCache::new(config.clone());
         let producer_ids = ProducerIdBlock::new(ProducerId(0), ProducerId(0)).into();
         let limits = fetch_context::session_limits(&config, shard.shards());
         let fetch_sessions = SessionCache::new(limits, shard.shard(), shard.shards()).into();
-        let broker = Broker { config, shard, topics, producer_ids, fetch_sessions };
-        BrokerService { broker: Rc::new(broker), counters, monitor, log }
+        let broker = Broker { config, live, shard, topics, producer_ids, fetch_sessions };
+        BrokerService { broker: Rc::new(broker), buckets, counters, monitor, log }
     }
 }
 
@@ -59,7 +68,9 @@ impl Service for BrokerService {
 
     fn connect(&self, context: &ConnectionContext) -> ClientConnection {
         let meter = ConnectionMeter::new(&self.counters);
-        let client = Rc::new(Client::new(&self.broker.config, context.peer, context.local, meter));
+        let (peer, local) = (context.peer, context.local);
+        let throttle = Throttle::new(self.broker.shard.clone(), self.buckets.clone(), peer.ip());
+        let client = Rc::new(Client::new(&self.broker.config, peer, local, throttle, meter));
         ClientConnection { broker: self.broker.clone(), client }
     }
 
@@ -89,6 +100,10 @@ impl Session for ClientConnection {
         }
     }
 
+    fn muted_ms(&self) -> Result<u64, Close> {
+        self.client.throttle.muted_ms()
+    }
+
     fn request(&mut self, frame: Bytes) -> impl Future<Output = Result<Option<Response>, Close>> {
         let (broker, client) = (self.broker.clone(), self.client.clone());
         async move {
@@ -97,7 +112,7 @@ impl Session for ClientConnection {
                 Ok(header) => header,
                 Err(error) => return refuse_header(error, broker),
             };
-            dispatch(UndecodedRequest { broker, client, header, body }).await.map(Some)
+            begin(UndecodedRequest { broker, client, header, body }).await.map(Some)
         }
     }
 }
@@ -110,6 +125,19 @@ fn refuse_header(error: HeaderError, broker: Rc<Broker>) -> Result<Option<Respon
             Ok(Some(api_versions::unsupported(broker, correlation_id)))
         }
         error => Err(Close(error.to_string().into())),
+    }
+}
+
+/// Begins a request, and counts it for the quotas of its client.
+async fn begin(undecoded: UndecodedRequest) -> Result<Response, Close> {
+    let UndecodedRequest { client, header, body, .. } = &undecoded;
+    client.throttle.select(&header.client_id);
+    if header.api == ApiKey::Produce {
+        client.throttle.record(QuotaKind::Produce, || body.remaining() as u64);
+    }
+    match Stopwatch::of(&client.throttle) {
+        None => dispatch(undecoded).await,
+        Some(stopwatch) => Box::pin(stopwatch.request(dispatch(undecoded))).await,
     }
 }
 

@@ -82,25 +82,30 @@ pub(crate) fn find(image: &Image, id: Uuid, name: &Str) -> Result<Arc<Topic>, Er
 
 /// The cache of one shard.
 pub(crate) struct TopicCache {
-    config: Arc<Config>,
+    /// The broker's settings that the known topics were made with.
+    config: RefCell<Arc<Config>>,
     known: RefCell<HashMap<TopicId, Rc<KnownTopic>>>,
 }
 
 impl TopicCache {
     pub(crate) fn new(config: Arc<Config>) -> TopicCache {
-        TopicCache { config, known: RefCell::new(HashMap::new()) }
+        TopicCache { config: config.into(), known: RefCell::new(HashMap::new()) }
     }
 
     /// The topic with its parsed settings.
-    pub(crate) fn get(&self, topic: &Arc<Topic>) -> Rc<KnownTopic> {
+    pub(crate) fn get(&self, config: &Arc<Config>, topic: &Arc<Topic>) -> Rc<KnownTopic> {
         let mut known = self.known.borrow_mut();
+        if !Arc::ptr_eq(&self.config.borrow(), config) {
+            self.config.replace(config.clone());
+            known.clear();
+        }
         if let Some(found) = known.get(&topic.id).filter(|k| Arc::ptr_eq(&k.topic, topic)) {
             return found.clone();
         }
         if known.len() >= CACHED {
             known.clear();
         }
-        let (config, _) = TopicConfig::restore(&self.config, &topic.configs);
+        let (config, _) = TopicConfig::restore(config, &topic.configs);
         let fresh = Rc::new(KnownTopic { topic: topic.clone(), config });
         known.insert(topic.id, fresh.clone());
         fresh

@@ -5,7 +5,9 @@ use corelog_core::id::LeaderEpoch;
 use corelog_core::io::request::{AppendError, MetadataError};
 use corelog_core::log::{Isolation, ReadError};
 use corelog_core::metadata::Refusal;
-use corelog_core::metadata::refusal::{AlterRefusal, CreateRefusal, DeleteRefusal, GrowRefusal};
+use corelog_core::metadata::refusal::{
+    AlterRefusal, CreateRefusal, DeleteRefusal, FeatureRefusal, GrowRefusal,
+};
 use corelog_core::record::Invalid;
 use corelog_core::transaction::request::TransactionError;
 use corelog_wire::error_code::ErrorCode;
@@ -267,9 +269,21 @@ pub(crate) fn alter(refusal: &AlterRefusal) -> ApiError {
     let code = match refusal {
         AlterRefusal::UnknownTopic(_) => ErrorCode::UnknownTopicOrPartition,
         AlterRefusal::TooLong { .. } => ErrorCode::InvalidConfig,
-        AlterRefusal::TooManyGroups(_) => ErrorCode::PolicyViolation,
+        AlterRefusal::TooManyGroups(_) | AlterRefusal::TooManyEntities(_) => {
+            ErrorCode::PolicyViolation
+        }
     };
     ApiError::new(code, refusal.to_string())
+}
+
+/// A request that makes no sense.
+pub(crate) fn invalid_request(why: impl Into<String>) -> ApiError {
+    ApiError::new(ErrorCode::InvalidRequest, why)
+}
+
+/// Why no feature was updated.
+pub(crate) fn feature(refusal: &FeatureRefusal) -> ApiError {
+    ApiError::new(ErrorCode::InvalidUpdateVersion, refusal.to_string())
 }
 
 /// Why one topic was not deleted.

@@ -83,6 +83,11 @@ fn config(
     })
 }
 
+fn quota(value: Option<f64>) -> Record {
+    let entity = [("ip".to_owned(), None)].into();
+    Record::ClientQuota(ClientQuotaRecord { entity, key: "k".into(), value: value.map(QuotaValue) })
+}
+
 fn opaque(key: u16, version: u16, body: &str) -> Record {
     Record::Opaque { key, version, body: hex(body).into() }
 }
@@ -134,6 +139,8 @@ fn written() -> Vec<(String, Record)> {
             "010f0000000001ffffffffffffffff00000000000003e800",
             Record::ProducerIds { broker: BrokerId(1), broker_epoch: -1, next: ProducerId(1000) },
         ),
+        ("010e00020369700000026b40000000000000000000", quota(Some(2.0))),
+        ("010e00020369700000026b00000000000000000100", quota(None)),
         ("01140000", opaque(20, 0, "00")),
         ("01ffff01ffff01", opaque(0x7fff, 0x7fff, "")),
         (

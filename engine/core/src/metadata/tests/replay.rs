@@ -101,7 +101,9 @@ fn an_image_is_what_its_records_add_up_to() {
         partition(4, 0),
         Record::RemoveTopic(id(4)),
     ]);
-    assert_eq!((image.version(), image.ignored()), (20, 3));
+    assert_eq!((image.version(), image.ignored()), (20, 2));
+    assert_eq!(image.broker_configs(None)["x"], "1");
+    assert_eq!(Controller::missing_features(&[("group.version", 1)], &image), []);
     let features = [(METADATA_VERSION.into(), 30), ("share.version".into(), 1)];
     assert_eq!(*image.features(), BTreeMap::from(features));
     assert_eq!(image.metadata_version(), Some(30));

@@ -133,9 +133,9 @@ fn a_topic_setting() {
         assert_eq!(line(&entry), expected, "{file}: {name}={own}");
         assert!(!entry.read_only);
     }
-    let config = dynamic(&[("min.insync.replicas", "2")], &[], "");
-    let entry = find(describe_topic(&config, &map(&[])), "min.insync.replicas");
-    assert_eq!(line(&entry), "2 3 [min.insync.replicas=2/3 min.insync.replicas=1/5]");
+    let config = dynamic(&[("log.retention.bytes", "2")], &[], "");
+    let entry = find(describe_topic(&config, &map(&[])), "retention.bytes");
+    assert_eq!(line(&entry), "2 3 [log.retention.bytes=2/3 log.retention.bytes=-1/5]");
 }
 
 #[test]

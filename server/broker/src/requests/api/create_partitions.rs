@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use corelog_core::io::request::{Reply, Request};
-use corelog_core::metadata::command::{CreatePartitions, Growth, Mode};
+use corelog_core::metadata::command::{CreatePartitions, Growth, Mode, TopicRef};
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::{Command, Outcome};
 use corelog_drive::ShardHandle;
@@ -19,6 +19,7 @@ use corelog_wire::text::Str;
 use crate::requests::api::Handler;
 use crate::requests::call::Call;
 use crate::requests::cost::{Cost, ONE_STEP};
+use crate::requests::quotas::mutations::Mutations;
 use crate::requests::topic_creation;
 use crate::requests::translate::{self, ApiError};
 
@@ -41,12 +42,24 @@ impl Handler for CreatePartitionsRequest {
         let twice = times.into_iter().filter(|(_, count)| *count > 1);
         let refused = |(name, _)| result(name, Some(named_twice.clone()));
         let mut results = shard.map(twice.collect(), refused).await;
+        let mut mutations = Mutations::begin(&call.client.throttle, call.header.version >= 3);
+        let admit = |topic: Growth| {
+            let wanted = u32::try_from(topic.partitions).unwrap_or(0);
+            let cost = |now| if now > 0 { wanted.saturating_sub(now) } else { 0 };
+            if let Err(error) = mutations.admit(TopicRef::ByName(topic.name.clone()), cost) {
+                results.push(result(Str::from(topic.name.to_string()), Some(error)));
+                return None;
+            }
+            Some(topic)
+        };
+        let topics: Vec<Growth> = shard.map(topics, admit).await.into_iter().flatten().collect();
         if !topics.is_empty() {
             let names = topics.iter().map(|topic| topic.name.clone()).collect();
             let mode = if self.validate_only { Mode::ValidateOnly } else { Mode::Apply };
             let command = CreatePartitions { topics, mode, limits: topic_creation::LIMITS };
             results.append(&mut grow(shard, names, command).await);
         }
+        mutations.end().await;
         call.respond(CreatePartitionsResponse { results, ..Default::default() }).await
     }
 }

@@ -5,7 +5,9 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use corelog_core::io::request::{Reply, Request};
-use corelog_core::metadata::command::{Assignment, CreateResult, Created, Mode, NewTopic};
+use corelog_core::metadata::command::{
+    Assignment, CreateResult, Created, Mode, NewTopic, TopicRef,
+};
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::refusal::CreateRefusal;
 use corelog_core::metadata::{Outcome, name};
@@ -25,6 +27,7 @@ use crate::requests::api::Handler;
 use crate::requests::broker::Broker;
 use crate::requests::call::Call;
 use crate::requests::cost::{Cost, ExtraMemory};
+use crate::requests::quotas::mutations::Mutations;
 use crate::requests::topic_creation;
 use crate::requests::translate::{self, ApiError};
 
@@ -42,8 +45,10 @@ impl Handler for CreateTopicsRequest {
     };
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
-        let (results, refused) = create(&call.broker, self).await;
-        let config = call.broker.config.clone();
+        let mut mutations = Mutations::begin(&call.client.throttle, call.header.version >= 6);
+        let (results, refused) = create(&call.broker, self, &mut mutations).await;
+        mutations.end().await;
+        let config = call.broker.live_config();
         call.respond_offloaded(move || {
             let answered = results.into_iter().map(|result| answer(&config, result));
             let topics = answered.chain(refused).collect();
@@ -61,6 +66,7 @@ type Decision = Result<CreateResult, (Arc<str>, ApiError)>;
 async fn create(
     broker: &Rc<Broker>,
     request: CreateTopicsRequest,
+    mutations: &mut Mutations<'_>,
 ) -> (Vec<Decision>, Vec<CreatableTopicResult>) {
     let mode = if request.validate_only { Mode::ValidateOnly } else { Mode::Apply };
     let mut refused = Vec::new();
@@ -79,7 +85,14 @@ async fn create(
                 refused.push(failed(wanted.name, error));
             }
             Err(error) if named => refused.push(failed(wanted.name, error)),
-            _ => topics.push(new_topic(broker, &wanted)),
+            _ => {
+                let topic = new_topic(broker, &wanted);
+                let cost = |now| if named && now == 0 { partitions(broker, &topic) } else { 0 };
+                match mutations.admit(TopicRef::ByName(topic.name.clone()), cost) {
+                    Ok(()) => topics.push(topic),
+                    Err(error) => refused.push(failed(wanted.name, error)),
+                }
+            }
         }
     }
     let names: Vec<Arc<str>> = topics.iter().map(|topic| topic.name.clone()).collect();
@@ -108,7 +121,7 @@ fn check_configs(broker: &Rc<Broker>, wanted: &CreatableTopic) -> Result<(), Api
         return Err(ApiError::new(ErrorCode::InvalidConfig, why));
     }
     let configs = without_nulls(&configs(wanted)).map_err(invalid)?;
-    TopicConfig::validate(&broker.config, &configs).map(|_| ()).map_err(invalid)
+    TopicConfig::validate(&broker.live_config(), &configs).map(|_| ()).map_err(invalid)
 }
 
 fn configs(wanted: &CreatableTopic) -> BTreeMap<String, Option<String>> {
@@ -128,6 +141,15 @@ fn new_topic(broker: &Broker, wanted: &CreatableTopic) -> NewTopic {
         replication_factor: wanted.replication_factor,
         assignments: assignments.collect(),
         configs: configs(wanted),
+    }
+}
+
+/// How many partitions a new topic would have.
+fn partitions(broker: &Broker, topic: &NewTopic) -> u32 {
+    match (topic.assignments.len(), topic.partitions) {
+        (0, -1) => broker.config.topics.num_partitions,
+        (0, wanted) => u32::try_from(wanted).unwrap_or(0),
+        (assigned, _) => u32::try_from(assigned).unwrap_or(u32::MAX),
     }
 }
 

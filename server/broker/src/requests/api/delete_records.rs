@@ -88,7 +88,7 @@ fn deletion(
     if topic.is_internal() {
         return Err(ErrorCode::InvalidTopicException);
     }
-    if broker.topics.get(&topic).config.cleanup == Cleanup::Compact {
+    if broker.known_topic(&topic).config.cleanup == Cleanup::Compact {
         return Err(ErrorCode::PolicyViolation);
     }
     let before = (wanted.offset != HIGH_WATERMARK).then_some(Offset(wanted.offset));

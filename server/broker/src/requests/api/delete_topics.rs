@@ -17,6 +17,7 @@ use corelog_wire::uuid::Uuid;
 use crate::requests::api::Handler;
 use crate::requests::call::Call;
 use crate::requests::cost::{Cost, ONE_STEP};
+use crate::requests::quotas::mutations::Mutations;
 use crate::requests::translate::{self, ApiError};
 
 impl Handler for DeleteTopicsRequest {
@@ -38,6 +39,15 @@ impl Handler for DeleteTopicsRequest {
             return call.respond(response(refused)).await;
         }
         let shard = &call.broker.shard;
+        let mut mutations = Mutations::begin(&call.client.throttle, call.header.version >= 5);
+        let admit = |topic: TopicRef| {
+            if let Err(error) = mutations.admit(topic.clone(), |partitions| partitions) {
+                refused.push(failed(&topic, &error));
+                return None;
+            }
+            Some(topic)
+        };
+        let topics: Vec<_> = shard.map(topics, admit).await.into_iter().flatten().collect();
         let command = Command::DeleteTopics(topics.clone());
         let mut results = match shard.submit(Request::Metadata(command)).await {
             Reply::Metadata(Ok(Outcome::Deleted(results))) => shard.map(results, answer).await,
@@ -47,6 +57,7 @@ impl Handler for DeleteTopicsRequest {
             }
             _ => Vec::new(),
         };
+        mutations.end().await;
         results.append(&mut refused);
         call.respond(response(results)).await
     }

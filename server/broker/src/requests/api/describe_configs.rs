@@ -18,8 +18,9 @@ use crate::config::describe::{
 };
 use crate::requests::api::Handler;
 use crate::requests::call::Call;
-use crate::requests::config_resource::{BROKER, GROUP, TOPIC};
+use crate::requests::config_resource::{BROKER, BROKER_LOGGER, GROUP, TOPIC};
 use crate::requests::cost::{Cost, ExtraMemory};
+use crate::requests::logger_configs;
 use crate::requests::translate::ApiError;
 
 /// Up to so many resources and names of settings are described on the shard's thread.
@@ -34,7 +35,7 @@ impl Handler for DescribeConfigsRequest {
     const COST: Cost<Self> = Cost { extra: settings, ..Cost::DEFAULT };
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
-        let (config, image) = (call.broker.config.clone(), call.broker.image());
+        let (config, image) = (call.broker.live_config(), call.broker.image());
         let keys = |resource: &DescribeConfigsResource| {
             resource.configuration_keys.as_ref().map_or(0, Vec::len)
         };
@@ -92,6 +93,7 @@ fn find(
     match resource.resource_type {
         TOPIC => topic(config, image, &resource.resource_name),
         BROKER => broker(config, &resource.resource_name),
+        BROKER_LOGGER => logger_configs::describe(config.node_id, &resource.resource_name),
         GROUP => group(config, image, &resource.resource_name),
         other => {
             let why = format!("Resources of type {other} have no settings on this broker.");

@@ -23,6 +23,7 @@ use crate::requests::api::Handler;
 use crate::requests::call::Call;
 use crate::requests::cost::{Cost, ONE_STEP};
 use crate::requests::fetch_context::FetchContext;
+use crate::requests::quotas::kind::QuotaKind;
 use crate::requests::topics;
 use crate::requests::translate;
 
@@ -69,6 +70,9 @@ impl Handler for FetchRequest {
         let aborted = results.iter().flatten().map(|fetched| fetched.aborted.len()).sum::<usize>();
         let mut records = draft.fill(&call, &fetch.parts, results, &leader).await;
         context.end(&call, &mut draft.response).await;
+        let bytes = || records.iter().flatten().map(Piece::len).sum();
+        call.client.throttle.record(QuotaKind::Fetch, bytes);
+        draft.response.throttle_time_ms = call.throttle_time_ms();
         let (header, is_quick, charge) =
             (call.header, call.is_quick() && aborted < ONE_STEP, call.charge);
         let finish = move || {
@@ -94,6 +98,7 @@ fn engine_request(
     let waits = !is_urgent && !parts.is_empty();
     let wait = if waits { request.max_wait_ms.max(0) as u64 } else { 0 };
     let max_bytes = (request.max_bytes.max(0) as u32).min(call.broker.config.fetch_max_bytes);
+    let max_bytes = max_bytes.min(call.client.throttle.fetch_bytes());
     Fetch {
         max_bytes,
         min_bytes: (request.min_bytes.max(0) as u32).min(max_bytes),

@@ -10,9 +10,9 @@ use corelog_wire::messages::incremental_alter_configs::{
 use crate::config::alteration::AlterOp;
 use crate::requests::api::Handler;
 use crate::requests::call::Call;
-use crate::requests::config_changes::{Changes, ResourceChanges, alter, invalid, refuse_nulls};
+use crate::requests::config_changes::{Changes, ResourceChanges, alter, refuse_nulls};
 use crate::requests::cost::{Cost, ONE_STEP};
-use crate::requests::translate::ApiError;
+use crate::requests::translate::{ApiError, invalid_request};
 
 /// Kafka's `AlterConfigOp.OpType`.
 const SET: i8 = 0;
@@ -57,7 +57,7 @@ fn change(config: &AlterableConfig) -> Result<(String, AlterOp), ApiError> {
         DELETE => AlterOp::Delete,
         APPEND => AlterOp::Append(value),
         SUBTRACT => AlterOp::Subtract(value),
-        other => return Err(invalid(format!("Unknown operation type {other}"))),
+        other => return Err(invalid_request(format!("Unknown operation type {other}"))),
     };
     Ok((config.name.to_string(), change))
 }

@@ -1,4 +1,4 @@
-//! ListConfigResources: topics, this broker, and groups with settings of their own.
+//! ListConfigResources: topics, this broker, its loggers, and groups with settings of their own.
 
 use corelog_core::metadata::Image;
 use corelog_drive::{Answer, Close};
@@ -59,7 +59,7 @@ fn listed(id: i32, image: &Image, resource_type: i8) -> Vec<ConfigResource> {
     let names: Vec<String> = match resource_type {
         GROUP => image.configured_groups().map(ToString::to_string).collect(),
         TOPIC => image.topics().map(|topic| topic.name.to_string()).collect(),
-        BROKER => vec![id.to_string()],
+        BROKER | BROKER_LOGGER => vec![id.to_string()],
         _ => Vec::new(),
     };
     let resource = |name| ConfigResource { resource_name: Str::from(name), resource_type };

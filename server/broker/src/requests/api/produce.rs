@@ -172,7 +172,7 @@ fn find_topic(
     if topic.is_internal() && *call.client_id != *ADMIN_CLIENT {
         return Err(ApiError::from(ErrorCode::InvalidTopicException));
     }
-    Ok(call.broker.topics.get(&topic))
+    Ok(call.broker.known_topic(&topic))
 }
 
 /// Validates a batch and prepares it for the engine.

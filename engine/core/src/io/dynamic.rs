@@ -1,0 +1,89 @@
+//! What the broker's dynamic configs change of that which a shard starts with. They were checked
+//! when they were given; one that does not parse changes nothing.
+
+use std::str::FromStr;
+
+use crate::io::setup::ShardLimits;
+use crate::log::LogConfig;
+use crate::metadata::Image;
+use crate::metadata::image::Configs;
+use crate::metadata::record::BrokerId;
+
+/// Milliseconds that are waited at least before the next look for a log to compact.
+pub const LEAST_BACKOFF_MS: u64 = 100;
+
+/// The configs of a topic that its logs know, each with the broker's that is its default.
+const SYNONYMS: [(&str, &str); 11] = [
+    ("cleanup.policy", "log.cleanup.policy"),
+    ("delete.retention.ms", "log.cleaner.delete.retention.ms"),
+    ("file.delete.delay.ms", "log.segment.delete.delay.ms"),
+    ("max.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"),
+    ("min.cleanable.dirty.ratio", "log.cleaner.min.cleanable.ratio"),
+    ("min.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms"),
+    ("retention.bytes", "log.retention.bytes"),
+    ("retention.ms", "log.retention.ms"),
+    ("segment.bytes", "log.segment.bytes"),
+    ("segment.jitter.ms", "log.roll.jitter.ms"),
+    ("segment.ms", "log.roll.ms"),
+];
+
+/// The dynamic configs that count for one broker.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DynamicConfigs {
+    /// Those for all brokers.
+    pub cluster: Configs,
+    /// Its own, which are stronger.
+    pub own: Configs,
+}
+
+impl DynamicConfigs {
+    /// Those that the metadata have for this broker.
+    #[must_use]
+    pub fn of(image: &Image, broker: BrokerId) -> DynamicConfigs {
+        DynamicConfigs {
+            cluster: image.broker_configs(None),
+            own: image.broker_configs(Some(broker)),
+        }
+    }
+
+    /// The defaults of logs: these configs over the static ones.
+    #[must_use]
+    pub fn log_defaults(&self, at_start: &LogConfig) -> LogConfig {
+        let renamed = |(topic, broker): (&str, &str)| Some((topic.to_owned(), self.get(broker)?));
+        let mut defaults = at_start.with(&SYNONYMS.into_iter().filter_map(renamed).collect());
+        if let Some(ms) = self.get("producer.id.expiration.ms") {
+            defaults.producers.expiration_ms = ms;
+        }
+        defaults
+    }
+
+    /// The limits of one of so many shards: these configs over the static ones.
+    #[must_use]
+    pub fn limits(&self, at_start: &ShardLimits, shards: usize) -> ShardLimits {
+        let mut limits = at_start.clone();
+        let rate = |name| {
+            let bytes: f64 = self.get(name)?;
+            Some(part_of_rate((bytes < i64::MAX as f64).then_some(bytes as u64), shards))
+        };
+        if let Some(ms) = self.get("log.cleaner.backoff.ms") {
+            limits.cleaner.backoff_ms = LEAST_BACKOFF_MS.max(ms);
+        }
+        if let Some(rate) = rate("log.cleaner.io.max.bytes.per.second") {
+            limits.cleaner.bytes_per_second = rate;
+        }
+        if let Some(rate) = rate("replica.alter.log.dirs.io.max.bytes.per.second") {
+            limits.move_bytes_per_second = rate;
+        }
+        limits
+    }
+
+    fn get<T: FromStr>(&self, name: &str) -> Option<T> {
+        self.own.get(name).or_else(|| self.cluster.get(name))?.trim().parse().ok()
+    }
+}
+
+/// A shard's part of so many bytes a second; 0 is no bound.
+#[must_use]
+pub fn part_of_rate(all: Option<u64>, shards: usize) -> u64 {
+    all.map_or(0, |bytes| (bytes / shards as u64).max(1))
+}

@@ -1,0 +1,55 @@
+//! What becomes of a request to change the levels of features. The rules are those of Kafka's
+//! `FeatureControlManager`.
+
+use std::ops::RangeInclusive;
+
+use crate::metadata::command::FeatureUpdate;
+use crate::metadata::image::{
+    GROUP_VERSION, GROUP_VERSIONS, Image, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSIONS,
+    TRANSACTION_VERSION, TRANSACTION_VERSIONS,
+};
+use crate::metadata::record::Record;
+use crate::metadata::refusal::{FeatureFault, FeatureRefusal};
+
+/// Kafka's features that can only be off here.
+const ALWAYS_OFF: [&str; 4] =
+    [KRAFT_VERSION, "eligible.leader.replicas.version", "share.version", "streams.version"];
+
+/// A record for each level that changes, if all of them can.
+pub(super) fn decide(
+    image: &Image,
+    updates: &[FeatureUpdate],
+) -> (Vec<Record>, Result<(), FeatureRefusal>) {
+    let mut records = Vec::new();
+    for update in updates {
+        let (name, level) = (update.name.clone(), update.level);
+        let now = image.features().get(&name).copied().unwrap_or(0);
+        if let Err(fault) = check(update, now) {
+            return (Vec::new(), Err(FeatureRefusal { name, level, fault }));
+        }
+        if level != now {
+            records.push(Record::FeatureLevel { name, level });
+        }
+    }
+    (records, Ok(()))
+}
+
+fn check(update: &FeatureUpdate, now: i16) -> Result<(), FeatureFault> {
+    let levels = supported(&update.name).ok_or(FeatureFault::Unknown)?;
+    match update.level {
+        level if !levels.contains(&level) => Err(FeatureFault::Unsupported(levels)),
+        level if level > now && update.is_downgrade => Err(FeatureFault::Higher(now)),
+        level if level < now && !update.is_downgrade => Err(FeatureFault::Lower(now)),
+        level if level < now && update.name == METADATA_VERSION => Err(FeatureFault::LosesMetadata),
+        _ => Ok(()),
+    }
+}
+
+fn supported(name: &str) -> Option<RangeInclusive<i16>> {
+    match name {
+        METADATA_VERSION => Some(METADATA_VERSIONS),
+        GROUP_VERSION => Some(GROUP_VERSIONS),
+        TRANSACTION_VERSION => Some(TRANSACTION_VERSIONS),
+        _ => ALWAYS_OFF.contains(&name).then_some(0..=0),
+    }
+}

@@ -1,0 +1,12 @@
+//! Quotas of clients. The metadata say which are set (`kind`, `entity`). What is used of one is
+//! counted in a `bucket`, which the connections of all shards share (`buckets`). A connection that
+//! overdraws one is told for how long, and muted (`throttle`). `mutations` and `stopwatch` measure
+//! what is not bytes.
+
+mod bucket;
+pub(crate) mod buckets;
+pub(crate) mod entity;
+pub(crate) mod kind;
+pub(crate) mod mutations;
+pub(crate) mod stopwatch;
+pub(crate) mod throttle;

@@ -1,0 +1,162 @@
+//! The quotas of one connection, and how long it is muted for them (KIP-219). Without quotas
+//! nothing here reads the clock or touches what shards share.
+
+use std::cell::{Cell, Ref, RefCell};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use corelog_core::id::Instant;
+use corelog_core::metadata::Image;
+use corelog_core::metadata::record::QuotaEntity;
+use corelog_drive::{Close, ShardHandle};
+
+use crate::requests::quotas::bucket::Bucket;
+use crate::requests::quotas::buckets::Buckets;
+use crate::requests::quotas::entity;
+use crate::requests::quotas::kind::QuotaKind;
+
+/// Milliseconds after which a muted connection looks whether its quotas have changed.
+const RECHECK_MS: u64 = 500;
+
+/// A fetch may overdraw its quota by that of so many seconds.
+const FETCH_AHEAD: f64 = 0.25;
+
+/// The quotas of a connection.
+pub(crate) struct Throttle {
+    pub(super) shard: ShardHandle,
+    shared: Arc<Buckets>,
+    /// Of the image that the buckets were looked up in.
+    version: Cell<u64>,
+    /// Whom they were looked up for; `None` if nobody has quotas.
+    client_id: RefCell<Option<String>>,
+    /// By kind.
+    buckets: RefCell<[Option<Arc<Bucket>>; QuotaKind::OF_CLIENTS.len()]>,
+    muted_until: Cell<Option<Instant>>,
+    /// When it is closed, since its address connects too often.
+    closed_at: Cell<Option<Instant>>,
+}
+
+impl Throttle {
+    /// Of a new connection from this address.
+    pub(crate) fn new(shard: ShardHandle, shared: Arc<Buckets>, address: IpAddr) -> Throttle {
+        let throttle = Throttle {
+            shard,
+            shared,
+            version: Cell::new(0),
+            client_id: RefCell::default(),
+            buckets: RefCell::default(),
+            muted_until: Cell::new(None),
+            closed_at: Cell::new(None),
+        };
+        throttle.connect(address);
+        throttle
+    }
+
+    /// Counts the connection. As in Kafka, one that is beyond its address's quota is held without
+    /// an answer until there is room for another, and closed then.
+    fn connect(&self, address: IpAddr) {
+        let (image, kind) = (self.shard.image(), QuotaKind::Connections);
+        if image.quotas().count() == 0 {
+            return;
+        }
+        let Some((_, value)) = strongest(&image, &entity::of_address(address), kind) else {
+            return;
+        };
+        let now = self.shard.now().instant;
+        let bucket = self.shared.get(kind, value, address.to_canonical(), now);
+        match bucket.debt_ms(now) {
+            0 => bucket.take(1, now),
+            ms => self.closed_at.set(Some(now.plus_ms(ms))),
+        }
+    }
+
+    /// Takes up the quotas that count for a request of this client id.
+    pub(crate) fn select(&self, client_id: &str) {
+        let is_other = self.client_id.borrow().as_ref().is_some_and(|known| known != client_id);
+        if is_other || self.version.get() != self.shard.image_version() {
+            self.look_up(client_id);
+        }
+    }
+
+    fn look_up(&self, client_id: &str) {
+        let image = self.shard.image();
+        let id = (image.quotas().count() > 0).then_some(client_id);
+        let entities = id.map(entity::of_client).unwrap_or_default();
+        let buckets = QuotaKind::OF_CLIENTS.map(|kind| {
+            let (entity, value) = strongest(&image, &entities, kind)?;
+            // The clients of a user share its quota; of a default client id each has its own.
+            let owner = entity.contains_key(entity::CLIENT_ID).then_some(client_id);
+            Some(self.shared.get(kind, value, owner, self.shard.now().instant))
+        });
+        // A mute ends with the quota that it was for.
+        if let Some(until) = self.muted_until.get() {
+            let now = self.shard.now().instant;
+            let debt_ms = buckets.iter().flatten().map(|bucket| bucket.debt_ms(now)).max();
+            self.muted_until.set(debt_ms.map(|ms| until.min(now.plus_ms(ms))));
+        }
+        self.buckets.replace(buckets);
+        self.client_id.replace(id.map(str::to_owned));
+        self.version.set(image.version());
+    }
+
+    pub(super) fn bucket(&self, kind: QuotaKind) -> Option<Ref<'_, Arc<Bucket>>> {
+        Ref::filter_map(self.buckets.borrow(), |all| all.get(kind as usize)?.as_ref()).ok()
+    }
+
+    /// Counts so much if there is such a quota, and mutes the connection while that is overdrawn.
+    pub(crate) fn record(&self, kind: QuotaKind, amount: impl FnOnce() -> u64) {
+        let Some(bucket) = self.bucket(kind) else { return };
+        let now = self.shard.now().instant;
+        bucket.take(amount(), now);
+        if let ms @ 1.. = bucket.debt_ms(now) {
+            self.muted_until.set(self.muted_until.get().max(Some(now.plus_ms(ms))));
+        }
+    }
+
+    /// The most bytes that a fetch should return, so that pauses are short and connecting anew
+    /// gains little.
+    pub(crate) fn fetch_bytes(&self) -> u32 {
+        self.bucket(QuotaKind::Fetch).map_or(u32::MAX, |bucket| {
+            let balance = bucket.balance(self.shard.now().instant);
+            (balance + bucket.per_second() * FETCH_AHEAD).max(1.0) as u32
+        })
+    }
+
+    /// The `throttle_time_ms` of a response that is made now.
+    pub(crate) fn time_ms(&self) -> i32 {
+        self.record(QuotaKind::RequestTime, || 0);
+        let ms = self.muted_until.get().map_or(0, |until| self.ms_until(until));
+        i32::try_from(ms).unwrap_or(i32::MAX)
+    }
+
+    /// As [`corelog_drive::Session::muted_ms`].
+    pub(crate) fn muted_ms(&self) -> Result<u64, Close> {
+        if let Some(at) = self.closed_at.get() {
+            return match self.ms_until(at) {
+                0 => Err(Close::because("its address is beyond its connection_creation_rate")),
+                ms => Ok(ms),
+            };
+        }
+        if self.muted_until.get().is_some() && self.version.get() != self.shard.image_version() {
+            self.look_up(&self.client_id.take().unwrap_or_default());
+        }
+        let ms = self.muted_until.get().map_or(0, |until| self.ms_until(until));
+        if ms == 0 {
+            self.muted_until.set(None);
+        }
+        Ok(ms.min(RECHECK_MS))
+    }
+
+    fn ms_until(&self, then: Instant) -> u64 {
+        then.0.saturating_sub(self.shard.now().instant.0).div_ceil(1000)
+    }
+}
+
+/// The first of these entities that has such a quota, and its value.
+fn strongest<'a>(
+    image: &Image,
+    entities: &'a [QuotaEntity],
+    kind: QuotaKind,
+) -> Option<(&'a QuotaEntity, f64)> {
+    entities.iter().find_map(|entity| Some((entity, image.quotas().of(entity)?.get(kind.key())?.0)))
+}
