@@ -22,6 +22,11 @@ impl Directory {
         fs::create_dir_all(&path).expect("the target directory is writable");
         Directory(path)
     }
+
+    /// A list of two data directories within it, for a broker with two shards.
+    pub(crate) fn two(&self) -> Directory {
+        Directory(format!("{0}/a,{0}/b", self.0.display()).into())
+    }
 }
 
 impl Drop for Directory {

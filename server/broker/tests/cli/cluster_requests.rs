@@ -17,9 +17,11 @@ use corelog_wire::messages::elect_leaders::{ElectLeadersRequest, TopicPartitions
 use corelog_wire::messages::list_partition_reassignments::{
     ListPartitionReassignmentsRequest, ListPartitionReassignmentsTopics,
 };
+use corelog_wire::messages::unregister_broker::UnregisterBrokerRequest;
 use corelog_wire::text::Str;
 
 use crate::answers::Asker;
+use crate::{features, quotas};
 
 const METADATA: Str = Str::from_static("__cluster_metadata");
 
@@ -35,6 +37,7 @@ pub(crate) fn ask_everything(asker: &mut Asker, names: &[Str]) {
     elections(asker, names);
     reassignments(asker, names);
     moves(asker, names);
+    administration(asker, names);
     let cursors = names.iter().flat_map(|name| [0, 1, -1].map(|index| Some((name.clone(), index))));
     for cursor in cursors.chain([None]) {
         for response_partition_limit in [-1, 1, i32::MAX] {
@@ -49,6 +52,20 @@ pub(crate) fn ask_everything(asker: &mut Asker, names: &[Str]) {
         }
     }
     asker.ask_all(&DescribeTopicPartitionsRequest::default());
+}
+
+fn administration(asker: &mut Asker, names: &[Str]) {
+    for name in names {
+        for entity in [format!("client-id={name}"), format!("ip={name}"), name.to_string()] {
+            asker.ask_all(&quotas::alter(&entity, "producer_byte_rate", Some(1.0)));
+            asker.ask_all(&quotas::alter(&entity, name, Some(1.0)));
+            asker.ask_all(&quotas::describe(&entity, false));
+        }
+    }
+    for level in [-1, 0, 1] {
+        asker.ask_all(&features::update(&[("group", level, 1)]));
+        asker.ask_all(&UnregisterBrokerRequest { broker_id: level.into() });
+    }
 }
 
 fn elections(asker: &mut Asker, names: &[Str]) {

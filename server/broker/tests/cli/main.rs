@@ -2,12 +2,15 @@
 
 mod answers;
 mod broker;
+mod broker_configs;
 mod cluster_requests;
 mod configs;
+mod features;
 mod fetch_sessions;
 mod groups;
 mod member;
 mod monitoring;
+mod quotas;
 mod requests;
 mod transaction_errors;
 mod transaction_requests;

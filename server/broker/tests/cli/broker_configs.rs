@@ -1,0 +1,215 @@
+//! Configs of the broker and levels of its loggers, changed while it runs.
+
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use corelog_wire::error_code::ErrorCode::{self, InvalidConfig, InvalidRequest};
+use corelog_wire::messages::alter_replica_log_dirs::{
+    AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
+};
+use corelog_wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
+use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
+use corelog_wire::messages::incremental_alter_configs::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+};
+use corelog_wire::messages::list_offsets::{
+    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
+};
+use corelog_wire::text::Str;
+use serde_json::Value;
+
+use crate::broker::{BrokerProcess, Directory};
+use crate::printed;
+use crate::wire::RawConnection;
+
+/// Its type and name.
+type Resource = (i8, &'static str);
+
+const TOPIC: Resource = (2, "t");
+const CLUSTER: Resource = (4, "");
+const BROKER: Resource = (4, "1");
+const LOGGERS: Resource = (8, "1");
+
+/// Sets `name=value`, or deletes `name`.
+fn alter(
+    broker: &BrokerProcess,
+    of: Resource,
+    change: &str,
+    validate_only: bool,
+) -> (ErrorCode, Str) {
+    let (name, value) = change.split_once('=').unzip();
+    let configs = vec![AlterableConfig {
+        name: name.unwrap_or(change).into(),
+        config_operation: i8::from(value.is_none()),
+        value: value.map(Str::from),
+    }];
+    let resources =
+        vec![AlterConfigsResource { resource_type: of.0, resource_name: of.1.into(), configs }];
+    let request = IncrementalAlterConfigsRequest { resources, validate_only };
+    let result = RawConnection::open(broker.address()).call(1, &request).responses.remove(0);
+    (result.error_code, result.error_message.unwrap_or_default())
+}
+
+#[track_caller]
+fn change(broker: &BrokerProcess, of: Resource, change: &str) {
+    assert_eq!(alter(broker, of, change, false), (ErrorCode::None, "".into()), "{change}");
+}
+
+/// Value, source, and the sources of the synonyms.
+fn described(broker: &BrokerProcess, of: Resource, name: &str) -> String {
+    let resources = vec![DescribeConfigsResource {
+        resource_type: of.0,
+        resource_name: of.1.into(),
+        configuration_keys: Some(vec![name.into()]),
+    }];
+    let request =
+        DescribeConfigsRequest { resources, include_synonyms: true, ..Default::default() };
+    let config = RawConnection::open(broker.address()).call(4, &request).results[0].configs.pop();
+    let Some(config) = config else { return "nothing".to_owned() };
+    let synonyms: Vec<_> = config.synonyms.iter().map(|synonym| synonym.source).collect();
+    format!("{} {} {synonyms:?}", config.value.unwrap_or_default(), config.config_source)
+}
+
+#[track_caller]
+fn eventually(mut holds: impl FnMut() -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while !holds() {
+        assert!(Instant::now() < deadline, "not within a minute");
+        sleep(Duration::from_millis(10));
+    }
+}
+
+#[test]
+fn the_strongest_value_counts_at_once() {
+    let directory = Directory::new();
+    let broker = BrokerProcess::start_with(&directory, &["message.max.bytes=5000"]);
+    printed(broker.ask(&["topic", "create", "t"]));
+    for (of, what, expected, fits) in [
+        (BROKER, "leader.replication.throttled.rate", "5000 4 [4, 5]", true),
+        (CLUSTER, "message.max.bytes=10", "10 3 [3, 4, 5]", false),
+        (BROKER, "message.max.bytes=2000", "2000 2 [2, 3, 4, 5]", true),
+        (TOPIC, "max.message.bytes=20", "20 1 [1, 2, 3, 4, 5]", false),
+        (TOPIC, "max.message.bytes", "2000 2 [2, 3, 4, 5]", true),
+        (BROKER, "message.max.bytes", "10 3 [3, 4, 5]", false),
+        (CLUSTER, "message.max.bytes", "5000 4 [4, 5]", true),
+    ] {
+        change(&broker, of, what);
+        assert_eq!(described(&broker, TOPIC, "max.message.bytes"), expected, "{what}");
+        assert_eq!(broker.feed(&["produce", "t"], b"x\n").status.success(), fits, "{what}");
+    }
+}
+
+#[test]
+fn what_would_have_no_effect_is_refused_with_a_remedy() {
+    let directory = Directory::new();
+    let broker = BrokerProcess::start(&directory);
+    change(&broker, BROKER, "log.cleaner.max.compaction.lag.ms=5");
+    for (of, what, code, remedy) in [
+        (BROKER, "num.partitions=2", InvalidRequest, "restart the broker"),
+        (CLUSTER, "num.io.threads=2", InvalidRequest, "remove it"),
+        (CLUSTER, "log.segment.bytes=1", InvalidRequest, "at least"),
+        (CLUSTER, "log.cleaner.min.compaction.lag.ms=6", InvalidRequest, "lower the first"),
+        ((4, "2"), "log.retention.ms=1", InvalidRequest, "This is broker 1"),
+        ((8, ""), "root=WARN", InvalidRequest, "This is broker 1"),
+        (LOGGERS, "root", InvalidRequest, "set another"),
+        (LOGGERS, "root=warn", InvalidConfig, "WARN"),
+        (LOGGERS, "kafka.log=WARN", InvalidConfig, "corelog.drive"),
+    ] {
+        let (found, message) = alter(&broker, of, what, false);
+        assert!(found == code && message.contains(remedy), "{what}: {found:?} {message}");
+    }
+    for (of, name, value, stays) in
+        [(CLUSTER, "log.roll.ms", "1", "nothing"), (LOGGERS, "root", "WARN", "INFO 6 []")]
+    {
+        assert_eq!(alter(&broker, of, &format!("{name}={value}"), true).0, ErrorCode::None);
+        assert_eq!(described(&broker, of, name), stays);
+    }
+}
+
+fn log_start(broker: &BrokerProcess, topic: &str) -> i64 {
+    let partitions = vec![ListOffsetsPartition { timestamp: -2, ..Default::default() }];
+    let topics = vec![ListOffsetsTopic { name: topic.into(), partitions }];
+    let request = ListOffsetsRequest { replica_id: -1, topics, ..Default::default() };
+    RawConnection::open(broker.address()).call(5, &request).topics[0].partitions[0].offset
+}
+
+#[test]
+fn logs_follow_the_dynamic_retention_also_after_a_crash() {
+    let (directory, often) = (Directory::new(), "log.retention.check.interval.ms=20");
+    let broker = BrokerProcess::start_with(&directory, &[often]);
+    let create = |topic| {
+        printed(broker.ask(&["topic", "create", topic]));
+        printed(broker.feed(&["produce", topic], b"x\n"));
+    };
+    create("t");
+    create("old");
+    change(&broker, TOPIC, "retention.ms=-1");
+    change(&broker, CLUSTER, "log.retention.ms=-1");
+    change(&broker, BROKER, "log.retention.ms=1");
+    change(&broker, BROKER, "message.max.bytes=20000000");
+    create("new");
+    eventually(|| log_start(&broker, "old") == 1 && log_start(&broker, "new") == 1);
+    drop(broker);
+
+    let broker = BrokerProcess::start_with(&directory, &[often, "memory.share.requests=5"]);
+    printed(broker.feed(&["produce", "old"], b"x\n"));
+    eventually(|| log_start(&broker, "old") == 2);
+    assert_eq!(log_start(&broker, "t"), 0);
+    // What the memory of this start does not allow is left out, and is in nobody's way.
+    assert_eq!(described(&broker, BROKER, "message.max.bytes"), "1048588 5 [5]");
+    change(&broker, BROKER, "log.retention.ms");
+    assert_eq!(described(&broker, BROKER, "log.retention.ms"), "-1 3 [3, 5]");
+    assert!(broker.terminate().1.contains("a dynamic config is not in effect"));
+}
+
+#[test]
+fn a_throttled_move_goes_on_when_the_throttle_is_removed() {
+    let (directory, rate) = (Directory::new(), "replica.alter.log.dirs.io.max.bytes.per.second");
+    let broker = BrokerProcess::start(&directory.two());
+    printed(broker.ask(&["topic", "create", "t"]));
+    printed(broker.feed(&["produce", "t"], format!("{:1000}\n", 0).repeat(3000).as_bytes()));
+    // The rate is for whole mebibytes of segments, which a stop writes.
+    change(&broker, BROKER, &format!("{rate}=1"));
+    broker.terminate();
+    let broker = BrokerProcess::start(&directory.two());
+    let empty_directory = || {
+        let request = DescribeLogDirsRequest { topics: None, ..Default::default() };
+        let all = RawConnection::open(broker.address()).call(4, &request).results;
+        all.into_iter().find(|one| one.topics.is_empty()).map(|one| one.log_dir)
+    };
+    let path = empty_directory().expect("one of two");
+    let topics = vec![AlterReplicaLogDirTopic { name: "t".into(), partitions: vec![0] }];
+    let dirs = vec![AlterReplicaLogDir { path: path.clone(), topics }];
+    RawConnection::open(broker.address()).call(2, &AlterReplicaLogDirsRequest { dirs });
+    let has_moved = || empty_directory().is_some_and(|empty| empty != path);
+    sleep(Duration::from_millis(500));
+    assert!(!has_moved());
+    change(&broker, BROKER, rate);
+    eventually(has_moved);
+}
+
+#[test]
+fn loggers_change_at_once_and_write_json() {
+    let directory = Directory::new();
+    let broker = BrokerProcess::start_with(&directory, &["log.format=json"]);
+    // Each change is logged by `corelog.requests` at INFO.
+    for (what, level) in [
+        ("root=ERROR", "ERROR"),
+        ("corelog=DEBUG", "DEBUG"),
+        ("corelog.requests=FATAL", "FATAL"),
+        ("corelog.requests", "DEBUG"),
+        ("corelog", "ERROR"),
+    ] {
+        change(&broker, LOGGERS, what);
+        assert_eq!(described(&broker, LOGGERS, "corelog.requests"), format!("{level} 6 []"));
+    }
+    let (_, log) = broker.terminate();
+    let lines: Vec<Value> = log.lines().map(|line| line.parse().expect(line)).collect();
+    let ready = lines.iter().find(|line| line["message"] == "ready").expect("a line");
+    assert!(ready["level"] == "INFO" && ready["node"] == 1 && ready["time"].is_string(), "{ready}");
+    let told = lines.iter().filter(|line| line["logger"] == "corelog.requests");
+    let told: Vec<_> = told.map(|line| line["message"].clone()).collect();
+    let expected = |name| format!("logger {name} has the level DEBUG now");
+    assert_eq!(told, ["corelog", "corelog.requests"].map(expected));
+    assert!(!log.contains("stopped"), "{log}");
+}
