@@ -19,7 +19,7 @@ use crate::id::Offset;
 use crate::little_endian::{Fields, put_list};
 use crate::log::Log;
 use crate::log::points::{POINT_SPACING, Points};
-use crate::position::{Position, get_point, put_point};
+use crate::position::{Point, Position, get_point, put_point};
 
 const MAGIC: u32 = u32::from_le_bytes(*b"CLX2");
 const FIRST_MAGIC: u32 = u32::from_le_bytes(*b"CLX1");
@@ -31,7 +31,35 @@ pub(super) const PAGE_POINTS: usize = 16;
 pub const PAGE_SPAN: u64 = PAGE_POINTS as u64 * POINT_SPACING;
 
 /// Bytes of a page.
-const PAGE_BYTES: usize = 512;
+pub const PAGE_BYTES: usize = 512;
+
+/// What one page says.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Page {
+    /// The base offset of its segment.
+    pub base: Offset,
+    /// Where its part of the segment ends.
+    pub until: u64,
+    /// The points of that part.
+    pub points: Vec<Point>,
+}
+
+impl Page {
+    /// Reads [`PAGE_BYTES`] of an index file, whichever segment they are of.
+    pub fn decode(page: &[u8]) -> Result<Page, Lack> {
+        Page::verified(page).ok_or_else(|| lack(page))
+    }
+
+    fn verified(page: &[u8]) -> Option<Page> {
+        let mut fields = Fields::new(page);
+        let (magic, checksum) = (fields.u32()?, fields.u32()?);
+        if magic != MAGIC || crc32c::crc32c(fields.rest()) != checksum {
+            return None;
+        }
+        let (base, until) = (Offset(fields.i64()?), fields.u64()?);
+        Some(Page { base, until, points: fields.list(get_point)? })
+    }
+}
 
 /// Pages of an index file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -146,14 +174,8 @@ fn decode(base: Offset, file: &[u8], span: u64, until: u64) -> Decoded {
 
 /// Takes in the points of the page that ends at `until`, if it can be believed.
 fn decode_page(base: Offset, page: &[u8], until: u64, into: &mut Points) -> Option<()> {
-    let mut fields = Fields::new(page);
-    let (magic, checksum) = (fields.u32()?, fields.u32()?);
-    let valid = magic == MAGIC && crc32c::crc32c(fields.rest()) == checksum;
-    let named = valid && fields.i64()? == base.0 && fields.u64()? == until;
-    if !named {
-        return None;
-    }
-    for point in fields.list(get_point)? {
+    let page = Page::verified(page).filter(|page| page.base == base && page.until == until)?;
+    for point in page.points {
         if point.at >= until || !into.restore(point) {
             return None;
         }

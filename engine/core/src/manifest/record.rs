@@ -217,7 +217,9 @@ pub fn decode(bytes: &[u8]) -> Result<Vec<Record>, Broken> {
     }
 }
 
-fn append_at(bytes: &[u8], at: usize) -> Option<(&[u8], usize)> {
+/// The records of the append at this byte, encoded, and where the next starts; if it is whole.
+#[must_use]
+pub fn append_at(bytes: &[u8], at: usize) -> Option<(&[u8], usize)> {
     let mut fields = Fields::new(bytes.get(at..)?);
     let (length, checksum) = (fields.u32()?, fields.u32()?);
     let body = fields.take(length as usize)?;
@@ -246,7 +248,9 @@ fn newer_producers(record: &Record) -> Option<Newer> {
     }
 }
 
-fn decode_body(body: &[u8]) -> Option<Vec<Record>> {
+/// The records of one append.
+#[must_use]
+pub fn decode_body(body: &[u8]) -> Option<Vec<Record>> {
     let mut fields = Fields::new(body);
     let mut records = Vec::new();
     while !fields.rest().is_empty() {
