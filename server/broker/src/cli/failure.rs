@@ -1,6 +1,7 @@
 //! Why a client command was not done. `Display` is what the person at the keyboard reads.
 
 use std::io;
+use std::path::{Path, PathBuf};
 
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::text::Str;
@@ -61,8 +62,12 @@ pub(super) enum Failure {
     NoTransactionAt { topic: String, partition: i32, offset: i64 },
     #[error("the brokers are too old for {0}: leave it out")]
     NoFilter(&'static str),
-    #[error("line {line} has no `{separator}` between key and value")]
-    NoSeparator { line: u64, separator: String },
+    #[error("there is no broker `{name}`; the numbers of those there are: {brokers:?}")]
+    NoBroker { name: String, brokers: Vec<i32> },
+    #[error("there is no setting `{name}` of {resource}; --all shows all there are")]
+    NoSetting { resource: String, name: String },
+    #[error("line {line} {why}; only the lines before it were sent")]
+    BadLine { line: u64, why: String },
     #[error(
         "partition {partition} of `{topic}` has no offset {offset}, it has {earliest} to {latest}"
     )]
@@ -74,6 +79,21 @@ pub(super) enum Failure {
     BadBatch { partition: i32, offset: i64, why: String },
     #[error("a record batch cannot be made: {0}")]
     Batch(#[from] corelog_core::record::builder::BatchTooLarge),
+    #[error(
+        "{} is no file that ends in .log, .index, .journal, .rescue or .manifest, and no directory \
+         with one; say with --as what a file of another name is",
+        .0.display()
+    )]
+    NothingToDump(PathBuf),
+    #[error(
+        "{first}\ndamaged places in all: {count}; if a broker is writing these files, stop it and \
+         look again, else copy them before one starts"
+    )]
+    Damaged { first: String, count: usize },
+    #[error("{} cannot be read: {error}", .path.display())]
+    Read { path: PathBuf, error: io::Error },
+    #[error("{} cannot be written: {error}", .path.display())]
+    Write { path: PathBuf, error: io::Error },
     #[error("{url}: {why}; does the broker run, and is --http its http.listener?")]
     Http { url: String, why: String },
     #[error("standard input cannot be read: {0}")]
@@ -83,6 +103,11 @@ pub(super) enum Failure {
 }
 
 impl Failure {
+    /// For `map_err`: an error of reading this file or directory.
+    pub(super) fn reading(path: &Path) -> impl FnOnce(io::Error) -> Failure {
+        |error| Failure::Read { path: path.to_owned(), error }
+    }
+
     /// Whether the reader of our output has closed the pipe.
     pub(super) fn is_closed_pipe(&self) -> bool {
         matches!(self, Failure::Output(error) if error.kind() == io::ErrorKind::BrokenPipe)

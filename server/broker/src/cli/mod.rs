@@ -1,5 +1,5 @@
-//! The command line. `start` is the broker; the other commands are a small Kafka client, for any
-//! cluster that speaks the protocol.
+//! The command line. `start` is the broker; `log` reads its files; most other commands are a small
+//! Kafka client, for any cluster that speaks the protocol.
 //!
 //! Exit code 0: done. 1: not done, standard error says why. 2: wrong flags or settings. What a
 //! command found is printed to standard output: one value of one type, as text or as JSON.
@@ -11,9 +11,11 @@ mod client;
 mod client_error;
 mod clock;
 mod failure;
+mod format;
 mod http_client;
 mod output;
 mod place;
+mod progress;
 mod rates;
 mod separator;
 mod unread;
@@ -21,15 +23,19 @@ mod unread;
 mod consume;
 mod generate;
 mod group;
+mod log;
+mod manual;
 mod produce;
 mod status;
 mod top;
 mod topic;
 mod transaction;
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, Parser, Subcommand};
+use clap_complete::Shell;
 
 use failure::Failure;
 
@@ -52,7 +58,7 @@ enum Command {
     /// Print a dashboard or alert rules.
     #[command(subcommand)]
     Generate(generate::GenerateCommand),
-    /// Show what can be set, and check settings.
+    /// Get and set the settings of topics, brokers and groups; list them; check a file.
     #[command(subcommand)]
     Config(config::ConfigCommand),
     /// Create, list, describe and delete topics.
@@ -68,12 +74,40 @@ enum Command {
     Produce(produce::ProduceArguments),
     /// Print the records of a topic.
     Consume(consume::ConsumeArguments),
+    /// Look into the files of a data directory.
+    #[command(subcommand)]
+    Log(log::LogCommand),
+    /// Print the script with which a shell completes commands and flags.
+    Completion {
+        /// The shell
+        shell: Shell,
+    },
+    /// Write a man page for each command.
+    Man {
+        /// Where to, such as ~/.local/share/man/man1
+        directory: PathBuf,
+    },
+}
+
+impl Command {
+    /// The others are quick, or have another use for the terminal.
+    fn shows_progress(&self) -> bool {
+        use Command::{Config, Consume, Group, Log, Produce, Topic, Transaction};
+        matches!(
+            self,
+            Config(_) | Topic(_) | Group(_) | Transaction(_) | Produce(_) | Consume(_) | Log(_)
+        )
+    }
 }
 
 /// Does what the command line says. Ends the process itself for wrong flags, `--help` and
 /// `--version`.
 pub(crate) fn run() -> ExitCode {
-    let done = match Cli::parse().command {
+    let command = Cli::parse().command;
+    if command.shows_progress() {
+        progress::start();
+    }
+    let done = match command {
         Command::Start(arguments) => return start::run(arguments),
         Command::Status(arguments) => return status::run(&arguments).unwrap_or_else(report),
         Command::Top(arguments) => top::run(&arguments),
@@ -84,7 +118,15 @@ pub(crate) fn run() -> ExitCode {
         Command::Transaction(command) => transaction::run(command),
         Command::Produce(arguments) => produce::run(&arguments),
         Command::Consume(arguments) => consume::run(&arguments),
+        Command::Log(command) => log::run(&command),
+        Command::Completion { shell } => manual::completion(Cli::command(), shell),
+        Command::Man { directory } => manual::pages(Cli::command(), &directory),
     };
+    exit_code(done)
+}
+
+fn exit_code(done: Result<(), Failure>) -> ExitCode {
+    progress::stop();
     done.map_or_else(report, |()| ExitCode::SUCCESS)
 }
 
@@ -100,10 +142,26 @@ fn report(failure: Failure) -> ExitCode {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use clap::CommandFactory;
 
     #[test]
     fn the_definition_is_consistent() {
         Cli::command().debug_assert();
+    }
+
+    #[test]
+    fn every_command_prints_json_on_request() {
+        // The broker, and those that write files in the formats of other programs.
+        let exempt = ["start", "completion", "man", "generate"];
+        let root = Cli::command();
+        let checked = root.get_subcommands().filter(|one| !exempt.contains(&one.get_name()));
+        let mut commands: Vec<_> = checked.collect();
+        while let Some(command) = commands.pop() {
+            commands.extend(command.get_subcommands());
+            let has_json = command.get_arguments().any(|flag| {
+                (flag.get_short(), flag.get_long()) == (Some('o'), Some("output"))
+                    && flag.get_possible_values().iter().any(|value| value.get_name() == "json")
+            });
+            assert!(has_json || command.has_subcommands(), "`{command}` has no -o json");
+        }
     }
 }

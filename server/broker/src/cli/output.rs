@@ -2,12 +2,16 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
-use std::io::{self, Write};
+use std::io::{self, BufWriter, IsTerminal, Write};
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use clap::ValueEnum;
+use corelog_core::record::Record;
+use rustix::fs::{FileType, fstat};
 use serde::ser::{Serialize, SerializeMap, Serializer};
 
 use super::failure::Failure;
+use super::progress;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum OutputFormat {
@@ -27,12 +31,41 @@ pub(super) fn print(
         OutputFormat::Text => found.to_string(),
         OutputFormat::Json => serde_json::to_string_pretty(found).map_err(io::Error::from)?,
     };
+    progress::stop();
     Ok(writeln!(io::stdout().lock(), "{text}")?)
 }
 
 /// Prints an error to standard error, which may be closed.
 pub(super) fn print_error(what: impl Display) {
+    progress::stop();
     let _ = writeln!(io::stderr().lock(), "corelog: {what}");
+}
+
+/// Standard output, for a command that prints as it goes.
+pub(super) fn stream() -> BufWriter<Stream> {
+    let out = io::stdout().lock();
+    let is_pipe =
+        fstat(&out).is_ok_and(|stat| FileType::from_raw_mode(stat.st_mode) == FileType::Fifo);
+    BufWriter::new(Stream { may_reach_terminal: is_pipe || out.is_terminal(), out })
+}
+
+/// Ends the line of progress before anything can get mixed up with it.
+pub(super) struct Stream {
+    out: io::StdoutLock<'static>,
+    may_reach_terminal: bool,
+}
+
+impl Write for Stream {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.may_reach_terminal {
+            progress::stop();
+        }
+        self.out.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.out.flush()
+    }
 }
 
 /// A table with aligned columns.
@@ -107,24 +140,24 @@ impl Serialize for Blob<'_> {
             return serializer.serialize_str(text);
         }
         let mut map = serializer.serialize_map(Some(1))?;
-        map.serialize_entry("base64", &base64(bytes))?;
+        map.serialize_entry("base64", &BASE64_STANDARD.encode(bytes))?;
         map.end()
     }
 }
 
-/// RFC 4648, with padding.
-fn base64(bytes: &[u8]) -> String {
-    const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut text = String::with_capacity(bytes.len().div_ceil(3) * 4);
-    for chunk in bytes.chunks(3) {
-        let word =
-            (0..3).fold(0, |word, at| word << 8 | chunk.get(at).copied().map_or(0, u32::from));
-        for place in 0..4 {
-            let digit = DIGITS[(word >> (18 - 6 * place) & 63) as usize];
-            text.push(if place <= chunk.len() { char::from(digit) } else { '=' });
-        }
+/// A header of a record, in JSON.
+#[derive(serde::Serialize)]
+pub(super) struct Header<'a> {
+    name: Blob<'a>,
+    value: Blob<'a>,
+}
+
+impl<'a> Header<'a> {
+    /// Those of a record, in order.
+    pub(super) fn all(record: &Record<'a>) -> Vec<Header<'a>> {
+        let header = |(name, value)| Header { name: Blob(Some(name)), value: Blob(value) };
+        record.headers.map(header).collect()
     }
-    text
 }
 
 #[cfg(test)]

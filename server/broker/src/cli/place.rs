@@ -4,6 +4,10 @@ use std::str::FromStr;
 
 use toml::value::{Date, Datetime, Offset};
 
+use super::clock::now;
+use crate::config::setting::Unit;
+use crate::config::units;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Place {
     /// The oldest record there is.
@@ -24,17 +28,27 @@ impl FromStr for Place {
         let place = match (text, text.strip_prefix('@')) {
             ("start" | "earliest", _) => Some(Place::Start),
             ("end" | "latest", _) => Some(Place::End),
-            (_, Some(time)) => number(time).map(Place::Time),
+            (_, Some(time)) => number(time)
+                .or_else(|| ago(time, now().0))
+                .or_else(|| milliseconds(time))
+                .map(Place::Time),
             (text, None) => {
                 number(text).map(Place::Offset).or_else(|| milliseconds(text).map(Place::Time))
             }
         };
-        place.ok_or("not one of start, end, OFFSET, @MILLISECONDS, 2026-01-31T12:00:00Z")
+        place.ok_or("not one of start, end, OFFSET, @MILLISECONDS, @-1h, 2026-01-31T12:00:00Z")
     }
 }
 
+/// Since 1970, of `-15m`. It needs its unit: other tools mean the end by `-1`.
+fn ago(text: &str, now: i64) -> Option<i64> {
+    let span = text.strip_prefix('-').filter(|span| span.ends_with(char::is_alphabetic))?;
+    let span = units::parse(span, Unit::Millis).filter(|span| *span >= 0)?;
+    Some((now - span).max(0))
+}
+
 /// Since 1970, of a time as RFC 3339 has it; so does TOML.
-fn milliseconds(text: &str) -> Option<i64> {
+pub(super) fn milliseconds(text: &str) -> Option<i64> {
     let Datetime { date, time, offset } = text.parse().ok()?;
     let (date, time) = (date?, time?);
     let east = match offset? {
@@ -77,6 +91,14 @@ mod tests {
             ("begin", None),
         ] {
             assert_eq!(text.parse().ok(), place, "{text}");
+        }
+    }
+
+    #[test]
+    fn times_may_count_back_from_now() {
+        for (text, time) in [("-1m", Some(40_000)), ("-1d", Some(0)), ("--1s", None), ("1s", None)]
+        {
+            assert_eq!(ago(text, 100_000), time, "{text}");
         }
     }
 

@@ -12,15 +12,27 @@ pub(super) fn parse(text: &str) -> Result<String, &'static str> {
 }
 
 /// The text before and after the first `separator`.
-pub(super) fn split<'a>(line: &'a [u8], separator: &str) -> Option<(&'a [u8], &'a [u8])> {
-    let separator = separator.as_bytes();
+pub(super) fn split(line: &[u8], separator: impl AsRef<[u8]>) -> Option<(&[u8], &[u8])> {
+    let separator = separator.as_ref();
     let at = line.windows(separator.len()).position(|bytes| bytes == separator)?;
     Some((&line[..at], &line[at + separator.len()..]))
+}
+
+/// A setting or a header as it is written on the command line.
+pub(super) fn pair(text: &str) -> Result<(String, String), String> {
+    let (name, value) = text.split_once('=').ok_or("not of the form KEY=VALUE")?;
+    Ok((name.trim().to_owned(), value.to_owned()))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn settings_are_pairs() {
+        assert_eq!(pair("a = b=c"), Ok(("a".to_owned(), " b=c".to_owned())));
+        assert!(pair("a").is_err());
+    }
 
     #[test]
     fn separators_are_written_with_escapes() {

@@ -15,6 +15,7 @@ use corelog_wire::uuid::Uuid;
 use super::connection::Connection;
 use crate::cli::client_error::ClientError;
 use crate::cli::failure::{Failure, check};
+use crate::cli::progress;
 
 /// How long a topic may take to show up: a broker of a cluster learns of a new one with a delay.
 const TOPIC_PATIENCE: Duration = Duration::from_secs(1);
@@ -56,6 +57,7 @@ impl Cluster {
     pub(in crate::cli) fn connect(bootstrap: &str) -> Result<Cluster, ClientError> {
         let mut failure = ClientError::NotAnAddress(bootstrap.to_owned());
         for address in bootstrap.split(',').map(str::trim) {
+            progress::set(format_args!("waiting for the cluster at {address}"));
             match Connection::open(address) {
                 Ok(bootstrap) => return Ok(Cluster::new(bootstrap)),
                 Err(error) => failure = error,

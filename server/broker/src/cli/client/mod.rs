@@ -3,12 +3,14 @@
 //! - [`connection`]: a broker, and which versions it speaks
 //! - [`cluster`]: which broker to ask
 //! - [`coordinator`]: which broker to ask about a group or a transactional id
+//! - [`configs`]: settings of topics, brokers and groups
 //! - [`offsets`]: where a partition begins and ends
 //! - [`producers`]: who has written to it
 //! - [`fetch`]: its records
 //! - [`retries`]: when to retry
 
 mod cluster;
+mod configs;
 mod connection;
 mod coordinator;
 mod fetch;
@@ -17,6 +19,7 @@ mod producers;
 mod retries;
 
 pub(super) use cluster::{Cluster, Partition, Topic, by_leader};
+pub(super) use configs::{Changes, Config, Resource, Setting};
 pub(super) use coordinator::patiently;
 pub(super) use fetch::{Refusal, Start, records};
 pub(super) use offsets::{EARLIEST, Found, LATEST};

@@ -4,6 +4,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::cli::failure::Failure;
+use crate::cli::progress;
 
 const PAUSE: Duration = Duration::from_millis(100);
 /// Five seconds in all: longer than a leader takes to move.
@@ -28,6 +29,7 @@ impl Retries {
     /// # Errors
     /// `failure`, when it is time to give up.
     pub(in crate::cli) fn pause(&mut self, failure: Failure) -> Result<(), Failure> {
+        progress::set(format_args!("trying again: {failure}"));
         self.0 = self.0.checked_sub(1).ok_or(failure)?;
         thread::sleep(PAUSE);
         Ok(())

@@ -1,37 +1,53 @@
 //! `corelog consume`: prints the records of a topic, up to its end or for ever.
 
+mod bound;
+mod filter;
 mod positions;
 mod printer;
-
-use std::io::{self, BufWriter};
 
 use clap::Args;
 
 use super::client::{ClientArguments, Cluster, Refusal, Retries, records};
 use super::failure::Failure;
-use super::output::OutputFormat;
-use super::place::Place;
-use super::separator;
+use super::format::{self, Encoding, Field, Format, Piece};
+use super::output::{self, OutputFormat};
+use super::{progress, separator};
+use bound::Bound;
+use filter::Filter;
 use positions::Positions;
 use printer::{Printer, TextStyle};
 
 #[derive(Debug, Args)]
+#[command(after_long_help = [format::HELP, filter::HELP].join("\n\n"))]
 pub(super) struct ConsumeArguments {
     /// The topic's name
     topic: String,
-    /// Where to begin: start, end, an offset, or a time, either @ and milliseconds since 1970 or as
-    /// 2026-01-31T12:00:00Z
-    #[arg(long, value_name = "start|end|OFFSET|@MS|TIME", default_value = "start")]
-    from: Place,
+    /// Where to begin in each partition: start, end, an offset, +N behind the start, -N before the
+    /// end, or a time: @MILLISECONDS since 1970, @-15m, 2026-01-31T12:00:00Z
+    #[arg(long, value_name = "PLACE", default_value = "start", allow_negative_numbers = true)]
+    from: Bound,
+    /// Where to end, written as --from; the record there is not printed
+    #[arg(long, value_name = "PLACE", default_value = "end", allow_negative_numbers = true)]
+    to: Bound,
+    /// Print only records that meet this, such as key=a, value~REGEX or !value; may be repeated,
+    /// and all must be met
+    #[arg(long = "filter", value_name = "FILTER")]
+    filters: Vec<Filter>,
     /// Read only this partition
-    #[arg(long, value_name = "N")]
+    #[arg(short, long, value_name = "N")]
     partition: Option<i32>,
-    /// End after so many records
+    /// End after so many records are printed
     #[arg(short = 'n', long, value_name = "N")]
     count: Option<u64>,
     /// Wait for more at the end, instead of ending there
-    #[arg(short, long)]
+    #[arg(short = 'F', long, conflicts_with = "to")]
     follow: bool,
+    /// How to print each record, such as '%p:%o %k %v\n'; --help lists the fields
+    #[arg(short, long, conflicts_with_all = ["print_key", "offsets", "key_separator", "output"])]
+    format: Option<Format>,
+    /// What to print for a null key or value [default: null, or nothing with --format]
+    #[arg(long, value_name = "TEXT")]
+    null: Option<String>,
     /// Print the key before the value
     #[arg(long)]
     print_key: bool,
@@ -46,19 +62,29 @@ pub(super) struct ConsumeArguments {
 }
 
 impl ConsumeArguments {
-    fn printer(&self) -> Printer<BufWriter<io::StdoutLock<'static>>> {
-        let out = BufWriter::new(io::stdout().lock());
-        match self.client.output {
-            OutputFormat::Json => Printer::json(out),
-            OutputFormat::Text => Printer::text(
-                out,
-                TextStyle {
-                    offsets: self.offsets,
-                    keys: self.print_key,
-                    separator: self.key_separator.clone(),
-                },
-            ),
-        }
+    /// `None` for JSON.
+    fn text_style(&self) -> Option<TextStyle> {
+        // As kcat with a format, and as Kafka's console consumer without.
+        let null = if self.format.is_some() { "" } else { "null" };
+        (self.client.output == OutputFormat::Text).then(|| TextStyle {
+            format: self.format.clone().unwrap_or_else(|| self.format_of_flags()),
+            topic: self.topic.clone(),
+            null: self.null.as_deref().unwrap_or(null).to_owned(),
+        })
+    }
+
+    fn format_of_flags(&self) -> Format {
+        let separator = self.key_separator.as_str();
+        let fields = [
+            (self.offsets, Field::Partition, ":"),
+            (self.offsets, Field::Offset, separator),
+            (self.print_key, Field::Key(Encoding::Plain), separator),
+            (true, Field::Value(Encoding::Plain), "\n"),
+        ];
+        let wanted = fields.into_iter().filter(|(wanted, ..)| *wanted);
+        let pieces =
+            wanted.flat_map(|(_, field, text)| [Piece::Field(field), Piece::Text(text.into())]);
+        Format(pieces.collect())
     }
 }
 
@@ -69,7 +95,8 @@ pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
     let mut cluster = Cluster::connect(&arguments.client.bootstrap)?;
     let mut topic = cluster.topic(&arguments.topic)?;
     let mut positions = Positions::find(&mut cluster, &topic, arguments)?;
-    let mut printer = arguments.printer();
+    let mut printer = Printer::new(output::stream(), arguments.text_style(), &arguments.filters);
+    let total = positions.remaining();
     let mut retries = Retries::new();
     while !positions.are_finished() {
         let fetched = cluster.fetch(&topic, positions.unfinished(), PARTITION_MAX_BYTES)?;
@@ -85,6 +112,13 @@ pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
             }
         }
         printer.flush()?;
+        match positions.remaining().zip(total) {
+            Some((remaining, total)) => {
+                let percent = progress::percent(total - remaining, total);
+                progress::set(format_args!("{percent} %, {}", printer.counts()));
+            }
+            None => progress::set(printer.counts()),
+        }
         match refused {
             None => retries.reset(),
             Some(failure) => {

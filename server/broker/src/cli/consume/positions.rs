@@ -8,6 +8,7 @@ use corelog_core::record::compress::MAX_DECOMPRESSED;
 use corelog_core::record::{Record, Records};
 
 use super::ConsumeArguments;
+use super::bound::Bound;
 use super::printer::Print;
 use crate::cli::client::{Cluster, EARLIEST, Found, LATEST, Start, Topic};
 use crate::cli::failure::Failure;
@@ -50,19 +51,21 @@ impl Positions {
         };
         let latest = cluster.offsets(topic, &partitions, LATEST)?;
         let earliest = cluster.offsets(topic, &partitions, EARLIEST)?;
-        let first = match arguments.from {
-            Place::Start => earliest,
-            Place::End => latest.clone(),
-            Place::Time(time) => cluster.offsets(topic, &partitions, time)?,
-            Place::Offset(offset) => {
-                check_offset(topic, offset, &earliest, &latest)?;
-                partitions.iter().map(|index| (*index, Some(offset))).collect()
-            }
+        if let Bound::At(Place::Offset(offset)) = arguments.from {
+            check_offset(topic, offset, &earliest, &latest)?;
+        }
+        let mut search = |bound| match bound {
+            Bound::At(Place::Time(time)) => cluster.offsets(topic, &partitions, time),
+            _ => Ok(Found::new()),
         };
-        let position = |index: &i32| {
-            let end = offset(&latest, *index, 0);
-            let next = offset(&first, *index, end);
-            Position { partition: *index, next, end: (!arguments.follow).then_some(end) }
+        let (from_time, to_time) = (search(arguments.from)?, search(arguments.to)?);
+        let position = |&partition: &i32| {
+            let (earliest, latest) =
+                (offset(&earliest, partition, 0), offset(&latest, partition, 0));
+            let next =
+                arguments.from.offset(earliest, latest, offset(&from_time, partition, latest));
+            let end = arguments.to.offset(earliest, latest, offset(&to_time, partition, latest));
+            Position { partition, next, end: (!arguments.follow).then_some(end) }
         };
         Ok(Positions {
             positions: partitions.iter().map(position).collect(),
@@ -72,6 +75,13 @@ impl Positions {
 
     pub(super) fn are_finished(&self) -> bool {
         self.left == Some(0) || self.positions.iter().all(Position::is_finished)
+    }
+
+    /// How many offsets are still to be read, if there is an end.
+    pub(super) fn remaining(&self) -> Option<u64> {
+        self.positions.iter().try_fold(0u64, |sum, Position { next, end, .. }| {
+            Some(sum.saturating_add((*end)?.max(*next).abs_diff(*next)))
+        })
     }
 
     pub(super) fn unfinished(&self) -> Vec<Start> {
@@ -151,9 +161,9 @@ impl Position {
                 if !self.wants(&record) {
                     continue;
                 }
-                printer.record(self.partition, &record)?;
+                let printed = printer.record(self.partition, &record)?;
                 self.next = record.offset.0.saturating_add(1);
-                *left = left.map(|left| left - 1);
+                *left = left.map(|left| left - u64::from(printed));
                 if *left == Some(0) {
                     return Ok(());
                 }

@@ -1,80 +1,127 @@
-//! Prints records, one a line: as their bytes, or as JSON objects.
+//! Prints the records that meet the filters: in a format, or as a JSON object on each line.
 
 use std::io::{self, Write};
+use std::time::{Duration, UNIX_EPOCH};
 
 use corelog_core::record::Record;
 use serde::Serialize;
 
+use super::filter::Filter;
 use crate::cli::failure::Failure;
-use crate::cli::output::Blob;
+use crate::cli::format::{Encoding, Field, Format, Piece};
+use crate::cli::output::{Blob, Header, counted};
+
+/// Milliseconds since 1970 at which RFC 3339 ends.
+const YEAR_10000: u64 = 253_402_300_800_000;
 
 /// Prints records.
 pub(super) trait Print {
-    fn record(&mut self, partition: i32, record: &Record<'_>) -> Result<(), Failure>;
+    /// Says whether the record was printed.
+    fn record(&mut self, partition: i32, record: &Record<'_>) -> Result<bool, Failure>;
 }
 
-/// What a line of text has besides the value.
+/// How records are written as text.
 #[derive(Clone, Debug)]
 pub(super) struct TextStyle {
-    /// `PARTITION:OFFSET`, first.
-    pub(super) offsets: bool,
-    /// The key, before the value.
-    pub(super) keys: bool,
-    /// Between them.
-    pub(super) separator: String,
+    pub(super) format: Format,
+    pub(super) topic: String,
+    /// In place of a null key or value.
+    pub(super) null: String,
 }
 
 pub(super) struct Printer<W> {
     out: W,
     /// JSON without one.
     text: Option<TextStyle>,
+    filters: Vec<Filter>,
+    read: usize,
+    printed: usize,
 }
 
-/// In place of a null key or value, as in Kafka's console consumer.
-const NULL: &[u8] = b"null";
-
 impl<W: Write> Printer<W> {
-    pub(super) fn text(out: W, style: TextStyle) -> Printer<W> {
-        Printer { out, text: Some(style) }
-    }
-
-    pub(super) fn json(out: W) -> Printer<W> {
-        Printer { out, text: None }
+    pub(super) fn new(out: W, text: Option<TextStyle>, filters: &[Filter]) -> Printer<W> {
+        Printer { out, text, filters: filters.to_vec(), read: 0, printed: 0 }
     }
 
     pub(super) fn flush(&mut self) -> io::Result<()> {
         self.out.flush()
     }
+
+    /// In words: how many records there were so far.
+    pub(super) fn counts(&self) -> String {
+        format!("{} read, {} printed", counted(self.read, "record"), self.printed)
+    }
 }
 
 impl<W: Write> Print for Printer<W> {
-    fn record(&mut self, partition: i32, record: &Record<'_>) -> Result<(), Failure> {
+    fn record(&mut self, partition: i32, record: &Record<'_>) -> Result<bool, Failure> {
+        self.read += 1;
+        if !self.filters.iter().all(|filter| filter.accepts(record)) {
+            return Ok(false);
+        }
         let out = &mut self.out;
         match &self.text {
-            Some(style) => write_text(out, style, partition, record)?,
+            Some(style) => style.write(out, partition, record)?,
             None => {
                 let line = JsonRecord::new(partition, record);
                 serde_json::to_writer(&mut *out, &line).map_err(io::Error::from)?;
+                out.write_all(b"\n")?;
             }
         }
-        Ok(out.write_all(b"\n")?)
+        self.printed += 1;
+        Ok(true)
     }
 }
 
-fn write_text(
-    out: &mut impl Write,
-    style: &TextStyle,
-    partition: i32,
-    record: &Record<'_>,
-) -> io::Result<()> {
-    if style.offsets {
-        write!(out, "{partition}:{}{}", record.offset, style.separator)?;
+impl TextStyle {
+    fn write(&self, out: &mut impl Write, partition: i32, record: &Record<'_>) -> io::Result<()> {
+        let length = |bytes: Option<&[u8]>| bytes.map_or(-1, |bytes| bytes.len() as i64);
+        let text = |encoding: Encoding, bytes| match bytes {
+            Some(bytes) => encoding.encode(bytes),
+            None => self.null.as_bytes().into(),
+        };
+        self.format.0.iter().try_for_each(|piece| match piece {
+            Piece::Text(text) => out.write_all(text),
+            Piece::Field(field) => match *field {
+                Field::Topic => out.write_all(self.topic.as_bytes()),
+                Field::Partition => write!(out, "{partition}"),
+                Field::Offset => write!(out, "{}", record.offset),
+                Field::Timestamp => write!(out, "{}", record.timestamp.0),
+                Field::Time => write_time(out, record.timestamp.0),
+                Field::Key(encoding) => out.write_all(&text(encoding, record.key)),
+                Field::KeyLength => write!(out, "{}", length(record.key)),
+                Field::Value(encoding) => out.write_all(&text(encoding, record.value)),
+                Field::ValueLength => write!(out, "{}", length(record.value)),
+                Field::Headers(encoding) => write_headers(out, encoding, record),
+                Field::HeaderCount => write!(out, "{}", record.headers.count()),
+            },
+        })
     }
-    if style.keys {
-        out.write_all(record.key.unwrap_or(NULL))?;
-        out.write_all(style.separator.as_bytes())?;
+}
+
+/// A timestamp that is no date stays a number.
+fn write_time(out: &mut impl Write, timestamp: i64) -> io::Result<()> {
+    match u64::try_from(timestamp) {
+        Ok(ms) if ms < YEAR_10000 => {
+            let time = UNIX_EPOCH + Duration::from_millis(ms);
+            write!(out, "{}", humantime::format_rfc3339_millis(time))
+        }
+        _ => write!(out, "{timestamp}"),
     }
-    out.write_all(record.value.unwrap_or(NULL))
+}
+
+fn write_headers(out: &mut impl Write, encoding: Encoding, record: &Record<'_>) -> io::Result<()> {
+    for (index, (name, value)) in record.headers.enumerate() {
+        if index > 0 {
+            out.write_all(b",")?;
+        }
+        out.write_all(name)?;
+        if let Some(value) = value {
+            out.write_all(b"=")?;
+            out.write_all(&encoding.encode(value))?;
+        }
+    }
+    Ok(())
 }
 
 #[derive(Serialize)]
@@ -88,22 +135,15 @@ struct JsonRecord<'a> {
     headers: Vec<Header<'a>>,
 }
 
-#[derive(Serialize)]
-struct Header<'a> {
-    name: Blob<'a>,
-    value: Blob<'a>,
-}
-
 impl<'a> JsonRecord<'a> {
     fn new(partition: i32, record: &Record<'a>) -> JsonRecord<'a> {
-        let header = |(name, value)| Header { name: Blob(Some(name)), value: Blob(value) };
         JsonRecord {
             partition,
             offset: record.offset.0,
             timestamp: record.timestamp.0,
             key: Blob(record.key),
             value: Blob(record.value),
-            headers: record.headers.map(header).collect(),
+            headers: Header::all(record),
         }
     }
 }
@@ -138,22 +178,27 @@ mod tests {
     #[test]
     fn text_has_what_was_asked_for() {
         let tombstone = NewRecord { key: None, value: None, ..record() };
-        for (offsets, keys, record, expected) in [
-            (false, false, record(), "v\n"),
-            (false, true, record(), "k|v\n"),
-            (true, false, record(), "3:7|v\n"),
-            (true, true, record(), "3:7|k|v\n"),
-            (false, true, tombstone, "null|null\n"),
+        let at = |timestamp| NewRecord { timestamp: Timestamp(timestamp), ..record() };
+        for (format, record, expected) in [
+            (r"%t %p:%o\t%k %v %s\n", record(), "t 3:7\tk v v\n"),
+            ("%K %V %k{hex} %v{base64}", record(), "1 1 6b dg=="),
+            ("%K %S %k %v{hex}", tombstone, "-1 -1 null null"),
+            ("%H %h{hex}", record(), "2 h=ff,h"),
+            ("%T %d{iso}", record(), "1700000000000 2023-11-14T22:13:20.000Z"),
+            ("%T{iso}", at(-1), "-1"),
+            ("%T{iso}", at(i64::MAX), "9223372036854775807"),
+            (r"{%v%{%%\x41\\}", record(), r"{v{%A\}"),
         ] {
-            let style = TextStyle { offsets, keys, separator: "|".to_owned() };
-            assert_eq!(printed(Printer::text(Vec::new(), style), record), expected);
+            let format = format.parse().expect(format);
+            let style = TextStyle { format, topic: "t".to_owned(), null: "null".to_owned() };
+            assert_eq!(printed(Printer::new(Vec::new(), Some(style), &[]), record), expected);
         }
     }
 
     #[test]
     fn json_has_everything_on_one_line() {
         assert_eq!(
-            printed(Printer::json(Vec::new()), record()),
+            printed(Printer::new(Vec::new(), None, &[]), record()),
             r#"{"partition":3,"offset":7,"timestamp":1700000000000,"key":"k","value":"v","#
                 .to_owned()
                 + r#""headers":[{"name":"h","value":{"base64":"/w=="}},{"name":"h","value":null}]}"#

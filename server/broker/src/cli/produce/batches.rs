@@ -12,6 +12,16 @@ const BATCH_BYTES: usize = 512 << 10;
 const ALL_BYTES: usize = 8 << 20;
 /// An upper bound for the size of a record without its key and value.
 const RECORD_OVERHEAD: usize = 32;
+/// The same for a header.
+const HEADER_OVERHEAD: usize = 10;
+
+/// Bytes of a record's key, value and headers.
+pub(super) fn record_len(record: &NewRecord<'_>) -> usize {
+    let len = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
+    let headers =
+        record.headers.iter().map(|(name, value)| HEADER_OVERHEAD + name.len() + len(*value));
+    len(record.key) + len(record.value) + headers.sum::<usize>()
+}
 
 #[derive(Debug)]
 pub(super) struct Batches {

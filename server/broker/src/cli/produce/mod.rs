@@ -4,40 +4,62 @@
 //! time for each leader; then the next lines are read.
 
 mod batches;
+mod input;
 mod lines;
 mod partitioner;
 mod send;
 mod summary;
 
 use std::hash::{BuildHasher, RandomState};
-use std::io;
+use std::io::{self, IsTerminal};
 
 use clap::Args;
+use corelog_core::id::Timestamp;
 use corelog_core::record::{Codec, NewRecord};
 
 use super::client::{ClientArguments, Cluster};
 use super::clock::now;
 use super::failure::Failure;
-use super::output::print;
-use super::separator;
-use batches::Batches;
+use super::output::{counted, print};
+use super::place::Place;
+use super::{format, progress, separator};
+use batches::{Batches, record_len};
+use input::{InputFormat, InputRecord};
 use lines::Lines;
 use partitioner::Partitioner;
 use send::{Acks, Sender};
 use summary::Summary;
 
 #[derive(Debug, Args)]
+#[command(after_long_help = format::HELP)]
 pub(super) struct ProduceArguments {
     /// The topic's name
     topic: String,
     /// What is before the first one of these on a line is the key; \t is a tab
-    #[arg(long, value_name = "SEP", value_parser = separator::parse)]
+    #[arg(short = 'K', long, value_name = "SEP", value_parser = separator::parse)]
     key_separator: Option<String>,
-    /// Write to this partition [default: by the key's hash, else any]
-    #[arg(long, value_name = "N")]
+    /// What lines look like, such as '%T %k %v{hex}', or `json` for what `consume -o json` prints;
+    /// --help lists the fields
+    #[arg(short, long, conflicts_with = "key_separator")]
+    format: Option<InputFormat>,
+    /// The key of records whose line has none
+    #[arg(short, long)]
+    key: Option<String>,
+    /// A header for every record; may be repeated
+    #[arg(short = 'H', long = "header", value_name = "KEY=VALUE", value_parser = separator::pair)]
+    headers: Vec<(String, String)>,
+    /// The timestamp of records whose line has none: @MILLISECONDS since 1970, @-15m or
+    /// 2026-01-31T12:00:00Z [default: now]
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    timestamp: Option<i64>,
+    /// Write empty values as null, which deletes their keys from a compacted topic
+    #[arg(short = 'Z', long)]
+    tombstone: bool,
+    /// Write to this partition [default: the line's, else by the key's hash, else any]
+    #[arg(short, long, value_name = "N")]
     partition: Option<i32>,
     /// none, gzip, snappy, lz4 or zstd
-    #[arg(long, value_name = "CODEC", default_value = "none", value_parser = codec)]
+    #[arg(short = 'z', long, value_name = "CODEC", default_value = "none", value_parser = codec)]
     compression: Codec,
     /// Who must have the records before they count as written
     #[arg(long, value_enum, default_value_t = Acks::All)]
@@ -51,6 +73,13 @@ fn codec(name: &str) -> Result<Codec, &'static str> {
     found.ok_or("not one of none, gzip, snappy, lz4, zstd")
 }
 
+fn time(text: &str) -> Result<i64, &'static str> {
+    match text.parse() {
+        Ok(Place::Time(time) | Place::Offset(time)) => Ok(time),
+        _ => Err("not one of @MILLISECONDS, @-1h, 2026-01-31T12:00:00Z"),
+    }
+}
+
 pub(super) fn run(arguments: &ProduceArguments) -> Result<(), Failure> {
     let mut cluster = Cluster::connect(&arguments.client.bootstrap)?;
     let topic = cluster.topic(&arguments.topic)?;
@@ -58,56 +87,81 @@ pub(super) fn run(arguments: &ProduceArguments) -> Result<(), Failure> {
         Some(index) => Partitioner::Fixed(topic.partition(index)?.index),
         None => Partitioner::by_key(&topic, RandomState::new().hash_one(())),
     };
+    let plain = || InputFormat::plain(arguments.key_separator.as_deref());
     let mut producer = Producer {
+        arguments,
+        format: arguments.format.clone().unwrap_or_else(plain),
         partitioner,
         batches: Batches::new(arguments.compression),
         summary: Summary::new(&topic.name),
         sender: Sender { cluster, topic, acks: arguments.acks },
     };
+    match io::stdin().is_terminal() {
+        true => progress::stop(),
+        false => progress::set("reading standard input"),
+    }
     let mut lines = Lines::new(io::stdin().lock());
     while let Some((number, line)) = lines.next().map_err(Failure::Input)? {
-        let (key, value) = record(line, number, arguments.key_separator.as_deref())?;
-        producer.add(key, value)?;
+        match producer.read(line) {
+            Ok(record) => producer.add(&record)?,
+            Err(why) => {
+                // Else it would depend on the pipe which of the earlier lines are written.
+                producer.finish()?;
+                return Err(Failure::BadLine { line: number, why });
+            }
+        }
         if !lines.is_at_hand() {
             producer.flush()?;
         }
     }
-    producer.flush()?;
-    producer.sender.finish()?;
+    producer.finish()?;
     print(arguments.client.output, &producer.summary)
 }
 
-/// The key, if lines have one, and the value.
-fn record<'a>(
-    line: &'a [u8],
-    number: u64,
-    separator: Option<&str>,
-) -> Result<(Option<&'a [u8]>, &'a [u8]), Failure> {
-    let Some(separator) = separator else { return Ok((None, line)) };
-    match separator::split(line, separator) {
-        Some((key, value)) => Ok((Some(key), value)),
-        None => Err(Failure::NoSeparator { line: number, separator: separator.to_owned() }),
-    }
-}
-
-struct Producer {
+struct Producer<'a> {
+    arguments: &'a ProduceArguments,
+    format: InputFormat,
     partitioner: Partitioner,
     batches: Batches,
     summary: Summary,
     sender: Sender,
 }
 
-impl Producer {
-    fn add(&mut self, key: Option<&[u8]>, value: &[u8]) -> Result<(), Failure> {
-        let len = key.map_or(0, <[u8]>::len) + value.len();
-        let mut partition = self.partitioner.partition(key);
-        if !self.batches.has_room(partition, len) {
-            self.flush()?;
-            partition = self.partitioner.partition(key);
+impl Producer<'_> {
+    fn read<'a>(&self, line: &'a [u8]) -> Result<InputRecord<'a>, String> {
+        let mut record = self.format.read(line)?;
+        if self.arguments.partition.is_some() {
+            record.partition = None;
         }
-        let record = NewRecord { timestamp: now(), key, value: Some(value), headers: &[] };
+        match record.partition.map(|index| self.sender.topic.partition(index)) {
+            Some(Err(failure)) => Err(format!("cannot be written: {failure}")),
+            _ => Ok(record),
+        }
+    }
+
+    fn add(&mut self, input: &InputRecord<'_>) -> Result<(), Failure> {
+        let ProduceArguments { key, headers, timestamp, tombstone, .. } = self.arguments;
+        let own = input.headers.iter().map(|(name, value)| (name.as_str(), value.as_deref()));
+        let common = headers.iter().map(|(name, value)| (name.as_str(), Some(value.as_bytes())));
+        let record = NewRecord {
+            timestamp: input.timestamp.or(*timestamp).map_or_else(now, Timestamp),
+            key: input.key.as_deref().or(key.as_deref().map(str::as_bytes)),
+            value: input.value.as_deref().filter(|value| !(*tombstone && value.is_empty())),
+            headers: &own.chain(common).collect::<Vec<_>>(),
+        };
+        let choose = |by: &Partitioner| input.partition.unwrap_or_else(|| by.partition(record.key));
+        let mut partition = choose(&self.partitioner);
+        if !self.batches.has_room(partition, record_len(&record)) {
+            self.flush()?;
+            partition = choose(&self.partitioner);
+        }
         self.batches.add(partition, record);
         Ok(())
+    }
+
+    fn finish(&mut self) -> Result<(), Failure> {
+        self.flush()?;
+        self.sender.finish()
     }
 
     fn flush(&mut self) -> Result<(), Failure> {
@@ -115,6 +169,7 @@ impl Producer {
         if !batches.is_empty() {
             self.summary.add(&self.sender.send(batches)?);
             self.partitioner.next_batch();
+            progress::set(format_args!("{} sent", counted(self.summary.records(), "record")));
         }
         Ok(())
     }
@@ -123,21 +178,6 @@ impl Producer {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn lines_are_records() {
-        let some = |key: &'static str| Some(key.as_bytes());
-        for (line, separator, expected) in [
-            ("k:v", None, (None, "k:v")),
-            ("k:v:w", Some(":"), (some("k"), "v:w")),
-            (":", Some(":"), (some(""), "")),
-        ] {
-            let found = record(line.as_bytes(), 1, separator).expect("a record");
-            assert_eq!(found, (expected.0, expected.1.as_bytes()), "{line}");
-        }
-        let failure = record(b"v", 12, Some("\t")).expect_err("no separator").to_string();
-        assert_eq!(failure, "line 12 has no `\t` between key and value");
-    }
 
     #[test]
     fn codecs_have_kafkas_names() {

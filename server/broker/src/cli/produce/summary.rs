@@ -35,6 +35,10 @@ impl Summary {
         Summary { topic: topic.to_owned(), records: 0, partitions: BTreeMap::new() }
     }
 
+    pub(super) fn records(&self) -> usize {
+        self.records
+    }
+
     pub(super) fn add(&mut self, batches: &[Written]) {
         for batch in batches {
             let Written { partition, records, first_offset } = *batch;

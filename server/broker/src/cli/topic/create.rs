@@ -8,10 +8,11 @@ use corelog_wire::messages::create_topics::{
 };
 use serde::Serialize;
 
-use super::{TIMEOUT_MS, pair};
+use super::TIMEOUT_MS;
 use crate::cli::client::{ClientArguments, Cluster};
 use crate::cli::failure::{Failure, check};
 use crate::cli::output::{counted, print};
+use crate::cli::separator::pair;
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct CreateArguments {

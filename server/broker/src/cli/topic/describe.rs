@@ -2,16 +2,13 @@
 
 use std::fmt;
 
-use corelog_wire::messages::describe_configs::{
-    DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult,
-    DescribeConfigsResponse,
-};
 use serde::Serialize;
 
-use super::TOPIC;
 use super::open::{self, OpenTransaction};
-use crate::cli::client::{ClientArguments, Cluster, EARLIEST, Found, LATEST, Partition, Topic};
-use crate::cli::failure::{Failure, check};
+use crate::cli::client::{
+    ClientArguments, Cluster, Config, EARLIEST, Found, LATEST, Partition, Resource, Topic,
+};
+use crate::cli::failure::Failure;
 use crate::cli::output::{Table, counted, print};
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -22,7 +19,7 @@ struct TopicDescription {
     partitions: Vec<PartitionRow>,
     open_transactions: Vec<OpenTransaction>,
     /// Those that are not default.
-    configs: Vec<ConfigRow>,
+    configs: Vec<Config>,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -37,21 +34,14 @@ struct PartitionRow {
     latest: Option<i64>,
 }
 
-#[derive(Debug, PartialEq, Eq, Serialize)]
-struct ConfigRow {
-    name: String,
-    /// Null when it is secret.
-    value: Option<String>,
-    source: &'static str,
-}
-
 pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
     let mut cluster = Cluster::connect(&client.bootstrap)?;
     let topic = cluster.topic(name)?;
     let led: Vec<i32> = led_partitions(&topic);
     let earliest = cluster.offsets(&topic, &led, EARLIEST)?;
     let latest = cluster.offsets(&topic, &led, LATEST)?;
-    let configs = configs(name, cluster.any().call(&configs_request(name))?)?;
+    let mut configs = cluster.configs(&Resource::topic(name))?;
+    configs.retain(|config| !config.is_default());
     let mut description = TopicDescription::new(&topic, &earliest, &latest, configs);
     description.open_transactions = open::find(&mut cluster, &topic, &latest)?;
     print(client.output, &description)
@@ -62,48 +52,12 @@ fn led_partitions(topic: &Topic) -> Vec<i32> {
     led.map(|partition| partition.index).collect()
 }
 
-fn configs_request(name: &str) -> DescribeConfigsRequest {
-    DescribeConfigsRequest {
-        resources: vec![DescribeConfigsResource {
-            resource_type: TOPIC,
-            resource_name: name.into(),
-            configuration_keys: None,
-        }],
-        ..Default::default()
-    }
-}
-
-fn configs(name: &str, response: DescribeConfigsResponse) -> Result<Vec<ConfigRow>, Failure> {
-    let what = || format!("settings of topic `{name}`");
-    let Some(topic) = response.results.into_iter().next() else {
-        return Err(Failure::NoAnswer { what: what() });
-    };
-    check(topic.error_code, topic.error_message, what)?;
-    let mut rows: Vec<ConfigRow> = topic.configs.into_iter().filter_map(config_row).collect();
-    rows.sort_by(|one, other| one.name.cmp(&other.name));
-    Ok(rows)
-}
-
-/// Nothing for a default.
-fn config_row(config: DescribeConfigsResourceResult) -> Option<ConfigRow> {
-    let source = match config.config_source {
-        1 => "topic",
-        2 => "broker, dynamic",
-        3 => "all brokers, dynamic",
-        4 => "broker, static",
-        5 => return None,
-        _ => "other",
-    };
-    let value = config.value.filter(|_| !config.is_sensitive).map(String::from);
-    Some(ConfigRow { name: String::from(config.name), value, source })
-}
-
 impl TopicDescription {
     fn new(
         topic: &Topic,
         earliest: &Found,
         latest: &Found,
-        configs: Vec<ConfigRow>,
+        configs: Vec<Config>,
     ) -> TopicDescription {
         let row = |partition: &Partition| PartitionRow {
             partition: partition.index,
@@ -139,11 +93,7 @@ impl fmt::Display for TopicDescription {
         if !self.configs.is_empty() {
             f.write_str("\n")?;
         }
-        for ConfigRow { name, value, source } in &self.configs {
-            let value = value.as_deref().unwrap_or("(hidden)");
-            write!(f, "\n{name} = {value}  ({source})")?;
-        }
-        Ok(())
+        self.configs.iter().try_for_each(|config| write!(f, "\n{config}"))
     }
 }
 
@@ -165,15 +115,14 @@ impl PartitionRow {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use corelog_wire::error_code::ErrorCode;
-    use corelog_wire::messages::describe_configs::DescribeConfigsResult;
+    use corelog_wire::messages::describe_configs::DescribeConfigsResourceResult;
     use corelog_wire::uuid::Uuid;
 
     fn partition(index: i32, leader: Option<i32>) -> Partition {
         Partition { index, leader, replicas: vec![1, 2], in_sync: vec![1] }
     }
 
-    fn described(configs: Vec<ConfigRow>) -> TopicDescription {
+    fn described(configs: Vec<Config>) -> TopicDescription {
         let topic = Topic {
             name: "t".to_owned(),
             id: Uuid([1; 16]),
@@ -182,11 +131,6 @@ mod tests {
         };
         assert_eq!(led_partitions(&topic), [0]);
         TopicDescription::new(&topic, &[(0, Some(3))].into(), &[(0, Some(12))].into(), configs)
-    }
-
-    fn answer(configs: Vec<DescribeConfigsResourceResult>) -> DescribeConfigsResponse {
-        let result = DescribeConfigsResult { configs, ..Default::default() };
-        DescribeConfigsResponse { results: vec![result], ..Default::default() }
     }
 
     #[test]
@@ -198,9 +142,7 @@ mod tests {
             is_sensitive: sensitive,
             ..Default::default()
         };
-        let response =
-            answer(vec![config("z", 1, false), config("a", 5, false), config("b", 4, true)]);
-        let described = described(configs("t", response).expect("configs"));
+        let described = described(vec![config("b", 4, true).into(), config("z", 1, false).into()]);
         assert_eq!(
             described.to_string(),
             "t: 2 partitions, id AQEBAQEBAQEBAQEBAQEBAQ\n\n\
@@ -239,13 +181,5 @@ mod tests {
         assert!(described.to_string().ends_with(end), "{described}");
         let json = serde_json::to_value(&described).expect("serializes");
         assert_eq!(json["open_transactions"][0]["start_offset"], 7);
-    }
-
-    #[test]
-    fn a_refusal_is_told() {
-        let mut response = answer(Vec::new());
-        response.results[0].error_code = ErrorCode::TopicAuthorizationFailed;
-        let text = configs("t", response).expect_err("refused").to_string();
-        assert!(text.starts_with("settings of topic `t`: "), "{text}");
     }
 }

@@ -69,23 +69,3 @@ pub(super) fn run(command: TopicCommand) -> Result<(), Failure> {
 
 /// How long a broker may take to change a topic.
 const TIMEOUT_MS: i32 = 20_000;
-
-/// Kafka's number for a resource that is a topic.
-const TOPIC: i8 = 2;
-
-/// A setting as it is written on the command line.
-fn pair(text: &str) -> Result<(String, String), String> {
-    let (name, value) = text.split_once('=').ok_or("not of the form KEY=VALUE")?;
-    Ok((name.trim().to_owned(), value.to_owned()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn settings_are_pairs() {
-        assert_eq!(pair("a = b=c"), Ok(("a".to_owned(), " b=c".to_owned())));
-        assert!(pair("a").is_err());
-    }
-}

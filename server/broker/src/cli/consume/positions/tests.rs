@@ -11,9 +11,9 @@ use super::*;
 struct Printed(Vec<i64>);
 
 impl Print for Printed {
-    fn record(&mut self, _: i32, record: &Record<'_>) -> Result<(), Failure> {
+    fn record(&mut self, _: i32, record: &Record<'_>) -> Result<bool, Failure> {
         self.0.push(record.offset.0);
-        Ok(())
+        Ok(true)
     }
 }
 

@@ -1,4 +1,7 @@
-//! `corelog config`: what can be set, and whether a file is right.
+//! `corelog config`: what is set in a cluster, what can be set, and whether a file is right.
+
+mod get;
+mod set;
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -6,7 +9,9 @@ use std::process::ExitCode;
 
 use clap::{Subcommand, ValueEnum};
 
-use super::output::print_error;
+use super::exit_code;
+use super::failure::Failure;
+use super::output::OutputFormat;
 use super::start::{environment, host_name, memory_per_core, unknown_names};
 use crate::config::check;
 use crate::config::list::{ListFormat, list};
@@ -16,6 +21,10 @@ use crate::daemon::MISCONFIGURED;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum ConfigCommand {
+    /// Show the settings of a topic, broker or group, and where each value comes from.
+    Get(get::GetArguments),
+    /// Change settings of a topic, broker or group while the broker runs.
+    Set(set::SetArguments),
     /// Show every setting with its type, default and meaning.
     List {
         /// How to print them
@@ -29,6 +38,9 @@ pub(super) enum ConfigCommand {
         /// Refuse a server.properties with names that neither Kafka nor Corelog has
         #[arg(long)]
         strict: bool,
+        /// How to print
+        #[arg(short, long, value_enum, default_value_t = OutputFormat::Text)]
+        output: OutputFormat,
     },
 }
 
@@ -41,6 +53,8 @@ pub(super) enum TableFormat {
 
 pub(super) fn run(command: ConfigCommand) -> ExitCode {
     match command {
+        ConfigCommand::Get(arguments) => exit_code(get::run(&arguments)),
+        ConfigCommand::Set(arguments) => exit_code(set::run(&arguments)),
         ConfigCommand::List { output } => {
             let format = match output {
                 TableFormat::Text => ListFormat::Text,
@@ -49,7 +63,12 @@ pub(super) fn run(command: ConfigCommand) -> ExitCode {
             };
             print(&list(format))
         }
-        ConfigCommand::Check { file, strict } => {
+        ConfigCommand::Check { file, strict, output: OutputFormat::Json } => {
+            let outcome = outcome(&file, strict);
+            let printed = print(&format!("{:#}", check::json(&outcome)));
+            if outcome.is_ok() { printed } else { ExitCode::from(MISCONFIGURED) }
+        }
+        ConfigCommand::Check { file, strict, output: OutputFormat::Text } => {
             let outcome = outcome(&file, strict);
             let report = check::report(&outcome);
             match outcome {
@@ -75,13 +94,6 @@ fn outcome(file: &Path, strict: bool) -> Result<Loaded, Rejected> {
     })
 }
 
-/// A closed pipe is no error: its reader has read enough.
 fn print(text: &str) -> ExitCode {
-    match writeln!(io::stdout().lock(), "{}", text.trim_end()) {
-        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-            print_error(format_args!("standard output cannot be written: {error}"));
-            ExitCode::FAILURE
-        }
-        _ => ExitCode::SUCCESS,
-    }
+    exit_code(writeln!(io::stdout().lock(), "{}", text.trim_end()).map_err(Failure::from))
 }
