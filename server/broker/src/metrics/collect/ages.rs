@@ -37,7 +37,7 @@ impl Ages {
     /// Fills in the seconds of partitions and groups.
     pub(super) async fn fill(&mut self, shards: &Shards, now: Timestamp, lag: &mut Lag) {
         let filled = timeout(PATIENCE, self.fill_partitions(shards, now, &mut lag.partitions));
-        lag.is_complete &= matches!(filled.await, Ok(Some(())));
+        lag.is_complete &= filled.await == Ok(true);
         let mut oldest: HashMap<&str, f64> = HashMap::new();
         for partition in lag.partitions.iter().filter(|partition| partition.records > 0) {
             if let Some(seconds) = partition.seconds {
@@ -50,25 +50,30 @@ impl Ages {
         }
     }
 
+    /// Says whether all batches could be read.
     async fn fill_partitions(
         &mut self,
         shards: &Shards,
         now: Timestamp,
         all: &mut [PartitionLag],
-    ) -> Option<()> {
+    ) -> bool {
         let behind: Vec<_> = all.iter_mut().filter(|lag| lag.records > 0).collect();
         let partitions: Vec<_> = behind.iter().map(|lag| lag.partition).collect();
-        let starts = logs::offsets(shards, &partitions, Target::Earliest).await.ok()?;
+        let Ok(starts) = logs::offsets(shards, &partitions, Target::Earliest).await else {
+            return false;
+        };
         // What was deleted is not going to be read.
         let places: Vec<_> = (behind.iter().zip(starts))
             .map(|(lag, start)| (lag.partition, lag.committed.max(start.unwrap_or_default())))
             .collect();
         self.0 = places.iter().filter_map(|place| Some((*place, *self.0.get(place)?))).collect();
+        let mut is_complete = true;
         for (lag, place) in behind.into_iter().zip(places) {
             let unread = match self.0.get(&place) {
                 Some(written) => Some(Unread::Since(*written)),
                 None => first_unread(shards, place).await,
             };
+            is_complete &= unread.is_some();
             lag.seconds = unread.and_then(|unread| match unread {
                 Unread::Nothing => Some(0.0),
                 Unread::Since(written) => {
@@ -77,7 +82,7 @@ impl Ages {
                 }
             });
         }
-        Some(())
+        is_complete
     }
 }
 

@@ -103,6 +103,9 @@ impl Survey<'_> {
         let commits = commits(self.image, topics);
         let partitions: Vec<_> = commits.iter().map(|(_, partition, _)| *partition).collect();
         let ends = logs::offsets(self.shards, &partitions, Target::Latest).await?;
+        // Of a partition that is offline nobody knows how much is unread.
+        let is_known = ends.iter().all(Option::is_some);
+        self.is_complete &= is_known;
         let mut lags = Vec::new();
         for ((topic, partition, committed), end) in commits.into_iter().zip(ends) {
             let Some(end) = end else { continue };
@@ -111,8 +114,8 @@ impl Survey<'_> {
             lags.push(PartitionLag { group, topic, partition, committed, records, seconds });
         }
         let records = lags.iter().map(|lag| lag.records).fold(0, u64::saturating_add);
-        let (has_members, seconds) = (of.state != GroupState::Empty, (records == 0).then_some(0.0));
-        let group = group.to_string();
+        let seconds = (is_known && records == 0).then_some(0.0);
+        let (group, has_members) = (group.to_string(), of.state != GroupState::Empty);
         self.groups.add(records, GroupLag { group, has_members, records, seconds });
         lags.sort_by_key(|lag| Reverse(lag.records));
         for (rank, lag) in lags.into_iter().enumerate() {
@@ -132,7 +135,9 @@ fn commits(
         let Some(topic) = image.topic(&offsets.topic) else { continue };
         commits.extend(offsets.partitions.iter().filter_map(|(index, committed)| {
             let index = PartitionIndex(u32::try_from(*index).ok()?);
-            let offset = committed.as_ref().map(|one| one.offset).filter(|at| at.0 >= 0)?;
+            // Offsets of an earlier topic with the same name do not count.
+            let own = committed.as_ref().filter(|one| one.topic.is_none_or(|id| id == topic.id));
+            let offset = own.map(|one| one.offset).filter(|at| at.0 >= 0)?;
             Some((topic.name.clone(), TopicPartition { topic: topic.id, index }, offset))
         }));
     }

@@ -1,5 +1,7 @@
 //! `/metrics` says what has happened.
 
+use std::fs;
+
 use super::watched::{HOUR, Watched};
 use crate::broker::Directory;
 
@@ -64,6 +66,54 @@ fn lag_is_known_in_records_and_seconds_from_memory_and_from_disk() {
     lags(&watched, 3.0, 10.0);
     watched.ask("group reset g --topic t --to latest");
     lags(&watched, 0.0, 0.0);
+}
+
+/// With a group that has not read `t`, after a restart: nothing of either is in memory.
+fn restarted_with_lag(directory: &Directory) -> Watched {
+    let watched = Watched::start(directory, &[]);
+    watched.ask("topic create t");
+    watched.produce("t", 0, 1.0);
+    watched.ask("group reset g --topic t --to earliest");
+    assert!(watched.broker.terminate().0.success());
+    Watched::start(directory, &[])
+}
+
+#[test]
+fn nobody_lags_in_a_new_topic_for_having_read_one_of_its_name() {
+    let directory = Directory::new();
+    let watched = restarted_with_lag(&directory);
+    watched.ask("topic delete t");
+    watched.ask("topic create t");
+    watched.produce("t", 0, 1.0);
+    assert_eq!(watched.scrape().series("kafka_consumergroup_lag"), 0);
+}
+
+#[test]
+fn a_scrape_says_that_it_lacks_the_age_of_a_batch_that_cannot_be_read() {
+    let directory = Directory::new();
+    let watched = restarted_with_lag(&directory);
+    // The coordinators read their partitions while they can.
+    watched.ask("group list");
+    fs::rename(directory.0.join("topics"), directory.0.join("away")).expect("it is there");
+    let scraped = watched.scrape();
+    scraped.has(&[("corelog_group_lag_records{group='g'}", 2.0), ("corelog_lag_complete", 0.0)]);
+}
+
+#[test]
+fn a_group_with_an_offline_partition_is_not_said_to_have_caught_up() {
+    let (first, second) = (Directory::new(), Directory::new());
+    let both = Directory(format!("{},{}", first.0.display(), second.0.display()).into());
+    let watched = Watched::start(&both, &[]);
+    watched.ask("topic create t --partitions 2");
+    // One for the coordinator in each directory.
+    for group in ["g", "h"] {
+        watched.ask(&format!("group reset {group} --topic t --to earliest"));
+    }
+    watched.broker.terminate();
+    drop(second);
+    let scraped = Watched::start(&both, &[]).scrape();
+    assert_eq!(scraped.series("corelog_group_active"), 1);
+    assert_eq!(scraped.series("corelog_group_lag_seconds"), 0);
 }
 
 #[test]
