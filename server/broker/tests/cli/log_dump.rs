@@ -1,6 +1,7 @@
 //! `corelog log dump` on the files that a broker has written.
 
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Output;
 
@@ -59,4 +60,12 @@ fn every_file_is_dumped_and_damage_is_found() {
 
     refused(&dump(&directory.0.join("copy"), &[]), 1, &["--as"]);
     refused(&dump(&directory.0.join("no.log"), &[]), 1, &["no.log cannot be read"]);
+}
+
+#[test]
+fn a_file_that_is_gone_when_its_turn_comes_does_not_end_the_dump() {
+    let directory = Directory::new();
+    symlink("gone", directory.0.join("0.log")).expect("writable");
+    fs::write(directory.0.join("1.log"), b"").expect("writable");
+    assert!(printed(dump(&directory.0, &[])).contains("1.log"));
 }

@@ -121,7 +121,11 @@ fn find(directory: &Path, files: &mut Vec<(PathBuf, Kind)>) -> Result<(), Failur
 }
 
 fn dump(path: &Path, kind: Kind, segment: Segment, report: &mut Report<'_>) -> Result<(), Failure> {
-    let file = &mut Reader::open(path)?;
+    let file = &mut match Reader::open(path) {
+        // A broker that runs has removed it since the files were listed.
+        Err(_) if matches!(path.try_exists(), Ok(false)) => return Ok(()),
+        opened => opened?,
+    };
     let name = path.display().to_string();
     let line = Line::new("file").with("path", &name).with("kind", kind).with("bytes", file.len());
     report.begin(name);
