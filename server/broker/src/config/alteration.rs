@@ -1,7 +1,7 @@
-//! Applies the changes of clients to the settings of a topic or group. The rules are
+//! Applies the changes of clients to the settings of a topic, group or broker. The rules are
 //! those of Kafka's `ConfigurationControlManager`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::setting::{Kind, Setting};
 
@@ -70,20 +70,21 @@ fn named(items: &str) -> impl Iterator<Item = &str> {
 }
 
 fn appended<'a>(mut items: Vec<&'a str>, more: &'a str) -> String {
-    for item in named(more) {
-        if !items.contains(&item) {
-            items.push(item);
-        }
-    }
+    let mut listed: HashSet<&str> = items.iter().copied().collect();
+    items.extend(named(more).filter(|item| listed.insert(item)));
     items.join(",")
 }
 
 fn subtracted(mut items: Vec<&str>, less: &str) -> String {
-    for item in named(less) {
-        if let Some(place) = items.iter().position(|there| *there == item) {
-            items.remove(place);
+    let mut times = HashMap::<&str, usize>::new();
+    named(less).for_each(|item| *times.entry(item).or_default() += 1);
+    items.retain(|item| match times.get_mut(*item) {
+        Some(left) if *left > 0 => {
+            *left -= 1;
+            false
         }
-    }
+        _ => true,
+    });
     items.join(",")
 }
 
@@ -132,6 +133,15 @@ mod tests {
             let after = after.map(pair).into_iter().collect();
             assert_eq!(found, Ok(after), "{before:?} {change:?}");
         }
+    }
+
+    /// Comparing each item with each takes minutes here.
+    #[test]
+    fn long_lists() {
+        let list = |broker| Vec::from_iter((0..200_000).map(|at| format!("{at}:{broker}")));
+        let (ours, others) = (list(1).join(","), list(2).join(","));
+        let both = appended(parts(&ours), &others);
+        assert!(subtracted(parts(&both), &others) == ours);
     }
 
     #[test]
