@@ -13,6 +13,10 @@ use crate::requests::quotas::kind::QuotaKind;
 /// Buckets that have an owner. Clients choose their ids: those beyond it share one for each quota.
 const MAX_BUCKETS: usize = if cfg!(test) { 2 } else { 20_000 };
 
+/// Those and the shared ones, whose debts outlast their quotas. Beyond it each connection counts
+/// for itself.
+const MAX_ALL: usize = MAX_BUCKETS + MAX_BUCKETS.div_ceil(10);
+
 /// Milliseconds between two looks for buckets that are not needed.
 const SWEEP_MS: u64 = 1_000;
 
@@ -50,13 +54,26 @@ impl Buckets {
         if buckets.len() >= MAX_BUCKETS && !buckets.contains_key(&key) {
             key = self.hasher.hash_one(quota);
         }
-        buckets.entry(key).or_insert_with(|| Arc::new(Bucket::new(kind, value))).clone()
+        let new = || Arc::new(Bucket::new(kind, value));
+        if buckets.len() >= MAX_ALL && !buckets.contains_key(&key) {
+            return new();
+        }
+        buckets.entry(key).or_insert_with(new).clone()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn debts_of_ever_new_quotas_take_bounded_memory() {
+        let (buckets, now) = (Buckets::default(), Instant(0));
+        for value in 1..100 {
+            buckets.get(QuotaKind::Produce, f64::from(value), "a", now).take(u64::MAX, now);
+        }
+        assert_eq!(buckets.table.lock().expect("no panic").buckets.len(), MAX_ALL);
+    }
 
     #[test]
     fn too_many_owners_share_a_bucket_until_others_are_not_needed() {
