@@ -91,6 +91,10 @@ const MACHINE: &[Setting] = &[
              core has an equal part of it. A partition that is written faster never arrives. A \
              restart cancels moves that are not finished.",
         ),
+    replication_rate("leader.replication.throttled.rate")
+        .doc("Bytes a second that leaders send to throttled replicas."),
+    replication_rate("follower.replication.throttled.rate")
+        .doc("Bytes a second that throttled replicas fetch."),
     row("cores", Kind::Text(Form::Cores)).default("all").doc(
         "The processor cores to run on, one thread pinned to each: `all` that the process may \
          use, or a list such as `0,1,4-7`. With more directories than cores there is a thread for \
@@ -220,7 +224,7 @@ const TOPIC_DEFAULTS: &[Setting] = &[
     default_of("message.timestamp.type", "log.message.timestamp.type"),
     default_of("min.cleanable.dirty.ratio", "log.cleaner.min.cleanable.ratio"),
     default_of("min.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms"),
-    default_of("min.insync.replicas", "min.insync.replicas"),
+    default_of("min.insync.replicas", "min.insync.replicas").live(),
     default_of("preallocate", "log.preallocate"),
     default_of("retention.bytes", "log.retention.bytes"),
     weaker("retention.ms", "log.retention.ms", long(1, LONG_MAX).or(-1).of(Unit::Millis)).live(),
@@ -422,6 +426,13 @@ const OPERATION: &[Setting] = &[
 /// A percentage of the memory of a core.
 const fn share(name: &'static str) -> Setting {
     row(name, int(1, 90).of(Unit::Count))
+}
+
+/// A rate that `kafka-reassign-partitions --throttle` sets.
+const fn replication_rate(name: &'static str) -> Setting {
+    row(name, long(0, LONG_MAX).of(Unit::Bytes))
+        .effect(Effect::Later("there is no other broker"))
+        .live()
 }
 
 /// The broker-wide default of a topic setting: same type, bounds, default, effect and text.

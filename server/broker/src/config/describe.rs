@@ -15,6 +15,10 @@ use super::table;
 use super::topic_values::{TopicValues, inherited};
 use super::value::Value;
 
+/// Kafka has these only as dynamic configs, and describes them only while they are set.
+pub(super) const ONLY_WHEN_SET: [&str; 2] =
+    ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
+
 /// One entry of a DescribeConfigs response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ConfigEntry {
@@ -87,6 +91,9 @@ pub(crate) fn describe_broker(config: &Config) -> Vec<ConfigEntry> {
     let mut entries = Vec::new();
     for setting in table::broker() {
         let value = settings.effective(setting.name).map(|assigned| &assigned.value);
+        if value.is_none() && ONLY_WHEN_SET.contains(&setting.name) {
+            continue;
+        }
         for name in std::iter::once(&setting.name).chain(setting.aliases) {
             let synonyms = broker_synonyms(settings, setting, name);
             entries.push(entry(setting, name, value, synonyms));

@@ -65,11 +65,11 @@ impl Config {
 
 fn parse(settings: &Settings, name: &str, text: &str) -> Result<(&'static str, Value), Wrong> {
     let setting = table::find_broker(name).ok_or_else(|| unknown(name.to_owned(), text))?;
-    if let Effect::Later(why) | Effect::Never(why) = setting.effect {
-        return Err(Wrong::Refused { name: name.to_owned(), why });
-    }
     if setting.change == UpdateMode::AtStart {
-        return Err(Wrong::NotLive(setting.name));
+        return Err(match setting.effect {
+            Effect::Later(why) | Effect::Never(why) => Wrong::Refused { name: name.into(), why },
+            Effect::Full | Effect::Partly(_) => Wrong::NotLive(setting.name),
+        });
     }
     let raw = Raw::Plain(text.to_owned());
     let value = setting

@@ -202,8 +202,7 @@ pub(super) const IGNORED: &[Ignored] = &[
         why: "nothing is copied between brokers, and evenly between directories",
         names: "replication.quota.window.num replication.quota.window.size.seconds \
                 alter.log.dirs.replication.quota.window.num \
-                alter.log.dirs.replication.quota.window.size.seconds \
-                leader.replication.throttled.rate follower.replication.throttled.rate",
+                alter.log.dirs.replication.quota.window.size.seconds",
     },
     Ignored {
         why: "no Java class is loaded for metrics",

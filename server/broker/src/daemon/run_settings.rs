@@ -213,7 +213,7 @@ mod tests {
 
     use super::*;
     use crate::config::load::{ConfigFile, Flags, Mode, Sources, UnknownNames, load};
-    use crate::config::setting::{Kind, UpdateMode};
+    use crate::config::setting::{Effect, Kind, UpdateMode};
     use crate::config::table;
 
     const ANY: IpAddr = IpAddr::V6(Ipv6Addr::UNSPECIFIED);
@@ -290,7 +290,8 @@ mod tests {
             let logs = dynamic.log_defaults(&log_defaults(&before));
             let live = of_engine(dynamic.limits(&limits(&before, 2), 2), logs);
             assert_eq!(live, started(&after), "{name}");
-            assert!(live != started(&before) || of_front(&after) != of_front(&before), "{name}");
+            let differs = live != started(&before) || of_front(&after) != of_front(&before);
+            assert!(differs || matches!(setting.effect, Effect::Later(_)), "{name}");
         }
     }
 

@@ -85,7 +85,7 @@ fn the_strongest_value_counts_at_once() {
     let broker = BrokerProcess::start_with(&directory, &["message.max.bytes=5000"]);
     printed(broker.ask(&["topic", "create", "t"]));
     for (of, what, expected, fits) in [
-        (BROKER, "leader.replication.throttled.rate", "5000 4 [4, 5]", true),
+        (BROKER, "num.io.threads", "5000 4 [4, 5]", true),
         (CLUSTER, "message.max.bytes=10", "10 3 [3, 4, 5]", false),
         (BROKER, "message.max.bytes=2000", "2000 2 [2, 3, 4, 5]", true),
         (TOPIC, "max.message.bytes=20", "20 1 [1, 2, 3, 4, 5]", false),
@@ -124,6 +124,23 @@ fn what_would_have_no_effect_is_refused_with_a_remedy() {
         assert_eq!(alter(&broker, of, &format!("{name}={value}"), true).0, ErrorCode::None);
         assert_eq!(described(&broker, of, name), stays);
     }
+}
+
+#[test]
+fn what_has_no_effect_on_one_kafka_broker_either_is_kept() {
+    let directory = Directory::new();
+    let broker = BrokerProcess::start(&directory);
+    printed(broker.ask(&["topic", "create", "t"]));
+    for (of, name, shown_by, expected) in [
+        (BROKER, "leader.replication.throttled.rate", BROKER, "2 2 [2]"),
+        (BROKER, "follower.replication.throttled.rate", BROKER, "2 2 [2]"),
+        (CLUSTER, "min.insync.replicas", TOPIC, "2 3 [3, 5]"),
+        (BROKER, "min.insync.replicas", TOPIC, "2 2 [2, 3, 5]"),
+    ] {
+        change(&broker, of, &format!("{name}=2"));
+        assert_eq!(described(&broker, shown_by, name), expected, "{name}");
+    }
+    printed(broker.feed(&["produce", "t"], b"x\n"));
 }
 
 fn log_start(broker: &BrokerProcess, topic: &str) -> i64 {

@@ -84,7 +84,6 @@ fn quotas_are_checked_kept_and_found() {
         ("group", PRODUCE, 1.0, "Entity types are"),
         ("user ip", PRODUCE, 1.0, "name it alone"),
         ("client-id=", PRODUCE, 1.0, "Give a name"),
-        ("user=alice", PRODUCE, 1.0, "ANONYMOUS"),
         ("ip", PRODUCE, 1.0, "can have connection_creation_rate"),
         ("user", PRODUCE, 0.0, "whole number"),
         ("user", PRODUCE, 1.5, "whole number"),
@@ -98,13 +97,15 @@ fn quotas_are_checked_kept_and_found() {
         set(&broker, of, PRODUCE, Some(f64::from(value)));
     }
     set(&broker, "user", PRODUCE, None);
+    set(&broker, "user=alice", PRODUCE, Some(5.0));
     let dry = AlterClientQuotasRequest { validate_only: true, ..alter("client-id", PRODUCE, None) };
     open(&broker).call(0, &dry);
     drop(broker);
 
     let broker = BrokerProcess::start(&directory);
     for (filter, strict, expected) in [
-        ("", false, Some(&[1.0, 2.0, 3.0][..])),
+        ("", false, Some(&[1.0, 2.0, 3.0, 5.0][..])),
+        ("user=alice", true, Some(&[5.0])),
         ("", true, Some(&[])),
         ("client-id", false, Some(&[1.0])),
         ("client-id=a", false, Some(&[2.0, 3.0])),
@@ -127,6 +128,7 @@ fn producers_share_a_quota_over_all_shards() {
     let owed = |client_id| (produce(&mut open(&broker), client_id) + 5_000_000) / 10_000_000;
     set(&broker, "client-id", PRODUCE, Some(1.0));
     set(&broker, "client-id=free", PRODUCE, Some(1e12));
+    set(&broker, "user=alice", PRODUCE, Some(1e12));
     (1..=12).for_each(|requests| assert_eq!(owed("a"), requests));
     assert_eq!(["b", "free"].map(owed), [1, 0]);
     set(&broker, "user", PRODUCE, Some(1.0));

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::super::broker::Config;
 use super::super::describe::{
-    ConfigEntry, ConfigType, describe_broker, describe_cluster, describe_topic,
+    ConfigEntry, ConfigType, ONLY_WHEN_SET, describe_broker, describe_cluster, describe_topic,
 };
 use super::super::origin::Source;
 use super::super::table;
@@ -143,7 +143,8 @@ fn every_setting_and_alias_is_described_once() {
     let entries = describe_broker(&toml(""));
     let names: BTreeSet<&str> = entries.iter().map(|entry| entry.name).collect();
     assert_eq!(names.len(), entries.len());
-    assert_eq!(entries.len(), table::broker().map(|row| 1 + row.aliases.len()).sum::<usize>());
+    let all: usize = table::broker().map(|row| 1 + row.aliases.len()).sum();
+    assert_eq!(entries.len(), all - ONLY_WHEN_SET.len());
     let topic: Vec<&str> =
         describe_topic(&toml(""), &map(&[])).iter().map(|entry| entry.name).collect();
     assert_eq!(topic, table::topic().map(|row| row.name).collect::<Vec<_>>());

@@ -78,7 +78,6 @@ fn alteration(entry: &EntryData) -> Result<QuotaAlteration, ApiError> {
             Some(_) if op.remove => None,
             Some(kind) => {
                 kind.check(op.value).map_err(invalid_request)?;
-                entity::check_user(&entity)?;
                 Some(QuotaValue(op.value))
             }
             None if op.remove => continue,

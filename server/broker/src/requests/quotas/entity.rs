@@ -80,17 +80,6 @@ fn check_name(entity_type: &str, name: &str) -> Result<(), ApiError> {
     }
 }
 
-/// Refuses a user that no client can be.
-pub(crate) fn check_user(entity: &QuotaEntity) -> Result<(), ApiError> {
-    match entity.get(USER) {
-        Some(Some(user)) if user != ANONYMOUS => Err(invalid_request(format!(
-            "A quota of user '{user}' would have no effect: clients do not authenticate, so all \
-             are {ANONYMOUS}. Set it for that user, the default user or a client id."
-        ))),
-        _ => Ok(()),
-    }
-}
-
 /// The entities whose quotas can count for a client, the strongest first.
 pub(super) fn of_client(client_id: &str) -> Vec<QuotaEntity> {
     let users = [Some(part(USER, Some(ANONYMOUS))), Some(part(USER, None)), None];
