@@ -140,7 +140,7 @@ impl RequestReader<'_> {
             while let Some(frame) = self.frames.next() {
                 let execution = execution(&session, &frame);
                 self.wait_watching_peer(self.responses.wait_until_allowed(execution), sender).await;
-                self.wait_while_muted(&session).await?;
+                self.wait_while_muted(&session, true).await?;
                 sender.tasks.yield_if_late().await;
                 if let Some(response) = session.request(frame).await? {
                     self.responses.push(execution, response);
@@ -148,7 +148,8 @@ impl RequestReader<'_> {
             }
             bad?;
             self.wait_until_wanted(sender).await;
-            self.wait_while_muted(&session).await?;
+            let holds = self.frames.is_amid_frame() || self.frames.is_out_of_budget();
+            self.wait_while_muted(&session, holds).await?;
             if self.frames.is_out_of_budget() {
                 self.budget.released().await;
                 self.state.begin_receiving();
@@ -168,14 +169,14 @@ impl RequestReader<'_> {
     }
 
     /// Waits while the session is muted, but not when the broker stops. That time counts as the
-    /// peer's silence, so that no mute keeps a socket for good, or memory that others wait for.
-    async fn wait_while_muted(&self, session: &impl Session) -> Result<(), Close> {
+    /// peer's silence, so that no mute keeps a socket for good, nor, if it `holds` bytes of frames,
+    /// memory that others wait for.
+    async fn wait_while_muted(&self, session: &impl Session, holds: bool) -> Result<(), Close> {
         let mut ms = session.muted_ms()?;
         if ms == 0 {
             return Ok(());
         }
-        let amid = self.frames.is_amid_frame();
-        self.state.set_receiving(if amid { Receiving::AmidFrame } else { Receiving::Nothing });
+        self.state.set_receiving(if holds { Receiving::AmidFrame } else { Receiving::Nothing });
         while ms > 0 && !self.state.is_draining() {
             // Whoever drains the connection wakes it.
             let drains =
