@@ -26,6 +26,10 @@ pub(crate) fn has_consumer_protocol(image: &Image) -> bool {
     image.features().get(GROUP_VERSION).is_some_and(|level| *level >= 1)
 }
 
+/// What its clients are told if it is not.
+pub(crate) const NO_CONSUMER_PROTOCOL: &str =
+    "The feature group.version is 0; raise it, or use group.protocol=classic.";
+
 /// The partition that stores a group.
 fn partition(topic: &Topic, group: &str) -> TopicPartition {
     let index = PartitionIndex(partition_of(group, topic.partitions));

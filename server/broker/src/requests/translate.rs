@@ -1,6 +1,6 @@
 //! Maps engine errors to Kafka's error codes and messages. This is the only place that does.
 
-use corelog_core::group::request::{GroupError, GroupState};
+use corelog_core::group::request::{GroupError, GroupState, Refused};
 use corelog_core::id::LeaderEpoch;
 use corelog_core::io::request::{AppendError, MetadataError};
 use corelog_core::log::{Isolation, ReadError};
@@ -105,6 +105,11 @@ pub(crate) fn group(error: GroupError) -> ErrorCode {
         GroupError::NotInTransaction => ErrorCode::InvalidTxnState,
         GroupError::Unknown => ErrorCode::UnknownServerError,
     }
+}
+
+/// What a coordinator has said about an error, or else what its code means.
+pub(crate) fn group_message(refused: &Refused) -> Option<Str> {
+    refused.why.as_deref().map(Str::from).or_else(|| ApiError::from(group(refused.error)).message)
 }
 
 /// The error code of a coordinator's result.

@@ -38,6 +38,7 @@ impl Handler for ConsumerGroupDescribeRequest {
             let refused = |group_id| DescribedConsumerGroup {
                 group_id,
                 error_code: ErrorCode::UnsupportedVersion,
+                error_message: Some(Str::from_static(groups::NO_CONSUMER_PROTOCOL)),
                 ..DescribedConsumerGroup::default()
             };
             let groups = self.group_ids.into_iter().map(refused).collect();
@@ -144,7 +145,7 @@ fn named(image: &Image, partitions: &Partitions) -> DescribedAssignment {
 fn refusal(refused: Refused) -> DescribedConsumerGroup {
     DescribedConsumerGroup {
         error_code: translate::group(refused.error),
-        error_message: refused.why.map(|why| Str::from(&*why)),
+        error_message: translate::group_message(&refused),
         ..DescribedConsumerGroup::default()
     }
 }

@@ -35,8 +35,11 @@ impl Handler for ConsumerGroupHeartbeatRequest {
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         if !groups::has_consumer_protocol(&call.broker.image()) {
-            let error_code = ErrorCode::UnsupportedVersion;
-            let refused = ConsumerGroupHeartbeatResponse { error_code, ..Default::default() };
+            let refused = ConsumerGroupHeartbeatResponse {
+                error_code: ErrorCode::UnsupportedVersion,
+                error_message: Some(Str::from_static(groups::NO_CONSUMER_PROTOCOL)),
+                ..ConsumerGroupHeartbeatResponse::default()
+            };
             return call.respond(refused).await;
         }
         let (group, client, is_quick) =
@@ -151,7 +154,7 @@ fn accepted(standing: ConsumerStanding) -> ConsumerGroupHeartbeatResponse {
 fn refusal(refused: Refused) -> ConsumerGroupHeartbeatResponse {
     ConsumerGroupHeartbeatResponse {
         error_code: translate::group(refused.error),
-        error_message: refused.why.map(|why| Str::from(&*why)),
+        error_message: translate::group_message(&refused),
         ..ConsumerGroupHeartbeatResponse::default()
     }
 }

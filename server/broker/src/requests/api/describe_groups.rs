@@ -48,10 +48,9 @@ impl Handler for DescribeGroupsRequest {
                 Ok(Reply::Describe(Ok(description))) => described(*description, allowed),
                 Ok(Reply::Describe(Err(refused))) => missing(version, refused, allowed),
                 Err(error) => missing(version, Refused { error, why: None }, allowed),
-                Ok(_) => DescribedGroup {
-                    error_code: translate::group(GroupError::Unknown),
-                    ..DescribedGroup::default()
-                },
+                Ok(_) => {
+                    missing(version, Refused { error: GroupError::Unknown, why: None }, allowed)
+                }
             };
             let history = match may_grow && self.include_history {
                 true => rebalances(groups::ask(&call.broker, &group_id, history).await),
@@ -113,25 +112,17 @@ fn rebalances(history: Result<Reply, GroupError>) -> Vec<DescribedRebalance> {
 }
 
 /// The response for a group that could not be described.
-fn missing(
-    version: i16,
-    Refused { error, why }: Refused,
-    authorized_operations: i32,
-) -> DescribedGroup {
-    if error != GroupError::NotFound {
-        let error_code = translate::group(error);
-        return DescribedGroup { error_code, ..DescribedGroup::default() };
+fn missing(version: i16, refused: Refused, authorized_operations: i32) -> DescribedGroup {
+    let error_code = translate::group(refused.error);
+    let error_message = translate::group_message(&refused).filter(|_| version >= NOT_FOUND_FROM);
+    if refused.error != GroupError::NotFound {
+        return DescribedGroup { error_code, error_message, ..DescribedGroup::default() };
     }
     let group_state = Str::from_static(DEAD);
     if version < NOT_FOUND_FROM {
         return DescribedGroup { group_state, authorized_operations, ..DescribedGroup::default() };
     }
-    DescribedGroup {
-        error_code: translate::group(error),
-        error_message: why.map(|why| Str::from(&*why)),
-        group_state,
-        ..DescribedGroup::default()
-    }
+    DescribedGroup { error_code, error_message, group_state, ..DescribedGroup::default() }
 }
 
 #[cfg(test)]
