@@ -20,6 +20,9 @@ use crate::requests::broker::Broker;
 use crate::requests::call::Call;
 use crate::requests::response::ResponseHeader;
 
+/// Clients of earlier versions fail on a feature whose lowest level is 0 (KAFKA-17011).
+const LEVEL_ZERO_FROM: i16 = 4;
+
 impl Handler for ApiVersionsRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let named = is_software_name(&self.client_software_name)
@@ -32,7 +35,10 @@ impl Handler for ApiVersionsRequest {
             }
             call.client.set_software(&self.client_software_name, &self.client_software_version);
         }
-        let response = answer(&call.broker);
+        let mut response = answer(&call.broker);
+        if call.header.version < LEVEL_ZERO_FROM {
+            response.supported_features.retain(|feature| feature.min_version > 0);
+        }
         call.respond(response).await
     }
 }
@@ -51,7 +57,8 @@ pub(crate) fn unsupported(broker: Rc<Broker>, correlation_id: i32) -> Response {
     let header = ResponseHeader { version: 0, correlation_id };
     Box::pin(async move {
         let error_code = ErrorCode::UnsupportedVersion;
-        let body = ApiVersionsResponse { error_code, ..answer(&broker) };
+        let mut body = ApiVersionsResponse { error_code, ..answer(&broker) };
+        body.api_keys.retain(|row| row.api_key == ApiKey::ApiVersions as i16);
         header.encode(&body).map(Answer::from)
     })
 }
