@@ -2,6 +2,7 @@
 
 use corelog_core::io::request::Request;
 use corelog_core::metadata::command::{Mode, NewTopic};
+use corelog_core::metadata::name::TRANSACTION_STATE;
 
 use crate::config::broker::CoordinatorTopic;
 use crate::requests::broker::Broker;
@@ -9,9 +10,10 @@ use crate::requests::topic_creation;
 
 /// Creates a compacted topic, unless it exists.
 pub(crate) async fn create(broker: &Broker, name: &str, settings: CoordinatorTopic) {
+    let compression = if name == TRANSACTION_STATE { "uncompressed" } else { "producer" };
     let configs = [
         ("cleanup.policy", "compact".to_owned()),
-        ("compression.type", "producer".to_owned()),
+        ("compression.type", compression.to_owned()),
         ("segment.bytes", settings.segment_bytes.to_string()),
     ];
     let topic = NewTopic {

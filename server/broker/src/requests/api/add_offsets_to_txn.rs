@@ -28,6 +28,9 @@ async fn add(
     request: &AddOffsetsToTxnRequest,
     knows_fenced: bool,
 ) -> Result<(), ErrorCode> {
+    if request.transactional_id.is_empty() {
+        return Err(ErrorCode::InvalidRequest);
+    }
     if groups::topic(&broker.image()).is_none() {
         groups::create_topic(broker).await;
     }

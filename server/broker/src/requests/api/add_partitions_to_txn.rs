@@ -63,7 +63,10 @@ async fn add(
     knows_fenced: bool,
 ) -> Vec<AddPartitionsToTxnTopicResult> {
     let (names, mut codes) = check(broker, &topics).await;
-    if codes.iter().all(|code| *code == ErrorCode::None) {
+    let all_exist = codes.iter().all(|code| *code == ErrorCode::None);
+    if all_exist && producer.transactional_id.is_empty() {
+        codes.fill(ErrorCode::InvalidRequest);
+    } else if all_exist {
         match transactions::add(broker, producer, names, missing).await {
             Ok(added) => {
                 for place in added.missing {

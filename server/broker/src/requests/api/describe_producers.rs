@@ -1,7 +1,7 @@
 //! DescribeProducers: the producers that partitions remember, with their open transactions.
 
 use corelog_core::io::request::{Reply, Request};
-use corelog_core::metadata::Image;
+use corelog_core::metadata::{Image, name};
 use corelog_core::producer::ActiveProducer;
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
@@ -31,7 +31,7 @@ impl Handler for DescribeProducersRequest {
             for index in topic.partition_indexes {
                 let producers = match call.may_grow() {
                     true => producers(&call.broker, &image, &topic.name, index).await,
-                    false => Err(ErrorCode::ThrottlingQuotaExceeded),
+                    false => Err(ErrorCode::ThrottlingQuotaExceeded.into()),
                 };
                 call.grow(producers.as_ref().map_or(0, |all| all.len() as u64 * PRODUCER)).await;
                 partitions.push(partition_response(index, producers));
@@ -48,21 +48,24 @@ async fn producers(
     image: &Image,
     topic: &str,
     index: i32,
-) -> Result<Vec<ActiveProducer>, ErrorCode> {
+) -> Result<Vec<ActiveProducer>, ApiError> {
+    if name::check(topic).is_err() {
+        let why = "No topic can have this name; correct it.";
+        return Err(ApiError::new(ErrorCode::InvalidTopicException, why));
+    }
     let topic = image.topic(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let partition = topics::partition(topic, index)?;
     match broker.shard.submit(Request::Producers(partition)).await {
-        Reply::Producers(producers) => producers.map_err(translate::read),
-        _ => Err(ErrorCode::UnknownServerError),
+        Reply::Producers(producers) => producers.map_err(|error| translate::read(error).into()),
+        _ => Err(ErrorCode::UnknownServerError.into()),
     }
 }
 
 fn partition_response(
     partition_index: i32,
-    producers: Result<Vec<ActiveProducer>, ErrorCode>,
+    producers: Result<Vec<ActiveProducer>, ApiError>,
 ) -> PartitionResponse {
-    let (error_code, error_message) =
-        ApiError::fields(producers.as_ref().err().map(|e| (*e).into()));
+    let (error_code, error_message) = ApiError::fields(producers.as_ref().err().cloned());
     let active_producers = producers.unwrap_or_default().into_iter().map(producer_state).collect();
     PartitionResponse { partition_index, error_code, error_message, active_producers }
 }

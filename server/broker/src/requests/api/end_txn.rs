@@ -4,6 +4,7 @@ use corelog_core::id::{ProducerEpoch, ProducerId};
 use corelog_core::record::TransactionEnd;
 use corelog_core::transaction::request::{EndRequest, Reply, Request, TransactionError};
 use corelog_drive::{Answer, Close};
+use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::end_txn::{EndTxnRequest, EndTxnResponse};
 
 use crate::requests::api::Handler;
@@ -17,6 +18,10 @@ const RAISES_FROM: i16 = 5;
 
 impl Handler for EndTxnRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
+        if self.transactional_id.is_empty() {
+            let error_code = ErrorCode::InvalidRequest;
+            return call.respond(EndTxnResponse { error_code, ..Default::default() }).await;
+        }
         let version = call.header.version;
         let question = Request::End(EndRequest {
             id: transactions::id(&self.transactional_id),

@@ -167,7 +167,9 @@ async fn draft(call: &Call, request: &FetchRequest) -> (FetchDraft, Vec<FetchPar
                 }
                 Err(error) => {
                     call.meter.failed(topic.as_ref().ok().map(|topic| topic.id), error);
-                    partitions.push(failed(partition.partition, error));
+                    let unknown = failed(partition.partition, error);
+                    let aborted_transactions = Some(Vec::new());
+                    partitions.push(PartitionData { aborted_transactions, ..unknown });
                 }
             }
         }

@@ -254,7 +254,11 @@ impl Query {
             None if name::check(name).is_err() => ErrorCode::InvalidTopicException,
             None => ErrorCode::UnknownTopicOrPartition,
         };
-        unknown(error, Some(name.clone()), Uuid::ZERO)
+        let include = self.request.include_topic_authorized_operations;
+        let mut topic = unknown(error, Some(name.clone()), Uuid::ZERO);
+        topic.topic_authorized_operations =
+            authorized_operations::of(include, authorized_operations::TOPIC);
+        topic
     }
 
     fn known(&self, leaders: &Leadership, topic: &Topic) -> MetadataResponseTopic {

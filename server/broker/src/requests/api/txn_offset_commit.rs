@@ -86,6 +86,9 @@ async fn within(
     version: i16,
     request: &TxnOffsetCommitRequest,
 ) -> Result<Within, ErrorCode> {
+    if request.group_id.is_empty() {
+        return Err(ErrorCode::InvalidGroupId);
+    }
     let partition = groups::partition_name(&broker.image(), &request.group_id)
         .ok_or(ErrorCode::NotCoordinator)?;
     let producer = Producer {

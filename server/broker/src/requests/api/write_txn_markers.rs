@@ -73,6 +73,9 @@ fn prepare(
 ) -> Result<Append, ErrorCode> {
     let topic = image.topic(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let partition = topics::partition(topic, index)?;
+    if marker.producer_id < 0 {
+        return Err(ErrorCode::InvalidRequest);
+    }
     let end = match marker.transaction_result {
         true => TransactionEnd::Committed,
         false => TransactionEnd::Aborted,
