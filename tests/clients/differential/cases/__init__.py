@@ -1,0 +1,4 @@
+"""The cases, in their order. Those that list everything come first, while there is little."""
+
+from cases import listings, cluster, records, groups, offsets, transactions, topics, configs
+from cases.steps import prepare

@@ -1,0 +1,74 @@
+"""Requests about the cluster, its features and where replicas are."""
+
+from cases.steps import topic
+from interview import cases
+
+
+@cases("ApiVersions")
+def api_versions(b):
+    request = dict(ClientSoftwareName="test", ClientSoftwareVersion="1.0")
+    b.ask("valid", request)
+    if b.version >= 3:
+        for field in request:
+            for value in ("", "a b", "-a"):
+                b.ask(f"{field}='{value}'", request | {field: value})
+
+
+@cases("SaslHandshake")
+def sasl_handshake(b):
+    b.vary(dict(Mechanism="PLAIN"))
+
+
+@cases("DescribeCluster")
+def describe_cluster(b):
+    b.vary({})
+    b.ask("controllers", dict(EndpointType=2))
+
+
+@cases("DescribeQuorum")
+def describe_quorum(b):
+    b.vary(dict(Topics=[dict(TopicName="__cluster_metadata", Partitions=[{}])]))
+
+
+@cases("FindCoordinator")
+def find_coordinator(b):
+    request = dict(Key="a", CoordinatorKeys=["a"])
+    b.vary(request)
+    b.vary(request | dict(KeyType=1), kept=["KeyType"], case="transaction: ")
+    b.ask("share", request, KeyType=2)
+
+
+@cases("UnregisterBroker")
+def unregister_broker(b):
+    b.vary(dict(BrokerId=7))  # not the broker itself: Kafka would do it
+
+
+@cases("UpdateFeatures")
+def update_features(b):
+    def update(feature, level, **more):
+        updates = [dict(Feature=feature, MaxVersionLevel=level, **more)]
+        return dict(FeatureUpdates=updates, ValidateOnly=True)
+
+    b.vary(update("group.version", 1))
+    for level in (1, 29, 30, 99):
+        b.ask(f"metadata.version {level}", update("metadata.version", level))
+    if b.version >= 1:
+        for feature, level in (("group.version", 0), ("transaction.version", 1), ("none", 0),
+                               ("metadata.version", 7)):
+            b.ask(f"downgrade {feature}", update(feature, level, UpgradeType=2))
+
+
+@cases("AlterPartitionReassignments")
+def alter_partition_reassignments(b):
+    b.vary(dict(Topics=[dict(Name=topic(b, "moved"), Partitions=[dict(Replicas=[1])])]))
+
+
+@cases("ListPartitionReassignments")
+def list_partition_reassignments(b):
+    b.vary(dict(Topics=[dict(Name="read", PartitionIndexes=[0])]))
+
+
+@cases("AlterReplicaLogDirs")
+def alter_replica_log_dirs(b):
+    topics = [dict(Name=topic(b, "moved"), Partitions=[0])]
+    b.vary(dict(Dirs=[dict(Path=b.directory, Topics=topics)]))
