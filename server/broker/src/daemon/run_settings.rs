@@ -87,9 +87,16 @@ fn assemble(config: &Config, allowed: &[usize], any: IpAddr) -> Result<Settings,
     })
 }
 
-/// Cluster ids have the form of topic ids, which was checked with the settings.
+/// Only an id in the form of topic ids can be kept; Kafka takes any text.
 fn cluster_id(text: &str) -> Option<[u8; 16]> {
-    TopicId::parse(text).map(|id| id.0)
+    let id = TopicId::parse(text);
+    if id.is_none() {
+        tracing::warn!(
+            "`cluster.id` {text} has no effect, and clients see the id of the data directory: give \
+             one as `kafka-storage random-uuid` prints it"
+        );
+    }
+    id.map(|id| id.0)
 }
 
 fn cores(wanted: &Cores, allowed: &[usize]) -> Result<Vec<usize>, Refusal> {
