@@ -23,8 +23,8 @@ use crate::floods::tolerate;
 use crate::site::{Site, Size};
 use crate::wide;
 
-/// One core with the least memory, of which half is for what is tested here; the rest is the
-/// program, and what the allocator keeps.
+/// One core with the least memory, of which half is for what is tested here; the rest is for
+/// the logs, and what the allocator keeps.
 const SMALL: Size =
     Size { cores: "0", memory_per_core: 64 << 20, resident_max: 80 << 20, creates_topics: false };
 /// Bytes of a request that is to be held back, and of one that is to be answered.
@@ -57,13 +57,14 @@ pub(crate) fn test(report: &mut Report, program: &Path, dir: &Path, only: &str) 
     });
     let Some((mut site, quiet)) = started else { return };
     each_api(&mut Flooder { site: &mut site, quiet, report, only });
+    drop(site);
     for (name, attack) in [
         ("memory/one-group-again-and-again", one_group as fn(&Site) -> Outcome),
-        // The last, for its partitions stay, and so does their memory.
         ("memory/answers-of-many-partitions", many_partitions),
     ] {
+        // Their partitions take memory, which must not come on top of what other tests have left.
         if name.contains(only) {
-            report.test(name, || site.guard(attack));
+            report.test(name, || Site::start(program, &dir.join("small"), SMALL)?.guard(attack));
         }
     }
 }

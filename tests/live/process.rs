@@ -206,13 +206,13 @@ impl Broker {
         }
     }
 
-    /// The bytes of memory it has resident.
+    /// Bytes of its resident memory, without the pages of the program itself.
     ///
     /// # Errors
     /// What the system says.
     pub fn resident_bytes(&self) -> io::Result<u64> {
         let status = fs::read_to_string(format!("/proc/{}/status", self.child.id()))?;
-        let field = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+        let field = status.lines().find_map(|line| line.strip_prefix("RssAnon:"));
         let kib = field.and_then(|text| text.trim().strip_suffix(" kB")?.parse::<u64>().ok());
         kib.map(|kib| kib << 10).ok_or_else(|| io::Error::other("no resident size"))
     }
