@@ -91,7 +91,7 @@ impl ShardHandle {
         self.0.image.borrow().clone()
     }
 
-    /// The version of that image, without touching a count that all shards share.
+    /// The version of that image.
     #[must_use]
     pub fn image_version(&self) -> u64 {
         self.0.image.borrow().version()

@@ -76,7 +76,7 @@ impl ShardState {
             mailbox,
             inbox: RefCell::default(),
             replies: RefCell::default(),
-            image: RefCell::new(image),
+            image: RefCell::new(own_copy(&image)),
             pressure: Cell::new(Pressure::Open),
             waiting_for_disk: RefCell::default(),
             budgets,
@@ -116,8 +116,8 @@ impl ShardState {
         self.replies.borrow_mut().is_answered(ticket)
     }
 
-    pub(crate) fn publish(&self, image: Arc<Image>) {
-        *self.image.borrow_mut() = image;
+    pub(crate) fn publish(&self, image: &Image) {
+        *self.image.borrow_mut() = own_copy(image);
     }
 
     pub(crate) fn set_pressure(&self, pressure: Pressure) {
@@ -140,4 +140,10 @@ impl ShardState {
     pub(crate) fn mailbox(&self) -> &Arc<Mailbox> {
         &self.mailbox
     }
+}
+
+/// Each request counts a reference to the image: a count that shards shared would travel between
+/// their caches. The copy shares all that is large.
+fn own_copy(image: &Image) -> Arc<Image> {
+    Arc::new(image.clone())
 }

@@ -73,11 +73,15 @@ pub(crate) fn partition(topic: &Topic, index: i32) -> Result<TopicPartition, Err
 }
 
 /// Finds a topic by its id if the request has one, else by its name.
-pub(crate) fn find(image: &Image, id: Uuid, name: &Str) -> Result<Arc<Topic>, ErrorCode> {
+pub(crate) fn find<'a>(
+    image: &'a Image,
+    id: Uuid,
+    name: &Str,
+) -> Result<&'a Arc<Topic>, ErrorCode> {
     if id.is_zero() {
-        return image.topic(name).cloned().ok_or(ErrorCode::UnknownTopicOrPartition);
+        return image.topic(name).ok_or(ErrorCode::UnknownTopicOrPartition);
     }
-    image.topic_by_id(TopicId(id.0)).cloned().ok_or(ErrorCode::UnknownTopicId)
+    image.topic_by_id(TopicId(id.0)).ok_or(ErrorCode::UnknownTopicId)
 }
 
 /// The cache of one shard.

@@ -47,7 +47,7 @@ fn plan(request: &AlterReplicaLogDirsRequest, image: &Image, directories: &[Dire
         for wanted in &directory.topics {
             let topic = topics::find(image, Uuid::ZERO, &wanted.name);
             for &index in &wanted.partitions {
-                let partition = topic.clone().and_then(|topic| topics::partition(&topic, index));
+                let partition = topic.and_then(|topic| topics::partition(topic, index));
                 let planned = to.and_then(|to| Ok(Move { partition: partition?, to }));
                 plan.insert((wanted.name.clone(), index), planned);
             }

@@ -83,7 +83,7 @@ fn deletion(
     topic: &Str,
     wanted: &DeleteRecordsPartition,
 ) -> Result<Deletion, ErrorCode> {
-    let topic = topics::find(&broker.image(), Uuid::ZERO, topic)?;
+    let topic = topics::find(&broker.image(), Uuid::ZERO, topic)?.clone();
     let partition = topics::partition(&topic, wanted.partition_index)?;
     if topic.is_internal() {
         return Err(ErrorCode::InvalidTopicException);

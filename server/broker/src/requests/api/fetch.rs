@@ -187,7 +187,7 @@ fn find_topic(image: &Image, wanted: &FetchTopic, version: i16) -> Result<Arc<To
     if version >= 13 && wanted.topic_id.is_zero() {
         return Err(ErrorCode::UnknownTopicId);
     }
-    topics::find(image, wanted.topic_id, &wanted.topic).map_err(|error| {
+    topics::find(image, wanted.topic_id, &wanted.topic).cloned().map_err(|error| {
         match (wanted.topic.is_empty(), image.topic(&wanted.topic)) {
             (true, _) => error,
             (false, None) => ErrorCode::UnknownTopicOrPartition,

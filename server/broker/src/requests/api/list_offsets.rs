@@ -50,7 +50,7 @@ async fn draft(
     let (image, isolation) = (broker.image(), translate::isolation(request.isolation_level));
     for wanted in &request.topics {
         broker.shard.yield_if_needed().await;
-        let topic = topics::find(&image, Uuid::ZERO, &wanted.name);
+        let topic = topics::find(&image, Uuid::ZERO, &wanted.name).cloned();
         let mut partitions = Vec::with_capacity(wanted.partitions.len());
         for partition in &wanted.partitions {
             broker.shard.yield_if_needed().await;

@@ -41,7 +41,7 @@ async fn commit(
         broker.shard.yield_if_needed().await;
         let found = match topic.topic_id.is_zero() && version >= IDS_FROM {
             true => Err(ErrorCode::UnknownTopicId),
-            false => topics::find(&image, topic.topic_id, &topic.name),
+            false => topics::find(&image, topic.topic_id, &topic.name).cloned(),
         };
         let mut codes = Vec::with_capacity(topic.partitions.len());
         for (nth, partition) in topic.partitions.iter().enumerate() {

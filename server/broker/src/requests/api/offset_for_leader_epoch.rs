@@ -47,7 +47,7 @@ async fn draft(
     let image = broker.image();
     for wanted in request.topics {
         broker.shard.yield_if_needed().await;
-        let topic = topics::find(&image, Uuid::ZERO, &wanted.topic);
+        let topic = topics::find(&image, Uuid::ZERO, &wanted.topic).cloned();
         let mut partitions = Vec::with_capacity(wanted.partitions.len());
         for requested in &wanted.partitions {
             broker.shard.yield_if_needed().await;

@@ -167,12 +167,12 @@ fn find_topic(
     if data.topic_id.is_zero() && call.header.version >= 13 {
         return Err(ApiError::from(ErrorCode::UnknownTopicId));
     }
-    let topic =
-        topics::find(&call.broker.image(), data.topic_id, &data.name).map_err(ApiError::from)?;
+    let image = call.broker.image();
+    let topic = topics::find(&image, data.topic_id, &data.name).map_err(ApiError::from)?;
     if topic.is_internal() && *call.client_id != *ADMIN_CLIENT {
         return Err(ApiError::from(ErrorCode::InvalidTopicException));
     }
-    Ok(call.broker.known_topic(&topic))
+    Ok(call.broker.known_topic(topic))
 }
 
 /// Validates a batch and prepares it for the engine.
