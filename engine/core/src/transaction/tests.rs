@@ -208,19 +208,36 @@ fn end(who: Identity, end: TransactionEnd, raises_epoch: bool) -> Request {
 }
 
 #[test]
-fn an_end_is_answered_once_all_partitions_know_it() {
+fn an_end_is_answered_once_it_is_durable_and_what_follows_waits_for_the_markers() {
     let mut world = World::new();
     let who = world.begin_producer();
     assert_eq!(who, (100, 0));
     assert!(matches!(world.answer(add(who, &[0, 1], ADDED)), Reply::Added(Ok(_))));
     let ended = world.ask(end(who, Committed, true));
-    assert!(world.write(Ok(())) && world.reply(ended).is_none(), "its markers are not written");
+    assert!(world.reply(ended).is_none() && world.write(Ok(())));
+    assert!(matches!(world.reply(ended), Some(Reply::Producer(Ok(next))) if next == had((100, 1))));
     let next = world.ask(add((100, 1), &[0], ADDED));
     assert!(world.reply(next).is_none(), "it waits for the end");
     assert_eq!(world.mark(Marked::Over), Some((Committed, (100, 1))));
-    assert!(matches!(world.reply(ended), Some(Reply::Producer(Ok(next))) if next == had((100, 1))));
     world.settle();
     assert!(matches!(world.reply(next), Some(Reply::Added(Ok(_)))));
+}
+
+#[test]
+fn the_end_of_the_next_transaction_is_not_taken_for_one_that_comes_again() {
+    let rows =
+        [(Marked::Over, Ok(had((100, 2)))), (Marked::Not, Err(TransactionError::Concurrent))];
+    for (marked, expected) in rows {
+        let mut world = World::new();
+        let who = world.begin_producer();
+        world.answer(add(who, &[0], ADDED));
+        world.ask(end(who, Aborted, true));
+        world.write(Ok(()));
+        let next = world.ask(end((100, 1), Aborted, true));
+        world.mark(marked);
+        world.settle();
+        assert!(matches!(world.reply(next), Some(Reply::Producer(told)) if told == expected));
+    }
 }
 
 #[test]

@@ -197,7 +197,8 @@ fn an_offset_is_unstable_while_a_transaction_has_one() {
         ("AddOffsetsToTxn", Producer::add_offsets, 3..=3, ErrorCode::None),
         ("TxnOffsetCommit", Producer::commit_offset, 3..=3, ErrorCode::None),
     ];
-    let ends: [Row; 1] = [("EndTxn", Producer::end, 3..=3, ErrorCode::None)];
+    // An end that comes again is answered when the markers are written.
+    let ends: [Row; 1] = [("EndTxn", Producer::end, 2..=3, ErrorCode::None)];
     let (stable, unstable) = ((ErrorCode::None, OFFSET), (ErrorCode::UnstableOffsetCommit, -1));
     producer.check(&opens);
     assert_eq!(producer.fetch_offset(7, true), unstable);

@@ -1,15 +1,15 @@
-//! How a transaction ends: first that is durable, then its partitions get their markers, and then
-//! whoever waits for it goes on.
+//! How a transaction ends: first that is durable, and its producer is answered; then its partitions
+//! get their markers, and then whoever waits for it goes on.
 
 use crate::id::{Instant, Now, ProducerId, Timestamp, TopicPartition};
 use crate::producer::Decision;
 use crate::record::{Marker, TransactionEnd};
 use crate::transaction::coordinator::timers::Timer;
 use crate::transaction::coordinator::{
-    Marked, Markers, Output, RETRY_MS, Then, TransactionCoordinator, Turn,
+    Held, Marked, Markers, Output, RETRY_MS, Then, TransactionCoordinator, Turn,
 };
 use crate::transaction::request::{Asker, EndRequest, Reply, Request, TransactionError};
-use crate::transaction::state::{Stage, Transaction, TransactionalId};
+use crate::transaction::state::{NO_PRODUCER, Stage, Transaction, TransactionalId};
 
 /// What a request to end a transaction comes to.
 enum Verdict {
@@ -102,6 +102,10 @@ impl TransactionCoordinator {
             topic.partitions_from(index).next()
         });
         held.ending.left = known.collect();
+        // A new producer id is unknown here until the transaction has ended.
+        if held.transaction.next_producer == NO_PRODUCER {
+            held.answer_end(now.wall, turn);
+        }
         self.write_markers(id, now, turn);
     }
 
@@ -141,30 +145,9 @@ impl TransactionCoordinator {
             }
             if is_failing {
                 this.timers.set(Timer::Markers(id.clone()), now.instant.plus_ms(RETRY_MS));
-                this.let_go(id, end, now.wall, turn);
+                held.let_go(now.wall, turn);
             }
         })
-    }
-
-    /// Markers may take long: whoever ended the transaction is answered, and others ask again.
-    fn let_go(
-        &mut self,
-        id: &TransactionalId,
-        end: TransactionEnd,
-        now: Timestamp,
-        turn: &mut Turn,
-    ) {
-        let Some(held) = self.held.get_mut(id) else { return };
-        let ended = held.transaction.ended(end, now);
-        for (asker, request) in std::mem::take(&mut held.ending.waiting) {
-            let reply = match &request {
-                Request::End(one) if one.end == end => {
-                    Reply::Producer(Ok((ended.producer, ended.epoch)))
-                }
-                request => request.refused(TransactionError::Concurrent),
-            };
-            turn.output.replies.push((asker, reply));
-        }
     }
 
     /// All partitions know how a transaction has ended: whoever waits for that goes on.
@@ -197,6 +180,29 @@ impl TransactionCoordinator {
     }
 }
 
+impl Held {
+    /// Answers whoever has asked for the end that is durable.
+    fn answer_end(&mut self, now: Timestamp, turn: &mut Turn) {
+        let Transaction { stage: Stage::Ending(end), epoch, .. } = self.transaction else { return };
+        let Transaction { producer, epoch: next, .. } = self.transaction.ended(end, now);
+        let is_it = |(_, request): &mut (Asker, Request)| match request {
+            Request::End(one) => one.end == end && !(one.raises_epoch && one.epoch == epoch),
+            _ => false,
+        };
+        for (asker, _) in self.ending.waiting.extract_if(.., is_it) {
+            turn.output.replies.push((asker, Reply::Producer(Ok((producer, next)))));
+        }
+    }
+
+    /// Markers may take long: whoever waits for them is to ask again.
+    fn let_go(&mut self, now: Timestamp, turn: &mut Turn) {
+        self.answer_end(now, turn);
+        for (asker, request) in self.ending.waiting.drain(..) {
+            turn.output.replies.push((asker, request.refused(TransactionError::Concurrent)));
+        }
+    }
+}
+
 /// When a transaction has been open for too long.
 pub(super) fn timeout(transaction: &Transaction, now: Now) -> Instant {
     let open_for = now.wall.ms_since(transaction.started).max(0).unsigned_abs();
@@ -218,6 +224,8 @@ fn judge(known: &Transaction, request: &EndRequest) -> Result<Verdict, Transacti
     }
     let is_known = match known.stage {
         Stage::Ongoing | Stage::Empty => is_current,
+        // Its producer has been answered, and ends the next one.
+        Stage::Ending(_) if is_current => return Ok(Verdict::Wait),
         Stage::Ending(_) => came_before,
         Stage::Ended(_) => came_before || rotated || is_current,
     };

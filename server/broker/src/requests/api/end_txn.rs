@@ -1,4 +1,4 @@
-//! EndTxn: commits or aborts a transaction. It is answered once every partition knows.
+//! EndTxn: commits or aborts a transaction. It is answered once that is durable.
 
 use corelog_core::id::{ProducerEpoch, ProducerId};
 use corelog_core::record::TransactionEnd;
