@@ -77,6 +77,8 @@ pub struct Decision {
     pub at: Moment,
     /// Of a marker: whether its epoch is a later one than that of the records (KIP-890).
     pub raises_epoch: bool,
+    /// Of a marker: whether it has come in a request, not from this broker's coordinator.
+    pub is_foreign: bool,
 }
 
 /// What to do with a producer's batch.
@@ -216,6 +218,22 @@ impl Producers {
             }
             _ => verdict,
         }
+    }
+
+    /// Whether a batch is a marker of an earlier coordinator than its producer's last one was. What
+    /// this broker's coordinator has decided never is: no epoch that a tool has made up stops it.
+    #[must_use]
+    pub fn fences_coordinator(
+        &self,
+        header: &BatchHeader,
+        batch: &[u8],
+        decided: Decision,
+    ) -> bool {
+        if !header.is_control() || !decided.is_foreign {
+            return false;
+        }
+        let known = self.entries.get(&header.producer_id).map_or(-1, Entry::coordinator_epoch);
+        Marker::of(header, batch).is_some_and(|marker| marker.coordinator_epoch < known)
     }
 
     /// A marker has ended a producer's transaction: what was decided to be part of it before that

@@ -132,7 +132,7 @@ pub(super) fn append_of(
 ) -> Result<Append, AppendError> {
     let (header, batch) = encode(new, now).ok_or(AppendError::TooLarge { max: i32::MAX as u32 })?;
     let at = new.within.map_or(Moment::default(), |within| within.decided);
-    let decided = Decision { at, raises_epoch: false };
+    let decided = Decision { at, ..Decision::default() };
     Ok(Append { decided, ..Append::new(partition, header, batch) })
 }
 

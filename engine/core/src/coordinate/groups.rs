@@ -124,6 +124,7 @@ fn why(error: &AppendError) -> GroupError {
         }
         AppendError::Busy | AppendError::DiskFull => GroupError::CoordinatorNotAvailable,
         AppendError::TooLarge { .. }
+        | AppendError::CoordinatorFenced
         | AppendError::Misplaced { .. }
         | AppendError::OutOfOrder { .. } => GroupError::Unknown,
         AppendError::NotInTransaction => GroupError::NotInTransaction,

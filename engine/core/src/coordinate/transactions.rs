@@ -121,6 +121,7 @@ fn why(error: &AppendError) -> TransactionError {
         }
         AppendError::Busy | AppendError::DiskFull => TransactionError::NotAvailable,
         AppendError::TooLarge { .. }
+        | AppendError::CoordinatorFenced
         | AppendError::Misplaced { .. }
         | AppendError::NotInTransaction
         | AppendError::OutOfOrder { .. }

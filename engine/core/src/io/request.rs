@@ -156,6 +156,8 @@ pub enum AppendError {
         /// The epoch of that incarnation.
         current: ProducerEpoch,
     },
+    /// A later coordinator than that of this marker has ended a transaction of its producer.
+    CoordinatorFenced,
     /// The batch is part of no open transaction, or of none though its producer has one open.
     NotInTransaction,
     /// A batch whose offsets are [kept](Offsets::Kept) is damaged, or does not follow the log's

@@ -57,7 +57,7 @@ fn marker(id: i64, epoch: i16, offset: i64) -> BatchHeader {
 
 #[test]
 fn what_is_part_of_a_transaction_and_what_is_not() {
-    let decided = |at, raises_epoch| Decision { at: Moment(at), raises_epoch };
+    let decided = |at, raises_epoch| Decision { at: Moment(at), raises_epoch, is_foreign: false };
     let mut producers = Producers::new(10);
     let first = within(batch(7, 1, 0, 1, 0));
     let check = |producers: &Producers, header: &BatchHeader, at| {

@@ -181,6 +181,9 @@ impl Storage {
                 Verdict::Fenced { current } => return Err(AppendError::Fenced { current }),
                 Verdict::NotInTransaction => return Err(AppendError::NotInTransaction),
             }
+            if log.producers().fences_coordinator(&append.header, &append.batch, append.decided) {
+                return Err(AppendError::CoordinatorFenced);
+            }
         }
         log.set_growth(growth);
         let before = log.tail_memory();

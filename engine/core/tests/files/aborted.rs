@@ -149,7 +149,7 @@ impl World {
     fn append(&mut self, batch: Bytes) {
         self.moment += 1;
         let header = BatchHeader::parse(&batch).expect("a batch");
-        let decided = Decision { at: Moment(self.moment), raises_epoch: false };
+        let decided = Decision { at: Moment(self.moment), ..Decision::default() };
         let append = Append { decided, ..Append::new(partition(index()), header, batch) };
         match self.broker.ask(Request::Produce(vec![append])) {
             Some(Reply::Produce(parts)) => drop(parts[0].as_ref().expect("appended")),

@@ -163,6 +163,7 @@ pub(crate) fn append(error: &AppendError) -> ApiError {
             ErrorCode::InvalidProducerEpoch,
             format!("A later incarnation of this producer has written, with epoch {}.", current.0),
         ),
+        AppendError::CoordinatorFenced => ApiError::from(ErrorCode::TransactionCoordinatorFenced),
         AppendError::NotInTransaction => ApiError::new(
             ErrorCode::InvalidTxnState,
             "The batch is part of no open transaction of its producer on this partition.",

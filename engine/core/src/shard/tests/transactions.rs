@@ -52,3 +52,18 @@ fn what_a_coordinator_has_parked_behind_a_refused_batch_is_refused_too() {
     world.append_for_group(append(0, 100));
     assert_eq!(end(&world), Some(2));
 }
+
+#[test]
+fn a_marker_of_an_earlier_coordinator_is_refused_unless_that_is_ours() {
+    let mut world = World::new(setup(1, 1));
+    let fenced = Err(AppendError::CoordinatorFenced);
+    for (coordinator_epoch, is_foreign, expected) in
+        [(3, true, Ok(())), (3, true, Ok(())), (2, true, fenced), (2, false, Ok(()))]
+    {
+        let marker = Marker { end: TransactionEnd::Aborted, coordinator_epoch };
+        let (header, batch) = marker.batch(PRODUCER, EPOCH, Timestamp(1));
+        let mut append = Append::new(partition(0), header, batch);
+        append.decided.is_foreign = is_foreign;
+        assert_eq!(world.produce(append), Some(expected), "{coordinator_epoch}, {is_foreign}");
+    }
+}

@@ -87,6 +87,6 @@ fn prepare(
         broker.shard.now().wall,
     );
     let raises_epoch = marker.transaction_version >= RAISES_FROM;
-    let decided = Decision { raises_epoch, ..Decision::default() };
+    let decided = Decision { raises_epoch, is_foreign: true, ..Decision::default() };
     Ok(Append { decided, ..Append::new(partition, header, batch) })
 }
