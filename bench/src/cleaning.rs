@@ -4,23 +4,15 @@ use std::time::Duration;
 
 use clap::Args;
 use corelog_measure::units;
-use corelog_wire::api::ApiKey;
 use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
-use corelog_wire::messages::incremental_alter_configs::{
-    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
-};
 use serde::Serialize;
 
-use crate::client::{ClientError, Connection, accepted};
+use crate::client::{ClientError, Connection};
 use crate::failure::Failure;
 use crate::load::Order;
 use crate::open::{BATCH, tell, tell_rise};
 use crate::produce::{Pacing, ProduceArgs};
-use crate::topic::name_and_value;
-
-/// Kafka's `ConfigResource.Type.TOPIC` and `AlterConfigOp.OpType.SET`.
-const TOPIC: i8 = 2;
-const SET: i8 = 0;
+use crate::topic::{alter, name_and_value};
 
 /// Flags of `cleaning`.
 #[derive(Args, Clone, Debug, Serialize)]
@@ -53,7 +45,7 @@ pub(crate) fn run(args: &CleaningArgs) -> Result<(), Failure> {
 
     let mut connection = Connection::open(&args.produce.topic.bootstrap)?;
     let before = args.bytes(&mut connection)?;
-    args.begin(&mut connection)?;
+    alter(&mut connection, &args.cleaned, &args.by.0, &args.by.1)?;
     let at_once = ProduceArgs { steady: None, warm_up: Duration::ZERO, ..args.produce.clone() };
     let beside = at_once.run(BATCH, pacing)?;
     let left = args.bytes(&mut connection)?;
@@ -68,18 +60,6 @@ pub(crate) fn run(args: &CleaningArgs) -> Result<(), Failure> {
 }
 
 impl CleaningArgs {
-    fn begin(&self, connection: &mut Connection) -> Result<(), ClientError> {
-        let (name, value) = (self.by.0.as_str().into(), Some(self.by.1.as_str().into()));
-        let resources = vec![AlterConfigsResource {
-            resource_type: TOPIC,
-            resource_name: self.cleaned.as_str().into(),
-            configs: vec![AlterableConfig { name, config_operation: SET, value }],
-        }];
-        let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
-        let mut answers = connection.call(&request)?.responses.into_iter();
-        answers.try_for_each(|one| accepted(ApiKey::IncrementalAlterConfigs, one.error_code))
-    }
-
     /// What the other topic has on this broker.
     fn bytes(&self, connection: &mut Connection) -> Result<i64, ClientError> {
         let request = DescribeLogDirsRequest { topics: None, include_retention: false };

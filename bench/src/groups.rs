@@ -6,6 +6,7 @@
 //! takes from so many members.
 
 mod member;
+pub(crate) mod settling;
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Barrier, Mutex};

@@ -3,7 +3,7 @@
 //! From the top: [`compare`] starts a [`rival`] for a [`scenario`] that it has [`mod@run`]. That,
 //! or whoever writes it on a command line, names a [`measurement`] ([`closed`], [`open`],
 //! [`mod@fetch`], [`tail`], [`mixed`], [`cleaning`], [`ramp`], [`groups`], [`transactions`],
-//! [`raw`], [`start`])
+//! [`churn`], [`raw`], [`start`])
 //! that reads its flags, lets [`produce`] divide a topic among connections, each of which is a
 //! [`load`] that follows its [`pace`] with requests prepared by [`request`], and puts what was
 //! counted into a [`report`].
@@ -16,6 +16,7 @@ mod run;
 
 mod measurement;
 
+mod churn;
 mod cleaning;
 mod closed;
 mod fetch;

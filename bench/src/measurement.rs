@@ -2,6 +2,7 @@
 
 use clap::{CommandFactory, Parser, Subcommand};
 
+use crate::churn;
 use crate::cleaning;
 use crate::closed;
 use crate::failure::Failure;
@@ -31,10 +32,14 @@ pub(crate) enum Measurement {
     Mixed(mixed::MixedArgs),
     /// Produce at a given rate, alone and while another topic is compacted or deleted
     Cleaning(cleaning::CleaningArgs),
+    /// Produce at a given rate, alone and while topics are created, altered and deleted
+    Churn(churn::ChurnArgs),
     /// Raise the rate until clients wait too long
     Ramp(ramp::RampArgs),
     /// Members of consumer groups that commit, are heard of, and rebalance
     Groups(groups::GroupsArgs),
+    /// Members of a group of the consumer protocol that come and go
+    Settling(groups::settling::SettlingArgs),
     /// Producers that write a few records and commit, again and again
     Transactions(transactions::TransactionsArgs),
     /// Measure the disk without a broker
@@ -64,8 +69,10 @@ impl Measurement {
             Measurement::Tail(args) => tail::run(args),
             Measurement::Mixed(args) => mixed::run(args),
             Measurement::Cleaning(args) => cleaning::run(args),
+            Measurement::Churn(args) => churn::run(args),
             Measurement::Ramp(args) => ramp::run(args),
             Measurement::Groups(args) => groups::run(args),
+            Measurement::Settling(args) => groups::settling::run(args),
             Measurement::Transactions(args) => transactions::run(args),
             Measurement::Raw(args) => raw::run(args),
             Measurement::Start(args) => start::run(args),

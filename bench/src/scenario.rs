@@ -17,15 +17,17 @@ const COMMAND: &str = "command";
 /// The flag of what a quick run leaves out.
 const STEADY: &str = "steady";
 /// What a load can be.
-const COMMANDS: [&str; 10] = [
+const COMMANDS: [&str; 12] = [
     "produce",
     "open",
     "fetch",
     "tail",
     "mixed",
     "cleaning",
+    "churn",
     "ramp",
     "groups",
+    "settling",
     "transactions",
     START,
 ];

@@ -9,6 +9,10 @@ use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::create_topics::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
+use corelog_wire::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
+use corelog_wire::messages::incremental_alter_configs::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+};
 use corelog_wire::messages::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponseTopic,
 };
@@ -210,7 +214,8 @@ fn with_leaders(response: &MetadataResponse, found: &MetadataResponseTopic) -> O
     (!leaders.is_empty()).then_some(Topic { name, id: found.topic_id, leaders })
 }
 
-fn create(connection: &mut Connection, args: &TopicArgs) -> Result<(), ClientError> {
+/// Makes a topic, unless it exists.
+pub(crate) fn create(connection: &mut Connection, args: &TopicArgs) -> Result<(), ClientError> {
     let configs = args.configs.iter().map(|(name, value)| CreatableTopicConfig {
         name: name.as_str().into(),
         value: Some(value.as_str().into()),
@@ -228,6 +233,32 @@ fn create(connection: &mut Connection, args: &TopicArgs) -> Result<(), ClientErr
     codes
         .filter(|code| *code != ErrorCode::TopicAlreadyExists)
         .try_for_each(|code| accepted(ApiKey::CreateTopics, code))
+}
+
+/// Sets one config of a topic.
+pub(crate) fn alter(
+    connection: &mut Connection,
+    topic: &str,
+    name: &str,
+    value: &str,
+) -> Result<(), ClientError> {
+    // Kafka's `ConfigResource.Type.TOPIC` and `AlterConfigOp.OpType.SET`.
+    let (resource_type, config_operation) = (2, 0);
+    let configs =
+        vec![AlterableConfig { name: name.into(), config_operation, value: Some(value.into()) }];
+    let resources =
+        vec![AlterConfigsResource { resource_type, resource_name: topic.into(), configs }];
+    let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
+    let mut answers = connection.call(&request)?.responses.into_iter();
+    answers.try_for_each(|one| accepted(ApiKey::IncrementalAlterConfigs, one.error_code))
+}
+
+/// Deletes a topic.
+pub(crate) fn delete(connection: &mut Connection, topic: &str) -> Result<(), ClientError> {
+    let topics = vec![DeleteTopicState { name: Some(topic.into()), topic_id: Uuid::ZERO }];
+    let request = DeleteTopicsRequest { topics, timeout_ms: 60_000, ..Default::default() };
+    let mut answers = connection.call(&request)?.responses.into_iter();
+    answers.try_for_each(|one| accepted(ApiKey::DeleteTopics, one.error_code))
 }
 
 #[cfg(test)]
