@@ -272,9 +272,9 @@ apis! { $
         write_txn_markers::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
     28 TxnOffsetCommit 0..=5, flexible 3,
         txn_offset_commit::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
-    29 DescribeAcls;
-    30 CreateAcls;
-    31 DeleteAcls;
+    29 DescribeAcls 1..=3, flexible 2, acls::{DescribeAclsRequest, DescribeAclsResponse};
+    30 CreateAcls 1..=3, flexible 2, acls::{CreateAclsRequest, CreateAclsResponse};
+    31 DeleteAcls 1..=3, flexible 2, acls::{DeleteAclsRequest, DeleteAclsResponse};
     32 DescribeConfigs 1..=4, flexible 4,
         describe_configs::{DescribeConfigsRequest, DescribeConfigsResponse};
     33 AlterConfigs 0..=2, flexible 2, alter_configs::{AlterConfigsRequest, AlterConfigsResponse};
@@ -311,7 +311,10 @@ apis! { $
         describe_client_quotas::{DescribeClientQuotasRequest, DescribeClientQuotasResponse};
     49 AlterClientQuotas 0..=1, flexible 1,
         alter_client_quotas::{AlterClientQuotasRequest, AlterClientQuotasResponse};
-    50 DescribeUserScramCredentials;
+    50 DescribeUserScramCredentials 0..=0, flexible 0,
+        describe_user_scram_credentials::{
+            DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse
+        };
     51 AlterUserScramCredentials;
     52 Vote;
     53 BeginQuorumEpoch;

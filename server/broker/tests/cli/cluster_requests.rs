@@ -1,5 +1,6 @@
 //! Requests about replicas and who leads them, which one broker can answer.
 
+use corelog_wire::messages::acls::{CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest};
 use corelog_wire::messages::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
 };
@@ -13,6 +14,7 @@ use corelog_wire::messages::describe_quorum::{
 use corelog_wire::messages::describe_topic_partitions::{
     self as described, Cursor, DescribeTopicPartitionsRequest,
 };
+use corelog_wire::messages::describe_user_scram_credentials::DescribeUserScramCredentialsRequest;
 use corelog_wire::messages::elect_leaders::{ElectLeadersRequest, TopicPartitions};
 use corelog_wire::messages::list_partition_reassignments::{
     ListPartitionReassignmentsRequest, ListPartitionReassignmentsTopics,
@@ -66,6 +68,10 @@ fn administration(asker: &mut Asker, names: &[Str]) {
         asker.ask_all(&features::update(&[("group", level, 1)]));
         asker.ask_all(&UnregisterBrokerRequest { broker_id: level.into() });
     }
+    asker.ask_all(&DescribeAclsRequest::default());
+    asker.ask_all(&CreateAclsRequest { creations: vec![Default::default()] });
+    asker.ask_all(&DeleteAclsRequest { filters: vec![Default::default()] });
+    asker.ask_all(&DescribeUserScramCredentialsRequest { users: Some(vec![Default::default()]) });
 }
 
 fn elections(asker: &mut Asker, names: &[Str]) {

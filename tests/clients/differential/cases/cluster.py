@@ -38,6 +38,31 @@ def find_coordinator(b):
     b.ask("share", request, KeyType=2)
 
 
+ANY_ACL = dict(ResourceTypeFilter=1, PatternTypeFilter=1, Operation=1, PermissionType=1)
+
+
+@cases("DescribeAcls")
+def describe_acls(b):
+    b.ask("valid", ANY_ACL)
+
+
+@cases("CreateAcls")
+def create_acls(b):
+    acl = dict(ResourceType=2, ResourceName="t", Principal="User:a", Host="*", Operation=3,
+               PermissionType=3)
+    b.ask("valid", dict(Creations=[acl, acl]))
+
+
+@cases("DeleteAcls")
+def delete_acls(b):
+    b.ask("valid", dict(Filters=[ANY_ACL, ANY_ACL]))
+
+
+@cases("DescribeUserScramCredentials")
+def describe_user_scram_credentials(b):
+    b.vary(dict(Users=[dict(Name="ann")]))
+
+
 @cases("UnregisterBroker")
 def unregister_broker(b):
     b.vary(dict(BrokerId=7))  # not the broker itself: Kafka would do it
