@@ -191,7 +191,11 @@ fn created_topic(config: &Arc<Config>, name: Str, created: &Created) -> Creatabl
     }
 }
 
-fn failed(name: Str, error: ApiError) -> CreatableTopicResult {
+fn failed(name: Str, mut error: ApiError) -> CreatableTopicResult {
+    // Clients raise one exception for all topics of a request, and scripts look for these words.
+    if error.code == ErrorCode::TopicAlreadyExists {
+        error = ApiError::new(error.code, format!("Topic '{name}' already exists."));
+    }
     CreatableTopicResult {
         name,
         error_code: error.code,
