@@ -6,7 +6,7 @@ use crate::journal::commit::Seq;
 use crate::journal::entry::{EntryHead, EntryKind};
 use crate::limits::DirectLimits;
 use crate::little_endian::length_of;
-use crate::log::{Entry, Log, SegmentWrite};
+use crate::log::{Entry, Log, SegmentWrite, gallop};
 use crate::position::{Boundary, Position};
 
 /// The next entry of a log for a commit.
@@ -145,8 +145,9 @@ impl Log {
     /// The oldest commit that holds something of this log which is in no segment.
     #[must_use]
     pub fn oldest_unflushed(&self) -> Option<Seq> {
-        let flushed = self.entries.partition_point(|entry| entry.end <= self.watermarks.flushed());
-        self.entries.get(flushed).map(|entry| entry.seq)
+        let flushed = self.watermarks.flushed();
+        let at = gallop::partition_point(&self.entries, |entry| entry.end <= flushed);
+        self.entries.get(at).map(|entry| entry.seq)
     }
 
     /// A manifest that covers everything up to `synced` is about to be durable; gives the commits

@@ -21,6 +21,7 @@ mod describe;
 mod direct;
 mod epochs;
 mod flush;
+mod gallop;
 mod index;
 mod index_file;
 mod journaling;

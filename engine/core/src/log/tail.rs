@@ -9,6 +9,7 @@ use corelog_mem::{BLOCK, SlabSlice, SlabWriter};
 use crate::id::{Instant, Offset, Timestamp, TopicPartition};
 use crate::invariant;
 use crate::log::copied::FullSlab;
+use crate::log::gallop;
 use crate::position::Position;
 
 /// Bytes of the smallest slab; all are powers of two.
@@ -244,7 +245,8 @@ impl Tail {
 
     /// The first batch that starts at `position` or later.
     pub(crate) fn first_start_from(&self, position: Position) -> Option<BatchStart> {
-        self.starts.get(self.starts.partition_point(|start| start.position < position)).copied()
+        let at = gallop::partition_point(&self.starts, |start| start.position < position);
+        self.starts.get(at).copied()
     }
 
     /// The last batch start that is not behind `position`.
