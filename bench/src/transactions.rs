@@ -5,6 +5,7 @@
 //! asked to try again does so after 2 ms, where real clients wait for 20 and more.
 
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
@@ -43,6 +44,9 @@ pub(crate) struct TransactionsArgs {
     /// Producers, each with one transaction at a time
     #[arg(long, default_value_t = 10)]
     producers: usize,
+    /// Transactions per second of all of them together, at most
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    rate: Option<u32>,
     /// Bytes of a record's value; each partition gets one in each transaction
     #[arg(long, default_value = "100", value_parser = units::bytes)]
     record_size: u64,
@@ -128,9 +132,14 @@ fn work(
     let from = Instant::now() + warm_up;
     let until = from + time;
     let done = Mutex::new((Latencies::new(), Latencies::new()));
+    let (began, begun) = (Instant::now(), AtomicU64::new(0));
     let act = |producer: &mut Transactional<'_>| {
         let (mut transactions, mut commits) = (Latencies::new(), Latencies::new());
         while Instant::now() < until {
+            if let Some(rate) = args.rate {
+                let due = Duration::from_secs(begun.fetch_add(1, Ordering::Relaxed)) / rate;
+                std::thread::sleep(due.saturating_sub(began.elapsed()));
+            }
             let start = Instant::now();
             producer.write()?;
             let written = Instant::now();
