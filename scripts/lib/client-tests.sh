@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs what tests/clients needs into its cache, each part only when its pins changed.
-# Usage: client-tests.sh CACHE PART...     parts: jars java go python kcat
+# Usage: client-tests.sh CACHE PART...     parts: jars java go python kcat ecosystem
 set -euo pipefail
 
 clients=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../tests/clients" && pwd)
@@ -18,22 +18,33 @@ current() {
 
 stamped() { echo "$inputs" >"$stamp"; }
 
-install_jars() {
+# fetch_jars NAME DIR: what DIR/pom.xml pins, into the cache's folder NAME.
+fetch_jars() {
     need mvn
-    current jars "$clients/java/pom.xml" && return
-    rm -rf "$cache/jars"
-    mvn --quiet --batch-mode --file "$clients/java/pom.xml" dependency:copy-dependencies \
-        -DincludeScope=runtime -DoutputDirectory="$cache/jars" >&2
+    current "$1" "$2/pom.xml" && return
+    rm -rf "${cache:?}/$1"
+    mvn --quiet --batch-mode --file "$2/pom.xml" dependency:copy-dependencies \
+        -DincludeScope=runtime -DoutputDirectory="$cache/$1" >&2
     stamped
 }
 
-install_java() {
+# compile NAME DIR: the Java files of DIR, into the cache's folder NAME.
+compile() {
     install_jars
     need javac
-    current java "$clients"/java/*.java "$clients/java/pom.xml" && return
-    javac -Xlint:all,-processing,-classfile -cp "$cache/jars/*" -d "$cache/java" \
-        "$clients"/java/*.java >&2
+    current "$1" "$2"/*.java "$clients/java/pom.xml" && return
+    javac -Xlint:all,-processing,-classfile -cp "$cache/jars/*" -d "$cache/$1" "$2"/*.java >&2
     stamped
+}
+
+install_jars() { fetch_jars jars "$clients/java"; }
+
+install_java() { compile java "$clients/java"; }
+
+install_ecosystem() {
+    fetch_jars ecosystem-jars "$clients/ecosystem/java"
+    fetch_jars old-jars "$clients/ecosystem/old"
+    compile ecosystem-java "$clients/ecosystem/java"
 }
 
 install_go() {

@@ -6,11 +6,11 @@ import re
 HERE = pathlib.Path(__file__).resolve().parent
 
 
-def entries():
+def entries(folder=HERE):
     """Each entry, with its braces expanded, and the pattern of the lines that it stands for."""
     found = []
     for name in ("accepted.txt", "defects.txt"):
-        for paragraph in (HERE / name).read_text().split("\n\n"):
+        for paragraph in (folder / name).read_text().split("\n\n"):
             assert paragraph.startswith("# "), f"{name}: no reason for {paragraph}"
             for line in re.sub(r"\n +", " ", paragraph).splitlines():
                 found += [] if line.startswith("#") else expanded(line)
