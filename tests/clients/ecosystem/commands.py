@@ -1,0 +1,124 @@
+"""The same commands against Apache Kafka and Corelog, whose output must be the same."""
+
+import dataclasses
+import difflib
+import pathlib
+import re
+import shlex
+import string
+import subprocess
+
+import known
+import scene
+from outputs import comparable
+from peer import Peer
+from programs import JAVA, LOGS, PATIENCE_S, Program, installed
+from report import expect, say
+from scenarios import START_MS
+
+HERE = pathlib.Path(__file__).resolve().parent
+PACKAGE = "org.apache.kafka.tools."
+# The class behind each of Kafka's scripts: those that are given the broker, and the others.
+TOOLS = {"configs": "kafka.admin.ConfigCommand"} | {name: PACKAGE + main for name, main in {
+    "acls": "AclCommand", "broker-api-versions": "BrokerApiVersionsCommand",
+    "client-metrics": "ClientMetricsCommand", "console-consumer": "consumer.ConsoleConsumer",
+    "console-producer": "ConsoleProducer", "consumer-groups": "consumer.group.ConsumerGroupCommand",
+    "consumer-perf-test": "ConsumerPerformance", "delegation-tokens": "DelegationTokenCommand",
+    "delete-records": "DeleteRecordsCommand", "e2e-latency": "EndToEndLatency",
+    "features": "FeatureCommand", "get-offsets": "GetOffsetShell", "groups": "GroupsCommand",
+    "leader-election": "LeaderElectionCommand", "log-dirs": "LogDirsCommand",
+    "metadata-quorum": "MetadataQuorumCommand", "producer-perf-test": "ProducerPerformance",
+    "reassign-partitions": "reassign.ReassignPartitionsCommand",
+    "share-groups": "consumer.group.ShareGroupCommand",
+    "streams-application-reset": "StreamsResetter", "streams-groups": "streams.StreamsGroupCommand",
+    "topics": "TopicCommand", "transactions": "TransactionsCommand",
+    "verifiable-consumer": "VerifiableConsumer",
+}.items()}
+OTHERS = {"cluster": PACKAGE + "ClusterTool"}
+
+
+@dataclasses.dataclass
+class Command:
+    line: str
+    input: str = ""
+    shown: tuple = ()
+
+
+def run_all(report, clusters):
+    host = clusters.corelog.own(Peer("tools", [*JAVA, "ToolHost"], LOGS / "tools.log", None))
+    for script in ("tools", "rpk"):
+        for section, commands in sections(HERE / f"{script}.txt"):
+            name = f"{script}/{section}"
+            report.test(name, lambda: compare(name, commands, host, clusters))
+    host.stop()
+    report.test("tools/replica-verification", lambda: verify_replicas(clusters.corelog))
+
+
+def sections(path):
+    """README.md has the format."""
+    for paragraph in path.read_text().split("\n\n"):
+        title, *lines = re.sub(r"\n +", " ", paragraph).splitlines()
+        commands = []
+        for line in lines:
+            if line.startswith("< "):
+                commands[-1].input += line[2:] + "\n"
+            elif line.startswith("> "):
+                commands[-1].shown += (line[2:],)
+            elif not line.startswith("#"):
+                commands.append(Command(line))
+        yield title.strip("[]"), commands
+
+
+def compare(name, commands, host, clusters):
+    entries = {entry: pattern for entry, pattern in known.entries(HERE).items()
+               if entry.startswith(f"{name} |") and clusters.binary}
+    faults, found = [], []
+    for command in commands:
+        ours, theirs = (output(command, host, it) for it in (clusters.corelog, clusters.kafka))
+        # Two that fail alike, say of a wrong flag, must not pass for that.
+        wanted = ("exit status 1" if command.line.startswith("!") else "exit status 0",
+                  *command.shown)
+        faults += [f"{command.line}: Kafka does not show {text!r}"
+                   for text in wanted if not any(text in line for line in theirs)]
+        lines = list(difflib.unified_diff(theirs, ours, n=0))[2:]
+        found += [f"{name} | {command.line} | {line}" for line in lines if line[0] in "+-"]
+    faults += [line for line in found if not any(it.fullmatch(line) for it in entries.values())]
+    faults += [f"{entry} (listed, but does not occur)" for entry, pattern in entries.items()
+               if not any(map(pattern.fullmatch, found))]
+    for fault in faults:
+        say(f"  {fault}")
+    expect(len(faults), 0, "differences that are not listed")
+
+
+def output(command, host, cluster):
+    """Runs it; the lines that are to be compared."""
+    def filled(text):
+        return string.Template(text).substitute(
+            BROKER=cluster.bootstrap, INPUT=file, FIFTH=START_MS + 5)
+
+    file = cluster.files / "input"
+    file.write_text(filled(command.input))
+    tool, *arguments = shlex.split(filled(command.line.removeprefix("!")))
+    scene.settle(cluster)
+    if tool == "rpk":
+        done = subprocess.run(
+            [installed(tool), "-X", f"brokers={cluster.bootstrap}", *arguments], text=True,
+            input=command.input, capture_output=True, timeout=PATIENCE_S,
+            env={"HOME": cluster.files})  # none of the user's profiles
+        status, text = done.returncode, done.stdout + done.stderr
+    else:
+        broker = ["--bootstrap-server", cluster.bootstrap] if tool in TOOLS else []
+        status, text = host.call(
+            "run", main=(TOOLS | OTHERS)[tool], arguments=broker + arguments, input=command.input)
+    with open(LOGS / "commands.log", "a") as log:
+        log.write(f"{cluster.broker.name}$ {command.line}\n{text}\n")
+    return [*comparable(text, command.line, cluster), f"exit status {status}"]
+
+
+def verify_replicas(cluster):
+    """The one tool that never ends."""
+    scene.settle(cluster)
+    command = [*JAVA, PACKAGE + "ReplicaVerificationTool", "--broker-list", cluster.bootstrap,
+               "--topics-include", "events", "--time", "-2", "--report-interval-ms", "500"]
+    with Program("replica-verification", command) as tool:
+        tool.until(lambda: bool(tool.said("max lag is 0 for partition events")), True, "a report")

@@ -1,0 +1,65 @@
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.ObjectMapper;
+import java.io.BufferedReader;
+import java.io.ByteArrayInputStream;
+import java.io.ByteArrayOutputStream;
+import java.io.InputStreamReader;
+import java.io.PrintStream;
+import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Method;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import org.apache.kafka.common.utils.Exit;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Runs Kafka's tools one after the other in one JVM, whose start costs more than most of them.
+ * Reads lines of {"main", "arguments", "input"} and answers {"ok": [exit status, output]}.
+ */
+public final class ToolHost {
+    private static final ObjectMapper JSON = new ObjectMapper();
+
+    public static void main(String[] none) throws Exception {
+        BufferedReader requests = new BufferedReader(new InputStreamReader(System.in));
+        PrintStream replies = System.out;
+        System.setProperty("org.slf4j.simpleLogger.cacheOutputStream", "true");
+        LoggerFactory.getLogger(ToolHost.class); // the log stays on the real standard error
+        ByteArrayOutputStream output = new ByteArrayOutputStream();
+        System.setOut(new PrintStream(output, true));
+        System.setErr(System.out);
+        for (String line = requests.readLine(); line != null; line = requests.readLine()) {
+            output.reset();
+            int status = run(JSON.readTree(line));
+            Object reply = Map.of("ok", List.of(status, output.toString()));
+            replies.println(JSON.writeValueAsString(reply));
+        }
+        Runtime.getRuntime().halt(0);
+    }
+
+    private static int run(JsonNode request) throws Exception {
+        Method main = Class.forName(request.get("main").asText()).getMethod("main", String[].class);
+        Object arguments = JSON.treeToValue(request.get("arguments"), String[].class);
+        System.setIn(new ByteArrayInputStream(request.get("input").asText().getBytes()));
+        CompletableFuture<Integer> status = new CompletableFuture<>();
+        Exit.setExitProcedure((code, message) -> {
+            status.complete(code);
+            new CompletableFuture<Void>().join(); // for ever: a tool would catch what is thrown
+        });
+        List<Runnable> hooks = new ArrayList<>();
+        Exit.setShutdownHookAdder((name, hook) -> hooks.add(hook));
+        new Thread(() -> {
+            try {
+                main.invoke(null, arguments);
+                status.complete(0);
+            } catch (InvocationTargetException | IllegalAccessException error) {
+                System.out.println(error.getCause());
+                status.complete(1);
+            }
+        }).start();
+        int code = status.get();
+        hooks.forEach(Runnable::run);
+        return code;
+    }
+}

@@ -1,0 +1,33 @@
+"""kafka-metadata-shell and kafka-dump-log read a snapshot of the metadata."""
+
+import contextlib
+
+from clusters import Cluster
+from programs import JAVA, PATIENCE_S
+from report import eventually
+from tools import DUMP_LOG, checked, contains
+
+SHELL = "org.apache.kafka.shell.MetadataShell"
+OFTEN = "metadata.log.max.record.bytes.between.snapshots=4096"
+ASKED = (("ls /image/topics/byName/kept", "0 1 2 id name"),
+         ("cat /image/configs/TOPIC:kept/retention.ms", "12345678"))
+
+
+def run_all(report, clusters):
+    report.test("tools/metadata-snapshot", lambda: read(clusters.binary))
+
+
+def read(binary):
+    with contextlib.ExitStack() as running:
+        cluster = Cluster(running, "snapshots", binary, OFTEN)
+        cluster.helper.create("kept", 3, retention_ms="12345678")
+        cluster.helper.create("filler", 100)
+        eventually(lambda: any(cluster.data.rglob("0*.checkpoint")), True, "a snapshot", 60)
+        cluster.broker.stop()
+        snapshot = max(cluster.data.rglob("0*.checkpoint"))
+        for words, wanted in ASKED:
+            shell = [*JAVA, SHELL, "--snapshot", snapshot, *words.split()]
+            # At times the shell answers before it has the image. The file stays the same.
+            eventually(lambda: checked(shell, PATIENCE_S).split(), wanted.split(), words, 90)
+        dump = [*JAVA, DUMP_LOG, "--cluster-metadata-decoder", "--files", snapshot]
+        contains(checked(dump, PATIENCE_S), '"name":"kept"', "SnapshotFooter")
