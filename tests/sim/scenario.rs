@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use corelog_core::group::GroupSettings;
 use corelog_core::group::settings::{ConsumerSettings, ConsumerTimes};
-use corelog_core::io::setup::{CleanerLimits, ShardLimits};
+use corelog_core::io::setup::{CleanerLimits, MetadataLimits, ShardLimits};
 use corelog_core::journal::commit::largest_batch;
 use corelog_core::limits::{DirectLimits, ManifestLimits};
-use corelog_core::log::LogConfig;
+use corelog_core::log::{LogConfig, Retention};
 use corelog_core::transaction::TransactionSettings;
 
 use crate::sim::rng::Rng;
@@ -239,6 +239,21 @@ fn manifest(rng: &mut Rng) -> ManifestLimits {
     }
 }
 
+/// Small, so that most starts read a snapshot, and find little of the log before it.
+fn metadata(rng: &mut Rng) -> MetadataLimits {
+    MetadataLimits {
+        snapshot_bytes: rng.pick(&[1, 1, 500, 1 << 20]),
+        snapshot_ms: rng.pick(&[None, Some(2_000)]),
+        segment_bytes: rng.pick(&[300, 1 << 20]),
+        segment_ms: rng.pick(&[200, 1 << 40]),
+        retention: Retention {
+            deletes: true,
+            ms: rng.pick(&[None, Some(3_000)]),
+            bytes: Some(rng.pick(&[0, 0, 2_000])),
+        },
+    }
+}
+
 impl Geometry {
     /// The set-up of a life.
     #[must_use]
@@ -265,6 +280,7 @@ impl Geometry {
             tail_bytes: rng.spread(16 << 10..=1 << 20),
             index_bytes: rng.pick(&[0, 100, 1 << 20]),
             manifest: manifest(rng),
+            metadata: metadata(rng),
             retention_check_ms: rng.pick(&[700, 10_000]),
             cleaner: CleanerLimits {
                 is_enabled: true,

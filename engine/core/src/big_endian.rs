@@ -40,7 +40,7 @@ pub enum Fault {
     FrameVersion(u32),
     /// An API key or a version above 32,767.
     HeaderNumber(u32),
-    /// A version of a known record that this program cannot read.
+    /// A type of record, or a version of one, that this program cannot read.
     RecordVersion {
         /// The record's API key.
         key: u16,

@@ -2,10 +2,13 @@
 //! records appended to the metadata partition, published to every shard once durable, and only then
 //! answered. Deciding is a job: what a command makes grows with what is asked.
 
+mod snapshots;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::id::{EffectId, ShardId, TopicPartition};
+use crate::controller::snapshots::Snapshots;
+use crate::id::{EffectId, Instant, ShardId, TopicPartition};
 use crate::io::context::Context;
 use crate::io::job::{Job, RunJob};
 use crate::io::message::{Answer, Message, OwnerCall};
@@ -60,6 +63,7 @@ pub(crate) struct ActiveController {
     lost: Vec<DirectoryId>,
     waiting: Queue<OwnerCall, Command>,
     stage: Stage,
+    snapshots: Snapshots,
 }
 
 impl ActiveController {
@@ -72,6 +76,7 @@ impl ActiveController {
             lost: setup.lost.clone(),
             waiting: Queue::default(),
             stage: Stage::Idle,
+            snapshots: Snapshots::new(setup),
         })
     }
 
@@ -91,6 +96,27 @@ impl ActiveController {
         }
     }
 
+    /// When [`snapshot_if_due`](Self::snapshot_if_due) is wanted, besides after each batch.
+    pub(crate) fn next_deadline(&self) -> Option<Instant> {
+        self.snapshots.next_deadline().filter(|_| !self.is_appending())
+    }
+
+    /// Begins a snapshot if it is time for one.
+    pub(crate) fn snapshot_if_due(&mut self, partitions: &mut Partitions, cx: &mut Context<'_>) {
+        if !self.is_appending() {
+            self.snapshots.begin_if_due(self.controller.image(), partitions, cx);
+        }
+    }
+
+    /// The snapshots, if they wait for this job or effect.
+    pub(crate) fn snapshots(&mut self, id: EffectId) -> Option<&mut Snapshots> {
+        self.snapshots.awaits(id).then_some(&mut self.snapshots)
+    }
+
+    fn is_appending(&self) -> bool {
+        matches!(self.stage, Stage::Appending { .. })
+    }
+
     /// A directory has failed: it gets no new partitions.
     pub(crate) fn avoid(&mut self, directory: DirectoryId) {
         self.usable.retain(|other| *other != directory);
@@ -101,9 +127,9 @@ impl ActiveController {
         (self.waiting.len(), usize::from(matches!(self.stage, Stage::Deciding(..))))
     }
 
-    /// Whether this job decides commands.
+    /// Whether this job decides commands, or this job or effect makes a snapshot.
     pub(crate) fn awaits(&self, id: EffectId) -> bool {
-        matches!(&self.stage, Stage::Deciding(job, _) if *job == id)
+        matches!(&self.stage, Stage::Deciding(job, _) if *job == id) || self.snapshots.awaits(id)
     }
 
     /// Takes the commands that go together from the front of those that wait.

@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use crate::id::{Offset, ShardId, TopicPartition};
+use crate::id::{LeaderEpoch, Offset, ShardId, TopicPartition};
 
 /// Which file of a segment: one that is cut or cleaned goes on in a new file, of a later
 /// generation, so that bytes that were written once never change.
@@ -69,6 +69,39 @@ impl fmt::Display for SegmentId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let TopicPartition { topic, index } = self.partition;
         write!(f, "topics/{topic}/{}/{}.log", index.0, self.name())
+    }
+}
+
+/// A snapshot of the metadata (KIP-630), which lies beside the segments of their log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SnapshotId {
+    /// The offset of the first record that it does not have.
+    pub end: Offset,
+    /// The epoch of the last that it has.
+    pub epoch: LeaderEpoch,
+}
+
+impl SnapshotId {
+    /// The name of its file, as Kafka gives it.
+    #[must_use]
+    pub fn name(self) -> String {
+        format!("{:020}-{:010}.checkpoint", self.end.0, self.epoch.0)
+    }
+
+    /// Which one has a file of this name.
+    #[must_use]
+    pub fn parse(name: &str) -> Option<SnapshotId> {
+        let (end, epoch) = name.strip_suffix(".checkpoint")?.split_once('-')?;
+        let (end, epoch) = (Offset(end.parse().ok()?), LeaderEpoch(epoch.parse().ok()?));
+        Some(SnapshotId { end, epoch }).filter(|id| id.name() == name)
+    }
+}
+
+impl fmt::Display for SnapshotId {
+    /// Its file below the data directory.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let TopicPartition { topic, index } = TopicPartition::METADATA;
+        write!(f, "topics/{topic}/{}/{}", index.0, self.name())
     }
 }
 

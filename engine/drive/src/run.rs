@@ -200,6 +200,7 @@ fn plan(
         role,
         lost: settings.lost_dirs.iter().copied().map(DirectoryId).collect(),
         broker: Broker { id: BrokerId(meta.node_id), directory: DirectoryId(meta.metadata_id) },
+        registration: settings.registration.clone(),
         least_epoch: match meta.told_epoch {
             0 => LeaderEpoch(0),
             told => quorum_epoch(told.saturating_add(1)),

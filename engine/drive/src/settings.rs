@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use corelog_core::io::setup::ShardLimits;
 use corelog_core::log::LogConfig;
+use corelog_core::metadata::registration::Registration;
 
 use crate::recording::Recording;
 
@@ -28,6 +29,8 @@ pub struct Settings {
     pub cluster_id: Option<[u8; 16]>,
     /// This broker's number; a directory belongs to one number for life.
     pub node_id: i32,
+    /// What it says of itself in the metadata.
+    pub registration: Registration,
     /// Bounds of each shard.
     pub limits: ShardLimits,
     /// Whether large runs are written over the files of deleted segments.

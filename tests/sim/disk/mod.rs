@@ -28,7 +28,7 @@ mod recycle;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use corelog_core::file::{JournalFile, ManifestName, RescueFile, SegmentId};
+use corelog_core::file::{JournalFile, ManifestName, RescueFile, SegmentId, SnapshotId};
 use corelog_core::id::{TopicId, TopicPartition};
 
 use self::file::{Act, File, Tear};
@@ -49,6 +49,8 @@ pub enum Name {
     Directory(TopicPartition),
     /// What a failed segment would not take.
     Rescue(RescueFile),
+    /// A snapshot of the metadata.
+    Snapshot(SnapshotId),
 }
 
 impl Name {
@@ -58,6 +60,7 @@ impl Name {
         match self {
             Name::Segment(segment) | Name::Index(segment) => Some(segment.partition),
             Name::Directory(partition) => Some(partition),
+            Name::Snapshot(_) => Some(TopicPartition::METADATA),
             Name::Journal(_) | Name::Manifest(_) | Name::Rescue(..) => None,
         }
     }

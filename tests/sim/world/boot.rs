@@ -8,6 +8,7 @@ use corelog_core::file::EntryFile;
 use corelog_core::id::{DirectoryIndex, LeaderEpoch};
 use corelog_core::journal::commit::Incarnation;
 use corelog_core::metadata::record::{Broker, BrokerId};
+use corelog_core::metadata::registration::Registration;
 
 use super::{FIRST, Step, World, broken};
 use crate::sim::disk::{Disk, Landing, Name, Op};
@@ -50,6 +51,7 @@ impl World {
             broker: Broker { id: BrokerId(1), directory: self.directories[FIRST].id },
             directories: self.directories.ids(),
             role: Role::Metadata,
+            registration: Registration::default(),
             lost: Vec::new(),
             least_epoch: LeaderEpoch(0),
             now: self.time().wall,
@@ -70,6 +72,9 @@ impl World {
                     let report = &recovered.report;
                     if report.offline.iter().any(|(_, why)| !self.is_injected(on, why)) {
                         return broken(format!("offline: {report:?}"));
+                    }
+                    if report.damaged_snapshots.iter().any(|(_, why)| !self.is_injected(on, why)) {
+                        return broken(format!("damaged: {report:?}"));
                     }
                     if was_clean && report.replayed_entries > 0 {
                         return broken(format!("a stop left entries: {report:?}"));
@@ -132,6 +137,8 @@ impl World {
                 BootAnswer::Partitions(all.filter(|partition| partition.topic == *topic).collect())
             }
             BootEffect::ListSegments(partition) => BootAnswer::Segments(disk.segments(*partition)),
+            BootEffect::ListSnapshots => list_snapshots(disk),
+            BootEffect::ReadSnapshot(id) => get(disk, Name::Snapshot(*id), 0, u64::MAX >> 1),
             BootEffect::ReadManifest(manifest) => {
                 get(disk, Name::Manifest(*manifest), 0, u64::MAX >> 1)
             }
@@ -226,6 +233,14 @@ impl World {
         self.directories[on].disk.land(op, landing);
         Ok(BootAnswer::Done)
     }
+}
+
+fn list_snapshots(disk: &Disk) -> BootAnswer {
+    let snapshots = disk.names().filter_map(|name| match name {
+        Name::Snapshot(id) => Some(id),
+        _ => None,
+    });
+    BootAnswer::Snapshots(snapshots.collect())
 }
 
 fn list_files(disk: &Disk) -> BootAnswer {

@@ -134,12 +134,17 @@ impl World {
             FileAction::RemovePartition(partition) => {
                 self.change(shard, |disk| disk.remove(|name| name.partition() == Some(partition)))
             }
-            FileAction::Rescue(file, bytes) => {
-                let grows = bytes.len() as u64;
-                let op = self.disk(shard).replace(Name::Rescue(file), &bytes);
-                Act::Change { op, landing: Landing::Durable, grows }
+            FileAction::Rescue(file, bytes) => self.replace(shard, Name::Rescue(file), &bytes),
+            FileAction::WriteSnapshot(id, bytes) => self.replace(shard, Name::Snapshot(id), &bytes),
+            FileAction::RemoveSnapshot(id) => {
+                self.change(shard, |disk| disk.remove(|name| name == Name::Snapshot(id)))
             }
         }
+    }
+
+    fn replace(&mut self, shard: ShardId, name: Name, bytes: &[u8]) -> Act {
+        let op = self.disk(shard).replace(name, bytes);
+        Act::Change { op, landing: Landing::Durable, grows: bytes.len() as u64 }
     }
 
     fn change(

@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use corelog_core::file::ManifestName;
 use corelog_core::id::{DirectoryIndex, EffectId, Instant, Now, ShardId, Ticket, Timestamp};
-use corelog_core::io::effect::{Effects, FileEffect, Notice};
+use corelog_core::io::effect::{Effects, FileEffect, Notice, SnapshotFault};
 use corelog_core::io::event::{Event, Failure, Outcome};
 use corelog_core::io::message::Pressure;
 use corelog_core::shard::Shard;
@@ -467,7 +467,8 @@ impl World {
                 self.model.not_moved(*partition, *to) || self.is_stopping
             }
             Notice::LateTransaction(_) => false,
-            Notice::Uncleanable(..) => {
+            Notice::NoSnapshot(SnapshotFault::Wrong(_)) => false,
+            Notice::Uncleanable(..) | Notice::NoSnapshot(SnapshotFault::Unwritten(_)) => {
                 let excuses = &self.model.excuses;
                 let fails = self.faults.errors.any();
                 has_faults && (fails || excuses.full || excuses.lost || excuses.offline)

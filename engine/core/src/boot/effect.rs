@@ -5,7 +5,7 @@ use bytes::Bytes;
 use corelog_mem::SlabSlice;
 
 use crate::boot::{BootRefusal, Recovered};
-use crate::file::{EntryFile, JournalFile, ManifestName, RescueFile, SegmentId};
+use crate::file::{EntryFile, JournalFile, ManifestName, RescueFile, SegmentId, SnapshotId};
 use crate::id::{TopicId, TopicPartition};
 
 /// One act that recovery wants done. A batch of them may be carried out in any order and at once;
@@ -20,6 +20,10 @@ pub enum BootEffect {
     ListPartitions(TopicId),
     /// Which segments a partition's directory holds, with the lengths of their files.
     ListSegments(TopicPartition),
+    /// Which snapshots of the metadata there are.
+    ListSnapshots,
+    /// A whole snapshot.
+    ReadSnapshot(SnapshotId),
     /// A whole manifest.
     ReadManifest(ManifestName),
     /// Part of a journal or rescue file; whole blocks.
@@ -67,6 +71,8 @@ impl BootEffect {
         match self {
             BootEffect::ListFiles
             | BootEffect::ListTopics
+            | BootEffect::ListSnapshots
+            | BootEffect::ReadSnapshot(_)
             | BootEffect::ListPartitions(_)
             | BootEffect::ListSegments(_)
             | BootEffect::ReadManifest(_)
@@ -109,6 +115,8 @@ pub enum BootAnswer {
     Partitions(Vec<TopicPartition>),
     /// To `ListSegments`: with the lengths of their files, ascending; empty when there is none.
     Segments(Vec<(SegmentId, u64)>),
+    /// To `ListSnapshots`.
+    Snapshots(Vec<SnapshotId>),
     /// To the reads.
     Bytes(Bytes),
     /// To the rest.
@@ -116,7 +124,7 @@ pub enum BootAnswer {
     /// The disk is full; the message is the operating system's. Ends the boot.
     Full(String),
     /// It failed; the message is the operating system's. Ends the boot, unless it concerns a single
-    /// partition's segments.
+    /// partition's segments, or a snapshot.
     Failed(String),
 }
 

@@ -37,7 +37,7 @@ impl Recovered {
 }
 
 impl Settle {
-    /// Gives all partitions new epochs.
+    /// Gives the broker and all partitions new epochs.
     pub(super) fn give_epochs(&mut self, plan: &BootPlan) -> Result<Vec<BootEffect>, BootRefusal> {
         if self.metadata_log().is_none() {
             return self.rescue(plan, &[]);
@@ -46,7 +46,8 @@ impl Settle {
         let epochs = partitions.filter_map(|one| self.next_epoch(plan, one));
         // Those that an earlier Corelog did not have.
         let features = Controller::missing_features(&plan.features, self.image());
-        let records: Vec<_> = features.into_iter().chain(epochs).collect();
+        let registration = plan.register(self.image());
+        let records: Vec<_> = registration.into_iter().chain(features).chain(epochs).collect();
         if records.is_empty() {
             return self.rescue(plan, &[]);
         }
@@ -65,7 +66,7 @@ impl Settle {
         let latest = self.logs().get(&partition).map_or(LeaderEpoch(-1), Recovered::latest_epoch);
         if latest <= epochs.leader && plan.least_epoch <= epochs.leader.next() {
             let leader = Some(plan.broker.id);
-            let change = PartitionChange { topic: id, index, leader, directory: None };
+            let change = PartitionChange { leader, ..PartitionChange::of(id, index) };
             return Some(Record::PartitionChange(change));
         }
         let directory = self.image().directory(partition).unwrap_or(plan.broker.directory);

@@ -7,9 +7,11 @@ use corelog_mem::SlabSlice;
 use crate::boot::effect::{BootAnswer, BootEffect};
 use crate::boot::inventory::Inventory;
 use crate::boot::partitions::{LogState, Replayed};
+use crate::boot::snapshots::FindSnapshot;
 use crate::boot::{BootPlan, BootRefusal, Phase, Progress};
 use crate::file::SegmentId;
 use crate::id::{Offset, TopicPartition};
+use crate::io::setup::SnapshotFiles;
 use crate::log::LogImage;
 use crate::metadata::{Controller, Image, batch};
 use crate::position::{Boundary, Position, SegmentEnd};
@@ -25,6 +27,7 @@ pub(super) struct Loaded {
     /// `None` when it is in another directory.
     pub(super) log: Option<LogImage>,
     pub(super) image: Arc<Image>,
+    pub(super) snapshots: SnapshotFiles,
 }
 
 /// The metadata partition being read.
@@ -32,17 +35,17 @@ pub(super) struct Loaded {
 pub(super) struct LoadMetadata {
     log: LogImage,
     image: Image,
+    snapshots: SnapshotFiles,
     /// Where the next batch starts.
     next: Boundary,
     /// Bytes that are read next; grows only for a batch that is known to be so long.
     asked: u32,
 }
 
-/// Starts to read the metadata, or writes the first records of a fresh directory.
-pub(super) fn start(
+/// Starts to look for the snapshot from which the replayed log goes on.
+pub(super) fn find_snapshot(
     logs: Vec<Replayed>,
     mut inventory: Inventory,
-    plan: &BootPlan,
 ) -> Result<(Phase, Vec<BootEffect>), BootRefusal> {
     let Some(replayed) = logs.into_iter().next() else {
         return Err(BootRefusal::Metadata("it was not replayed".to_owned()));
@@ -52,10 +55,23 @@ pub(super) fn start(
         LogState::Online(log) => log,
         LogState::Offline { why, .. } => return Err(BootRefusal::Metadata(why.to_string())),
     };
-    let first = log.segments.first().map_or(Offset::ZERO, |segment| segment.base);
+    let phase = Phase::Snapshot(FindSnapshot::new(&log), Box::new(log), inventory);
+    Ok((phase, vec![BootEffect::ListSnapshots]))
+}
+
+/// Starts to read the log behind a snapshot, or writes the first records of a fresh directory.
+pub(super) fn start(
+    log: LogImage,
+    (image, snapshots): (Image, SnapshotFiles),
+    inventory: Inventory,
+    plan: &BootPlan,
+) -> Result<(Phase, Vec<BootEffect>), BootRefusal> {
+    let mut bases = log.segments.iter().map(|segment| segment.base);
+    let first = bases.rfind(|base| base.0.unsigned_abs() <= image.version()).unwrap_or_default();
     let mut load = LoadMetadata {
         log,
-        image: Image::default(),
+        image,
+        snapshots,
         next: Boundary { offset: first, position: Position::start_of(first) },
         asked: READ_AT_ONCE,
     };
@@ -69,7 +85,10 @@ pub(super) fn start(
 
 impl LoadMetadata {
     fn bootstrap(&mut self, plan: &BootPlan) -> Result<Vec<BootEffect>, String> {
-        let records = Controller::bootstrap(&plan.features);
+        let (mut records, mut image) = (Controller::bootstrap(&plan.features), Image::default());
+        records.iter().try_for_each(|one| image.replay(one)).map_err(|error| error.to_string())?;
+        // Not with the epochs: their rescue file would tell the next start that shards have run.
+        records.extend(plan.register(&image));
         let Some((_, batch)) = batch::encode(&records, plan.now) else {
             return Err("its first records do not fit into a batch".to_owned());
         };
@@ -98,7 +117,7 @@ impl LoadMetadata {
         self.skip_ends();
         if self.next.position >= self.log.end.position {
             let (log, image) = (Some(self.log.clone()), Arc::new(std::mem::take(&mut self.image)));
-            return Ok(Progress::Over(Loaded { log, image }));
+            return Ok(Progress::Over(Loaded { log, image, snapshots: self.snapshots.clone() }));
         }
         let at = self.next.position.at;
         Ok(Progress::More(vec![BootEffect::ReadSegment(self.segment(), at, self.asked)]))
@@ -141,7 +160,7 @@ impl LoadMetadata {
                 self.asked = self.asked.max(larger);
                 return Ok(());
             };
-            let loaded = batch::load(&mut self.image, &header, batch);
+            let loaded = batch::load_unless_known(&mut self.image, &header, batch);
             loaded.map_err(|why| self.damaged(&why))?;
             at += header.total_len();
             let position = self.next.position.plus(header.total_len() as u64);

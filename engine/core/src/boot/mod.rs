@@ -7,6 +7,7 @@
 //! - `missing`: which files there must be besides those that are found
 //! - `replay`: one partition from its state to the end of its journal
 //! - `partitions`: many partitions at once, in bounded memory
+//! - `snapshots`: which snapshot the metadata are read from
 //! - `metadata`: the metadata partition, which tells which topics there are
 //! - `rescan`: partitions whose manifest is lost, from their segments
 //! - `epochs`: the leader epochs of this start
@@ -28,6 +29,7 @@ mod replay;
 mod report;
 mod rescan;
 mod settle;
+mod snapshots;
 mod strays;
 #[cfg(test)]
 mod tests;
@@ -40,12 +42,14 @@ use crate::boot::metadata::{LoadMetadata, Loaded};
 use crate::boot::partitions::Partitions;
 use crate::boot::rescan::Rescan;
 use crate::boot::settle::Settle;
+use crate::boot::snapshots::FindSnapshot;
 use crate::id::{DirectoryIndex, LeaderEpoch, Timestamp};
-use crate::io::setup::{ShardLimits, ShardSetup};
+use crate::io::setup::{ShardLimits, ShardSetup, SnapshotFiles};
 use crate::journal::commit::Incarnation;
-use crate::log::LogConfig;
+use crate::log::{LogConfig, LogImage};
 use crate::metadata::Image;
-use crate::metadata::record::{Broker, DirectoryId};
+use crate::metadata::record::{Broker, DirectoryId, Record};
+use crate::metadata::registration::Registration;
 use crate::placement::Placement;
 
 pub use replay::{Offline, Verdict};
@@ -73,6 +77,8 @@ pub struct BootPlan {
     pub lost: Vec<DirectoryId>,
     /// This broker, as metadata records name it.
     pub broker: Broker,
+    /// What it says of itself there.
+    pub registration: Registration,
     /// No partition may have a lower leader epoch: clients were told of all below it.
     pub least_epoch: LeaderEpoch,
     /// The time, for the first records of a fresh directory.
@@ -98,6 +104,11 @@ impl BootPlan {
             Role::Metadata => DirectoryIndex::METADATA,
             Role::Data(directory, _) => directory,
         }
+    }
+
+    /// The record that registers the broker, as the next of `image`, unless this start has.
+    fn register(&self, image: &Image) -> Option<Record> {
+        self.registration.record(image, self.broker.id, self.incarnations[0].0, &self.directories)
     }
 
     fn placement(&self, image: &Arc<Image>) -> Placement {
@@ -131,6 +142,8 @@ enum Phase {
     Reading(Reading),
     /// The metadata partition is being replayed, alone.
     MetadataLog(Partitions, Inventory),
+    /// A snapshot is being read, from which this log goes on.
+    Snapshot(FindSnapshot, Box<LogImage>, Inventory),
     /// The metadata partition is being read.
     Metadata(Box<LoadMetadata>, Inventory),
     /// Partitions without a manifest are being made anew from their segments.
@@ -176,8 +189,8 @@ impl Boot {
 
     fn advance(&mut self, answers: Vec<BootAnswer>) -> Result<Option<BootStep>, BootRefusal> {
         match &self.phase {
-            // What fails there concerns one partition.
-            Phase::Replaying(..) => effect::refuse_full(&answers)?,
+            // What fails there concerns one partition, or one snapshot.
+            Phase::Replaying(..) | Phase::Snapshot(..) => effect::refuse_full(&answers)?,
             _ => effect::refuse_failures(&answers)?,
         }
         let phase = std::mem::replace(&mut self.phase, Phase::Over);
@@ -188,8 +201,14 @@ impl Boot {
             },
             Phase::MetadataLog(mut log, inventory) => match log.step(answers, &mut self.report) {
                 Progress::More(wanted) => (Phase::MetadataLog(log, inventory), wanted),
-                Progress::Over(logs) => metadata::start(logs, inventory, &self.plan)?,
+                Progress::Over(logs) => metadata::find_snapshot(logs, inventory)?,
             },
+            Phase::Snapshot(mut find, log, inventory) => {
+                match find.step(answers, &mut self.report)? {
+                    Progress::More(wanted) => (Phase::Snapshot(find, log, inventory), wanted),
+                    Progress::Over(found) => metadata::start(*log, found, inventory, &self.plan)?,
+                }
+            }
             Phase::Metadata(mut load, inventory) => match load.step(answers)? {
                 Progress::More(wanted) => (Phase::Metadata(load, inventory), wanted),
                 Progress::Over(loaded) => {
@@ -224,7 +243,8 @@ impl Boot {
         mut inventory: Inventory,
     ) -> Result<(Phase, Vec<effect::BootEffect>), BootRefusal> {
         if let Role::Data(_, image) = &self.plan.role {
-            let loaded = Loaded { log: None, image: image.clone() };
+            let (image, snapshots) = (image.clone(), SnapshotFiles::default());
+            let loaded = Loaded { log: None, image, snapshots };
             return Ok((rescan::start(loaded, inventory, &self.plan), Vec::new()));
         }
         let log = inventory.take_metadata(&self.plan)?;

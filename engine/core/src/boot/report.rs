@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::file::{JournalFile, ManifestName, Newer};
+use crate::file::{JournalFile, ManifestName, Newer, SnapshotId};
 use crate::id::{ShardId, TopicPartition};
 use crate::journal::scan::Damage;
 use crate::metadata::record::DirectoryId;
@@ -30,6 +30,8 @@ pub struct BootReport {
     pub orphaned_partitions: usize,
     /// Directories that are neither in use nor given up, and how many partitions they have.
     pub absent: Vec<(DirectoryId, u64)>,
+    /// Snapshots of the metadata that were passed over, and why.
+    pub damaged_snapshots: Vec<(SnapshotId, String)>,
 }
 
 impl BootReport {
@@ -44,6 +46,7 @@ impl BootReport {
         self.orphaned_segments += other.orphaned_segments;
         self.offline.extend(other.offline);
         self.orphaned_partitions += other.orphaned_partitions;
+        self.damaged_snapshots.extend(other.damaged_snapshots);
         // All go by the same metadata.
         self.absent = other.absent;
     }

@@ -18,12 +18,12 @@ use crate::file::{JournalFile, ManifestName, RescueFile};
 use crate::id::{DirectoryIndex, ShardId, Timestamp, TopicPartition};
 use crate::io::dynamic::DynamicConfigs;
 use crate::io::event::{Adopted, Health};
-use crate::io::setup::{ShardSetup, quorum_epoch};
+use crate::io::setup::{MetadataLimits, ShardSetup, SnapshotFiles, quorum_epoch};
 use crate::journal::commit::Seq;
 use crate::journal::rescue;
 use crate::journal::ring::FileSlot;
 use crate::journal::scan::FoundEntry;
-use crate::log::{Compaction, LogConfig, LogImage, ManifestEntry, Retention};
+use crate::log::{Acknowledge, Compaction, LogConfig, LogImage, ManifestEntry, Retention};
 use crate::manifest::parts::Part;
 use crate::manifest::record::{Header, Record};
 use crate::metadata::{self, Controller, Image};
@@ -76,6 +76,7 @@ type Unplaced = (TopicPartition, Vec<FoundEntry>);
 #[derive(Debug)]
 pub(super) struct Settle {
     image: Arc<Image>,
+    snapshots: SnapshotFiles,
     now: Timestamp,
     placement: Placement,
     directory: DirectoryIndex,
@@ -114,6 +115,7 @@ impl Settle {
         let (placement, directory) = (plan.placement(&loaded.image), plan.directory());
         Settle {
             image: loaded.image,
+            snapshots: loaded.snapshots,
             now: plan.now,
             shards: placement.shards_of(directory).collect(),
             placement,
@@ -380,7 +382,7 @@ impl Settle {
         let of_topics = Arc::new(dynamic.log_defaults(&plan.defaults));
         for (partition, log) in self.logs {
             let defaults = if self.image.has(partition) { &of_topics } else { &plan.defaults };
-            let config = config_of(&self.image, partition, defaults);
+            let config = config_of(&self.image, partition, defaults, plan.limits.metadata);
             let epoch = match self.image.topic_by_id(partition.topic) {
                 Some(topic) => topic.epochs(partition.index).leader,
                 None => quorum_epoch(plan.start),
@@ -425,6 +427,7 @@ impl Settle {
             partitions: Vec::new(),
             image: self.image.clone(),
             controller,
+            snapshots: self.snapshots.clone(),
         }
     }
 }
@@ -444,12 +447,17 @@ fn config_of(
     image: &Image,
     partition: TopicPartition,
     defaults: &Arc<LogConfig>,
+    metadata: MetadataLimits,
 ) -> Arc<LogConfig> {
     match image.topic_by_id(partition.topic) {
         Some(topic) if !topic.configs.is_empty() => Arc::new(defaults.with(&topic.configs)),
         Some(_) => defaults.clone(),
-        // The metadata stay, whatever other topics do by default.
+        // Only snapshots let metadata go, whatever other topics do by default.
         None => Arc::new(LogConfig {
+            segment_bytes: metadata.segment_bytes,
+            segment_ms: metadata.segment_ms,
+            segment_jitter_ms: 0,
+            acknowledge: Acknowledge::Durable,
             retention: Retention::default(),
             compaction: Compaction { compacts: false, ..defaults.compaction },
             ..LogConfig::clone(defaults)

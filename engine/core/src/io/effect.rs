@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use corelog_mem::SlabSlice;
 
-use crate::file::{RescueFile, SegmentId};
+use crate::file::{RescueFile, SegmentId, SnapshotId};
 use crate::group::history::Rebalance;
 use crate::group::name::GroupId;
 use crate::id::{DirectoryIndex, EffectId, Offset, ProducerId, ShardId, Ticket, TopicPartition};
@@ -159,6 +159,19 @@ pub enum FileAction {
     /// Makes a rescue file, with what a failed segment would not take: temporary file, sync,
     /// rename, directory sync.
     Rescue(RescueFile, Bytes),
+    /// Makes a snapshot of the metadata, in the same way.
+    WriteSnapshot(SnapshotId, Bytes),
+    /// Removes one. A crash may bring it back.
+    RemoveSnapshot(SnapshotId),
+}
+
+/// Why there is no new snapshot of the metadata.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SnapshotFault {
+    /// The disk does not take it.
+    Unwritten(Failure),
+    /// It would not be read as what it was made of.
+    Wrong(String),
 }
 
 /// A transaction that its coordinator should have ended, and has not.
@@ -206,6 +219,8 @@ pub enum Notice {
     Moved(TopicPartition, DirectoryIndex),
     /// It could not be, for this reason.
     NotMoved(TopicPartition, DirectoryIndex, String),
+    /// The metadata log stays as long as it is; a snapshot is tried again.
+    NoSnapshot(SnapshotFault),
     /// A group has rebalanced.
     Rebalanced(GroupId, Box<Rebalance>),
 }

@@ -11,6 +11,7 @@ use crate::group::lookup::{Lookup, Matched};
 use crate::id::{EffectId, Offset, Timestamp};
 use crate::log::{CopiedBatch, CopyBatch};
 use crate::metadata::job::{Decided, Undecidable, Undecided};
+use crate::metadata::snapshot::Snapshot;
 use crate::record::BatchHeader;
 use crate::record::records::{first_at_or_after, offset_of_max_timestamp};
 
@@ -37,6 +38,8 @@ pub enum Job {
     Clean(Box<Work>),
     /// A large batch, to be copied into slabs.
     Copy(CopyBatch),
+    /// The metadata, as the bytes of a file.
+    Snapshot(Snapshot),
 }
 
 /// What a job has come to.
@@ -52,6 +55,8 @@ pub enum Finished {
     Cleaned(Box<Result<Worked, Uncleanable>>),
     /// To [`Job::Copy`].
     Copied(CopiedBatch),
+    /// To [`Job::Snapshot`].
+    Snapshot(Result<Bytes, String>),
 }
 
 impl Job {
@@ -64,6 +69,7 @@ impl Job {
             Job::Match(lookup) => Finished::Matched(lookup.run()),
             Job::Clean(work) => Finished::Cleaned(Box::new(work.run())),
             Job::Copy(batch) => Finished::Copied(batch.run()),
+            Job::Snapshot(snapshot) => Finished::Snapshot(snapshot.encode()),
         }
     }
 }

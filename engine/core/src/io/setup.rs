@@ -1,16 +1,16 @@
 //! What a shard starts with.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::file::RescueFile;
+use crate::file::{RescueFile, SnapshotId};
 use crate::group::GroupSettings;
 use crate::id::{DirectoryIndex, LeaderEpoch, ShardId, TopicPartition};
 use crate::io::event::Adopted;
 use crate::journal::commit::{Incarnation, largest_batch};
 use crate::journal::ring::FileSlot;
 use crate::limits::{COPY_SLAB_BYTES, DirectLimits, ManifestLimits};
-use crate::log::LogConfig;
+use crate::log::{LogConfig, Retention};
 use crate::metadata::Controller;
 use crate::metadata::Image;
 use crate::metadata::record::{BrokerId, DirectoryId};
@@ -31,6 +31,30 @@ pub struct CleanerLimits {
     /// Bytes a second that are read and written at most; 0 is no bound
     /// (`log.cleaner.io.max.bytes.per.second`).
     pub bytes_per_second: u64,
+}
+
+/// How the metadata log is kept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MetadataLimits {
+    /// Bytes of the log behind a snapshot with which the next is due.
+    pub snapshot_bytes: u64,
+    /// Milliseconds after which it is due with any.
+    pub snapshot_ms: Option<u64>,
+    /// Bytes of a segment.
+    pub segment_bytes: u64,
+    /// Milliseconds after which a segment is closed.
+    pub segment_ms: u64,
+    /// What stays of the log although two snapshots have it.
+    pub retention: Retention,
+}
+
+/// The snapshots of the metadata that a start has found.
+#[derive(Clone, Debug, Default)]
+pub struct SnapshotFiles {
+    /// The one that it has read.
+    pub read: Option<SnapshotId>,
+    /// All, whole or not.
+    pub all: BTreeSet<SnapshotId>,
 }
 
 /// Bounds that the operator sets, for one shard.
@@ -55,6 +79,8 @@ pub struct ShardLimits {
     pub index_bytes: u64,
     /// How manifests are written.
     pub manifest: ManifestLimits,
+    /// How the metadata log is kept.
+    pub metadata: MetadataLimits,
     /// Milliseconds between two looks for records that are too old or too many.
     pub retention_check_ms: u64,
     /// How logs are compacted.
@@ -103,6 +129,8 @@ pub struct ShardSetup {
     pub image: Arc<Image>,
     /// On shard 0: the metadata, replayed.
     pub controller: Option<Controller>,
+    /// Their snapshots.
+    pub snapshots: SnapshotFiles,
 }
 
 impl ShardLimits {
@@ -128,6 +156,13 @@ impl ShardLimits {
             tail_bytes: 1 << 20,
             index_bytes: 1 << 20,
             manifest: ManifestLimits::default(),
+            metadata: MetadataLimits {
+                snapshot_bytes: 20 << 20,
+                snapshot_ms: None,
+                segment_bytes: 1 << 30,
+                segment_ms: u64::MAX,
+                retention: Retention { deletes: true, ms: None, bytes: Some(0) },
+            },
             retention_check_ms: 300_000,
             cleaner: CleanerLimits {
                 is_enabled: true,
@@ -181,6 +216,7 @@ impl ShardSetup {
             partitions,
             image: Arc::default(),
             controller: None,
+            snapshots: SnapshotFiles::default(),
         }
     }
 }

@@ -31,6 +31,21 @@ pub struct OldestSegment {
 }
 
 impl Log {
+    /// Bytes of the segments that have records from this offset on.
+    #[must_use]
+    pub fn size_from(&self, offset: Offset) -> u64 {
+        let closed = self.segments.iter().rev().filter_map(|segment| segment.end);
+        let closed = closed.take_while(|end| end.next_offset > offset).map(|end| end.bytes);
+        closed.sum::<u64>() + self.watermarks.end().position.at
+    }
+
+    /// The greatest timestamp of the last segment that has one.
+    #[must_use]
+    pub fn last_timestamp(&self) -> Timestamp {
+        let mut all = self.segments.iter().map(|segment| segment.max_timestamp);
+        all.rfind(|timestamp| *timestamp > Timestamp::NONE).unwrap_or(Timestamp::NONE)
+    }
+
     /// Describes it; `now` is the time by which records grow old.
     #[must_use]
     pub fn describe(&self, now: Timestamp) -> LogDescription {

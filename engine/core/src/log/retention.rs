@@ -2,13 +2,30 @@
 //! too many (Kafka's `UnifiedLog.deleteOldSegments`).
 
 use crate::id::{Offset, Timestamp};
-use crate::log::Log;
+use crate::log::{Log, Retention};
 
 impl Log {
     /// Where the log is to start for its retention, if anything is to go. An active segment that is
     /// to go with the others is closed: the log then has something to journal.
     pub fn expire(&mut self, now: Timestamp) -> Option<Offset> {
-        let retention = self.config.retention;
+        let start = self.expired(self.config.retention, now);
+        let closes = start == Some(self.watermarks.end().offset) && self.close_segment();
+        // Records of it may have been deleted before.
+        start.filter(|start| closes || *start > self.watermarks.log_start())
+    }
+
+    /// Begins a new segment unless the active one is empty; whether it has that to journal.
+    pub fn close_segment(&mut self) -> bool {
+        let closes = self.watermarks.end().position.at > 0;
+        if closes {
+            self.roll();
+        }
+        closes
+    }
+
+    /// Where the segments end that are too old or too many for this retention, if any are.
+    #[must_use]
+    pub fn expired(&self, retention: Retention, now: Timestamp) -> Option<Offset> {
         if !retention.deletes {
             return None;
         }
@@ -30,12 +47,7 @@ impl Log {
             excess = excess.saturating_sub(bytes);
             start = Some(next);
         }
-        let closes = start == Some(end.offset) && end.position.at > 0;
-        if closes {
-            self.roll();
-        }
-        // Records of it may have been deleted before.
-        start.filter(|start| closes || *start > self.watermarks.log_start())
+        start
     }
 }
 

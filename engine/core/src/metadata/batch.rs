@@ -22,6 +22,12 @@ pub fn encode(records: &[Record], now: Timestamp) -> Option<(BatchHeader, Bytes)
     Some((header, batch))
 }
 
+/// The batch that these bytes begin with, or why none does.
+pub fn first(bytes: &[u8]) -> Result<(BatchHeader, &[u8]), String> {
+    let header = BatchHeader::parse(bytes).map_err(|error| error.to_string())?;
+    Ok((header, bytes.get(..header.total_len()).ok_or("the file ends within a batch")?))
+}
+
 /// Replays a stored batch; the error says which record does not fit.
 pub fn load(image: &mut Image, header: &BatchHeader, batch: &[u8]) -> Result<(), String> {
     let damaged = |error: &dyn std::fmt::Display| {
@@ -34,7 +40,25 @@ pub fn load(image: &mut Image, header: &BatchHeader, batch: &[u8]) -> Result<(),
     for record in records.iter() {
         let record = record.map_err(|error| damaged(&error))?;
         let value = record.value.unwrap_or_default();
-        image.load([(record.offset, value)]).map_err(|error| error.to_string())?;
+        let loaded = match header.is_control() {
+            true => image.skip(record.offset),
+            false => image.load([(record.offset, value)]),
+        };
+        loaded.map_err(|error| error.to_string())?;
     }
     Ok(())
+}
+
+/// The same, unless the image has all of the batch from a snapshot.
+pub fn load_unless_known(
+    image: &mut Image,
+    header: &BatchHeader,
+    batch: &[u8],
+) -> Result<(), String> {
+    let is_known = header.next_offset().0 <= image.version().cast_signed();
+    // Damage may make a batch look like an earlier one.
+    match is_known && crate::record::batch::crc_matches(header, batch) {
+        true => Ok(()),
+        false => load(image, header, batch),
+    }
 }

@@ -15,9 +15,6 @@ use crate::metadata::record::{Broker, DirectoryId, Record};
 use crate::metadata::refusal::Refusal;
 use crate::metadata::{alter, create, delete, features, grow, quotas};
 
-/// The epoch of a broker that has not registered; this one never does.
-const NO_BROKER_EPOCH: i64 = -1;
-
 /// What shall become of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decision {
@@ -179,7 +176,8 @@ fn allocate(
     let first = image.next_producer_id();
     let next = first.0.checked_add(i64::from(count.get())).map(ProducerId);
     let next = next.ok_or(Refusal::ProducerIdsExhausted(first))?;
-    let record = Record::ProducerIds { broker: broker.id, broker_epoch: NO_BROKER_EPOCH, next };
+    let broker_epoch = image.broker_epoch(broker.id);
+    let record = Record::ProducerIds { broker: broker.id, broker_epoch, next };
     Ok((vec![record], Outcome::ProducerIds(ProducerIdBlock::new(first, next))))
 }
 

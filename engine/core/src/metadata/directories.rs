@@ -38,8 +38,11 @@ impl Directories {
     ) -> Vec<Record> {
         let existing = wanted.iter().filter(|(partition, _)| image.has(*partition));
         let records = existing.map(|&(TopicPartition { topic, index }, to)| {
-            let directory = to.or_else(|| self.choose());
-            Record::PartitionChange(PartitionChange { topic, index, leader: None, directory })
+            let directories = to.or_else(|| self.choose()).map(|directory| vec![directory]);
+            Record::PartitionChange(PartitionChange {
+                directories,
+                ..PartitionChange::of(topic, index)
+            })
         });
         records.collect()
     }

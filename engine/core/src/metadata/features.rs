@@ -11,6 +11,13 @@ use crate::metadata::image::{
 use crate::metadata::record::Record;
 use crate::metadata::refusal::{FeatureFault, FeatureRefusal};
 
+/// The features that can be on, with their levels.
+pub(super) const SUPPORTED: [(&str, RangeInclusive<i16>); 3] = [
+    (GROUP_VERSION, GROUP_VERSIONS),
+    (METADATA_VERSION, METADATA_VERSIONS),
+    (TRANSACTION_VERSION, TRANSACTION_VERSIONS),
+];
+
 /// Kafka's features that can only be off here.
 const ALWAYS_OFF: [&str; 4] =
     [KRAFT_VERSION, "eligible.leader.replicas.version", "share.version", "streams.version"];
@@ -46,10 +53,6 @@ fn check(update: &FeatureUpdate, now: i16) -> Result<(), FeatureFault> {
 }
 
 fn supported(name: &str) -> Option<RangeInclusive<i16>> {
-    match name {
-        METADATA_VERSION => Some(METADATA_VERSIONS),
-        GROUP_VERSION => Some(GROUP_VERSIONS),
-        TRANSACTION_VERSION => Some(TRANSACTION_VERSIONS),
-        _ => ALWAYS_OFF.contains(&name).then_some(0..=0),
-    }
+    let levels = SUPPORTED.into_iter().find(|(other, _)| *other == name).map(|(_, levels)| levels);
+    levels.or(ALWAYS_OFF.contains(&name).then_some(0..=0))
 }

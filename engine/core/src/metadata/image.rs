@@ -2,21 +2,29 @@
 //! everything, replaying a record is the only way to change it.
 
 mod error;
+mod kept;
+mod other;
 mod quotas;
+mod records;
+mod topic;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use crate::id::{LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicId, TopicPartition};
+use crate::id::{Offset, ProducerId, TopicId, TopicPartition};
 use crate::metadata::name;
 use crate::metadata::record::{
-    BrokerId, ConfigRecord, ConfigResource, DirectoryId, PartitionChange, PartitionRecord, Record,
+    AnyRecord, BrokerId, ConfigRecord, ConfigResource, DirectoryId, NO_BROKER_EPOCH,
+    PartitionChange, PartitionRecord, Record, Value,
 };
 use crate::metadata::sorted::Sorted;
 
 pub use error::{LoadError, LoadFault, ReplayError};
+use kept::Kept;
 pub use quotas::{ClientQuotas, Quotas};
+pub(super) use records::History;
+pub use topic::{Configs, PartitionEpochs, Topic};
 
 /// The feature that says which records the log may hold.
 pub const METADATA_VERSION: &str = "metadata.version";
@@ -33,67 +41,6 @@ pub const KRAFT_VERSION: &str = "kraft.version";
 /// Levels of `metadata.version` that can be read: Kafka 3.3 to 4.3.
 pub const METADATA_VERSIONS: RangeInclusive<i16> = 7..=30;
 
-/// Kafka's `AbortTransactionRecord`: takes back records that came before it.
-const ABORT_TRANSACTION: u16 = 25;
-
-/// Configs by name.
-pub type Configs = Arc<BTreeMap<String, String>>;
-
-/// A topic.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Topic {
-    /// Its id.
-    pub id: TopicId,
-    /// Its name.
-    pub name: Arc<str>,
-    /// How many partitions it has: 0, 1, 2, … below this.
-    pub partitions: u32,
-    /// Replicas of its first partition.
-    pub replication_factor: u16,
-    /// The configs it was given; the defaults of others are not here.
-    pub configs: Configs,
-    /// Those of its partitions, in order.
-    epochs: Vec<PartitionEpochs>,
-    directories: Vec<Option<DirectoryId>>,
-}
-
-/// What rises when a partition changes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct PartitionEpochs {
-    /// With each new leader.
-    pub leader: LeaderEpoch,
-    /// With each change of the partition's state.
-    pub partition: i32,
-}
-
-impl Topic {
-    /// Whether coordinators write it, not clients.
-    #[must_use]
-    pub fn is_internal(&self) -> bool {
-        name::is_internal(&self.name)
-    }
-
-    /// The epochs of a partition; those of a new one if there is no such partition.
-    #[must_use]
-    pub fn epochs(&self, index: PartitionIndex) -> PartitionEpochs {
-        let first = PartitionEpochs { leader: LeaderEpoch(0), partition: 0 };
-        self.epochs.get(index.0 as usize).copied().unwrap_or(first)
-    }
-
-    /// The directory of a partition, if there is such a partition and its records name one.
-    #[must_use]
-    pub fn directory(&self, index: PartitionIndex) -> Option<DirectoryId> {
-        self.directories.get(index.0 as usize).copied().flatten()
-    }
-
-    /// Its partitions, from the one numbered `first` on.
-    pub fn partitions_from(&self, first: u32) -> impl Iterator<Item = TopicPartition> + use<> {
-        let topic = self.id;
-        (first..self.partitions)
-            .map(move |index| TopicPartition { topic, index: PartitionIndex(index) })
-    }
-}
-
 /// The cluster's metadata at one point of the log.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Image {
@@ -101,15 +48,15 @@ pub struct Image {
     /// The version of the last change to topics or their partitions.
     topics_version: u64,
     features: Arc<BTreeMap<String, i16>>,
-    /// Features that were turned off at some time.
+    /// Features that were turned off.
     disabled: Arc<BTreeSet<String>>,
     by_id: Sorted<Arc<Topic>>,
     /// By name.
     ids: Sorted<(Arc<str>, TopicId)>,
     /// The names that can collide, those that do beside each other.
     collidable: Sorted<Arc<str>>,
-    /// Topics that were deleted.
-    removed: Sorted<TopicId>,
+    /// Topics that were deleted, with the offsets of those records.
+    removed: Sorted<(TopicId, u64)>,
     /// Groups that have configs, by name.
     groups: Sorted<(Arc<str>, Configs)>,
     /// Dynamic configs of brokers; `None` has those for all.
@@ -118,11 +65,12 @@ pub struct Image {
     partitions: u64,
     directories: Arc<BTreeMap<DirectoryId, u64>>,
     next_producer_id: ProducerId,
-    ignored: u64,
+    kept: Kept,
+    before_transaction: Option<Arc<Image>>,
 }
 
 impl Image {
-    /// Records replayed so far: the offset of the next one.
+    /// The offset of the next record of the log.
     #[must_use]
     pub fn version(&self) -> u64 {
         self.version
@@ -168,7 +116,7 @@ impl Image {
     /// Whether there was a topic of this id, which has been deleted.
     #[must_use]
     pub fn was_removed(&self, id: TopicId) -> bool {
-        self.removed.get(|other| other.cmp(&id)).is_some()
+        self.removed.get(|(other, _)| other.cmp(&id)).is_some()
     }
 
     /// All topics, by ascending name.
@@ -248,10 +196,37 @@ impl Image {
         self.next_producer_id
     }
 
-    /// Records that changed nothing here: of types, or for resources, that are not looked into.
+    /// What a broker has said of itself last.
     #[must_use]
-    pub fn ignored(&self) -> u64 {
-        self.ignored
+    pub fn registration(&self, broker: BrokerId) -> Option<&Arc<AnyRecord>> {
+        self.kept.registration(broker)
+    }
+
+    /// The offset at which a broker has registered last; -1 if it has not.
+    #[must_use]
+    pub fn broker_epoch(&self, broker: BrokerId) -> i64 {
+        match self.registration(broker).map(|record| record.get("broker_epoch")) {
+            Some(Value::Int(epoch)) => *epoch,
+            _ => NO_BROKER_EPOCH,
+        }
+    }
+
+    /// The image without a transaction that has not ended. Only Kafka's controller writes those.
+    #[must_use]
+    pub fn committed(&self) -> &Image {
+        self.before_transaction.as_deref().unwrap_or(self)
+    }
+
+    /// Goes past a control record, which is the quorum's.
+    pub(super) fn skip(&mut self, offset: Offset) -> Result<(), LoadError> {
+        self.check_next(offset).map_err(|fault| LoadError { offset, fault })?;
+        self.version += 1;
+        Ok(())
+    }
+
+    fn check_next(&self, offset: Offset) -> Result<(), LoadFault> {
+        let is_next = u64::try_from(offset.0) == Ok(self.version);
+        is_next.then_some(()).ok_or(LoadFault::Order { expected: self.version })
     }
 
     /// Replays stored records, in the order of the log; the first must be the next of this image.
@@ -271,9 +246,7 @@ impl Image {
     }
 
     fn load_one(&mut self, offset: Offset, value: &[u8]) -> Result<(), LoadFault> {
-        if u64::try_from(offset.0) != Ok(self.version) {
-            return Err(LoadFault::Order { expected: self.version });
-        }
+        self.check_next(offset)?;
         let record = Record::decode(value).map_err(LoadFault::Malformed)?;
         self.replay(&record).map_err(LoadFault::Contradiction)
     }
@@ -293,8 +266,7 @@ impl Image {
             Record::RemoveTopic(id) => self.replay_removal(*id)?,
             Record::FeatureLevel { name, level } => self.replay_feature(name, *level)?,
             Record::ProducerIds { next, .. } => self.replay_producer_ids(*next)?,
-            Record::Opaque { key: ABORT_TRANSACTION, .. } => return Err(ReplayError::Aborted),
-            Record::Opaque { .. } => self.ignored += 1,
+            Record::Other(other) => self.replay_other(other)?,
         }
         self.version += 1;
         match record {
@@ -314,15 +286,7 @@ impl Image {
         if self.topic(name).is_some() {
             return Err(ReplayError::TopicNameTaken { name: name.clone() });
         }
-        let topic = Arc::new(Topic {
-            id,
-            name: name.clone(),
-            partitions: 0,
-            replication_factor: 0,
-            configs: Configs::default(),
-            epochs: Vec::new(),
-            directories: Vec::new(),
-        });
+        let topic = Arc::new(Topic::new(id, name.clone()));
         self.by_id.insert(topic, |other| other.id.cmp(&id));
         self.ids.insert((name.clone(), id), |(other, _)| other.cmp(name));
         if name::can_collide(name) {
@@ -337,29 +301,18 @@ impl Image {
         if index > topic.partitions {
             return Err(ReplayError::PartitionGap { id, index, partitions: topic.partitions });
         }
-        let (leader, partition) = (record.leader_epoch, record.partition_epoch);
-        let epochs = PartitionEpochs { leader, partition };
-        match topic.epochs.get_mut(index as usize) {
-            Some(known) => *known = epochs,
-            None => topic.epochs.push(epochs),
-        }
-        if index == topic.partitions {
-            topic.partitions += 1;
-            topic.directories.push(None);
-            if index == 0 {
-                topic.replication_factor = record.replicas.len() as u16;
-            }
-            self.partitions += 1;
-        }
-        self.assign(id, record.index, record.directories.first().copied());
+        let (is_new, from) = (index == topic.partitions, topic.directory(record.index));
+        topic.set_state(record.clone());
+        self.partitions += u64::from(is_new);
+        self.reassign(from, record.directories.first().copied());
         Ok(())
     }
 
-    /// A partition that exists is in this directory now, if one is named.
-    fn assign(&mut self, id: TopicId, index: PartitionIndex, to: Option<DirectoryId>) {
-        let Some((to, topic)) = to.and_then(|to| Some((to, self.topic_mut(id)?))) else { return };
-        let from = topic.directories[index.0 as usize].replace(to);
-        *Arc::make_mut(&mut self.directories).entry(to).or_default() += 1;
+    /// Counts a partition for the directory that it is in now.
+    fn reassign(&mut self, from: Option<DirectoryId>, to: Option<DirectoryId>) {
+        if let Some(to) = to {
+            *Arc::make_mut(&mut self.directories).entry(to).or_default() += 1;
+        }
         from.into_iter().for_each(|from| self.unassign(from));
     }
 
@@ -374,14 +327,14 @@ impl Image {
     fn replay_change(&mut self, change: &PartitionChange) -> Result<(), ReplayError> {
         let (id, index) = (change.topic, change.index.0);
         let topic = self.topic_mut(id).ok_or(ReplayError::UnknownTopicId(id))?;
-        let partitions = topic.partitions;
-        let epochs = topic.epochs.get_mut(index as usize);
-        let epochs = epochs.ok_or(ReplayError::PartitionGap { id, index, partitions })?;
-        epochs.partition = epochs.partition.saturating_add(1);
-        if change.leader.is_some() {
-            epochs.leader = epochs.leader.next();
+        if index >= topic.partitions {
+            return Err(ReplayError::PartitionGap { id, index, partitions: topic.partitions });
         }
-        self.assign(id, change.index, change.directory);
+        let from = topic.directory(change.index);
+        topic.change(change);
+        if let Some(directories) = &change.directories {
+            self.reassign(from, directories.first().copied());
+        }
         Ok(())
     }
 
@@ -390,8 +343,9 @@ impl Image {
             ConfigResource::Topic => self.replay_topic_config(record)?,
             ConfigResource::Group => self.replay_group_config(record),
             ConfigResource::Broker => self.replay_broker_config(record),
-            ConfigResource::Other(_) => self.ignored += 1,
+            ConfigResource::Other(_) => {}
         }
+        self.kept.set_config(record);
         Ok(())
     }
 
@@ -419,19 +373,18 @@ impl Image {
         let broker = record.resource_name.parse().ok().map(BrokerId);
         if broker.is_some() || record.resource_name.is_empty() {
             set_config(Arc::make_mut(&mut self.brokers).entry(broker).or_default(), record);
-        } else {
-            self.ignored += 1;
+            Arc::make_mut(&mut self.brokers).retain(|_, configs| !configs.is_empty());
         }
     }
 
     fn replay_removal(&mut self, id: TopicId) -> Result<(), ReplayError> {
         let removed = self.by_id.remove(|topic| topic.id.cmp(&id));
         let topic = removed.ok_or(ReplayError::UnknownTopicId(id))?;
-        self.removed.insert(id, |other| other.cmp(&id));
+        self.removed.insert((id, self.version), |(other, _)| other.cmp(&id));
         self.ids.remove(|(other, _)| other.cmp(&topic.name));
         self.collidable.remove(collidable_place(&topic.name));
         self.partitions -= u64::from(topic.partitions);
-        topic.directories.iter().flatten().for_each(|directory| self.unassign(*directory));
+        topic.partitions_from(0).for_each(|one| self.reassign(topic.directory(one.index), None));
         Ok(())
     }
 
@@ -440,12 +393,15 @@ impl Image {
             return Err(ReplayError::MetadataVersion(level));
         }
         match (name, level) {
-            (KRAFT_VERSION, _) => self.ignored += 1,
+            (KRAFT_VERSION, _) => {}
             (_, 0) => {
                 Arc::make_mut(&mut self.features).remove(name);
                 Arc::make_mut(&mut self.disabled).insert(name.to_owned());
             }
-            _ => _ = Arc::make_mut(&mut self.features).insert(name.to_owned(), level),
+            _ => {
+                Arc::make_mut(&mut self.features).insert(name.to_owned(), level);
+                Arc::make_mut(&mut self.disabled).remove(name);
+            }
         }
         Ok(())
     }

@@ -7,7 +7,7 @@
 //! restart is the same replay. Shard 0 runs the [`Controller`] and publishes every change as a
 //! [`Delta`]; everyone else reads the image that it carries.
 //!
-//! A start reads the log whole: there are no snapshots, and nothing compacts it.
+//! A start reads the newest snapshot, and the log behind it (docs/metadata.md).
 //!
 //! Modules, lowest first:
 //!
@@ -15,11 +15,12 @@
 //! - `sorted`: an ordered list that is cheap to clone
 //! - [`name`]: which topic names are allowed
 //! - [`image`]: what the records so far add up to
-//! - [`batch`]: records as the batch that the log stores
+//! - [`batch`]: records as the batch that the log stores; [`snapshot`]: an image as a file
 //! - [`command`]: what may be asked, and the answers; [`refusal`]: the answers that are no
 //! - `create`, `delete`, `grow`: what becomes of a request to create topics, to delete them, or to
 //!   give them more partitions; `alter`, `quotas`, `features`: of one to change configs, quotas of
 //!   clients, or levels of features
+//! - [`registration`]: what the broker says of itself
 //! - `directories`: which directory a partition gets
 //! - [`delta`]: what a replay has changed
 //! - [`controller`]: decides and replays; [`job`]: the same apart from it, for a helper thread
@@ -40,6 +41,8 @@ pub mod name;
 mod quotas;
 pub mod record;
 pub mod refusal;
+pub mod registration;
+pub mod snapshot;
 mod sorted;
 
 #[cfg(test)]

@@ -2,10 +2,13 @@
 //! (three unsigned varints), then the body in a flexible format. Facts: Kafka's
 //! `metadata/src/main/resources/common/metadata` and `AbstractApiMessageSerde`.
 //!
-//! Read are all released versions of the records that the image is made of; written are the
-//! versions of `metadata.version` 30 (Kafka 4.3). Records of other types are kept as they came.
+//! Read are all types and versions up to `metadata.version` 30 (Kafka 4.3), written are the
+//! versions of that level. `table` has them all; those that the broker goes by have types too.
 
+mod any;
+mod change;
 mod quota;
+pub(super) mod table;
 
 use std::sync::Arc;
 
@@ -17,9 +20,13 @@ use crate::big_endian::{
 pub use crate::big_endian::{DecodeError, Fault};
 use crate::id::{LeaderEpoch, PartitionIndex, ProducerId, TopicId};
 
+pub use any::{AnyRecord, Fields, Value};
+use any::{FRAME_VERSION, read_header};
+pub use change::{PartitionChange, ReplicaChange};
 pub use quota::{ClientQuotaRecord, QuotaEntity, QuotaValue};
 
-const FRAME_VERSION: u32 = 1;
+/// The epoch of a broker that has not registered.
+pub(super) const NO_BROKER_EPOCH: i64 = -1;
 
 const TOPIC: u16 = 2;
 const PARTITION: u16 = 3;
@@ -37,11 +44,6 @@ const PARTITION_VERSION_WITH_ELIGIBLE_LEADERS: u16 = 2;
 
 /// The newest version of `PartitionChangeRecord`, and the one written.
 const PARTITION_CHANGE_VERSION: u16 = 2;
-
-const TAG_NEW_LEADER: u32 = 1;
-const TAG_NEW_DIRECTORIES: u32 = 8;
-/// What a `PartitionChangeRecord` has in the place of a leader when that stays.
-const SAME_LEADER: BrokerId = BrokerId(-2);
 
 const TAG_LEADER_RECOVERY: u32 = 0;
 const TAG_ELIGIBLE_LEADERS: u32 = 1;
@@ -108,15 +110,8 @@ pub enum Record {
         /// The first id after the block.
         next: ProducerId,
     },
-    /// A record of a type that is not looked into.
-    Opaque {
-        /// Its API key.
-        key: u16,
-        /// Its version.
-        version: u16,
-        /// What follows the header.
-        body: Bytes,
-    },
+    /// A record of any other type.
+    Other(AnyRecord),
 }
 
 /// The state of a partition.
@@ -148,19 +143,6 @@ pub struct PartitionRecord {
     pub eligible_leaders: Option<Vec<BrokerId>>,
     /// The last such replicas before there were none.
     pub last_eligible_leaders: Option<Vec<BrokerId>>,
-}
-
-/// What of a partition's state is new, as far as it is looked into.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct PartitionChange {
-    /// Its topic.
-    pub topic: TopicId,
-    /// Its number.
-    pub index: PartitionIndex,
-    /// Who leads it from now on, in the next leader epoch; `None` when nothing is said of that.
-    pub leader: Option<BrokerId>,
-    /// Where its first replica is from now on; `None` when nothing is said of that.
-    pub directory: Option<DirectoryId>,
 }
 
 /// Whether a leader was elected from the in-sync replicas.
@@ -208,7 +190,7 @@ impl ConfigResource {
         }
     }
 
-    fn number(self) -> i8 {
+    pub(super) fn number(self) -> i8 {
         match self {
             ConfigResource::Topic => 2,
             ConfigResource::Broker => 4,
@@ -242,7 +224,7 @@ impl Record {
             Record::FeatureLevel { .. } => (FEATURE_LEVEL, 0),
             Record::ClientQuota(_) => (CLIENT_QUOTA, 0),
             Record::ProducerIds { .. } => (PRODUCER_IDS, 0),
-            Record::Opaque { key, version, .. } => (*key, *version),
+            Record::Other(other) => (other.of.key, other.of.version),
         }
     }
 
@@ -266,7 +248,7 @@ impl Record {
                 out.extend_from_slice(&broker_epoch.to_be_bytes());
                 out.extend_from_slice(&next.0.to_be_bytes());
             }
-            Record::Opaque { body, .. } => return out.extend_from_slice(body),
+            Record::Other(other) => return other.put(out),
         }
         put_tagged(out, &[]);
     }
@@ -275,29 +257,19 @@ impl Record {
     ///
     /// # Errors
     ///
-    /// The bytes are malformed, or of a version of a known record type that is newer than this
-    /// program.
+    /// The bytes are malformed, or of a type or version that is not known.
     pub fn decode(value: &[u8]) -> Result<Record, DecodeError> {
         let mut reader = Reader::new(value);
-        match reader.varint()? {
-            FRAME_VERSION => {}
-            other => return reader.fault(Fault::FrameVersion(other)),
-        }
-        let key = header_number(&mut reader)?;
-        let version = header_number(&mut reader)?;
-        let record = match (key, version) {
-            (PARTITION, 0..=PARTITION_VERSION) => PartitionRecord::read(&mut reader, version)?,
-            (PARTITION_CHANGE, 0..=PARTITION_CHANGE_VERSION) => PartitionChange::read(&mut reader)?,
-            (TOPIC | CONFIG | REMOVE_TOPIC | FEATURE_LEVEL | CLIENT_QUOTA | PRODUCER_IDS, 0) => {
-                let record = Record::read_body(key, &mut reader)?;
+        let (of, version) = read_header(&mut reader)?;
+        let record = match of.key {
+            PARTITION => PartitionRecord::read(&mut reader, version)?,
+            PARTITION_CHANGE => Record::PartitionChange(PartitionChange::read(&mut reader)?),
+            TOPIC | CONFIG | REMOVE_TOPIC | FEATURE_LEVEL | CLIENT_QUOTA | PRODUCER_IDS => {
+                let record = Record::read_body(of.key, &mut reader)?;
                 reader.no_tagged()?;
                 record
             }
-            (TOPIC | PARTITION | CONFIG | PARTITION_CHANGE, _)
-            | (REMOVE_TOPIC | FEATURE_LEVEL | CLIENT_QUOTA | PRODUCER_IDS, _) => {
-                return reader.fault(Fault::RecordVersion { key, version });
-            }
-            _ => Record::Opaque { key, version, body: Bytes::copy_from_slice(reader.rest()) },
+            _ => return AnyRecord::decode(value).map(Record::Other),
         };
         reader.end()?;
         Ok(record)
@@ -327,13 +299,6 @@ impl Record {
     }
 }
 
-fn header_number(reader: &mut Reader<'_>) -> Result<u16, DecodeError> {
-    match reader.varint()? {
-        number @ 0..=0x7fff => Ok(number as u16),
-        number => reader.fault(Fault::HeaderNumber(number)),
-    }
-}
-
 impl ConfigRecord {
     fn put(&self, out: &mut BytesMut) {
         out.extend_from_slice(&self.resource.number().to_be_bytes());
@@ -347,41 +312,6 @@ fn partition_index(reader: &mut Reader<'_>) -> Result<PartitionIndex, DecodeErro
     match reader.i32()? {
         index @ 0.. => Ok(PartitionIndex(index as u32)),
         negative => reader.fault(Fault::Partition(negative)),
-    }
-}
-
-impl PartitionChange {
-    fn put(self, out: &mut BytesMut) {
-        out.extend_from_slice(&(self.index.0 as i32).to_be_bytes());
-        out.extend_from_slice(&self.topic.0);
-        let leader = self.leader.map(|leader| BytesMut::from(&leader.0.to_be_bytes()[..]));
-        let mut fields = Vec::from_iter(leader.map(|leader| (TAG_NEW_LEADER, leader)));
-        if let Some(directory) = self.directory {
-            let mut field = BytesMut::new();
-            put_directories(&mut field, &[directory]);
-            fields.push((TAG_NEW_DIRECTORIES, field));
-        }
-        put_tagged(out, &fields);
-    }
-
-    fn read(reader: &mut Reader<'_>) -> Result<Record, DecodeError> {
-        let index = partition_index(reader)?;
-        let topic = TopicId(reader.array()?);
-        let mut change = PartitionChange { topic, index, leader: None, directory: None };
-        reader.tagged(|tag, field| {
-            match tag {
-                TAG_NEW_LEADER => {
-                    change.leader = Some(broker(field)?).filter(|leader| *leader != SAME_LEADER);
-                }
-                TAG_NEW_DIRECTORIES => {
-                    let directories = field.nullable_list(directory)?;
-                    change.directory = directories.and_then(|all| all.first().copied());
-                }
-                _ => _ = field.rest(),
-            }
-            Ok(())
-        })?;
-        Ok(Record::PartitionChange(change))
     }
 }
 

@@ -5,3 +5,4 @@ mod decide;
 mod grow;
 mod record;
 mod replay;
+mod snapshot;

@@ -167,6 +167,7 @@ impl Shard {
             self.transactions.next_deadline(),
             self.partitions.next_deadline(),
             self.applying.next_deadline(),
+            self.controller.as_ref().and_then(ActiveController::next_deadline),
             self.disk_reports.next_deadline(),
         ];
         parts.into_iter().flatten().min()
@@ -244,6 +245,11 @@ impl Shard {
         self.groups.on_tick(&mut self.partitions, cx);
         self.transactions.on_tick(&mut self.partitions, cx);
         self.apply_piece(cx);
+        if let Some(controller) = &mut self.controller
+            && controller.next_deadline().is_some_and(|due| due <= cx.now.instant)
+        {
+            controller.snapshot_if_due(&mut self.partitions, cx);
+        }
         self.disk_reports.tell_operator(self.partitions.storage(), cx);
     }
 

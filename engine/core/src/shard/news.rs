@@ -15,6 +15,7 @@ impl Shard {
             PartitionNews::Decided(Waiter::Controller, result) => {
                 if let Some(controller) = &mut self.controller {
                     controller.on_batch(result, cx);
+                    controller.snapshot_if_due(&mut self.partitions, cx);
                 }
             }
             PartitionNews::Decided(Waiter::Coordinator { slot, number }, result) => {
@@ -42,6 +43,9 @@ impl Shard {
 
     pub(super) fn on_done(&mut self, id: EffectId, outcome: Outcome, cx: &mut Context<'_>) {
         if let Some(outcome) = self.partitions.on_done(id, outcome, cx) {
+            if let Some(snapshots) = self.controller.as_mut().and_then(|one| one.snapshots(id)) {
+                return snapshots.on_written(&outcome, &mut self.partitions, cx);
+            }
             match self.groups.label(id) {
                 Some(_) => self.groups.on_done(id, outcome, &mut self.partitions, cx),
                 None => self.transactions.on_done(id, outcome, &mut self.partitions, cx),
@@ -61,6 +65,12 @@ impl Shard {
             Finished::Decided(decided) => {
                 if let Some(controller) = &mut self.controller {
                     controller.on_decided(id, decided, &mut self.partitions, cx);
+                }
+            }
+            Finished::Snapshot(encoded) => {
+                if let Some(snapshots) = self.controller.as_mut().and_then(|one| one.snapshots(id))
+                {
+                    snapshots.on_encoded(encoded, &self.partitions, cx);
                 }
             }
             Finished::Cleaned(worked) => self.partitions.on_worked(id, *worked, cx),

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::file::SegmentId;
+use crate::file::{SegmentId, SnapshotId};
 use crate::id::{Instant, Offset, TopicPartition};
 use crate::io::context::Context;
 use crate::io::effect::FileAction;
@@ -98,6 +98,12 @@ impl Storage {
         let Some(stored) = self.logs.get_mut(&slot) else { return };
         stored.log.delete_before(offset);
         self.flusher.starts.insert(slot);
+    }
+
+    /// Removes a snapshot of the metadata; the next start finds one that stays.
+    pub(crate) fn remove_snapshot(&mut self, snapshot: SnapshotId, cx: &mut Context<'_>) {
+        let id = self.begin(Operation::Nothing, cx);
+        cx.file(id, FileAction::RemoveSnapshot(snapshot));
     }
 
     /// Whether the manifest can be told that a log starts elsewhere, or was cut.

@@ -125,6 +125,11 @@ impl Storage {
         !self.disk.is_open()
     }
 
+    /// Whether a file of this size leaves all that is kept back.
+    pub(crate) fn has_disk_for(&self, bytes: u64) -> bool {
+        self.disk.is_open() && self.disk.free.saturating_sub(self.disk.kept_back) >= bytes
+    }
+
     /// Whether a batch of `bytes` would wait until somebody else makes room on the disk: the
     /// journal is filled to its end, and nothing of it can be released.
     pub(super) fn is_stuck_for(&mut self, bytes: u64) -> bool {

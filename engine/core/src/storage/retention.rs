@@ -41,13 +41,25 @@ impl Expiry {
 }
 
 impl Storage {
+    /// Whether it is neither offline nor about to stop.
+    pub(crate) fn is_working(&self) -> bool {
+        !self.is_offline() && !self.flusher.is_stopping()
+    }
+
+    /// Has a log begin a new segment, so that all it has now can be deleted later.
+    pub(crate) fn close_segment(&mut self, slot: LogSlot, now: Now) {
+        if self.logs.get_mut(&slot).is_some_and(|stored| stored.log.close_segment()) {
+            self.has_more(slot, now);
+        }
+    }
+
     /// Deletes what logs keep no longer, if it is time to look for that.
     pub(super) fn expire(&mut self, cx: &mut Context<'_>) {
         if self.expiry.due > cx.now.instant {
             return;
         }
         self.expiry.due = cx.now.instant.plus_ms(self.expiry.interval_ms);
-        if self.is_offline() || self.flusher.is_stopping() {
+        if !self.is_working() {
             return;
         }
         let time = self.expiry.time.at(cx.now);

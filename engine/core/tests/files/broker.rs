@@ -18,12 +18,13 @@ use corelog_core::io::request::{
     Append, AppendError, Delete, DeletedRange, Deletion, Fetch, FetchPart, Fetched, GroupCall,
     Lookup, Reply, Request, Target,
 };
-use corelog_core::io::setup::ShardLimits;
+use corelog_core::io::setup::{MetadataLimits, ShardLimits};
 use corelog_core::journal::commit::Incarnation;
 use corelog_core::log::{LogConfig, Offsets, Piece, ReadError};
 use corelog_core::metadata::command::{Clamp, CreateTopics, Defaults, Limits, Mode, NewTopic};
 use corelog_core::metadata::record::Broker as Identity;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
+use corelog_core::metadata::registration::Registration;
 use corelog_core::metadata::{Command, Image};
 use corelog_core::record::{BatchBuilder, BatchHeader, Codec, NewRecord, batch};
 use corelog_core::shard::Shard;
@@ -32,6 +33,7 @@ use super::directory::{Directory, Name};
 
 pub(crate) const TOPIC: TopicId = TopicId([7; 16]);
 pub(crate) const JOURNAL_BYTES: u64 = 64 << 10;
+pub(crate) const SNAPSHOT_MS: u64 = 3_600_000;
 
 /// Steps after which a boot is taken to go on for ever.
 const MOST_STEPS: u32 = 10_000;
@@ -65,6 +67,10 @@ fn limits() -> ShardLimits {
         journal_file_bytes: JOURNAL_BYTES,
         journal_files: 3,
         disk_reserve: 0,
+        metadata: MetadataLimits {
+            snapshot_ms: Some(SNAPSHOT_MS),
+            ..ShardLimits::small().metadata
+        },
         ..ShardLimits::small()
     }
 }
@@ -87,6 +93,7 @@ fn plan(directory: &Directory, shards: u16) -> BootPlan {
         broker: Identity { id: BrokerId(1), directory: DirectoryId([3; 16]) },
         directories: [DirectoryId([3; 16])].into(),
         role: Role::Metadata,
+        registration: Registration::default(),
         lost: Vec::new(),
         least_epoch: directory.least_epoch,
         now: Timestamp(1),
@@ -469,6 +476,12 @@ impl Broker {
             }
             FileAction::Rescue(file, bytes) => {
                 self.change(|d| drop(d.files.insert(Name::Rescue(file), bytes.to_vec())))
+            }
+            FileAction::WriteSnapshot(id, bytes) => {
+                self.change(|d| d.write(Name::Snapshot(id), 0, &bytes))
+            }
+            FileAction::RemoveSnapshot(id) => {
+                self.change(|d| drop(d.files.remove(&Name::Snapshot(id))))
             }
             FileAction::RemoveSegment(segment) => self.change(|d| d.remove(segment)),
             other @ FileAction::RemovePartition(_) => {

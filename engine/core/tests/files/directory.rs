@@ -5,7 +5,7 @@ use std::fmt;
 
 use bytes::Bytes;
 use corelog_core::boot::effect::{BootAnswer, BootEffect};
-use corelog_core::file::{EntryFile, JournalFile, ManifestName, RescueFile, SegmentId};
+use corelog_core::file::{EntryFile, JournalFile, ManifestName, RescueFile, SegmentId, SnapshotId};
 use corelog_core::id::{LeaderEpoch, TopicPartition};
 
 /// A file of the core's.
@@ -16,6 +16,7 @@ pub(crate) enum Name {
     Rescue(RescueFile),
     Segment(SegmentId),
     Index(SegmentId),
+    Snapshot(SnapshotId),
 }
 
 impl fmt::Display for Name {
@@ -25,6 +26,7 @@ impl fmt::Display for Name {
             Name::Manifest(name) => name.fmt(f),
             Name::Rescue(file) => file.fmt(f),
             Name::Segment(segment) => segment.fmt(f),
+            Name::Snapshot(id) => id.fmt(f),
             Name::Index(segment) => write!(f, "index of {segment}"),
         }
     }
@@ -118,6 +120,8 @@ impl Directory {
             BootEffect::ListSegments(partition) => {
                 BootAnswer::Segments(self.segments(Some(*partition)).collect())
             }
+            BootEffect::ListSnapshots => self.list_snapshots(),
+            BootEffect::ReadSnapshot(id) => read(Name::Snapshot(*id), 0, u64::MAX >> 1),
             BootEffect::ReadManifest(name) => read(Name::Manifest(*name), 0, u64::MAX >> 1),
             BootEffect::ReadEntries(EntryFile::Journal(file), at, len) => {
                 read(Name::Journal(*file), *at, *len)
@@ -162,6 +166,14 @@ impl Directory {
         }
     }
 
+    fn list_snapshots(&self) -> BootAnswer {
+        let snapshots = self.files.keys().copied().filter_map(|name| match name {
+            Name::Snapshot(id) => Some(id),
+            _ => None,
+        });
+        BootAnswer::Snapshots(snapshots.collect())
+    }
+
     fn list_files(&self) -> BootAnswer {
         let (mut journals, mut manifests, mut rescues) = (Vec::new(), Vec::new(), Vec::new());
         for (name, bytes) in &self.files {
@@ -170,7 +182,7 @@ impl Directory {
                 Name::Journal(file) => journals.push((*file, len)),
                 Name::Manifest(name) => manifests.push(*name),
                 Name::Rescue(file) => rescues.push((*file, len)),
-                Name::Segment(_) | Name::Index(_) => {}
+                Name::Segment(_) | Name::Index(_) | Name::Snapshot(_) => {}
             }
         }
         BootAnswer::Files { journals, manifests, rescues }

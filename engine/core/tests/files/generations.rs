@@ -47,7 +47,7 @@ fn regenerated(mut directory: Directory, of: TopicPartition) -> Directory {
             }
             (name, encode(&records).to_vec())
         }
-        Name::Journal(_) | Name::Rescue(_) => (name, bytes),
+        Name::Journal(_) | Name::Rescue(_) | Name::Snapshot(_) => (name, bytes),
     });
     directory.files = files.collect();
     directory

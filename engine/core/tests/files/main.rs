@@ -17,6 +17,7 @@ mod lengths;
 mod lookups;
 mod newer;
 mod retention;
+mod snapshots;
 
 use std::collections::BTreeMap;
 
@@ -158,7 +159,7 @@ fn allowed(name: Name, loss: Loss) -> &'static [Noticed] {
         // A copy of the same length differs in its last block alone.
         (Name::Segment(_), Loss::Older) => &[Offline, WhenRead, Whole],
         (Name::Segment(_), _) => &[Offline, Whole],
-        (Name::Index(_), _) => &[Whole],
+        (Name::Index(_) | Name::Snapshot(_), _) => &[Whole],
         (Name::Rescue(_), _) => &[Offline],
     }
 }

@@ -50,7 +50,8 @@ impl<S: Service> EffectHandler<S> {
         effects.indexes.drain(..).for_each(|read| self.helpers.bulk.read_index(read));
         for job in effects.jobs.drain(..) {
             let HelperHandles { work, clean, .. } = &self.helpers;
-            let thread = if matches!(job.job, Job::Clean(_)) { clean } else { work };
+            let can_wait = matches!(job.job, Job::Clean(_) | Job::Snapshot(_));
+            let thread = if can_wait { clean } else { work };
             thread.run(job);
         }
         ring.flush()?;
@@ -98,6 +99,8 @@ fn removed_by(action: &FileAction) -> Option<Removed> {
         | FileAction::Allocate(..)
         | FileAction::Truncate(..)
         | FileAction::WriteIndex(..)
+        | FileAction::WriteSnapshot(..)
+        | FileAction::RemoveSnapshot(_)
         | FileAction::Rescue(..) => None,
     }
 }

@@ -8,6 +8,7 @@
 //! manifest/<start>-s<shard>.manifest    how far each partition is in its segments
 //! topics/<topic id>/<partition>/        <base offset>.log, and .index from its first megabyte on;
 //!                                       <base offset>.<generation>.log once it was cut or cleaned
+//!                                       <end offset>-<epoch>.checkpoint, snapshots of the metadata
 //! orphans/<topic id>/                   what belongs to no known topic
 //! orphans/<topic id>-<partition>/       a partition that is another directory's
 //! orphans/<topic id>-<partition>-<segment>.log    a segment of which no manifest tells
@@ -19,7 +20,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use corelog_core::file::{
-    EntryFile, JournalFile, ManifestName, RescueFile, SegmentGeneration, SegmentId,
+    EntryFile, JournalFile, ManifestName, RescueFile, SegmentGeneration, SegmentId, SnapshotId,
 };
 use corelog_core::id::{DirectoryIndex, Offset, PartitionIndex, ShardId, TopicId, TopicPartition};
 
@@ -108,6 +109,10 @@ impl Layout {
         self.segment(segment).with_extension("index")
     }
 
+    pub(crate) fn snapshot(&self, snapshot: SnapshotId) -> PathBuf {
+        self.root.join(snapshot.to_string())
+    }
+
     pub(crate) fn rescued(&self, file: RescueFile) -> PathBuf {
         self.root.join(file.to_string())
     }
@@ -145,9 +150,10 @@ pub(crate) fn temporary(path: &Path) -> PathBuf {
     path.with_added_extension("tmp")
 }
 
-/// Whether a file of this name is a manifest that was not whole yet.
+/// Whether a file of this name is a manifest or a snapshot that was not whole yet.
 pub(crate) fn is_draft(name: &str) -> bool {
-    name.strip_suffix(".tmp").and_then(parse_manifest).is_some()
+    let Some(name) = name.strip_suffix(".tmp") else { return false };
+    parse_manifest(name).is_some() || SnapshotId::parse(name).is_some()
 }
 
 /// Which journal file has this name.

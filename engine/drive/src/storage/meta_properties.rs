@@ -8,10 +8,11 @@ use corelog_core::id::TopicId;
 
 /// The newest layout and formats that this program reads and writes.
 ///
+/// Up to format 4 the metadata log had all records since the first.
 /// Up to format 3 a broker had one directory.
 /// Up to format 2 every partition had the number of the start for its leader epoch. Format 1,
 /// besides, does not tell which start was settled; manifests of that time name no other files.
-pub(crate) const FORMAT: u32 = 4;
+pub(crate) const FORMAT: u32 = 5;
 
 /// The contents of `meta.properties`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -114,7 +115,7 @@ mod tests {
         assert_eq!(MetaProperties::decode(&META.encode()), Ok(META));
         let commented = format!("# a remark\n{}", META.encode());
         assert_eq!(MetaProperties::decode(&commented), Ok(META));
-        let third = META.encode().replace("format=4", "format=3").replace("metadata.", "#");
+        let third = META.encode().replace("format=5", "format=3").replace("metadata.", "#");
         assert_eq!(MetaProperties::decode(&third), Ok(META));
         let second = third.replace("format=3", "format=2").replace("told.epoch=0\n", "");
         let first = second.replace("format=2", "format=1").replace("settled=40\n", "");
@@ -127,7 +128,7 @@ mod tests {
     #[test]
     fn other_files_are_told_apart() {
         let kafka = "version=1\ncluster.id=AAAAAAAAAAAAAAAAAAAAAQ\nnode.id=1\n";
-        let newer = META.encode().replace("corelog.format=4", "corelog.format=5");
+        let newer = META.encode().replace("corelog.format=5", "corelog.format=6");
         let without = |key: &str| -> String {
             META.encode()
                 .lines()
@@ -137,7 +138,7 @@ mod tests {
         };
         let rows = [
             (kafka.to_owned(), BadMeta::Foreign("no corelog.format: not Corelog's")),
-            (newer, BadMeta::Newer(5)),
+            (newer, BadMeta::Newer(6)),
             (without("cluster.id"), BadMeta::Foreign("no readable cluster.id")),
             (without("node.id"), BadMeta::Foreign("no readable node.id")),
             (without("directory.id"), BadMeta::Foreign("no readable directory.id")),

@@ -12,7 +12,7 @@ use std::thread;
 use bytes::Bytes;
 use corelog_core::boot::effect::{BootAnswer, BootEffect, BootStep};
 use corelog_core::boot::{Boot, BootPlan, Recovered};
-use corelog_core::file::{EntryFile, ManifestName, SegmentId};
+use corelog_core::file::{EntryFile, ManifestName, SegmentId, SnapshotId};
 use corelog_core::id::{TopicId, TopicPartition};
 use corelog_core::io::event::Failure;
 use corelog_os::aligned::AlignedBuf;
@@ -39,7 +39,8 @@ pub(crate) fn recover(
 ) -> Result<Recovered, RunError> {
     let DataDirectory { layout, sweeper, .. } = &*directory;
     outwait_dead_writers(layout)?;
-    remove_drafts(layout)?;
+    remove_drafts(&layout.manifests())?;
+    remove_drafts(&layout.partition(TopicPartition::METADATA))?;
     let root = file::open_directory(layout.root()).context("opening", layout.root())?;
     file::sync_filesystem(&root).context("syncing", layout.root())?;
     // What the directory's shards will have for their logs.
@@ -84,10 +85,9 @@ fn outwait_dead_writers(layout: &Layout) -> Result<(), RunError> {
     Ok(())
 }
 
-/// Removes what an earlier process was about to put into a manifest's place.
-fn remove_drafts(layout: &Layout) -> Result<(), RunError> {
-    let directory = layout.manifests();
-    for name in text_names(&directory).context("reading", &directory)? {
+/// Removes what an earlier process was about to put into a manifest's or a snapshot's place.
+fn remove_drafts(directory: &Path) -> Result<(), RunError> {
+    for name in names_if_any(directory).context("reading", directory)? {
         if layout::is_draft(&name) {
             let path = directory.join(name);
             fs::remove_file(&path).context("removing", path)?;
@@ -142,6 +142,10 @@ impl RecoveryFiles<'_> {
             }
             BootEffect::ListSegments(partition) => {
                 self.list_segments(*partition).map(BootAnswer::Segments)
+            }
+            BootEffect::ListSnapshots => self.list_snapshots().map(BootAnswer::Snapshots),
+            BootEffect::ReadSnapshot(id) => {
+                fs::read(self.layout.snapshot(*id)).map(|bytes| BootAnswer::Bytes(bytes.into()))
             }
             BootEffect::ReadManifest(name) => self.read_manifest(*name).map(BootAnswer::Bytes),
             BootEffect::ReadEntries(file, at, len) => {
@@ -201,6 +205,8 @@ impl RecoveryFiles<'_> {
             BootEffect::ListFiles
             | BootEffect::ListPartitions(_)
             | BootEffect::ListTopics
+            | BootEffect::ListSnapshots
+            | BootEffect::ReadSnapshot(_)
             | BootEffect::ListSegments(_)
             | BootEffect::ReadManifest(_)
             | BootEffect::ReadEntries(..)
@@ -237,10 +243,7 @@ impl RecoveryFiles<'_> {
     }
 
     fn list_segments(&self, partition: TopicPartition) -> io::Result<Vec<(SegmentId, u64)>> {
-        let names = match text_names(&self.layout.partition(partition)) {
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
-            names => names?,
-        };
+        let names = names_if_any(&self.layout.partition(partition))?;
         let mut segments = Vec::new();
         for segment in names.iter().filter_map(|name| layout::parse_segment(partition, name)) {
             segments.push((segment, fs::metadata(self.layout.segment(segment))?.len()));
@@ -248,6 +251,11 @@ impl RecoveryFiles<'_> {
         // Of generations the names are in another order.
         segments.sort_unstable();
         Ok(segments)
+    }
+
+    fn list_snapshots(&self) -> io::Result<Vec<SnapshotId>> {
+        let names = names_if_any(&self.layout.partition(TopicPartition::METADATA))?;
+        Ok(names.iter().filter_map(|name| SnapshotId::parse(name)).collect())
     }
 
     fn read_manifest(&self, name: ManifestName) -> io::Result<Bytes> {
@@ -318,4 +326,12 @@ fn remove_durably(path: &Path) -> io::Result<()> {
 /// The names in a directory that we could have given: the others are nobody's.
 fn text_names(directory: &Path) -> io::Result<Vec<String>> {
     Ok(file::names(directory)?.into_iter().filter_map(|name| name.into_string().ok()).collect())
+}
+
+/// The same of a directory that need not be there.
+fn names_if_any(directory: &Path) -> io::Result<Vec<String>> {
+    match text_names(directory) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
+        names => names,
+    }
 }

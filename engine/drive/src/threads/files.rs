@@ -186,6 +186,12 @@ impl FilesWorker {
             FileAction::WriteIndex(segment, pages) => self.write_index(segment, &pages),
             FileAction::RemoveSegment(segment) => self.remove_segment(segment),
             FileAction::RemovePartition(partition) => self.remove_partition(partition),
+            FileAction::WriteSnapshot(snapshot, bytes) => {
+                replace_file(&self.setup.layout.snapshot(snapshot), &bytes)
+            }
+            FileAction::RemoveSnapshot(snapshot) => {
+                self.setup.sweeper.discard(&self.setup.layout.snapshot(snapshot))
+            }
             FileAction::Rescue(file, bytes) => {
                 replace_file(&self.setup.layout.rescued(file), &bytes)
             }

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use corelog_core::io::setup::ShardLimits;
 use corelog_core::log::LogConfig;
+use corelog_core::metadata::registration::Registration;
 use corelog_drive::{Ready, RunError, Settings, Stop, run};
 
 use service::Tiny;
@@ -29,6 +30,7 @@ pub(crate) fn settings(dir: &Path, shards: usize) -> Settings {
         listen: vec![SocketAddr::from(([127, 0, 0, 1], 0))],
         cluster_id: None,
         node_id: 1,
+        registration: Registration::default(),
         limits: ShardLimits {
             journal_file_bytes: 8 << 20,
             dirty_bytes: 16 << 20,

@@ -90,6 +90,8 @@ pub(super) enum Failure {
          look again, else copy them before one starts"
     )]
     Damaged { first: String, count: usize },
+    #[error("the metadata in {} cannot be read: {why}", .path.display())]
+    NoMetadata { path: PathBuf, why: String },
     #[error("{} cannot be read: {error}", .path.display())]
     Read { path: PathBuf, error: io::Error },
     #[error("{} cannot be written: {error}", .path.display())]

@@ -1,5 +1,5 @@
-//! The command line. `start` is the broker; `log` reads its files; most other commands are a small
-//! Kafka client, for any cluster that speaks the protocol.
+//! The command line. `start` is the broker; `log` and `metadata` read its files; most other
+//! commands are a small Kafka client, for any cluster that speaks the protocol.
 //!
 //! Exit code 0: done. 1: not done, standard error says why. 2: wrong flags or settings. What a
 //! command found is printed to standard output: one value of one type, as text or as JSON.
@@ -25,6 +25,7 @@ mod generate;
 mod group;
 mod log;
 mod manual;
+mod metadata;
 mod produce;
 mod status;
 mod top;
@@ -77,6 +78,9 @@ enum Command {
     /// Look into the files of a data directory.
     #[command(subcommand)]
     Log(log::LogCommand),
+    /// Look into the cluster metadata on a disk, Corelog's or Apache Kafka's.
+    #[command(subcommand)]
+    Metadata(metadata::MetadataCommand),
     /// Print the script with which a shell completes commands and flags.
     Completion {
         /// The shell
@@ -119,6 +123,7 @@ pub(crate) fn run() -> ExitCode {
         Command::Produce(arguments) => produce::run(&arguments),
         Command::Consume(arguments) => consume::run(&arguments),
         Command::Log(command) => log::run(&command),
+        Command::Metadata(command) => metadata::run(&command),
         Command::Completion { shell } => manual::completion(Cli::command(), shell),
         Command::Man { directory } => manual::pages(Cli::command(), &directory),
     };

@@ -6,6 +6,8 @@ use std::path::PathBuf;
 use corelog_core::group::GroupSettings;
 use corelog_core::group::assignor::Assignor;
 use corelog_core::group::settings::{ConsumerSettings, ConsumerTimes, Migration, TimeBounds};
+use corelog_core::io::setup::MetadataLimits;
+use corelog_core::log::Retention;
 use corelog_core::transaction::TransactionSettings;
 
 use super::conflict;
@@ -70,6 +72,8 @@ pub(crate) struct Config {
     pub max_series: usize,
     /// The level of Kafka's `metadata.version` feature.
     pub metadata_version: i16,
+    /// How the metadata log is kept.
+    pub metadata_log: MetadataLimits,
     /// Record every core's events to files that begin with this path.
     pub record_path: Option<PathBuf>,
     settings: Settings,
@@ -243,6 +247,7 @@ impl Config {
             max_series: s.count32("metrics.series.max") as usize,
             logs_json: s.text("log.format") == "json",
             metadata_version: i16::try_from(s.number("feature.metadata.version")).unwrap_or(0),
+            metadata_log: metadata_log(s),
             record_path: s.optional_text("record.path").map(PathBuf::from),
             settings,
         }
@@ -387,5 +392,20 @@ fn log_level(text: &str) -> LogLevel {
         "debug" => LogLevel::Debug,
         "trace" => LogLevel::Trace,
         _ => LogLevel::Info,
+    }
+}
+
+fn metadata_log(s: &Settings) -> MetadataLimits {
+    let limit = |name| u64::try_from(s.number(name)).ok();
+    MetadataLimits {
+        snapshot_bytes: s.count("metadata.log.max.record.bytes.between.snapshots"),
+        snapshot_ms: limit("metadata.log.max.snapshot.interval.ms").filter(|ms| *ms > 0),
+        segment_bytes: s.count("metadata.log.segment.bytes"),
+        segment_ms: s.count("metadata.log.segment.ms"),
+        retention: Retention {
+            deletes: true,
+            ms: limit("metadata.max.retention.ms"),
+            bytes: limit("metadata.max.retention.bytes"),
+        },
     }
 }

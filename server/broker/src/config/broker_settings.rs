@@ -1,6 +1,7 @@
 //! The rows for the broker, in the groups of the documentation: Kafka's names that Corelog honours
 //! or that tools read, and Corelog's own.
 
+use super::metadata_settings::METADATA;
 use super::setting::{
     Effect, Form, GIB, INT_MAX, KIB, Kind, LONG_MAX, MIB, Scope, Setting, SettingGroup, Unit,
     UpdateMode, int, long, row,
@@ -21,6 +22,7 @@ pub(super) const BROKER: &[SettingGroup] = &[
     SettingGroup { title: "Defaults of topic settings", rows: TOPIC_DEFAULTS },
     SettingGroup { title: "Producers and consumers", rows: CLIENTS },
     SettingGroup { title: "Consumer groups", rows: GROUPS },
+    SettingGroup { title: "The metadata log", rows: METADATA },
     SettingGroup { title: "Running it", rows: OPERATION },
 ];
 

@@ -53,11 +53,8 @@ pub(super) const IGNORED: &[Ignored] = &[
                 early.start.listeners",
     },
     Ignored {
-        why: "the metadata log keeps itself small",
-        names: "metadata.log.dir metadata.log.max.record.bytes.between.snapshots \
-                metadata.log.max.snapshot.interval.ms metadata.log.segment.bytes \
-                metadata.log.segment.min.bytes metadata.log.segment.ms \
-                metadata.max.retention.bytes metadata.max.retention.ms \
+        why: "the metadata log is in the first data directory, and is written only for a change",
+        names: "metadata.log.dir metadata.log.segment.min.bytes \
                 metadata.max.idle.interval.ms internal.metadata.log.segment.bytes \
                 internal.metadata.max.batch.size.in.bytes internal.metadata.delete.delay.millis",
     },

@@ -16,6 +16,7 @@ pub(crate) mod setting;
 mod broker_settings;
 pub(crate) use broker_settings::DEFAULT_HTTP_LISTENER;
 mod group_settings;
+mod metadata_settings;
 pub(crate) mod table;
 mod topic_settings;
 

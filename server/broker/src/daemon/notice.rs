@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use corelog_core::file::SegmentId;
 use corelog_core::id::{DirectoryIndex, ShardId, TopicId, TopicPartition};
 use corelog_core::io::disk::{DiskFull, Evidence, Shortage};
-use corelog_core::io::effect::{LateTransaction, Notice};
+use corelog_core::io::effect::{LateTransaction, Notice, SnapshotFault};
 use corelog_core::io::event::{Failure, FileName};
 use corelog_core::log::Lack;
 use corelog_core::metadata::Image;
@@ -46,6 +46,17 @@ pub(crate) fn log(shard: &ShardHandle, notice: &Notice) {
     }
 }
 
+fn no_snapshot(fault: &SnapshotFault) -> Refusal {
+    let (why, remedy) = match fault {
+        SnapshotFault::Unwritten(failure) => (reason(*failure), "see `df` and `dmesg`"),
+        SnapshotFault::Wrong(why) => (why.clone(), "report this as a bug"),
+    };
+    Refusal::new(
+        format!("no snapshot of the metadata was written: {why}"),
+        format!("{remedy}; nothing is lost, but their log grows until one is"),
+    )
+}
+
 fn words(names: &Names<'_>, notice: &Notice) -> (Severity, Refusal) {
     match notice {
         Notice::ShardOffline(file, failure) => {
@@ -79,6 +90,7 @@ fn words(names: &Names<'_>, notice: &Notice) -> (Severity, Refusal) {
         Notice::CoordinatorUnreadable(partition, why) => {
             (Severity::Error, names.coordinator_unreadable(*partition, why))
         }
+        Notice::NoSnapshot(fault) => (Severity::Warn, no_snapshot(fault)),
         Notice::LateTransaction(late) => (Severity::Warn, names.late_transaction(late)),
         Notice::Rebalanced(group, rebalance) => {
             let found = format!("group {group} has rebalanced: {rebalance}");

@@ -16,6 +16,7 @@ use corelog_core::log::{Acknowledge, Compaction, LogConfig, ProducerMemory, Rete
 use corelog_core::metadata::image::{
     GROUP_VERSION, GROUP_VERSIONS, TRANSACTION_VERSION, TRANSACTION_VERSIONS,
 };
+use corelog_core::metadata::registration::{Endpoint, Registration};
 use corelog_drive::Settings;
 use rustix::thread::{CpuSet, sched_getaffinity};
 
@@ -71,6 +72,7 @@ fn assemble(config: &Config, allowed: &[usize], any: IpAddr) -> Result<Settings,
         listen,
         cluster_id: config.cluster_id.as_deref().and_then(cluster_id),
         node_id: config.node_id,
+        registration: registration(config),
         limits,
         request_bytes: config.memory.requests - config.memory.work(),
         work_bytes: config.memory.work(),
@@ -85,6 +87,14 @@ fn assemble(config: &Config, allowed: &[usize], any: IpAddr) -> Result<Settings,
         ],
         record: None,
     })
+}
+
+fn registration(config: &Config) -> Registration {
+    let endpoints = config.listeners.iter().cloned().map(|listener| {
+        let Address { host, port } = listener.advertised;
+        Endpoint { name: listener.name, host, port }
+    });
+    Registration { endpoints: endpoints.collect(), rack: config.rack.clone() }
 }
 
 /// Only an id in the form of topic ids can be kept; Kafka takes any text.
@@ -154,6 +164,7 @@ fn limits(config: &Config, shards: usize) -> ShardLimits {
         tail_bytes: config.memory.tail,
         index_bytes: config.memory.indexes,
         manifest: ManifestLimits::default(),
+        metadata: config.metadata_log,
         retention_check_ms: config.topics.retention_check_ms,
         cleaner: cleaner(config.topics.cleaner, shards),
         move_bytes_per_second: part_of_rate(config.move_bytes_per_second, shards),

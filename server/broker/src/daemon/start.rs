@@ -120,6 +120,10 @@ fn log_recovery(ready: &Ready) {
             "the journal has entries of topics that do not exist any more"
         );
     }
+    for (snapshot, why) in &report.damaged_snapshots {
+        let remedy = "nothing is lost, and a new one takes its place; see `dmesg` for the disk";
+        tracing::warn!("{}", Refusal::new(format!("{snapshot} is damaged: {why}"), remedy));
+    }
     for (partition, why) in &report.offline {
         let refusal = Refusal::new(
             format!("partition {}-{} is offline: {why}", partition.topic, partition.index.0),

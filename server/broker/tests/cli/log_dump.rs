@@ -34,7 +34,7 @@ fn every_file_is_dumped_and_damage_is_found() {
         found.unwrap_or_else(|| panic!("no {kind} with {field} = {value}"))
     };
     let id = &find("topic", "name", "t".into())["topic_id"];
-    assert_eq!(find("config", "name", "retention.ms".into())["resource"], "topic");
+    assert_eq!(find("config", "name", "retention.ms".into())["resource_name"], "t");
     assert_eq!(find("record", "key", "k".into())["value"], "first");
     assert_eq!(find("entry", "topic_id", id.clone())["next_offset"], 1);
     find("synced", "topic_id", id.clone());

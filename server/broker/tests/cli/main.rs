@@ -13,6 +13,7 @@ mod groups;
 mod log_dump;
 mod manual;
 mod member;
+mod metadata;
 mod monitoring;
 mod quotas;
 mod requests;

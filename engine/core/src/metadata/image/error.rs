@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::id::{Offset, ProducerId, TopicId};
 use crate::metadata::image::METADATA_VERSIONS;
-use crate::metadata::record::DecodeError;
+use crate::metadata::record::{DecodeError, Fault};
 
 /// A record that contradicts those before it: the log is damaged, or of a newer program.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,8 +44,10 @@ pub enum ReplayError {
     },
     /// A level of `metadata.version` outside [`METADATA_VERSIONS`].
     MetadataVersion(i16),
-    /// Earlier records are taken back. Only Kafka's own controller does that, when it fails over.
-    Aborted,
+    /// A transaction within another, or the end of none.
+    Transaction,
+    /// A change of a broker that is not registered, or with another epoch.
+    NotRegistered,
 }
 
 impl fmt::Display for ReplayError {
@@ -70,7 +72,8 @@ impl fmt::Display for ReplayError {
                 METADATA_VERSIONS.start(),
                 METADATA_VERSIONS.end()
             ),
-            ReplayError::Aborted => write!(f, "an aborted metadata transaction is not supported"),
+            ReplayError::Transaction => write!(f, "a transaction in another, or the end of none"),
+            ReplayError::NotRegistered => write!(f, "no such broker is registered with that epoch"),
         }
     }
 }
@@ -105,6 +108,15 @@ impl fmt::Display for LoadError {
         write!(f, "metadata log, offset {}: ", self.offset)?;
         match &self.fault {
             LoadFault::Order { expected } => write!(f, "expected offset {expected}"),
+            LoadFault::Malformed(DecodeError {
+                fault: Fault::RecordVersion { key, version },
+                ..
+            }) => write!(
+                f,
+                "version {version} of record type {key} is not of metadata.version {}, the newest \
+                 that this program reads; use the one that wrote it",
+                METADATA_VERSIONS.end()
+            ),
             LoadFault::Malformed(error) => error.fmt(f),
             LoadFault::Contradiction(error) => error.fmt(f),
         }

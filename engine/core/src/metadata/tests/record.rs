@@ -1,6 +1,6 @@
 //! Records against bytes that Apache Kafka 4.3.1 wrote (`MetadataRecordSerde`).
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{BufMut, BytesMut};
 use proptest::prelude::*;
 
 use crate::big_endian::MAX_STRING;
@@ -57,7 +57,7 @@ fn partition() -> PartitionRecord {
 }
 
 fn change(leader: Option<BrokerId>) -> PartitionChange {
-    PartitionChange { topic: ID, index: PartitionIndex(3), leader, directory: None }
+    PartitionChange { leader, ..PartitionChange::of(ID, PartitionIndex(3)) }
 }
 
 fn reassigned() -> PartitionRecord {
@@ -88,8 +88,8 @@ fn quota(value: Option<f64>) -> Record {
     Record::ClientQuota(ClientQuotaRecord { entity, key: "k".into(), value: value.map(QuotaValue) })
 }
 
-fn opaque(key: u16, version: u16, body: &str) -> Record {
-    Record::Opaque { key, version, body: hex(body).into() }
+fn other(bytes: &str) -> (&str, Record) {
+    (bytes, Record::Other(AnyRecord::decode(&hex(bytes)).unwrap()))
 }
 
 /// What Kafka writes at `metadata.version` 30, and so do we.
@@ -141,12 +141,8 @@ fn written() -> Vec<(String, Record)> {
         ),
         ("010e00020369700000026b40000000000000000000", quota(Some(2.0))),
         ("010e00020369700000026b00000000000000000100", quota(None)),
-        ("01140000", opaque(20, 0, "00")),
-        ("01ffff01ffff01", opaque(0x7fff, 0x7fff, "")),
-        (
-            "01170001001212426f6f747374726170207265636f726473",
-            opaque(23, 0, "01001212426f6f747374726170207265636f726473"),
-        ),
+        other("01140000"),
+        other("01170001001212426f6f747374726170207265636f726473"),
     ];
     table.map(|(bytes, record)| (bytes.to_owned(), record)).into()
 }
@@ -157,11 +153,12 @@ fn kafkas_bytes_are_read_and_written() {
         let bytes = hex(&bytes);
         assert_eq!(Record::decode(&bytes).as_ref(), Ok(&record));
         assert_eq!(record.encode(), bytes, "{record:?}");
+        assert_eq!(Record::Other(AnyRecord::decode(&bytes).unwrap()).encode(), bytes, "by table");
     }
 }
 
 #[test]
-fn of_a_partitions_change_the_leader_counts() {
+fn a_partitions_change_says_only_what_is_new() {
     let rows = [
         ("0200050200000001010400000001", Some(BrokerId(1)), "a new ISR too"),
         ("010104ffffffff", Some(BrokerId::NONE), "none"),
@@ -170,7 +167,9 @@ fn of_a_partitions_change_the_leader_counts() {
     ];
     for (tags, leader, case) in rows {
         let bytes = hex(&format!("0105020000000300108310518720928b30d38f41149351{tags}"));
-        assert_eq!(Record::decode(&bytes), Ok(Record::PartitionChange(change(leader))), "{case}");
+        let Ok(Record::PartitionChange(read)) = Record::decode(&bytes) else { panic!("{case}") };
+        assert_eq!((read.leader, read.replicas.is_some()), (leader, case.contains("ISR")));
+        assert!(Record::PartitionChange(read).encode() == bytes || case == "it stays", "{case}");
     }
 }
 
@@ -208,19 +207,15 @@ fn every_truncation_of_a_known_record_is_refused() {
     for (bytes, record) in written() {
         let bytes = hex(&bytes);
         let whole = bytes.len();
-        for len in (0..whole).filter(|_| !matches!(record, Record::Opaque { .. })) {
+        for len in 0..whole {
             let error = Record::decode(&bytes[..len]).unwrap_err();
             assert_eq!(error.fault, Fault::Ended, "{len} of {whole}: {record:?}");
             assert!(error.position <= len);
         }
         let mut longer = bytes;
         longer.push(7);
-        match Record::decode(&longer) {
-            Ok(longer) => assert!(matches!(longer, Record::Opaque { .. })),
-            Err(error) => {
-                assert_eq!(error, DecodeError { position: whole, fault: Fault::Trailing(1) });
-            }
-        }
+        let trailing = DecodeError { position: whole, fault: Fault::Trailing(1) };
+        assert_eq!(Record::decode(&longer), Err(trailing));
     }
 }
 
@@ -313,9 +308,6 @@ fn any_record() -> impl Strategy<Value = Record> {
             broker: BrokerId(broker),
             broker_epoch,
             next: ProducerId(next),
-        }),
-        (20..1000u16, 0..300u16, any::<Vec<u8>>()).prop_map(|(key, version, body)| {
-            Record::Opaque { key, version, body: Bytes::from(body) }
         }),
     ]
 }

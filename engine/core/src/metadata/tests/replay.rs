@@ -17,16 +17,16 @@ use crate::metadata::record::*;
 
 const BROKER: Broker = Broker { id: BrokerId(1), directory: DirectoryId([9; 16]) };
 
-fn id(byte: u8) -> TopicId {
+pub(super) fn id(byte: u8) -> TopicId {
     TopicId([byte; 16])
 }
 
-fn named(name: &str, byte: u8) -> Record {
+pub(super) fn named(name: &str, byte: u8) -> Record {
     Record::Topic { name: name.into(), id: id(byte) }
 }
 
 /// With two replicas; partition 1 has lost one of them.
-fn partition(topic: u8, index: u32) -> Record {
+pub(super) fn partition(topic: u8, index: u32) -> Record {
     let replicas = if index == 1 { vec![BrokerId(1)] } else { vec![BrokerId(1), BrokerId(2)] };
     Record::Partition(PartitionRecord {
         topic: id(topic),
@@ -45,7 +45,12 @@ fn partition(topic: u8, index: u32) -> Record {
     })
 }
 
-fn config(resource: ConfigResource, of: &str, name: &str, value: Option<&str>) -> Record {
+pub(super) fn config(
+    resource: ConfigResource,
+    of: &str,
+    name: &str,
+    value: Option<&str>,
+) -> Record {
     Record::Config(ConfigRecord {
         resource,
         resource_name: of.into(),
@@ -54,23 +59,23 @@ fn config(resource: ConfigResource, of: &str, name: &str, value: Option<&str>) -
     })
 }
 
-fn feature(name: &str, level: i16) -> Record {
+pub(super) fn feature(name: &str, level: i16) -> Record {
     Record::FeatureLevel { name: name.into(), level }
 }
 
-fn producer_ids(next: i64) -> Record {
+pub(super) fn producer_ids(next: i64) -> Record {
     Record::ProducerIds { broker: BROKER.id, broker_epoch: -1, next: ProducerId(next) }
 }
 
-fn opaque(key: u16) -> Record {
-    Record::Opaque { key, version: 0, body: Bytes::from_static(&[0]) }
+fn empty(key: u8) -> Record {
+    Record::decode(&[1, key, 0, 0]).unwrap()
 }
 
 fn stored(records: &[Record]) -> Vec<(Offset, Bytes)> {
     (0..).map(Offset).zip(records.iter().map(Record::encode)).collect()
 }
 
-fn image(records: &[Record]) -> Image {
+pub(super) fn image(records: &[Record]) -> Image {
     let mut image = Image::default();
     image.load(stored(records)).unwrap();
     image
@@ -85,7 +90,7 @@ fn an_image_is_what_its_records_add_up_to() {
         feature("group.version", 1),
         feature("share.version", 1),
         feature("group.version", 0),
-        opaque(23),
+        empty(23),
         named("b", 2),
         partition(2, 0),
         partition(2, 1),
@@ -101,7 +106,7 @@ fn an_image_is_what_its_records_add_up_to() {
         partition(4, 0),
         Record::RemoveTopic(id(4)),
     ]);
-    assert_eq!((image.version(), image.ignored()), (20, 2));
+    assert_eq!(image.version(), 20);
     assert_eq!(image.broker_configs(None)["x"], "1");
     assert_eq!(Controller::missing_features(&[("group.version", 1)], &image), []);
     let features = [(METADATA_VERSION.into(), 30), ("share.version".into(), 1)];
@@ -122,7 +127,7 @@ fn an_image_is_what_its_records_add_up_to() {
 fn epochs_rise_as_records_say() {
     let change = |index, leader| {
         let index = PartitionIndex(index);
-        Record::PartitionChange(PartitionChange { topic: id(1), index, leader, directory: None })
+        Record::PartitionChange(PartitionChange { leader, ..PartitionChange::of(id(1), index) })
     };
     let (led, none, same) = (Some(BROKER.id), Some(BrokerId::NONE), None);
     let before = [named("t", 1), partition(1, 0), partition(1, 1)];
@@ -173,7 +178,8 @@ fn a_record_that_contradicts_others_is_refused_and_changes_nothing() {
         ),
         (feature(METADATA_VERSION, 31), ReplayError::MetadataVersion(31)),
         (feature(METADATA_VERSION, 0), ReplayError::MetadataVersion(0)),
-        (opaque(25), ReplayError::Aborted),
+        (empty(25), ReplayError::Transaction),
+        (Record::decode(&[&[1, 7, 0][..], &[0; 13]].concat()).unwrap(), ReplayError::NotRegistered),
     ];
     for (record, error) in table {
         let good = image(&before);
@@ -224,6 +230,15 @@ fn a_log_is_loaded_up_to_the_record_that_is_wrong() {
 }
 
 #[test]
+fn an_unknown_type_or_version_ends_the_load_with_a_sentence() {
+    for (key, version) in [(6, 0), (29, 0), (0, 5), (20, 1)] {
+        let error = Image::default().load([(Offset(0), [1, key, version, 0])]).unwrap_err();
+        let words = format!("version {version} of record type {key} is not of metadata.version 30");
+        assert!(error.to_string().contains(&words), "{error}");
+    }
+}
+
+#[test]
 fn a_fresh_log_begins_with_the_metadata_version() {
     let features = [("b.version", 2), ("off.version", 0), ("a.version", 1), (METADATA_VERSION, 9)];
     let expected =
@@ -251,7 +266,7 @@ fn a_delta_names_the_partitions_that_came_went_or_changed() {
             Record::RemoveTopic(id(4)),
             config(topic, "kept", "never", None),
             producer_ids(9),
-            opaque(20),
+            empty(20),
         ])
         .unwrap();
     let seen = |delta: &Delta| -> Vec<_> {

@@ -6,9 +6,9 @@
 mod index;
 mod journal;
 mod manifest;
-mod metadata;
+pub(super) mod metadata;
 mod reader;
-mod report;
+pub(super) mod report;
 mod segment;
 mod synced;
 
@@ -66,7 +66,7 @@ impl Kind {
         let is_in = |folder: &str| whole.iter().any(|part| part == folder);
         let is_metadata = is_in(&TopicId::METADATA.to_string()) || is_in("__cluster_metadata-0");
         Some(match path.extension()?.to_str()? {
-            "log" if is_metadata => Kind::Metadata,
+            "log" | "checkpoint" if is_metadata => Kind::Metadata,
             "log" => Kind::Segment,
             "index" => Kind::Index,
             "journal" => Kind::Journal,

@@ -13,13 +13,13 @@ use crate::cli::output::OutputFormat;
 
 /// One thing that a file holds.
 #[derive(Debug)]
-pub(super) struct Line {
+pub(in crate::cli) struct Line {
     kind: &'static str,
     fields: Vec<(&'static str, Value)>,
 }
 
 impl Line {
-    pub(super) fn new(kind: &'static str) -> Line {
+    pub(in crate::cli) fn new(kind: &'static str) -> Line {
         Line { kind, fields: Vec::new() }
     }
 
@@ -28,7 +28,7 @@ impl Line {
         Line::new(kind).with_id("topic_id", partition.topic.0).with("partition", partition.index.0)
     }
 
-    pub(super) fn with(mut self, name: &'static str, value: impl Serialize) -> Line {
+    pub(in crate::cli) fn with(mut self, name: &'static str, value: impl Serialize) -> Line {
         self.fields.push((name, serde_json::to_value(value).unwrap_or_default()));
         self
     }
@@ -53,7 +53,7 @@ impl Display for Line {
 }
 
 /// Prints lines, and counts the damage.
-pub(super) struct Report<'a> {
+pub(in crate::cli) struct Report<'a> {
     out: &'a mut dyn Write,
     format: OutputFormat,
     file: String,
@@ -62,7 +62,7 @@ pub(super) struct Report<'a> {
 }
 
 impl<'a> Report<'a> {
-    pub(super) fn new(out: &'a mut dyn Write, format: OutputFormat) -> Report<'a> {
+    pub(in crate::cli) fn new(out: &'a mut dyn Write, format: OutputFormat) -> Report<'a> {
         Report { out, format, file: String::new(), damaged: 0, first_damage: None }
     }
 
@@ -71,7 +71,7 @@ impl<'a> Report<'a> {
         self.file = file;
     }
 
-    pub(super) fn print(&mut self, line: &Line) -> Result<(), Failure> {
+    pub(in crate::cli) fn print(&mut self, line: &Line) -> Result<(), Failure> {
         Ok(match self.format {
             OutputFormat::Text => writeln!(self.out, "{line}"),
             OutputFormat::Json => line.write_json(self.out),

@@ -1,6 +1,5 @@
 //! Dumps a segment: batches, and their records. Behind damage it goes on with the next whole batch.
 
-use corelog_core::metadata::Record as MetadataRecord;
 use corelog_core::record::batch::{HEADER_LEN, crc_matches};
 use corelog_core::record::compress::MAX_DECOMPRESSED;
 use corelog_core::record::{BatchHeader, Marker, Record, Records};
@@ -103,8 +102,7 @@ impl Segment {
     fn record_line(self, record: &Record<'_>) -> Result<Line, String> {
         let offset = record.offset;
         if self.detail == Detail::Metadata {
-            return MetadataRecord::decode(record.value.unwrap_or_default())
-                .map(|decoded| metadata::line(offset, &decoded))
+            return metadata::line(Some(offset), record.value.unwrap_or_default())
                 .map_err(|error| format!("offset {offset} is no metadata record: {error}"));
         }
         Ok(Line::new("record")

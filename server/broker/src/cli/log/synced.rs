@@ -16,8 +16,9 @@ type Lengths = BTreeMap<PathBuf, u64>;
 pub(super) struct SyncedLengths(BTreeMap<PathBuf, Option<Lengths>>);
 
 impl SyncedLengths {
-    /// `None` outside of a data directory, or if one of its manifests is missing or broken.
+    /// `None` for other files, outside of a data directory, or if a manifest is missing or broken.
     pub(super) fn of(&mut self, segment: &Path) -> Option<u64> {
+        segment.extension().filter(|extension| *extension == "log")?;
         let segment = fs::canonicalize(segment).ok()?;
         let root = segment.ancestors().nth(3).filter(|path| path.ends_with("topics"))?.parent()?;
         let lengths = self.0.entry(root.to_owned()).or_insert_with(|| read(root)).as_ref()?;

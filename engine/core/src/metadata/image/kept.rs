@@ -1,0 +1,82 @@
+//! Records that the image holds as they came: registrations, ACLs, credentials, tokens, and the
+//! configs of whatever is no topic.
+
+use std::cmp::Ordering;
+use std::sync::Arc;
+
+use crate::metadata::image::error::ReplayError;
+use crate::metadata::record::table::REGISTER_BROKER;
+use crate::metadata::record::{AnyRecord, BrokerId, ConfigRecord, ConfigResource, Record, Value};
+use crate::metadata::sorted::Sorted;
+
+/// The latest record about each thing.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct Kept {
+    /// By type, then by identity.
+    records: Sorted<Arc<AnyRecord>>,
+    /// Those that the image looks up elsewhere too, so that a snapshot knows no kind of resource.
+    configs: Sorted<Arc<ConfigRecord>>,
+}
+
+impl Kept {
+    pub(super) fn records(&self) -> impl Iterator<Item = Record> {
+        let records = self.records.iter().map(|record| Record::Other(AnyRecord::clone(record)));
+        records.chain(self.configs.iter().map(|config| Record::Config(ConfigRecord::clone(config))))
+    }
+
+    pub(super) fn registration(&self, broker: BrokerId) -> Option<&Arc<AnyRecord>> {
+        let (key, id) = (REGISTER_BROKER.key, Value::Int(broker.0.into()));
+        self.records.get(|other| other.of.key.cmp(&key).then_with(|| other.identity().cmp([&id])))
+    }
+
+    pub(super) fn keep(&mut self, record: &AnyRecord) {
+        self.forget(record.of.key, record);
+        self.records.insert(Arc::new(record.clone()), place(record.of.key, record));
+    }
+
+    pub(super) fn forget(&mut self, key: u16, about: &AnyRecord) {
+        self.records.remove(place(key, about));
+    }
+
+    pub(super) fn set_config(&mut self, record: &ConfigRecord) {
+        fn key(config: &ConfigRecord) -> (i8, &str, &str) {
+            (config.resource.number(), &config.resource_name, &config.name)
+        }
+        let place = |other: &Arc<ConfigRecord>| key(other).cmp(&key(record));
+        self.configs.remove(place);
+        if record.value.is_some() && record.resource != ConfigResource::Topic {
+            self.configs.insert(Arc::new(record.clone()), place);
+        }
+    }
+
+    pub(super) fn fence(&mut self, record: &AnyRecord, is_fenced: bool) -> Result<(), ReplayError> {
+        self.registered(record, "epoch")?.set("fenced", Value::Bool(is_fenced));
+        Ok(())
+    }
+
+    pub(super) fn change_registration(&mut self, change: &AnyRecord) -> Result<(), ReplayError> {
+        let registration = self.registered(change, "broker_epoch")?;
+        for (name, value) in change.fields() {
+            match (*name, value) {
+                ("fenced" | "in_controlled_shutdown", Value::Int(sign)) if *sign != 0 => {
+                    registration.set(name, Value::Bool(*sign > 0));
+                }
+                ("log_dirs", Value::List(all)) if all.is_empty() => {}
+                ("log_dirs" | "cordoned_log_dirs", _) => registration.set(name, value.clone()),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// The registration that a record is about, which has its epoch in the field of this name.
+    fn registered(&mut self, by: &AnyRecord, epoch: &str) -> Result<&mut AnyRecord, ReplayError> {
+        let found = self.records.get_mut(place(REGISTER_BROKER.key, by));
+        let found = found.filter(|found| found.get("broker_epoch") == by.get(epoch));
+        found.map(Arc::make_mut).ok_or(ReplayError::NotRegistered)
+    }
+}
+
+fn place(key: u16, about: &AnyRecord) -> impl Fn(&Arc<AnyRecord>) -> Ordering {
+    move |other| other.of.key.cmp(&key).then_with(|| other.identity().cmp(about.identity()))
+}

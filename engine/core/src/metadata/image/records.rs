@@ -1,0 +1,61 @@
+//! An image as the fewest records that add up to it, and what such records cannot say.
+
+use std::cmp::Reverse;
+
+use crate::id::TopicId;
+use crate::metadata::image::{Image, METADATA_VERSION};
+use crate::metadata::record::{BrokerId, ClientQuotaRecord, NO_BROKER_EPOCH, Record};
+use crate::metadata::sorted::Sorted;
+
+/// Deleted topics that a snapshot remembers. Should files of an earlier one turn up, a start moves
+/// them to `orphans/`.
+const REMOVED: usize = if cfg!(test) { 3 } else { 50_000 };
+
+/// What an image knows of the log before it.
+#[derive(Debug)]
+pub(in crate::metadata) struct History {
+    pub version: u64,
+    pub topics_version: u64,
+    /// Topics, with the offsets of the records that deleted them.
+    pub removed: Vec<(TopicId, u64)>,
+}
+
+impl Image {
+    /// The records of a snapshot; `metadata.version` comes first.
+    pub fn records(&self) -> impl Iterator<Item = Record> {
+        let levels = self.features.iter().map(|(name, level)| (name.clone(), *level));
+        let mut levels = Vec::from_iter(levels);
+        levels.sort_by_key(|(name, _)| name != METADATA_VERSION);
+        // Else the next start would turn them on.
+        levels.extend(self.disabled.iter().map(|name| (name.clone(), 0)));
+        let features = levels.into_iter().map(|(name, level)| Record::FeatureLevel { name, level });
+        let quotas = self.quotas.iter().flat_map(|(entity, quotas)| {
+            quotas.iter().map(|(key, value)| {
+                let (entity, key, value) = (entity.clone(), key.clone(), Some(*value));
+                Record::ClientQuota(ClientQuotaRecord { entity, key, value })
+            })
+        });
+        let (broker, next) = (BrokerId::NONE, self.next_producer_id);
+        let producer_ids = Record::ProducerIds { broker, broker_epoch: NO_BROKER_EPOCH, next };
+        features
+            .chain(self.kept.records())
+            .chain(self.topics().flat_map(|topic| topic.records()))
+            .chain(quotas)
+            .chain((next.0 > 0).then_some(producer_ids))
+    }
+
+    pub(in crate::metadata) fn history(&self) -> History {
+        let mut removed = Vec::from_iter(self.removed.iter().copied());
+        removed.sort_unstable_by_key(|(_, offset)| Reverse(*offset));
+        removed.truncate(REMOVED);
+        History { version: self.version, topics_version: self.topics_version, removed }
+    }
+
+    pub(in crate::metadata) fn with_history(self, history: &History) -> Image {
+        let mut removed = Sorted::default();
+        for topic in &history.removed {
+            removed.insert(*topic, |other| other.cmp(topic));
+        }
+        Image { version: history.version, topics_version: history.topics_version, removed, ..self }
+    }
+}

@@ -1,0 +1,67 @@
+//! Snapshots of a broker that is killed, and `corelog metadata dump`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Output;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+
+use crate::broker::{BrokerProcess, Directory, corelog, run};
+use crate::{printed, refused};
+
+const EAGER: [&str; 4] = [
+    "metadata.log.max.record.bytes.between.snapshots=1",
+    "metadata.max.retention.bytes=0",
+    "log.segment.delete.delay.ms=0",
+    "broker.rack=left",
+];
+
+fn dump(path: &Path) -> Output {
+    let mut command = corelog();
+    command.args(["metadata", "dump", "-o", "json"]).arg(path);
+    run(command, b"")
+}
+
+fn newest_snapshot(log: &Path) -> PathBuf {
+    let paths = fs::read_dir(log).expect("it is there").map(|entry| entry.expect("a file").path());
+    paths.filter(|path| path.extension() == Some("checkpoint".as_ref())).max().expect("one")
+}
+
+#[test]
+fn topics_outlive_their_records_in_the_log_and_a_damaged_snapshot() {
+    let directory = Directory::new();
+    let (two, log) = (directory.two(), directory.0.join("a/topics/AAAAAAAAAAAAAAAAAAAAAQ/0"));
+    let (begun, mut topics) = (Instant::now(), 0);
+    while topics < 3 || log.join("00000000000000000000.log").exists() {
+        assert!(begun.elapsed() < Duration::from_secs(120), "the log is not trimmed");
+        let killed = BrokerProcess::start_with(&two, &EAGER);
+        printed(killed.ask(&["topic", "create", &format!("t{topics}")]));
+        sleep(Duration::from_millis(10 * topics * topics));
+        topics += 1;
+    }
+    let (damaged, draft) =
+        (newest_snapshot(&log), log.join("00000000000000000001-0000000001.checkpoint.tmp"));
+    assert!(printed(dump(&damaged)).contains("register_broker"));
+    fs::write(&damaged, &fs::read(&damaged).expect("it is there")[..200]).expect("writable");
+    fs::write(&draft, b"half").expect("writable");
+    refused(&dump(&damaged), 1, &[".checkpoint", "ends within a batch"]);
+
+    let broker = BrokerProcess::start_with(&two, &EAGER);
+    while damaged.exists() {
+        assert!(begun.elapsed() < Duration::from_secs(240), "it is not replaced");
+        sleep(Duration::from_millis(10));
+    }
+    assert!(broker.terminate().1.contains(".checkpoint is damaged") && !draft.exists());
+    let all = printed(dump(&directory.0.join("a")));
+    let lines: Vec<Value> = all.lines().map(|line| line.parse().expect("JSON")).collect();
+    let of = |kind: &str| Vec::from_iter(lines.iter().filter(|line| line["type"] == kind));
+    assert_eq!(of("topic").len() as u64, topics);
+    let [registered] = of("register_broker")[..] else { panic!("{all}") };
+    assert_eq!(registered["rack"], "left");
+    assert_eq!(registered["log_dirs"].as_array().map(Vec::len), Some(2));
+    // A new leader epoch for each partition follows it.
+    let offset = registered["broker_epoch"].as_u64().expect("a number");
+    assert_eq!(of("image")[0]["next_offset"], offset + 1 + of("partition").len() as u64);
+}
