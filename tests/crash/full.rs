@@ -70,6 +70,7 @@ impl Site {
         let mount = Mount::ext4(&dir, DISK_BYTES)?;
         let launch = Launch::new(&options.broker, &dir)?.data(mount.path().join("data"));
         let launch = launch.set(JOURNAL).set(format!("disk.reserve.bytes={reserve}"));
+        let launch = launch.with_many_snapshots();
         let (broker, _) = launch.ready(CORES, READY_WITHIN)?;
         let client = broker.connect(PATIENCE)?;
         let mut seed = Seed(options.seed);

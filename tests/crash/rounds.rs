@@ -93,7 +93,7 @@ impl Campaign {
         let mut seed = Seed(seed);
         // What an earlier run has kept there for somebody to look at.
         let _ = fs::remove_dir_all(&dir);
-        let mut launch = Launch::new(&options.broker, &dir)?;
+        let mut launch = Launch::new(&options.broker, &dir)?.with_many_snapshots();
         let disk = (crash == Crash::PowerCut).then(|| RecordedDisk::new(&dir)).transpose()?;
         if let Some(disk) = &disk {
             launch = launch.data(disk.path().join("data"));

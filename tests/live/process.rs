@@ -99,6 +99,13 @@ impl Launch {
         self
     }
 
+    /// The same with a snapshot after each change of the metadata, whose log keeps the least.
+    #[must_use]
+    pub fn with_many_snapshots(self) -> Launch {
+        self.set("metadata.log.max.record.bytes.between.snapshots=1")
+            .set("metadata.max.retention.bytes=0")
+    }
+
     /// The same with a variable of its environment.
     #[must_use]
     pub fn env(mut self, name: &'static str, value: impl Into<PathBuf>) -> Launch {
