@@ -7,6 +7,9 @@ use crate::metadata::image::{Configs, Image};
 use crate::metadata::record::{ConfigRecord, ConfigResource, MAX_STRING, Record};
 use crate::metadata::refusal::AlterRefusal;
 
+/// Subscriptions to metrics of clients: each push is matched with all of them.
+const MAX_SUBSCRIPTIONS: usize = 64;
+
 /// Records that change the configs which can be, and what became of each resource.
 pub(super) fn decide(
     image: &Image,
@@ -15,12 +18,20 @@ pub(super) fn decide(
     let mut records = Vec::new();
     // Those that have configs, with those that get their first ones here.
     let mut groups = image.configured_group_count();
+    let mut subscriptions = image.client_metrics().len();
     let results = command.alterations.iter().map(|alteration| {
         check_lengths(&alteration.to)?;
         if *alteration.from != *present(image, &alteration.of)? {
             return Ok(Altered::Overtaken);
         }
-        if is_new_group(alteration) {
+        let is_new = alteration.from.is_empty() && !alteration.to.is_empty();
+        if is_new && matches!(alteration.of, Configured::ClientMetrics(_)) {
+            subscriptions += 1;
+            if subscriptions > MAX_SUBSCRIPTIONS {
+                return Err(AlterRefusal::TooManySubscriptions(MAX_SUBSCRIPTIONS));
+            }
+        }
+        if is_new && matches!(alteration.of, Configured::Group(_)) {
             groups += 1;
             if groups > command.max_groups {
                 return Err(AlterRefusal::TooManyGroups(command.max_groups));
@@ -48,12 +59,11 @@ fn present(image: &Image, of: &Configured) -> Result<Configs, AlterRefusal> {
             None => Err(AlterRefusal::UnknownTopic(name.clone())),
         },
         Configured::Group(name) => Ok(image.group_configs(name).cloned().unwrap_or_default()),
+        Configured::ClientMetrics(name) => {
+            Ok(image.client_metrics().get(&**name).cloned().unwrap_or_default())
+        }
         Configured::Broker(broker) => Ok(image.broker_configs(*broker)),
     }
-}
-
-fn is_new_group(Alteration { of, from, to }: &Alteration) -> bool {
-    matches!(of, Configured::Group(_)) && from.is_empty() && !to.is_empty()
 }
 
 /// A record for each config that becomes another or goes.
@@ -61,6 +71,7 @@ fn changes(Alteration { of, from, to }: &Alteration) -> impl Iterator<Item = Rec
     let (resource, resource_name) = match of {
         Configured::Topic(name) => (ConfigResource::Topic, name.to_string()),
         Configured::Group(name) => (ConfigResource::Group, name.to_string()),
+        Configured::ClientMetrics(name) => (ConfigResource::ClientMetrics, name.to_string()),
         Configured::Broker(None) => (ConfigResource::Broker, String::new()),
         Configured::Broker(Some(id)) => (ConfigResource::Broker, id.0.to_string()),
     };

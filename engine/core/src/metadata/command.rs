@@ -257,6 +257,8 @@ pub enum Configured {
     Group(Arc<str>),
     /// This broker, or with `None` all brokers.
     Broker(Option<BrokerId>),
+    /// The subscription to metrics of clients of this name.
+    ClientMetrics(Arc<str>),
 }
 
 /// A request to change quotas.

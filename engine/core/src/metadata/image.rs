@@ -61,6 +61,7 @@ pub struct Image {
     groups: Sorted<(Arc<str>, Configs)>,
     /// Dynamic configs of brokers; `None` has those for all.
     brokers: Arc<BTreeMap<Option<BrokerId>, Configs>>,
+    client_metrics: Arc<BTreeMap<String, Configs>>,
     quotas: ClientQuotas,
     partitions: u64,
     directories: Arc<BTreeMap<DirectoryId, u64>>,
@@ -152,6 +153,12 @@ impl Image {
     #[must_use]
     pub fn broker_configs(&self, broker: Option<BrokerId>) -> Configs {
         self.brokers.get(&broker).cloned().unwrap_or_default()
+    }
+
+    /// The subscriptions to metrics of clients, by name.
+    #[must_use]
+    pub fn client_metrics(&self) -> &Arc<BTreeMap<String, Configs>> {
+        &self.client_metrics
     }
 
     /// The quotas of clients.
@@ -343,6 +350,11 @@ impl Image {
             ConfigResource::Topic => self.replay_topic_config(record)?,
             ConfigResource::Group => self.replay_group_config(record),
             ConfigResource::Broker => self.replay_broker_config(record),
+            ConfigResource::ClientMetrics => {
+                let all = Arc::make_mut(&mut self.client_metrics);
+                set_config(all.entry(record.resource_name.clone()).or_default(), record);
+                all.retain(|_, configs| !configs.is_empty());
+            }
             ConfigResource::Other(_) => {}
         }
         self.kept.set_config(record);

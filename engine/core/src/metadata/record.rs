@@ -176,6 +176,8 @@ pub enum ConfigResource {
     Broker,
     /// A group, whether there is one of that name or not.
     Group,
+    /// A subscription to metrics of clients (KIP-714).
+    ClientMetrics,
     /// A kind this program does not look into, by Kafka's number.
     Other(i8),
 }
@@ -185,6 +187,7 @@ impl ConfigResource {
         match number {
             2 => ConfigResource::Topic,
             4 => ConfigResource::Broker,
+            16 => ConfigResource::ClientMetrics,
             32 => ConfigResource::Group,
             other => ConfigResource::Other(other),
         }
@@ -194,6 +197,7 @@ impl ConfigResource {
         match self {
             ConfigResource::Topic => 2,
             ConfigResource::Broker => 4,
+            ConfigResource::ClientMetrics => 16,
             ConfigResource::Group => 32,
             ConfigResource::Other(number) => number,
         }

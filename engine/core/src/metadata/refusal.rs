@@ -163,6 +163,8 @@ pub enum AlterRefusal {
     },
     /// `POLICY_VIOLATION`: so many groups have configs of their own, and no more may.
     TooManyGroups(usize),
+    /// `POLICY_VIOLATION`: there are so many subscriptions to metrics, and no more may be.
+    TooManySubscriptions(usize),
     /// `POLICY_VIOLATION`: so many entities have quotas, and no more may.
     TooManyEntities(usize),
 }
@@ -371,6 +373,9 @@ impl fmt::Display for AlterRefusal {
                 f,
                 "{limit} entities have quotas, the most that may; replace some by a default"
             ),
+            AlterRefusal::TooManySubscriptions(limit) => {
+                write!(f, "there are {limit} subscriptions, the most that may be; delete some")
+            }
             AlterRefusal::TooManyGroups(limit) => write!(
                 f,
                 "{limit} groups have configs of their own, the most that may; delete those of some"

@@ -275,9 +275,9 @@ pub(crate) fn alter(refusal: &AlterRefusal) -> ApiError {
     let code = match refusal {
         AlterRefusal::UnknownTopic(_) => ErrorCode::UnknownTopicOrPartition,
         AlterRefusal::TooLong { .. } => ErrorCode::InvalidConfig,
-        AlterRefusal::TooManyGroups(_) | AlterRefusal::TooManyEntities(_) => {
-            ErrorCode::PolicyViolation
-        }
+        AlterRefusal::TooManyGroups(_)
+        | AlterRefusal::TooManySubscriptions(_)
+        | AlterRefusal::TooManyEntities(_) => ErrorCode::PolicyViolation,
     };
     ApiError::new(code, refusal.to_string())
 }
