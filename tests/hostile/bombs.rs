@@ -8,6 +8,9 @@ use bytes::Bytes;
 use corelog_core::record::{BatchBuilder, Codec, NewRecord};
 use corelog_tests::live::calls::{self, CallError};
 use corelog_tests::live::report::{NotPassed, Outcome};
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::get_telemetry_subscriptions::GetTelemetrySubscriptionsRequest;
+use corelog_wire::messages::push_telemetry::PushTelemetryRequest;
 use corelog_wire::uuid::Uuid;
 
 use crate::site::{Case, Site};
@@ -18,6 +21,7 @@ pub(crate) const CASES: &[Case] = &[
     Case { name: "bombs/lz4", attack: |site, _| explode(site, Codec::Lz4, 240 << 20) },
     Case { name: "bombs/zstd", attack: |site, _| explode(site, Codec::Zstd, 600 << 20) },
     Case { name: "bombs/zstd-window-of-2-gib", attack: |site, _| zstd_window(site) },
+    Case { name: "bombs/telemetry", attack: |site, _| telemetry(site) },
 ];
 
 /// At the same time.
@@ -46,6 +50,27 @@ fn zstd_window(site: &Site) -> Outcome {
     let crc = crc32c::crc32c(&batch[21..]);
     batch[17..21].copy_from_slice(&crc.to_be_bytes());
     throw(site, "zstd-window", &batch.into(), true)
+}
+
+/// Metrics of ever new clients: frames of zstd that are a gibibyte of zeros together.
+fn telemetry(site: &Site) -> Outcome {
+    let frame = [0x28, 0xb5, 0x2f, 0xfd, 0x00, 7 << 3, 0x03, 0x00, 0x10, 0x00];
+    let mut client = site.connect(PATIENCE)?;
+    for _ in 0..50 {
+        let told = client.call(0, &GetTelemetrySubscriptionsRequest::default())?;
+        let push = PushTelemetryRequest {
+            client_instance_id: told.client_instance_id,
+            subscription_id: told.subscription_id,
+            terminating: false,
+            compression_type: Codec::Zstd as i8,
+            metrics: frame.repeat(8 << 10).into(),
+        };
+        let code = client.call(0, &push)?.error_code;
+        if code != ErrorCode::TelemetryTooLarge {
+            return Err(NotPassed::Failed(code.to_string()));
+        }
+    }
+    Ok(String::new())
 }
 
 fn throw(site: &Site, name: &str, bomb: &Bytes, is_refused: bool) -> Outcome {

@@ -344,8 +344,12 @@ apis! { $
     69 ConsumerGroupDescribe 0..=1, flexible 0,
         consumer_group_describe::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse};
     70 ControllerRegistration;
-    71 GetTelemetrySubscriptions;
-    72 PushTelemetry;
+    71 GetTelemetrySubscriptions 0..=0, flexible 0,
+        get_telemetry_subscriptions::{
+            GetTelemetrySubscriptionsRequest, GetTelemetrySubscriptionsResponse
+        };
+    72 PushTelemetry 0..=0, flexible 0,
+        push_telemetry::{PushTelemetryRequest, PushTelemetryResponse};
     73 AssignReplicasToDirs;
     74 ListConfigResources 0..=1, flexible 0,
         list_config_resources::{ListConfigResourcesRequest, ListConfigResourcesResponse};

@@ -6,6 +6,8 @@ from neutral import Neutral
 from variations import UNANSWERED, variations
 
 CASES = []
+# Kafka advertises these only with a plug-in, Corelog only with a subscription. Both answer them.
+UNADVERTISED = {"GetTelemetrySubscriptions": range(1), "PushTelemetry": range(1)}
 
 
 def cases(api):
@@ -28,7 +30,7 @@ class Interview(Connection):
     def served(self):
         keys = self.send("ApiVersions", 3, ClientSoftwareName="a", ClientSoftwareVersion="1")
         return {codec.api_names()[key["ApiKey"]]: range(key["MinVersion"], key["MaxVersion"] + 1)
-                for key in keys["ApiKeys"]}
+                for key in keys["ApiKeys"]} | UNADVERTISED
 
     def run(self, served):
         for self.api, function in CASES:

@@ -41,7 +41,7 @@ class Neutral:
         if isinstance(value, uuid.UUID):
             return "some" if value.int >> 64 else value.int
         chosen = (field in MEASURED and value >= 0 or field == "ProducerId" and 0 <= value < 10**12
-                  or field in ("SessionId", "ClusterId") and value
+                  or field in ("SessionId", "ClusterId", "SubscriptionId") and value
                   or field == "MemberId" and value and not OUR_NAME.fullmatch(value))
         return "some" if chosen else value
 

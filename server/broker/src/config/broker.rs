@@ -70,6 +70,8 @@ pub(crate) struct Config {
     pub http_listener: Option<SocketAddr>,
     /// Series of one metric, at most.
     pub max_series: usize,
+    /// Bounds of the metrics that clients push.
+    pub telemetry: TelemetryLimits,
     /// The level of Kafka's `metadata.version` feature.
     pub metadata_version: i16,
     /// How the metadata log is kept.
@@ -88,6 +90,15 @@ pub(crate) struct Connections {
     pub idle_ms: Option<u64>,
     /// The largest frame, without its size prefix; within a core's memory for requests.
     pub request_max_bytes: u32,
+}
+
+/// Bounds of the metrics that clients push.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct TelemetryLimits {
+    /// Of one push.
+    pub bytes: u32,
+    /// Of all clients.
+    pub series: usize,
 }
 
 /// Which cores to run on.
@@ -245,6 +256,10 @@ impl Config {
             log_level: log_level(s.text("log.level")),
             http_listener: s.text("http.listener").parse().ok(),
             max_series: s.count32("metrics.series.max") as usize,
+            telemetry: TelemetryLimits {
+                bytes: s.count32("telemetry.max.bytes"),
+                series: s.count32("telemetry.series.max") as usize,
+            },
             logs_json: s.text("log.format") == "json",
             metadata_version: i16::try_from(s.number("feature.metadata.version")).unwrap_or(0),
             metadata_log: metadata_log(s),

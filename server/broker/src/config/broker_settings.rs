@@ -416,6 +416,12 @@ const OPERATION: &[Setting] = &[
         "How many topics, partitions, groups and partitions of groups have series in `/metrics`, \
          of each kind: the largest, and those that lag most.",
     ),
+    row("telemetry.max.bytes", int(1, INT_MAX).of(Unit::Bytes))
+        .default("1MiB")
+        .doc("The most that a client may push of its metrics at a time, compressed or not."),
+    row("telemetry.series.max", int(0, 1_000_000).of(Unit::Count))
+        .default("10000")
+        .doc("How many series in `/metrics` all clients together may push; one client 1,000."),
     row("feature.metadata.version", int(7, 30).of(Unit::Count)).default("30").effect(LEVEL_30).doc(
         "The level of Kafka's `metadata.version` feature that clients are told; 30 is Kafka 4.3.",
     ),

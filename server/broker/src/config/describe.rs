@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 
 use super::broker::Config;
+use super::client_metrics;
 use super::origin::Source;
 use super::setting::{Kind, Scope, Setting, UpdateMode, Width};
 use super::settings::Settings;
@@ -158,6 +159,22 @@ pub(crate) fn describe_group(
         entry(setting, setting.name, value.as_ref(), synonyms)
     };
     table::group().map(describe).collect()
+}
+
+/// The settings of a subscription to metrics of clients that sets `own`, by name.
+#[must_use]
+pub(crate) fn describe_client_metrics(own: &BTreeMap<String, String>) -> Vec<ConfigEntry> {
+    let describe = |setting: &'static Setting| {
+        let own = own.get(setting.name).and_then(|text| setting.parse_sent(text).ok());
+        let shown = own.as_ref().map(|value| SynonymValue {
+            name: setting.name,
+            value: setting.shown(value),
+            source: Source::ClientMetrics,
+        });
+        let value = own.or_else(|| setting.default_value());
+        entry(setting, setting.name, value.as_ref(), shown.into_iter().collect())
+    };
+    client_metrics::ROWS.iter().map(describe).collect()
 }
 
 fn entry(

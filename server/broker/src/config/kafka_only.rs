@@ -206,7 +206,7 @@ pub(super) const IGNORED: &[Ignored] = &[
         names: "metric.reporters metrics.num.samples metrics.sample.window.ms \
                 metrics.recording.level kafka.metrics.reporters \
                 kafka.metrics.polling.interval.secs auto.include.jmx.reporter \
-                telemetry.max.bytes",
+               ",
     },
     Ignored {
         why: "Kafka itself does not have it any more",

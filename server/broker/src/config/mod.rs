@@ -41,6 +41,7 @@ pub(crate) mod problem;
 pub(crate) mod load;
 
 pub(crate) mod broker;
+pub(crate) mod client_metrics;
 mod dynamic;
 pub(crate) mod group;
 pub(crate) mod topic;

@@ -82,6 +82,8 @@ pub(crate) enum Source {
     Default = 5,
     /// The level of a logger.
     Logger = 6,
+    /// A subscription to metrics of clients.
+    ClientMetrics = 7,
     /// The group itself.
     Group = 8,
 }

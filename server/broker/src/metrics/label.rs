@@ -1,6 +1,7 @@
-//! Names that clients choose, at a length that is fit for a label.
+//! Labels: names that clients choose at a fit length, and how Prometheus reads them.
 
 use std::borrow::Cow;
+use std::fmt::Display;
 use std::hash::{DefaultHasher, Hasher};
 
 /// Bytes of a name that are kept.
@@ -14,6 +15,27 @@ pub(super) fn shortened(name: &str) -> Cow<'_, str> {
     let mut hasher = DefaultHasher::new();
     hasher.write(name.as_bytes());
     format!("{}...{:016x}", &name[..name.floor_char_boundary(LONGEST)], hasher.finish()).into()
+}
+
+/// Appends `{name="value",...}`, or nothing if there are none.
+pub(super) fn write_all<'a>(
+    text: &mut String,
+    labels: impl Iterator<Item = (&'a str, impl Display)>,
+) {
+    let start = text.len();
+    for (index, (name, value)) in labels.enumerate() {
+        text.extend([if index == 0 { "{" } else { "," }, name, "=\""]);
+        for character in value.to_string().chars() {
+            match character {
+                '\\' | '"' | '\n' => text.extend(character.escape_default()),
+                _ => text.push(character),
+            }
+        }
+        text.push('"');
+    }
+    if text.len() > start {
+        text.push('}');
+    }
 }
 
 #[cfg(test)]

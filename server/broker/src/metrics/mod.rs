@@ -13,4 +13,5 @@ pub(crate) mod monitor;
 pub(crate) mod prometheus;
 pub(crate) mod report;
 pub(crate) mod shard;
+pub(crate) mod telemetry;
 pub(crate) mod traffic;

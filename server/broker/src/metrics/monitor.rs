@@ -17,6 +17,7 @@ use tokio::time::timeout;
 
 use super::histogram::Histogram;
 use super::report::{Check, Problem};
+use super::telemetry::Telemetry;
 use super::traffic::Counts;
 
 /// Questions that wait for one shard.
@@ -60,13 +61,19 @@ pub(super) struct Snapshot {
 /// Where the shards of a run and the control thread meet.
 pub(crate) struct Monitor {
     pub(super) stop: Stop,
+    pub(crate) telemetry: Arc<Telemetry>,
     registered: Mutex<BTreeMap<ShardId, mpsc::Sender<Question>>>,
     shards: OnceLock<Shards>,
 }
 
 impl Monitor {
     pub(crate) fn new(stop: Stop) -> Arc<Monitor> {
-        Arc::new(Monitor { stop, registered: Mutex::default(), shards: OnceLock::new() })
+        Arc::new(Monitor {
+            stop,
+            telemetry: Arc::default(),
+            registered: Mutex::default(),
+            shards: OnceLock::new(),
+        })
     }
 
     /// The questions to a shard that is starting.

@@ -17,6 +17,7 @@ use corelog_drive::ShardHandle;
 use corelog_wire::text::Str;
 
 use crate::config::broker::Config;
+use crate::metrics::telemetry::Telemetry;
 use crate::requests::fetch_sessions::SessionCache;
 use crate::requests::live_config::LiveConfig;
 use crate::requests::topics::{KnownTopic, TopicCache};
@@ -45,6 +46,8 @@ pub(crate) struct Broker {
     /// Producer ids that this shard can give to clients.
     pub(crate) producer_ids: RefCell<ProducerIdBlock>,
     pub(crate) fetch_sessions: RefCell<SessionCache>,
+    /// What clients have pushed of their metrics, on all shards.
+    pub(crate) telemetry: Arc<Telemetry>,
 }
 
 impl Broker {

@@ -15,6 +15,7 @@ pub(crate) struct Client {
     pub(crate) advertised: Address,
     /// The client's address as Java prints it (`/127.0.0.1`), for descriptions of groups.
     pub(crate) host: Arc<str>,
+    pub(crate) peer: SocketAddr,
     /// Its quotas.
     pub(crate) throttle: Throttle,
     pub(crate) meter: ConnectionMeter,
@@ -35,6 +36,7 @@ impl Client {
         Client {
             advertised: advertised(config, local),
             host: format!("/{}", peer.ip()).into(),
+            peer,
             meter,
             throttle,
             id: RefCell::default(),

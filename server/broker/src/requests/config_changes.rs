@@ -1,5 +1,5 @@
-//! Changes the settings of topics, groups and brokers, for IncrementalAlterConfigs and
-//! AlterConfigs. Rules: Kafka's `ConfigAdminManager` and `ControllerConfigurationValidator`.
+//! Changes the settings of topics, groups, subscriptions and brokers, for IncrementalAlterConfigs
+//! and AlterConfigs. Rules: Kafka's `ConfigAdminManager` and `ControllerConfigurationValidator`.
 //!
 //! The new settings are computed and checked here, from those in the metadata image. The controller
 //! only accepts them if nobody has changed those meanwhile; else they are computed again.
@@ -18,12 +18,13 @@ use corelog_wire::text::Str;
 
 use crate::config::alteration::{self, AlterOp};
 use crate::config::broker::Config;
+use crate::config::client_metrics::{self, Subscription, SubscriptionError};
 use crate::config::setting::Setting;
 use crate::config::topic::{self, TopicConfig};
 use crate::config::{group, table};
 use crate::requests::broker::Broker;
 use crate::requests::config_resource::{
-    BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, check_broker,
+    BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, check_broker, check_subscription,
 };
 use crate::requests::logger_configs;
 use crate::requests::translate::{self, ApiError, invalid_request};
@@ -139,7 +140,7 @@ fn check(broker: &Broker, resource: &ResourceChanges) -> Result<(), ApiError> {
         ))),
         BROKER if resource_name.is_empty() => Ok(()),
         BROKER | BROKER_LOGGER => check_broker(broker.id(), resource_name),
-        CLIENT_METRICS => Err(invalid_request("There are no client metrics on this broker.")),
+        CLIENT_METRICS => check_subscription(resource_name),
         other => Err(invalid_request(format!("Unknown resource type {other}"))),
     }
 }
@@ -159,7 +160,7 @@ async fn attempt(
             continue;
         }
         broker.shard.yield_if_needed().await;
-        match alteration(broker, &image, resource) {
+        match alteration(broker, &image, resource).await {
             Ok(alteration) => {
                 places.push(place);
                 alterations.push(alteration);
@@ -194,7 +195,7 @@ async fn attempt(
     }
 }
 
-fn alteration(
+async fn alteration(
     broker: &Broker,
     image: &Image,
     resource: &ResourceChanges,
@@ -205,6 +206,12 @@ fn alteration(
     if resource.resource_type == BROKER {
         let id = (!name.is_empty()).then_some(BrokerId(config.node_id));
         return broker_alteration(config, image, id, changes);
+    }
+    if resource.resource_type == CLIENT_METRICS {
+        let from = image.client_metrics().get(&*name).cloned().unwrap_or_default();
+        let to = after(client_metrics::find, &from, changes)?;
+        let to = broker.shard.offload(move || checked_subscription(to)).await?;
+        return Ok(Alteration { of: Configured::ClientMetrics(name), from, to });
     }
     let refused = |why: String| ApiError::new(ErrorCode::InvalidConfig, why);
     let (of, from, to) = if resource.resource_type == GROUP {
@@ -222,6 +229,16 @@ fn alteration(
         (Configured::Topic(name), from, to)
     };
     Ok(Alteration { of, from, to: Arc::new(to) })
+}
+
+fn checked_subscription(configs: BTreeMap<String, String>) -> Result<Configs, ApiError> {
+    match Subscription::parse(&configs) {
+        Ok(_) => Ok(Arc::new(configs)),
+        Err(error @ (SubscriptionError::UnknownName(_) | SubscriptionError::OutOfBounds(_))) => {
+            Err(invalid_request(error.to_string()))
+        }
+        Err(error) => Err(ApiError::new(ErrorCode::InvalidConfig, error.to_string())),
+    }
 }
 
 /// Of this broker's own settings, or without an id of those for all. Kafka has INVALID_REQUEST for

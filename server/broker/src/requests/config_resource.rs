@@ -18,3 +18,12 @@ pub(crate) fn check_broker(id: i32, name: &str) -> Result<(), ApiError> {
     let why = format!("This is broker {id}; name it, or send the request to broker '{name}'.");
     Err(ApiError::new(ErrorCode::InvalidRequest, why))
 }
+
+/// Checks the name of a subscription to metrics of clients.
+pub(crate) fn check_subscription(name: &str) -> Result<(), ApiError> {
+    if (1..=255).contains(&name.len()) {
+        return Ok(());
+    }
+    let why = "No subscription can have this name; give one of 1 to 255 bytes.";
+    Err(ApiError::new(ErrorCode::InvalidRequest, why))
+}

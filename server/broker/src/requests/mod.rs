@@ -30,6 +30,7 @@ mod portions;
 mod quotas;
 mod response;
 mod session;
+mod telemetry;
 mod topic_creation;
 mod topics;
 mod transactional_appends;

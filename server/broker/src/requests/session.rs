@@ -58,7 +58,9 @@ impl BrokerService {
         let producer_ids = ProducerIdBlock::new(ProducerId(0), ProducerId(0)).into();
         let limits = fetch_context::session_limits(&config, shard.shards());
         let fetch_sessions = SessionCache::new(limits, shard.shard(), shard.shards()).into();
-        let broker = Broker { config, live, shard, topics, producer_ids, fetch_sessions };
+        let telemetry = monitor.telemetry.clone();
+        let broker =
+            Broker { config, live, shard, topics, producer_ids, fetch_sessions, telemetry };
         BrokerService { broker: Rc::new(broker), buckets, counters, monitor, log }
     }
 }

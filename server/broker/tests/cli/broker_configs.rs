@@ -3,10 +3,12 @@
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode::{self, InvalidConfig, InvalidRequest};
 use corelog_wire::messages::alter_replica_log_dirs::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
 };
+use corelog_wire::messages::api_versions::ApiVersionsRequest;
 use corelog_wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
 use corelog_wire::messages::incremental_alter_configs::{
@@ -141,6 +143,27 @@ fn what_has_no_effect_on_one_kafka_broker_either_is_kept() {
         assert_eq!(described(&broker, shown_by, name), expected, "{name}");
     }
     printed(broker.feed(&["produce", "t"], b"x\n"));
+}
+
+#[test]
+fn clients_hear_of_telemetry_only_while_there_is_a_subscription() {
+    let is_told = |broker: &BrokerProcess| {
+        let told = RawConnection::open(broker.address()).call(0, &ApiVersionsRequest::default());
+        told.api_keys.iter().any(|row| row.api_key == ApiKey::GetTelemetrySubscriptions as i16)
+    };
+    let directory = Directory::new();
+    let broker = BrokerProcess::start(&directory);
+    assert!(!is_told(&broker));
+    let all: Vec<Resource> = (0..64).map(|number| (16, &*format!("s{number}").leak())).collect();
+    all.iter().for_each(|one| change(&broker, *one, "metrics=a, b"));
+    assert_eq!(alter(&broker, (16, "more"), "metrics=*", false).0, ErrorCode::PolicyViolation);
+    drop(broker);
+
+    let broker = BrokerProcess::start(&directory);
+    assert_eq!(described(&broker, all[0], "metrics"), "a,b 7 [7]");
+    assert!(is_told(&broker));
+    all.iter().for_each(|one| change(&broker, *one, "metrics"));
+    assert!(!is_told(&broker));
 }
 
 fn log_start(broker: &BrokerProcess, topic: &str) -> i64 {

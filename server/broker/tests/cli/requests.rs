@@ -20,6 +20,7 @@ use corelog_wire::messages::describe_groups::DescribeGroupsRequest;
 use corelog_wire::messages::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsRequest};
 use corelog_wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
+use corelog_wire::messages::get_telemetry_subscriptions::GetTelemetrySubscriptionsRequest;
 use corelog_wire::messages::heartbeat::HeartbeatRequest;
 use corelog_wire::messages::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
@@ -46,6 +47,7 @@ use corelog_wire::messages::offset_for_leader_epoch::{
     OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
 use corelog_wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use corelog_wire::messages::push_telemetry::PushTelemetryRequest;
 use corelog_wire::messages::sasl_handshake::SaslHandshakeRequest;
 use corelog_wire::messages::sync_group::SyncGroupRequest;
 use corelog_wire::text::Str;
@@ -110,6 +112,10 @@ fn about_the_broker(asker: &mut Asker) {
             let topics = topics.clone();
             asker.ask_all(&DescribeLogDirsRequest { topics, include_retention });
         }
+    }
+    for client_instance_id in [Uuid::ZERO, UNKNOWN, UNKNOWN] {
+        asker.ask_all(&GetTelemetrySubscriptionsRequest { client_instance_id });
+        asker.ask_all(&PushTelemetryRequest { client_instance_id, ..default() });
     }
     for mechanism in ["PLAIN", ""] {
         asker.ask_all(&SaslHandshakeRequest { mechanism: mechanism.into() });

@@ -17,7 +17,12 @@ VALUES = (
     (BROKER, "7", "log.retention.ms", ("1",)),
     (LOGGER, "1", "none", ("INFO",)),
     (LOGGER, "1", "root", ("LOUD",)),
-    (CLIENT_METRICS, "a", "interval.ms", ("1000",)),
+    (CLIENT_METRICS, "a", "interval.ms", ("1000", "99", "3600001", "x", "9999999999")),
+    (CLIENT_METRICS, "a", "metrics", ("*", "", "a,a", "a,,b")),
+    (CLIENT_METRICS, "a", "match", ("client_id = a.*", "", "client_id", "client_id=", "other=a",
+                                    "client_id=a=b", "client_id=a)(b")),
+    (CLIENT_METRICS, "a", "other", ("1",)),
+    (CLIENT_METRICS, "", "metrics", ("nameless",)),
     (GROUP, "a", "consumer.session.timeout.ms", ("1",)),
 )
 

@@ -12,6 +12,7 @@ use super::process::Process;
 use super::{counters, disk, health};
 use crate::metrics::monitor::{Monitor, Snapshot};
 use crate::metrics::report::{Problem, Summary};
+use crate::metrics::telemetry::Pushed;
 use crate::metrics::traffic::Traffic;
 
 /// All that a scrape has found.
@@ -23,6 +24,7 @@ pub(crate) struct Scrape {
     pub(in crate::metrics) logs: Logs,
     pub(in crate::metrics) lag: Lag,
     pub(in crate::metrics) process: Process,
+    pub(in crate::metrics) pushed: Vec<Arc<Pushed>>,
     /// The share of the time since the scrape before in which shards did not run.
     pub(in crate::metrics) idle: f64,
 }
@@ -104,7 +106,18 @@ impl Collector {
             lag: lag.groups.iter().filter(|group| group.records > 0).cloned().collect(),
         };
         let (process, idle) = (Process::now(), previous.idle_until(&traffic));
-        Ok(Scrape { problems, summary, shards: snapshots, traffic, logs, lag, process, idle })
+        let pushed = self.monitor.telemetry.pushed(now.instant);
+        Ok(Scrape {
+            problems,
+            summary,
+            shards: snapshots,
+            traffic,
+            logs,
+            lag,
+            process,
+            pushed,
+            idle,
+        })
     }
 }
 

@@ -4,6 +4,7 @@ use std::fmt::{Display, Write};
 
 use crate::metrics::collect::Scrape;
 use crate::metrics::histogram::{BOUNDS_US, Histogram};
+use crate::metrics::label;
 
 /// The names of labels.
 pub(super) type Labels = &'static [&'static str];
@@ -84,16 +85,7 @@ impl Samples<'_> {
     fn line(&mut self, suffix: &str, labels: &[&dyn Display], value: impl Display) {
         self.text.extend([self.name, suffix]);
         let names = self.labels.iter().chain(&["le"]);
-        for (index, (name, label)) in names.zip(labels).enumerate() {
-            self.text.extend([if index == 0 { "{" } else { "," }, name, "=\""]);
-            for character in label.to_string().chars() {
-                match character {
-                    '\\' | '"' | '\n' => self.text.extend(character.escape_default()),
-                    _ => self.text.push(character),
-                }
-            }
-            self.text.push('"');
-        }
-        let _ = writeln!(self.text, "{} {value}", if labels.is_empty() { "" } else { "}" });
+        label::write_all(self.text, names.copied().zip(labels));
+        let _ = writeln!(self.text, " {value}");
     }
 }

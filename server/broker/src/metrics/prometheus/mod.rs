@@ -1,6 +1,7 @@
-//! A scrape in Prometheus's text format. Two tables have all metrics, and `docs/metrics.md` lists
-//! what they have.
+//! A scrape in Prometheus's text format. Two tables have the broker's metrics, and
+//! `docs/metrics.md` lists what they have.
 
+mod clients;
 mod family;
 mod kafka;
 mod own;
@@ -17,5 +18,6 @@ pub(crate) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8"
 pub(crate) fn text(scrape: &Scrape) -> String {
     let mut text = String::new();
     own::FAMILIES.iter().chain(kafka::FAMILIES).for_each(|family| family.write(scrape, &mut text));
+    clients::write(scrape, &mut text);
     text
 }

@@ -124,7 +124,7 @@ pub(super) const FAMILIES: &[Family] = &[
         .help("0 if this scrape lacks groups or ages: they did not come, or not in time.")
         .of(|s, out| out.add(&[], u8::from(s.lag.is_complete))),
     gauge("corelog_series_omitted", &["kind"])
-        .help("Things that have no series because of metrics.series.max.")
+        .help("Things that have no series because of a bound, such as metrics.series.max.")
         .of(omitted),
     counter("process_cpu_seconds_total", &[])
         .help("Processor time of all threads.")
@@ -173,10 +173,11 @@ fn memory(scrape: &Scrape, out: &mut Samples<'_>, value: fn(&MemoryUsage) -> u64
     }
 }
 
-fn omitted(Scrape { summary, logs, lag, .. }: &Scrape, out: &mut Samples<'_>) {
+fn omitted(Scrape { summary, logs, lag, pushed, .. }: &Scrape, out: &mut Samples<'_>) {
     out.add(&[&"topics"], summary.topics.saturating_sub(logs.topics.len() as u64));
     let online = summary.partitions.saturating_sub(logs.offline);
     out.add(&[&"partitions"], online.saturating_sub(logs.partitions.len() as u64));
     out.add(&[&"groups"], lag.omitted_groups);
     out.add(&[&"group_partitions"], lag.omitted_partitions);
+    out.add(&[&"client_metrics"], pushed.iter().map(|one| one.omitted).sum::<usize>());
 }

@@ -65,7 +65,13 @@ pub(crate) fn unsupported(broker: Rc<Broker>, correlation_id: i32) -> Response {
 
 fn answer(broker: &Broker) -> ApiVersionsResponse {
     let image = broker.image();
-    let keys = ApiKey::advertised().map(|(api, min_version, max_version)| ApiVersion {
+    // A client that is told of these collects metrics and asks, whether anybody wants them or not.
+    let is_off = |api| {
+        matches!(api, ApiKey::GetTelemetrySubscriptions | ApiKey::PushTelemetry)
+            && image.client_metrics().is_empty()
+    };
+    let keys = ApiKey::advertised().filter(|(api, ..)| !is_off(*api));
+    let keys = keys.map(|(api, min_version, max_version)| ApiVersion {
         api_key: api as i16,
         min_version,
         max_version,

@@ -1,4 +1,4 @@
-//! DescribeConfigs: the settings of topics, groups and this broker, each with its source.
+//! DescribeConfigs: the settings of topics, groups, subscriptions and this broker, with sources.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,11 +14,14 @@ use corelog_wire::text::Str;
 
 use crate::config::broker::Config;
 use crate::config::describe::{
-    ConfigEntry, SynonymValue, describe_broker, describe_cluster, describe_group, describe_topic,
+    ConfigEntry, SynonymValue, describe_broker, describe_client_metrics, describe_cluster,
+    describe_group, describe_topic,
 };
 use crate::requests::api::Handler;
 use crate::requests::call::Call;
-use crate::requests::config_resource::{BROKER, BROKER_LOGGER, GROUP, TOPIC};
+use crate::requests::config_resource::{
+    BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, check_subscription,
+};
 use crate::requests::cost::{Cost, ExtraMemory};
 use crate::requests::logger_configs;
 use crate::requests::translate::ApiError;
@@ -40,7 +43,9 @@ impl Handler for DescribeConfigsRequest {
             resource.configuration_keys.as_ref().map_or(0, Vec::len)
         };
         let asked = self.resources.len() + self.resources.iter().map(keys).sum::<usize>();
-        match asked <= FEW {
+        // The lists of a subscription may have thousands of items.
+        let is_long = |resource: &DescribeConfigsResource| resource.resource_type == CLIENT_METRICS;
+        match asked <= FEW && !self.resources.iter().any(is_long) {
             true => call.respond(describe(&config, &image, &self)).await,
             false => call.respond_offloaded(move || describe(&config, &image, &self)).await,
         }
@@ -51,7 +56,7 @@ impl Handler for DescribeConfigsRequest {
 fn settings(_: &Image, request: &DescribeConfigsRequest) -> ExtraMemory {
     let of = |resource: &DescribeConfigsResource| match resource.resource_type {
         TOPIC => TOPIC_SETTINGS,
-        BROKER => BROKER_SETTINGS,
+        BROKER | CLIENT_METRICS => BROKER_SETTINGS,
         _ => GROUP_SETTINGS,
     };
     ExtraMemory { request: request.resources.iter().map(of).sum(), state: 0 }
@@ -95,6 +100,11 @@ fn find(
         BROKER => broker(config, &resource.resource_name),
         BROKER_LOGGER => logger_configs::describe(config.node_id, &resource.resource_name),
         GROUP => group(config, image, &resource.resource_name),
+        CLIENT_METRICS => {
+            check_subscription(&resource.resource_name)?;
+            let own = image.client_metrics().get(&*resource.resource_name);
+            Ok(describe_client_metrics(&own.cloned().unwrap_or_default()))
+        }
         other => {
             let why = format!("Resources of type {other} have no settings on this broker.");
             Err(ApiError::new(ErrorCode::InvalidRequest, why))

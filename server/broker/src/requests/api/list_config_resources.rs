@@ -1,4 +1,4 @@
-//! ListConfigResources: topics, this broker, its loggers, and groups with settings of their own.
+//! ListConfigResources: topics, this broker, its loggers, subscriptions, groups that have settings.
 
 use corelog_core::metadata::Image;
 use corelog_drive::{Answer, Close};
@@ -20,7 +20,8 @@ impl Handler for ListConfigResourcesRequest {
     /// As if everything were listed.
     const COST: Cost<Self> = Cost {
         extra: |image, _| {
-            let listed = image.topic_count() + image.configured_group_count();
+            let listed =
+                image.topic_count() + image.configured_group_count() + image.client_metrics().len();
             ExtraMemory { request: 0, state: listed as u64 * LISTED }
         },
         ..Cost::DEFAULT
@@ -60,6 +61,7 @@ fn listed(id: i32, image: &Image, resource_type: i8) -> Vec<ConfigResource> {
         GROUP => image.configured_groups().map(ToString::to_string).collect(),
         TOPIC => image.topics().map(|topic| topic.name.to_string()).collect(),
         BROKER | BROKER_LOGGER => vec![id.to_string()],
+        CLIENT_METRICS => image.client_metrics().keys().cloned().collect(),
         _ => Vec::new(),
     };
     let resource = |name| ConfigResource { resource_name: Str::from(name), resource_type };
