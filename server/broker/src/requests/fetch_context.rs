@@ -97,6 +97,14 @@ impl FetchContext {
         }
     }
 
+    /// The session id of a fetch that reads nothing: a session goes on, and none begins.
+    pub(crate) async fn skip(self, shard: &ShardHandle) -> i32 {
+        let FetchContext::Incremental(session, _) = self else { return 0 };
+        let id = session.borrow().id;
+        free(shard, session).await;
+        id
+    }
+
     /// Makes the answer to all that was read the one that the client is to have.
     pub(crate) async fn end(self, call: &Call, response: &mut FetchResponse) {
         match self {

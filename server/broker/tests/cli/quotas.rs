@@ -166,8 +166,23 @@ fn fetches_and_request_time_are_throttled() {
     (0..3).for_each(|_| assert_eq!(produce(&mut open(&broker), "test"), 0));
     let partitions = vec![FetchPartition { partition_max_bytes: 1 << 20, ..Default::default() }];
     let topics = vec![FetchTopic { topic: "t".into(), partitions, ..Default::default() }];
-    let fetched = open(&broker).call(12, &FetchRequest { topics, ..Default::default() });
-    assert!((5_000_000..15_000_000).contains(&fetched.throttle_time_ms), "for one batch of three");
+    let fetch = |session_id, session_epoch| {
+        let request = FetchRequest {
+            session_id,
+            session_epoch,
+            topics: topics.clone(),
+            ..Default::default()
+        };
+        let response = open(&broker).call(12, &request);
+        assert_eq!(response.error_code, ErrorCode::None);
+        let owed_batches = (response.throttle_time_ms + 5_000_000) / 10_000_000;
+        (response.session_id, response.responses.len(), owed_batches)
+    };
+    let (session, told, owed) = fetch(0, 0);
+    assert_eq!((told, owed), (1, 0));
+    assert_eq!([fetch(session, 1), fetch(0, 0)], [(session, 0, 1), (0, 0, 1)], "empty");
+    set(&broker, "user", "consumer_byte_rate", None);
+    assert_eq!(fetch(session, 2), (session, 1, 0));
 
     set(&broker, "user", "request_percentage", Some(1e-9));
     let (mut connection, began) = (open(&broker), Instant::now());

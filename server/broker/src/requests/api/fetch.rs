@@ -23,7 +23,6 @@ use crate::requests::api::Handler;
 use crate::requests::call::Call;
 use crate::requests::cost::{Cost, ONE_STEP};
 use crate::requests::fetch_context::FetchContext;
-use crate::requests::quotas::kind::QuotaKind;
 use crate::requests::topics;
 use crate::requests::translate;
 
@@ -48,14 +47,18 @@ impl Handler for FetchRequest {
         let mut context = match begun {
             Ok(context) => context,
             Err(error_code) => {
-                call.broker.shard.free(self.topics).await;
                 let response = FetchResponse { error_code, ..FetchResponse::default() };
-                return call.header.encode(&response).map(Answer::from);
+                return Box::pin(unread(&call, self.topics, response)).await;
             }
+        };
+        let Some(allowed) = call.client.throttle.fetch_bytes() else {
+            let session_id = Box::pin(context.skip(&call.broker.shard)).await;
+            let response = FetchResponse { session_id, ..FetchResponse::default() };
+            return Box::pin(unread(&call, self.topics, response)).await;
         };
         let (mut draft, parts) = draft(&call, &self).await;
         let shard = &call.broker.shard;
-        let fetch = engine_request(&call, &self, draft.is_urgent, parts);
+        let fetch = engine_request(&call, &self, draft.is_urgent, allowed, parts);
         context.take(shard, self.topics).await;
         let leader = leader(&call);
         let (results, mut records_charge) = loop {
@@ -71,7 +74,7 @@ impl Handler for FetchRequest {
         let mut records = draft.fill(&call, &fetch.parts, results, &leader).await;
         context.end(&call, &mut draft.response).await;
         let bytes = || records.iter().flatten().map(Piece::len).sum();
-        call.client.throttle.record(QuotaKind::Fetch, bytes);
+        call.client.throttle.fetched(bytes);
         draft.response.throttle_time_ms = call.throttle_time_ms();
         let (header, is_quick, charge) =
             (call.header, call.is_quick() && aborted < ONE_STEP, call.charge);
@@ -89,16 +92,28 @@ impl Handler for FetchRequest {
     }
 }
 
+/// Answers without partitions.
+async fn unread(
+    call: &Call,
+    topics: Vec<FetchTopic>,
+    response: FetchResponse,
+) -> Result<Answer, Close> {
+    call.broker.shard.free(topics).await;
+    let response = FetchResponse { throttle_time_ms: call.throttle_time_ms(), ..response };
+    call.header.encode(&response).map(Answer::from)
+}
+
 fn engine_request(
     call: &Call,
     request: &FetchRequest,
     is_urgent: bool,
+    allowed_bytes: u32,
     parts: Vec<FetchPart>,
 ) -> Fetch {
     let waits = !is_urgent && !parts.is_empty();
     let wait = if waits { request.max_wait_ms.max(0) as u64 } else { 0 };
     let max_bytes = (request.max_bytes.max(0) as u32).min(call.broker.config.fetch_max_bytes);
-    let max_bytes = max_bytes.min(call.client.throttle.fetch_bytes());
+    let max_bytes = max_bytes.min(allowed_bytes);
     Fetch {
         max_bytes,
         min_bytes: (request.min_bytes.max(0) as u32).min(max_bytes),

@@ -113,13 +113,23 @@ impl Throttle {
         }
     }
 
-    /// The most bytes that a fetch should return, so that pauses are short and connecting anew
-    /// gains little.
-    pub(crate) fn fetch_bytes(&self) -> u32 {
-        self.bucket(QuotaKind::Fetch).map_or(u32::MAX, |bucket| {
-            let balance = bucket.balance(self.shard.now().instant);
-            (balance + bucket.per_second() * FETCH_AHEAD).max(1.0) as u32
-        })
+    /// The most bytes that a fetch should return, so that pauses are short. `None` while its quota
+    /// is overdrawn: then the connection is muted.
+    pub(crate) fn fetch_bytes(&self) -> Option<u32> {
+        let Some(bucket) = self.bucket(QuotaKind::Fetch) else { return Some(u32::MAX) };
+        let balance = bucket.balance(self.shard.instant());
+        if balance < 0.0 {
+            self.record(QuotaKind::Fetch, || 0);
+            return None;
+        }
+        Some((balance + bucket.per_second() * FETCH_AHEAD).max(1.0) as u32)
+    }
+
+    /// Counts the bytes of a fetch. If they overdraw the quota, the next one is throttled.
+    pub(crate) fn fetched(&self, bytes: impl FnOnce() -> u64) {
+        if let Some(bucket) = self.bucket(QuotaKind::Fetch) {
+            bucket.take(bytes(), self.shard.instant());
+        }
     }
 
     /// The `throttle_time_ms` of a response that is made now.
