@@ -2,6 +2,7 @@
 
 use std::io::Write;
 use std::net::{TcpListener, TcpStream};
+use std::time::{Duration, Instant};
 
 use super::watched::Watched;
 use crate::broker::{BrokerProcess, Directory, run, start_command};
@@ -22,6 +23,16 @@ fn a_broker_that_has_said_ready_is_whatever_others_send() {
     assert!(watched.get("/version").1.contains(env!("CARGO_PKG_VERSION")));
     assert_eq!(watched.get("/").0, 404);
     assert!(watched.broker.terminate().0.success());
+}
+
+#[test]
+fn idle_connections_make_room_for_a_probe() {
+    let directory = Directory::new();
+    let watched = Watched::start(&directory, &[]);
+    let _idle = [(); 100].map(|()| TcpStream::connect(&watched.http).expect("it listens"));
+    let began = Instant::now();
+    assert_eq!(watched.get("/healthz").0, 200);
+    assert!(began.elapsed() < Duration::from_secs(14), "it has waited for them to time out");
 }
 
 #[test]
