@@ -50,7 +50,10 @@ impl World {
             Reply::Lookup(results) => Answer::Lookup(results),
             Reply::Delete(results) => Answer::Delete(results),
             Reply::Move(results) => Answer::Move(results),
-            Reply::Describe(_) | Reply::Producers(_) | Reply::Directories(_) => {
+            Reply::Describe(_)
+            | Reply::Survey(..)
+            | Reply::Producers(_)
+            | Reply::Directories(_) => {
                 return broken("nobody has asked for a description");
             }
             Reply::Transaction(result) => Answer::Transaction(result),

@@ -50,11 +50,20 @@ pub enum Request {
     DescribeConsumer(GroupId),
     /// Why has a group rebalanced lately?
     History(GroupId),
-    /// Which groups are there?
-    List,
+    /// Which groups are there, behind this one? See [`Request::list_on`].
+    List(Option<GroupId>),
 }
 
+/// Groups in one answer to [`Request::List`].
+pub(crate) const LISTED: usize = 250;
+
 impl Request {
+    /// The request for the groups behind those of an answer, unless there are no more.
+    #[must_use]
+    pub fn list_on(listed: &[Listing]) -> Option<Request> {
+        listed.get(LISTED - 1).map(|last| Request::List(Some(last.group.clone())))
+    }
+
     /// What it is, for whoever watches how long it takes.
     pub(crate) fn kind(&self) -> &'static str {
         match self {
@@ -70,7 +79,7 @@ impl Request {
             Request::Describe(_) => "a DescribeGroups",
             Request::DescribeConsumer(_) => "a ConsumerGroupDescribe",
             Request::History(_) => "a group's history",
-            Request::List => "a ListGroups",
+            Request::List(_) => "a ListGroups",
         }
     }
 }

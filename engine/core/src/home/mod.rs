@@ -10,7 +10,6 @@ use std::collections::BTreeSet;
 use crate::answers::Answers;
 use crate::id::{CallId, Instant, ShardId, Ticket, TopicPartition};
 use crate::io::context::Context;
-use crate::io::event::Health;
 use crate::io::message::{Answer, Call, Message};
 use crate::io::request::{
     Append, AppendError, Appended, Described, FoundOffset, Lookup, Move, Reply, Request,
@@ -19,6 +18,7 @@ use crate::log::ReadError;
 use crate::map::Map;
 use crate::metadata::Command;
 use crate::placement::Placement;
+use crate::storage::Storage;
 use calls::{Calls, OpenCall};
 use delete::DeleteJoin;
 use fetch::FetchJoin;
@@ -67,7 +67,7 @@ impl Home {
         &mut self,
         ticket: Ticket,
         request: Request,
-        directories: &[Health],
+        storage: &Storage,
         cx: &mut Context<'_>,
     ) {
         match request {
@@ -76,7 +76,10 @@ impl Home {
             Request::Lookup(parts) => self.look_up(ticket, parts, cx),
             Request::Describe(parts) => self.describe(ticket, &parts, cx),
             Request::Move(parts) => self.move_partitions(ticket, &parts, cx),
-            Request::Directories => cx.reply(ticket, Reply::Directories(directories.to_vec())),
+            Request::Directories => {
+                cx.reply(ticket, Reply::Directories(storage.directories().to_vec()))
+            }
+            Request::Survey(from) => cx.reply(ticket, storage.survey(from)),
             Request::Producers(partition) => self.list_producers(ticket, partition, cx),
             Request::Delete(delete) => self.delete(ticket, &delete, cx),
             Request::Metadata(command) => self.command(ticket, command, cx),

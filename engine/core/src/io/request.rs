@@ -32,6 +32,9 @@ pub enum Request {
     Delete(Delete),
     /// Describe logs; answered [`Reply::Describe`].
     Describe(Vec<TopicPartition>),
+    /// Which logs does this very shard serve, from a place on? 0 is the first. Answered
+    /// [`Reply::Survey`].
+    Survey(u64),
     /// Move partitions to other directories; answered [`Reply::Move`] when that has been noted.
     Move(Vec<Move>),
     /// Which directories have failed? Answered [`Reply::Directories`].
@@ -83,6 +86,8 @@ pub enum Reply {
     Delete(Vec<Option<Result<Offset, ReadError>>>),
     /// To [`Request::Describe`], part by part.
     Describe(Vec<Result<Described, ReadError>>),
+    /// To [`Request::Survey`]: some of them, and the place of the next if there are more.
+    Survey(Vec<Surveyed>, Option<u64>),
     /// To [`Request::Move`], part by part.
     Move(Vec<Result<(), ReadError>>),
     /// To [`Request::Directories`], by their indexes.
@@ -97,6 +102,21 @@ pub enum Reply {
     Transaction(Result<transaction::Reply, TransactionError>),
     /// To [`Event::Stop`](crate::io::event::Event::Stop): nothing is in flight any more.
     Stopped,
+}
+
+/// What metrics tell of a log.
+#[derive(Clone, Copy, Debug)]
+pub struct Surveyed {
+    /// Whose it is.
+    pub partition: TopicPartition,
+    /// Bytes of all its segments.
+    pub bytes: u64,
+    /// The log start.
+    pub start: Offset,
+    /// The high watermark.
+    pub end: Offset,
+    /// Whether its last compaction has failed.
+    pub is_uncleanable: bool,
 }
 
 /// One validated batch for one partition.

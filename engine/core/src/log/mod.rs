@@ -325,7 +325,8 @@ impl Log {
     /// Bytes of all its segments, those included that are not there yet.
     #[must_use]
     pub fn size(&self) -> u64 {
-        let closed = self.segments.iter().filter_map(|segment| segment.end);
+        // Without a look at the active one, a cache miss for each log of a survey.
+        let closed = self.segments.iter().rev().skip(1).filter_map(|segment| segment.end);
         closed.map(|end| end.bytes).sum::<u64>() + self.watermarks.end().position.at
     }
 

@@ -101,12 +101,7 @@ impl Shard {
     pub fn step(&mut self, now: Now, event: Event, effects: &mut Effects) {
         self.within(now, effects, |shard, cx| match event {
             Event::Request(ticket, request) => {
-                shard.home.on_request(
-                    ticket,
-                    request,
-                    shard.partitions.storage().directories(),
-                    cx,
-                );
+                shard.home.on_request(ticket, request, shard.partitions.storage(), cx);
             }
             Event::Cancel(ticket) => shard.home.cancel(ticket, cx),
             Event::Message(from, message) => shard.on_message(from, message, cx),

@@ -122,6 +122,10 @@ impl Cleaner {
         self.runs.get(&slot).cloned().unwrap_or_default()
     }
 
+    pub(super) fn has_failed(&self, slot: LogSlot) -> bool {
+        self.runs.get(&slot).is_some_and(|runs| runs.failure.is_some())
+    }
+
     pub(super) fn forget(&mut self, slot: LogSlot) {
         self.runs.remove(&slot);
     }

@@ -1,11 +1,36 @@
 //! A log with what its shard knows of it, for whoever asks.
 
 use crate::id::Now;
-use crate::io::request::Described;
+use crate::io::event::Health;
+use crate::io::request::{Described, Reply, Surveyed};
 use crate::log::ReadError;
 use crate::storage::{LogSlot, Storage};
 
+/// Logs of one step of a survey.
+const SURVEYED: usize = 2_000;
+
 impl Storage {
+    /// The logs that are served, as they lie here: finding each by its name costs many times more.
+    pub(crate) fn survey(&self, from: u64) -> Reply {
+        if self.is_offline() {
+            return Reply::Survey(Vec::new(), None);
+        }
+        let mut rest = self.logs.range(LogSlot(from)..);
+        let mut logs = Vec::with_capacity(SURVEYED.min(self.logs.len()));
+        for (slot, stored) in rest.by_ref().take(SURVEYED) {
+            if stored.health == Health::Online && !self.moved.contains(slot) {
+                logs.push(Surveyed {
+                    partition: stored.log.partition(),
+                    bytes: stored.log.size(),
+                    start: stored.log.watermarks().log_start(),
+                    end: stored.log.high_watermark().offset,
+                    is_uncleanable: self.cleaner.has_failed(*slot),
+                });
+            }
+        }
+        Reply::Survey(logs, rest.next().map(|(slot, _)| slot.0))
+    }
+
     /// Describes a log as it is now.
     pub(crate) fn describe(&mut self, slot: LogSlot, now: Now) -> Result<Described, ReadError> {
         let time = self.expiry.time.at(now);

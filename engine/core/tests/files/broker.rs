@@ -366,7 +366,7 @@ impl Broker {
         let call = GroupCall {
             partition: partition(index),
             image: Arc::default(),
-            request: group::Request::List,
+            request: group::Request::List(None),
         };
         let reply = self.ask(Request::Group(Box::new(call)));
         matches!(reply, Some(Reply::Group(Ok(_))))

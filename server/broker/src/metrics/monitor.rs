@@ -32,7 +32,8 @@ pub(super) enum Question {
     Clients(oneshot::Sender<Vec<(Arc<str>, Counts)>>),
     /// Some of the topics behind this one; none if there are no more.
     Topics(Option<TopicId>, oneshot::Sender<Vec<(TopicId, Counts)>>),
-    Engine(Request, oneshot::Sender<Reply>),
+    /// Several at once: waking a shard costs it more than most requests do.
+    Engine(Vec<Request>, oneshot::Sender<Vec<Reply>>),
 }
 
 /// What a shard counts of itself as a whole.
@@ -139,8 +140,12 @@ impl Shards {
     }
 
     /// Asks the engine. The shards take turns at being the home of such requests.
-    pub(super) async fn submit(&self, request: Request) -> Result<Reply, Problem> {
+    pub(super) async fn submit(&self, requests: Vec<Request>) -> Result<Vec<Reply>, Problem> {
         let home = self.next.fetch_add(1, Ordering::Relaxed) % self.queues.len();
-        self.ask(home, |answer| Question::Engine(request, answer)).await
+        self.ask(home, |answer| Question::Engine(requests, answer)).await
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.queues.len()
     }
 }

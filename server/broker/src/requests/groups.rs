@@ -53,19 +53,14 @@ pub(crate) fn ask(
     }
 }
 
-/// Asks the coordinators of all groups.
-pub(crate) fn ask_all(
+/// Asks the coordinator of a partition.
+pub(crate) fn ask_partition(
     broker: &Broker,
-    question: &Question,
-) -> Vec<impl Future<Output = Result<Answer, GroupError>> + use<>> {
-    let image = broker.image();
-    let partitions = topic(&image).into_iter().flat_map(|topic| topic.partitions_from(0));
-    partitions
-        .map(|partition| {
-            let pending = submit(broker, &image, partition, question.clone());
-            async move { answer(pending.await) }
-        })
-        .collect()
+    partition: TopicPartition,
+    question: Question,
+) -> impl Future<Output = Result<Answer, GroupError>> + use<> {
+    let pending = submit(broker, &broker.image(), partition, question);
+    async move { answer(pending.await) }
 }
 
 fn submit(

@@ -39,8 +39,8 @@ impl GroupCoordinator {
                 self.turn(now, |_, turn| turn.reply_when_durable(asker, described))
             }
             Request::History(group) => Output::reply(asker, self.history(&group)),
-            Request::List => {
-                let listed = self.list();
+            Request::List(after) => {
+                let listed = self.list(after);
                 self.turn(now, |_, turn| turn.reply_when_durable(asker, listed))
             }
         }

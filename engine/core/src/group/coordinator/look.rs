@@ -1,5 +1,6 @@
 //! What is asked of groups without changing them.
 
+use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 use crate::group::coordinator::{GroupCoordinator, Groups, Output};
@@ -8,7 +9,9 @@ use crate::group::offsets::Offsets;
 use crate::group::pending::PendingOffsets;
 use crate::group::protocol::{Kind, Then};
 use crate::group::record::{Committed, OffsetKey};
-use crate::group::request::{Asker, FetchRequest, GroupError, Refused, Reply, TopicOffsets};
+use crate::group::request::{
+    Asker, FetchRequest, GroupError, LISTED, Refused, Reply, TopicOffsets,
+};
 use crate::id::Now;
 
 impl GroupCoordinator {
@@ -46,12 +49,13 @@ impl GroupCoordinator {
         Reply::History(group.map(|group| group.history.list()).unwrap_or_default())
     }
 
-    pub(super) fn list(&self) -> Reply {
+    pub(super) fn list(&self, after: Option<GroupId>) -> Reply {
         let listing = |kind: &Kind| match kind {
             Kind::Classic(classic) => classic.listing(),
             Kind::Consumer(group) => group.listing(),
         };
-        Reply::List(self.groups.values().map(|group| listing(&group.kind)).collect())
+        let rest = self.groups.range((after.map_or(Unbounded, Excluded), Unbounded));
+        Reply::List(rest.take(LISTED).map(|(_, group)| listing(&group.kind)).collect())
     }
 }
 

@@ -32,7 +32,7 @@ impl Request {
             | Request::Describe(group)
             | Request::DescribeConsumer(group)
             | Request::History(group) => (group, 0),
-            Request::List => return size_of::<Request>(),
+            Request::List(_) => return size_of::<Request>(),
         };
         size_of::<Request>() + of_name(group.as_str()) + more
     }

@@ -50,7 +50,7 @@ impl World {
     }
 
     fn kind(&mut self) -> (GroupType, GroupState) {
-        match self.answer(Request::List) {
+        match self.answer(Request::List(None)) {
             Reply::List(groups) => (groups[0].kind, groups[0].state),
             other => panic!("{other:?}"),
         }

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use corelog_core::id::{Instant, Offset, Timestamp, TopicPartition};
-use corelog_core::io::request::{Fetch, FetchPart, Fetched, Reply, Request, Target};
+use corelog_core::io::request::{Fetch, FetchPart, Reply, Request};
 use corelog_core::log::Isolation;
 use corelog_core::record::BatchHeader;
 use corelog_core::record::batch::HEADER_LEN;
@@ -13,7 +13,6 @@ use tokio::time::timeout;
 
 use super::disk;
 use super::groups::{Lag, PartitionLag};
-use super::logs;
 use crate::metrics::monitor::Shards;
 
 /// How long a scrape reads headers. The next one need not read the same ones again.
@@ -22,10 +21,22 @@ const PATIENCE: Duration = Duration::from_secs(2);
 /// Batches without records that are skipped, such as markers of transactions.
 const MOST_SKIPPED: usize = 16;
 
+/// Batches that are asked for at a time.
+const AT_ONCE: usize = 32;
+
 /// What a reader finds at an offset.
 enum Unread {
     Nothing,
     Since(Timestamp),
+    /// No records before this offset.
+    Behind(Offset),
+}
+
+/// For the first record that a group has not read.
+struct Search<'a> {
+    lag: &'a mut PartitionLag,
+    at: Offset,
+    skipped: usize,
 }
 
 /// When what groups had to read next at the last scrape was written, so that a group that stands
@@ -58,66 +69,65 @@ impl Ages {
         all: &mut [PartitionLag],
     ) -> bool {
         let behind: Vec<_> = all.iter_mut().filter(|lag| lag.records > 0).collect();
-        let partitions: Vec<_> = behind.iter().map(|lag| lag.partition).collect();
-        let Ok(starts) = logs::offsets(shards, &partitions, Target::Earliest).await else {
-            return false;
-        };
-        // What was deleted is not going to be read.
-        let places: Vec<_> = (behind.iter().zip(starts))
-            .map(|(lag, start)| (lag.partition, lag.committed.max(start.unwrap_or_default())))
-            .collect();
-        self.0 = places.iter().filter_map(|place| Some((*place, *self.0.get(place)?))).collect();
+        let known = std::mem::take(&mut self.0);
+        let mut searches = Vec::new();
+        for lag in behind {
+            match known.get(&(lag.partition, lag.next)) {
+                Some(written) => self.note(lag, *written, now),
+                None => searches.push(Search { at: lag.next, skipped: 0, lag }),
+            }
+        }
         let mut is_complete = true;
-        for (lag, place) in behind.into_iter().zip(places) {
-            let unread = match self.0.get(&place) {
-                Some(written) => Some(Unread::Since(*written)),
-                None => first_unread(shards, place).await,
-            };
-            is_complete &= unread.is_some();
-            lag.seconds = unread.and_then(|unread| match unread {
-                Unread::Nothing => Some(0.0),
-                Unread::Since(written) => {
-                    self.0.insert(place, written);
-                    (written.0 >= 0).then(|| now.ms_since(written).max(0) as f64 / 1e3)
+        while !searches.is_empty() {
+            let some: Vec<_> = searches.drain(..AT_ONCE.min(searches.len())).collect();
+            let requests = some.iter().map(one_batch).collect();
+            let Ok(replies) = shards.submit(requests).await else { return false };
+            for (Search { lag, at, skipped }, reply) in some.into_iter().zip(replies) {
+                match unread(shards, reply, at).await {
+                    Some(Unread::Nothing) => lag.seconds = Some(0.0),
+                    Some(Unread::Since(written)) => self.note(lag, written, now),
+                    Some(Unread::Behind(at)) if skipped < MOST_SKIPPED => {
+                        searches.push(Search { lag, at, skipped: skipped + 1 });
+                    }
+                    _ => is_complete = false,
                 }
-            });
+            }
         }
         is_complete
     }
-}
 
-async fn first_unread(shards: &Shards, place: (TopicPartition, Offset)) -> Option<Unread> {
-    let (partition, mut offset) = place;
-    for _ in 0..=MOST_SKIPPED {
-        let fetched = one_batch(shards, partition, offset).await?;
-        if fetched.is_empty() {
-            return Some(Unread::Nothing);
-        }
-        let identity = shards.identity.clone();
-        let bytes = disk::call(move || peek(&identity, &fetched.pieces, HEADER_LEN).ok()).await?;
-        let header = BatchHeader::parse(&bytes).ok()?;
-        if !header.is_control() && header.record_count > 0 && header.next_offset() > offset {
-            // A delete horizon takes the place of the first record's timestamp.
-            let first = header.delete_horizon().is_none().then(|| header.timestamp_of(0));
-            return Some(Unread::Since(first.unwrap_or(header.max_timestamp)));
-        }
-        offset = offset.max(header.next_offset());
+    fn note(&mut self, lag: &mut PartitionLag, written: Timestamp, now: Timestamp) {
+        self.0.insert((lag.partition, lag.next), written);
+        lag.seconds = (written.0 >= 0).then(|| now.ms_since(written).max(0) as f64 / 1e3);
     }
-    None
 }
 
-/// Says where the batch is, and reads none of it.
-async fn one_batch(shards: &Shards, partition: TopicPartition, offset: Offset) -> Option<Fetched> {
+/// Its reply says where the batch is; none of it is read.
+fn one_batch(search: &Search<'_>) -> Request {
+    let (partition, offset) = (search.lag.partition, search.at);
     let part = FetchPart { partition, offset, max_bytes: 1, epoch: None, last_epoch: None };
-    let fetch = Fetch {
+    Request::Fetch(Fetch {
         max_bytes: 1,
         min_bytes: 0,
         deadline: Instant::default(),
         isolation: Isolation::ReadUncommitted,
         parts: [part].into(),
-    };
-    match shards.submit(Request::Fetch(fetch)).await {
-        Ok(Reply::Fetch(mut results)) => results.pop()?.ok(),
-        _ => None,
+    })
+}
+
+async fn unread(shards: &Shards, reply: Reply, offset: Offset) -> Option<Unread> {
+    let Reply::Fetch(mut results) = reply else { return None };
+    let fetched = results.pop()?.ok()?;
+    if fetched.is_empty() {
+        return Some(Unread::Nothing);
     }
+    let identity = shards.identity.clone();
+    let bytes = disk::call(move || peek(&identity, &fetched.pieces, HEADER_LEN).ok()).await?;
+    let header = BatchHeader::parse(&bytes).ok()?;
+    if header.is_control() || header.record_count <= 0 || header.next_offset() <= offset {
+        return Some(Unread::Behind(offset.max(header.next_offset())));
+    }
+    // A delete horizon takes the place of the first record's timestamp.
+    let first = header.delete_horizon().is_none().then(|| header.timestamp_of(0));
+    Some(Unread::Since(first.unwrap_or(header.max_timestamp)))
 }

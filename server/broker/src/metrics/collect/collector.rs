@@ -84,7 +84,8 @@ impl Collector {
         let Snapshot { image, now, .. } = &snapshots[0];
         let traffic = counters::traffic(shards, &snapshots).await?;
         let logs = logs::survey(shards, image, self.max_series).await?;
-        let mut lag = groups::survey(shards, image, self.offsets_topic, self.max_series).await?;
+        let mut lag =
+            groups::survey(shards, image, &logs, self.offsets_topic, self.max_series).await?;
         previous.ages.fill(shards, now.wall, &mut lag).await;
         let mut directories = health::directories(shards).await?;
         for directory in &mut directories {

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use corelog_core::group::request::{self as group, FetchRequest, GroupState, Listing};
 use corelog_core::id::{Offset, PartitionIndex, TopicPartition};
-use corelog_core::io::request::{GroupCall, Reply, Request, Target};
+use corelog_core::io::request::{GroupCall, Reply, Request};
 use corelog_core::metadata::Image;
 use tokio::time::timeout;
 
 use super::largest::Largest;
-use super::logs;
+use super::logs::Logs;
 use crate::metrics::label::shortened;
 use crate::metrics::monitor::Shards;
 use crate::metrics::report::{GroupLag, Problem};
@@ -19,12 +19,18 @@ use crate::metrics::report::{GroupLag, Problem};
 /// How long groups are asked. A scrape without some of them is better than one that times out.
 const PATIENCE: Duration = Duration::from_secs(3);
 
+/// Coordinators that are asked for a page of their groups at a time, and groups for their offsets.
+const LISTS_AT_ONCE: usize = 25;
+const GROUPS_AT_ONCE: usize = 8;
+
 /// How far a group is behind in a partition.
 pub(crate) struct PartitionLag {
     pub(crate) group: Arc<str>,
     pub(crate) topic: Arc<str>,
     pub(crate) partition: TopicPartition,
     pub(crate) committed: Offset,
+    /// What it reads next: not what was deleted.
+    pub(super) next: Offset,
     pub(crate) records: u64,
     pub(crate) seconds: Option<f64>,
 }
@@ -42,6 +48,7 @@ pub(crate) struct Lag {
 struct Survey<'a> {
     shards: &'a Shards,
     image: &'a Arc<Image>,
+    logs: &'a Logs,
     groups: Largest<u64, GroupLag>,
     /// The worst partition of each group comes before all others, so that each group has an age.
     partitions: Largest<(bool, u64), PartitionLag>,
@@ -52,11 +59,12 @@ struct Survey<'a> {
 pub(super) async fn survey(
     shards: &Shards,
     image: &Arc<Image>,
+    logs: &Logs,
     offsets_topic: &str,
     most: usize,
 ) -> Result<Lag, Problem> {
     let (groups, partitions) = (Largest::new(most), Largest::new(most));
-    let mut survey = Survey { shards, image, groups, partitions, is_complete: true };
+    let mut survey = Survey { shards, image, logs, groups, partitions, is_complete: true };
     let in_time = timeout(PATIENCE, survey.add_all(offsets_topic)).await.ok().transpose()?;
     Ok(Lag {
         omitted_groups: survey.groups.omitted(),
@@ -70,16 +78,33 @@ pub(super) async fn survey(
 impl Survey<'_> {
     async fn add_all(&mut self, offsets_topic: &str) -> Result<(), Problem> {
         let Some(topic) = self.image.topic(offsets_topic) else { return Ok(()) };
-        for coordinator in topic.partitions_from(0) {
-            let reply = self.ask(coordinator, group::Request::List).await?;
-            let Some(group::Reply::List(listed)) = reply else { continue };
-            for listing in listed {
-                let group = listing.group.clone();
-                let all = FetchRequest { group, member: None, stable: false, topics: None };
-                let reply = self.ask(coordinator, group::Request::Fetch(all)).await?;
-                if let Some(group::Reply::Fetch(Ok(topics))) = reply {
-                    self.add(&listing, &topics).await?;
-                }
+        let first = |coordinator| (coordinator, group::Request::List(None));
+        let mut lists: Vec<_> = topic.partitions_from(0).map(first).collect();
+        while !lists.is_empty() {
+            let some = lists.split_off(lists.len().saturating_sub(LISTS_AT_ONCE));
+            let mut groups = Vec::new();
+            for (reply, (coordinator, _)) in self.ask(some.clone()).await?.into_iter().zip(some) {
+                let Some(group::Reply::List(listed)) = reply else { continue };
+                lists.extend(group::Request::list_on(&listed).map(|more| (coordinator, more)));
+                groups.extend(listed.into_iter().map(|listing| (coordinator, listing)));
+            }
+            for some in groups.chunks(GROUPS_AT_ONCE) {
+                self.add_some(some).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn add_some(&mut self, groups: &[(TopicPartition, Listing)]) -> Result<(), Problem> {
+        let requests = groups.iter().map(|(coordinator, listing)| {
+            let group = listing.group.clone();
+            let all = FetchRequest { group, member: None, stable: false, topics: None };
+            (*coordinator, group::Request::Fetch(all))
+        });
+        let requests = requests.collect();
+        for (reply, (_, listing)) in self.ask(requests).await?.into_iter().zip(groups) {
+            if let Some(group::Reply::Fetch(Ok(topics))) = reply {
+                self.add(listing, &topics);
             }
         }
         Ok(())
@@ -87,31 +112,31 @@ impl Survey<'_> {
 
     async fn ask(
         &mut self,
-        partition: TopicPartition,
-        request: group::Request,
-    ) -> Result<Option<group::Reply>, Problem> {
-        let call = Box::new(GroupCall { partition, image: self.image.clone(), request });
-        if let Reply::Group(Ok(reply)) = self.shards.submit(Request::Group(call)).await? {
-            return Ok(Some(reply));
-        }
-        self.is_complete = false;
-        Ok(None)
+        requests: Vec<(TopicPartition, group::Request)>,
+    ) -> Result<Vec<Option<group::Reply>>, Problem> {
+        let call = |(partition, request)| {
+            Request::Group(Box::new(GroupCall { partition, image: self.image.clone(), request }))
+        };
+        let replies = self.shards.submit(requests.into_iter().map(call).collect()).await?;
+        let answer = |reply| if let Reply::Group(answer) = reply { answer.ok() } else { None };
+        let answers: Vec<_> = replies.into_iter().map(answer).collect();
+        self.is_complete &= answers.iter().all(Option::is_some);
+        Ok(answers)
     }
 
-    async fn add(&mut self, of: &Listing, topics: &[group::TopicOffsets]) -> Result<(), Problem> {
+    fn add(&mut self, of: &Listing, topics: &[group::TopicOffsets]) {
         let group: Arc<str> = shortened(of.group.as_str()).into();
         let commits = commits(self.image, topics);
-        let partitions: Vec<_> = commits.iter().map(|(_, partition, _)| *partition).collect();
-        let ends = logs::offsets(self.shards, &partitions, Target::Latest).await?;
         // Of a partition that is offline nobody knows how much is unread.
-        let is_known = ends.iter().all(Option::is_some);
+        let is_known = commits.iter().all(|(_, at, _)| self.logs.served.contains_key(at));
         self.is_complete &= is_known;
         let mut lags = Vec::new();
-        for ((topic, partition, committed), end) in commits.into_iter().zip(ends) {
-            let Some(end) = end else { continue };
-            let records = u64::try_from(end.0 - committed.0).unwrap_or(0);
+        for (topic, partition, committed) in commits {
+            let Some(log) = self.logs.served.get(&partition) else { continue };
+            let next = committed.max(log.start);
+            let records = u64::try_from(log.end.0 - committed.0).unwrap_or(0);
             let (group, seconds) = (group.clone(), (records == 0).then_some(0.0));
-            lags.push(PartitionLag { group, topic, partition, committed, records, seconds });
+            lags.push(PartitionLag { group, topic, partition, committed, next, records, seconds });
         }
         let records = lags.iter().map(|lag| lag.records).fold(0, u64::saturating_add);
         let seconds = (is_known && records == 0).then_some(0.0);
@@ -121,7 +146,6 @@ impl Survey<'_> {
         for (rank, lag) in lags.into_iter().enumerate() {
             self.partitions.add((rank == 0 && lag.records > 0, lag.records), lag);
         }
-        Ok(())
     }
 }
 

@@ -11,8 +11,8 @@ const REPAIR: &str = "see the broker's log and `dmesg`, repair the disk, and res
 
 /// Those in use by their indexes, then the others; without their space.
 pub(super) async fn directories(shards: &Shards) -> Result<Vec<Directory>, Problem> {
-    let health = match shards.submit(Request::Directories).await? {
-        Reply::Directories(health) => health,
+    let health = match shards.submit(vec![Request::Directories]).await?.pop() {
+        Some(Reply::Directories(health)) => health,
         _ => Vec::new(),
     };
     let in_use = shards.identity.directories.iter().map(|directory| &directory.path);

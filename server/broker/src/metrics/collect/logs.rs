@@ -3,13 +3,13 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use corelog_core::id::{Offset, TopicId, TopicPartition};
-use corelog_core::io::request::{Lookup, Reply, Request, Target};
-use corelog_core::log::{Isolation, ReadError};
+use corelog_core::id::{Offset, TopicPartition};
+use corelog_core::io::request::{Reply, Request, Surveyed};
+use corelog_core::log::ReadError;
 use corelog_core::metadata::{Image, Topic};
 
 use super::largest::Largest;
-use crate::metrics::monitor::Shards;
+use crate::metrics::monitor::{Question, Shards};
 use crate::metrics::report::Problem;
 
 /// Partitions of one request to the engine: a fraction of a millisecond.
@@ -26,13 +26,15 @@ pub(crate) struct PartitionLog {
     pub(crate) topic: Arc<str>,
     pub(crate) partition: TopicPartition,
     pub(crate) bytes: u64,
-    pub(crate) start: Option<Offset>,
-    pub(crate) end: Option<Offset>,
+    pub(crate) start: Offset,
+    pub(crate) end: Offset,
 }
 
 /// The logs of the broker.
 #[derive(Default)]
 pub(crate) struct Logs {
+    /// All that are online.
+    pub(super) served: HashMap<TopicPartition, Surveyed>,
     /// The largest.
     pub(crate) topics: Vec<TopicLogs>,
     /// The largest.
@@ -46,63 +48,55 @@ pub(crate) struct Logs {
 
 /// Looks at all logs, and lists at most so many topics and partitions.
 pub(super) async fn survey(shards: &Shards, image: &Image, most: usize) -> Result<Logs, Problem> {
-    let (mut logs, mut largest) = (Logs::default(), Largest::new(most));
-    let mut sizes: HashMap<TopicId, u64> = HashMap::new();
-    let all: Vec<_> = image.topics().flat_map(|topic| topic.partitions_from(0)).collect();
-    for some in all.chunks(AT_ONCE) {
-        let reply = shards.submit(Request::Describe(some.to_vec())).await?;
-        let Reply::Describe(results) = reply else { continue };
-        for (&partition, result) in some.iter().zip(results) {
-            let Some(topic) = image.topic_by_id(partition.topic) else { continue };
-            match result {
-                Ok(described) => {
-                    let (topic, bytes) = (topic.name.clone(), described.log.bytes);
-                    logs.bytes += bytes;
-                    logs.uncleanable += u64::from(described.uncleanable.is_some());
-                    *sizes.entry(partition.topic).or_default() += bytes;
-                    let log = PartitionLog { topic, partition, bytes, start: None, end: None };
-                    largest.add(bytes, log);
-                }
-                Err(ReadError::Offline) => {
-                    logs.offline += 1;
-                    let name = || format!("{}-{}", topic.name, partition.index.0);
-                    logs.first_offline.get_or_insert_with(name);
-                }
-                // Deleted or moved just now.
-                Err(_) => {}
-            }
-        }
-    }
-    let mut topics = Largest::new(most);
+    let mut logs = Logs { served: served(shards).await?, ..Logs::default() };
+    let (mut topics, mut partitions, mut missing) =
+        (Largest::new(most), Largest::new(most), vec![]);
     for topic in image.topics() {
-        let bytes = sizes.get(&topic.id).copied().unwrap_or(0);
+        let before = logs.bytes;
+        for partition in topic.partitions_from(0) {
+            let Some(log) = logs.served.get(&partition) else {
+                missing.push((&*topic.name, partition));
+                continue;
+            };
+            let Surveyed { bytes, start, end, is_uncleanable, .. } = *log;
+            logs.bytes += bytes;
+            logs.uncleanable += u64::from(is_uncleanable);
+            partitions.add(
+                bytes,
+                PartitionLog { topic: topic.name.clone(), partition, bytes, start, end },
+            );
+        }
+        let bytes = logs.bytes - before;
         topics.add(bytes, TopicLogs { topic: topic.clone(), bytes });
     }
-    (logs.topics, logs.partitions) = (topics.into_vec(), largest.into_vec());
-    let listed: Vec<_> = logs.partitions.iter().map(|log| log.partition).collect();
-    let starts = offsets(shards, &listed, Target::Earliest).await?;
-    let ends = offsets(shards, &listed, Target::Latest).await?;
-    for (log, both) in logs.partitions.iter_mut().zip(starts.into_iter().zip(ends)) {
-        (log.start, log.end) = both;
+    (logs.topics, logs.partitions) = (topics.into_vec(), partitions.into_vec());
+    // Offline, or deleted or moved just now.
+    for some in missing.chunks(AT_ONCE) {
+        let request = Request::Describe(some.iter().map(|(_, partition)| *partition).collect());
+        let Some(Reply::Describe(all)) = shards.submit(vec![request]).await?.pop() else {
+            continue;
+        };
+        for ((topic, partition), result) in some.iter().zip(all) {
+            if matches!(result, Err(ReadError::Offline)) {
+                logs.offline += 1;
+                logs.first_offline.get_or_insert_with(|| format!("{topic}-{}", partition.index.0));
+            }
+        }
     }
     Ok(logs)
 }
 
-/// An offset of each partition that is online.
-pub(super) async fn offsets(
-    shards: &Shards,
-    partitions: &[TopicPartition],
-    target: Target,
-) -> Result<Vec<Option<Offset>>, Problem> {
-    let (epoch, isolation) = (None, Isolation::ReadUncommitted);
-    let mut offsets = Vec::with_capacity(partitions.len());
-    for some in partitions.chunks(AT_ONCE) {
-        let lookups = some.iter().map(|&partition| Lookup { partition, epoch, target, isolation });
-        let request = Request::Lookup(lookups.collect());
-        match shards.submit(request).await? {
-            Reply::Lookup(all) => offsets.extend(all.iter().map(|one| Some(one.ok()?.record?.0))),
-            _ => offsets.extend(some.iter().map(|_| None)),
+async fn served(shards: &Shards) -> Result<HashMap<TopicPartition, Surveyed>, Problem> {
+    let mut served = HashMap::new();
+    for shard in 0..shards.count() {
+        let mut next = Some(0);
+        while let Some(from) = next.take() {
+            let question = |answer| Question::Engine(vec![Request::Survey(from)], answer);
+            if let Some(Reply::Survey(logs, more)) = shards.ask(shard, question).await?.pop() {
+                served.extend(logs.into_iter().map(|log| (log.partition, log)));
+                next = more;
+            }
         }
     }
-    Ok(offsets)
+    Ok(served)
 }

@@ -90,10 +90,10 @@ pub(super) const FAMILIES: &[Family] = &[
         .of(|s, out| out.topics(s, |logs| logs.topic.partitions.into())),
     gauge("kafka_topic_partition_current_offset", PARTITION)
         .help("The high watermark.")
-        .of(|s, out| out.partitions(s, |log| Some(log.end?.0))),
+        .of(|s, out| out.partitions(s, |log| Some(log.end.0))),
     gauge("kafka_topic_partition_oldest_offset", PARTITION)
         .help("The log start.")
-        .of(|s, out| out.partitions(s, |log| Some(log.start?.0))),
+        .of(|s, out| out.partitions(s, |log| Some(log.start.0))),
     gauge("kafka_topic_partition_leader", PARTITION)
         .help("This broker's node.id.")
         .of(|s, out| out.partitions(s, |_| Some(s.summary.node_id))),

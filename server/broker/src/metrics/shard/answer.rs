@@ -13,7 +13,7 @@ use super::counters::ShardCounters;
 use crate::metrics::monitor::{Monitor, Question, Snapshot};
 
 /// Requests that are with the engine. One that takes long holds up no other question.
-type Submitted = Vec<(PendingReply, oneshot::Sender<Reply>)>;
+type Submitted = Vec<(Pin<Box<dyn Future<Output = Vec<Reply>>>>, oneshot::Sender<Vec<Reply>>)>;
 
 /// Makes the shard known to the monitor, at once, and answers until the broker is to stop.
 pub(crate) fn answer_questions(
@@ -46,14 +46,25 @@ fn answer(counters: &ShardCounters, question: Question, submitted: &mut Submitte
         }
         Question::Clients(asker) => drop(asker.send(clients.borrow().all())),
         Question::Topics(last, asker) => drop(asker.send(topics.borrow().page(last))),
-        Question::Engine(request, asker) => submitted.push((shard.submit(request), asker)),
+        Question::Engine(requests, asker) => {
+            let pending = requests.into_iter().map(|request| shard.submit(request)).collect();
+            submitted.push((Box::pin(replies(pending)), asker));
+        }
     }
+}
+
+async fn replies(pending: Vec<PendingReply>) -> Vec<Reply> {
+    let mut replies = Vec::with_capacity(pending.len());
+    for reply in pending {
+        replies.push(reply.await);
+    }
+    replies
 }
 
 /// Also cancels the requests whose askers have given up.
 fn pass_on_replies(submitted: &mut Submitted, cx: &mut Context<'_>) {
     for (mut pending, mut asker) in std::mem::take(submitted) {
-        if let Poll::Ready(reply) = Pin::new(&mut pending).poll(cx) {
+        if let Poll::Ready(reply) = pending.as_mut().poll(cx) {
             drop(asker.send(reply));
         } else if asker.poll_closed(cx).is_pending() {
             submitted.push((pending, asker));

@@ -18,10 +18,15 @@ impl Handler for ListGroupsRequest {
     async fn handle(self, mut call: Call) -> Result<Answer, Close> {
         let mut listed = Vec::new();
         let mut error = None;
-        for pending in groups::ask_all(&call.broker, &Request::List) {
+        let (broker, image) = (call.broker.clone(), call.broker.image());
+        let ask = |partition, list| (partition, groups::ask_partition(&broker, partition, list));
+        let all = groups::topic(&image).into_iter().flat_map(|topic| topic.partitions_from(0));
+        let mut asked: Vec<_> = all.map(|partition| ask(partition, Request::List(None))).collect();
+        while let Some((partition, pending)) = asked.pop() {
             match pending.await {
                 Ok(Reply::List(groups)) => {
                     call.grow(groups.iter().map(size).sum()).await;
+                    asked.extend(Request::list_on(&groups).map(|more| ask(partition, more)));
                     listed.push(groups);
                 }
                 // As in Kafka, partitions of other coordinators are left out.

@@ -2,8 +2,12 @@
 
 use std::fs;
 
+use corelog_wire::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
+use corelog_wire::messages::list_groups::ListGroupsRequest;
+
 use super::watched::{HOUR, Watched};
 use crate::broker::Directory;
+use crate::wire::RawConnection;
 
 #[test]
 fn traffic_and_errors_are_counted_under_our_names_and_kafkas() {
@@ -120,9 +124,9 @@ fn a_group_with_an_offline_partition_is_not_said_to_have_caught_up() {
 fn only_the_largest_have_series_and_any_name_is_a_label() {
     let directory = Directory::new();
     let watched = Watched::start(&directory, &["metrics.series.max=1"]);
-    watched.ask("topic create a --partitions 600");
+    watched.ask("topic create a --partitions 2100");
     watched.ask("topic create b --partitions 2");
-    watched.produce("a", 599, 0.0);
+    let last = watched.produce("a", 2099, 0.0);
     let bytes = watched.produce("b", 1, 0.0) + watched.produce("b", 1, 0.0);
     watched.ask("group reset near --topic b --to latest");
     watched.ask("group reset f\"a\\r\n --topic b --to earliest");
@@ -132,11 +136,34 @@ fn only_the_largest_have_series_and_any_name_is_a_label() {
         (r"corelog_group_partition_lag_records{group='f\'a\\r\n',topic='b',partition='1'}", 4.0),
         ("kafka_server_brokertopicmetrics_messagesin_total", 6.0),
         ("corelog_series_omitted{kind='topics'}", 2.0),
-        ("corelog_series_omitted{kind='partitions'}", 603.0),
+        ("corelog_series_omitted{kind='partitions'}", 2103.0),
         ("corelog_series_omitted{kind='groups'}", 1.0),
         ("corelog_series_omitted{kind='group_partitions'}", 3.0),
     ]);
+    assert!(scraped.value("corelog_log_size_bytes") > bytes + last);
     for name in ["corelog_topic_size_bytes", "kafka_log_log_size", "kafka_consumergroup_lag"] {
         assert_eq!(scraped.series(name), 1, "{name}");
     }
+}
+
+#[test]
+fn more_groups_than_one_page_has_are_each_listed_once() {
+    let directory = Directory::new();
+    let watched = Watched::start(&directory, &[]);
+    watched.ask("topic create t");
+    watched.ask("group reset g --topic t --to earliest");
+    let mut connection = RawConnection::open(watched.broker.address());
+    for number in 1..600 {
+        let request = JoinGroupRequest {
+            group_id: format!("g{number}").into(),
+            session_timeout_ms: 600_000,
+            protocol_type: "any".into(),
+            protocols: vec![JoinGroupRequestProtocol::default()],
+            ..Default::default()
+        };
+        connection.call(5, &request);
+    }
+    assert_eq!(connection.call(4, &ListGroupsRequest::default()).groups.len(), 600);
+    // A scrape leaves out what a slow machine does not answer in time.
+    assert!((0..10).any(|_| watched.scrape().series("corelog_group_active") == 600));
 }
