@@ -6,6 +6,7 @@ use corelog_wire::uuid::Uuid;
 use tokio::sync::Mutex;
 
 use super::ages::Ages;
+use super::averages::Averages;
 use super::groups::{self, Lag};
 use super::logs::{self, Logs};
 use super::process::Process;
@@ -21,6 +22,7 @@ pub(crate) struct Scrape {
     pub(crate) summary: Summary,
     pub(in crate::metrics) shards: Vec<Snapshot>,
     pub(in crate::metrics) traffic: Traffic,
+    pub(in crate::metrics) averages: Arc<Averages>,
     pub(in crate::metrics) logs: Logs,
     pub(in crate::metrics) lag: Lag,
     pub(in crate::metrics) process: Process,
@@ -33,6 +35,7 @@ pub(crate) struct Scrape {
 #[derive(Default)]
 struct Previous {
     ages: Ages,
+    averages: Arc<Averages>,
     /// Seconds that all shards together have run, and could have.
     busy: (f64, f64),
 }
@@ -108,7 +111,10 @@ impl Collector {
         };
         let (process, idle) = (Process::now(), previous.idle_until(&traffic));
         let pushed = self.monitor.telemetry.pushed(now.instant);
+        let averages = Arc::new(previous.averages.until(&traffic));
+        previous.averages = averages.clone();
         Ok(Scrape {
+            averages,
             problems,
             summary,
             shards: snapshots,

@@ -1,6 +1,7 @@
 //! Gathers reports on the control thread, by many small questions to the shards.
 
 mod ages;
+mod averages;
 mod collector;
 mod counters;
 mod disk;
@@ -10,6 +11,7 @@ mod largest;
 mod logs;
 mod process;
 
+pub(super) use averages::Average;
 pub(crate) use collector::{Collector, Scrape};
 pub(super) use groups::PartitionLag;
 pub(super) use logs::{PartitionLog, TopicLogs};

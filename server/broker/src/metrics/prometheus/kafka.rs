@@ -35,6 +35,12 @@ pub(super) const FAMILIES: &[Family] = &[
         .alias("kafka_server_brokertopicmetrics_failedfetchrequestspersec_total")
         .help("Partitions of Fetch requests that were answered with any error.")
         .of(|s, out| out.traffic_and_total(s, |counts| counts.failed_reads)),
+    gauge("kafka_server_BrokerTopicMetrics_OneMinuteRate", &["name", "topic"])
+        .help("Moving averages of bytes, records and requests a second, such as BytesInPerSec.")
+        .of(|s, out| out.averages(s, |average| average.one_minute)),
+    gauge("kafka_server_BrokerTopicMetrics_FifteenMinuteRate", &["name", "topic"])
+        .help("The moving averages over fifteen minutes.")
+        .of(|s, out| out.averages(s, |average| average.fifteen_minutes)),
     gauge("kafka_server_replicamanager_partitioncount", &[])
         .help("Partitions.")
         .of(|s, out| out.add(&[], s.summary.partitions)),
@@ -64,6 +70,7 @@ pub(super) const FAMILIES: &[Family] = &[
         .help("The share of time, 0 to 1, in which shards did not run since the last scrape.")
         .of(|s, out| out.add(&[], s.idle)),
     gauge("kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent", &[])
+        .alias("kafka_server_kafkarequesthandlerpool_requesthandleravgidlepercent")
         .help("The share of time, 0 to 1, in which shards did not run since the last scrape.")
         .of(|s, out| out.add(&[], s.idle)),
     gauge("kafka_server_socket_server_metrics_connection_count", &["networkProcessor"])
@@ -81,6 +88,9 @@ pub(super) const FAMILIES: &[Family] = &[
     gauge("kafka_cluster_partition_underminisr", PARTITION)
         .help("0: no produce is refused for a lack of replicas.")
         .of(|s, out| out.partitions(s, |_| Some(0))),
+    gauge("kafka_cluster_partition_atminisr", PARTITION)
+        .help("1: a partition has no replica to spare.")
+        .of(|s, out| out.partitions(s, |_| Some(1))),
     gauge("kafka_brokers", &[]).help("1: there is one broker.").of(|_, out| out.add(&[], 1)),
     gauge("kafka_broker_info", &["id", "address"])
         .help("Always 1; the address is that of the first listener.")

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use super::family::Samples;
-use crate::metrics::collect::{PartitionLag, PartitionLog, Scrape, TopicLogs};
+use crate::metrics::collect::{Average, PartitionLag, PartitionLog, Scrape, TopicLogs};
 use crate::metrics::monitor::Snapshot;
 use crate::metrics::report::{Directory, GroupLag};
 use crate::metrics::traffic::Counts;
@@ -40,6 +40,17 @@ impl Samples<'_> {
     pub(super) fn traffic_and_total(&mut self, scrape: &Scrape, value: fn(&Counts) -> u64) {
         self.add(&[], value(&scrape.traffic.total()));
         self.traffic(scrape, value);
+    }
+
+    /// Likewise, of each meter.
+    pub(super) fn averages(&mut self, scrape: &Scrape, value: fn(&Average) -> f64) {
+        let shown = |average| format!("{:.6}", value(average));
+        scrape.averages.of("").for_each(|(meter, average)| self.add(&[&meter], shown(average)));
+        for topic in scrape.logs.topics.iter().map(|logs| &logs.topic.name) {
+            for (meter, average) in scrape.averages.of(topic) {
+                self.add(&[&meter, topic], shown(average));
+            }
+        }
     }
 
     pub(super) fn partitions<T: Display>(

@@ -32,6 +32,10 @@ fn traffic_and_errors_are_counted_under_our_names_and_kafkas() {
         ("kafka_log_log_size{topic='t',partition='0'}", bytes),
         ("kafka_topic_partition_current_offset{topic='t',partition='0'}", 4.0),
     ]);
+    for labels in ["name='BytesInPerSec'", "name='BytesOutPerSec',topic='t'"] {
+        let series = format!("kafka_server_BrokerTopicMetrics_FifteenMinuteRate{{{labels}}}");
+        assert!(watched.scrape().value(&series) > 0.0);
+    }
     watched.ask("topic delete t");
     let scraped = watched.scrape();
     assert!(!scraped.0.contains("topic=\""), "{}", scraped.0);
