@@ -3,7 +3,8 @@
 use std::ops::RangeInclusive;
 
 use crate::group::assignor::Assignor;
-use crate::metadata::image::Configs;
+use crate::metadata::image::{Configs, Image};
+use crate::metadata::record::BrokerId;
 
 /// A group's own config for how long its members may be silent.
 pub const SESSION_CONFIG: &str = "consumer.session.timeout.ms";
@@ -33,6 +34,22 @@ pub struct GroupSettings {
     pub max_groups: usize,
     /// Those of consumer groups (`group.consumer.*`).
     pub consumer: ConsumerSettings,
+    /// Whose dynamic configs count over these.
+    pub broker: BrokerId,
+}
+
+impl GroupSettings {
+    /// The least time between two assignments of a group, which a dynamic config can change.
+    pub(crate) fn assignment_interval_ms(&self, image: &Image, group: &str) -> i32 {
+        let own = image.group_configs(group);
+        let of_broker = |broker| {
+            let configs = image.broker_configs(broker);
+            configs.get("group.consumer.assignment.interval.ms")?.trim().parse().ok()
+        };
+        let inherits = own.is_none_or(|own| !own.contains_key(ASSIGNMENT_INTERVAL_CONFIG));
+        let dynamic = of_broker(Some(self.broker)).or_else(|| of_broker(None)).filter(|_| inherits);
+        dynamic.unwrap_or_else(|| self.consumer.times(own).assignment_interval_ms)
+    }
 }
 
 /// Settings of consumer groups (KIP-848). Times are milliseconds.
@@ -178,6 +195,7 @@ impl Default for GroupSettings {
             expiry_interval_ms: 600_000,
             max_groups: 1_000_000,
             consumer: ConsumerSettings::default(),
+            broker: BrokerId(1),
         }
     }
 }

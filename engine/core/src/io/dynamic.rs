@@ -68,6 +68,12 @@ impl DynamicConfigs {
         if let Some(ms) = self.get("log.cleaner.backoff.ms") {
             limits.cleaner.backoff_ms = LEAST_BACKOFF_MS.max(ms);
         }
+        if let Some(bytes) = self.get("log.cleaner.dedupe.buffer.size") {
+            limits.cleaner.map_bytes = part_of_keys(bytes, shards);
+        }
+        if let Some(bytes) = self.get("log.cleaner.io.buffer.size") {
+            limits.cleaner.piece_bytes = bytes;
+        }
         if let Some(rate) = rate("log.cleaner.io.max.bytes.per.second") {
             limits.cleaner.bytes_per_second = rate;
         }
@@ -80,6 +86,12 @@ impl DynamicConfigs {
     fn get<T: FromStr>(&self, name: &str) -> Option<T> {
         self.own.get(name).or_else(|| self.cluster.get(name))?.trim().parse().ok()
     }
+}
+
+/// A shard's part of so many bytes for the keys of logs that are compacted: a mebibyte at least.
+#[must_use]
+pub fn part_of_keys(all: u64, shards: usize) -> u64 {
+    (all / shards as u64).max(1 << 20)
 }
 
 /// A shard's part of so many bytes a second; 0 is no bound.

@@ -1,6 +1,7 @@
 //! The parsed settings of the broker, with sizes in bytes and times in milliseconds.
 
-use std::net::SocketAddr;
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
 use corelog_core::group::GroupSettings;
@@ -8,6 +9,7 @@ use corelog_core::group::assignor::Assignor;
 use corelog_core::group::settings::{ConsumerSettings, ConsumerTimes, Migration, TimeBounds};
 use corelog_core::io::setup::MetadataLimits;
 use corelog_core::log::Retention;
+use corelog_core::metadata::record::BrokerId;
 use corelog_core::transaction::TransactionSettings;
 
 use super::conflict;
@@ -54,6 +56,8 @@ pub(crate) struct Config {
     pub topics: Topics,
     /// The most record bytes in one fetch response.
     pub fetch_max_bytes: u32,
+    /// The most partitions in one response to DescribeTopicPartitions.
+    pub described_partitions: i32,
     /// Incremental fetch sessions, for the whole broker.
     pub fetch_session_slots: usize,
     /// The state of idempotent producers.
@@ -82,10 +86,16 @@ pub(crate) struct Config {
 }
 
 /// Limits on connections.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Connections {
     /// How many, for the whole broker.
     pub max: u32,
+    /// How many of one address.
+    pub per_address: u32,
+    /// Addresses that may have another number.
+    pub overrides: BTreeMap<IpAddr, u32>,
+    /// New ones a second; `None` is no bound.
+    pub per_second: Option<u32>,
     /// Close after this many idle milliseconds; `None` never.
     pub idle_ms: Option<u64>,
     /// The largest frame, without its size prefix; within a core's memory for requests.
@@ -246,6 +256,7 @@ impl Config {
             disk_reserve_bytes: s.count("disk.reserve.bytes"),
             topics: topics(s),
             fetch_max_bytes: s.count32("fetch.max.bytes"),
+            described_partitions: s.count32("max.request.partition.size.limit") as i32,
             fetch_session_slots: s.count32("max.incremental.fetch.session.cache.slots") as usize,
             producers: Producers {
                 expiration_ms: s.count("producer.id.expiration.ms"),
@@ -288,8 +299,13 @@ impl Config {
 
 fn connections(settings: &Settings, memory: Memory) -> Connections {
     let largest = settings.count("socket.request.max.bytes").min(memory.requests);
+    let overrides = form::address_counts(settings.text("max.connections.per.ip.overrides"));
+    let rate = settings.count32("max.connection.creation.rate");
     Connections {
         max: settings.count32("max.connections"),
+        per_address: settings.count32("max.connections.per.ip"),
+        overrides: overrides.unwrap_or_default(),
+        per_second: (rate < i32::MAX as u32).then_some(rate),
         idle_ms: u64::try_from(settings.number("connections.max.idle.ms")).ok(),
         request_max_bytes: u32::try_from(largest).unwrap_or(u32::MAX),
     }
@@ -342,6 +358,7 @@ fn groups(s: &Settings) -> Groups {
         retention_ms: s.count("offsets.retention.minutes").saturating_mul(60_000),
         expiry_interval_ms: s.count("offsets.retention.check.interval.ms"),
         consumer: consumer_groups(s),
+        broker: BrokerId(whole("node.id")),
         ..GroupSettings::default()
     };
     Groups {

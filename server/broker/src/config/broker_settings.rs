@@ -2,6 +2,7 @@
 //! or that tools read, and Corelog's own.
 
 use super::metadata_settings::METADATA;
+use super::network_settings::NETWORK;
 use super::setting::{
     Effect, Form, GIB, INT_MAX, KIB, Kind, LONG_MAX, MIB, Scope, Setting, SettingGroup, Unit,
     UpdateMode, int, long, row,
@@ -24,49 +25,6 @@ pub(super) const BROKER: &[SettingGroup] = &[
     SettingGroup { title: "Consumer groups", rows: GROUPS },
     SettingGroup { title: "The metadata log", rows: METADATA },
     SettingGroup { title: "Running it", rows: OPERATION },
-];
-
-const NETWORK: &[Setting] = &[
-    row("node.id", int(0, INT_MAX).of(Unit::Count))
-        .aliases(&["broker.id"])
-        .default("1")
-        .doc("This broker's number in its cluster. It must not change once data has been written."),
-    row("cluster.id", Kind::Text(Form::ClusterId)).doc(
-        "The cluster's identity. Unset, the first start makes one up and every later start keeps \
-         it.",
-    ),
-    row("broker.rack", Kind::Text(Form::Any))
-        .doc("Where this broker stands; consumers that know their own rack prefer brokers in it."),
-    row("listeners", Kind::List(Form::Listener)).default("PLAINTEXT://127.0.0.1:9092").doc(
-        "The addresses to listen on: `NAME://host:port`, or `host:port`. An empty host is every \
-         address of the machine, port 0 a free port.",
-    ),
-    row("advertised.listeners", Kind::List(Form::Listener)).doc(
-        "The addresses that clients are told to connect to, by listener name. A listener that is \
-         not named here advertises its own address, or the machine's name where it listens on \
-         every address.",
-    ),
-    row("listener.security.protocol.map", Kind::Text(Form::ProtocolMap))
-        .default("SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT")
-        .effect(Effect::Partly("a listener of any protocol but PLAINTEXT is refused"))
-        .doc("The security protocol of each listener name."),
-    row("controller.listener.names", Kind::List(Form::Any)).default("CONTROLLER").doc(
-        "Listeners of these names are for the controllers of a Kafka cluster; Corelog has none \
-         and does not open them.",
-    ),
-    row("socket.request.max.bytes", int(1, INT_MAX).of(Unit::Bytes)).default("100MiB").doc(
-        "The largest request. A core never accepts one that is larger than its share for requests \
-         (`memory.share.requests`).",
-    ),
-    row("max.connections", int(0, INT_MAX).of(Unit::Count))
-        .default("2147483647")
-        .doc("How many client connections the broker accepts."),
-    row("connections.max.idle.ms", long(-1, LONG_MAX).of(Unit::Millis)).default("10m").doc(
-        "A connection on which nothing happened for this time is closed; -1 \
-             never. That holds amid a request or an answer too; but while others wait \
-             for memory, a client that moves less than 16 KiB of it in a second is \
-             cut off.",
-    ),
 ];
 
 const MACHINE: &[Setting] = &[
@@ -186,6 +144,7 @@ const TOPICS: &[Setting] = &[
         .doc("How often to look for a log to compact when there was none; at least 100 ms."),
     row("log.cleaner.dedupe.buffer.size", long(MIB, LONG_MAX).of(Unit::Bytes))
         .default("128MiB")
+        .live()
         .doc(
             "Memory, of all cores together and beside `memory.per.core`, for the keys of logs that \
              are being compacted: 25 bytes or more for each, and 1 MiB or more for a core. A log \
@@ -193,6 +152,7 @@ const TOPICS: &[Setting] = &[
         ),
     row("log.cleaner.io.buffer.size", int(4 * KIB, INT_MAX).of(Unit::Bytes))
         .default("512KiB")
+        .live()
         .doc("How much of a log is read at a time to compact it."),
     row("log.cleaner.io.max.bytes.per.second", Kind::Double(0.0, f64::MAX))
         .default("1.7976931348623157E308")
@@ -217,8 +177,8 @@ const TOPIC_DEFAULTS: &[Setting] = &[
     weaker("flush.ms", "log.flush.scheduler.interval.ms", long(0, LONG_MAX).of(Unit::Millis))
         .default("9223372036854775807"),
     default_of("index.interval.bytes", "log.index.interval.bytes"),
-    default_of("local.retention.bytes", "log.local.retention.bytes"),
-    default_of("local.retention.ms", "log.local.retention.ms"),
+    default_of("local.retention.bytes", "log.local.retention.bytes").live(),
+    default_of("local.retention.ms", "log.local.retention.ms").live(),
     default_of("max.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"),
     default_of("max.message.bytes", "message.max.bytes"),
     default_of("message.timestamp.after.max.ms", "log.message.timestamp.after.max.ms"),
@@ -240,7 +200,7 @@ const TOPIC_DEFAULTS: &[Setting] = &[
         .default("0"),
     default_of("segment.ms", "log.roll.ms").unset(),
     weaker("segment.ms", "log.roll.hours", int(1, INT_MAX).of(Unit::Hours)).default("7d"),
-    default_of("unclean.leader.election.enable", "unclean.leader.election.enable"),
+    default_of("unclean.leader.election.enable", "unclean.leader.election.enable").live(),
 ];
 
 const CLIENTS: &[Setting] = &[
@@ -254,6 +214,9 @@ const CLIENTS: &[Setting] = &[
              partitions that have changed. Each core has an equal part, at least one. 0 turns it \
              off, and every fetch is answered in full.",
         ),
+    row("max.request.partition.size.limit", int(1, INT_MAX).of(Unit::Count))
+        .default("2000")
+        .doc("The most partitions in one response to DescribeTopicPartitions."),
     row("producer.id.expiration.ms", int(1, INT_MAX).of(Unit::Millis))
         .live()
         .default("1d")
@@ -363,6 +326,7 @@ const GROUPS: &[Setting] = &[
     ),
     row("group.consumer.assignment.interval.ms", int(0, INT_MAX).of(Unit::Millis))
         .default("1s")
+        .live()
         .doc("The least time between two assignments of a consumer group (KIP-1263)."),
     row("group.consumer.min.assignment.interval.ms", int(0, INT_MAX).of(Unit::Millis))
         .default("0")

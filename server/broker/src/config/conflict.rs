@@ -3,6 +3,7 @@
 use corelog_core::journal::commit::largest_batch;
 use corelog_core::limits::DirectLimits;
 
+use super::form;
 use super::memory::{Journal, MEMORY_RESERVE_PERCENT, Memory};
 use super::origin::Origin;
 use super::setting::{GIB, KIB, Unit};
@@ -137,6 +138,9 @@ pub(crate) enum Conflict {
     /// Nothing divides the work.
     #[error("group.consumer.assignors is empty")]
     NoAssignor,
+    /// Nobody could connect, not even to undo it.
+    #[error("max.connections or max.connections.per.ip lets nobody connect")]
+    NoConnection,
 }
 
 impl Conflict {
@@ -160,6 +164,9 @@ impl Conflict {
                 "lower the first or raise the second".to_owned()
             }
             Conflict::OutOfBounds { .. } => "change it, or its bounds".to_owned(),
+            Conflict::NoConnection => {
+                "raise it, or name addresses in max.connections.per.ip.overrides".to_owned()
+            }
             Conflict::NoAssignor => "name at least one of uniform and range".to_owned(),
         }
     }
@@ -185,11 +192,18 @@ pub(super) fn check(settings: &Settings) -> Vec<(Origin, Conflict)> {
         ),
         (beats_too_slow(settings), &[HEARTBEAT, SESSION]),
         (no_assignor(settings), &[ASSIGNORS]),
+        (no_connection(settings), &["max.connections", "max.connections.per.ip"]),
     ];
     let placed = |(conflict, names): (Option<Conflict>, &[&str])| {
         conflict.map(|conflict| (blame(settings, names), conflict))
     };
     found.into_iter().chain(bounded).filter_map(placed).collect()
+}
+
+fn no_connection(settings: &Settings) -> Option<Conflict> {
+    let overrides = form::address_counts(settings.text("max.connections.per.ip.overrides"))?;
+    let most = overrides.into_values().fold(settings.count32("max.connections.per.ip"), u32::max);
+    (most == 0 || settings.count("max.connections") == 0).then_some(Conflict::NoConnection)
 }
 
 /// Where the first of `names` was written that somebody wrote.

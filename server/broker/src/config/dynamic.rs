@@ -80,7 +80,20 @@ fn parse(settings: &Settings, name: &str, text: &str) -> Result<(&'static str, V
         Value::Number(message) if name == "message.max.bytes" && message > limit => {
             Err(conflict::Conflict::MessageTooLarge { message, limit, reason }.into())
         }
+        Value::Number(bytes) if most_bytes(settings, name).is_some_and(|most| bytes > most) => {
+            Err(Wrong::BeyondMemory(setting.name))
+        }
         value => Ok((setting.name, value)),
+    }
+}
+
+/// Of a buffer that a client sizes: the broker's memory is the operator's to give.
+fn most_bytes(settings: &Settings, name: &str) -> Option<i64> {
+    let memory = settings.number("memory.per.core");
+    match name {
+        "log.cleaner.dedupe.buffer.size" => Some(memory),
+        "log.cleaner.io.buffer.size" => Some(memory / 64),
+        _ => None,
     }
 }
 

@@ -1,7 +1,7 @@
 //! Checks and parses the text of settings that have a certain form.
 
-use std::collections::BTreeSet;
-use std::net::SocketAddr;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
 use std::path::{self, PathBuf};
 
 use corelog_core::id::TopicId;
@@ -18,7 +18,7 @@ const DIRECTORIES_MAX: usize = 256;
 impl Form {
     /// `text`, trimmed, in its canonical spelling.
     pub(super) fn parse(self, text: &str) -> Result<String, Invalid> {
-        if text.is_empty() && self != Form::ThrottledReplica {
+        if text.is_empty() && !matches!(self, Form::ThrottledReplica | Form::AddressCounts) {
             return Err(Invalid::Empty);
         }
         if let Form::OneOf(words) = self
@@ -32,6 +32,7 @@ impl Form {
             Form::Listener => return listener(text).ok_or(Invalid::Malformed(self.expected())),
             Form::AddressOrOff => text == "off" || text.parse::<SocketAddr>().is_ok(),
             Form::ProtocolMap => text.split(',').all(is_mapping),
+            Form::AddressCounts => address_counts(text).is_some(),
             Form::Cores => cores(text).is_some(),
             Form::Path => !text.contains(',') && !text.contains('\0'),
             Form::Directories => directories(text).is_some(),
@@ -56,6 +57,7 @@ impl Form {
             Form::Listener => "NAME://host:port, or host:port",
             Form::AddressOrOff => "an IP address and a port, such as 0.0.0.0:9404, or off",
             Form::ProtocolMap => "NAME:PROTOCOL,NAME:PROTOCOL,...",
+            Form::AddressCounts => "IP addresses with numbers, such as 10.0.0.1:200,[::1]:5",
             Form::Cores => "\"all\", or numbers and ranges such as 0,1,4-7",
             Form::Path => "one path, without commas",
             Form::Directories => "1 to 256 paths, comma-separated, none twice or within another",
@@ -100,6 +102,16 @@ pub(super) fn directories(text: &str) -> Option<Vec<PathBuf>> {
         listed.push(path);
     }
     Some(listed)
+}
+
+/// The number of each address in `text`.
+pub(super) fn address_counts(text: &str) -> Option<BTreeMap<IpAddr, u32>> {
+    let pair = |item: &str| {
+        let (address, count) = item.rsplit_once(':')?;
+        let address: IpAddr = address.trim().trim_matches(['[', ']']).parse().ok()?;
+        Some((address.to_canonical(), count.trim().parse().ok()?))
+    };
+    text.split_terminator(',').map(pair).collect()
 }
 
 /// The id of a directory, which has the form of a topic's.

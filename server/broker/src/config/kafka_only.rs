@@ -72,9 +72,7 @@ pub(super) const IGNORED: &[Ignored] = &[
     },
     Ignored {
         why: "connections and requests are limited by `max.connections` and by memory",
-        names: "max.connections.per.ip max.connections.per.ip.overrides \
-                max.connection.creation.rate socket.listen.backlog.size queued.max.requests \
-                queued.max.request.bytes max.request.partition.size.limit \
+        names: "socket.listen.backlog.size queued.max.requests queued.max.request.bytes \
                 fetch.purgatory.purge.interval.requests \
                 producer.purgatory.purge.interval.requests \
                 delete.records.purgatory.purge.interval.requests \

@@ -17,6 +17,7 @@ mod broker_settings;
 pub(crate) use broker_settings::DEFAULT_HTTP_LISTENER;
 mod group_settings;
 mod metadata_settings;
+mod network_settings;
 pub(crate) mod table;
 mod topic_settings;
 

@@ -71,6 +71,9 @@ pub(crate) enum Wrong {
         /// Why not.
         why: &'static str,
     },
+    /// A dynamic config that would take too much memory.
+    #[error("`{0}` is too large for memory.per.core")]
+    BeyondMemory(&'static str),
     /// A value that the table does not allow.
     #[error(transparent)]
     BadValue(#[from] Box<BadValue>),
@@ -155,6 +158,7 @@ impl Wrong {
             Wrong::KafkaOnly { .. } | Wrong::Refused { .. } => "remove it".to_owned(),
             Wrong::BadValue(bad) => bad.remedy(),
             Wrong::SetTwice { .. } => "keep one of the two".to_owned(),
+            Wrong::BeyondMemory(_) => "lower it, or set it in the file and restart".to_owned(),
             Wrong::NotLive(_) => "set it in the file and restart the broker".to_owned(),
             Wrong::Listener(fault) => fault.remedy(),
             Wrong::Conflict(conflict) => conflict.remedy(),

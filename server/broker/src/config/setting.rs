@@ -118,6 +118,8 @@ pub(crate) enum Form {
     AddressOrOff,
     /// `NAME:PROTOCOL`, comma-separated.
     ProtocolMap,
+    /// `address:count`, comma-separated, or nothing.
+    AddressCounts,
     /// `all`, or numbers and ranges: `0,1,4-7`.
     Cores,
     /// One directory or file.

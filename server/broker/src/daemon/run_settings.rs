@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use corelog_core::id::TopicId;
-use corelog_core::io::dynamic::{LEAST_BACKOFF_MS, part_of_rate};
+use corelog_core::io::dynamic::{LEAST_BACKOFF_MS, part_of_keys, part_of_rate};
 use corelog_core::io::setup::{CleanerLimits, ShardLimits};
 use corelog_core::limits::{COPY_SLAB_BYTES, DirectLimits, ManifestLimits};
 use corelog_core::log::{Acknowledge, Compaction, LogConfig, ProducerMemory, Retention};
@@ -78,7 +78,8 @@ fn assemble(config: &Config, allowed: &[usize], any: IpAddr) -> Result<Settings,
         work_bytes: config.memory.work(),
         answer_bytes: config.memory.fetches - config.memory.fetch_sessions(),
         max_frame_bytes: config.connections.request_max_bytes,
-        max_connections: usize::try_from(config.connections.max).unwrap_or(usize::MAX),
+        // As many as there are descriptors for: `max.connections` is live, and held by the front.
+        max_connections: usize::MAX,
         idle_connection_ms: config.connections.idle_ms.unwrap_or(u64::MAX),
         defaults: Arc::new(log_defaults(config)),
         features: vec![
@@ -174,15 +175,12 @@ fn limits(config: &Config, shards: usize) -> ShardLimits {
     }
 }
 
-/// Bytes that a core has at least for the keys of a log.
-const LEAST_KEY_BYTES: u64 = 1 << 20;
-
 /// A shard's part of the bounds of compaction.
 fn cleaner(all: Cleaner, shards: usize) -> CleanerLimits {
     CleanerLimits {
         is_enabled: all.is_enabled,
         backoff_ms: all.backoff_ms.max(LEAST_BACKOFF_MS),
-        map_bytes: (all.key_bytes / shards as u64).max(LEAST_KEY_BYTES),
+        map_bytes: part_of_keys(all.key_bytes, shards),
         piece_bytes: all.piece_bytes,
         bytes_per_second: part_of_rate(all.bytes_per_second, shards),
     }
@@ -260,7 +258,7 @@ mod tests {
             replica.alter.log.dirs.io.max.bytes.per.second=2MiB\n\
             memory.per.core=1GiB\nmemory.share.requests=10\nmemory.share.dirty=1\n\
             memory.share.tail=30\njournal.file.bytes=8MiB\njournal.files=5\n\
-            disk.reserve.bytes=3\nmax.connections=9\nconnections.max.idle.ms=-1\n\
+            disk.reserve.bytes=3\nconnections.max.idle.ms=-1\n\
             socket.request.max.bytes=5MiB\nlog.segment.bytes=2MiB\nlog.roll.hours=1\n";
         let settings = assemble(&config(properties), &[0, 1], ANY).expect("usable");
         let limits = &settings.limits;
@@ -279,7 +277,6 @@ mod tests {
         assert_eq!(limits.disk_reserve, 3);
         assert_eq!([settings.request_bytes, settings.work_bytes], [5 * percent; 2]);
         assert_eq!(settings.max_frame_bytes, 5 << 20);
-        assert_eq!(settings.max_connections, 9);
         assert_eq!(settings.idle_connection_ms, u64::MAX);
         assert_eq!(settings.defaults.segment_bytes, 2 << 20);
         assert_eq!(settings.defaults.segment_ms, 3_600_000);
@@ -291,11 +288,17 @@ mod tests {
     fn every_live_setting_has_the_effect_that_it_has_at_a_start() {
         let of_engine = |limits: ShardLimits, logs: LogConfig| format!("{limits:?} {logs:?}");
         let started = |config: &Config| of_engine(limits(config, 2), log_defaults(config));
-        let of_front = |config: &Config| TopicConfig::restore(config, &BTreeMap::new()).0;
+        let of_front = |config: &Config| {
+            (TopicConfig::restore(config, &BTreeMap::new()).0, config.connections.clone())
+        };
         for setting in table::broker().filter(|setting| setting.change == UpdateMode::Live) {
             let (file, value) = match (setting.name, setting.kind) {
                 ("compression.gzip.level", _) => ("compression.type=gzip", "5"),
                 ("compression.zstd.level", _) => ("compression.type=zstd", "5"),
+                ("max.connections.per.ip.overrides", _) => ("", "10.0.0.1:5"),
+                // Coordinators look it up when they need it; their tests show that.
+                ("group.consumer.assignment.interval.ms", _) => continue,
+                (_, Kind::Bool) => ("", "true"),
                 (_, Kind::Choice(words)) => ("", words[1]),
                 (_, Kind::List(_)) => ("", "compact"),
                 (_, Kind::Double(..)) => ("", "0.25"),

@@ -71,7 +71,7 @@ impl Service for BrokerService {
     fn connect(&self, context: &ConnectionContext) -> ClientConnection {
         let meter = ConnectionMeter::new(&self.counters);
         let (peer, local) = (context.peer, context.local);
-        let throttle = Throttle::new(self.broker.shard.clone(), self.buckets.clone(), peer.ip());
+        let throttle = Throttle::new(&self.broker, self.buckets.clone(), peer.ip());
         let client = Rc::new(Client::new(&self.broker.config, peer, local, throttle, meter));
         ClientConnection { broker: self.broker.clone(), client }
     }

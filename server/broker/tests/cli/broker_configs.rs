@@ -39,6 +39,15 @@ fn alter(
     change: &str,
     validate_only: bool,
 ) -> (ErrorCode, Str) {
+    alter_on(&mut RawConnection::open(broker.address()), of, change, validate_only)
+}
+
+fn alter_on(
+    connection: &mut RawConnection,
+    of: Resource,
+    change: &str,
+    validate_only: bool,
+) -> (ErrorCode, Str) {
     let (name, value) = change.split_once('=').unzip();
     let configs = vec![AlterableConfig {
         name: name.unwrap_or(change).into(),
@@ -48,7 +57,7 @@ fn alter(
     let resources =
         vec![AlterConfigsResource { resource_type: of.0, resource_name: of.1.into(), configs }];
     let request = IncrementalAlterConfigsRequest { resources, validate_only };
-    let result = RawConnection::open(broker.address()).call(1, &request).responses.remove(0);
+    let result = connection.call(1, &request).responses.remove(0);
     (result.error_code, result.error_message.unwrap_or_default())
 }
 
@@ -111,6 +120,10 @@ fn what_would_have_no_effect_is_refused_with_a_remedy() {
         (CLUSTER, "num.io.threads=2", InvalidRequest, "remove it"),
         (CLUSTER, "log.segment.bytes=1", InvalidRequest, "at least"),
         (CLUSTER, "log.cleaner.min.compaction.lag.ms=6", InvalidRequest, "lower the first"),
+        (CLUSTER, "max.connections=0", InvalidRequest, "raise it"),
+        (CLUSTER, "max.connections.per.ip=0", InvalidRequest, "name addresses"),
+        (CLUSTER, "max.connections.per.ip.overrides=host:1", InvalidRequest, "IP addresses"),
+        (CLUSTER, "log.cleaner.io.buffer.size=2000000000", InvalidRequest, "lower it"),
         ((4, "2"), "log.retention.ms=1", InvalidRequest, "This is broker 1"),
         ((8, ""), "root=WARN", InvalidRequest, "This is broker 1"),
         (LOGGERS, "root", InvalidRequest, "set another"),
@@ -164,6 +177,43 @@ fn clients_hear_of_telemetry_only_while_there_is_a_subscription() {
     assert!(is_told(&broker));
     all.iter().for_each(|one| change(&broker, *one, "metrics"));
     assert!(!is_told(&broker));
+}
+
+/// A new connection, if it is served.
+fn served(broker: &BrokerProcess) -> Option<RawConnection> {
+    let mut connection = RawConnection::open(broker.address());
+    connection.send("test", 0, &ApiVersionsRequest::default());
+    connection.receive::<ApiVersionsRequest>(0).map(|_| connection)
+}
+
+#[test]
+fn limits_of_connections_count_at_once_over_all_shards() {
+    let directory = Directory::new();
+    let broker = BrokerProcess::start_with(&directory.two(), &["max.connections=2"]);
+    let mut open = vec![served(&broker).expect("the first")];
+    for (what, most) in [
+        ("max.connections.per.ip=6", 2),
+        ("max.connections=4", 4),
+        ("max.connections=20", 6),
+        ("max.connections.per.ip.overrides=127.0.0.2:9", 6),
+        ("max.connections.per.ip.overrides=[::1]:1, 127.0.0.1:9", 9),
+    ] {
+        assert_eq!(alter_on(&mut open[0], BROKER, what, false).0, ErrorCode::None, "{what}");
+        open.extend((0..10).filter_map(|_| served(&broker)));
+        assert_eq!(open.len(), most, "{what}");
+    }
+    open.pop();
+    eventually(|| served(&broker).is_some());
+}
+
+#[test]
+fn connections_beyond_the_brokers_rate_wait() {
+    let directory = Directory::new();
+    let broker = BrokerProcess::start(&directory.two());
+    change(&broker, CLUSTER, "max.connection.creation.rate=2");
+    let began = Instant::now();
+    assert!((0..22).all(|_| served(&broker).is_some()));
+    assert!(began.elapsed() > Duration::from_millis(900));
 }
 
 fn log_start(broker: &BrokerProcess, topic: &str) -> i64 {

@@ -73,17 +73,27 @@ fn few_members_are_heard_of_more_often() {
 }
 
 #[test]
-fn a_group_waits_as_long_between_two_assignments_as_it_says() {
-    let mut world = World::prompt();
-    world.topics.create("t", 2);
-    world.topics.configure(GROUP, ASSIGNMENT_INTERVAL_CONFIG, Some("2000"));
-    let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
-    world.enters(&mut a, &["t"]);
-    world.enters(&mut b, &["t"]);
-    world.pass(1_999);
-    world.stays(&mut b);
-    assert_eq!(world.state(), GroupState::Assigning);
-    world.pass(1);
-    world.stays(&mut b);
-    assert_ne!(world.state(), GroupState::Assigning);
+fn a_group_waits_as_long_between_two_assignments_as_the_strongest_config_says() {
+    for (own, brokers) in [
+        (Some("2000"), &[][..]),
+        (Some("2000"), &[("1", "9")]),
+        (None, &[("", "2000"), ("2", "9")]),
+        (None, &[("", "9"), ("1", "2000")]),
+    ] {
+        let mut world = World::prompt();
+        for (broker, ms) in brokers {
+            world.topics.configure_broker(broker, "group.consumer.assignment.interval.ms", ms);
+        }
+        world.topics.create("t", 2);
+        world.topics.configure(GROUP, ASSIGNMENT_INTERVAL_CONFIG, own);
+        let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
+        world.enters(&mut a, &["t"]);
+        world.enters(&mut b, &["t"]);
+        world.pass(1_999);
+        world.stays(&mut b);
+        assert_eq!(world.state(), GroupState::Assigning);
+        world.pass(1);
+        world.stays(&mut b);
+        assert_ne!(world.state(), GroupState::Assigning);
+    }
 }

@@ -73,6 +73,16 @@ impl Topics {
         }));
     }
 
+    /// Sets a dynamic config of a broker, or without a name of all.
+    pub(super) fn configure_broker(&mut self, broker: &str, name: &str, value: &str) {
+        self.replay(Record::Config(ConfigRecord {
+            resource: ConfigResource::Broker,
+            resource_name: broker.to_owned(),
+            name: name.to_owned(),
+            value: Some(value.to_owned()),
+        }));
+    }
+
     pub(super) fn delete(&mut self, name: &str) {
         self.replay(Record::RemoveTopic(self.id(name)));
     }

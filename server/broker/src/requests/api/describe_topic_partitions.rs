@@ -18,25 +18,17 @@ use corelog_wire::uuid::Uuid;
 use crate::requests::api::Handler;
 use crate::requests::authorized_operations;
 use crate::requests::call::Call;
-use crate::requests::cost::{Cost, ExtraMemory};
 use crate::requests::leadership::Leadership;
-
-/// Partitions of a response (Kafka's default of `max.request.partition.size.limit`).
-const MOST: i32 = 2_000;
 
 /// Memory for a partition in the response, with its replicas.
 const PARTITION: u64 = 512;
 
 impl Handler for DescribeTopicPartitionsRequest {
-    const COST: Cost<Self> = Cost {
-        extra: |image, request| {
-            let most = image.partition_count().min(limit(request) as u64);
-            ExtraMemory { request: 0, state: most * PARTITION }
-        },
-        ..Cost::DEFAULT
-    };
-
-    async fn handle(self, call: Call) -> Result<Answer, Close> {
+    async fn handle(mut self, mut call: Call) -> Result<Answer, Close> {
+        let most = call.broker.config.described_partitions;
+        self.response_partition_limit = self.response_partition_limit.min(most);
+        let partitions = call.broker.image().partition_count().min(limit(&self) as u64);
+        call.grow(partitions * PARTITION).await;
         let leaders = Leadership::of(&call.broker).await;
         call.respond_offloaded(move || match is_valid(&self) {
             true => describe(&leaders, &self),
@@ -47,7 +39,7 @@ impl Handler for DescribeTopicPartitionsRequest {
 }
 
 fn limit(request: &DescribeTopicPartitionsRequest) -> usize {
-    request.response_partition_limit.clamp(1, MOST) as usize
+    request.response_partition_limit.max(1) as usize
 }
 
 /// A cursor is in one of the topics that are asked for.

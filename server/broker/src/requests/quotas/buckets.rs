@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use corelog_core::id::Instant;
 
 use crate::requests::quotas::bucket::Bucket;
+use crate::requests::quotas::connections::OpenConnections;
 use crate::requests::quotas::kind::QuotaKind;
 
 /// Buckets that have an owner. Clients choose their ids: those beyond it share one for each quota.
@@ -26,6 +27,7 @@ pub(crate) struct Buckets {
     /// Keys are hashes, which are short whatever the ids are, and which clients cannot foresee.
     hasher: RandomState,
     table: Mutex<Table>,
+    pub(super) connections: OpenConnections,
 }
 
 #[derive(Default)]

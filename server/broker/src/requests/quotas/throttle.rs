@@ -1,5 +1,5 @@
 //! The quotas of one connection, and how long it is muted for them (KIP-219). Without quotas
-//! nothing here reads the clock or touches what shards share.
+//! no request reads the clock here, or touches what shards share.
 
 use std::cell::{Cell, Ref, RefCell};
 use std::net::IpAddr;
@@ -10,13 +10,19 @@ use corelog_core::metadata::Image;
 use corelog_core::metadata::record::QuotaEntity;
 use corelog_drive::{Close, ShardHandle};
 
+use crate::config::broker::Connections;
+use crate::requests::broker::Broker;
 use crate::requests::quotas::bucket::Bucket;
 use crate::requests::quotas::buckets::Buckets;
+use crate::requests::quotas::connections::Counted;
 use crate::requests::quotas::entity;
 use crate::requests::quotas::kind::QuotaKind;
 
 /// Milliseconds after which a muted connection looks whether its quotas have changed.
 const RECHECK_MS: u64 = 500;
+
+/// Milliseconds that a new connection waits for its turn, at most.
+const LONGEST_HOLD_MS: u64 = 10_000;
 
 /// A fetch may overdraw its quota by that of so many seconds.
 const FETCH_AHEAD: f64 = 0.25;
@@ -32,42 +38,60 @@ pub(crate) struct Throttle {
     /// By kind.
     buckets: RefCell<[Option<Arc<Bucket>>; QuotaKind::OF_CLIENTS.len()]>,
     muted_until: Cell<Option<Instant>>,
-    /// When it is closed, since its address connects too often.
-    closed_at: Cell<Option<Instant>>,
+    hold: Cell<Option<Hold>>,
+    counted: Option<Counted>,
+}
+
+/// A new connection is not read for a while.
+#[derive(Clone, Copy)]
+struct Hold {
+    until: Instant,
+    /// Why it is closed then, if it is.
+    refusal: Option<&'static str>,
 }
 
 impl Throttle {
     /// Of a new connection from this address.
-    pub(crate) fn new(shard: ShardHandle, shared: Arc<Buckets>, address: IpAddr) -> Throttle {
-        let throttle = Throttle {
-            shard,
+    pub(crate) fn new(broker: &Broker, shared: Arc<Buckets>, address: IpAddr) -> Throttle {
+        let mut throttle = Throttle {
+            shard: broker.shard.clone(),
             shared,
             version: Cell::new(0),
             client_id: RefCell::default(),
             buckets: RefCell::default(),
             muted_until: Cell::new(None),
-            closed_at: Cell::new(None),
+            hold: Cell::new(None),
+            counted: None,
         };
-        throttle.connect(address);
+        throttle.hold =
+            throttle.connect(address.to_canonical(), &broker.live_config().connections).into();
         throttle
     }
 
     /// Counts the connection. As in Kafka, one that is beyond its address's quota is held without
     /// an answer until there is room for another, and closed then.
-    fn connect(&self, address: IpAddr) {
-        let (image, kind) = (self.shard.image(), QuotaKind::Connections);
-        if image.quotas().count() == 0 {
-            return;
+    fn connect(&mut self, address: IpAddr, limits: &Connections) -> Option<Hold> {
+        let (image, kind, now) = (self.shard.image(), QuotaKind::Connections, self.shard.instant());
+        let refuse = |ms, why| Some(Hold { until: now.plus_ms(ms), refusal: Some(why) });
+        if image.quotas().count() > 0
+            && let Some((_, value)) = strongest(&image, &entity::of_address(address), kind)
+        {
+            let bucket = self.shared.get(kind, value, address, now);
+            match bucket.debt_ms(now) {
+                0 => bucket.take(1, now),
+                ms => return refuse(ms, "its address is beyond its connection_creation_rate"),
+            }
         }
-        let Some((_, value)) = strongest(&image, &entity::of_address(address), kind) else {
-            return;
-        };
-        let now = self.shard.now().instant;
-        let bucket = self.shared.get(kind, value, address.to_canonical(), now);
-        match bucket.debt_ms(now) {
-            0 => bucket.take(1, now),
-            ms => self.closed_at.set(Some(now.plus_ms(ms))),
+        match self.shared.connections.add(address, limits) {
+            Ok(counted) => self.counted = Some(counted),
+            Err(why) => return refuse(0, why),
         }
+        let bucket = self.shared.get(kind, limits.per_second?.into(), (), now);
+        if bucket.debt_ms(now) > LONGEST_HOLD_MS {
+            return refuse(0, "too many wait because of max.connection.creation.rate");
+        }
+        bucket.take(1, now);
+        Some(Hold { until: now.plus_ms(bucket.debt_ms(now)), refusal: None })
     }
 
     /// Takes up the quotas that count for a request of this client id.
@@ -141,11 +165,12 @@ impl Throttle {
 
     /// As [`corelog_drive::Session::muted_ms`].
     pub(crate) fn muted_ms(&self) -> Result<u64, Close> {
-        if let Some(at) = self.closed_at.get() {
-            return match self.ms_until(at) {
-                0 => Err(Close::because("its address is beyond its connection_creation_rate")),
-                ms => Ok(ms),
-            };
+        if let Some(Hold { until, refusal }) = self.hold.get() {
+            match (self.ms_until(until), refusal) {
+                (0, Some(why)) => return Err(Close::because(why)),
+                (0, None) => self.hold.set(None),
+                (ms, _) => return Ok(ms),
+            }
         }
         if self.muted_until.get().is_some() && self.version.get() != self.shard.image_version() {
             self.look_up(&self.client_id.take().unwrap_or_default());

@@ -48,7 +48,8 @@ impl ConsumerGroup {
 
     fn may_retarget(&self, turn: &Turn<'_>) -> bool {
         let since = turn.now.wall.ms_since(self.target_time);
-        let interval = i64::from(turn.times(&self.id).assignment_interval_ms);
+        let interval =
+            i64::from(turn.settings.assignment_interval_ms(turn.image, self.id.as_str()));
         // A clock that was set back holds nobody up.
         self.target_time.0 == 0 || !(0..interval).contains(&since)
     }

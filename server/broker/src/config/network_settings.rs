@@ -1,0 +1,62 @@
+//! The rows for the broker's identity, its listeners and its connections.
+
+use super::setting::{Effect, Form, INT_MAX, Kind, LONG_MAX, Setting, Unit, int, long, row};
+
+pub(super) const NETWORK: &[Setting] = &[
+    row("node.id", int(0, INT_MAX).of(Unit::Count))
+        .aliases(&["broker.id"])
+        .default("1")
+        .doc("This broker's number in its cluster. It must not change once data has been written."),
+    row("cluster.id", Kind::Text(Form::ClusterId)).doc(
+        "The cluster's identity. Unset, the first start makes one up and every later start keeps \
+         it.",
+    ),
+    row("broker.rack", Kind::Text(Form::Any))
+        .doc("Where this broker stands; consumers that know their own rack prefer brokers in it."),
+    row("listeners", Kind::List(Form::Listener)).default("PLAINTEXT://127.0.0.1:9092").doc(
+        "The addresses to listen on: `NAME://host:port`, or `host:port`. An empty host is every \
+         address of the machine, port 0 a free port.",
+    ),
+    row("advertised.listeners", Kind::List(Form::Listener)).doc(
+        "The addresses that clients are told to connect to, by listener name. A listener that is \
+         not named here advertises its own address, or the machine's name where it listens on \
+         every address.",
+    ),
+    row("listener.security.protocol.map", Kind::Text(Form::ProtocolMap))
+        .default("SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT")
+        .effect(Effect::Partly("a listener of any protocol but PLAINTEXT is refused"))
+        .doc("The security protocol of each listener name."),
+    row("controller.listener.names", Kind::List(Form::Any)).default("CONTROLLER").doc(
+        "Listeners of these names are for the controllers of a Kafka cluster; Corelog has none \
+         and does not open them.",
+    ),
+    row("socket.request.max.bytes", int(1, INT_MAX).of(Unit::Bytes)).default("100MiB").doc(
+        "The largest request. A core never accepts one that is larger than its share for requests \
+         (`memory.share.requests`).",
+    ),
+    row("max.connections", int(0, INT_MAX).of(Unit::Count))
+        .default("2147483647")
+        .live()
+        .doc("How many client connections the broker serves; further ones are closed."),
+    row("max.connections.per.ip", int(0, INT_MAX).of(Unit::Count))
+        .default("2147483647")
+        .live()
+        .doc("How many of them one address may have."),
+    row("max.connections.per.ip.overrides", Kind::Text(Form::AddressCounts))
+        .default("")
+        .live()
+        .doc("Addresses that may have another number. Host names are not looked up."),
+    row("max.connection.creation.rate", int(1, INT_MAX).of(Unit::Count))
+        .default("2147483647")
+        .live()
+        .doc(
+            "New connections a second, over ten seconds. Further ones wait for their turn, or are \
+             closed if that is more than ten seconds away.",
+        ),
+    row("connections.max.idle.ms", long(-1, LONG_MAX).of(Unit::Millis)).default("10m").doc(
+        "A connection on which nothing happened for this time is closed; -1 \
+             never. That holds amid a request or an answer too; but while others wait \
+             for memory, a client that moves less than 16 KiB of it in a second is \
+             cut off.",
+    ),
+];
