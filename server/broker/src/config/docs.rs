@@ -26,6 +26,10 @@ setting that it does not know or a value that is not allowed, and says all that 
 `corelog config check` says it beforehand. Only in a `server.properties` a name that nobody knows is
 a warning, as in Kafka, and with `--strict` refused there, too.
 
+A `server.properties` may have `config.providers`: variables of Kafka's providers for the
+environment, for files and for directories are filled in. One that cannot be is refused, unless its
+setting is ignored anyway.
+
 *At start* settings are read when the broker starts. *Live* ones are Kafka's dynamic configs:
 `kafka-configs.sh --alter --entity-type brokers` sets them with `--entity-default` or
 `--entity-name`. They are in effect when that returns, also for topics that exist, and after a
@@ -37,7 +41,8 @@ const TOPICS: &str = "
 ## Topics
 
 A topic sets these when it is created or altered. One that it does not set has the value of the
-broker setting in the last column, or of the first one there that is set.
+broker setting in the last column, or of the first one there that is set. Other names are refused,
+also `internal.segment.bytes`, which Kafka has for its own tests.
 ";
 
 const GROUPS: &str = "

@@ -83,7 +83,7 @@ pub(super) const IGNORED: &[Ignored] = &[
         names: "log.flush.offset.checkpoint.interval.ms \
                 log.flush.start.offset.checkpoint.interval.ms \
                 replica.high.watermark.checkpoint.interval.ms log.initial.task.delay.ms \
-                log.dir.failure.timeout.ms cordoned.log.dirs controlled.shutdown.",
+                log.dir.failure.timeout.ms controlled.shutdown.",
     },
     Ignored {
         why: "the memory for the keys of a log that is being compacted is used as far as it goes",
@@ -91,7 +91,7 @@ pub(super) const IGNORED: &[Ignored] = &[
     },
     Ignored {
         why: "a partition has one replica, and brokers do not talk to each other",
-        names: "inter.broker.listener.name security.inter.broker.protocol \
+        names: "security.inter.broker.protocol \
                 auto.leader.rebalance.enable leader.imbalance.check.interval.seconds \
                 unclean.leader.election.interval.ms replica.lag.time.max.ms \
                 replica.socket.timeout.ms replica.fetch.max.bytes replica.fetch.wait.max.ms \
@@ -180,7 +180,7 @@ pub(super) const IGNORED: &[Ignored] = &[
     },
     Ignored {
         why: "only PLAINTEXT listeners are served, and any other is refused",
-        names: "sasl. ssl. listener.name. security.providers principal.builder.class \
+        names: "sasl. ssl. security.providers principal.builder.class \
                 connections.max.reauth.ms connection.failed.authentication.delay.ms \
                 delegation.token.secret.key delegation.token.master.key \
                 delegation.token.max.lifetime.ms \
@@ -222,6 +222,14 @@ pub(super) const IGNORED: &[Ignored] = &[
                 client.quota.callback.static.",
     },
     Ignored {
+        why: "only a `server.properties` has providers, and all that it names may be read",
+        names: "config.providers config.providers.",
+    },
+    Ignored {
+        why: "listeners have no settings of their own: all are PLAINTEXT, with the broker's limits",
+        names: "listener.name.",
+    },
+    Ignored {
         why: "it is for testing Kafka",
         names: "unstable.api.versions.enable unstable.feature.versions.enable",
     },
@@ -241,19 +249,19 @@ const REPLACED: [(&str, &str); 10] = [
     ("bootstrap.servers", "it is for clients; the broker has `listeners`"),
 ];
 
-/// Settings that name a Java class whose work would be missed.
-const CLASSES: [(&str, &str); 5] = [
+/// Settings whose effect would be missed.
+const REFUSED: [(&str, &str); 5] = [
     ("authorizer.class.name", "there is no authorization, every client may do everything"),
     ("create.topic.policy.class.name", "no Java class is loaded to check new topics"),
     ("alter.config.policy.class.name", "no Java class is loaded to check changed settings"),
     ("client.quota.callback.class", "no Java class is loaded to limit clients"),
-    ("config.providers", "values are not fetched from elsewhere"),
+    ("cordoned.log.dirs", "new partitions go to any directory that works"),
 ];
 
 /// What happens with `name = value`; `None` if Kafka does not have it either.
 pub(super) fn unsupported(name: &str, value: &str) -> Option<Unsupported> {
     let value = value.trim();
-    if let Some((_, why)) = CLASSES.iter().find(|(class, _)| *class == name) {
+    if let Some((_, why)) = REFUSED.iter().find(|(refused, _)| *refused == name) {
         return Some(match value.is_empty() {
             true => Unsupported::Ignored("it is empty"),
             false => Unsupported::Refused(why),
@@ -261,9 +269,6 @@ pub(super) fn unsupported(name: &str, value: &str) -> Option<Unsupported> {
     }
     if name == "process.roles" && !value.split(',').any(|role| role.trim() == "broker") {
         return Some(Unsupported::Refused("this file is of a controller, not of a broker"));
-    }
-    if name.starts_with("config.providers.") {
-        return Some(Unsupported::Ignored("values are not fetched from elsewhere"));
     }
     if let Some((_, instead)) = REPLACED.iter().find(|(replaced, _)| *replaced == name) {
         return Some(Unsupported::Replaced(instead));
@@ -276,13 +281,13 @@ pub(super) fn names() -> impl Iterator<Item = &'static str> {
     IGNORED
         .iter()
         .flat_map(Ignored::names)
-        .chain(CLASSES.iter().map(|(class, _)| *class))
+        .chain(REFUSED.iter().map(|(refused, _)| *refused))
         .filter(|name| !name.ends_with('.'))
 }
 
-/// The classes that are refused, and why.
+/// The settings that are refused, and why.
 pub(super) fn refused() -> impl Iterator<Item = (&'static str, &'static str)> {
-    CLASSES.into_iter()
+    REFUSED.into_iter()
 }
 
 #[cfg(test)]
@@ -300,7 +305,7 @@ mod tests {
             ("listener.name.internal.ssl.keystore.location", "x", Some(true)),
             ("authorizer.class.name", "", Some(true)),
             ("authorizer.class.name", "a.B", Some(false)),
-            ("config.providers", "file", Some(false)),
+            ("cordoned.log.dirs", "*", Some(false)),
             ("num.io.thread", "8", None),
         ];
         for (name, value, ignored) in table {

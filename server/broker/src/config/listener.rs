@@ -133,14 +133,21 @@ pub(super) fn resolve(
 ) -> Result<(Vec<Listener>, Vec<Notice>), PlacedFaults> {
     let controllers: Vec<String> =
         settings.list("controller.listener.names").iter().map(|n| n.to_ascii_uppercase()).collect();
-    let (for_controllers, opened): (Vec<_>, Vec<_>) =
+    let (for_controllers, mut opened): (Vec<_>, Vec<_>) =
         specs(settings, "listeners").into_iter().partition(|spec| controllers.contains(&spec.name));
+    let protocols = protocol_map(settings.text("listener.security.protocol.map"));
+    let is_secured = |name: &String| {
+        protocols.iter().any(|(of, protocol)| of == name && protocol != "PLAINTEXT")
+    };
+    let closed = settings.optional_text("inter.broker.listener.name").map(|name| upper(&name));
+    let closed = closed.filter(|name| is_secured(name) && opened.len() > 1);
+    let is_closed = |spec: &ListenerSpec| closed.as_ref() == Some(&spec.name);
+    let for_brokers: Vec<_> = opened.extract_if(.., |spec| is_closed(spec)).collect();
     let advertised: Vec<ListenerSpec> = specs(settings, "advertised.listeners")
         .into_iter()
-        .filter(|spec| !controllers.contains(&spec.name))
+        .filter(|spec| !controllers.contains(&spec.name) && !is_closed(spec))
         .collect();
 
-    let protocols = protocol_map(settings.text("listener.security.protocol.map"));
     let faults = [
         ("listeners", opened_faults(&opened, &protocols)),
         ("advertised.listeners", advertised_faults(&advertised, &opened)),
@@ -154,10 +161,11 @@ pub(super) fn resolve(
     }
     let listeners = opened.into_iter().map(|spec| listener(spec, &advertised, host_name)).collect();
     let notice = |spec: ListenerSpec| {
-        let why = format!("{} is for Kafka's controllers and is not opened", spec.name);
+        let whom = if is_closed(&spec) { "other brokers" } else { "Kafka's controllers" };
+        let why = format!("{} is for {whom} and is not opened", spec.name);
         Notice::new(settings.origin("listeners"), "listeners", why)
     };
-    Ok((listeners, for_controllers.into_iter().map(notice).collect()))
+    Ok((listeners, for_controllers.into_iter().chain(for_brokers).map(notice).collect()))
 }
 
 /// The listener names and protocols in `text`, upper case.

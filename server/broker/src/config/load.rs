@@ -15,7 +15,7 @@ use super::problem::{Problem, Rejected, Wrong};
 use super::setting::{Effect, Setting};
 use super::settings::{Assigned, Settings};
 use super::value::{Dialect, Raw, Value};
-use super::{properties, table, toml_file};
+use super::{properties, providers, table, toml_file};
 
 /// The prefix of names in the environment.
 const ENVIRONMENT_PREFIX: &str = "CORELOG_";
@@ -154,7 +154,7 @@ pub(crate) fn load(sources: &Sources) -> Result<Loaded, Rejected> {
         loader.level(vec![dev_entry()], Names::Ours);
     }
     if let Some(file) = &sources.file {
-        loader.file(file, sources.unknown);
+        loader.file(file, sources);
     }
     let entries = loader.environment(&sources.environment);
     loader.level(entries, Names::Ours);
@@ -194,15 +194,17 @@ struct Loader {
 }
 
 impl Loader {
-    fn file(&mut self, file: &ConfigFile, unknown: UnknownNames) {
+    fn file(&mut self, file: &ConfigFile, sources: &Sources) {
         let ((entries, problems), names) = match file.format {
             FileFormat::Toml => (toml_file::parse(&file.path, &file.text), Names::Ours),
             FileFormat::Properties => {
-                let names = match unknown {
+                let names = match sources.unknown {
                     UnknownNames::Ignored => Names::Any,
                     UnknownNames::Refused => Names::Kafkas,
                 };
-                (properties::parse(&file.path, &file.text), names)
+                let (mut entries, mut problems) = properties::parse(&file.path, &file.text);
+                problems.extend(providers::resolve(&mut entries, &sources.environment));
+                ((entries, problems), names)
             }
         };
         self.problems.extend(problems);
@@ -220,6 +222,11 @@ impl Loader {
                 self.no_setting(entry, names);
                 continue;
             };
+            if names.is_for_kafka() && means_unset(setting, &entry) {
+                level.retain(|_, (spelling, _)| *spelling != entry.name);
+                self.notice(&entry.origin, &entry.name, "counts as not set".to_owned());
+                continue;
+            }
             let value = match setting.parse(&entry.raw, Dialect::Suffixes) {
                 Ok(value) => value,
                 Err(invalid) => {
@@ -372,6 +379,14 @@ impl Loader {
                 self.notice(&origin, setting.name, format!("has no effect: {why}"));
             }
         }
+    }
+}
+
+/// What templates write where they were given nothing.
+fn means_unset(setting: &Setting, entry: &Entry) -> bool {
+    match entry.raw.to_string().trim() {
+        "" => setting.default.is_none(),
+        text => (entry.name.as_str(), text) == ("broker.id", "-1"),
     }
 }
 

@@ -7,9 +7,9 @@
 //!
 //! `load` reads the static sources and checks every entry against the table; what comes out is a
 //! `broker::Config`, the parsed settings. No other module reads a file of settings or the
-//! environment, and only `load::ConfigFile::read` does I/O. A topic's settings are the broker's
-//! defaults with the topic's own entries over them (`topic::TopicConfig`), a group's likewise
-//! (`group`).
+//! environment, and only `load::ConfigFile::read` and `providers` do I/O. A topic's settings are
+//! the broker's defaults with the topic's own entries over them (`topic::TopicConfig`), a group's
+//! likewise (`group`).
 
 pub(crate) mod setting;
 
@@ -32,6 +32,7 @@ pub(crate) mod settings;
 mod entry;
 mod kafka_only;
 mod properties;
+mod providers;
 mod toml_file;
 
 pub(crate) mod conflict;

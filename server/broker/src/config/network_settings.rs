@@ -30,6 +30,10 @@ pub(super) const NETWORK: &[Setting] = &[
         "Listeners of these names are for the controllers of a Kafka cluster; Corelog has none \
          and does not open them.",
     ),
+    row("inter.broker.listener.name", Kind::Text(Form::Any)).doc(
+        "The listener for other brokers. There are none, so if it is not PLAINTEXT and clients \
+         have another, it is left closed instead of being refused.",
+    ),
     row("socket.request.max.bytes", int(1, INT_MAX).of(Unit::Bytes)).default("100MiB").doc(
         "The largest request. A core never accepts one that is larger than its share for requests \
          (`memory.share.requests`).",

@@ -28,6 +28,14 @@ pub(crate) enum Wrong {
     /// The file is not of its format; the parser's reason.
     #[error("{0}")]
     Syntax(String),
+    /// A variable of a config provider has no value.
+    #[error("${{{variable}}} cannot be filled in: {why}")]
+    Unresolved {
+        /// What is between its braces.
+        variable: String,
+        /// Why not.
+        why: String,
+    },
     /// `--set` without `=`.
     #[error("`{0}` is not of the form KEY=VALUE")]
     NotAPair(String),
@@ -144,6 +152,7 @@ impl Wrong {
     pub(crate) fn remedy(&self) -> String {
         match self {
             Wrong::Unreadable(_) => "check that the file exists and may be read".to_owned(),
+            Wrong::Unresolved { .. } => "provide it, or write the value itself".to_owned(),
             Wrong::Syntax(_) => "correct the line".to_owned(),
             Wrong::NotAPair(_) => "write it as in --set num.partitions=3".to_owned(),
             Wrong::UnknownKey { nearest: Some(name), .. } => format!("did you mean `{name}`?"),

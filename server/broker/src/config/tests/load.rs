@@ -89,34 +89,7 @@ fn toml_says_the_same_in_many_ways() {
 }
 
 /// A `config/server.properties` with the keys and values of Kafka 4.3's own.
-const KAFKA_FILE: &str = "
-process.roles=broker,controller
-node.id=1
-controller.quorum.bootstrap.servers=localhost:9093
-listeners=PLAINTEXT://:9092,CONTROLLER://:9093
-inter.broker.listener.name=PLAINTEXT
-advertised.listeners=PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093
-controller.listener.names=CONTROLLER
-listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL,\\
-    SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL
-num.network.threads=3
-num.io.threads=8
-socket.send.buffer.bytes=102400
-socket.receive.buffer.bytes=102400
-socket.request.max.bytes=104857600
-log.dirs=/tmp/kraft-combined-logs
-num.partitions=1
-num.recovery.threads.per.data.dir=2
-offsets.topic.replication.factor=1
-share.coordinator.state.topic.replication.factor=1
-share.coordinator.state.topic.min.isr=1
-transaction.state.log.replication.factor=1
-transaction.state.log.min.isr=1
-#log.flush.interval.messages=10000
-log.retention.hours=168
-log.segment.bytes=1073741824
-log.retention.check.interval.ms=300000
-";
+const KAFKA_FILE: &str = include_str!("files/apache.properties");
 
 #[test]
 fn a_server_properties_of_kafka_is_read_as_it_is() {
@@ -132,7 +105,6 @@ fn a_server_properties_of_kafka_is_read_as_it_is() {
         [
             "process.roles",
             "controller.quorum.bootstrap.servers",
-            "inter.broker.listener.name",
             "num.network.threads",
             "num.io.threads",
             "socket.send.buffer.bytes",
@@ -147,12 +119,12 @@ fn a_server_properties_of_kafka_is_read_as_it_is() {
         ]
     );
     assert_eq!(
-        found.notices[3].to_string(),
+        found.notices[2].to_string(),
         "server.properties:11: num.network.threads: ignored: each core runs one thread, `cores` \
          says which"
     );
     assert_eq!(
-        found.notices[13].to_string(),
+        found.notices[12].to_string(),
         "server.properties:5: listeners: CONTROLLER is for Kafka's controllers and is not opened"
     );
 }

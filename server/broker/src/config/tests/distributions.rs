@@ -1,0 +1,56 @@
+//! `server.properties` as distributions, images and operators write it.
+
+use std::fs;
+
+use super::super::table;
+use super::{loaded, properties, value};
+
+fn file(name: &str) -> String {
+    fs::read_to_string(format!("src/config/tests/files/{name}.properties")).expect(name)
+}
+
+#[test]
+fn each_line_has_an_effect_or_a_notice() {
+    for (name, node, advertised, directory) in [
+        ("apache", 1, "localhost:9092", "/tmp/kraft-combined-logs"),
+        ("apache-image", 1, "localhost:9092 broker:19092", "/tmp/kraft-combined-logs"),
+        ("confluent", 1, "broker:29092 localhost:9092", "/var/lib/kafka/data"),
+        ("bitnami", 0, "kafka-0.headless:9092", "/bitnami/kafka/data"),
+        ("strimzi", 2, "c-pool-2.brokers:9092", "/var/lib/kafka/data-0/kafka-log2"),
+    ] {
+        let text = file(name);
+        let found = properties(&text);
+        let told = found.config.listeners.iter().map(|one| one.advertised.to_string());
+        assert_eq!(Vec::from_iter(told).join(" "), advertised);
+        assert_eq!((found.config.node_id, found.config.data_dirs), (node, vec![directory.into()]));
+        let lines = text.lines().filter(|line| line.starts_with(char::is_alphabetic));
+        for (key, written) in lines.filter_map(|line| line.split_once('=')) {
+            let is_noticed = found.notices.iter().any(|notice| notice.name == key);
+            let provides = key == "config.providers" || written.ends_with("ConfigProvider");
+            assert!(is_noticed || provides || table::find_broker(key).is_some(), "{name}: {key}");
+        }
+    }
+}
+
+#[test]
+fn variables_of_providers_are_filled_in_or_refused() {
+    for (line, expected) in [
+        ("broker.id=-1", "rack zone-a."),
+        ("broker.rack=", "rack unset."),
+        ("broker.rack=a${strimzienv:ZONE}-${strimzienv:ZONE}c", "rack ab-bc."),
+        ("broker.rack=${strimzifile:src/config/tests/files/bitnami.properties:node.id}", "rack 0."),
+        ("broker.rack=${strimzienv:OTHER}", "OTHER is not set; provide it"),
+        ("broker.rack=${strimzidir:/nowhere:rack.id}", "No such file"),
+        ("broker.rack=${strimzisecrets:a/b:c}", "SecretConfigProvider is not loaded"),
+        ("broker.rack=${vault:a}", "${vault:a} cannot be filled in: config.providers has no"),
+    ] {
+        let text = file("strimzi") + line;
+        let found = match loaded((Some(("s.properties", &text)), &[("ZONE", "b")], &[])) {
+            Ok(all) => {
+                format!("rack {}.", value(&all.config, "broker.rack").unwrap_or("unset".into()))
+            }
+            Err(rejected) => rejected.to_string(),
+        };
+        assert!(found.contains(expected), "{line}: {found}");
+    }
+}

@@ -1,0 +1,39 @@
+"""Corelog's table of settings against the lists in Kafka's jars."""
+
+import json
+import subprocess
+
+from broker import HERE
+from tools import checked
+
+NAME = "settings/all-of-kafka"
+WITHOUT_DEFAULT = {"node.id": "1", "process.roles": "broker", "log.dirs": "data"}
+# Dynamic in Kafka, and with an effect here, but only at the start (docs/administration.md).
+NOT_LIVE = {"listeners", "listener.security.protocol.map"}
+
+
+def all_of_kafka(binary, tools, directory):
+    kafkas = [line.split(" ", 2) for line in checked([*tools.java, "SettingNames"]).splitlines()]
+    assert len(kafkas) > 300, kafkas
+    file = directory / "defaults.properties"
+    file.write_text("".join(f"{name}={WITHOUT_DEFAULT.get(name, value)}\n"
+                            for kind, name, value in kafkas if kind in ("static", "dynamic")))
+    check = [binary, "config", "check", "--strict", "-o", "json", file]
+    verdict = json.loads(subprocess.run(check, capture_output=True).stdout)
+    noted = {note.split(": ")[1] for note in verdict["notes"]} | {"config.providers"}
+    ours = {(row["scope"], name): row
+            for row in json.loads(checked([binary, "config", "list", "-o", "json"]))
+            for name in (row["name"], *row["aliases"])}
+    page = (HERE.parents[1] / "docs/settings.md").read_text()
+    faults = verdict["errors"]
+    for kind, name, _ in kafkas:
+        row = ours.get(("topic" if kind == "topic" else "broker", name))
+        spellings = [name] + [name[:at + 1] for at, sign in enumerate(name) if sign == "."]
+        if not any(f"`{spelling}`" in page for spelling in spellings):
+            faults.append(f"{name} is not documented")
+        if not row and kind != "internal" and name not in noted:
+            faults.append(f"{name} is unknown, or ignored in silence")
+        if row and kind == "dynamic" and row["effect"] in ("full", "partly"):
+            if (row["change"] == "live") == (name in NOT_LIVE):
+                faults.append(f"{name} changes {row['change']}")
+    assert not faults, faults
