@@ -74,12 +74,6 @@ impl ErrorCode {
     pub const fn code(self) -> i16 {
         self as i16
     }
-
-    /// The message for responses that have one: null without an error.
-    #[must_use]
-    pub fn message_or_null(self) -> Option<crate::text::Str> {
-        (self != ErrorCode::None).then(|| crate::text::Str::from_static(self.message()))
-    }
 }
 
 impl fmt::Display for ErrorCode {

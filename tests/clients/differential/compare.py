@@ -76,6 +76,18 @@ def unexplained(value, path=""):
             yield from unexplained(each, f"{path}{name}.")
 
 
+def message_fields(value, path=""):
+    """Yields each field for a message, and whether it is filled."""
+    if isinstance(value, list):
+        for each in value:
+            yield from message_fields(each, path)
+    elif isinstance(value, dict):
+        for name, each in value.items():
+            if name.endswith("ErrorMessage"):
+                yield path + name, bool(each and value.get("ErrorCode", True))
+            yield from message_fields(each, f"{path}{name}.")
+
+
 def lines(findings):
     """Of ((API, version, case), finding): a line `API versions | case | finding` for equal ones."""
     versions = collections.defaultdict(set)

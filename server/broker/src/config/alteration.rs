@@ -20,7 +20,7 @@ pub(crate) enum AlterOp {
 
 /// Why a change cannot be made; Kafka's INVALID_CONFIG. `Display` is the error message.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("Can't {op} to key {name} because its type is not LIST.")]
+#[error("Can't {op} to key {name} because its type is not LIST. Set it as a whole.")]
 pub(crate) struct NotAList {
     op: &'static str,
     name: String,

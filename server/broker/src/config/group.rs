@@ -14,7 +14,7 @@ use super::value::{InvalidValue, Value};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum GroupConfigError {
     /// No such group setting.
-    #[error("Unknown group config name: {0}")]
+    #[error("Unknown group config name: {0}; describe the group for a list")]
     UnknownName(String),
     /// A value that the table does not allow.
     #[error(transparent)]

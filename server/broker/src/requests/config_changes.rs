@@ -25,6 +25,7 @@ use crate::config::{group, table};
 use crate::requests::broker::Broker;
 use crate::requests::config_resource::{
     BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, check_broker, check_subscription,
+    unknown_type,
 };
 use crate::requests::logger_configs;
 use crate::requests::translate::{self, ApiError, invalid_request};
@@ -97,9 +98,7 @@ async fn named_twice<'a>(
 pub(crate) fn refuse_nulls(names: &[&str]) -> Result<(), ApiError> {
     match names {
         [] => Ok(()),
-        names => {
-            Err(invalid_request(format!("Null value not supported for : {}", names.join(", "))))
-        }
+        names => Err(invalid_request(format!("No value for {}; give each one.", names.join(", ")))),
     }
 }
 
@@ -127,12 +126,12 @@ fn check(broker: &Broker, resource: &ResourceChanges) -> Result<(), ApiError> {
     let resource_name = &resource.resource_name;
     match resource.resource_type {
         TOPIC if resource_name.is_empty() => {
-            Err(invalid_request("Default topic resources are not allowed."))
+            Err(invalid_request("No topic is named; defaults are configs of the broker."))
         }
         TOPIC => name::check(resource_name)
             .map_err(|fault| ApiError::new(ErrorCode::InvalidTopicException, fault.to_string())),
         GROUP if resource_name.is_empty() => {
-            Err(invalid_request("Default group resources are not allowed."))
+            Err(invalid_request("No group is named; defaults are configs of the broker."))
         }
         GROUP => Ok(()),
         BROKER | BROKER_LOGGER if names.len() > BROKER_CHANGES => Err(invalid_request(format!(
@@ -141,7 +140,7 @@ fn check(broker: &Broker, resource: &ResourceChanges) -> Result<(), ApiError> {
         BROKER if resource_name.is_empty() => Ok(()),
         BROKER | BROKER_LOGGER => check_broker(broker.id(), resource_name),
         CLIENT_METRICS => check_subscription(resource_name),
-        other => Err(invalid_request(format!("Unknown resource type {other}"))),
+        other => Err(unknown_type(other)),
     }
 }
 

@@ -27,3 +27,9 @@ pub(crate) fn check_subscription(name: &str) -> Result<(), ApiError> {
     let why = "No subscription can have this name; give one of 1 to 255 bytes.";
     Err(ApiError::new(ErrorCode::InvalidRequest, why))
 }
+
+/// For a code that is none of those above.
+pub(crate) fn unknown_type(code: i8) -> ApiError {
+    let known = "2 (topic), 4 (broker), 8 (loggers), 16 (client metrics) or 32 (group)";
+    ApiError::new(ErrorCode::InvalidRequest, format!("No resource has type {code}; use {known}."))
+}

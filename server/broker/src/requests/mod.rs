@@ -28,6 +28,7 @@ mod logger_configs;
 mod offsets;
 mod portions;
 mod quotas;
+mod remedy;
 mod response;
 mod session;
 mod telemetry;

@@ -13,6 +13,8 @@ use corelog_core::transaction::request::TransactionError;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::text::Str;
 
+use crate::requests::remedy;
+
 /// Bytes of a message before it is cut: it may repeat what a client sent, and strings in responses
 /// have a maximum length.
 const MESSAGE: usize = 2000;
@@ -31,6 +33,7 @@ impl ApiError {
             message.truncate(message.floor_char_boundary(MESSAGE));
             message.push('…');
         }
+        remedy::add(code, &mut message);
         ApiError { code, message: Some(Str::from(message)) }
     }
 
@@ -59,7 +62,8 @@ impl From<ErrorCode> for ApiError {
             ErrorCode::InvalidTopicException => {
                 ApiError::new(code, "The topic is the broker's own; write to one of yours.")
             }
-            code => ApiError { code, message: code.message_or_null() },
+            ErrorCode::None => ApiError { code, message: None },
+            code => ApiError::new(code, code.message()),
         }
     }
 }
@@ -109,7 +113,8 @@ pub(crate) fn group(error: GroupError) -> ErrorCode {
 
 /// What a coordinator has said about an error, or else what its code means.
 pub(crate) fn group_message(refused: &Refused) -> Option<Str> {
-    refused.why.as_deref().map(Str::from).or_else(|| ApiError::from(group(refused.error)).message)
+    let code = group(refused.error);
+    refused.why.as_deref().map_or_else(|| code.into(), |why| ApiError::new(code, why)).message
 }
 
 /// The error code of a coordinator's result.

@@ -10,9 +10,12 @@ fn what_a_group_may_not_set() {
     let table: [(&[(&str, &str)], &str); 8] = [
         (
             &[("consumer.session.timeout", "1")],
-            "Unknown group config name: consumer.session.timeout",
+            "Unknown group config name: consumer.session.timeout; describe the group for a list",
         ),
-        (&[("retention.ms", "1")], "Unknown group config name: retention.ms"),
+        (
+            &[("retention.ms", "1")],
+            "Unknown group config name: retention.ms; describe the group for a list",
+        ),
         (
             &[("consumer.session.timeout.ms", "long")],
             "Invalid value long for configuration consumer.session.timeout.ms: not a number of \

@@ -20,7 +20,7 @@ use crate::config::describe::{
 use crate::requests::api::Handler;
 use crate::requests::call::Call;
 use crate::requests::config_resource::{
-    BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, check_subscription,
+    BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, check_subscription, unknown_type,
 };
 use crate::requests::cost::{Cost, ExtraMemory};
 use crate::requests::logger_configs;
@@ -105,10 +105,7 @@ fn find(
             let own = image.client_metrics().get(&*resource.resource_name);
             Ok(describe_client_metrics(&own.cloned().unwrap_or_default()))
         }
-        other => {
-            let why = format!("Resources of type {other} have no settings on this broker.");
-            Err(ApiError::new(ErrorCode::InvalidRequest, why))
-        }
+        other => Err(unknown_type(other)),
     }
 }
 
@@ -123,7 +120,7 @@ fn topic(config: &Arc<Config>, image: &Image, topic: &str) -> Result<Vec<ConfigE
 /// The settings of a group of this name, whether or not it exists.
 fn group(config: &Arc<Config>, image: &Image, group: &str) -> Result<Vec<ConfigEntry>, ApiError> {
     if group.is_empty() {
-        return Err(ApiError::new(ErrorCode::InvalidRequest, "Group name must not be empty"));
+        return Err(ApiError::new(ErrorCode::InvalidRequest, "No group is named; name one."));
     }
     let own = image.group_configs(group).cloned().unwrap_or_default();
     Ok(describe_group(config, &own))

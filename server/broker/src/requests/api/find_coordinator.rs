@@ -19,7 +19,7 @@ const TRANSACTION: i8 = 1;
 const SHARE: i8 = 2;
 const SHARE_FROM_VERSION: i16 = 6;
 
-const NO_SHARES: &str = "This broker does not serve share groups.";
+const NO_SHARES: &str = "This broker does not serve share groups; use a consumer group.";
 const NOT_NOW: &str = "The topic that the coordinators write cannot be made now; try again.";
 
 /// A coordinator, or why there is none.

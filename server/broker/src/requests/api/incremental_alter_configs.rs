@@ -57,7 +57,9 @@ fn change(config: &AlterableConfig) -> Result<(String, AlterOp), ApiError> {
         DELETE => AlterOp::Delete,
         APPEND => AlterOp::Append(value),
         SUBTRACT => AlterOp::Subtract(value),
-        other => return Err(invalid_request(format!("Unknown operation type {other}"))),
+        other => {
+            return Err(invalid_request(format!("There is no operation {other}; use 0 to 3.")));
+        }
     };
     Ok((config.name.to_string(), change))
 }
