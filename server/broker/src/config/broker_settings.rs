@@ -280,7 +280,8 @@ const GROUPS: &[Setting] = &[
         .default("250ms")
         .doc(
             "How often they are told to while there are few. Members hear of a change in their \
-             group with their next heartbeat, so a small group settles in a second. Up to 10 \
+             group with their next heartbeat, and assignments are as much more frequent, \
+             so a small group settles in a second. Up to 10 \
              members of a coordinator are that quick; from 200 on \
              `group.consumer.heartbeat.interval.ms` counts.",
         ),

@@ -17,7 +17,7 @@ use crate::group::protocol::classic::{Assignments, ClassicGroup, Replacement};
 use crate::group::protocol::consumer::ConsumerGroup;
 use crate::group::record::Record;
 use crate::group::request::{Asker, FetchRequest, Reply, Within};
-use crate::group::settings::{ConsumerTimes, GroupSettings};
+use crate::group::settings::{ASSIGNMENT_INTERVAL_CONFIG, ConsumerTimes, GroupSettings};
 use crate::group::timers::{Timer, Timers};
 use crate::id::Now;
 use crate::metadata::Image;
@@ -128,6 +128,17 @@ impl Turn<'_> {
     pub(crate) fn heartbeat_ms(&self, group: &GroupId) -> i32 {
         let configs = self.image.group_configs(group.as_str());
         self.settings.consumer.heartbeat_ms(configs, self.timers.sessions())
+    }
+
+    /// The least time between two of its assignments: shortened as its heartbeat interval is,
+    /// unless the group has one of its own.
+    pub(crate) fn assignment_interval_ms(&self, group: &GroupId) -> i64 {
+        let ms = i64::from(self.settings.assignment_interval_ms(self.image, group.as_str()));
+        let configs = self.image.group_configs(group.as_str());
+        if configs.is_some_and(|own| own.contains_key(ASSIGNMENT_INTERVAL_CONFIG)) {
+            return ms;
+        }
+        ms * i64::from(self.heartbeat_ms(group)) / i64::from(self.times(group).heartbeat_ms.max(1))
     }
 
     pub(crate) fn set_session(&mut self, group: &GroupId, member: &MemberId, ms: i32) {

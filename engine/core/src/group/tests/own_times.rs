@@ -74,13 +74,16 @@ fn few_members_are_heard_of_more_often() {
 
 #[test]
 fn a_group_waits_as_long_between_two_assignments_as_the_strongest_config_says() {
-    for (own, brokers) in [
-        (Some("2000"), &[][..]),
-        (Some("2000"), &[("1", "9")]),
-        (None, &[("", "2000"), ("2", "9")]),
-        (None, &[("", "9"), ("1", "2000")]),
+    for (own, brokers, quick_heartbeat_ms) in [
+        (Some("2000"), &[][..], 5_000),
+        (Some("2000"), &[("1", "9")], 250),
+        (None, &[("", "2000"), ("2", "9")], 5_000),
+        (None, &[("", "9"), ("1", "2000")], 5_000),
+        (None, &[("1", "10000")], 1_000),
     ] {
-        let mut world = World::prompt();
+        let mut settings = World::prompt().settings;
+        settings.consumer.quick_heartbeat_ms = quick_heartbeat_ms;
+        let mut world = World::with(settings);
         for (broker, ms) in brokers {
             world.topics.configure_broker(broker, "group.consumer.assignment.interval.ms", ms);
         }

@@ -48,8 +48,7 @@ impl ConsumerGroup {
 
     fn may_retarget(&self, turn: &Turn<'_>) -> bool {
         let since = turn.now.wall.ms_since(self.target_time);
-        let interval =
-            i64::from(turn.settings.assignment_interval_ms(turn.image, self.id.as_str()));
+        let interval = turn.assignment_interval_ms(&self.id);
         // A clock that was set back holds nobody up.
         self.target_time.0 == 0 || !(0..interval).contains(&since)
     }
