@@ -120,10 +120,26 @@ fn split(item: &str) -> Option<(usize, &str)> {
 
 /// For a whole text. As in Java, `\w` and its like are ASCII.
 fn compile(pattern: &str) -> Result<Regex, regex::Error> {
+    // Folding the case of Unicode's classes takes seconds, before any limit counts; `x` hides `u`.
+    let groups = pattern.split("(?").skip(1);
+    let mut flags = groups.flat_map(|group| group.chars().take_while(char::is_ascii_alphabetic));
+    if flags.any(|flag| matches!(flag, 'u' | 'x')) {
+        return Err(regex::Error::Syntax("the flags u and x are not allowed".to_owned()));
+    }
     let build = |pattern: &str| {
         let mut builder = RegexBuilder::new(pattern);
         builder.unicode(false).size_limit(COMPILED_BYTES).dfa_size_limit(COMPILED_BYTES).build()
     };
     // Alone first: `a)(b` is well-formed between parentheses.
     build(pattern).and_then(|_| build(&format!(r"\A(?:{pattern})\z")))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn no_pattern_turns_unicode_on() {
+        for (pattern, is_taken) in [("(?i)ux", true), ("a(?iu:b)", false), ("(?x)( ?u)a", false)] {
+            assert_eq!(super::compile(pattern).is_ok(), is_taken, "{pattern}");
+        }
+    }
 }

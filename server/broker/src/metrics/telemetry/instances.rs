@@ -59,7 +59,9 @@ impl Instances {
         if mem::replace(&mut instance.of, of) != of {
             (instance.dialogue, instance.pushed) = Default::default();
         }
-        let silence_ms = if is_last { 0 } else { 3 * wanted.interval_ms as u64 };
+        // Those that are to push nothing must not outlast those that do.
+        let is_done = is_last || wanted.metrics.is_empty();
+        let silence_ms = if is_done { 0 } else { 3 * wanted.interval_ms as u64 };
         instance.expires = caller.now.plus_ms(silence_ms.max(KEPT_MS));
         self.by_expiry.insert((instance.expires, caller.instance));
         self.series += instance.pushed.series.len();
