@@ -99,7 +99,10 @@ async fn unread(
     response: FetchResponse,
 ) -> Result<Answer, Close> {
     call.broker.shard.free(topics).await;
-    let response = FetchResponse { throttle_time_ms: call.throttle_time_ms(), ..response };
+    // Without an error, clients take it for broken unless it is throttled.
+    let least_ms = i32::from(response.error_code == ErrorCode::None);
+    let response =
+        FetchResponse { throttle_time_ms: call.throttle_time_ms().max(least_ms), ..response };
     call.header.encode(&response).map(Answer::from)
 }
 

@@ -28,7 +28,9 @@ impl OpenConnections {
     ) -> Result<Counted, &'static str> {
         let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let own = counts.by_address.get(&address).copied().unwrap_or(0);
-        if own >= limits.overrides.get(&address).copied().unwrap_or(limits.per_address) {
+        let most = limits.overrides.get(&address).copied().unwrap_or(limits.per_address);
+        // A dynamic limit outlasts a restart: the operator must be able to take it back.
+        if own >= most.max(address.is_loopback().into()) {
             return Err("its address has as many as max.connections.per.ip allows");
         }
         if counts.all >= limits.max {

@@ -38,6 +38,8 @@ pub(crate) struct Throttle {
     /// By kind.
     buckets: RefCell<[Option<Arc<Bucket>>; QuotaKind::OF_CLIENTS.len()]>,
     muted_until: Cell<Option<Instant>>,
+    /// Whether its last fetch was left empty.
+    has_waited: Cell<bool>,
     hold: Cell<Option<Hold>>,
     counted: Option<Counted>,
 }
@@ -60,6 +62,7 @@ impl Throttle {
             client_id: RefCell::default(),
             buckets: RefCell::default(),
             muted_until: Cell::new(None),
+            has_waited: Cell::new(false),
             hold: Cell::new(None),
             counted: None,
         };
@@ -73,6 +76,10 @@ impl Throttle {
     fn connect(&mut self, address: IpAddr, limits: &Connections) -> Option<Hold> {
         let (image, kind, now) = (self.shard.image(), QuotaKind::Connections, self.shard.instant());
         let refuse = |ms, why| Some(Hold { until: now.plus_ms(ms), refusal: Some(why) });
+        match self.shared.connections.add(address, limits) {
+            Ok(counted) => self.counted = Some(counted),
+            Err(why) => return refuse(0, why),
+        }
         if image.quotas().count() > 0
             && let Some((_, value)) = strongest(&image, &entity::of_address(address), kind)
         {
@@ -81,10 +88,6 @@ impl Throttle {
                 0 => bucket.take(1, now),
                 ms => return refuse(ms, "its address is beyond its connection_creation_rate"),
             }
-        }
-        match self.shared.connections.add(address, limits) {
-            Ok(counted) => self.counted = Some(counted),
-            Err(why) => return refuse(0, why),
         }
         let bucket = self.shared.get(kind, limits.per_second?.into(), (), now);
         if bucket.debt_ms(now) > LONGEST_HOLD_MS {
@@ -138,11 +141,13 @@ impl Throttle {
     }
 
     /// The most bytes that a fetch should return, so that pauses are short. `None` while its quota
-    /// is overdrawn: then the connection is muted.
+    /// is overdrawn: then the connection is muted. Never twice in a row, or a quicker consumer of
+    /// the same quota would take all of it.
     pub(crate) fn fetch_bytes(&self) -> Option<u32> {
         let Some(bucket) = self.bucket(QuotaKind::Fetch) else { return Some(u32::MAX) };
         let balance = bucket.balance(self.shard.instant());
-        if balance < 0.0 {
+        self.has_waited.set(balance < 0.0 && !self.has_waited.get());
+        if self.has_waited.get() {
             self.record(QuotaKind::Fetch, || 0);
             return None;
         }
