@@ -69,6 +69,7 @@ impl Providers<'_> {
                 let (entries, _) = properties::parse(&path.into(), &read(Path::new(path))?);
                 entries.iter().rfind(|entry| entry.name == key).map(|entry| entry.raw.to_string())
             }
+            Some("DirectoryConfigProvider") if key.contains('/') => None,
             Some("DirectoryConfigProvider") => Some(read(&Path::new(path).join(key))?),
             _ => return Err(format!("the Java class {class} is not loaded")),
         };

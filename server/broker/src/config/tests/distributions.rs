@@ -42,6 +42,7 @@ fn variables_of_providers_are_filled_in_or_refused() {
         ("broker.rack=${strimzienv:OTHER}", "OTHER is not set; provide it"),
         ("broker.rack=${strimzidir:/nowhere:rack.id}", "No such file"),
         ("broker.rack=${strimzisecrets:a/b:c}", "SecretConfigProvider is not loaded"),
+        ("broker.rack=${strimzidir:src:../Cargo.toml}", "is not set"),
         ("broker.rack=${vault:a}", "${vault:a} cannot be filled in: config.providers has no"),
     ] {
         let text = file("strimzi") + line;
