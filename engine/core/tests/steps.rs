@@ -165,7 +165,7 @@ fn create(tag: u32, topics: u32, partitions: i32) -> Request {
         mode: Mode::Apply,
         defaults: Defaults { partitions: 1, replication_factor: 1 },
         clamp: Clamp::Off,
-        limits: Limits { partitions: 10_000_000 },
+        limits: Limits::of(10_000_000),
     }))
 }
 

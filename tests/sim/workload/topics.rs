@@ -107,7 +107,7 @@ impl Workload {
             mode: Mode::Apply,
             defaults: Defaults { partitions: 1, replication_factor: 1 },
             clamp: Clamp::Off,
-            limits: Limits { partitions: 1000 },
+            limits: Limits::of(1000),
         });
         self.ask(setting, Request::Metadata(command), Wish::Create(id))
     }

@@ -156,10 +156,29 @@ pub enum Clamp {
 }
 
 /// Bounds that the operator sets.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// The most partitions that all topics may have together.
     pub partitions: u64,
+    /// Where new ones must not go.
+    pub cordoned: Cordoned,
+}
+
+impl Limits {
+    /// So many partitions, in any directory.
+    #[must_use]
+    pub fn of(partitions: u64) -> Limits {
+        Limits { partitions, cordoned: Cordoned::Only(Vec::new()) }
+    }
+}
+
+/// Directories that take no new partitions (`cordoned.log.dirs`, KIP-1066).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Cordoned {
+    /// These. If all others have failed, the one with the metadata takes them even so.
+    Only(Vec<DirectoryId>),
+    /// All: no partition is created.
+    All,
 }
 
 /// A topic to be created.

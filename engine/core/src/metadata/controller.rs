@@ -130,6 +130,7 @@ fn try_decide(
         (controller.broker, Directories::new(&controller.usable, image));
     let (mut records, outcome) = match command {
         Command::CreateTopics(command) => {
+            directories.avoid(&command.limits.cordoned);
             let (records, results) = create::decide(broker, image, command)?;
             (records, Outcome::Topics(results))
         }
@@ -138,6 +139,7 @@ fn try_decide(
             (records, Outcome::Deleted(results))
         }
         Command::CreatePartitions(command) => {
+            directories.avoid(&command.limits.cordoned);
             let (records, results) = grow::decide(broker, image, command);
             (records, Outcome::Grown(results))
         }

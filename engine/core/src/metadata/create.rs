@@ -6,7 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::id::{LeaderEpoch, PartitionIndex, TopicId};
-use crate::metadata::command::{Assignment, Clamp, CreateResult, CreateTopics, Created, NewTopic};
+use crate::metadata::command::{
+    Assignment, Clamp, Cordoned, CreateResult, CreateTopics, Created, NewTopic,
+};
 use crate::metadata::image::{Configs, Image};
 use crate::metadata::name::{self, CLUSTER_METADATA};
 use crate::metadata::record::{
@@ -107,6 +109,12 @@ impl<'a> Creation<'a> {
         self.check_name(&topic.name)?;
         let configs = check_configs(&topic.configs)?;
         let layout = self.layout(topic)?;
+        if self.command.limits.cordoned == Cordoned::All {
+            return Err(match topic.assignments.is_empty() {
+                true => CreateRefusal::Cordoned,
+                false => CreateRefusal::Assignment(AssignmentFault::Cordoned),
+            });
+        }
         self.check_room(layout.partitions)?;
         if self.image.topic_by_id(topic.id).is_some() || !self.ids.insert(topic.id) {
             return Err(CreateRefusal::Id(topic.id));

@@ -1,6 +1,7 @@
 //! Which directory a partition gets: the one with the fewest, as Kafka's `LogManager.nextLogDirs`.
 
 use crate::id::TopicPartition;
+use crate::metadata::command::Cordoned;
 use crate::metadata::image::Image;
 use crate::metadata::record::{DirectoryId, PartitionChange, Record};
 
@@ -11,6 +12,10 @@ impl Directories {
     pub(super) fn new(usable: &[DirectoryId], image: &Image) -> Directories {
         let count = |id| image.directories().get(id).copied().unwrap_or(0);
         Directories(usable.iter().map(|id| (*id, count(id))).collect())
+    }
+
+    pub(super) fn avoid(&mut self, cordoned: &Cordoned) {
+        self.0.retain(|(id, _)| matches!(cordoned, Cordoned::Only(ids) if !ids.contains(id)));
     }
 
     fn choose(&mut self) -> Option<DirectoryId> {

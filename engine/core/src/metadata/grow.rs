@@ -3,11 +3,11 @@
 //! them, and loses what they keep.
 
 use crate::id::PartitionIndex;
-use crate::metadata::command::{Assignment, CreatePartitions, Growth, MAX_RECORDS};
+use crate::metadata::command::{Assignment, Cordoned, CreatePartitions, Growth, MAX_RECORDS};
 use crate::metadata::create::{check_assignments, first_state};
 use crate::metadata::image::Image;
 use crate::metadata::record::{Broker, BrokerId, Record};
-use crate::metadata::refusal::GrowRefusal;
+use crate::metadata::refusal::{AssignmentFault, GrowRefusal};
 
 /// Records of the new partitions, and what became of each topic.
 pub(super) fn decide(
@@ -43,6 +43,12 @@ fn grow(
     let partitions = all - present;
     if let Some(assignments) = &growth.assignments {
         check_new(broker.id, assignments, partitions)?;
+    }
+    if command.limits.cordoned == Cordoned::All {
+        return Err(match growth.assignments {
+            None => GrowRefusal::Cordoned,
+            Some(_) => GrowRefusal::Assignment(AssignmentFault::Cordoned),
+        });
     }
     if before + partitions as usize > MAX_RECORDS {
         return Err(GrowRefusal::TooMany(MAX_RECORDS));

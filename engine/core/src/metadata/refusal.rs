@@ -49,6 +49,8 @@ pub enum CreateRefusal {
     Assignment(AssignmentFault),
     /// `INVALID_REPLICATION_FACTOR`: neither positive nor -1.
     ReplicationFactor(i16),
+    /// `INVALID_REPLICATION_FACTOR`: all directories are cordoned.
+    Cordoned,
     /// `INVALID_REPLICATION_FACTOR`: more replicas than brokers.
     TooFewBrokers {
         /// The replication factor asked for, or the default.
@@ -98,6 +100,8 @@ pub enum AssignmentFault {
     },
     /// The partitions are not numbered 0, 1, 2, …; this one is missing.
     Gap(i32),
+    /// All directories of the broker are cordoned.
+    Cordoned,
 }
 
 /// Why a topic was not deleted.
@@ -122,6 +126,8 @@ pub enum GrowRefusal {
     UnknownTopic,
     /// `INVALID_REQUEST`: what it keeps finds its partition by the number of all.
     Internal,
+    /// `INVALID_REPLICATION_FACTOR`: all directories are cordoned.
+    Cordoned,
     /// `INVALID_PARTITIONS`: it has as many, or more.
     NoIncrease {
         /// Partitions it has.
@@ -247,6 +253,7 @@ impl fmt::Display for CreateRefusal {
                 "the name collides with the topic '{with}', because metrics spell '.' as '_'; \
                  choose another name"
             ),
+            CreateRefusal::Cordoned => AssignmentFault::Cordoned.fmt(f),
             CreateRefusal::Exists => write!(f, "a topic of this name already exists"),
             CreateRefusal::ConfigsWithoutValue(names) => write!(
                 f,
@@ -307,6 +314,9 @@ impl fmt::Display for AssignmentFault {
                 "partition {partition} is assigned to broker {} more than once; name it once",
                 broker.0
             ),
+            AssignmentFault::Cordoned => {
+                write!(f, "all log directories are cordoned; take one out of cordoned.log.dirs")
+            }
             AssignmentFault::Gap(missing) => {
                 write!(f, "partition {missing} is not assigned; number the partitions 0, 1, 2, …")
             }
@@ -350,6 +360,7 @@ impl fmt::Display for GrowRefusal {
                 "{partitions} partition(s) are to be added, and {assignments} assigned; assign each"
             ),
             GrowRefusal::Assignment(fault) => fault.fmt(f),
+            GrowRefusal::Cordoned => AssignmentFault::Cordoned.fmt(f),
             GrowRefusal::TooMany(max) => {
                 write!(f, "at most {max} partitions are added by one request; ask in steps")
             }

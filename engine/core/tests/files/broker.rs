@@ -229,7 +229,7 @@ impl Broker {
             mode: Mode::Apply,
             defaults: Defaults { partitions: 1, replication_factor: 1 },
             clamp: Clamp::Off,
-            limits: Limits { partitions: 100 },
+            limits: Limits::of(100),
         })));
     }
 

@@ -151,7 +151,7 @@ fn create(name: &str, id: TopicId, partitions: u32) -> Command {
         mode: Mode::Apply,
         defaults: Defaults { partitions: 1, replication_factor: 1 },
         clamp: Clamp::Off,
-        limits: Limits { partitions: 1_000_000 },
+        limits: Limits::of(1_000_000),
     })
 }
 

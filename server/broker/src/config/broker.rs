@@ -13,6 +13,7 @@ use corelog_core::metadata::record::BrokerId;
 use corelog_core::transaction::TransactionSettings;
 
 use super::conflict;
+use super::cordon;
 use super::form;
 use super::listener::{self, Listener};
 use super::memory::{Journal, Memory};
@@ -38,6 +39,8 @@ pub(crate) struct Config {
     pub connections: Connections,
     /// Where all data is; at least one, each absolute.
     pub data_dirs: Vec<PathBuf>,
+    /// Those of them that take no new partitions.
+    pub cordoned_dirs: Vec<PathBuf>,
     /// Whether the files of deleted segments are written over.
     pub recycles_segments: bool,
     /// Ids of directories whose records are given up.
@@ -247,6 +250,7 @@ impl Config {
             listeners,
             connections: connections(s, memory),
             data_dirs: form::directories(s.text("data.dir")).unwrap_or_default(),
+            cordoned_dirs: cordon::of(s).unwrap_or_default(),
             recycles_segments: s.bool("log.segment.recycle"),
             lost_dirs: s.list("lost.log.dirs").iter().filter_map(|text| form::id(text)).collect(),
             move_bytes_per_second: (move_rate < i64::MAX).then_some(move_rate.unsigned_abs()),

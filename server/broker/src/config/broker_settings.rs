@@ -37,6 +37,10 @@ const MACHINE: &[Setting] = &[
              start. Any other that fails, or is left out, takes only its own partitions offline. \
              A new partition goes to the working one that has the fewest.",
         ),
+    row("cordoned.log.dirs", Kind::List(Form::Path)).default("").live().doc(
+        "Directories in which no partition is created, and to which none is moved; `*` is all. \
+         Those that they have stay.",
+    ),
     row("lost.log.dirs", Kind::List(Form::DirectoryId)).doc(
         "Directories that will never come back, by the ids that the log names at a start without \
          them. Their records are given up: their partitions begin anew, empty, in the others. \

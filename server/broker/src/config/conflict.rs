@@ -3,6 +3,7 @@
 use corelog_core::journal::commit::largest_batch;
 use corelog_core::limits::DirectLimits;
 
+use super::cordon;
 use super::form;
 use super::memory::{Journal, MEMORY_RESERVE_PERCENT, Memory};
 use super::origin::Origin;
@@ -141,6 +142,9 @@ pub(crate) enum Conflict {
     /// Nobody could connect, not even to undo it.
     #[error("max.connections or max.connections.per.ip lets nobody connect")]
     NoConnection,
+    /// What is cordoned is no data directory.
+    #[error("cordoned.log.dirs names `{0}`, which is not in log.dirs")]
+    UnknownCordon(String),
 }
 
 impl Conflict {
@@ -167,6 +171,7 @@ impl Conflict {
             Conflict::NoConnection => {
                 "raise it, or name addresses in max.connections.per.ip.overrides".to_owned()
             }
+            Conflict::UnknownCordon(_) => "name some of those, or `*` alone".to_owned(),
             Conflict::NoAssignor => "name at least one of uniform and range".to_owned(),
         }
     }
@@ -192,6 +197,7 @@ pub(super) fn check(settings: &Settings) -> Vec<(Origin, Conflict)> {
         ),
         (beats_too_slow(settings), &[HEARTBEAT, SESSION]),
         (no_assignor(settings), &[ASSIGNORS]),
+        (cordon::of(settings).err(), &[cordon::NAME]),
         (no_connection(settings), &["max.connections", "max.connections.per.ip"]),
     ];
     let placed = |(conflict, names): (Option<Conflict>, &[&str])| {

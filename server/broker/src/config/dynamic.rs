@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::broker::Config;
 use super::conflict::{self, BatchLimit};
+use super::cordon;
 use super::kafka_only::{self, Unsupported};
 use super::origin::Origin;
 use super::problem::{Problem, Wrong};
@@ -54,6 +55,9 @@ impl Config {
             for (name, text) in entries {
                 let origin = origin.clone();
                 match parse(&settings, name, text) {
+                    Ok((cordon::NAME, _)) if origin == Origin::DynamicDefault => {
+                        problems.push(Problem { origin, wrong: Wrong::PerBroker(cordon::NAME) });
+                    }
                     Ok((name, value)) => settings.assign(name, Assigned { value, origin }),
                     Err(wrong) => problems.push(Problem { origin, wrong }),
                 }
@@ -82,6 +86,10 @@ fn parse(settings: &Settings, name: &str, text: &str) -> Result<(&'static str, V
         }
         Value::Number(bytes) if most_bytes(settings, name).is_some_and(|most| bytes > most) => {
             Err(Wrong::BeyondMemory(setting.name))
+        }
+        Value::List(ref items) if name == cordon::NAME => {
+            cordon::directories(settings, items)?;
+            Ok((setting.name, value))
         }
         value => Ok((setting.name, value)),
     }

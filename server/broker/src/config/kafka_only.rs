@@ -250,12 +250,11 @@ const REPLACED: [(&str, &str); 10] = [
 ];
 
 /// Settings whose effect would be missed.
-const REFUSED: [(&str, &str); 5] = [
+const REFUSED: [(&str, &str); 4] = [
     ("authorizer.class.name", "there is no authorization, every client may do everything"),
     ("create.topic.policy.class.name", "no Java class is loaded to check new topics"),
     ("alter.config.policy.class.name", "no Java class is loaded to check changed settings"),
     ("client.quota.callback.class", "no Java class is loaded to limit clients"),
-    ("cordoned.log.dirs", "new partitions go to any directory that works"),
 ];
 
 /// What happens with `name = value`; `None` if Kafka does not have it either.
@@ -305,7 +304,6 @@ mod tests {
             ("listener.name.internal.ssl.keystore.location", "x", Some(true)),
             ("authorizer.class.name", "", Some(true)),
             ("authorizer.class.name", "a.B", Some(false)),
-            ("cordoned.log.dirs", "*", Some(false)),
             ("num.io.thread", "8", None),
         ];
         for (name, value, ignored) in table {

@@ -36,6 +36,7 @@ mod providers;
 mod toml_file;
 
 pub(crate) mod conflict;
+mod cordon;
 pub(crate) mod listener;
 mod memory;
 pub(crate) mod problem;

@@ -96,6 +96,9 @@ pub(crate) enum Wrong {
     /// Over the protocol, for a setting that is read at the start.
     #[error("`{0}` cannot be changed while the broker runs")]
     NotLive(&'static str),
+    /// A setting of one broker, given for all.
+    #[error("`{0}` cannot be set for all brokers")]
+    PerBroker(&'static str),
     /// Listeners that do not go together.
     #[error(transparent)]
     Listener(#[from] ListenerFault),
@@ -168,6 +171,7 @@ impl Wrong {
             Wrong::BadValue(bad) => bad.remedy(),
             Wrong::SetTwice { .. } => "keep one of the two".to_owned(),
             Wrong::BeyondMemory(_) => "lower it, or set it in the file and restart".to_owned(),
+            Wrong::PerBroker(_) => "name the broker".to_owned(),
             Wrong::NotLive(_) => "set it in the file and restart the broker".to_owned(),
             Wrong::Listener(fault) => fault.remedy(),
             Wrong::Conflict(conflict) => conflict.remedy(),

@@ -289,13 +289,18 @@ mod tests {
         let of_engine = |limits: ShardLimits, logs: LogConfig| format!("{limits:?} {logs:?}");
         let started = |config: &Config| of_engine(limits(config, 2), log_defaults(config));
         let of_front = |config: &Config| {
-            (TopicConfig::restore(config, &BTreeMap::new()).0, config.connections.clone())
+            (
+                TopicConfig::restore(config, &BTreeMap::new()).0,
+                config.connections.clone(),
+                config.cordoned_dirs.clone(),
+            )
         };
         for setting in table::broker().filter(|setting| setting.change == UpdateMode::Live) {
             let (file, value) = match (setting.name, setting.kind) {
                 ("compression.gzip.level", _) => ("compression.type=gzip", "5"),
                 ("compression.zstd.level", _) => ("compression.type=zstd", "5"),
                 ("max.connections.per.ip.overrides", _) => ("", "10.0.0.1:5"),
+                ("cordoned.log.dirs", _) => ("", "*"),
                 // Coordinators look it up when they need it; their tests show that.
                 ("group.consumer.assignment.interval.ms", _) => continue,
                 (_, Kind::Bool) => ("", "true"),

@@ -34,6 +34,8 @@ pub(crate) struct Directory {
     pub(crate) path: PathBuf,
     /// Its number, if it is in use and has not failed.
     pub(crate) online: Option<DirectoryIndex>,
+    /// Whether it takes no more partitions.
+    pub(crate) is_cordoned: bool,
 }
 
 /// One shard's view of the broker.
@@ -121,11 +123,15 @@ impl Broker {
             Reply::Directories(health) => health,
             _ => Vec::new(),
         };
-        let in_use = &self.shard.identity().directories;
+        let (config, in_use) = (self.live_config(), &self.shard.identity().directories);
         let directory = |path: &PathBuf| {
             let index = in_use.iter().position(|one| one.path == *path);
             let index = index.filter(|index| health.get(*index) == Some(&Health::Online));
-            Directory { path: path.clone(), online: index.map(|at| DirectoryIndex(at as u16)) }
+            Directory {
+                path: path.clone(),
+                online: index.map(|at| DirectoryIndex(at as u16)),
+                is_cordoned: config.cordoned_dirs.contains(path),
+            }
         };
         self.config.data_dirs.iter().map(directory).collect()
     }

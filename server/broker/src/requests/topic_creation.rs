@@ -2,13 +2,25 @@
 
 use corelog_core::id::TopicId;
 use corelog_core::metadata::Command;
-use corelog_core::metadata::command::{Clamp, CreateTopics, Defaults, Limits, Mode, NewTopic};
+use corelog_core::metadata::command::{
+    Clamp, Cordoned, CreateTopics, Defaults, Limits, Mode, NewTopic,
+};
+use corelog_core::metadata::record::DirectoryId;
 
 use crate::config::broker::TooManyReplicas;
 use crate::requests::broker::Broker;
 
 /// Partitions that all topics may have: an idle one costs kilobytes, and each a manifest record.
-pub(crate) const LIMITS: Limits = Limits { partitions: 1_000_000 };
+const PARTITIONS: u64 = 1_000_000;
+
+/// What bounds new partitions now.
+pub(crate) fn limits(broker: &Broker) -> Limits {
+    let (config, in_use) = (broker.live_config(), &broker.shard.identity().directories);
+    let cordoned = in_use.iter().filter(|one| config.cordoned_dirs.contains(&one.path));
+    let ids: Vec<_> = cordoned.map(|one| DirectoryId(one.id)).collect();
+    let cordoned = if ids.len() == in_use.len() { Cordoned::All } else { Cordoned::Only(ids) };
+    Limits { partitions: PARTITIONS, cordoned }
+}
 
 /// The command for these topics.
 pub(crate) fn command(broker: &Broker, topics: Vec<NewTopic>, mode: Mode) -> Command {
@@ -24,7 +36,7 @@ pub(crate) fn command(broker: &Broker, topics: Vec<NewTopic>, mode: Mode) -> Com
             TooManyReplicas::Refuse => Clamp::Off,
             TooManyReplicas::Clamp => Clamp::On,
         },
-        limits: LIMITS,
+        limits: limits(broker),
     })
 }
 

@@ -251,9 +251,9 @@ pub(crate) fn create(refusal: &CreateRefusal) -> ApiError {
             ErrorCode::InvalidConfig
         }
         CreateRefusal::Assignment(_) => ErrorCode::InvalidReplicaAssignment,
-        CreateRefusal::ReplicationFactor(_) | CreateRefusal::TooFewBrokers { .. } => {
-            ErrorCode::InvalidReplicationFactor
-        }
+        CreateRefusal::ReplicationFactor(_)
+        | CreateRefusal::TooFewBrokers { .. }
+        | CreateRefusal::Cordoned => ErrorCode::InvalidReplicationFactor,
         CreateRefusal::Partitions(_) => ErrorCode::InvalidPartitions,
         CreateRefusal::NoRoom { .. } => ErrorCode::PolicyViolation,
         CreateRefusal::Id(_) => ErrorCode::UnknownServerError,
@@ -266,6 +266,7 @@ pub(crate) fn grow(refusal: &GrowRefusal) -> ApiError {
     let code = match refusal {
         GrowRefusal::UnknownTopic => ErrorCode::UnknownTopicOrPartition,
         GrowRefusal::Internal => ErrorCode::InvalidRequest,
+        GrowRefusal::Cordoned => ErrorCode::InvalidReplicationFactor,
         GrowRefusal::NoIncrease { .. } => ErrorCode::InvalidPartitions,
         GrowRefusal::AssignmentCount { .. } | GrowRefusal::Assignment(_) => {
             ErrorCode::InvalidReplicaAssignment

@@ -9,6 +9,12 @@ use corelog_wire::messages::alter_replica_log_dirs::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
 };
 use corelog_wire::messages::api_versions::ApiVersionsRequest;
+use corelog_wire::messages::create_partitions::{
+    CreatePartitionsAssignment, CreatePartitionsRequest, CreatePartitionsTopic,
+};
+use corelog_wire::messages::create_topics::{
+    CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest,
+};
 use corelog_wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
 use corelog_wire::messages::incremental_alter_configs::{
@@ -21,8 +27,8 @@ use corelog_wire::text::Str;
 use serde_json::Value;
 
 use crate::broker::{BrokerProcess, Directory};
-use crate::printed;
 use crate::wire::RawConnection;
+use crate::{printed, refused};
 
 /// Its type and name.
 type Resource = (i8, &'static str);
@@ -124,6 +130,8 @@ fn what_would_have_no_effect_is_refused_with_a_remedy() {
         (CLUSTER, "max.connections.per.ip=0", InvalidRequest, "name addresses"),
         (CLUSTER, "max.connections.per.ip.overrides=host:1", InvalidRequest, "IP addresses"),
         (CLUSTER, "log.cleaner.io.buffer.size=2000000000", InvalidRequest, "lower it"),
+        (CLUSTER, "cordoned.log.dirs=*", InvalidRequest, "name the broker"),
+        (BROKER, "cordoned.log.dirs=/nowhere", InvalidRequest, "name some of those"),
         ((4, "2"), "log.retention.ms=1", InvalidRequest, "This is broker 1"),
         ((8, ""), "root=WARN", InvalidRequest, "This is broker 1"),
         (LOGGERS, "root", InvalidRequest, "set another"),
@@ -276,6 +284,51 @@ fn a_throttled_move_goes_on_when_the_throttle_is_removed() {
     assert!(!has_moved());
     change(&broker, BROKER, rate);
     eventually(has_moved);
+}
+
+/// Asks for a topic `u`, and for a third partition of `t`: on this broker, or on any.
+fn create_and_grow(broker: &BrokerProcess, on: Option<i32>) -> [ErrorCode; 2] {
+    let mut connection = RawConnection::open(broker.address());
+    let assigned =
+        on.map(|id| CreatableReplicaAssignment { partition_index: 0, broker_ids: vec![id] });
+    let topics = vec![CreatableTopic {
+        name: "u".into(),
+        num_partitions: -1,
+        replication_factor: -1,
+        assignments: Vec::from_iter(assigned),
+        configs: Vec::new(),
+    }];
+    let created = connection.call(7, &CreateTopicsRequest { topics, ..Default::default() });
+    let assignments = on.map(|id| vec![CreatePartitionsAssignment { broker_ids: vec![id] }]);
+    let topics = vec![CreatePartitionsTopic { name: "t".into(), count: 3, assignments }];
+    let grown = connection.call(3, &CreatePartitionsRequest { topics, ..Default::default() });
+    [created.topics[0].error_code, grown.results[0].error_code]
+}
+
+#[test]
+fn cordoned_directories_get_no_new_partitions() {
+    let directory = Directory::new();
+    let cordon = |name| format!("cordoned.log.dirs={}/{name}", directory.0.display());
+    let broker = BrokerProcess::start_with(&directory.two(), &[&cordon("a")]);
+    let held = || {
+        let request = DescribeLogDirsRequest { topics: None, ..Default::default() };
+        let all = RawConnection::open(broker.address()).call(5, &request).results;
+        Vec::from_iter(all.iter().map(|one| {
+            (one.is_cordoned, one.topics.iter().flat_map(|topic| &topic.partitions).count())
+        }))
+    };
+    printed(broker.ask(&["topic", "create", "t", "--partitions", "2"]));
+    assert_eq!(held(), [(true, 0), (false, 2)]);
+    let grow = ["topic", "grow", "t", "--partitions", "8"];
+    change(&broker, BROKER, "cordoned.log.dirs=*");
+    refused(&broker.ask(&["topic", "create", "u"]), 1, &["cordoned.log.dirs"]);
+    refused(&broker.ask(&grow), 1, &["cordoned.log.dirs"]);
+    assert_eq!(create_and_grow(&broker, None), [ErrorCode::InvalidReplicationFactor; 2]);
+    assert_eq!(create_and_grow(&broker, Some(1)), [ErrorCode::InvalidReplicaAssignment; 2]);
+    printed(broker.feed(&["produce", "t"], b"x\n"));
+    change(&broker, BROKER, &cordon("b/"));
+    printed(broker.ask(&grow));
+    assert_eq!(held(), [(false, 6), (true, 2)]);
 }
 
 #[test]

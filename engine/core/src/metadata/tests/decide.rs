@@ -79,7 +79,7 @@ fn creation(topics: Vec<NewTopic>) -> CreateTopics {
         mode: Mode::Apply,
         defaults: Defaults { partitions: 3, replication_factor: 1 },
         clamp: Clamp::Off,
-        limits: Limits { partitions: 10 },
+        limits: Limits::of(10),
     }
 }
 
@@ -293,7 +293,7 @@ fn a_request_for_too_much_is_refused_whole() {
         (vec![configs(room + 1)], too_long),
     ];
     for (topics, refusal) in table {
-        let command = CreateTopics { limits: Limits { partitions: 1000 }, ..creation(topics) };
+        let command = CreateTopics { limits: Limits::of(1000), ..creation(topics) };
         let decision = controller().decide(&Command::CreateTopics(command));
         if refusal.is_some() {
             assert_eq!(decision.records, []);

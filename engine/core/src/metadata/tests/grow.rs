@@ -19,7 +19,7 @@ impl Growth {
 }
 
 fn grow(topics: Vec<Growth>, mode: Mode, limit: u64) -> Command {
-    let limits = Limits { partitions: limit };
+    let limits = Limits::of(limit);
     Command::CreatePartitions(CreatePartitions { topics, mode, limits })
 }
 

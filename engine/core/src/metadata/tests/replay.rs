@@ -301,7 +301,7 @@ fn commands_decided_together_see_each_other() {
             mode: Mode::Apply,
             defaults: Defaults { partitions: 1, replication_factor: 1 },
             clamp: Clamp::Off,
-            limits: Limits { partitions: 10 },
+            limits: Limits::of(10),
         })
     };
     let commands = [
@@ -369,7 +369,7 @@ fn command(step: Step, next_id: &mut u8) -> Command {
                 mode,
                 defaults: Defaults { partitions: 2, replication_factor: 1 },
                 clamp: Clamp::Off,
-                limits: Limits { partitions: 12 },
+                limits: Limits::of(12),
             })
         }
         Step::Delete(names) => Command::DeleteTopics(

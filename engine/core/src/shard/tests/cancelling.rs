@@ -216,7 +216,7 @@ fn create(name: &str, id: u8) -> Request {
         mode: Mode::Apply,
         defaults: Defaults { partitions: 1, replication_factor: 1 },
         clamp: Clamp::Off,
-        limits: Limits { partitions: 100 },
+        limits: Limits::of(100),
     }))
 }
 

@@ -58,7 +58,9 @@ fn plan(request: &AlterReplicaLogDirsRequest, image: &Image, directories: &[Dire
 
 fn target(path: &str, directories: &[Directory]) -> Result<DirectoryIndex, ErrorCode> {
     let found = directories.iter().find(|directory| directory.path == Path::new(path));
-    found.ok_or(ErrorCode::LogDirNotFound)?.online.ok_or(ErrorCode::KafkaStorageError)
+    let found = found.ok_or(ErrorCode::LogDirNotFound)?;
+    let index = found.online.ok_or(ErrorCode::KafkaStorageError)?;
+    if found.is_cordoned { Err(ErrorCode::InvalidReplicaAssignment) } else { Ok(index) }
 }
 
 /// `noted` has the engine's answer to each move of the plan.
@@ -95,8 +97,10 @@ mod tests {
     #[test]
     fn the_directory_is_checked_before_the_partition() {
         let image = topics::tests::image_of(&[("t", 1)]);
-        let directories = [("/a", Some(DirectoryIndex(0))), ("/b", None)]
-            .map(|(path, online)| Directory { path: path.into(), online });
+        let directories =
+            [("/a", Some(DirectoryIndex(0))), ("/b", None), ("/c", Some(DirectoryIndex(1)))].map(
+                |(path, online)| Directory { path: path.into(), online, is_cordoned: path == "/c" },
+            );
         for (paths, name, index, noted, code) in [
             (&["/a"][..], "t", 0, Ok(()), ErrorCode::None),
             (&["/b", "/a"], "t", 0, Ok(()), ErrorCode::None),
@@ -105,6 +109,7 @@ mod tests {
             (&["/a"], "t", 1, Ok(()), ErrorCode::UnknownTopicOrPartition),
             (&["/a"], "u", 0, Ok(()), ErrorCode::UnknownTopicOrPartition),
             (&["/b"], "u", 0, Ok(()), ErrorCode::KafkaStorageError),
+            (&["/c"], "u", 0, Ok(()), ErrorCode::InvalidReplicaAssignment),
             (&["a"], "u", 0, Ok(()), ErrorCode::LogDirNotFound),
         ] {
             let topics =

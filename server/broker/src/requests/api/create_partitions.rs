@@ -56,7 +56,8 @@ impl Handler for CreatePartitionsRequest {
         if !topics.is_empty() {
             let names = topics.iter().map(|topic| topic.name.clone()).collect();
             let mode = if self.validate_only { Mode::ValidateOnly } else { Mode::Apply };
-            let command = CreatePartitions { topics, mode, limits: topic_creation::LIMITS };
+            let command =
+                CreatePartitions { topics, mode, limits: topic_creation::limits(&call.broker) };
             results.append(&mut grow(shard, names, command).await);
         }
         mutations.end().await;

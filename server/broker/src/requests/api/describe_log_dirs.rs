@@ -55,8 +55,11 @@ impl Handler for DescribeLogDirsRequest {
         let directories = broker.directories().await;
         call.respond_offloaded(move || {
             let mut topics = by_directory(chosen, logs, self.include_retention);
-            let result = |Directory { path, online }| match online {
-                Some(index) => described(&path, topics.remove(&index).unwrap_or_default()),
+            let result = |Directory { path, online, is_cordoned }| match online {
+                Some(index) => DescribeLogDirsResult {
+                    is_cordoned,
+                    ..described(&path, topics.remove(&index).unwrap_or_default())
+                },
                 None => offline(&path),
             };
             let results = directories.into_iter().map(result).collect();

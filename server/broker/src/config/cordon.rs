@@ -1,0 +1,27 @@
+//! Which data directories take no new partitions (KIP-1066).
+
+use std::path::{self, PathBuf};
+
+use super::conflict::Conflict;
+use super::form;
+use super::settings::Settings;
+
+pub(super) const NAME: &str = "cordoned.log.dirs";
+
+/// The data directories that these items of the setting name.
+pub(super) fn directories(settings: &Settings, items: &[String]) -> Result<Vec<PathBuf>, Conflict> {
+    let all = form::directories(settings.text("data.dir")).unwrap_or_default();
+    if items == ["*"] {
+        return Ok(all);
+    }
+    let known = |item: &String| {
+        let path = path::absolute(item).ok().filter(|path| all.contains(path));
+        path.ok_or_else(|| Conflict::UnknownCordon(item.clone()))
+    };
+    items.iter().map(known).collect()
+}
+
+/// Those of the settings.
+pub(super) fn of(settings: &Settings) -> Result<Vec<PathBuf>, Conflict> {
+    directories(settings, settings.list(NAME))
+}
