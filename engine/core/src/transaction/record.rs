@@ -118,6 +118,7 @@ fn decode(value: &[u8]) -> Result<Transaction, DecodeError> {
     };
     let (updated, started) = (Timestamp(value.i64()?), Timestamp(value.i64()?));
     let mut transaction = Transaction {
+        previous_producer: NO_PRODUCER,
         last_epoch: NO_EPOCH,
         stage,
         partitions: names(topics.unwrap_or_default()),

@@ -98,7 +98,7 @@ impl Transaction {
     pub fn new(producer: ProducerId, timeout_ms: i32, now: Timestamp) -> Transaction {
         Transaction {
             producer,
-            previous_producer: NO_PRODUCER,
+            previous_producer: producer,
             next_producer: NO_PRODUCER,
             epoch: ProducerEpoch(0),
             last_epoch: NO_EPOCH,

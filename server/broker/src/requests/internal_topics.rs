@@ -10,12 +10,17 @@ use crate::requests::topic_creation;
 
 /// Creates a compacted topic, unless it exists.
 pub(crate) async fn create(broker: &Broker, name: &str, settings: CoordinatorTopic) {
-    let compression = if name == TRANSACTION_STATE { "uncompressed" } else { "producer" };
-    let configs = [
-        ("cleanup.policy", "compact".to_owned()),
-        ("compression.type", compression.to_owned()),
-        ("segment.bytes", settings.segment_bytes.to_string()),
-    ];
+    let segment_bytes = settings.segment_bytes.to_string();
+    let common = [("cleanup.policy", "compact"), ("segment.bytes", &segment_bytes)];
+    let own: &[_] = match name {
+        TRANSACTION_STATE => &[
+            ("compression.type", "uncompressed"),
+            ("min.insync.replicas", "1"),
+            ("unclean.leader.election.enable", "false"),
+        ],
+        _ => &[("compression.type", "producer")],
+    };
+    let configs = common.iter().chain(own);
     let topic = NewTopic {
         name: name.into(),
         id: topic_creation::topic_id(broker),
@@ -23,7 +28,7 @@ pub(crate) async fn create(broker: &Broker, name: &str, settings: CoordinatorTop
         // There is one broker.
         replication_factor: 1,
         assignments: Vec::new(),
-        configs: configs.map(|(name, value)| (name.to_owned(), Some(value))).into(),
+        configs: configs.map(|&(name, value)| (name.to_owned(), Some(value.to_owned()))).collect(),
     };
     let command = topic_creation::command(broker, vec![topic], Mode::Apply);
     // The caller looks whether it exists now.
