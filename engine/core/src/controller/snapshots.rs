@@ -104,9 +104,10 @@ impl Snapshots {
     fn due(&self, log: &Log, end: Offset) -> Option<Instant> {
         let covered = self.newest.map_or(Offset::ZERO, |newest| newest.end);
         let is_damaged = self.files.last().copied() > self.newest;
+        let is_missing = self.files.len() < 2 && log.watermarks().log_start() > Offset::ZERO;
         if end <= covered {
             None
-        } else if is_damaged || log.size_from(covered) >= self.limits.snapshot_bytes {
+        } else if is_damaged || is_missing || log.size_from(covered) >= self.limits.snapshot_bytes {
             Some(self.written)
         } else {
             self.limits.snapshot_ms.map(|ms| self.written.plus_ms(ms))

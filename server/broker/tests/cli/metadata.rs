@@ -30,7 +30,7 @@ fn newest_snapshot(log: &Path) -> PathBuf {
 }
 
 #[test]
-fn topics_outlive_their_records_in_the_log_and_a_damaged_snapshot() {
+fn topics_outlive_their_records_in_the_log_and_a_damaged_or_missing_snapshot() {
     let directory = Directory::new();
     let (two, log) = (directory.two(), directory.0.join("a/topics/AAAAAAAAAAAAAAAAAAAAAQ/0"));
     let (begun, mut topics) = (Instant::now(), 0);
@@ -64,4 +64,11 @@ fn topics_outlive_their_records_in_the_log_and_a_damaged_snapshot() {
     // A new leader epoch for each partition follows it.
     let offset = registered["broker_epoch"].as_u64().expect("a number");
     assert_eq!(of("image")[0]["next_offset"], offset + 1 + of("partition").len() as u64);
+
+    fs::remove_file(newest_snapshot(&log)).expect("writable");
+    let (only, _broker) = (newest_snapshot(&log), BrokerProcess::start(&two));
+    while newest_snapshot(&log) == only {
+        assert!(begun.elapsed() < Duration::from_secs(300), "one snapshot is all there is");
+        sleep(Duration::from_millis(10));
+    }
 }
