@@ -287,6 +287,7 @@ impl Geometry {
                 backoff_ms: rng.pick(&[300, 5_000]),
                 map_bytes: rng.pick(&[25 << 6, 64 << 10]),
                 piece_bytes: rng.pick(&[500, 64 << 10]),
+                memory_bytes: u64::MAX,
                 bytes_per_second: rng.pick(&[0, 100_000]),
             },
             disk_reserve: rng.pick(&[0, 64 << 10]),

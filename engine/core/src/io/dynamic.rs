@@ -68,11 +68,11 @@ impl DynamicConfigs {
         if let Some(ms) = self.get("log.cleaner.backoff.ms") {
             limits.cleaner.backoff_ms = LEAST_BACKOFF_MS.max(ms);
         }
-        if let Some(bytes) = self.get("log.cleaner.dedupe.buffer.size") {
+        if let Some(bytes) = self.buffer("log.cleaner.dedupe.buffer.size", at_start) {
             limits.cleaner.map_bytes = part_of_keys(bytes, shards);
         }
-        if let Some(bytes) = self.get("log.cleaner.io.buffer.size") {
-            limits.cleaner.piece_bytes = bytes;
+        if let Some(bytes) = self.buffer("log.cleaner.io.buffer.size", at_start) {
+            limits.cleaner.piece_bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
         }
         if let Some(rate) = rate("log.cleaner.io.max.bytes.per.second") {
             limits.cleaner.bytes_per_second = rate;
@@ -83,8 +83,26 @@ impl DynamicConfigs {
         limits
     }
 
+    /// This start may have less memory than the one that took the config.
+    fn buffer(&self, name: &str, at_start: &ShardLimits) -> Option<u64> {
+        let most = largest_buffer(name, at_start.cleaner.memory_bytes)?;
+        let given = [&self.own, &self.cluster].into_iter().filter_map(|configs| configs.get(name));
+        given.filter_map(|text| text.trim().parse().ok()).find(|bytes| *bytes <= most)
+    }
+
     fn get<T: FromStr>(&self, name: &str) -> Option<T> {
         self.own.get(name).or_else(|| self.cluster.get(name))?.trim().parse().ok()
+    }
+}
+
+/// The most bytes of a buffer that a dynamic config sizes, with so much memory a core: that is the
+/// operator's to give. `None` for other configs.
+#[must_use]
+pub fn largest_buffer(name: &str, memory: u64) -> Option<u64> {
+    match name {
+        "log.cleaner.dedupe.buffer.size" => Some(memory),
+        "log.cleaner.io.buffer.size" => Some(memory / 64),
+        _ => None,
     }
 }
 

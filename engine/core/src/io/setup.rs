@@ -28,6 +28,8 @@ pub struct CleanerLimits {
     pub map_bytes: u64,
     /// Bytes that are read in one go, unless a batch is larger (`log.cleaner.io.buffer.size`).
     pub piece_bytes: u32,
+    /// Bytes that bound dynamic configs of the last two (`memory.per.core`).
+    pub memory_bytes: u64,
     /// Bytes a second that are read and written at most; 0 is no bound
     /// (`log.cleaner.io.max.bytes.per.second`).
     pub bytes_per_second: u64,
@@ -169,6 +171,7 @@ impl ShardLimits {
                 backoff_ms: 15_000,
                 map_bytes: 1 << 20,
                 piece_bytes: 64 << 10,
+                memory_bytes: u64::MAX,
                 bytes_per_second: 0,
             },
             move_bytes_per_second: 0,

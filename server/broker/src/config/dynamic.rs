@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use corelog_core::io::dynamic::largest_buffer;
+
 use super::broker::Config;
 use super::conflict::{self, BatchLimit};
 use super::cordon;
@@ -80,11 +82,12 @@ fn parse(settings: &Settings, name: &str, text: &str) -> Result<(&'static str, V
         .parse(&raw, Dialect::Digits)
         .map_err(|invalid| Wrong::bad_value(setting, name, &raw, invalid))?;
     let (limit, reason) = BatchLimit::of(settings);
+    let buffer = largest_buffer(name, settings.count("memory.per.core"));
     match value {
         Value::Number(message) if name == "message.max.bytes" && message > limit => {
             Err(conflict::Conflict::MessageTooLarge { message, limit, reason }.into())
         }
-        Value::Number(bytes) if most_bytes(settings, name).is_some_and(|most| bytes > most) => {
+        Value::Number(bytes) if buffer.is_some_and(|most| bytes.unsigned_abs() > most) => {
             Err(Wrong::BeyondMemory(setting.name))
         }
         Value::List(ref items) if name == cordon::NAME => {
@@ -92,16 +95,6 @@ fn parse(settings: &Settings, name: &str, text: &str) -> Result<(&'static str, V
             Ok((setting.name, value))
         }
         value => Ok((setting.name, value)),
-    }
-}
-
-/// Of a buffer that a client sizes: the broker's memory is the operator's to give.
-fn most_bytes(settings: &Settings, name: &str) -> Option<i64> {
-    let memory = settings.number("memory.per.core");
-    match name {
-        "log.cleaner.dedupe.buffer.size" => Some(memory),
-        "log.cleaner.io.buffer.size" => Some(memory / 64),
-        _ => None,
     }
 }
 

@@ -167,7 +167,7 @@ fn limits(config: &Config, shards: usize) -> ShardLimits {
         manifest: ManifestLimits::default(),
         metadata: config.metadata_log,
         retention_check_ms: config.topics.retention_check_ms,
-        cleaner: cleaner(config.topics.cleaner, shards),
+        cleaner: cleaner(config.topics.cleaner, config.memory.total, shards),
         move_bytes_per_second: part_of_rate(config.move_bytes_per_second, shards),
         disk_reserve: config.disk_reserve_bytes,
         groups: config.groups.coordinator.clone(),
@@ -176,12 +176,13 @@ fn limits(config: &Config, shards: usize) -> ShardLimits {
 }
 
 /// A shard's part of the bounds of compaction.
-fn cleaner(all: Cleaner, shards: usize) -> CleanerLimits {
+fn cleaner(all: Cleaner, memory_bytes: u64, shards: usize) -> CleanerLimits {
     CleanerLimits {
         is_enabled: all.is_enabled,
         backoff_ms: all.backoff_ms.max(LEAST_BACKOFF_MS),
         map_bytes: part_of_keys(all.key_bytes, shards),
         piece_bytes: all.piece_bytes,
+        memory_bytes,
         bytes_per_second: part_of_rate(all.bytes_per_second, shards),
     }
 }
@@ -318,6 +319,19 @@ mod tests {
             assert_eq!(live, started(&after), "{name}");
             let differs = live != started(&before) || of_front(&after) != of_front(&before);
             assert!(differs || matches!(setting.effect, Effect::Later(_)), "{name}");
+        }
+    }
+
+    #[test]
+    fn a_stored_buffer_size_beyond_the_memory_is_left_out() {
+        for name in ["log.cleaner.dedupe.buffer.size", "log.cleaner.io.buffer.size"] {
+            let stored = |value: &str| Arc::new([(name.to_owned(), value.to_owned())].into());
+            let dynamic = DynamicConfigs { own: stored("2000000000"), cluster: stored("3000000") };
+            let before = config("memory.per.core=512MiB");
+            let (after, problems) = before.restore_dynamic(&dynamic.cluster, &dynamic.own);
+            assert_eq!(problems.len(), 1, "{name}");
+            let live = dynamic.limits(&limits(&before, 2), 2);
+            assert_eq!(format!("{live:?}"), format!("{:?}", limits(&after, 2)), "{name}");
         }
     }
 
