@@ -6,8 +6,8 @@ use crate::io::request::{Described, Reply, Surveyed};
 use crate::log::ReadError;
 use crate::storage::{LogSlot, Storage};
 
-/// Logs of one step of a survey.
-const SURVEYED: usize = 2_000;
+/// Logs of one step of a survey: half a millisecond.
+const SURVEYED: usize = 8_000;
 
 impl Storage {
     /// The logs that are served, as they lie here: finding each by its name costs many times more.

@@ -26,11 +26,14 @@ const QUEUE: usize = 16;
 /// How long a shard has for an answer.
 const PATIENCE: Duration = Duration::from_secs(5);
 
+/// Topics of one answer.
+pub(super) const TOPICS: usize = 4_000;
+
 /// What a shard is asked. Each is one short step.
 pub(super) enum Question {
     Snapshot(oneshot::Sender<Snapshot>),
     Clients(oneshot::Sender<Vec<(Arc<str>, Counts)>>),
-    /// Some of the topics behind this one; none if there are no more.
+    /// The topics behind this one, [`TOPICS`] at most.
     Topics(Option<TopicId>, oneshot::Sender<Vec<(TopicId, Counts)>>),
     /// Several at once: waking a shard costs it more than most requests do.
     Engine(Vec<Request>, oneshot::Sender<Vec<Reply>>),
@@ -142,6 +145,14 @@ impl Shards {
     /// Asks the engine. The shards take turns at being the home of such requests.
     pub(super) async fn submit(&self, requests: Vec<Request>) -> Result<Vec<Reply>, Problem> {
         let home = self.next.fetch_add(1, Ordering::Relaxed) % self.queues.len();
+        self.submit_to(home, requests).await
+    }
+
+    pub(super) async fn submit_to(
+        &self,
+        home: usize,
+        requests: Vec<Request>,
+    ) -> Result<Vec<Reply>, Problem> {
         self.ask(home, |answer| Question::Engine(requests, answer)).await
     }
 

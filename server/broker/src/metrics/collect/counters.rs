@@ -1,6 +1,6 @@
 //! Sums up the counters of all shards.
 
-use crate::metrics::monitor::{Question, Shards, Snapshot};
+use crate::metrics::monitor::{Question, Shards, Snapshot, TOPICS};
 use crate::metrics::report::Problem;
 use crate::metrics::traffic::{ShardTraffic, Traffic};
 
@@ -16,12 +16,14 @@ pub(super) async fn traffic(shards: &Shards, snapshots: &[Snapshot]) -> Result<T
         let mut last = None;
         loop {
             let page = shards.ask(shard, |answer| Question::Topics(last, answer)).await?;
-            let Some((end, _)) = page.last() else { break };
-            last = Some(*end);
+            last = page.get(TOPICS - 1).map(|(id, _)| *id);
             for (id, counts) in page {
                 if let Some(topic) = snapshot.image.topic_by_id(id) {
                     traffic.topics.entry(topic.name.to_string()).or_default().add(&counts);
                 }
+            }
+            if last.is_none() {
+                break;
             }
         }
     }

@@ -78,31 +78,52 @@ pub(super) async fn survey(
 impl Survey<'_> {
     async fn add_all(&mut self, offsets_topic: &str) -> Result<(), Problem> {
         let Some(topic) = self.image.topic(offsets_topic) else { return Ok(()) };
-        let first = |coordinator| (coordinator, group::Request::List(None));
-        let mut lists: Vec<_> = topic.partitions_from(0).map(first).collect();
+        // Each is asked on its own shard, so that no other one is woken for it.
+        let mut lists = vec![Vec::new(); self.shards.count()];
+        for coordinator in topic.partitions_from(0) {
+            let shard = self.logs.owners.get(&coordinator).copied().unwrap_or(0);
+            lists[shard].push((coordinator, group::Request::List(None)));
+        }
+        for (shard, lists) in lists.into_iter().enumerate() {
+            self.add_listed(shard, lists).await?;
+        }
+        Ok(())
+    }
+
+    async fn add_listed(
+        &mut self,
+        shard: usize,
+        mut lists: Vec<(TopicPartition, group::Request)>,
+    ) -> Result<(), Problem> {
         while !lists.is_empty() {
             let some = lists.split_off(lists.len().saturating_sub(LISTS_AT_ONCE));
             let mut groups = Vec::new();
-            for (reply, (coordinator, _)) in self.ask(some.clone()).await?.into_iter().zip(some) {
+            for (reply, (coordinator, _)) in
+                self.ask(shard, some.clone()).await?.into_iter().zip(some)
+            {
                 let Some(group::Reply::List(listed)) = reply else { continue };
                 lists.extend(group::Request::list_on(&listed).map(|more| (coordinator, more)));
                 groups.extend(listed.into_iter().map(|listing| (coordinator, listing)));
             }
             for some in groups.chunks(GROUPS_AT_ONCE) {
-                self.add_some(some).await?;
+                self.add_some(shard, some).await?;
             }
         }
         Ok(())
     }
 
-    async fn add_some(&mut self, groups: &[(TopicPartition, Listing)]) -> Result<(), Problem> {
+    async fn add_some(
+        &mut self,
+        shard: usize,
+        groups: &[(TopicPartition, Listing)],
+    ) -> Result<(), Problem> {
         let requests = groups.iter().map(|(coordinator, listing)| {
             let group = listing.group.clone();
             let all = FetchRequest { group, member: None, stable: false, topics: None };
             (*coordinator, group::Request::Fetch(all))
         });
         let requests = requests.collect();
-        for (reply, (_, listing)) in self.ask(requests).await?.into_iter().zip(groups) {
+        for (reply, (_, listing)) in self.ask(shard, requests).await?.into_iter().zip(groups) {
             if let Some(group::Reply::Fetch(Ok(topics))) = reply {
                 self.add(listing, &topics);
             }
@@ -112,12 +133,14 @@ impl Survey<'_> {
 
     async fn ask(
         &mut self,
+        shard: usize,
         requests: Vec<(TopicPartition, group::Request)>,
     ) -> Result<Vec<Option<group::Reply>>, Problem> {
         let call = |(partition, request)| {
             Request::Group(Box::new(GroupCall { partition, image: self.image.clone(), request }))
         };
-        let replies = self.shards.submit(requests.into_iter().map(call).collect()).await?;
+        let replies =
+            self.shards.submit_to(shard, requests.into_iter().map(call).collect()).await?;
         let answer = |reply| if let Reply::Group(answer) = reply { answer.ok() } else { None };
         let answers: Vec<_> = replies.into_iter().map(answer).collect();
         self.is_complete &= answers.iter().all(Option::is_some);

@@ -9,7 +9,7 @@ use corelog_core::log::ReadError;
 use corelog_core::metadata::{Image, Topic};
 
 use super::largest::Largest;
-use crate::metrics::monitor::{Question, Shards};
+use crate::metrics::monitor::Shards;
 use crate::metrics::report::Problem;
 
 /// Partitions of one request to the engine: a fraction of a millisecond.
@@ -35,6 +35,8 @@ pub(crate) struct PartitionLog {
 pub(crate) struct Logs {
     /// All that are online.
     pub(super) served: HashMap<TopicPartition, Surveyed>,
+    /// The shard of each of those.
+    pub(super) owners: HashMap<TopicPartition, usize>,
     /// The largest.
     pub(crate) topics: Vec<TopicLogs>,
     /// The largest.
@@ -48,7 +50,7 @@ pub(crate) struct Logs {
 
 /// Looks at all logs, and lists at most so many topics and partitions.
 pub(super) async fn survey(shards: &Shards, image: &Image, most: usize) -> Result<Logs, Problem> {
-    let mut logs = Logs { served: served(shards).await?, ..Logs::default() };
+    let mut logs = served(shards).await?;
     let (mut topics, mut partitions, mut missing) =
         (Largest::new(most), Largest::new(most), vec![]);
     for topic in image.topics() {
@@ -86,17 +88,18 @@ pub(super) async fn survey(shards: &Shards, image: &Image, most: usize) -> Resul
     Ok(logs)
 }
 
-async fn served(shards: &Shards) -> Result<HashMap<TopicPartition, Surveyed>, Problem> {
-    let mut served = HashMap::new();
+async fn served(shards: &Shards) -> Result<Logs, Problem> {
+    let mut all = Logs::default();
     for shard in 0..shards.count() {
         let mut next = Some(0);
         while let Some(from) = next.take() {
-            let question = |answer| Question::Engine(vec![Request::Survey(from)], answer);
-            if let Some(Reply::Survey(logs, more)) = shards.ask(shard, question).await?.pop() {
-                served.extend(logs.into_iter().map(|log| (log.partition, log)));
+            let reply = shards.submit_to(shard, vec![Request::Survey(from)]).await?.pop();
+            if let Some(Reply::Survey(logs, more)) = reply {
+                all.owners.extend(logs.iter().map(|log| (log.partition, shard)));
+                all.served.extend(logs.into_iter().map(|log| (log.partition, log)));
                 next = more;
             }
         }
     }
-    Ok(served)
+    Ok(all)
 }

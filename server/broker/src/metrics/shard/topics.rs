@@ -5,10 +5,8 @@ use std::ops::Bound::{Excluded, Unbounded};
 
 use corelog_core::id::TopicId;
 
+use crate::metrics::monitor::TOPICS;
 use crate::metrics::traffic::Counts;
-
-/// Topics of one answer.
-const PAGE: usize = 1_000;
 
 /// Topics that are checked for each new one: deleted ones go faster than new ones come.
 const CHECKED: usize = 4;
@@ -37,7 +35,7 @@ impl TopicCounters {
 
     /// The next topics behind this one.
     pub(super) fn page(&self, last: Option<TopicId>) -> Vec<(TopicId, Counts)> {
-        self.behind(last).take(PAGE).collect()
+        self.behind(last).take(TOPICS).collect()
     }
 
     fn behind(&self, last: Option<TopicId>) -> impl Iterator<Item = (TopicId, Counts)> {
@@ -54,11 +52,11 @@ mod tests {
     fn deleted_topics_are_forgotten_and_the_rest_comes_in_pages() {
         let id = |number: u128| TopicId(number.to_be_bytes());
         let mut topics = TopicCounters::default();
-        for number in 0..20_000 {
-            topics.add(id(number), &Counts::default(), |topic| topic < id(1_500));
+        for number in 0..60_000 {
+            topics.add(id(number), &Counts::default(), |topic| topic < id(4_500));
         }
-        assert!((1_500..3_000).contains(&topics.counts.len()), "{}", topics.counts.len());
-        assert_eq!(topics.page(None).len(), PAGE);
+        assert!((4_500..9_000).contains(&topics.counts.len()), "{}", topics.counts.len());
+        assert_eq!(topics.page(None).len(), TOPICS);
         assert_eq!(topics.page(Some(id(999)))[0].0, id(1_000));
     }
 }

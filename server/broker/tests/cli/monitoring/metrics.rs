@@ -2,8 +2,10 @@
 
 use std::fs;
 
+use corelog_wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
 use corelog_wire::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
 use corelog_wire::messages::list_groups::ListGroupsRequest;
+use corelog_wire::messages::produce::{ProduceRequest, TopicProduceData};
 
 use super::watched::{HOUR, Watched};
 use crate::broker::Directory;
@@ -170,4 +172,33 @@ fn more_groups_than_one_page_has_are_each_listed_once() {
     assert_eq!(connection.call(4, &ListGroupsRequest::default()).groups.len(), 600);
     // A scrape leaves out what a slow machine does not answer in time.
     assert!((0..10).any(|_| watched.scrape().series("corelog_group_active") == 600));
+}
+
+#[test]
+fn more_logs_and_topics_are_counted_than_a_shard_tells_of_at_once() {
+    let directory = Directory::new();
+    let watched = Watched::start(&directory, &["metrics.series.max=10000"]);
+    let mut connection = RawConnection::open(watched.broker.address());
+    for first in (0..4_500).step_by(500) {
+        let names = (first..first + 500).map(|number| format!("t{number}").into());
+        let topic = |name| CreatableTopic {
+            name,
+            num_partitions: 2,
+            replication_factor: 1,
+            ..Default::default()
+        };
+        let topics = names.clone().map(topic).collect();
+        connection.call(7, &CreateTopicsRequest { topics, ..Default::default() });
+        let without_batch = |name| TopicProduceData {
+            name,
+            partition_data: vec![Default::default()],
+            ..Default::default()
+        };
+        let topic_data = names.map(without_batch).collect();
+        connection.call(9, &ProduceRequest { acks: 1, topic_data, ..Default::default() });
+    }
+    let scraped = watched.scrape();
+    assert_eq!(scraped.series("kafka_log_log_size"), 9_000);
+    let failed = scraped.0.lines().filter(|line| line.contains("failedproducerequests_total{"));
+    assert_eq!(failed.filter(|line| line.ends_with("} 1")).count(), 4_500);
 }
