@@ -15,7 +15,7 @@ use super::problem::{Problem, Rejected, Wrong};
 use super::setting::{Effect, Setting};
 use super::settings::{Assigned, Settings};
 use super::value::{Dialect, Raw, Value};
-use super::{properties, providers, table, toml_file};
+use super::{host_names, properties, providers, table, toml_file};
 
 /// The prefix of names in the environment.
 const ENVIRONMENT_PREFIX: &str = "CORELOG_";
@@ -216,6 +216,7 @@ impl Loader {
         if names.is_for_kafka() && entries.iter().any(|entry| entry.name == "log.dirs") {
             entries.retain(|entry| !self.is_outranked(entry));
         }
+        entries.iter_mut().for_each(host_names::resolve);
         let mut level: BTreeMap<&'static str, (String, Assigned)> = BTreeMap::new();
         for entry in entries {
             let Some(setting) = table::find_broker(&entry.name) else {

@@ -30,6 +30,7 @@ pub(crate) mod origin;
 pub(crate) mod settings;
 
 mod entry;
+mod host_names;
 mod kafka_only;
 mod properties;
 mod providers;

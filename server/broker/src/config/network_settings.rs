@@ -49,7 +49,7 @@ pub(super) const NETWORK: &[Setting] = &[
     row("max.connections.per.ip.overrides", Kind::Text(Form::AddressCounts))
         .default("")
         .live()
-        .doc("Addresses that may have another number. Host names are not looked up."),
+        .doc("Addresses that may have another number. Only a start takes host names, too."),
     row("max.connection.creation.rate", int(1, INT_MAX).of(Unit::Count))
         .default("2147483647")
         .live()

@@ -55,3 +55,12 @@ fn variables_of_providers_are_filled_in_or_refused() {
         assert!(found.contains(expected), "{line}: {found}");
     }
 }
+
+#[test]
+fn host_names_of_connection_limits_are_looked_up() {
+    let found = properties("max.connections.per.ip.overrides=[::2]:3, localhost:7,10.0.0.1:5");
+    for (address, most) in [("::2", 3), ("127.0.0.1", 7), ("10.0.0.1", 5)] {
+        let address = address.parse().expect("an address");
+        assert_eq!(found.config.connections.overrides.get(&address), Some(&most));
+    }
+}
