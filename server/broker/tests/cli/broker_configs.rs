@@ -215,6 +215,15 @@ fn limits_of_connections_count_at_once_over_all_shards() {
 }
 
 #[test]
+fn an_operator_on_loopback_is_never_locked_out() {
+    let directory = Directory::new();
+    let limits = ["max.connections.per.ip=0", "max.connections.per.ip.overrides=10.0.0.1:1"];
+    let broker = BrokerProcess::start_with(&directory, &limits);
+    let _only = served(&broker).expect("one");
+    assert!(served(&broker).is_none());
+}
+
+#[test]
 fn connections_beyond_the_brokers_rate_wait() {
     let directory = Directory::new();
     let broker = BrokerProcess::start(&directory.two());

@@ -84,6 +84,16 @@ fn what_is_malformed_or_too_large_is_refused() {
 }
 
 #[test]
+fn clients_without_a_subscription_are_forgotten_first() {
+    let all = Telemetry::default();
+    assert_eq!(push(&all, &caller(1, 0), Codec::None, gauge("a.b", "x", "y")), Ok(()));
+    for instance in 2..10 {
+        assert!(all.subscribe(&Caller { configs: Arc::default(), ..caller(instance, 1) }).is_ok());
+    }
+    assert_eq!(all.pushed(caller(1, 2).now)[0].series.len(), 1);
+}
+
+#[test]
 fn series_and_clients_are_bounded_and_forgotten() {
     let all = Telemetry::default();
     // Who pushes how many points at which second; then the series and omitted points of each.
