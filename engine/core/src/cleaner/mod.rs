@@ -27,6 +27,7 @@ use crate::record::{BatchHeader, FrameError, RecordsError, split};
 
 /// What is to be done with a piece of a segment.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "a shard has one at a time")]
 pub enum Work {
     /// Its keys are to be known.
     Gather(Gather),
@@ -38,6 +39,7 @@ pub enum Work {
 
 /// What has come of that.
 #[derive(Clone, Debug)]
+#[expect(clippy::large_enum_variant, reason = "a shard has one at a time")]
 pub enum Worked {
     /// To [`Work::Gather`].
     Gathered(Gathered),

@@ -87,7 +87,7 @@ mod tests {
         let value: Vec<u8> = (0..bytes).map(|at| (at % 251) as u8).collect();
         let mut batch = BatchBuilder::new(Codec::None);
         batch.append(NewRecord { value: Some(&value), ..NewRecord::default() });
-        let bytes = Bytes::from(batch.build().expect("small"));
+        let bytes = batch.build().expect("small");
         let header = BatchHeader::parse(&bytes).expect("a batch");
         (bytes, header)
     }

@@ -222,6 +222,9 @@ mod tests {
 
     const LIMITS: DirectLimits = DirectLimits { least: 8192, room: 1 << 20 };
 
+    /// From where to where an entry refers to its segment.
+    type Blocks = Option<(u64, u64)>;
+
     struct World {
         log: Log,
         seq: u64,
@@ -250,7 +253,7 @@ mod tests {
         }
 
         /// Journals all; gives where each entry starts, and the blocks that it refers to.
-        fn journal(&mut self) -> Vec<(u64, Option<(u64, u64)>, Boundary)> {
+        fn journal(&mut self) -> Vec<(u64, Blocks, Boundary)> {
             let mut found = Vec::new();
             while let Some(entry) = self.log.next_entry(1 << 20, LIMITS) {
                 self.seq += 1;
@@ -264,7 +267,7 @@ mod tests {
             found
         }
 
-        fn append_durably(&mut self, bytes: usize) -> Vec<(u64, Option<(u64, u64)>)> {
+        fn append_durably(&mut self, bytes: usize) -> Vec<(u64, Blocks)> {
             self.append(bytes);
             let found = self.journal();
             for (.., boundary) in &found {

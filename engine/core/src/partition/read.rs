@@ -229,7 +229,7 @@ impl Partitions {
     /// whole, until one has: a reader would not get on without it. Whether that is over.
     fn read_too_large(&mut self, call: OwnerCall, cx: &mut Context<'_>) -> bool {
         let Some(read) = self.reads.get(&call) else { return false };
-        if read.results.iter().flatten().any(|fetched| fetched.len() > 0) {
+        if read.results.iter().flatten().any(|fetched| !fetched.is_empty()) {
             return true;
         }
         while let Some(read) = self.reads.get_mut(&call)

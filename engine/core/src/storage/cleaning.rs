@@ -58,6 +58,7 @@ pub(super) struct Cleaning {
 }
 
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "a shard has one at a time")]
 enum Stage {
     /// The last records of producers behind this one are still to be looked up.
     Producers(Option<ProducerId>),

@@ -84,7 +84,7 @@ impl Outcomes {
                 all.filter(move |(_, one)| (one.offset_of, one.outcome) == (Some(who), outcome));
             own.map(|(number, _)| number)
         };
-        let last = with_offset(Outcome::Committed).last();
+        let last = with_offset(Outcome::Committed).next_back();
         let is_unknown = |found| with_offset(Outcome::Unknown).any(|number| number == found);
         match found == last || (found > last && found.is_some_and(is_unknown)) {
             true => Ok(()),

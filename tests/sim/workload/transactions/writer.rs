@@ -404,7 +404,7 @@ impl Workload {
         number: usize,
         how: TransactionEnd,
     ) -> Option<Asking> {
-        let Some(identity) = self.transactions.writers[who].identity else { return None };
+        let identity = self.transactions.writers[who].identity?;
         if how == TransactionEnd::Committed {
             self.transactions.outcomes.set(number, Outcome::Unknown);
         }
