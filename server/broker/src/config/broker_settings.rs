@@ -285,9 +285,9 @@ const GROUPS: &[Setting] = &[
         .doc(
             "How often they are told to while there are few. Members hear of a change in their \
              group with their next heartbeat, and assignments are as much more frequent, \
-             so a small group settles in a second. Up to 10 \
-             members of a coordinator are that quick; from 200 on \
-             `group.consumer.heartbeat.interval.ms` counts.",
+             so a small group settles in a second. Up to 10 members of a coordinator are that \
+             quick; from 200 on `group.consumer.heartbeat.interval.ms` counts. For a member whose \
+             part is changing, only those of its own group are counted.",
         ),
     row("group.consumer.min.session.timeout.ms", int(1, INT_MAX).of(Unit::Millis))
         .default("45s")

@@ -126,8 +126,12 @@ impl Turn<'_> {
 
     /// How often the members of a consumer group are to be heard of.
     pub(crate) fn heartbeat_ms(&self, group: &GroupId) -> i32 {
-        let configs = self.image.group_configs(group.as_str());
-        self.settings.consumer.heartbeat_ms(configs, self.timers.sessions())
+        self.heartbeat_ms_among(group, self.timers.sessions())
+    }
+
+    /// The same if the coordinator had only so many members.
+    pub(crate) fn heartbeat_ms_among(&self, group: &GroupId, members: usize) -> i32 {
+        self.settings.consumer.heartbeat_ms(self.image.group_configs(group.as_str()), members)
     }
 
     /// The least time between two of its assignments: shortened as its heartbeat interval is,

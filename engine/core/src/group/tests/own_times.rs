@@ -73,6 +73,21 @@ fn few_members_are_heard_of_more_often() {
 }
 
 #[test]
+fn a_member_that_waits_for_its_part_is_quick_beside_any_other_groups() {
+    let mut settings = World::prompt().settings;
+    settings.consumer.quick_heartbeat_ms = 250;
+    let mut world = World::with(settings);
+    world.topics.create("t", 2);
+    for number in 0..200 {
+        let mut other = Consumer::new("other");
+        other.beat.group = format!("other-{number}").as_str().into();
+        world.enters(&mut other, &["t"]);
+    }
+    assert_eq!(world.enters(&mut Consumer::new("a"), &["t"]).interval_ms, 5_000);
+    assert_eq!(world.enters(&mut Consumer::new("b"), &["t"]).interval_ms, 250);
+}
+
+#[test]
 fn a_group_waits_as_long_between_two_assignments_as_the_strongest_config_says() {
     for (own, brokers, quick_heartbeat_ms) in [
         (Some("2000"), &[][..], 5_000),

@@ -36,13 +36,19 @@ impl ConsumerGroup {
         let times = turn.times(&self.id);
         turn.set_session(&self.id, &id, times.session_ms);
 
-        let current = &self.member(&id)?.current;
+        let member = self.member(&id)?;
+        // Other groups do not slow down a member that waits for its part.
+        let interval_ms = match member.is_settled(self.epoch) {
+            true => turn.heartbeat_ms(&self.id),
+            false => turn.heartbeat_ms_among(&self.id, self.members.len()),
+        };
+        let current = &member.current;
         let asks = request.epoch == Epoch::JOINING || request.is_full();
         let tells = asks || before.unwrap_or_default() != current.assigned;
         Ok(ConsumerStanding {
             member: id.clone(),
             epoch: current.epoch,
-            interval_ms: turn.heartbeat_ms(&self.id),
+            interval_ms,
             assignment: tells.then(|| current.assigned.partitions()),
         })
     }
