@@ -6,9 +6,10 @@ use std::sync::Arc;
 use proptest::prelude::*;
 
 use super::*;
-use crate::id::{ProducerEpoch, ProducerId, Timestamp};
+use crate::id::{LeaderEpoch, ProducerEpoch, ProducerId, Timestamp};
+use crate::record::batch::stamp;
 use crate::record::records::Records;
-use crate::record::{BatchBuilder, Codec, NewRecord, Sequence};
+use crate::record::{BatchBuilder, Codec, Marker, NewRecord, Sequence, TransactionEnd};
 
 const SECRET: [u8; 16] = [7; 16];
 const NOW: Timestamp = Timestamp(1_000_000);
@@ -152,6 +153,37 @@ fn the_last_batch_of_a_producer_leaves_its_header() {
     let left = Bytes::from(filtered.file.partial);
     let left = split(&left).flatten().map(|(header, _)| (header.producer_id.0, header.count()));
     assert_eq!(left.collect::<Vec<_>>(), [(1, 0), (2, 1)]);
+}
+
+/// A committed transaction with key 1, and behind it a record with this key.
+fn transaction_before(key: u8) -> Bytes {
+    let batch = |mut builder: BatchBuilder, key| {
+        builder.append(NewRecord { key: Some(&[key]), value: Some(b"v"), ..NewRecord::default() });
+        builder.build().expect("small").to_vec()
+    };
+    let (id, epoch) = (ProducerId(7), ProducerEpoch(0));
+    let first = BatchBuilder::new(Codec::None).producer(id, epoch, Sequence(0)).transactional();
+    let marker = Marker { end: TransactionEnd::Committed, coordinator_epoch: 0 };
+    let mut marker = marker.batch(id, epoch, Timestamp(5)).1.to_vec();
+    stamp(&mut marker, Offset(1), LeaderEpoch(0));
+    let last = BatchBuilder::new(Codec::None).base_offset(Offset(2));
+    [batch(first, 1), marker, batch(last, key)].concat().into()
+}
+
+#[test]
+fn a_marker_goes_after_its_records_and_its_retention() {
+    for (key, cleanings, expected) in [
+        (2, &[NOW, HORIZON][..], &[0, 1, 2][..]),
+        (1, &[NOW, Timestamp(HORIZON.0 - 1)], &[1, 2]),
+        (1, &[HORIZON], &[1, 2]),
+        (1, &[NOW, HORIZON], &[2]),
+    ] {
+        let before = transaction_before(key);
+        let map = gather(Arc::new(OffsetMap::new(SECRET, 1 << 10)), &before, 1 << 10);
+        let left = cleanings.iter().fold(before, |left, now| clean(&map, &left, 100, *now));
+        let offsets = split(&left).flatten().map(|(header, _)| header.base_offset.0);
+        assert_eq!(Vec::from_iter(offsets), expected, "key {key} at {cleanings:?}");
+    }
 }
 
 #[test]
