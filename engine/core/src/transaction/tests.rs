@@ -480,3 +480,16 @@ fn what_comes_while_an_end_goes_on_after_a_restart_is_decided_later() {
     let Some(Reply::Added(Ok(Added { at, .. }))) = world.reply(next) else { panic!("added") };
     assert!(at > ended, "{at:?} {ended:?}");
 }
+
+#[test]
+fn without_producer_ids_a_producer_is_asked_to_come_again() {
+    let mut world = World::new();
+    world.coordinator = World::coordinator(0);
+    assert!(world.coordinator.loaded(world.now).wants_ids);
+    let asker = world.ask(init(None));
+    let output = world.coordinator.take_ids(world.now, None);
+    world.take(output);
+    let reply = world.reply(asker);
+    assert!(matches!(reply, Some(Reply::Producer(Err(TransactionError::LoadInProgress)))));
+    assert!(world.identity(init(None)).is_ok());
+}

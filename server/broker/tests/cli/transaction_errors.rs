@@ -239,3 +239,11 @@ fn the_second_version_of_transactions_is_finalized() {
     let found = features.iter().find(|feature| &*feature.name == "transaction.version");
     assert_eq!(found.map(|feature| feature.max_version_level), Some(2));
 }
+
+#[test]
+fn nobody_is_the_coordinator_before_one_is_looked_for() {
+    let directory = Directory::new();
+    let broker = BrokerProcess::start(&directory);
+    let answer = RawConnection::open(broker.address()).call(4, &begins(MAX_TIMEOUT_MS));
+    assert_eq!(answer.error_code, ErrorCode::NotCoordinator);
+}
