@@ -197,7 +197,7 @@ pub(super) fn check(settings: &Settings) -> Vec<(Origin, Conflict)> {
         ),
         (beats_too_slow(settings), &[HEARTBEAT, SESSION]),
         (no_assignor(settings), &[ASSIGNORS]),
-        (cordon::of(settings).err(), &[cordon::NAME]),
+        (cordon::of(settings).err().map(Conflict::UnknownCordon), &[cordon::NAME]),
         (no_connection(settings), &["max.connections", "max.connections.per.ip"]),
     ];
     let placed = |(conflict, names): (Option<Conflict>, &[&str])| {

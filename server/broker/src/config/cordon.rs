@@ -2,26 +2,25 @@
 
 use std::path::{self, PathBuf};
 
-use super::conflict::Conflict;
 use super::form;
 use super::settings::Settings;
 
 pub(super) const NAME: &str = "cordoned.log.dirs";
 
-/// The data directories that these items of the setting name.
-pub(super) fn directories(settings: &Settings, items: &[String]) -> Result<Vec<PathBuf>, Conflict> {
+/// The data directories that these items of the setting name, or the first item that names none.
+pub(super) fn directories(settings: &Settings, items: &[String]) -> Result<Vec<PathBuf>, String> {
     let all = form::directories(settings.text("data.dir")).unwrap_or_default();
     if items == ["*"] {
         return Ok(all);
     }
     let known = |item: &String| {
         let path = path::absolute(item).ok().filter(|path| all.contains(path));
-        path.ok_or_else(|| Conflict::UnknownCordon(item.clone()))
+        path.ok_or_else(|| item.clone())
     };
     items.iter().map(known).collect()
 }
 
 /// Those of the settings.
-pub(super) fn of(settings: &Settings) -> Result<Vec<PathBuf>, Conflict> {
+pub(super) fn of(settings: &Settings) -> Result<Vec<PathBuf>, String> {
     directories(settings, settings.list(NAME))
 }

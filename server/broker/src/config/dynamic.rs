@@ -91,7 +91,7 @@ fn parse(settings: &Settings, name: &str, text: &str) -> Result<(&'static str, V
             Err(Wrong::BeyondMemory(setting.name))
         }
         Value::List(ref items) if name == cordon::NAME => {
-            cordon::directories(settings, items)?;
+            cordon::directories(settings, items).map_err(conflict::Conflict::UnknownCordon)?;
             Ok((setting.name, value))
         }
         value => Ok((setting.name, value)),
