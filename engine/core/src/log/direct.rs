@@ -21,6 +21,9 @@ use crate::position::{Boundary, Position};
 /// A run is at most so long, unless a single batch is: its checksum is computed in one go.
 const MOST: u64 = 4 << 20;
 
+/// Runs of one log that are under way at a time: one is written while the one before it is synced.
+const UNDER_WAY: usize = 2;
+
 /// Room on the disk for what is to be written to a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Allocation {
@@ -120,14 +123,15 @@ impl Log {
         (from.segment == position.segment).then_some(from)
     }
 
-    /// Whether the next run is large and the last one is still being written: a file takes one
-    /// write at a time, and each costs a flush, so that it is better to gather until then.
+    /// Whether the next run is large and enough are under way: each costs a flush, and a file takes
+    /// one at a time, so that it is better to gather until then.
     #[must_use]
     pub fn gathers(&self, limits: DirectLimits) -> bool {
         let durable = self.watermarks.durable().position;
-        let is_written = self.direct.ranges.back().is_some_and(|last| last.to > durable);
+        let oldest = self.direct.ranges.iter().nth_back(UNDER_WAY - 1);
+        let is_busy = oldest.is_some_and(|range| range.to > durable);
         let end = self.segment_boundary(self.watermarks.journaled());
-        is_written && self.next_run(end, limits).is_some()
+        is_busy && self.next_run(end, limits).is_some()
     }
 
     /// Blocks that a durable commit refers to count as flushed once all before them is.
@@ -322,6 +326,22 @@ mod tests {
         world.log.written();
         world.log.skip_direct();
         assert_eq!(world.log.watermarks().flushed().at, 20_480);
+    }
+
+    #[test]
+    fn a_run_is_written_beside_one_other_and_the_third_gathers() {
+        let mut world = World::new();
+        world.append(20_000);
+        let first = world.journal();
+        world.append(20_000);
+        assert!(!world.log.gathers(LIMITS));
+        assert_eq!(world.journal()[0].1, Some((16_384, 36_864)), "no block is written by both");
+        world.append(100);
+        assert!(!world.log.gathers(LIMITS), "what is small waits for nothing");
+        world.append(20_000);
+        assert!(world.log.gathers(LIMITS));
+        world.log.committed(first[0].2);
+        assert!(!world.log.gathers(LIMITS));
     }
 
     #[test]

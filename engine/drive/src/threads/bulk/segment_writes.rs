@@ -1,6 +1,7 @@
 //! Segment writes: whole blocks, O_DIRECT, several pieces in one operation.
 
-use std::collections::VecDeque;
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
@@ -64,6 +65,9 @@ pub(super) struct SegmentWrites {
     unsynced: Arc<UnsyncedFiles>,
     files: FdCache<SegmentId>,
     in_flight: Vec<(EffectId, SegmentId)>,
+    /// Segments that are being synced, each with the writes that wait for a sync of their own. One
+    /// at a time: of two syncs of a descriptor only one is told of a failure.
+    syncing: BTreeMap<SegmentId, VecDeque<SegmentWrite>>,
     /// When a write was last started.
     started: Instant,
     clock: Clock,
@@ -76,8 +80,9 @@ impl SegmentWrites {
         unsynced: Arc<UnsyncedFiles>,
         clock: Clock,
     ) -> SegmentWrites {
-        let (files, in_flight) = (FdCache::new(OPEN_FILES), Vec::new());
-        SegmentWrites { layout, mailbox, unsynced, files, in_flight, started: Instant(0), clock }
+        let (files, in_flight, syncing) = (FdCache::new(OPEN_FILES), Vec::new(), BTreeMap::new());
+        let started = Instant(0);
+        SegmentWrites { layout, mailbox, unsynced, files, in_flight, syncing, started, clock }
     }
 
     /// Whether segments are being written, or were a moment ago.
@@ -126,24 +131,40 @@ impl SegmentWrites {
         ring: &mut Ring<BulkOp>,
     ) {
         match result {
-            Ok(_) if write.then == Then::Synced => self.end(&write, Outcome::Done),
+            _ if write.then == Then::Synced => self.synced(&write, &result, ring),
             Ok(count) => match write.advance(count as usize) {
                 Ok(()) if !write.pieces.is_empty() => submit(write, ring),
-                Ok(()) if write.then == Then::Sync => {
-                    write.then = Then::Synced;
-                    ring.submit(Op::SyncData { file: write.file.clone() }, BulkOp::Write(write));
-                }
+                Ok(()) if write.then == Then::Sync => self.sync(write, ring),
                 Ok(()) => {
                     self.unsynced.add(write.segment, write.file.clone());
                     self.end(&write, Outcome::Done);
                 }
                 Err(failure) => self.end(&write, Outcome::Failed(failure)),
             },
-            // What the kernel has forgotten of it, and of what else, nobody knows.
-            Err(_) if write.then == Then::Synced => {
-                self.end(&write, Outcome::Failed(Failure::Lost))
-            }
             Err(error) => self.end(&write, Outcome::Failed(failure(&error))),
+        }
+    }
+
+    /// Syncs the file of a write that is whole, once no other sync of it is under way.
+    fn sync(&mut self, write: SegmentWrite, ring: &mut Ring<BulkOp>) {
+        match self.syncing.entry(write.segment) {
+            Entry::Occupied(waiting) => waiting.into_mut().push_back(write),
+            Entry::Vacant(free) => {
+                free.insert(VecDeque::new());
+                submit_sync(write, ring);
+            }
+        }
+    }
+
+    fn synced(&mut self, write: &SegmentWrite, result: &io::Result<u32>, ring: &mut Ring<BulkOp>) {
+        // What the kernel has forgotten of it, and of what else, nobody knows.
+        self.end(
+            write,
+            if result.is_ok() { Outcome::Done } else { Outcome::Failed(Failure::Lost) },
+        );
+        match self.syncing.get_mut(&write.segment).and_then(VecDeque::pop_front) {
+            Some(next) => submit_sync(next, ring),
+            None => drop(self.syncing.remove(&write.segment)),
         }
     }
 
@@ -212,6 +233,11 @@ fn submit(mut write: SegmentWrite, ring: &mut Ring<BulkOp>) {
     write.submitted = from.iter().map(|piece| piece.len()).sum();
     let op = Op::WriteVectored { file: write.file.clone(), at: write.at, from };
     ring.submit(op, BulkOp::Write(write));
+}
+
+fn submit_sync(mut write: SegmentWrite, ring: &mut Ring<BulkOp>) {
+    write.then = Then::Synced;
+    ring.submit(Op::SyncData { file: write.file.clone() }, BulkOp::Write(write));
 }
 
 #[cfg(test)]
@@ -285,6 +311,31 @@ mod tests {
                 segments.complete(write, done.result, ring);
             }
         }
+    }
+
+    #[test]
+    fn a_file_is_synced_for_one_write_at_a_time() {
+        let dir = TestDir::new();
+        let mailbox = Arc::new(Mailbox::new().expect("eventfd"));
+        let layout = Layout::new(dir.path());
+        let mut segments = SegmentWrites::new(layout, mailbox, Arc::default(), Clock::start());
+        let mut ring = Ring::new(8).expect("a ring");
+        for id in (0..3).map(EffectId) {
+            let write = SegmentWrite { id, then: Then::Sync, ..write_of(&[1]) };
+            segments.in_flight.push((id, SEGMENT));
+            segments.complete(write, Ok(BLOCK as u32), &mut ring);
+        }
+        for left in (0..3).rev() {
+            assert_eq!(segments.syncing[&SEGMENT].len(), left, "all but one wait");
+            while segments.in_flight() > left {
+                ring.wait(None).expect("wait");
+                for done in ring.completions().collect::<Vec<_>>() {
+                    let BulkOp::Write(write) = done.payload else { panic!("only syncs") };
+                    segments.complete(write, done.result, &mut ring);
+                }
+            }
+        }
+        assert!(segments.syncing.is_empty());
     }
 
     #[test]
