@@ -14,10 +14,12 @@
 //! A log that is cut remembers its producers as it did when it ended there: `rewind`.
 //!
 //! Nothing here has a clock or depends on a hash, and at most `limit` producers are remembered: the
-//! one that wrote longest ago is forgotten first. A forgotten producer may go on with any sequence.
-//! None is forgotten while it has an open transaction, so that there may be more for a while.
+//! one that wrote longest ago is forgotten first. A forgotten producer may go on with any sequence,
+//! but not past a batch that it is to send again (`awaited`). None is forgotten while it has an
+//! open transaction, so that there may be more for a while.
 
 mod ages;
+mod awaited;
 mod entry;
 mod rewind;
 mod transactions;
@@ -26,6 +28,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use self::ages::Ages;
+use self::awaited::Awaited;
 pub use self::entry::{AppendedBatch, MalformedEntry};
 use self::entry::{Entry, Known, Latest};
 pub use self::rewind::Rewind;
@@ -55,6 +58,7 @@ pub struct Producers {
     /// Changed since the last snapshot, or forgotten and still in it.
     dirty: BTreeSet<ProducerId>,
     transactions: Transactions,
+    awaited: Awaited,
 }
 
 /// A transaction that a marker has ended.
@@ -75,10 +79,13 @@ pub struct EndedTransaction {
 pub struct Decision {
     /// When: that it is part of an open transaction, or, of a marker, that one has ended.
     pub at: Moment,
-    /// Of a marker: whether its epoch is a later one than that of the records (KIP-890).
+    /// Whether each transaction has an epoch of its own (KIP-890): its records begin with sequence
+    /// 0, and its marker has a later epoch than they have.
     pub raises_epoch: bool,
     /// Of a marker: whether it has come in a request, not from this broker's coordinator.
     pub is_foreign: bool,
+    /// Whether the coordinator could not be asked: the batch is refused, and will come again.
+    pub is_put_off: bool,
 }
 
 /// What to do with a producer's batch.
@@ -132,6 +139,7 @@ impl Producers {
             ages: Ages::default(),
             dirty: BTreeSet::new(),
             transactions: Transactions::default(),
+            awaited: Awaited::default(),
         }
     }
 
@@ -205,9 +213,8 @@ impl Producers {
         }
         let verdict = match entry {
             Some(entry) => entry.check(&batch),
-            // Of an unknown producer any sequence is accepted: what it wrote may have expired.
             None if batch.epoch < entry::NO_EPOCH => Verdict::Fenced { current: entry::NO_EPOCH },
-            None => Verdict::Accept,
+            None => self.check_unknown(&batch, decided),
         };
         let is_open = entry.is_some_and(|entry| entry.open().is_some());
         let ended = entry.map_or(Moment::default(), Entry::ended);
@@ -217,6 +224,24 @@ impl Producers {
                 Verdict::NotInTransaction
             }
             _ => verdict,
+        }
+    }
+
+    /// What an unknown producer wrote may have expired, but not within a transaction.
+    fn check_unknown(&self, batch: &ProducerFields, decided: Decision) -> Verdict {
+        let start = (decided.raises_epoch && batch.first.0 > 0).then_some(Sequence(0));
+        match start.or_else(|| self.awaited.before(batch)) {
+            Some(expected) => Verdict::OutOfOrder { expected, got: batch.first },
+            None => Verdict::Accept,
+        }
+    }
+
+    /// A batch was refused for the moment. If it is of a transaction, no later one overtakes it.
+    pub fn put_off(&mut self, header: &BatchHeader, now: Timestamp) {
+        let Some(batch) = header.producer() else { return };
+        let is_numbered = batch.first != Sequence::NONE;
+        if header.is_transactional() && is_numbered && !self.entries.contains_key(&batch.id) {
+            self.awaited.note(&batch, now);
         }
     }
 
@@ -294,6 +319,7 @@ impl Producers {
     /// One more producer, which writes at `at`.
     fn adopt(&mut self, producer: &ProducerFields, at: Offset) {
         self.make_room();
+        self.awaited.forget(producer.id);
         let mut entry = Entry::new(producer.epoch, at);
         // Dirty without an entry: forgotten since the last snapshot, and still in it.
         if self.dirty.contains(&producer.id) {
@@ -308,6 +334,7 @@ impl Producers {
     ///
     /// It forgets a thousand at most, and says whether those were all.
     pub fn expire(&mut self, now: Timestamp, max_age_ms: i64) -> bool {
+        self.awaited.expire(now, max_age_ms);
         let expired: Vec<ProducerId> = self
             .iter()
             .filter(|producer| producer.open.is_none() && producer.timestamp > Timestamp::NONE)

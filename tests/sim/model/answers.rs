@@ -105,7 +105,9 @@ impl Model {
         let excused = match error {
             AppendError::UnknownPartition => gone,
             AppendError::OutOfOrder { .. } | AppendError::Fenced { .. } => idempotent,
-            AppendError::NotInTransaction | AppendError::CoordinatorFenced => false,
+            AppendError::NotInTransaction
+            | AppendError::Undecided
+            | AppendError::CoordinatorFenced => false,
             AppendError::Busy => true,
             // After a cut the log may have gone on in a later epoch than the batch's.
             AppendError::Misplaced { end } => copied && (end.0 > base || was_cut),

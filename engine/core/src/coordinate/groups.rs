@@ -122,7 +122,9 @@ fn why(error: &AppendError) -> GroupError {
         AppendError::UnknownPartition | AppendError::Moved | AppendError::Offline => {
             GroupError::NotCoordinator
         }
-        AppendError::Busy | AppendError::DiskFull => GroupError::CoordinatorNotAvailable,
+        AppendError::Busy | AppendError::DiskFull | AppendError::Undecided => {
+            GroupError::CoordinatorNotAvailable
+        }
         AppendError::TooLarge { .. }
         | AppendError::CoordinatorFenced
         | AppendError::Misplaced { .. }

@@ -119,7 +119,9 @@ fn why(error: &AppendError) -> TransactionError {
         AppendError::UnknownPartition | AppendError::Moved | AppendError::Offline => {
             TransactionError::NotCoordinator
         }
-        AppendError::Busy | AppendError::DiskFull => TransactionError::NotAvailable,
+        AppendError::Busy | AppendError::DiskFull | AppendError::Undecided => {
+            TransactionError::NotAvailable
+        }
         AppendError::TooLarge { .. }
         | AppendError::CoordinatorFenced
         | AppendError::Misplaced { .. }

@@ -180,6 +180,8 @@ pub enum AppendError {
     CoordinatorFenced,
     /// The batch is part of no open transaction, or of none though its producer has one open.
     NotInTransaction,
+    /// The coordinator of its transaction could not be asked; try again.
+    Undecided,
     /// A batch whose offsets are [kept](Offsets::Kept) is damaged, or does not follow the log's
     /// end, or is of an earlier leader epoch than what it would follow.
     Misplaced {

@@ -123,6 +123,11 @@ impl Log {
         self.producers.ended(producer, at);
     }
 
+    /// A batch was refused for the moment, and will come again.
+    pub fn put_off(&mut self, header: &BatchHeader, now: Now) {
+        self.producers.put_off(header, now.wall);
+    }
+
     /// Whether it is time to look for producers that have been silent for too long.
     #[must_use]
     pub fn has_producers_to_check(&self, now: Now) -> bool {

@@ -57,7 +57,8 @@ fn marker(id: i64, epoch: i16, offset: i64) -> BatchHeader {
 
 #[test]
 fn what_is_part_of_a_transaction_and_what_is_not() {
-    let decided = |at, raises_epoch| Decision { at: Moment(at), raises_epoch, is_foreign: false };
+    let decided =
+        |at, raises_epoch| Decision { at: Moment(at), raises_epoch, ..Decision::default() };
     let mut producers = Producers::new(10);
     let first = within(batch(7, 1, 0, 1, 0));
     let check = |producers: &Producers, header: &BatchHeader, at| {
@@ -150,6 +151,52 @@ fn verdicts() {
             "{name}"
         );
     }
+}
+
+/// What becomes of a transaction's batch of this epoch and sequence.
+fn verdict(producers: &Producers, (epoch, first): (i16, i32), raises_epoch: bool) -> Verdict {
+    let decided = Decision { at: Moment(1), raises_epoch, ..Decision::default() };
+    producers.check(&within(batch(ID.0, epoch, first, 5, 0)), decided)
+}
+
+#[test]
+fn a_transaction_with_an_epoch_of_its_own_begins_with_sequence_0() {
+    let producers = Producers::new(10);
+    assert_eq!(verdict(&producers, (1, 5), true), out_of_order(0, 5));
+    assert_eq!(verdict(&producers, (1, 0), true), Verdict::Accept);
+    assert_eq!(verdict(&producers, (1, 5), false), Verdict::Accept, "it may have been forgotten");
+}
+
+#[test]
+fn an_unknown_producer_does_not_overtake_what_it_is_to_send_again() {
+    let mut producers = Producers::new(1);
+    for (epoch, first) in [(0, 3), (1, 25), (1, 20), (1, 30), (0, 3)] {
+        producers.put_off(&within(batch(ID.0, epoch, first, 5, 0)), NOW);
+    }
+    assert_eq!(verdict(&producers, (1, 25), false), out_of_order(20, 25));
+    assert_eq!(verdict(&producers, (1, 20), false), Verdict::Accept);
+    assert_eq!(verdict(&producers, (2, 25), false), Verdict::Accept, "another epoch");
+    // It comes, and is forgotten for another producer.
+    append(&mut producers, &within(batch(ID.0, 1, 20, 5, 0)), None);
+    producers.put_off(&within(batch(ID.0, 1, 20, 5, 0)), NOW);
+    append(&mut producers, &marker(ID.0, 1, 5), Some(TransactionEnd::Committed));
+    append(&mut producers, &batch(8, 0, 0, 1, 6), None);
+    assert_eq!(verdict(&producers, (1, 25), false), Verdict::Accept);
+}
+
+#[test]
+fn producers_are_not_waited_for_without_a_bound() {
+    let mut producers = Producers::new(10);
+    producers.put_off(&within(batch(ID.0, 1, 0, 5, 0)), NOW);
+    let mut later = producers.clone();
+    later.expire(Timestamp(NOW.0 + 9), 10);
+    assert_eq!(verdict(&later, (1, 5), false), out_of_order(0, 5));
+    later.expire(Timestamp(NOW.0 + 10), 10);
+    assert_eq!(verdict(&later, (1, 5), false), Verdict::Accept);
+    for other in 1..=awaited::MOST as i64 {
+        producers.put_off(&within(batch(ID.0 + other, 1, 0, 5, 0)), NOW);
+    }
+    assert_eq!(verdict(&producers, (1, 5), false), Verdict::Accept);
 }
 
 #[test]

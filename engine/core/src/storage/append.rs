@@ -44,6 +44,25 @@ impl Storage {
         source: Source,
         cx: &mut Context<'_>,
     ) -> Result<Option<Appending>, AppendError> {
+        let result = match append.decided.is_put_off {
+            true => Err(AppendError::Undecided),
+            false => self.admit_and_append(slot, append, source, cx),
+        };
+        if let Err(AppendError::Undecided | AppendError::Busy | AppendError::DiskFull) = result
+            && let Some(stored) = self.logs.get_mut(&slot)
+        {
+            stored.log.put_off(&append.header, cx.now);
+        }
+        result
+    }
+
+    fn admit_and_append(
+        &mut self,
+        slot: LogSlot,
+        append: &Append,
+        source: Source,
+        cx: &mut Context<'_>,
+    ) -> Result<Option<Appending>, AppendError> {
         let bytes = append.batch.len() as u64;
         // Markers let readers go on.
         let source = if append.header.is_control() { Source::Coordinator } else { source };

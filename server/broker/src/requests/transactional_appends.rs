@@ -52,7 +52,7 @@ pub(crate) async fn decide(
 }
 
 /// Notes with the batches at `places` when their partitions were part of the transaction, and
-/// returns which are not.
+/// returns which are not. If the coordinator cannot say now, all batches are put off.
 async fn ask(
     call: &Call,
     transactional_id: Option<&str>,
@@ -83,30 +83,29 @@ async fn ask(
     });
     let names: Option<Vec<_>> = names.collect();
     let names = names.ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    let missing = match call.header.version >= ADDS_FROM {
-        true => Missing::Added { raises_epoch: true },
-        false => Missing::Told,
+    let raises_epoch = call.header.version >= ADDS_FROM;
+    let missing = if raises_epoch { Missing::Added { raises_epoch } } else { Missing::Told };
+    let added = match transactions::add(&call.broker, producer, names, missing).await {
+        Ok(added) => added,
+        Err(error) if is_put_off(error, raises_epoch) => {
+            // Their partitions refuse them, and so know which sequences to wait for.
+            appends.iter_mut().for_each(|append| append.decided.is_put_off = true);
+            return Ok(Vec::new());
+        }
+        Err(error) => return Err(translate::transaction(error, false).into()),
     };
-    let added = transactions::add(&call.broker, producer, names, missing).await;
-    let added = added.map_err(|error| refused(call.header.version, error))?;
-    let decided = Decision { at: added.at, ..Decision::default() };
+    let decided = Decision { at: added.at, raises_epoch, ..Decision::default() };
     places.iter().for_each(|place| appends[*place].decided = decided);
     Ok(added.missing)
 }
 
-/// A coordinator's error as one that producers know of.
-fn refused(version: i16, error: TransactionError) -> ApiError {
+/// Whether a coordinator's error passes, and is none that producers know of.
+fn is_put_off(error: TransactionError, knows_concurrent: bool) -> bool {
     match error {
-        TransactionError::Concurrent if version >= ADDS_FROM => {
-            ErrorCode::ConcurrentTransactions.into()
-        }
+        TransactionError::Concurrent => !knows_concurrent,
         TransactionError::NotCoordinator
         | TransactionError::LoadInProgress
-        | TransactionError::NotAvailable
-        | TransactionError::Concurrent => {
-            let why = "The transaction's coordinator cannot be asked now; retry after a pause.";
-            ApiError::new(ErrorCode::NotEnoughReplicas, why)
-        }
-        error => translate::transaction(error, false).into(),
+        | TransactionError::NotAvailable => true,
+        _ => false,
     }
 }

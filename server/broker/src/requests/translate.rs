@@ -173,6 +173,10 @@ pub(crate) fn append(error: &AppendError) -> ApiError {
             ErrorCode::InvalidTxnState,
             "The batch is part of no open transaction of its producer on this partition.",
         ),
+        AppendError::Undecided => ApiError::new(
+            ErrorCode::NotEnoughReplicas,
+            "The transaction's coordinator cannot be asked now; retry after a pause.",
+        ),
         // No client's: the offsets of its batches are not kept.
         AppendError::Misplaced { .. } => ApiError::from(ErrorCode::UnknownServerError),
         AppendError::Busy => ApiError::new(

@@ -19,7 +19,7 @@ use corelog_wire::messages::txn_offset_commit::{
 };
 
 use crate::broker::{BrokerProcess, Directory};
-use crate::transactions::write;
+use crate::transactions::{numbered, send, write};
 use crate::wire::RawConnection;
 use crate::{printed, refused};
 
@@ -246,4 +246,29 @@ fn nobody_is_the_coordinator_before_one_is_looked_for() {
     let broker = BrokerProcess::start(&directory);
     let answer = RawConnection::open(broker.address()).call(4, &begins(MAX_TIMEOUT_MS));
     assert_eq!(answer.error_code, ErrorCode::NotCoordinator);
+}
+
+#[test]
+fn only_in_the_older_protocol_an_unknown_producer_begins_with_any_sequence() {
+    let mut producer = Producer::start();
+    for (version, expected) in [(12, ErrorCode::OutOfOrderSequenceNumber), (11, ErrorCode::None)] {
+        let batch = numbered(&producer.identity, 5).transactional();
+        assert_eq!(send(&mut producer.connection, version, batch), expected, "version {version}");
+    }
+}
+
+#[test]
+fn a_partition_waits_for_a_batch_whose_coordinator_could_not_be_asked() {
+    let directory = Directory::new();
+    let broker = BrokerProcess::start(&directory);
+    printed(broker.ask(&["topic", "create", "t", "--partitions", "2"]));
+    let mut connection = RawConnection::open(broker.address());
+    let producer =
+        InitProducerIdResponse { producer_id: 7, producer_epoch: 0, ..Default::default() };
+    for version in [11, 12] {
+        assert_eq!(write(&mut connection, version, &producer), ErrorCode::NotEnoughReplicas);
+    }
+    // Outside of a transaction, since there is still no coordinator.
+    let behind = send(&mut connection, 11, numbered(&producer, 1));
+    assert_eq!(behind, ErrorCode::OutOfOrderSequenceNumber);
 }

@@ -32,7 +32,18 @@ pub(crate) fn write(
     version: i16,
     producer: &InitProducerIdResponse,
 ) -> ErrorCode {
-    let data = PartitionProduceData { index: 1, records: Some(batch(producer)) };
+    send(connection, version, numbered(producer, 0).transactional())
+}
+
+/// Sends one record in such a batch to partition 1 of `t`.
+pub(crate) fn send(
+    connection: &mut RawConnection,
+    version: i16,
+    mut batch: BatchBuilder,
+) -> ErrorCode {
+    let timestamp = Timestamp(1);
+    batch.append(NewRecord { timestamp, value: Some(b"v"), ..Default::default() });
+    let data = PartitionProduceData { index: 1, records: Some(batch.build().expect("small")) };
     let writes = ProduceRequest {
         transactional_id: Some("orders".into()),
         acks: -1,
@@ -46,12 +57,9 @@ pub(crate) fn write(
     connection.call(version, &writes).responses[0].partition_responses[0].error_code
 }
 
-fn batch(producer: &InitProducerIdResponse) -> bytes::Bytes {
+pub(crate) fn numbered(producer: &InitProducerIdResponse, first: i32) -> BatchBuilder {
     let (id, epoch) = (ProducerId(producer.producer_id), ProducerEpoch(producer.producer_epoch));
-    let mut batch = BatchBuilder::new(Codec::None).producer(id, epoch, Sequence(0)).transactional();
-    let timestamp = Timestamp(1);
-    batch.append(NewRecord { timestamp, value: Some(b"v"), ..Default::default() });
-    batch.build().expect("small")
+    BatchBuilder::new(Codec::None).producer(id, epoch, Sequence(first))
 }
 
 #[test]

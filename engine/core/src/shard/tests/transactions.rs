@@ -1,12 +1,47 @@
-//! Batches of coordinators, and the markers of transactions, which nobody sends again.
+//! Batches of transactions and of coordinators, and markers, which nobody sends again.
 
 use super::*;
-use crate::id::{ProducerEpoch, ProducerId};
+use crate::id::{Moment, ProducerEpoch, ProducerId};
 use crate::log::{Acknowledge, LogConfig};
 use crate::record::{Marker, Sequence, TransactionEnd};
 
 const PRODUCER: ProducerId = ProducerId(5);
 const EPOCH: ProducerEpoch = ProducerEpoch(0);
+
+/// A batch that a coordinator has found to be part of a transaction.
+fn within(first: i32, value: usize) -> Append {
+    let builder = BatchBuilder::new(Codec::None).producer(PRODUCER, EPOCH, Sequence(first));
+    let mut builder = builder.transactional();
+    builder.append(NewRecord { value: Some(&vec![7; value]), ..NewRecord::default() });
+    let batch = builder.build().expect("a batch");
+    let header = BatchHeader::parse(&batch).expect("a header");
+    let mut append = Append::new(partition(0), header, batch);
+    append.decided.at = Moment(1);
+    append
+}
+
+#[test]
+fn a_batch_that_is_refused_for_the_moment_is_not_overtaken() {
+    for why in [AppendError::Undecided, AppendError::Busy] {
+        let mut world = World::new(setup(1, 1));
+        let mut first = within(20, 1_000);
+        if why == AppendError::Busy {
+            world.disk = Disk::Hangs;
+            while world.produce(append(0, 1_000)).is_none() {}
+        } else {
+            first.decided.is_put_off = true;
+        }
+        assert_eq!(world.produce(first), Some(Err(why)));
+        world.disk = Disk::Works;
+        world.pass(20_000);
+        let early = AppendError::OutOfOrder { expected: Sequence(20), got: Sequence(21) };
+        assert_eq!(world.produce(within(21, 1)), Some(Err(early)));
+        assert_eq!(
+            [20, 21].map(|first| world.produce(within(first, 1))),
+            [const { Some(Ok(())) }; 2]
+        );
+    }
+}
 
 #[test]
 fn a_marker_waits_for_the_disk_though_records_do_not() {

@@ -118,7 +118,7 @@ impl TransactionCoordinator {
         let marker = Marker { end, coordinator_epoch: self.epoch.0 };
         let Transaction { producer, epoch, raises_epoch, .. } = held.transaction;
         let (header, batch) = marker.batch(producer, epoch, now.wall);
-        let decided = Decision { at: held.ending.decided, raises_epoch, is_foreign: false };
+        let decided = Decision { at: held.ending.decided, raises_epoch, ..Decision::default() };
         let (id, partitions) = (id.clone(), held.ending.left.iter().copied().collect());
         turn.output.markers.push(Markers { id, header, batch, decided, partitions });
     }
