@@ -117,11 +117,20 @@ impl Transaction {
         is_last(self.epoch)
     }
 
+    /// Whether a producer follows this one once the transaction has ended. Its client may know of
+    /// it before.
+    #[must_use]
+    pub fn is_followed_by(&self, producer: ProducerId) -> bool {
+        producer != NO_PRODUCER && producer == self.next_producer
+    }
+
     /// Whether a client that names its producer and epoch is not an earlier one
     /// (`TransactionCoordinator.isValidProducerId`).
     #[must_use]
     pub fn knows(&self, (producer, epoch): (ProducerId, ProducerEpoch)) -> bool {
-        producer == self.producer || (producer == self.previous_producer && is_last(epoch))
+        producer == self.producer
+            || self.is_followed_by(producer)
+            || (producer == self.previous_producer && is_last(epoch))
     }
 
     /// A client begins, or goes on after an error with what it had. `id` is for when the epochs are

@@ -309,8 +309,8 @@ fn whoever_begins_fences_those_before() {
     assert_eq!(world.identity(init(Some((99, 0)))), Err(TransactionError::ProducerFenced));
 }
 
-#[test]
-fn another_producer_follows_when_the_epochs_are_used_up() {
+/// With an open transaction in the last epoch of its producer.
+fn in_the_last_epoch() -> (World, Identity) {
     let mut world = World::new();
     world.begin_producer();
     let known = Transaction {
@@ -320,6 +320,33 @@ fn another_producer_follows_when_the_epochs_are_used_up() {
     world.coordinator.replay(Record { id: id(), transaction: Some(known) });
     let who = (100, i16::MAX - 1);
     world.answer(add(who, &[0], ADDED));
+    (world, who)
+}
+
+#[test]
+fn a_producer_that_follows_waits_for_the_markers_of_the_one_before() {
+    let next = (101, 0);
+    for request in [end(next, Aborted, true), init(Some(next))] {
+        let (mut world, who) = in_the_last_epoch();
+        let ended = world.ask(end(who, Aborted, true));
+        world.write(Ok(()));
+        world.mark(Marked::Not);
+        assert!(matches!(world.reply(ended), Some(Reply::Producer(Ok(told))) if told == had(next)));
+        let concurrent = Err(TransactionError::Concurrent);
+        for (marked, expected) in [(Marked::Not, concurrent), (Marked::Over, Ok(had((101, 1))))] {
+            let asker = world.ask(request.clone());
+            world.pass(1_000);
+            world.mark(marked);
+            world.settle();
+            let told = world.reply(asker);
+            assert!(matches!(told, Some(Reply::Producer(told)) if told == expected), "{told:?}");
+        }
+    }
+}
+
+#[test]
+fn another_producer_follows_when_the_epochs_are_used_up() {
+    let (mut world, who) = in_the_last_epoch();
     let ended = world.ask(end(who, Committed, true));
     world.write(Ok(()));
     assert_eq!(world.mark(Marked::Over), Some((Committed, (100, i16::MAX))));

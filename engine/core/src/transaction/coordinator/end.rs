@@ -30,6 +30,7 @@ impl TransactionCoordinator {
         let held = self.held.get(&request.id).ok_or(TransactionError::InvalidProducerIdMapping)?;
         let transaction = &held.transaction;
         let verdict = match request.raises_epoch {
+            _ if transaction.is_followed_by(request.producer) => Verdict::Wait,
             true => judge(transaction, request)?,
             false => judge_earlier(transaction, request)?,
         };
@@ -186,6 +187,7 @@ impl Held {
         let Transaction { stage: Stage::Ending(end), epoch, .. } = self.transaction else { return };
         let Transaction { producer, epoch: next, .. } = self.transaction.ended(end, now);
         let is_it = |(_, request): &mut (Asker, Request)| match request {
+            Request::End(one) if self.transaction.is_followed_by(one.producer) => false,
             Request::End(one) => one.end == end && !(one.raises_epoch && one.epoch == epoch),
             _ => false,
         };
