@@ -161,7 +161,11 @@ impl GroupCoordinator {
         now: Now,
     ) {
         match (within, committed) {
-            (Some(producer), Some(committed)) => self.pending.add(producer, key, committed),
+            (Some(producer), Some(committed)) => {
+                let id = &key.group;
+                self.groups.entry(id.clone()).or_insert_with(|| Group::new(id.clone(), now));
+                self.pending.add(producer, key, committed);
+            }
             (_, committed) => {
                 self.pending.replaced(&key, committed.as_ref());
                 self.apply_offset(key, committed, now);
@@ -195,7 +199,7 @@ impl GroupCoordinator {
             None => {
                 let Some(group) = self.groups.get_mut(&id) else { return };
                 group.offsets.remove(&topic, partition);
-                if group.is_unused() {
+                if group.is_unused() && self.pending.of_group(&id).next().is_none() {
                     self.groups.remove(&id);
                 }
             }

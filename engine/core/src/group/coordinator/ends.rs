@@ -40,7 +40,7 @@ impl GroupCoordinator {
                     let keys = partitions.iter().map(|p| key(&request.group, topic, *p));
                     let there = keys.filter(|key| {
                         let durable = group.offsets.get(topic, key.partition).is_some();
-                        durable || coming.contains(key)
+                        durable || coming.contains(key) || turn.pending.has(key)
                     });
                     turn.records.extend(there.map(|key| Record::Offset(key, None)));
                     Ok(())

@@ -3,12 +3,64 @@
 use super::*;
 use crate::group::request::{DeleteOffsetsRequest, GroupState, Within};
 use crate::id::{Moment, ProducerEpoch, ProducerId};
+use crate::record::TransactionEnd;
 
 const HOUR: u64 = 3_600_000;
 
 fn by(joined: &Joined, request: CommitRequest) -> CommitRequest {
     let (member, generation) = (joined.member.clone(), joined.generation);
     CommitRequest { member, generation, ..request }
+}
+
+/// The same as part of a transaction.
+pub(super) fn within(request: CommitRequest) -> CommitRequest {
+    let within = Within { producer: ProducerId(1), epoch: ProducerEpoch(0), decided: Moment(1) };
+    CommitRequest { within: Some(within), ..request }
+}
+
+impl World {
+    /// With a group that has nothing but offsets of an open transaction, for partitions 0 and 1.
+    fn pending() -> World {
+        let mut world = World::new();
+        for partition in [0, 1] {
+            assert_eq!(world.commit(within(commit("t", partition, 5))), Ok(vec![Ok(())]));
+        }
+        world
+    }
+
+    /// That transaction ends; what counts then.
+    fn end_transaction(&mut self, end: TransactionEnd) -> [Option<i64>; 2] {
+        self.coordinator.transaction_ended(ProducerId(1), end, self.now);
+        [0, 1].map(|partition| self.committed("t", partition))
+    }
+}
+
+#[test]
+fn an_offset_that_is_deleted_does_not_come_back_with_its_transaction() {
+    let mut world = World::pending();
+    let request = DeleteOffsetsRequest { group: GROUP.into(), topics: vec![("t".into(), vec![0])] };
+    let reply = world.answer(Request::DeleteOffsets(request));
+    assert_eq!(reply, Reply::DeleteOffsets(Ok(vec![Ok(())])));
+    assert!(world.describe().is_some(), "it has another one");
+    assert_eq!(world.end_transaction(TransactionEnd::Committed), [None, Some(5)]);
+}
+
+#[test]
+fn a_group_that_is_deleted_does_not_come_back_with_a_transaction() {
+    let mut world = World::pending();
+    assert_eq!(world.answer(Request::Delete(GROUP.into())), Reply::Delete(Ok(())));
+    assert_eq!(world.end_transaction(TransactionEnd::Committed), [None, None]);
+    assert_eq!(world.describe(), None);
+}
+
+#[test]
+fn a_group_whose_only_offsets_are_aborted_expires() {
+    let mut world = World::pending();
+    world.pass(HOUR);
+    assert!(world.describe().is_some());
+    assert_eq!(world.end_transaction(TransactionEnd::Aborted), [None, None]);
+    world.pass(HOUR);
+    assert_eq!(world.describe(), None);
 }
 
 #[test]
@@ -45,8 +97,7 @@ fn only_members_of_the_present_rebalance_commit() {
 fn a_transaction_commits_for_a_member_of_the_present_rebalance_or_for_nobody() {
     let mut world = World::new();
     let joined = world.stable(&mut [Member::new("a")]).remove(0);
-    let within = Within { producer: ProducerId(1), epoch: ProducerEpoch(0), decided: Moment(1) };
-    let nobody = CommitRequest { within: Some(within), ..commit("t", 0, 1) };
+    let nobody = within(commit("t", 0, 1));
     let member = || by(&joined, nobody.clone());
     for (request, expected) in [
         (member(), Ok(vec![Ok(())])),
