@@ -90,7 +90,8 @@ impl Partitions {
         let Appending { end, answer } = appending;
         let marker = Marker::of(&append.header, &append.batch);
         let ends = marker.map(|marker| (append.header.producer_id, marker.end));
-        partition.wait(Ack { end, waiter, answer, ends });
+        let is_transactional = append.header.is_transactional();
+        partition.wait(Ack { end, waiter, answer, is_transactional, ends });
         self.acknowledge(slot, cx);
     }
 
@@ -99,8 +100,9 @@ impl Partitions {
         let Some(partition) = self.all.get_mut(&slot) else { return };
         let Ok(log) = self.storage.log(slot) else { return };
         let (high, durable) = (log.high_watermark().offset, log.watermarks().durable().offset);
-        // A coordinator forgets what has ended: not even a topic that caches loses a marker.
-        let is_ready = |ack: &&Ack| ack.end <= if ack.ends.is_some() { durable } else { high };
+        // A commit is for good, and a coordinator forgets what has ended: not even a topic that
+        // caches loses a record of a transaction, or its marker.
+        let is_ready = |ack: &&Ack| ack.end <= if ack.is_transactional { durable } else { high };
         let ready = partition.acks.iter().take_while(is_ready).count();
         if ready == 0 {
             return;

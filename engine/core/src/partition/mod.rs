@@ -136,6 +136,8 @@ struct Ack {
     end: Offset,
     waiter: Waiter,
     answer: Appended,
+    /// Whether it waits for the disk even if its topic caches.
+    is_transactional: bool,
     /// The transaction that ends then.
     ends: Option<(ProducerId, TransactionEnd)>,
 }

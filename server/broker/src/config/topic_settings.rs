@@ -254,6 +254,6 @@ pub(super) const TOPIC: &[Setting] = &[
     .doc("Let a replica that is behind become leader when no other is left, and lose records."),
     topic_row("write.caching", Kind::Bool, &[]).default("false").doc(
         "Acknowledge before the batch is on the disk, as Kafka does. The write follows at once; a \
-         crash in between loses acknowledged records.",
+         crash in between loses acknowledged records. Transactions wait for the disk all the same.",
     ),
 ];

@@ -129,9 +129,13 @@ impl Workload {
 
     fn make_topic(&mut self, model: &mut Model, setting: Setting, name: &str) -> (TopicId, Asking) {
         let id = TopicId(self.rng.id());
-        let topic = Topic::apart(name.to_owned(), PARTITIONS);
+        let mut topic = Topic::apart(name.to_owned(), PARTITIONS);
         // No key is written twice: compaction takes out what is aborted, and markers.
-        let configs = compaction("compact", 1_000, &mut self.rng);
+        let mut configs = compaction("compact", 1_000, &mut self.rng);
+        if !name.starts_with("__") && self.rng.one_in(3) {
+            configs.insert("write.caching".to_owned(), Some("true".to_owned()));
+            topic.caching = true;
+        }
         (id, self.make(model, setting, id, topic, configs))
     }
 

@@ -44,7 +44,7 @@ fn a_batch_that_is_refused_for_the_moment_is_not_overtaken() {
 }
 
 #[test]
-fn a_marker_waits_for_the_disk_though_records_do_not() {
+fn transactions_wait_for_the_disk_though_other_records_do_not() {
     let mut plan = setup(1, 1);
     let cached = LogConfig { acknowledge: Acknowledge::Cached, ..LogConfig::default() };
     plan.partitions[0].config = Arc::new(cached);
@@ -53,11 +53,14 @@ fn a_marker_waits_for_the_disk_though_records_do_not() {
     assert_eq!(world.produce(append(0, 100)), Some(Ok(())));
     let marker = Marker { end: TransactionEnd::Committed, coordinator_epoch: 1 };
     let (header, batch) = marker.batch(PRODUCER, EPOCH, Timestamp(1));
-    let ticket = world.ask(Request::Produce(vec![Append::new(partition(0), header, batch)]));
-    assert_eq!(world.answer(ticket), None);
-    world.disk = Disk::Works;
-    world.settle();
-    assert_eq!(world.answer(ticket), Some(Ok(())));
+    for append in [within(0, 1), Append::new(partition(0), header, batch)] {
+        world.disk = Disk::Hangs;
+        let ticket = world.ask(Request::Produce(vec![append]));
+        assert_eq!(world.answer(ticket), None);
+        world.disk = Disk::Works;
+        world.settle();
+        assert_eq!(world.answer(ticket), Some(Ok(())));
+    }
 }
 
 #[test]
