@@ -1,6 +1,7 @@
 //! Consumer groups: what members may not do, who may commit, how groups end, why they rebalance.
 
 use super::consumer::{Consumer, SESSION};
+use super::offsets::within;
 use super::*;
 use crate::group::name::Epoch;
 use crate::group::request::ConsumerHeartbeat;
@@ -102,6 +103,13 @@ fn commits_are_taken_from_members_that_have_the_partition() {
     ] {
         let told = world.commit(by(member, epoch, partition)).map(|_| ());
         assert_eq!(told, expected, "{member} {epoch} {partition}");
+        let expected = match expected {
+            _ if member.is_empty() => Ok(()),
+            Err(GroupError::StaleMemberEpoch) => Err(GroupError::IllegalGeneration),
+            same => same,
+        };
+        let told = world.commit(within(by(member, epoch, partition))).map(|_| ());
+        assert_eq!(told, expected, "{member} {epoch} {partition} in a transaction");
     }
     let old = CommitRequest { knows_not_found: false, ..by("a", 3, 0) };
     assert_eq!(world.commit(old), Err(GroupError::UnsupportedVersion));
