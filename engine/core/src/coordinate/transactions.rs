@@ -130,3 +130,22 @@ fn why(error: &AppendError) -> TransactionError {
         | AppendError::Fenced { .. } => TransactionError::Unknown,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Any other error makes a client give up, though its commit may be on the disk.
+    #[test]
+    fn a_producer_asks_again_if_its_coordinator_could_not_write() {
+        for (error, told) in [
+            (AppendError::Offline, TransactionError::NotCoordinator),
+            (AppendError::Moved, TransactionError::NotCoordinator),
+            (AppendError::UnknownPartition, TransactionError::NotCoordinator),
+            (AppendError::Busy, TransactionError::NotAvailable),
+            (AppendError::DiskFull, TransactionError::NotAvailable),
+        ] {
+            assert_eq!(why(&error), told, "{error:?}");
+        }
+    }
+}
