@@ -216,3 +216,14 @@ fn a_last_block_that_the_disk_has_lost_is_not_taken_for_what_was_written() {
         "what else is lost?"
     );
 }
+
+/// Busy says that nothing was stored, and a client may then send the records in another batch.
+#[test]
+fn an_append_that_may_be_on_the_disk_is_not_answered_as_one_that_was_refused() {
+    let mut world = World::new(setup(1, 1));
+    world.disk = Disk::Hangs;
+    let ticket = world.ask(Request::Produce(vec![append(0, 100)]));
+    world.act(|shard, cx| shard.partitions.storage_mut().go_offline(cx));
+    world.settle();
+    assert_eq!(world.answer(ticket), Some(Err(AppendError::Offline)));
+}
