@@ -327,7 +327,7 @@ impl Workload {
             (Wish::Group(asked), Answer::Group(answer)) => {
                 self.group_answered(model, now, asked, answer)
             }
-            (Wish::Transaction(of), Answer::Transaction(told)) => self.coordinated(of, told),
+            (Wish::Transaction(of), Answer::Transaction(told)) => self.coordinated(of, told, now),
             (Wish::Write(asked), Answer::Produce(results)) if results.len() == 1 => {
                 self.wrote(asked, &results[0])
             }

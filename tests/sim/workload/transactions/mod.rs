@@ -192,8 +192,9 @@ impl Workload {
         &mut self,
         asked: Asked,
         answer: Result<Reply, TransactionError>,
+        now: u64,
     ) -> Check {
         let Transactions { writers, outcomes, .. } = &mut self.transactions;
-        writers[asked.who].told(asked, answer, outcomes)
+        writers[asked.who].told(asked, answer, now, outcomes)
     }
 }

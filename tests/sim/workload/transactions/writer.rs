@@ -1,20 +1,19 @@
 //! A producer with a transactional id. It sends again what is not answered, begins anew when it is
 //! refused, and is sometimes replaced while it goes on.
 
+mod steps;
+
+use std::collections::BTreeSet;
+
 use corelog_core::id::{Moment, ProducerEpoch, ProducerId};
-use corelog_core::io::request::{Append, AppendError, Appended, Request};
-use corelog_core::producer::Decision;
-use corelog_core::record::{BatchBuilder, BatchHeader, Codec, NewRecord, Sequence, TransactionEnd};
-use corelog_core::transaction::request::{
-    AddRequest, Added, EndRequest, InitRequest, Missing, Reply, Request as Question,
-    TransactionError,
-};
+use corelog_core::io::request::{Append, AppendError, Appended};
+use corelog_core::record::TransactionEnd;
+use corelog_core::transaction::request::{Added, Reply, TransactionError};
 use corelog_core::transaction::state::TransactionalId;
 
-use super::outcome::{Outcome, Outcomes};
-use super::{PARTITIONS, part};
+use super::PARTITIONS;
+use super::outcome::Outcomes;
 use crate::sim::model::Check;
-use crate::sim::workload::{Asking, Setting, Wish, Workload};
 
 /// Who a producer is to the broker.
 type Identity = (ProducerId, ProducerEpoch);
@@ -29,8 +28,15 @@ pub(in crate::sim::workload) struct Asked {
 
 #[derive(Clone, Copy, Debug)]
 enum What {
-    Begin,
+    Begin {
+        /// Whether it says who it was.
+        goes_on: bool,
+    },
     Add {
+        place: Place,
+    },
+    /// Whether a partition was added, as a produce of the older protocol asks.
+    Verify {
         place: Place,
     },
     /// The offset of a transaction.
@@ -39,6 +45,7 @@ enum What {
     },
     Write {
         record: u64,
+        is_again: bool,
     },
     /// A write that comes when its transaction may have ended.
     WriteLate {
@@ -50,7 +57,7 @@ enum What {
 }
 
 /// What a transaction writes to.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Place {
     /// A partition of records.
     Records(u32),
@@ -81,11 +88,23 @@ enum State {
     },
 }
 
-/// A batch that is held up on its way.
+/// A batch on its way.
 #[derive(Clone, Debug)]
-struct Late {
+struct Sent {
     append: Append,
     record: u64,
+}
+
+/// What a writer knows of its transaction.
+#[derive(Debug, Default)]
+struct Known {
+    /// Before this microsecond it does not time out.
+    safe_until: u64,
+    /// What the coordinator was asked to add, and what it has said that it did.
+    asked: BTreeSet<Place>,
+    added: BTreeSet<Place>,
+    /// The batch that is not answered, or is to be sent again.
+    unsure: Option<Sent>,
 }
 
 /// A producer.
@@ -102,7 +121,14 @@ pub(super) struct Writer {
     /// Something went wrong: its transaction can only be aborted.
     is_doomed: bool,
     waits: bool,
-    late: Option<Late>,
+    timeout_ms: i32,
+    known: Known,
+    /// How many requests to begin are not answered, of all its incarnations.
+    beginning: u32,
+    /// Whether one of an earlier incarnation may have come after its own.
+    has_rival: bool,
+    /// A batch that is held up.
+    late: Option<Sent>,
     /// Who it was before it was replaced with an open transaction.
     replaced: Option<(Identity, bool)>,
 }
@@ -118,6 +144,10 @@ impl Writer {
             sequences: [0; PARTITIONS as usize],
             is_doomed: false,
             waits: false,
+            timeout_ms: 0,
+            known: Known::default(),
+            beginning: 0,
+            has_rival: false,
             late: None,
             replaced: None,
         }
@@ -125,10 +155,10 @@ impl Writer {
 
     /// The broker is gone, and with it every answer, and what was held up within it.
     pub(super) fn unanswered(&mut self) {
-        self.late = None;
+        (self.late, self.beginning) = (None, 0);
         let waits = std::mem::take(&mut self.waits);
         if let State::Added { number, left, .. } = self.state {
-            self.is_doomed |= waits;
+            self.is_doomed |= waits && self.known.unsure.is_none();
             self.state = State::Open { number, left };
         }
     }
@@ -189,13 +219,26 @@ impl Writer {
             }
             return Ok(());
         }
-        let What::Write { record } = asked.what else { return Err("no write".to_owned()) };
+        let What::Write { record, is_again } = asked.what else {
+            return Err("no write".to_owned());
+        };
         if result.is_ok() {
             all.acknowledge(record);
         }
-        if asked.incarnation == self.incarnation {
-            self.go_on(result.is_ok());
+        if asked.incarnation != self.incarnation {
+            return Ok(());
         }
+        let comes_again = match result {
+            Err(error @ AppendError::OutOfOrder { .. }) if self.raises_epoch => {
+                return Err(format!("{asked:?} is answered {error:?}"));
+            }
+            // Some answers are lost, and some clients give up.
+            Ok(_) => record % 5 == 0 && !is_again,
+            Err(AppendError::Busy | AppendError::Moved | AppendError::Offline) => !is_again,
+            Err(_) => false,
+        };
+        self.known.unsure.take_if(|_| !comes_again);
+        self.go_on(result.is_ok() || comes_again);
         Ok(())
     }
 
@@ -228,8 +271,10 @@ impl Writer {
         &mut self,
         asked: Asked,
         answer: Result<Reply, TransactionError>,
+        now: u64,
         all: &mut Outcomes,
     ) -> Check {
+        self.beginning -= u32::from(matches!(asked.what, What::Begin { .. }));
         let told = format!("{asked:?} is answered {answer:?}");
         let answer = answer.and_then(|reply| match reply {
             Reply::Producer(result) => result.map(Told::Producer),
@@ -245,18 +290,51 @@ impl Writer {
         }
         self.waits = false;
         match (asked.what, self.state, answer) {
-            (What::Begin, _, Ok(Told::Producer(identity))) => self.become_producer(identity),
+            (What::Begin { .. }, _, Ok(Told::Producer(identity))) => self.become_producer(identity),
             (What::Add { place }, State::Open { number, left }, Ok(Told::Added(added))) => {
-                self.state = State::Added { number, left: left - 1, place, at: added.at };
+                self.known.added.insert(place);
+                if self.raises_epoch {
+                    self.state =
+                        State::Added { number, left: left.saturating_sub(1), place, at: added.at };
+                }
+            }
+            (What::Verify { place }, State::Open { number, left }, Ok(Told::Added(added))) => {
+                match added.missing.is_empty() {
+                    true if !self.known.asked.contains(&place) => return Err(told),
+                    false if self.known.added.contains(&place) => return Err(told),
+                    true => {
+                        self.state = State::Added {
+                            number,
+                            left: left.saturating_sub(1),
+                            place,
+                            at: added.at,
+                        }
+                    }
+                    false => {}
+                }
             }
             (What::End, State::Ending { number, end }, Ok(Told::Producer(identity))) => {
                 self.ended(end, number, identity, all);
             }
             (_, _, Ok(_)) => return Err(told),
             (_, _, Err(error)) if may_try_again(error) => {}
-            (_, _, Err(_)) => self.state = State::New,
+            (what, _, Err(error)) if self.deserves(what, error, now) => self.state = State::New,
+            (_, _, Err(_)) => return Err(format!("{told} at {now}: {self:?}")),
         }
         Ok(())
+    }
+
+    /// Whether there is a reason for an error that ends a producer.
+    fn deserves(&self, what: What, error: TransactionError, now: u64) -> bool {
+        use TransactionError::{InvalidProducerIdMapping, InvalidState, ProducerFenced};
+        let may_be_fenced = self.has_rival || now >= self.known.safe_until;
+        match (what, error) {
+            (What::Begin { goes_on }, ProducerFenced) => goes_on,
+            (What::Begin { .. }, _) => false,
+            (What::End, InvalidState) => may_be_fenced || self.known.added.is_empty(),
+            (_, ProducerFenced | InvalidProducerIdMapping) => may_be_fenced,
+            _ => false,
+        }
     }
 }
 
@@ -273,172 +351,4 @@ fn may_try_again(error: TransactionError) -> bool {
             | TransactionError::NotAvailable
             | TransactionError::Concurrent
     )
-}
-
-impl Workload {
-    /// One of the writers does what comes next for it.
-    pub(super) fn write(&mut self, setting: Setting) -> Option<Asking> {
-        let who = self.rng.below(self.transactions.writers.len() as u64) as usize;
-        if self.rng.one_in(60) {
-            self.transactions.writers[who].replace();
-        }
-        let writer = &mut self.transactions.writers[who];
-        if let Some((identity, raises_epoch)) = writer.replaced
-            && writer.identity.is_some()
-        {
-            writer.replaced = None;
-            let question = end(writer, identity, TransactionEnd::Committed, raises_epoch);
-            let asked = writer.asked(What::CommitReplaced);
-            return self.ask_coordinator(setting, question, asked);
-        }
-        if writer.late.is_some() && self.rng.one_in(4) {
-            return self.send_late(setting, who);
-        }
-        let writer = &mut self.transactions.writers[who];
-        if std::mem::replace(&mut writer.waits, true) {
-            return None;
-        }
-        match writer.state {
-            State::New => self.begin_writer(setting, who),
-            State::Ready => {
-                let (number, left) = (self.transactions.outcomes.begin(), self.rng.below(5) as u32);
-                self.transactions.writers[who].state = State::Open { number, left };
-                self.add_or_end(setting, who, number, left)
-            }
-            State::Open { number, left } => self.add_or_end(setting, who, number, left),
-            State::Added { number, place: Place::Records(partition), at, .. } => {
-                self.send_or_hold(setting, who, number, partition, at)
-            }
-            State::Added { number, place: Place::Offsets, at, .. } => {
-                let asked = writer.asked(What::Offset { number });
-                self.commit_offset(setting, asked, number, at)
-            }
-            State::Ending { number, end } => self.end(setting, who, number, end),
-        }
-    }
-
-    fn begin_writer(&mut self, setting: Setting, who: usize) -> Option<Asking> {
-        let raises_epoch = self.rng.one_in(2);
-        let timeout_ms = self.rng.pick(&[500, 10_000]);
-        let goes_on = self.rng.one_in(2);
-        let writer = &mut self.transactions.writers[who];
-        writer.raises_epoch = raises_epoch;
-        let had = writer.identity.filter(|_| goes_on);
-        let question = Question::Init(InitRequest { id: writer.id(), timeout_ms, had });
-        let asked = writer.asked(What::Begin);
-        self.ask_coordinator(setting, question, asked)
-    }
-
-    fn add_or_end(
-        &mut self,
-        setting: Setting,
-        who: usize,
-        number: usize,
-        left: u32,
-    ) -> Option<Asking> {
-        let index = self.rng.below(u64::from(PARTITIONS)) as u32;
-        let offsets = if self.rng.one_in(4) { self.offsets_partition(who) } else { None };
-        let place = if offsets.is_some() { Place::Offsets } else { Place::Records(index) };
-        let partition = offsets.unwrap_or(("written-in-transactions".into(), index as i32));
-        let commits = !self.rng.one_in(3);
-        let writer = &mut self.transactions.writers[who];
-        if left == 0 || writer.is_doomed {
-            let end = match commits && !writer.is_doomed {
-                true => TransactionEnd::Committed,
-                false => TransactionEnd::Aborted,
-            };
-            writer.state = State::Ending { number, end };
-            return self.end(setting, who, number, end);
-        }
-        let (producer, epoch) = writer.identity?;
-        let question = Question::Add(AddRequest {
-            id: writer.id(),
-            producer,
-            epoch,
-            partitions: vec![partition],
-            missing: Missing::Added { raises_epoch: writer.raises_epoch },
-        });
-        let asked = writer.asked(What::Add { place });
-        self.ask_coordinator(setting, question, asked)
-    }
-
-    /// Sends a record, or has it come late, as the last of its transaction.
-    fn send_or_hold(
-        &mut self,
-        setting: Setting,
-        who: usize,
-        number: usize,
-        partition: u32,
-        at: Moment,
-    ) -> Option<Asking> {
-        let record = self.transactions.outcomes.record(number);
-        let topic = self.transactions.data?;
-        let is_held = self.rng.one_in(10);
-        let writer = &mut self.transactions.writers[who];
-        let (header, batch) = batch(writer, partition, record, setting)?;
-        let decided = Decision { at, ..Decision::default() };
-        let append = Append { decided, ..Append::new(part(topic, partition), header, batch) };
-        if is_held && writer.late.is_none() {
-            writer.late = Some(Late { append, record });
-            // A client that misses an answer does not commit.
-            (writer.is_doomed, writer.waits) = (true, false);
-            writer.state = State::Open { number, left: 0 };
-            return None;
-        }
-        let asked = writer.asked(What::Write { record });
-        Some(self.ask(setting, Request::Produce(vec![append]), Wish::Write(asked)))
-    }
-
-    fn send_late(&mut self, setting: Setting, who: usize) -> Option<Asking> {
-        let writer = &mut self.transactions.writers[who];
-        let Late { append, record } = writer.late.take()?;
-        let writer = &self.transactions.writers[who];
-        let asked = writer.asked(What::WriteLate { record });
-        Some(self.ask(setting, Request::Produce(vec![append]), Wish::Write(asked)))
-    }
-
-    fn end(
-        &mut self,
-        setting: Setting,
-        who: usize,
-        number: usize,
-        how: TransactionEnd,
-    ) -> Option<Asking> {
-        let identity = self.transactions.writers[who].identity?;
-        if how == TransactionEnd::Committed {
-            self.transactions.outcomes.set(number, Outcome::Unknown);
-        }
-        let writer = &self.transactions.writers[who];
-        let question = end(writer, identity, how, writer.raises_epoch);
-        let asked = writer.asked(What::End);
-        self.ask_coordinator(setting, question, asked)
-    }
-}
-
-fn end(
-    writer: &Writer,
-    (producer, epoch): Identity,
-    end: TransactionEnd,
-    raises_epoch: bool,
-) -> Question {
-    Question::End(EndRequest { id: writer.id(), producer, epoch, end, raises_epoch })
-}
-
-/// A batch of one record, whose key no other has.
-fn batch(
-    writer: &mut Writer,
-    partition: u32,
-    record: u64,
-    setting: Setting,
-) -> Option<(BatchHeader, bytes::Bytes)> {
-    let (id, epoch) = writer.identity?;
-    let sequence = &mut writer.sequences[partition as usize];
-    let mut builder =
-        BatchBuilder::new(Codec::None).producer(id, epoch, Sequence(*sequence)).transactional();
-    *sequence += 1;
-    let name = record.to_be_bytes();
-    let (timestamp, name) = (setting.wall, Some(&name[..]));
-    builder.append(NewRecord { timestamp, key: name, value: name, headers: &[] });
-    let batch = builder.build().expect("a batch of one small record");
-    Some((BatchHeader::parse(&batch).expect("it was just made"), batch))
 }
