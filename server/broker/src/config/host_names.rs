@@ -8,10 +8,11 @@ use super::value::Raw;
 
 /// Puts all addresses of a host in its place. What is not found stays, and is refused later.
 pub(super) fn resolve(entry: &mut Entry) {
-    if entry.name == "max.connections.per.ip.overrides" {
-        let text = entry.raw.to_string();
+    if entry.name == "max.connections.per.ip.overrides"
+        && let Raw::Plain(text) | Raw::Quoted(text) = &mut entry.raw
+    {
         let items = text.split(',').map(|item| by_address(item).unwrap_or_else(|| item.to_owned()));
-        entry.raw = Raw::Plain(Vec::from_iter(items).join(","));
+        *text = Vec::from_iter(items).join(",");
     }
 }
 

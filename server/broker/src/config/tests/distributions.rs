@@ -3,7 +3,7 @@
 use std::fs;
 
 use super::super::table;
-use super::{loaded, properties, value};
+use super::{loaded, properties, toml, value};
 
 fn file(name: &str) -> String {
     fs::read_to_string(format!("src/config/tests/files/{name}.properties")).expect(name)
@@ -58,9 +58,12 @@ fn variables_of_providers_are_filled_in_or_refused() {
 
 #[test]
 fn host_names_of_connection_limits_are_looked_up() {
-    let found = properties("max.connections.per.ip.overrides=[::2]:3, localhost:7,10.0.0.1:5");
-    for (address, most) in [("::2", 3), ("127.0.0.1", 7), ("10.0.0.1", 5)] {
-        let address = address.parse().expect("an address");
-        assert_eq!(found.config.connections.overrides.get(&address), Some(&most));
+    let (name, text) = ("max.connections.per.ip.overrides", "[::2]:3, localhost:7,10.0.0.1:5");
+    let typed = toml(&format!("{name:?} = {text:?}"));
+    for config in [properties(&format!("{name}={text}")).config, typed] {
+        for (address, most) in [("::2", 3), ("127.0.0.1", 7), ("10.0.0.1", 5)] {
+            let address = address.parse().expect("an address");
+            assert_eq!(config.connections.overrides.get(&address), Some(&most));
+        }
     }
 }
