@@ -17,8 +17,11 @@ const PARTITIONS: u64 = 1_000_000;
 pub(crate) fn limits(broker: &Broker) -> Limits {
     let (config, in_use) = (broker.live_config(), &broker.shard.identity().directories);
     let cordoned = in_use.iter().filter(|one| config.cordoned_dirs.contains(&one.path));
-    let ids: Vec<_> = cordoned.map(|one| DirectoryId(one.id)).collect();
-    let cordoned = if ids.len() == in_use.len() { Cordoned::All } else { Cordoned::Only(ids) };
+    // One that was unusable at the start counts like one that has failed since.
+    let cordoned = match config.data_dirs.iter().all(|path| config.cordoned_dirs.contains(path)) {
+        true => Cordoned::All,
+        false => Cordoned::Only(cordoned.map(|one| DirectoryId(one.id)).collect()),
+    };
     Limits { partitions: PARTITIONS, cordoned }
 }
 

@@ -1,5 +1,6 @@
 //! Configs of the broker and levels of its loggers, changed while it runs.
 
+use std::fs;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -338,6 +339,20 @@ fn cordoned_directories_get_no_new_partitions() {
     change(&broker, BROKER, &cordon("b/"));
     printed(broker.ask(&grow));
     assert_eq!(held(), [(false, 6), (true, 2)]);
+}
+
+#[test]
+fn a_cordoned_directory_stands_in_for_one_that_is_unusable_at_the_start() {
+    let directory = Directory::new();
+    drop(BrokerProcess::start(&directory.two()));
+    fs::remove_dir_all(directory.0.join("b")).expect("it was made");
+    fs::write(directory.0.join("b"), "").expect("a file in its place");
+    let cordon = format!("cordoned.log.dirs={}/a", directory.0.display());
+    let broker = BrokerProcess::start_with(&directory.two(), &[&cordon]);
+    printed(broker.ask(&["topic", "create", "t"]));
+    printed(broker.feed(&["produce", "t"], b"x\n"));
+    change(&broker, BROKER, "cordoned.log.dirs=*");
+    refused(&broker.ask(&["topic", "create", "u"]), 1, &["cordoned.log.dirs"]);
 }
 
 #[test]
