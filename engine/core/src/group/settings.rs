@@ -95,17 +95,19 @@ pub struct TimeBounds {
     pub assignment_interval: RangeInclusive<i32>,
 }
 
-/// Milliseconds between two heartbeats, for each member that a coordinator has: it hears no more
-/// than 40 a second while members can be told to be slower.
+/// Milliseconds between two heartbeats, for each of a few members: together they send 40 a second.
 const HEARTBEAT_OF_EACH_MS: usize = 25;
+/// From so many members on none is quick. Groups are spread unevenly: of 10,000 members on 50
+/// coordinators half of these have less than 200, but hardly one has less than this.
+const MANY: usize = 50;
 
 impl ConsumerSettings {
-    /// How often members of a group with these configs are to be heard of, when the coordinator has
-    /// so many: what changes in a group is told with the next heartbeat, so the fewer there are,
-    /// the sooner all know of it. What a group says of its own counts.
+    /// How often members of a group with these configs are to be heard of, when the coordinator
+    /// counts so many: what changes in a group is told with the next heartbeat, so the fewer there
+    /// are, the sooner all know of it. What a group says of its own counts.
     pub(crate) fn heartbeat_ms(&self, configs: Option<&Configs>, members: usize) -> i32 {
         let slowest = self.times(configs).heartbeat_ms;
-        if configs.is_some_and(|configs| configs.contains_key(HEARTBEAT_CONFIG)) {
+        if members >= MANY || configs.is_some_and(|own| own.contains_key(HEARTBEAT_CONFIG)) {
             return slowest;
         }
         let enough = i32::try_from(members * HEARTBEAT_OF_EACH_MS).unwrap_or(i32::MAX);

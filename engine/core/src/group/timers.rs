@@ -29,27 +29,45 @@ pub(crate) enum Timer {
     Orphans,
 }
 
+/// How it is with a member that is told how often to send heartbeats (KIP-848).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Pace {
+    /// It has its part.
+    Settled,
+    /// Its part is changing.
+    Changing,
+}
+
 /// All timers of a coordinator.
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
-    times: BTreeMap<Timer, Instant>,
+    times: BTreeMap<Timer, (Instant, Option<Pace>)>,
     order: BTreeSet<(Instant, Timer)>,
-    /// How many of them are members' sessions.
-    sessions: usize,
+    /// How many of them are sessions of members with each [`Pace`].
+    paced: [usize; 2],
 }
 
 impl Timers {
     pub(crate) fn set(&mut self, timer: Timer, at: Instant) {
         self.cancel(&timer);
-        self.sessions += usize::from(matches!(timer, Timer::Session(..)));
         self.order.insert((at, timer.clone()));
-        self.times.insert(timer, at);
+        self.times.insert(timer, (at, None));
+    }
+
+    /// Counts the member of this session, until the timer is set again or ends.
+    pub(crate) fn count(&mut self, session: &Timer, pace: Pace) {
+        if let Some((_, counted @ None)) = self.times.get_mut(session) {
+            *counted = Some(pace);
+            self.paced[pace as usize] += 1;
+        }
     }
 
     pub(crate) fn cancel(&mut self, timer: &Timer) {
-        if let Some(at) = self.times.remove(timer) {
+        if let Some((at, pace)) = self.times.remove(timer) {
             self.order.remove(&(at, timer.clone()));
-            self.sessions -= usize::from(matches!(timer, Timer::Session(..)));
+            if let Some(pace) = pace {
+                self.paced[pace as usize] -= 1;
+            }
         }
     }
 
@@ -57,9 +75,12 @@ impl Timers {
         self.times.contains_key(timer)
     }
 
-    /// How many members there are, of all groups.
-    pub(crate) fn sessions(&self) -> usize {
-        self.sessions
+    /// Among how many members, of all groups, one with this pace is counted.
+    pub(crate) fn among(&self, pace: Pace) -> usize {
+        match pace {
+            Pace::Settled => self.paced.iter().sum(),
+            Pace::Changing => self.paced[pace as usize],
+        }
     }
 
     pub(crate) fn next(&self) -> Option<Instant> {
@@ -116,13 +137,19 @@ mod tests {
     fn each_member_counts_once() {
         let mut timers = Timers::default();
         let session = |member: &str| Timer::Session("g".into(), member.into());
-        for (member, at) in [("a", 1), ("b", 2), ("a", 3)] {
+        let counts = |timers: &Timers| [Pace::Settled, Pace::Changing].map(|of| timers.among(of));
+        for (member, at, pace) in
+            [("a", 1, Pace::Changing), ("b", 2, Pace::Changing), ("a", 3, Pace::Settled)]
+        {
             timers.set(session(member), Instant(at));
+            timers.count(&session(member), pace);
+            timers.count(&session(member), pace);
         }
-        timers.set(Timer::Expiry, Instant(9));
-        assert_eq!(timers.sessions(), 2);
+        timers.set(session("classic"), Instant(9));
+        assert_eq!(counts(&timers), [2, 1]);
         timers.cancel(&session("c"));
-        assert_eq!((timers.due(Instant(2)), timers.sessions()), (Some(session("b")), 1));
-        assert_eq!((timers.due_sessions(&"g".into(), Instant(3)).len(), timers.sessions()), (1, 0));
+        assert_eq!((timers.due(Instant(2)), counts(&timers)), (Some(session("b")), [1, 0]));
+        assert_eq!(timers.due_sessions(&"g".into(), Instant(3)).len(), 1);
+        assert_eq!(counts(&timers), [0, 0]);
     }
 }

@@ -286,8 +286,9 @@ const GROUPS: &[Setting] = &[
             "How often they are told to while there are few. Members hear of a change in their \
              group with their next heartbeat, and assignments are as much more frequent, \
              so a small group settles in a second. Up to 10 members of a coordinator are that \
-             quick; from 200 on `group.consumer.heartbeat.interval.ms` counts. For a member whose \
-             part is changing, only those of its own group are counted.",
+             quick, classic ones not counted; more get 25 ms for each, and from 50 on \
+             `group.consumer.heartbeat.interval.ms` counts. A member whose part is changing is \
+             counted only among such members.",
         ),
     row("group.consumer.min.session.timeout.ms", int(1, INT_MAX).of(Unit::Millis))
         .default("45s")

@@ -18,7 +18,7 @@ use crate::group::protocol::consumer::ConsumerGroup;
 use crate::group::record::Record;
 use crate::group::request::{Asker, FetchRequest, Reply, Within};
 use crate::group::settings::{ASSIGNMENT_INTERVAL_CONFIG, ConsumerTimes, GroupSettings};
-use crate::group::timers::{Timer, Timers};
+use crate::group::timers::{Pace, Timer, Timers};
 use crate::id::Now;
 use crate::metadata::Image;
 
@@ -124,14 +124,16 @@ impl Turn<'_> {
         self.settings.consumer.times(self.image.group_configs(group.as_str()))
     }
 
-    /// How often the members of a consumer group are to be heard of.
-    pub(crate) fn heartbeat_ms(&self, group: &GroupId) -> i32 {
-        self.heartbeat_ms_among(group, self.timers.sessions())
+    /// How often such a member of a consumer group is to be heard of. Those whose part is changing
+    /// are counted apart, so that others do not slow them down, and many of them do.
+    pub(crate) fn heartbeat_ms(&self, group: &GroupId, pace: Pace) -> i32 {
+        let configs = self.image.group_configs(group.as_str());
+        self.settings.consumer.heartbeat_ms(configs, self.timers.among(pace))
     }
 
-    /// The same if the coordinator had only so many members.
-    pub(crate) fn heartbeat_ms_among(&self, group: &GroupId, members: usize) -> i32 {
-        self.settings.consumer.heartbeat_ms(self.image.group_configs(group.as_str()), members)
+    /// Counts a member, whose session runs, among those that are told how often to be heard of.
+    pub(crate) fn count(&mut self, group: &GroupId, member: &MemberId, pace: Pace) {
+        self.timers.count(&Timer::Session(group.clone(), member.clone()), pace);
     }
 
     /// The least time between two of its assignments: shortened as its heartbeat interval is,
@@ -142,7 +144,8 @@ impl Turn<'_> {
         if configs.is_some_and(|own| own.contains_key(ASSIGNMENT_INTERVAL_CONFIG)) {
             return ms;
         }
-        ms * i64::from(self.heartbeat_ms(group)) / i64::from(self.times(group).heartbeat_ms.max(1))
+        let told = self.heartbeat_ms(group, Pace::Settled);
+        ms * i64::from(told) / i64::from(self.times(group).heartbeat_ms.max(1))
     }
 
     pub(crate) fn set_session(&mut self, group: &GroupId, member: &MemberId, ms: i32) {

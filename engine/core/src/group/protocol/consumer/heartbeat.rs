@@ -9,7 +9,7 @@ use crate::group::protocol::Turn;
 use crate::group::protocol::consumer::{ConsumerGroup, Member, reconcile};
 use crate::group::record::{Current, MemberMetadata, MemberState, Record};
 use crate::group::request::{ConsumerHeartbeat, ConsumerStanding, GroupError, Refused};
-use crate::group::timers::Timer;
+use crate::group::timers::{Pace, Timer};
 use crate::id::TopicId;
 
 impl ConsumerGroup {
@@ -37,18 +37,15 @@ impl ConsumerGroup {
         turn.set_session(&self.id, &id, times.session_ms);
 
         let member = self.member(&id)?;
-        // Other groups do not slow down a member that waits for its part.
-        let interval_ms = match member.is_settled(self.epoch) {
-            true => turn.heartbeat_ms(&self.id),
-            false => turn.heartbeat_ms_among(&self.id, self.members.len()),
-        };
+        let pace = if member.is_settled(self.epoch) { Pace::Settled } else { Pace::Changing };
+        turn.count(&self.id, &id, pace);
         let current = &member.current;
         let asks = request.epoch == Epoch::JOINING || request.is_full();
         let tells = asks || before.unwrap_or_default() != current.assigned;
         Ok(ConsumerStanding {
             member: id.clone(),
             epoch: current.epoch,
-            interval_ms,
+            interval_ms: turn.heartbeat_ms(&self.id, pace),
             assignment: tells.then(|| current.assigned.partitions()),
         })
     }
