@@ -15,6 +15,7 @@ mod manual;
 mod member;
 mod metadata;
 mod monitoring;
+mod produce_errors;
 mod quotas;
 mod requests;
 mod transaction_errors;

@@ -4,8 +4,9 @@
 use std::rc::Rc;
 
 use bytes::Bytes;
-use corelog_core::id::Timestamp;
-use corelog_core::io::request::{Append, AppendError, Appended, Reply, Request};
+use corelog_core::id::{PartitionIndex, Timestamp, TopicId, TopicPartition};
+use corelog_core::io::request::{Append, AppendError, Appended, Lookup, Reply, Request, Target};
+use corelog_core::log::Isolation;
 use corelog_core::record::{Compression, Invalid, Rules, TimestampType};
 use corelog_drive::{Answer, Close, Response};
 use corelog_wire::error_code::ErrorCode;
@@ -18,6 +19,7 @@ use corelog_wire::text::Str;
 use crate::metrics::shard::Batch;
 use crate::requests::admission::UndecodedRequest;
 use crate::requests::api::Dispatch;
+use crate::requests::broker::AT_ONCE;
 use crate::requests::call::Call;
 use crate::requests::check::{Checked, check, is_other, recompress};
 use crate::requests::cost::Cost;
@@ -48,6 +50,8 @@ enum RequiredAcks {
 struct RefusedBatch {
     error: ApiError,
     records: Vec<BatchIndexAndErrorMessage>,
+    /// Kafka's log would have refused it, and told its start (`ReplicaManager.appendToLocalLog`).
+    tells_start: bool,
 }
 
 /// A response that waits for the engine's results.
@@ -58,6 +62,8 @@ struct ProduceDraft {
     places: Vec<(usize, usize, Batch)>,
     /// Rejected records that are listed.
     rejections: usize,
+    /// The places of refusals that are to tell where their logs start.
+    starts: Vec<(usize, usize, TopicPartition)>,
 }
 
 impl Dispatch for ProduceRequest {
@@ -75,7 +81,7 @@ impl Dispatch for ProduceRequest {
             draft.leave_out(&call, refused);
         }
         if appends.is_empty() {
-            return Ok(Box::pin(respond(call, draft.response, acks)));
+            return Ok(Box::pin(respond(call, draft, acks)));
         }
         call.broker.shard.ready_for_appends().await;
         let pending = call.broker.shard.submit(Request::Produce(appends));
@@ -83,7 +89,7 @@ impl Dispatch for ProduceRequest {
             if let Reply::Produce(results) = pending.await {
                 draft.fill(&call, results).await;
             }
-            respond(call, draft.response, acks).await
+            respond(call, draft, acks).await
         }))
     }
 }
@@ -99,13 +105,17 @@ fn acks(acks: i16) -> Option<RequiredAcks> {
 
 async fn respond(
     call: Call,
-    response: ProduceResponse,
+    mut draft: ProduceDraft,
     acks: Option<RequiredAcks>,
 ) -> Result<Answer, Close> {
     if acks != Some(RequiredAcks::None) {
-        return call.respond(response).await;
+        if !draft.starts.is_empty() {
+            // Boxed, so that the future of a request without refusals stays small.
+            Box::pin(draft.tell_starts(&call)).await;
+        }
+        return call.respond(draft.response).await;
     }
-    let partitions = response.responses.iter().flat_map(|topic| &topic.partition_responses);
+    let partitions = draft.response.responses.iter().flat_map(|topic| &topic.partition_responses);
     let failed = partitions.map(|partition| partition.error_code).find(|e| *e != ErrorCode::None);
     match failed {
         Some(error) => {
@@ -142,6 +152,10 @@ async fn draft(
                 Err(refused) => {
                     let topic = topic.as_ref().ok().map(|known| known.topic.id);
                     call.meter.failed(topic, refused.error.code);
+                    if let Some(topic) = topic.filter(|_| refused.tells_start) {
+                        let log = partition_of(topic, partition.index);
+                        draft.starts.push((draft.response.responses.len(), partitions.len(), log));
+                    }
                     draft.refuse(refused, &mut answer);
                 }
             }
@@ -222,6 +236,11 @@ async fn compress(
     Ok(checked)
 }
 
+/// Of an index that the topic is known to have.
+fn partition_of(topic: TopicId, index: i32) -> TopicPartition {
+    TopicPartition { topic, index: PartitionIndex(index.unsigned_abs()) }
+}
+
 fn unanswered(index: i32) -> PartitionProduceResponse {
     PartitionProduceResponse { index, base_offset: -1, ..PartitionProduceResponse::default() }
 }
@@ -249,9 +268,9 @@ impl ProduceDraft {
     }
 
     async fn fill(&mut self, call: &Call, results: Vec<Result<Appended, AppendError>>) {
-        for ((topic, partition, batch), result) in self.places.iter().zip(results) {
+        for ((at, partition, batch), result) in self.places.iter().zip(results) {
             call.broker.shard.yield_if_needed().await;
-            let topic = &mut self.response.responses[*topic];
+            let topic = &mut self.response.responses[*at];
             let by_id = !topic.topic_id.is_zero();
             let answer = &mut topic.partition_responses[*partition];
             match result {
@@ -263,7 +282,13 @@ impl ProduceDraft {
                 Err(AppendError::UnknownPartition) if by_id => {
                     RefusedBatch::from(ApiError::from(ErrorCode::UnknownTopicId)).write_to(answer);
                 }
-                Err(error) => RefusedBatch::from(translate::append(&error)).write_to(answer),
+                Err(error) => {
+                    if is_of_producer(&error) {
+                        let log = partition_of(batch.topic, answer.index);
+                        self.starts.push((*at, *partition, log));
+                    }
+                    RefusedBatch::from(translate::append(&error)).write_to(answer);
+                }
             }
             match answer.error_code {
                 ErrorCode::None => call.meter.produced(*batch),
@@ -271,6 +296,25 @@ impl ProduceDraft {
             }
         }
     }
+
+    async fn tell_starts(&mut self, call: &Call) {
+        let (target, isolation) = (Target::Earliest, Isolation::ReadUncommitted);
+        for some in self.starts.chunks(AT_ONCE) {
+            let lookup = |&(_, _, partition)| Lookup { partition, epoch: None, target, isolation };
+            let results = call.broker.look_up(some.iter().map(lookup).collect()).await;
+            for ((topic, partition, _), result) in some.iter().zip(results) {
+                let answer = &mut self.response.responses[*topic].partition_responses[*partition];
+                let found = result.ok().and_then(|found| found.record);
+                answer.log_start_offset = found.map_or(-1, |(start, _)| start.0);
+            }
+        }
+    }
+}
+
+/// Whether a batch does not go with what the log knows of its producer.
+fn is_of_producer(error: &AppendError) -> bool {
+    use AppendError::{Fenced, NotInTransaction, OutOfOrder};
+    matches!(error, OutOfOrder { .. } | Fenced { .. } | NotInTransaction)
 }
 
 impl RefusedBatch {
@@ -283,7 +327,7 @@ impl RefusedBatch {
 
 impl From<ApiError> for RefusedBatch {
     fn from(error: ApiError) -> RefusedBatch {
-        RefusedBatch { error, records: Vec::new() }
+        RefusedBatch { error, records: Vec::new(), tells_start: false }
     }
 }
 
@@ -299,7 +343,16 @@ impl From<&Invalid> for RefusedBatch {
             batch_index: rejection.index as i32,
             batch_index_error_message: Some(Str::from(rejection.rule.to_string())),
         });
-        RefusedBatch { error: translate::invalid(invalid), records: records.collect() }
+        let tells_start = matches!(
+            invalid,
+            Invalid::BaseOffset(_)
+                | Invalid::UnknownCodec(_)
+                | Invalid::Header(_)
+                | Invalid::Records(_)
+                | Invalid::Rejected(_)
+                | Invalid::RejectedTimestamp(_)
+        );
+        RefusedBatch { error: translate::invalid(invalid), records: records.collect(), tells_start }
     }
 }
 

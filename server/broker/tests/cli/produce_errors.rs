@@ -1,0 +1,36 @@
+//! What a refusal of a batch tells besides its error.
+
+use corelog_core::id::{ProducerEpoch, ProducerId};
+use corelog_core::record::{BatchBuilder, Codec, NewRecord, Sequence};
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+
+use crate::broker::{BrokerProcess, Directory};
+use crate::printed;
+use crate::wire::RawConnection;
+
+#[test]
+fn a_refusal_by_the_log_tells_where_it_starts() {
+    let directory = Directory::new();
+    let broker = BrokerProcess::start(&directory);
+    printed(broker.ask(&["topic", "create", "t"]));
+    printed(broker.feed(&["produce", "t"], b"a\nb\nc\n"));
+    printed(broker.ask(&["topic", "delete-records", "t", "--before", "2"]));
+    let plain = || BatchBuilder::new(Codec::None);
+    let numbered = |first| plain().producer(ProducerId(7), ProducerEpoch(0), Sequence(first));
+    for (index, mut batch, expected) in [
+        (0, numbered(0), (ErrorCode::None, 2)),
+        (0, numbered(5), (ErrorCode::OutOfOrderSequenceNumber, 2)),
+        (0, plain().control(), (ErrorCode::InvalidRecord, 2)),
+        (1, plain(), (ErrorCode::UnknownTopicOrPartition, -1)),
+    ] {
+        batch.append(NewRecord::default());
+        let partition_data = vec![PartitionProduceData { index, records: batch.build().ok() }];
+        let topic_data =
+            vec![TopicProduceData { name: "t".into(), partition_data, ..Default::default() }];
+        let request = ProduceRequest { acks: 1, topic_data, ..Default::default() };
+        let response = RawConnection::open(broker.address()).call(9, &request);
+        let answer = &response.responses[0].partition_responses[0];
+        assert_eq!((answer.error_code, answer.log_start_offset), expected);
+    }
+}
