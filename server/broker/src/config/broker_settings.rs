@@ -7,6 +7,7 @@ use super::setting::{
     Effect, Form, GIB, INT_MAX, KIB, Kind, LONG_MAX, MIB, Scope, Setting, SettingGroup, Unit,
     UpdateMode, int, long, row,
 };
+use super::thread_settings::THREADS;
 use super::topic_settings::TOPIC;
 
 const ONE_REPLICA: Effect = Effect::Partly("a partition has one replica, more are refused");
@@ -25,6 +26,7 @@ pub(super) const BROKER: &[SettingGroup] = &[
     SettingGroup { title: "Consumer groups", rows: GROUPS },
     SettingGroup { title: "The metadata log", rows: METADATA },
     SettingGroup { title: "Running it", rows: OPERATION },
+    SettingGroup { title: "Kafka's pools of threads", rows: THREADS },
 ];
 
 const MACHINE: &[Setting] = &[
@@ -181,8 +183,8 @@ const TOPIC_DEFAULTS: &[Setting] = &[
     weaker("flush.ms", "log.flush.scheduler.interval.ms", long(0, LONG_MAX).of(Unit::Millis))
         .default("9223372036854775807"),
     default_of("index.interval.bytes", "log.index.interval.bytes"),
-    default_of("local.retention.bytes", "log.local.retention.bytes").live(),
-    default_of("local.retention.ms", "log.local.retention.ms").live(),
+    default_of("local.retention.bytes", "log.local.retention.bytes"),
+    default_of("local.retention.ms", "log.local.retention.ms"),
     default_of("max.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"),
     default_of("max.message.bytes", "message.max.bytes"),
     default_of("message.timestamp.after.max.ms", "log.message.timestamp.after.max.ms"),
@@ -190,7 +192,7 @@ const TOPIC_DEFAULTS: &[Setting] = &[
     default_of("message.timestamp.type", "log.message.timestamp.type"),
     default_of("min.cleanable.dirty.ratio", "log.cleaner.min.cleanable.ratio"),
     default_of("min.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms"),
-    default_of("min.insync.replicas", "min.insync.replicas").live(),
+    default_of("min.insync.replicas", "min.insync.replicas"),
     default_of("preallocate", "log.preallocate"),
     default_of("retention.bytes", "log.retention.bytes"),
     weaker("retention.ms", "log.retention.ms", long(1, LONG_MAX).or(-1).of(Unit::Millis)).live(),
@@ -204,7 +206,7 @@ const TOPIC_DEFAULTS: &[Setting] = &[
         .default("0"),
     default_of("segment.ms", "log.roll.ms").unset(),
     weaker("segment.ms", "log.roll.hours", int(1, INT_MAX).of(Unit::Hours)).default("7d"),
-    default_of("unclean.leader.election.enable", "unclean.leader.election.enable").live(),
+    default_of("unclean.leader.election.enable", "unclean.leader.election.enable"),
 ];
 
 const CLIENTS: &[Setting] = &[
@@ -413,21 +415,13 @@ const fn replication_rate(name: &'static str) -> Setting {
         .live()
 }
 
-/// The broker-wide default of a topic setting: same type, bounds, default, effect and text.
+/// The broker-wide default of a topic setting: live, and the same in all but its name.
 const fn default_of(topic: &str, name: &'static str) -> Setting {
     let mut index = 0;
     while index < TOPIC.len() {
         let of = TOPIC[index];
         if equal(of.name, topic) {
-            return Setting {
-                name,
-                scope: Scope::TopicDefault(of.name),
-                change: match of.effect {
-                    Effect::Full | Effect::Partly(_) => UpdateMode::Live,
-                    Effect::Later(_) | Effect::Never(_) => UpdateMode::AtStart,
-                },
-                ..of
-            };
+            return Setting { name, scope: Scope::TopicDefault(of.name), ..of };
         }
         index += 1;
     }

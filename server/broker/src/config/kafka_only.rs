@@ -60,9 +60,7 @@ pub(super) const IGNORED: &[Ignored] = &[
     },
     Ignored {
         why: "each core runs one thread, `cores` says which",
-        names: "num.network.threads num.io.threads background.threads \
-                num.recovery.threads.per.data.dir num.replica.alter.log.dirs.threads \
-                num.replica.fetchers log.cleaner.threads group.coordinator.threads \
+        names: "num.replica.alter.log.dirs.threads group.coordinator.threads \
                 group.coordinator.background.threads share.coordinator.threads",
     },
     Ignored {
@@ -296,7 +294,7 @@ mod tests {
     #[test]
     fn verdicts() {
         let table = [
-            ("num.io.threads", "8", Some(true)),
+            ("queued.max.requests", "8", Some(true)),
             ("process.roles", "broker,controller", Some(true)),
             ("process.roles", "controller", Some(false)),
             ("ssl.keystore.password", "x", Some(true)),
@@ -304,7 +302,7 @@ mod tests {
             ("listener.name.internal.ssl.keystore.location", "x", Some(true)),
             ("authorizer.class.name", "", Some(true)),
             ("authorizer.class.name", "a.B", Some(false)),
-            ("num.io.thread", "8", None),
+            ("queued.max.request", "8", None),
         ];
         for (name, value, ignored) in table {
             let found = unsupported(name, value).map(|v| matches!(v, Unsupported::Ignored(_)));

@@ -19,6 +19,7 @@ mod group_settings;
 mod metadata_settings;
 mod network_settings;
 pub(crate) mod table;
+mod thread_settings;
 mod topic_settings;
 
 mod form;

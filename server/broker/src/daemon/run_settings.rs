@@ -300,6 +300,7 @@ mod tests {
             let (file, value) = match (setting.name, setting.kind) {
                 ("compression.gzip.level", _) => ("compression.type=gzip", "5"),
                 ("compression.zstd.level", _) => ("compression.type=zstd", "5"),
+                ("compression.lz4.level", _) => ("compression.type=lz4", "5"),
                 ("max.connections.per.ip.overrides", _) => ("", "10.0.0.1:5"),
                 ("cordoned.log.dirs", _) => ("", "*"),
                 // Coordinators look it up when they need it; their tests show that.
@@ -318,7 +319,10 @@ mod tests {
             let live = of_engine(dynamic.limits(&limits(&before, 2), 2), logs);
             assert_eq!(live, started(&after), "{name}");
             let differs = live != started(&before) || of_front(&after) != of_front(&before);
-            assert!(differs || matches!(setting.effect, Effect::Later(_)), "{name}");
+            assert!(
+                differs || matches!(setting.effect, Effect::Later(_) | Effect::Never(_)),
+                "{name}"
+            );
         }
     }
 

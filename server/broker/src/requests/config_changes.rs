@@ -19,7 +19,7 @@ use corelog_wire::text::Str;
 use crate::config::alteration::{self, AlterOp};
 use crate::config::broker::Config;
 use crate::config::client_metrics::{self, Subscription, SubscriptionError};
-use crate::config::setting::Setting;
+use crate::config::setting::{Effect, Setting};
 use crate::config::topic::{self, TopicConfig};
 use crate::config::{group, table};
 use crate::requests::broker::Broker;
@@ -75,8 +75,30 @@ pub(crate) async fn alter(
     while results.iter().any(Option::is_none) {
         attempt(broker, &resources, mode, &mut results).await;
     }
+    for (resource, result) in resources.iter().zip(&results) {
+        if let (BROKER, Mode::Apply, Ok(changes), Some(Ok(()))) =
+            (resource.resource_type, mode, &resource.changes, result)
+        {
+            warn_of_no_effect(changes);
+        }
+    }
     let decided = resources.into_iter().zip(results.into_iter().flatten()).collect();
     broker.shard.map(decided, |(resource, result)| response(resource, result)).await
+}
+
+/// The answer has no place for it, so the log says it, as of the settings of a start.
+fn warn_of_no_effect(changes: &Changes) {
+    let is_set = |name: &str| match changes {
+        Changes::Some(some) => some.iter().any(|(of, op)| of == name && *op != AlterOp::Delete),
+        Changes::All(all) => all.iter().any(|(of, _)| of == name),
+    };
+    for setting in table::broker() {
+        if let Effect::Later(why) | Effect::Never(why) = setting.effect
+            && is_set(setting.name)
+        {
+            tracing::warn!("the dynamic config {} has no effect: {why}", setting.name);
+        }
+    }
 }
 
 async fn named_twice<'a>(

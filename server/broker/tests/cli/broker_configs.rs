@@ -103,7 +103,7 @@ fn the_strongest_value_counts_at_once() {
     let broker = BrokerProcess::start_with(&directory, &["message.max.bytes=5000"]);
     printed(broker.ask(&["topic", "create", "t"]));
     for (of, what, expected, fits) in [
-        (BROKER, "num.io.threads", "5000 4 [4, 5]", true),
+        (BROKER, "queued.max.requests", "5000 4 [4, 5]", true),
         (CLUSTER, "message.max.bytes=10", "10 3 [3, 4, 5]", false),
         (BROKER, "message.max.bytes=2000", "2000 2 [2, 3, 4, 5]", true),
         (TOPIC, "max.message.bytes=20", "20 1 [1, 2, 3, 4, 5]", false),
@@ -124,7 +124,8 @@ fn what_would_have_no_effect_is_refused_with_a_remedy() {
     change(&broker, BROKER, "log.cleaner.max.compaction.lag.ms=5");
     for (of, what, code, remedy) in [
         (BROKER, "num.partitions=2", InvalidRequest, "restart the broker"),
-        (CLUSTER, "num.io.threads=2", InvalidRequest, "remove it"),
+        (CLUSTER, "queued.max.requests=2", InvalidRequest, "remove it"),
+        (CLUSTER, "num.io.threads=0", InvalidRequest, "at least"),
         (CLUSTER, "log.segment.bytes=1", InvalidRequest, "at least"),
         (CLUSTER, "log.cleaner.min.compaction.lag.ms=6", InvalidRequest, "lower the first"),
         (CLUSTER, "max.connections=0", InvalidRequest, "raise it"),
@@ -165,6 +166,32 @@ fn what_has_no_effect_on_one_kafka_broker_either_is_kept() {
         assert_eq!(described(&broker, shown_by, name), expected, "{name}");
     }
     printed(broker.feed(&["produce", "t"], b"x\n"));
+}
+
+#[test]
+fn what_tunes_only_kafka_is_kept_with_a_warning() {
+    let directory = Directory::new();
+    let broker = BrokerProcess::start(&directory);
+    printed(broker.ask(&["topic", "create", "t"]));
+    let table = [
+        ("log.flush.interval.messages", "9", TOPIC, "flush.messages"),
+        ("log.flush.interval.ms", "9", TOPIC, "flush.ms"),
+        ("log.index.interval.bytes", "9", TOPIC, "index.interval.bytes"),
+        ("log.index.size.max.bytes", "9", TOPIC, "segment.index.bytes"),
+        ("log.preallocate", "true", TOPIC, "preallocate"),
+        ("compression.lz4.level", "2", TOPIC, "compression.lz4.level"),
+        ("num.io.threads", "9", BROKER, "num.io.threads"),
+    ];
+    for (name, value, of, shown) in table {
+        change(&broker, BROKER, &format!("{name}={value}"));
+        assert_eq!(described(&broker, of, shown), format!("{value} 2 [2, 5]"), "{name}");
+    }
+    change(&broker, BROKER, "num.io.threads");
+    assert_eq!(alter(&broker, BROKER, "num.io.threads=9", true).0, ErrorCode::None);
+    let (_, log) = broker.terminate();
+    for (name, ..) in table {
+        assert_eq!(log.matches(&format!("{name} has no effect: ")).count(), 1, "{name}: {log}");
+    }
 }
 
 #[test]

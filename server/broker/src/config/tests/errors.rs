@@ -69,9 +69,9 @@ const TOML_MISTAKES: &[(&str, &str)] = &[
         "c.toml:1: `write.caching` belongs to a topic, not to the broker; set it on the topic",
     ),
     (
-        "num.io.threads = 8",
-        "c.toml:1: `num.io.threads` is a setting of Kafka that Corelog does not have: each \
-         core runs one thread, `cores` says which; remove it",
+        "group.coordinator.threads = 8",
+        "c.toml:1: `group.coordinator.threads` is a setting of Kafka that Corelog does not have: \
+         each core runs one thread, `cores` says which; remove it",
     ),
     (
         "'num.partitions' = 1\n[num]\npartitions = 2\n[log]\ndir = 'a'\ndirs = 'b'\ndirs = 'c'",
@@ -416,8 +416,8 @@ fn what_cannot_be_set_over_the_protocol() {
         ("num.partitions", "3", "`num.partitions` cannot be changed while the broker runs"),
         ("log.retention.hours", "3", "`log.retention.hours` cannot be changed while"),
         ("foo", "3", "unknown setting `foo`"),
-        ("num.io.threads", "3", "is a setting of Kafka that Corelog does not have"),
-        ("log.preallocate", "true", "cannot be honoured: only the journal is preallocated"),
+        ("queued.max.requests", "3", "is a setting of Kafka that Corelog does not have"),
+        ("log.flush.scheduler.interval.ms", "3", "cannot be honoured: every batch goes to"),
         ("retention.ms", "3", "set its default for all topics: `log.retention.ms`"),
         ("log.retention.ms", "7d", "log.retention.ms = 7d: not a number of type LONG"),
         ("log.segment.bytes", "3000000000", "3000000000: not a number of type INT"),

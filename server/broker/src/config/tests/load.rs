@@ -105,11 +105,8 @@ fn a_server_properties_of_kafka_is_read_as_it_is() {
         [
             "process.roles",
             "controller.quorum.bootstrap.servers",
-            "num.network.threads",
-            "num.io.threads",
             "socket.send.buffer.bytes",
             "socket.receive.buffer.bytes",
-            "num.recovery.threads.per.data.dir",
             "offsets.topic.replication.factor",
             "share.coordinator.state.topic.replication.factor",
             "share.coordinator.state.topic.min.isr",
@@ -120,11 +117,11 @@ fn a_server_properties_of_kafka_is_read_as_it_is() {
     );
     assert_eq!(
         found.notices[2].to_string(),
-        "server.properties:11: num.network.threads: ignored: each core runs one thread, `cores` \
-         says which"
+        "server.properties:13: socket.send.buffer.bytes: ignored: the kernel sizes socket buffers \
+         by itself"
     );
     assert_eq!(
-        found.notices[12].to_string(),
+        found.notices[9].to_string(),
         "server.properties:5: listeners: CONTROLLER is for Kafka's controllers and is not opened"
     );
 }

@@ -53,20 +53,22 @@ cluster.id  [broker, string, at start]
 
 #[test]
 fn a_check_says_what_counts_and_where_it_comes_from() {
-    let file = "num.partitions=3\nnum.io.threads=8\nlog.retention.hours=168\n";
+    let file = "num.partitions=3\nssl.protocol=TLS\nlog.retention.hours=168\n";
     let environment = [("CORELOG_LOG_LEVEL", "warn")];
     let outcome = loaded((Some(("s.properties", file)), &environment, &[]));
     let expected = "\
 num.partitions = 3  (s.properties:1)
 log.retention.hours = 168  (s.properties:3)
 log.level = warn  (environment CORELOG_LOG_LEVEL)
-note: s.properties:2: num.io.threads: ignored: each core runs one thread, `cores` says which
+note: s.properties:2: ssl.protocol: ignored: only PLAINTEXT listeners are served, and any other is \
+refused
 ok
 ";
     assert_eq!(check::report(&outcome), expected);
-    let outcome = loaded((Some(("s.properties", "num.io.threads=8\nbroker.id=x\n")), &[], &[]));
+    let outcome = loaded((Some(("s.properties", "ssl.protocol=TLS\nbroker.id=x\n")), &[], &[]));
     let expected = "\
-note: s.properties:1: num.io.threads: ignored: each core runs one thread, `cores` says which
+note: s.properties:1: ssl.protocol: ignored: only PLAINTEXT listeners are served, and any other is \
+refused
 error: s.properties:2: broker.id = x: expected a whole number; allowed is at least 0, the default \
 is `1`
 ";
