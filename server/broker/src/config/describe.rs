@@ -9,8 +9,10 @@ use std::collections::BTreeMap;
 
 use super::broker::Config;
 use super::client_metrics;
+use super::config_type::ConfigType;
+use super::fixed::FIXED;
 use super::origin::Source;
-use super::setting::{Kind, Scope, Setting, UpdateMode, Width};
+use super::setting::{Scope, Setting, UpdateMode};
 use super::settings::Settings;
 use super::table;
 use super::topic_values::{TopicValues, inherited};
@@ -52,39 +54,6 @@ pub(crate) struct SynonymValue {
     pub source: Source,
 }
 
-/// Kafka's types of settings, as numbered on the wire.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[repr(i8)]
-pub(crate) enum ConfigType {
-    /// `true` or `false`.
-    Boolean = 1,
-    /// Text.
-    String = 2,
-    /// A number of 32 bits.
-    Int = 3,
-    /// A number of 64 bits.
-    Long = 5,
-    /// A fraction.
-    Double = 6,
-    /// Comma-separated.
-    List = 7,
-}
-
-impl Kind {
-    /// The type that clients are told.
-    #[must_use]
-    pub(crate) fn config_type(self) -> ConfigType {
-        match self {
-            Kind::Bool => ConfigType::Boolean,
-            Kind::Number(number) if number.width == Width::Int => ConfigType::Int,
-            Kind::Number(_) => ConfigType::Long,
-            Kind::Double(..) => ConfigType::Double,
-            Kind::Choice(_) | Kind::Text(_) => ConfigType::String,
-            Kind::List(_) => ConfigType::List,
-        }
-    }
-}
-
 /// The settings of this broker, by name; aliases are entries of their own.
 #[must_use]
 pub(crate) fn describe_broker(config: &Config) -> Vec<ConfigEntry> {
@@ -100,6 +69,20 @@ pub(crate) fn describe_broker(config: &Config) -> Vec<ConfigEntry> {
             entries.push(entry(setting, name, value, synonyms));
         }
     }
+    entries.extend(FIXED.iter().map(|&(name, config_type, value, why)| ConfigEntry {
+        name,
+        value: Some(value.to_owned()),
+        read_only: true,
+        source: Source::Default,
+        sensitive: false,
+        synonyms: vec![SynonymValue {
+            name,
+            value: Some(value.to_owned()),
+            source: Source::Default,
+        }],
+        config_type,
+        documentation: why.to_owned(),
+    }));
     entries.sort_by_key(|entry| entry.name);
     entries
 }

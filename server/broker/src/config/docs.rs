@@ -1,5 +1,6 @@
 //! The table as a page of the documentation, `docs/settings.md`.
 
+use super::fixed::FIXED;
 use super::kafka_only;
 use super::setting::{Scope, Setting};
 use super::table;
@@ -66,6 +67,13 @@ const REFUSED: &str = "
 The broker does not start with these, because their absence would be missed.
 ";
 
+const DESCRIBED: &str = "
+## Kafka's settings that have one value
+
+Tools read these of the ignored and the refused ones, so DescribeConfigs has them, read-only, with
+what is true here.
+";
+
 /// The page.
 pub(super) fn markdown() -> String {
     let mut page = INTRODUCTION.to_owned();
@@ -91,6 +99,11 @@ pub(super) fn markdown() -> String {
     for (name, why) in kafka_only::refused() {
         page.push_str(&format!("| {} | {why} |\n", code(name)));
     }
+    page.push_str(DESCRIBED);
+    page.push_str("\n| name | value | why |\n|---|---|---|\n");
+    for (name, _, value, why) in FIXED {
+        page.push_str(&format!("| {} | {} | {why} |\n", code(name), shown(Some(value))));
+    }
     page
 }
 
@@ -100,7 +113,7 @@ fn broker_line(setting: &Setting) -> String {
     format!(
         "| {} | {} | {} | {} | {} |\n",
         names.join(", "),
-        default(setting),
+        shown(setting.default),
         setting.allowed(),
         setting.change.name(),
         meaning(setting),
@@ -119,15 +132,15 @@ fn resource_line(setting: &Setting) -> String {
     format!(
         "| {} | {} | {} | {} | {} |\n",
         code(setting.name),
-        default(setting),
+        shown(setting.default),
         setting.allowed(),
         setting.documentation(),
         from.join(", "),
     )
 }
 
-fn default(setting: &Setting) -> String {
-    match setting.default {
+fn shown(value: Option<&str>) -> String {
+    match value {
         None => "unset".to_owned(),
         Some("") => "empty".to_owned(),
         Some(text) => code(text),

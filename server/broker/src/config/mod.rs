@@ -15,6 +15,7 @@ pub(crate) mod setting;
 
 mod broker_settings;
 pub(crate) use broker_settings::DEFAULT_HTTP_LISTENER;
+mod fixed;
 mod group_settings;
 mod metadata_settings;
 mod network_settings;
@@ -54,6 +55,7 @@ mod topic_values;
 
 pub(crate) mod alteration;
 pub(crate) mod check;
+pub(crate) mod config_type;
 pub(crate) mod describe;
 mod docs;
 pub(crate) mod list;

@@ -5,7 +5,8 @@ use corelog_wire::error_code::ErrorCode;
 use tracing::level_filters::LevelFilter;
 
 use crate::config::alteration::AlterOp;
-use crate::config::describe::{ConfigEntry, ConfigType};
+use crate::config::config_type::ConfigType;
+use crate::config::describe::ConfigEntry;
 use crate::config::origin::Source;
 use crate::loggers::Logger;
 use crate::requests::config_resource::check_broker;

@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 
 use super::super::broker::Config;
+use super::super::config_type::ConfigType;
 use super::super::describe::{
-    ConfigEntry, ConfigType, ONLY_WHEN_SET, describe_broker, describe_cluster, describe_topic,
+    ConfigEntry, ONLY_WHEN_SET, describe_broker, describe_cluster, describe_topic,
 };
+use super::super::fixed::FIXED;
 use super::super::origin::Source;
 use super::super::table;
 use super::{map, properties, toml};
@@ -52,6 +54,16 @@ fn a_broker_setting() {
         ("log.dirs=/d", "data.dir", "/d 4 [data.dir=/d/4 data.dir=./corelog-data/5]"),
         ("log.dirs=/d", "log.dir", "/d 4 [log.dir=/d/4 log.dir=./corelog-data/5]"),
         ("", "broker.rack", "null 5 []"),
+        (
+            "process.roles=broker",
+            "process.roles",
+            "broker,controller 5 [process.roles=broker,controller/5]",
+        ),
+        (
+            "transaction.state.log.min.isr=2",
+            "transaction.state.log.min.isr",
+            "1 5 [transaction.state.log.min.isr=1/5]",
+        ),
         (
             "log.segment.bytes=64MiB",
             "log.segment.bytes",
@@ -144,7 +156,7 @@ fn every_setting_and_alias_is_described_once() {
     let names: BTreeSet<&str> = entries.iter().map(|entry| entry.name).collect();
     assert_eq!(names.len(), entries.len());
     let all: usize = table::broker().map(|row| 1 + row.aliases.len()).sum();
-    assert_eq!(entries.len(), all - ONLY_WHEN_SET.len());
+    assert_eq!(entries.len(), all - ONLY_WHEN_SET.len() + FIXED.len());
     let topic: Vec<&str> =
         describe_topic(&toml(""), &map(&[])).iter().map(|entry| entry.name).collect();
     assert_eq!(topic, table::topic().map(|row| row.name).collect::<Vec<_>>());
@@ -161,6 +173,8 @@ fn types_and_read_only() {
         ("delete.topic.enable", ConfigType::Boolean, true),
         ("compression.type", ConfigType::String, false),
         ("message.max.bytes", ConfigType::Int, false),
+        ("offsets.topic.replication.factor", ConfigType::Short, true),
+        ("transaction.state.log.replication.factor", ConfigType::Short, true),
     ];
     for (name, config_type, read_only) in table {
         let entry = find(describe_broker(&toml("")), name);
