@@ -236,11 +236,10 @@ impl Producers {
         }
     }
 
-    /// A batch was refused for the moment. If it is of a transaction, no later one overtakes it.
+    /// A batch was refused for the moment. No later one of its producer overtakes it.
     pub fn put_off(&mut self, header: &BatchHeader, now: Timestamp) {
         let Some(batch) = header.producer() else { return };
-        let is_numbered = batch.first != Sequence::NONE;
-        if header.is_transactional() && is_numbered && !self.entries.contains_key(&batch.id) {
+        if batch.first != Sequence::NONE && !self.entries.contains_key(&batch.id) {
             self.awaited.note(&batch, now);
         }
     }

@@ -185,6 +185,14 @@ fn an_unknown_producer_does_not_overtake_what_it_is_to_send_again() {
 }
 
 #[test]
+fn a_first_batch_is_not_overtaken_outside_of_transactions_either() {
+    let mut producers = Producers::new(10);
+    producers.put_off(&batch(ID.0, 0, 0, 5, 0), NOW);
+    let verdict = |first| producers.check(&batch(ID.0, 0, first, 5, 0), Decision::default());
+    assert_eq!([verdict(5), verdict(0)], [out_of_order(0, 5), Verdict::Accept]);
+}
+
+#[test]
 fn producers_are_not_waited_for_without_a_bound() {
     let mut producers = Producers::new(10);
     producers.put_off(&within(batch(ID.0, 1, 0, 5, 0)), NOW);
