@@ -158,10 +158,10 @@ impl Producers {
         self.entries.len()
     }
 
-    /// Whether no producer is remembered.
+    /// Whether no producer is remembered, or waited for.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.entries.is_empty()
+        self.entries.is_empty() && self.awaited.is_empty()
     }
 
     /// The producers, by id.

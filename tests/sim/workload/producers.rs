@@ -147,7 +147,7 @@ impl Workload {
             lane.waiting[at].way = way;
             return Some(lane.waiting[at].uid);
         }
-        // The first one goes alone: of an unknown producer any sequence is taken.
+        // The first one goes alone: after a crash or a move, any sequence of its producer is taken.
         let first = lane.last_acknowledged.is_none() && !lane.waiting.is_empty();
         if first || lane.echo.is_some() || lane.is_full() {
             return None;

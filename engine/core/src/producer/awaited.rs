@@ -1,6 +1,7 @@
 //! Batches of unknown producers that were refused for the moment, and will come again. An unknown
 //! producer may begin with any sequence, so without these the batch behind one would take its place
-//! for good (Kafka's `VerificationStateEntry`). They are in memory only.
+//! for good (Kafka's `VerificationStateEntry`). They are in memory only: a restart, or a move of
+//! the partition to another directory, forgets them.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +26,7 @@ impl Awaited {
     pub(super) fn note(&mut self, batch: &ProducerFields, now: Timestamp) {
         let is_behind = |known: &Batch| {
             batch.epoch < known.epoch
-                || (batch.epoch == known.epoch && batch.first.0 > known.first.0)
+                || (batch.epoch == known.epoch && known.first.precedes(batch.first))
         };
         if !self.0.get(&batch.id).is_some_and(is_behind) {
             self.0.insert(batch.id, Batch { epoch: batch.epoch, first: batch.first, refused: now });
@@ -38,7 +39,11 @@ impl Awaited {
     /// The sequence that must come before this batch, if there is one.
     pub(super) fn before(&self, batch: &ProducerFields) -> Option<Sequence> {
         let known = self.0.get(&batch.id)?;
-        (known.epoch == batch.epoch && known.first.0 < batch.first.0).then_some(known.first)
+        (known.epoch == batch.epoch && known.first.precedes(batch.first)).then_some(known.first)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 
     pub(super) fn forget(&mut self, id: ProducerId) {

@@ -193,9 +193,20 @@ fn a_first_batch_is_not_overtaken_outside_of_transactions_either() {
 }
 
 #[test]
+fn what_is_waited_for_may_be_where_sequences_wrap() {
+    let mut producers = Producers::new(10);
+    for first in [i32::MAX - 3, 1] {
+        producers.put_off(&batch(ID.0, 1, first, 5, 0), NOW);
+    }
+    assert_eq!(verdict(&producers, (1, 1), false), out_of_order(i32::MAX - 3, 1));
+    assert_eq!(verdict(&producers, (1, i32::MAX - 3), false), Verdict::Accept);
+}
+
+#[test]
 fn producers_are_not_waited_for_without_a_bound() {
     let mut producers = Producers::new(10);
     producers.put_off(&within(batch(ID.0, 1, 0, 5, 0)), NOW);
+    assert!(!producers.is_empty(), "or its log never looks for what has expired");
     let mut later = producers.clone();
     later.expire(Timestamp(NOW.0 + 9), 10);
     assert_eq!(verdict(&later, (1, 5), false), out_of_order(0, 5));

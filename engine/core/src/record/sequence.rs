@@ -20,6 +20,12 @@ impl Sequence {
     pub fn minus(self, count: i32) -> Sequence {
         Sequence(wrap(i64::from(self.0) - i64::from(count)))
     }
+
+    /// Whether `other` comes later, by less than half of all sequences: they wrap.
+    #[must_use]
+    pub fn precedes(self, other: Sequence) -> bool {
+        (1..=i32::MAX / 2).contains(&other.minus(self.0).0)
+    }
 }
 
 /// Modulo 2^31: the non-negative half of `i32`.

@@ -48,12 +48,16 @@ impl Storage {
             true => Err(AppendError::Undecided),
             false => self.admit_and_append(slot, append, source, cx),
         };
-        if let Err(AppendError::Undecided | AppendError::Busy | AppendError::DiskFull) = result
+        result.inspect_err(|error| self.refused(slot, append, error, cx.now))
+    }
+
+    /// Notes a batch that will come again, so that none overtakes it.
+    fn refused(&mut self, slot: LogSlot, append: &Append, error: &AppendError, now: Now) {
+        if let AppendError::Undecided | AppendError::Busy | AppendError::DiskFull = error
             && let Some(stored) = self.logs.get_mut(&slot)
         {
-            stored.log.put_off(&append.header, cx.now);
+            stored.log.put_off(&append.header, now);
         }
-        result
     }
 
     fn admit_and_append(
@@ -127,7 +131,8 @@ impl Storage {
             return Ok(None);
         }
         self.stop_waiting(append);
-        self.append_to(slot, append, copied, cx).map(Some)
+        let result = self.append_to(slot, append, copied, cx).map(Some);
+        result.inspect_err(|error| self.refused(slot, append, error, cx.now))
     }
 
     /// A batch that has waited will not be appended.

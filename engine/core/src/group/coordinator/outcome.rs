@@ -48,7 +48,8 @@ pub(super) fn give_up(groups: &mut Groups, then: Then, error: GroupError, turn: 
             }
         }
         Then::Created(id) => {
-            if groups.get(&id).is_some_and(Group::is_unused) {
+            let has_pending = turn.pending.of_group(&id).next().is_some();
+            if !has_pending && groups.get(&id).is_some_and(Group::is_unused) {
                 groups.remove(&id);
             }
         }

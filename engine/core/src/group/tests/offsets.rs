@@ -54,6 +54,19 @@ fn a_group_that_is_deleted_does_not_come_back_with_a_transaction() {
 }
 
 #[test]
+fn a_join_that_fails_leaves_a_group_with_offsets_of_a_transaction() {
+    let mut world = World::new();
+    world.quick = false;
+    world.ask(Request::Commit(within(commit("t", 0, 5))));
+    world.join(&Member::new("a"));
+    // Until the id that it is given has expired.
+    world.pass(120_000);
+    world.write();
+    world.fail(GroupError::CoordinatorNotAvailable);
+    assert!(world.describe().is_some());
+}
+
+#[test]
 fn a_group_whose_only_offsets_are_aborted_expires() {
     let mut world = World::pending();
     world.pass(HOUR);
