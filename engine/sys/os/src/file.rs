@@ -249,13 +249,15 @@ pub struct Status {
     pub is_linked: bool,
 }
 
-/// What an open file is now, in one call.
+/// What an open file is now, in one call. Its times are not asked for: since Linux 6.13 the next
+/// write would then record a new one, and a sync would write the inode for that alone.
 ///
 /// # Errors
 /// What the kernel says.
 pub fn status(file: impl AsFd) -> io::Result<Status> {
-    let facts = rustix::fs::fstat(file)?;
-    Ok(Status { size: facts.st_size.cast_unsigned(), is_linked: facts.st_nlink > 0 })
+    let wanted = StatxFlags::SIZE | StatxFlags::NLINK;
+    let facts = rustix::fs::statx(file, c"", AtFlags::EMPTY_PATH, wanted)?;
+    Ok(Status { size: facts.stx_size, is_linked: facts.stx_nlink > 0 })
 }
 
 /// Has the kernel read of a file what is asked for, and nothing ahead.
