@@ -31,7 +31,7 @@ pub(crate) enum Timer {
 
 /// How it is with a member that is told how often to send heartbeats (KIP-848).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Pace {
+pub(crate) enum Reconciliation {
     /// It has its part.
     Settled,
     /// Its part is changing.
@@ -41,10 +41,10 @@ pub(crate) enum Pace {
 /// All timers of a coordinator.
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
-    times: BTreeMap<Timer, (Instant, Option<Pace>)>,
+    times: BTreeMap<Timer, (Instant, Option<Reconciliation>)>,
     order: BTreeSet<(Instant, Timer)>,
-    /// How many of them are sessions of members with each [`Pace`].
-    paced: [usize; 2],
+    /// How many of them are sessions of members in each state.
+    members: [usize; 2],
 }
 
 impl Timers {
@@ -55,18 +55,18 @@ impl Timers {
     }
 
     /// Counts the member of this session, until the timer is set again or ends.
-    pub(crate) fn count(&mut self, session: &Timer, pace: Pace) {
+    pub(crate) fn count(&mut self, session: &Timer, state: Reconciliation) {
         if let Some((_, counted @ None)) = self.times.get_mut(session) {
-            *counted = Some(pace);
-            self.paced[pace as usize] += 1;
+            *counted = Some(state);
+            self.members[state as usize] += 1;
         }
     }
 
     pub(crate) fn cancel(&mut self, timer: &Timer) {
-        if let Some((at, pace)) = self.times.remove(timer) {
+        if let Some((at, state)) = self.times.remove(timer) {
             self.order.remove(&(at, timer.clone()));
-            if let Some(pace) = pace {
-                self.paced[pace as usize] -= 1;
+            if let Some(state) = state {
+                self.members[state as usize] -= 1;
             }
         }
     }
@@ -75,11 +75,11 @@ impl Timers {
         self.times.contains_key(timer)
     }
 
-    /// Among how many members, of all groups, one with this pace is counted.
-    pub(crate) fn among(&self, pace: Pace) -> usize {
-        match pace {
-            Pace::Settled => self.paced.iter().sum(),
-            Pace::Changing => self.paced[pace as usize],
+    /// Among how many members, of all groups, one in this state is counted.
+    pub(crate) fn among(&self, state: Reconciliation) -> usize {
+        match state {
+            Reconciliation::Settled => self.members.iter().sum(),
+            Reconciliation::Changing => self.members[state as usize],
         }
     }
 
@@ -137,13 +137,17 @@ mod tests {
     fn each_member_counts_once() {
         let mut timers = Timers::default();
         let session = |member: &str| Timer::Session("g".into(), member.into());
-        let counts = |timers: &Timers| [Pace::Settled, Pace::Changing].map(|of| timers.among(of));
-        for (member, at, pace) in
-            [("a", 1, Pace::Changing), ("b", 2, Pace::Changing), ("a", 3, Pace::Settled)]
-        {
+        let counts = |timers: &Timers| {
+            [Reconciliation::Settled, Reconciliation::Changing].map(|of| timers.among(of))
+        };
+        for (member, at, state) in [
+            ("a", 1, Reconciliation::Changing),
+            ("b", 2, Reconciliation::Changing),
+            ("a", 3, Reconciliation::Settled),
+        ] {
             timers.set(session(member), Instant(at));
-            timers.count(&session(member), pace);
-            timers.count(&session(member), pace);
+            timers.count(&session(member), state);
+            timers.count(&session(member), state);
         }
         timers.set(session("classic"), Instant(9));
         assert_eq!(counts(&timers), [2, 1]);

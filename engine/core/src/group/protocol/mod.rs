@@ -18,7 +18,7 @@ use crate::group::protocol::consumer::ConsumerGroup;
 use crate::group::record::Record;
 use crate::group::request::{Asker, FetchRequest, Reply, Within};
 use crate::group::settings::{ASSIGNMENT_INTERVAL_CONFIG, ConsumerTimes, GroupSettings};
-use crate::group::timers::{Pace, Timer, Timers};
+use crate::group::timers::{Reconciliation, Timer, Timers};
 use crate::id::Now;
 use crate::metadata::Image;
 
@@ -126,14 +126,14 @@ impl Turn<'_> {
 
     /// How often such a member of a consumer group is to be heard of. Those whose part is changing
     /// are counted apart, so that others do not slow them down, and many of them do.
-    pub(crate) fn heartbeat_ms(&self, group: &GroupId, pace: Pace) -> i32 {
+    pub(crate) fn heartbeat_ms(&self, group: &GroupId, state: Reconciliation) -> i32 {
         let configs = self.image.group_configs(group.as_str());
-        self.settings.consumer.heartbeat_ms(configs, self.timers.among(pace))
+        self.settings.consumer.heartbeat_ms(configs, self.timers.among(state))
     }
 
     /// Counts a member, whose session runs, among those that are told how often to be heard of.
-    pub(crate) fn count(&mut self, group: &GroupId, member: &MemberId, pace: Pace) {
-        self.timers.count(&Timer::Session(group.clone(), member.clone()), pace);
+    pub(crate) fn count(&mut self, group: &GroupId, member: &MemberId, state: Reconciliation) {
+        self.timers.count(&Timer::Session(group.clone(), member.clone()), state);
     }
 
     /// The least time between two of its assignments: shortened as its heartbeat interval is,
@@ -144,7 +144,7 @@ impl Turn<'_> {
         if configs.is_some_and(|own| own.contains_key(ASSIGNMENT_INTERVAL_CONFIG)) {
             return ms;
         }
-        let told = self.heartbeat_ms(group, Pace::Settled);
+        let told = self.heartbeat_ms(group, Reconciliation::Settled);
         ms * i64::from(told) / i64::from(self.times(group).heartbeat_ms.max(1))
     }
 

@@ -9,7 +9,7 @@ use crate::group::protocol::Turn;
 use crate::group::protocol::consumer::{ConsumerGroup, Member, reconcile};
 use crate::group::record::{Current, MemberMetadata, MemberState, Record};
 use crate::group::request::{ConsumerHeartbeat, ConsumerStanding, GroupError, Refused};
-use crate::group::timers::{Pace, Timer};
+use crate::group::timers::{Reconciliation, Timer};
 use crate::id::TopicId;
 
 impl ConsumerGroup {
@@ -37,15 +37,19 @@ impl ConsumerGroup {
         turn.set_session(&self.id, &id, times.session_ms);
 
         let member = self.member(&id)?;
-        let pace = if member.is_settled(self.epoch) { Pace::Settled } else { Pace::Changing };
-        turn.count(&self.id, &id, pace);
+        let state = if member.is_settled(self.epoch) {
+            Reconciliation::Settled
+        } else {
+            Reconciliation::Changing
+        };
+        turn.count(&self.id, &id, state);
         let current = &member.current;
         let asks = request.epoch == Epoch::JOINING || request.is_full();
         let tells = asks || before.unwrap_or_default() != current.assigned;
         Ok(ConsumerStanding {
             member: id.clone(),
             epoch: current.epoch,
-            interval_ms: turn.heartbeat_ms(&self.id, pace),
+            interval_ms: turn.heartbeat_ms(&self.id, state),
             assignment: tells.then(|| current.assigned.partitions()),
         })
     }

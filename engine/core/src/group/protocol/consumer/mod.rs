@@ -34,7 +34,7 @@ use crate::group::record::{
     Current, GroupEpoch, MemberMetadata, MemberState, Record, ResolvedRegex, TargetEpoch,
 };
 use crate::group::request::{GroupError, GroupState};
-use crate::group::timers::{Pace, Timer};
+use crate::group::timers::{Reconciliation, Timer};
 use crate::id::Timestamp;
 
 /// What the group knows of a member.
@@ -298,7 +298,7 @@ impl ConsumerGroup {
             let own = member.metadata.classic.as_ref().map(|classic| classic.session_ms);
             turn.ensure_session(&self.id, id, own.unwrap_or(session_ms));
             if own.is_none() {
-                turn.count(&self.id, id, Pace::Settled);
+                turn.count(&self.id, id, Reconciliation::Settled);
             }
             if !turn.timers.is_set(&Timer::Revocation(self.id.clone(), id.clone())) {
                 self.time_revocation(id, member, turn);
