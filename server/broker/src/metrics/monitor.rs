@@ -45,13 +45,24 @@ pub(super) struct Totals {
     pub(super) counts: Counts,
     pub(super) durations: BTreeMap<ApiKey, Histogram>,
     pub(super) errors: BTreeMap<(ApiKey, ErrorCode), u64>,
-    pub(super) connections: u64,
+    /// How long those requests have waited for memory that had to.
+    pub(super) queue_times: BTreeMap<ApiKey, Histogram>,
+    /// Requests that wait for it now.
+    pub(super) queued: u64,
+    /// Open ones, by the name of their listener.
+    pub(super) connections: BTreeMap<Arc<str>, u64>,
     pub(super) accepted: u64,
     pub(super) rebalances: u64,
     pub(super) damaged_batches: u64,
     pub(super) late_transactions: u64,
     /// The index of its directory, while that is full. The first shard of a directory knows.
     pub(super) full_directory: Option<usize>,
+}
+
+impl Totals {
+    pub(super) fn all_connections(&self) -> u64 {
+        self.connections.values().sum()
+    }
 }
 
 /// A shard at one moment.

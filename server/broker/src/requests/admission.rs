@@ -12,6 +12,7 @@ use corelog_wire::header::RequestHeader;
 use corelog_wire::reader::{ARRAY_MEMORY, Reader};
 use corelog_wire::text::Str;
 
+use crate::metrics::shard::RequestMeter;
 use crate::requests::broker::Broker;
 use crate::requests::call::Call;
 use crate::requests::client::Client;
@@ -45,7 +46,7 @@ impl UndecodedRequest {
             cost,
             max_memory: broker.config.memory.requests,
         };
-        let (request, charge) = admit(&broker, decoder).await?;
+        let (request, charge) = admit(&broker, decoder, &meter).await?;
         let RequestHeader { version, correlation_id, .. } = header;
         let header = ResponseHeader { version, correlation_id };
         Ok((request, Call { broker, client, client_id, header, charge, grown: 0, meter }))
@@ -110,11 +111,16 @@ struct NotDecoded {
     close: Close,
 }
 
-async fn admit<R: Request>(broker: &Broker, decoder: Decoder<R>) -> Result<(R, Charge), Close> {
+async fn admit<R: Request>(
+    broker: &Broker,
+    decoder: Decoder<R>,
+    meter: &RequestMeter,
+) -> Result<(R, Charge), Close> {
     let quick = decoder.max_memory.min(QUICK_ARRAYS);
     let (request, bytes) = match decoder.decode(quick) {
         Ok(decoded) => decoded,
         Err(wide) if wide.is_wide && quick < decoder.max_memory => {
+            let _queued = meter.queue();
             // Boxed, as every rare way is: else each request's future has room for it.
             return Box::pin(admit_wide(broker, decoder)).await;
         }
@@ -124,6 +130,7 @@ async fn admit<R: Request>(broker: &Broker, decoder: Decoder<R>) -> Result<(R, C
         return Ok((request, charge));
     }
     drop(request);
+    let _queued = meter.queue();
     let mut charge = loop {
         broker.shard.work_released().await;
         if let Some(charge) = broker.shard.charge_work(bytes) {

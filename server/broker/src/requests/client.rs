@@ -1,12 +1,13 @@
 //! The client of a connection.
 
 use std::cell::RefCell;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
+use std::rc::Rc;
 use std::sync::Arc;
 
 use crate::config::broker::Config;
-use crate::config::listener::Address;
-use crate::metrics::shard::ConnectionMeter;
+use crate::config::listener::{Address, Listener};
+use crate::metrics::shard::{ConnectionMeter, ShardCounters};
 use crate::requests::quotas::throttle::Throttle;
 
 /// Who the client is, and the address that it is to connect to.
@@ -31,13 +32,14 @@ impl Client {
         peer: SocketAddr,
         local: SocketAddr,
         throttle: Throttle,
-        meter: ConnectionMeter,
+        counters: &Rc<ShardCounters>,
     ) -> Client {
+        let listener = listener(&config.listeners, local);
         Client {
-            advertised: advertised(config, local),
+            advertised: advertised(listener, local),
             host: format!("/{}", peer.ip()).into(),
             peer,
-            meter,
+            meter: ConnectionMeter::new(counters, listener.map_or("", |one| &one.name)),
             throttle,
             id: RefCell::default(),
             software: RefCell::default(),
@@ -63,15 +65,40 @@ impl Client {
     }
 }
 
-/// The address to advertise to a client that has connected to `local`.
-fn advertised(config: &Config, local: SocketAddr) -> Address {
-    let exact = config.listeners.iter().find(|listener| listener.bind.port == local.port());
-    let free = config.listeners.iter().find(|listener| listener.bind.port == 0);
-    let listener = exact.or(free).or(config.listeners.first());
+/// The listener of a client that has connected to `local`. One for IPv4 and one for IPv6 may share
+/// a port.
+fn listener(listeners: &[Listener], local: SocketAddr) -> Option<&Listener> {
+    listeners.iter().min_by_key(|Listener { bind, .. }| {
+        let is_other_family =
+            bind.host.parse().is_ok_and(|ip: IpAddr| ip.is_ipv4() != local.is_ipv4());
+        (bind.port != local.port(), bind.port != 0, is_other_family)
+    })
+}
+
+/// The address to advertise to it.
+fn advertised(listener: Option<&Listener>, local: SocketAddr) -> Address {
     let advertised = listener.map_or_else(
         || Address { host: local.ip().to_string(), port: local.port() },
         |listener| listener.advertised.clone(),
     );
     let port = if advertised.port == 0 { local.port() } else { advertised.port };
     Address { port, ..advertised }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_listener_is_told_by_its_port_and_then_by_its_family() {
+        let listeners = [("0.0.0.0", 1), ("::", 1), ("", 0), ("host", 2)].map(|(host, port)| {
+            let bind = Address { host: host.to_owned(), port };
+            Listener { name: String::new(), advertised: bind.clone(), bind }
+        });
+        for (local, expected) in [("10.0.0.1:1", 0), ("[::1]:1", 1), ("[::1]:7", 2), ("[::1]:2", 3)]
+        {
+            let found = listener(&listeners, local.parse().expect("an address"));
+            assert_eq!(found, Some(&listeners[expected]), "{local}");
+        }
+    }
 }

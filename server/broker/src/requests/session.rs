@@ -17,7 +17,7 @@ use corelog_wire::reader::Reader;
 
 use crate::config::broker::Config;
 use crate::metrics::monitor::Monitor;
-use crate::metrics::shard::{ConnectionMeter, ShardCounters, answer_questions};
+use crate::metrics::shard::{ShardCounters, answer_questions};
 use crate::requests::admission::UndecodedRequest;
 use crate::requests::api::{Dispatch, api_versions};
 use crate::requests::broker::Broker;
@@ -69,10 +69,10 @@ impl Service for BrokerService {
     type Session = ClientConnection;
 
     fn connect(&self, context: &ConnectionContext) -> ClientConnection {
-        let meter = ConnectionMeter::new(&self.counters);
         let (peer, local) = (context.peer, context.local);
         let throttle = Throttle::new(&self.broker, self.buckets.clone(), peer.ip());
-        let client = Rc::new(Client::new(&self.broker.config, peer, local, throttle, meter));
+        let client =
+            Rc::new(Client::new(&self.broker.config, peer, local, throttle, &self.counters));
         ClientConnection { broker: self.broker.clone(), client }
     }
 

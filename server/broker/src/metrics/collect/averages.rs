@@ -39,12 +39,10 @@ impl Averages {
             let mut averages = self.all.get(topic).copied().unwrap_or_default();
             for (average, (_, count)) in averages.iter_mut().zip(METERS) {
                 let rate = count(counts).saturating_sub(average.count) as f64 / passed;
-                let moved =
-                    |from: f64, window: f64| rate + (from - rate) * (-passed / window).exp();
                 *average = Average {
                     count: count(counts),
-                    one_minute: moved(average.one_minute, 60.0),
-                    fifteen_minutes: moved(average.fifteen_minutes, 900.0),
+                    one_minute: moved(average.one_minute, rate, passed / 60.0),
+                    fifteen_minutes: moved(average.fifteen_minutes, rate, passed / 900.0),
                 };
             }
             (topic.clone(), averages)
@@ -57,6 +55,11 @@ impl Averages {
     pub(crate) fn of(&self, topic: &str) -> impl Iterator<Item = (&'static str, &Average)> {
         METERS.iter().map(|(name, _)| *name).zip(self.all.get(topic).into_iter().flatten())
     }
+}
+
+/// An average after so many of its windows at this rate.
+pub(super) fn moved(average: f64, rate: f64, windows: f64) -> f64 {
+    rate + (average - rate) * (-windows).exp()
 }
 
 #[cfg(test)]

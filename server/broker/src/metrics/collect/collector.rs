@@ -10,6 +10,7 @@ use super::averages::Averages;
 use super::groups::{self, Lag};
 use super::logs::{self, Logs};
 use super::process::Process;
+use super::request_times::RequestTimes;
 use super::{counters, disk, health};
 use crate::metrics::monitor::{Monitor, Snapshot};
 use crate::metrics::report::{Problem, Summary};
@@ -23,6 +24,7 @@ pub(crate) struct Scrape {
     pub(in crate::metrics) shards: Vec<Snapshot>,
     pub(in crate::metrics) traffic: Traffic,
     pub(in crate::metrics) averages: Arc<Averages>,
+    pub(in crate::metrics) request_times: RequestTimes,
     pub(in crate::metrics) logs: Logs,
     pub(in crate::metrics) lag: Lag,
     pub(in crate::metrics) process: Process,
@@ -36,6 +38,7 @@ pub(crate) struct Scrape {
 struct Previous {
     ages: Ages,
     averages: Arc<Averages>,
+    request_times: RequestTimes,
     /// Seconds that all shards together have run, and could have.
     busy: (f64, f64),
 }
@@ -113,8 +116,10 @@ impl Collector {
         let pushed = self.monitor.telemetry.pushed(now.instant);
         let averages = Arc::new(previous.averages.until(&traffic));
         previous.averages = averages.clone();
+        previous.request_times.advance(traffic.seconds, snapshots.iter().map(|one| &one.totals));
         Ok(Scrape {
             averages,
+            request_times: previous.request_times.clone(),
             problems,
             summary,
             shards: snapshots,

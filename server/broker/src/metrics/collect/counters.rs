@@ -45,7 +45,7 @@ fn of_shard(Snapshot { totals, usage, .. }: &Snapshot) -> ShardTraffic {
     ShardTraffic {
         counts: totals.counts,
         cpu_seconds: usage.cpu_time.as_secs_f64(),
-        connections: totals.connections,
+        connections: totals.all_connections(),
         durations: durations.collect(),
     }
 }

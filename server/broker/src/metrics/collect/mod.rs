@@ -10,8 +10,10 @@ mod health;
 mod largest;
 mod logs;
 mod process;
+mod request_times;
 
 pub(super) use averages::Average;
 pub(crate) use collector::{Collector, Scrape};
 pub(super) use groups::PartitionLag;
 pub(super) use logs::{PartitionLog, TopicLogs};
+pub(super) use request_times::Times;

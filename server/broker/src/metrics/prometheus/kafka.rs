@@ -4,6 +4,7 @@
 use super::family::{Family, Labels, counter, gauge};
 
 const PARTITION: Labels = &["topic", "partition"];
+const REQUEST: Labels = &["name", "request"];
 const COMMIT: Labels = &["consumergroup", "topic", "partition"];
 
 pub(super) const FAMILIES: &[Family] = &[
@@ -41,6 +42,31 @@ pub(super) const FAMILIES: &[Family] = &[
     gauge("kafka_server_BrokerTopicMetrics_FifteenMinuteRate", &["name", "topic"])
         .help("The moving averages over fifteen minutes.")
         .of(|s, out| out.averages(s, |average| average.fifteen_minutes)),
+    gauge("kafka_network_RequestMetrics_OneMinuteRate", REQUEST)
+        .help("RequestsPerSec: the moving average of requests a second.")
+        .of(|s, out| {
+            for (request, api) in s.request_times.all() {
+                out.add(&[&"RequestsPerSec", &request], format!("{:.6}", api.rate()));
+            }
+        }),
+    gauge("kafka_network_RequestMetrics_Mean", REQUEST)
+        .help("TotalTimeMs and RequestQueueTimeMs of the last minutes: their mean.")
+        .of(|s, out| out.request_times(s, |times| times.mean_ms())),
+    gauge("kafka_network_RequestMetrics_50thPercentile", REQUEST)
+        .help("Their median, estimated from the buckets of corelog_request_duration_seconds.")
+        .of(|s, out| out.request_times(s, |times| times.quantile_ms(0.5))),
+    gauge("kafka_network_RequestMetrics_999thPercentile", REQUEST)
+        .help("Their 99.9th percentile, estimated likewise.")
+        .of(|s, out| out.request_times(s, |times| times.quantile_ms(0.999))),
+    gauge("kafka_network_RequestMetrics_Max", REQUEST)
+        .help("The bound of the bucket that has the longest of them.")
+        .of(|s, out| out.request_times(s, |times| times.quantile_ms(1.0))),
+    gauge("kafka_network_RequestChannel_Value", &["name"])
+        .help("RequestQueueSize: requests that wait for memory, or to be decoded.")
+        .of(|s, out| {
+            let queued = s.shards.iter().map(|shard| shard.totals.queued);
+            out.add(&[&"RequestQueueSize"], queued.sum::<u64>());
+        }),
     gauge("kafka_server_replicamanager_partitioncount", &[])
         .help("Partitions.")
         .of(|s, out| out.add(&[], s.summary.partitions)),
@@ -73,9 +99,15 @@ pub(super) const FAMILIES: &[Family] = &[
         .alias("kafka_server_kafkarequesthandlerpool_requesthandleravgidlepercent")
         .help("The share of time, 0 to 1, in which shards did not run since the last scrape.")
         .of(|s, out| out.add(&[], s.idle)),
-    gauge("kafka_server_socket_server_metrics_connection_count", &["networkProcessor"])
-        .help("Open connections of a shard, on all listeners.")
-        .of(|s, out| out.shards(s, |shard| shard.totals.connections)),
+    gauge("kafka_server_socket_server_metrics_connection_count", &["listener", "networkProcessor"])
+        .help("Open connections of a shard, on each listener that it has had any on.")
+        .of(|s, out| {
+            for (number, shard) in s.shards.iter().enumerate() {
+                for (listener, open) in &shard.totals.connections {
+                    out.add(&[listener, &number], open);
+                }
+            }
+        }),
     gauge("kafka_server_kafkaserver_linux_disk_read_bytes", &[])
         .help("Bytes that the process has read from disks.")
         .of(|s, out| out.add_known(&[], s.process.read_bytes)),

@@ -40,7 +40,7 @@ pub(super) const FAMILIES: &[Family] = &[
         .of(|s, out| out.shards(s, |shard| shard.totals.counts.bytes_out)),
     gauge("corelog_connections", &["shard"])
         .help("Open connections.")
-        .of(|s, out| out.shards(s, |shard| shard.totals.connections)),
+        .of(|s, out| out.shards(s, |shard| shard.totals.all_connections())),
     counter("corelog_connections_accepted_total", &["shard"])
         .help("Accepted connections.")
         .of(|s, out| out.shards(s, |shard| shard.totals.accepted)),

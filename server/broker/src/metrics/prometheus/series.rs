@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use super::family::Samples;
-use crate::metrics::collect::{Average, PartitionLag, PartitionLog, Scrape, TopicLogs};
+use crate::metrics::collect::{Average, PartitionLag, PartitionLog, Scrape, Times, TopicLogs};
 use crate::metrics::monitor::Snapshot;
 use crate::metrics::report::{Directory, GroupLag};
 use crate::metrics::traffic::Counts;
@@ -42,13 +42,25 @@ impl Samples<'_> {
         self.traffic(scrape, value);
     }
 
-    /// Likewise, of each meter.
+    /// Likewise, of each meter. Nothing is replicated.
     pub(super) fn averages(&mut self, scrape: &Scrape, value: fn(&Average) -> f64) {
         let shown = |average| format!("{:.6}", value(average));
         scrape.averages.of("").for_each(|(meter, average)| self.add(&[&meter], shown(average)));
+        for meter in ["ReplicationBytesInPerSec", "ReplicationBytesOutPerSec"] {
+            self.add(&[&meter], 0);
+        }
         for topic in scrape.logs.topics.iter().map(|logs| &logs.topic.name) {
             for (meter, average) in scrape.averages.of(topic) {
                 self.add(&[&meter, topic], shown(average));
+            }
+        }
+    }
+
+    /// Of each time of each API.
+    pub(super) fn request_times(&mut self, scrape: &Scrape, value: fn(Times<'_>) -> f64) {
+        for (request, api) in scrape.request_times.all() {
+            for (name, times) in api.times() {
+                self.add(&[&name, &request], format!("{:.3}", value(times)));
             }
         }
     }

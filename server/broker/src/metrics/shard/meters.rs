@@ -16,16 +16,17 @@ use crate::metrics::traffic::Counts;
 /// An open connection.
 pub(crate) struct ConnectionMeter {
     counters: Rc<ShardCounters>,
+    listener: Arc<str>,
     /// The client id of its last request, so that the next need not look it up.
     client: RefCell<Option<(Arc<str>, SharedCounts)>>,
 }
 
 impl ConnectionMeter {
-    pub(crate) fn new(counters: &Rc<ShardCounters>) -> ConnectionMeter {
-        let mut totals = counters.totals.borrow_mut();
+    pub(crate) fn new(counters: &Rc<ShardCounters>, listener: &str) -> ConnectionMeter {
+        let (mut totals, listener) = (counters.totals.borrow_mut(), Arc::<str>::from(listener));
         totals.accepted += 1;
-        totals.connections += 1;
-        ConnectionMeter { counters: counters.clone(), client: RefCell::default() }
+        *totals.connections.entry(listener.clone()).or_default() += 1;
+        ConnectionMeter { counters: counters.clone(), listener, client: RefCell::default() }
     }
 
     /// A request begins.
@@ -43,7 +44,9 @@ impl ConnectionMeter {
 
 impl Drop for ConnectionMeter {
     fn drop(&mut self) {
-        self.counters.totals.borrow_mut().connections -= 1;
+        if let Some(open) = self.counters.totals.borrow_mut().connections.get_mut(&self.listener) {
+            *open -= 1;
+        }
     }
 }
 
@@ -71,6 +74,12 @@ pub(crate) struct RequestMeter {
 }
 
 impl RequestMeter {
+    /// It is not taken up at once, but when the result is dropped.
+    pub(crate) fn queue(&self) -> QueueMeter<'_> {
+        self.counters.totals.borrow_mut().queued += 1;
+        QueueMeter(self)
+    }
+
     /// A batch was acknowledged.
     pub(crate) fn produced(&self, batch: Batch) {
         let (bytes_in, records_in) = (batch.bytes.into(), batch.records.into());
@@ -93,6 +102,10 @@ impl RequestMeter {
         self.add(topic, more);
     }
 
+    fn elapsed_us(&self) -> u64 {
+        self.counters.shard.instant().0.saturating_sub(self.began.0)
+    }
+
     fn add(&self, topic: Option<TopicId>, more: Counts) {
         let ShardCounters { shard, totals, topics, .. } = &*self.counters;
         totals.borrow_mut().counts.add(&more);
@@ -106,7 +119,18 @@ impl RequestMeter {
 
 impl Drop for RequestMeter {
     fn drop(&mut self) {
-        let us = self.counters.shard.instant().0.saturating_sub(self.began.0);
+        let us = self.elapsed_us();
         self.counters.totals.borrow_mut().durations.entry(self.api).or_default().record(us);
+    }
+}
+
+/// A request that waits for memory, or for the work thread to decode it.
+pub(crate) struct QueueMeter<'a>(&'a RequestMeter);
+
+impl Drop for QueueMeter<'_> {
+    fn drop(&mut self) {
+        let mut totals = self.0.counters.totals.borrow_mut();
+        totals.queued -= 1;
+        totals.queue_times.entry(self.0.api).or_default().record(self.0.elapsed_us());
     }
 }

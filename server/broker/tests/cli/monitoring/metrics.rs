@@ -38,10 +38,36 @@ fn traffic_and_errors_are_counted_under_our_names_and_kafkas() {
         let series = format!("kafka_server_BrokerTopicMetrics_FifteenMinuteRate{{{labels}}}");
         assert!(watched.scrape().value(&series) > 0.0);
     }
+    let scraped = watched.scrape();
+    for series in [
+        "RequestMetrics_OneMinuteRate{name='RequestsPerSec',request='FetchConsumer'}",
+        "RequestMetrics_Mean{name='TotalTimeMs',request='Produce'}",
+        "RequestMetrics_999thPercentile{name='TotalTimeMs',request='Produce'}",
+    ] {
+        assert!(scraped.value(&format!("kafka_network_{series}")) > 0.0, "{series}");
+    }
+    scraped.has(&[
+        ("kafka_network_RequestMetrics_Max{name='RequestQueueTimeMs',request='Produce'}", 0.0),
+        ("kafka_network_RequestChannel_Value{name='RequestQueueSize'}", 0.0),
+    ]);
+    assert!(scraped.0.contains(r#"connection_count{listener="PLAINTEXT",networkProcessor="0"}"#));
     watched.ask("topic delete t");
     let scraped = watched.scrape();
     assert!(!scraped.0.contains("topic=\""), "{}", scraped.0);
     scraped.has(&[("kafka_server_brokertopicmetrics_bytesin_total", bytes)]);
+}
+
+#[test]
+fn a_request_that_the_work_thread_decodes_has_been_in_the_queue() {
+    let directory = Directory::new();
+    let watched = Watched::start(&directory, &[]);
+    let topic_data = vec![TopicProduceData::default(); 20_000];
+    let request = ProduceRequest { acks: 1, topic_data, ..Default::default() };
+    RawConnection::open(watched.broker.address()).call(9, &request);
+    let scraped = watched.scrape();
+    let series = "kafka_network_RequestMetrics_Max{name='RequestQueueTimeMs',request='Produce'}";
+    assert!(scraped.value(series) > 0.0);
+    scraped.has(&[("kafka_network_RequestChannel_Value{name='RequestQueueSize'}", 0.0)]);
 }
 
 #[track_caller]
