@@ -5,6 +5,17 @@ use std::fmt;
 
 use crate::id::{LeaderEpoch, Offset, ShardId, TopicPartition};
 
+/// What fills the last block of a segment that is not cut to its length yet. To Kafka's tools it is
+/// the beginning of a batch that the file does not have, so that they end there; at zeros they
+/// fail (`FileLogInputStream.nextBatch`).
+pub const PADDING: u8 = 0x7f;
+
+/// Whether a byte behind the last batch of a segment is padding, of this version or an earlier one.
+#[must_use]
+pub const fn is_padding(byte: u8) -> bool {
+    matches!(byte, PADDING | 0)
+}
+
 /// Which file of a segment: one that is cut or cleaned goes on in a new file, of a later
 /// generation, so that bytes that were written once never change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

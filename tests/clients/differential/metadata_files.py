@@ -18,14 +18,13 @@ def failures(corelog, cache, data):
     java = ["java", "-Dfile.encoding=UTF-8", "-cp", f"{cache}/java:{cache}/jars/*"]
     theirs = data / "kafka/logs/__cluster_metadata-0"
     ours = data / "corelog/topics/AAAAAAAAAAAAAAAAAAAAAQ/0"
-    # The last segment is filled up with zeros.
-    closed, snapshot = sorted(ours.glob("*.log"))[:-1], max(ours.glob("*.checkpoint"))
+    log, snapshot = sorted(ours.glob("*.log")), max(ours.glob("*.checkpoint"))
     their_log, their_snapshot = sorted(theirs.glob("*.log")), max(theirs.glob("*.checkpoint"))
     records, made = data / "records.json", data / "made.log"
     records.write_text(json.dumps(metadata_records.ALL))
     # What Corelog is given, and what Kafka is.
     cases = {made: [made], their_log[-1]: their_log, their_snapshot: [their_snapshot],
-             theirs.parent: their_log, closed[-1]: closed, snapshot: [snapshot]}
+             theirs.parent: their_log, log[-1]: log, snapshot: [snapshot]}
     images = output(*java, "MetadataImages", records, made, *map(listed, cases.values()))
     for path, image in zip(cases, images.splitlines(), strict=True):
         lines = output(corelog, "metadata", "dump", path, "-o", "json").splitlines()[1:]
@@ -35,7 +34,7 @@ def failures(corelog, cache, data):
         yield from (f"{name} only Kafka reads {line}" for line in wanted - found)
         if not any('"partition"' in line for line in wanted):
             yield f"{name} it has no partitions"
-    yield from dump_log_failures(java, [*closed, snapshot])
+    yield from dump_log_failures(java, [*log, snapshot])
 
 
 def dump_log_failures(java, files):

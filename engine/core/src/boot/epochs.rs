@@ -11,7 +11,7 @@ use corelog_mem::SlabSlice;
 use crate::boot::effect::{BootAnswer, BootEffect};
 use crate::boot::settle::{Recovered, Settle, Stage};
 use crate::boot::{BootPlan, BootRefusal};
-use crate::file::RescueFile;
+use crate::file::{PADDING, RescueFile};
 use crate::id::{LeaderEpoch, TopicPartition};
 use crate::io::setup::quorum_epoch;
 use crate::journal::entry::{EntryHead, EntryKind};
@@ -128,7 +128,8 @@ impl Settle {
         };
         let file = RescueFile { partition: TopicPartition::METADATA, start: plan.start };
         let segment = log.segment_id(TopicPartition::METADATA, start.segment);
-        let write = BootEffect::WriteSegment(segment, start.at, SlabSlice::padded(&payload));
+        let write =
+            BootEffect::WriteSegment(segment, start.at, SlabSlice::padded(&payload, PADDING));
         self.stage = Stage::WriteEpochs(write);
         self.leftovers.push(BootEffect::RemoveRescue(file));
         Ok(BootEffect::Rescue(file, rescue::encode(&[(head, vec![&payload])]).into()))

@@ -9,7 +9,7 @@ use crate::boot::inventory::Inventory;
 use crate::boot::partitions::{LogState, Replayed};
 use crate::boot::snapshots::FindSnapshot;
 use crate::boot::{BootPlan, BootRefusal, Phase, Progress};
-use crate::file::SegmentId;
+use crate::file::{PADDING, SegmentId};
 use crate::id::{Offset, TopicPartition};
 use crate::io::setup::SnapshotFiles;
 use crate::log::LogImage;
@@ -102,7 +102,7 @@ impl LoadMetadata {
         self.log.end = Boundary { offset: header.next_offset(), position };
         self.log.synced = position;
         self.next = self.log.end;
-        Ok(vec![BootEffect::WriteSegment(self.segment(), 0, SlabSlice::padded(&bytes))])
+        Ok(vec![BootEffect::WriteSegment(self.segment(), 0, SlabSlice::padded(&bytes, PADDING))])
     }
 
     pub(super) fn step(

@@ -7,7 +7,7 @@ use std::fmt;
 use corelog_mem::{BLOCK, SlabSlice, align_up};
 
 use crate::boot::effect::BootEffect;
-use crate::file::SegmentId;
+use crate::file::{PADDING, SegmentId};
 use crate::id::{Offset, Timestamp, TopicPartition};
 use crate::journal::entry::{EntryHead, EntryKind};
 use crate::journal::scan::FoundEntry;
@@ -416,7 +416,11 @@ impl Replay {
             return None;
         }
         self.written += bytes.len() as u64;
-        Some(BootEffect::WriteSegment(self.file(start), start.at, SlabSlice::padded(bytes)))
+        Some(BootEffect::WriteSegment(
+            self.file(start),
+            start.at,
+            SlabSlice::padded(bytes, PADDING),
+        ))
     }
 
     /// The recovered log.

@@ -173,7 +173,7 @@ fn whatever_is_synced_the_segment_ends_up_the_same() {
         let image = image.unwrap_or_else(|offline| panic!("synced {synced}: {offline}"));
         assert_eq!(image.end, log.boundary(20), "synced {synced}");
         assert!(file.starts_with(&log.bytes), "synced {synced}");
-        assert!(file[log.bytes.len()..].iter().all(|byte| *byte == 0));
+        assert!(file[log.bytes.len()..].iter().all(|byte| *byte == crate::file::PADDING));
         assert_eq!(file.len() % BLOCK, 0);
     }
 }

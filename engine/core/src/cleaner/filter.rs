@@ -8,6 +8,7 @@ use corelog_mem::{BLOCK, SlabSlice};
 
 use super::transactions::is_aborted;
 use super::{AbortedTransactions, Left, OffsetMap, Taken, Uncleanable, each_batch};
+use crate::file::PADDING;
 use crate::id::{Offset, ProducerId, Timestamp};
 use crate::log::Points;
 use crate::record::BatchHeader;
@@ -114,7 +115,7 @@ impl CleanedFile {
 
     /// Takes the last block out, padded: no more will be added.
     pub fn finish(&mut self) -> Option<SlabSlice> {
-        (!self.partial.is_empty()).then(|| SlabSlice::padded(&self.partial))
+        (!self.partial.is_empty()).then(|| SlabSlice::padded(&self.partial, PADDING))
     }
 }
 
@@ -148,7 +149,7 @@ impl Filter {
         let whole = bytes.len() - bytes.len() % BLOCK;
         file.partial = bytes.split_off(whole);
         file.whole += whole as u64;
-        let blocks = (whole > 0).then(|| SlabSlice::padded(&bytes));
+        let blocks = (whole > 0).then(|| SlabSlice::padded(&bytes, PADDING));
         Ok(Filtered { file, blocks, taken })
     }
 }

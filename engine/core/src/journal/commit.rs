@@ -130,7 +130,7 @@ impl CommitBuilder {
         header[4..8].copy_from_slice(&checksum.to_le_bytes());
         let patched = self.buffer.patch(0, &header);
         assert!(patched, "nobody reads a commit before it is finished");
-        self.buffer.pad_to_block();
+        self.buffer.pad_to_block(0);
         self.buffer
     }
 }

@@ -15,7 +15,7 @@ use crate::position::{Boundary, Position, SegmentEnd};
 pub enum Finish {
     /// Leave it to memory and journal.
     WholeBlocks,
-    /// Write it too, padded with zeros.
+    /// Write it too, padded.
     Pad,
 }
 

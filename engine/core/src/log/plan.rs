@@ -145,7 +145,7 @@ impl Log {
         Plan::Look(self.window(position, WINDOW))
     }
 
-    /// A window of `len` bytes. Behind what is flushed, the file holds zeros or nothing.
+    /// A window of `len` bytes. Behind what is flushed, the file holds padding or nothing.
     #[must_use]
     pub fn window(&self, position: Position, len: u32) -> Window {
         let flushed = self.watermarks.flushed();

@@ -6,6 +6,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use corelog_mem::{BLOCK, SlabSlice, SlabWriter};
 
+use crate::file::PADDING;
 use crate::id::{Instant, Offset, Timestamp, TopicPartition};
 use crate::invariant;
 use crate::log::copied::FullSlab;
@@ -222,7 +223,7 @@ impl Tail {
         self.slices(from, to).into_iter().map(Bytes::from_owner).collect()
     }
 
-    /// The last, unfinished block `from..to` as a private copy, zero-padded.
+    /// The last, unfinished block `from..to` as a private copy, padded.
     pub(crate) fn padded_block(&self, from: Position, to: Position) -> SlabSlice {
         let mut copy = SlabWriter::new(BLOCK);
         for slice in self.slices(from, to) {
@@ -232,7 +233,7 @@ impl Tail {
             copy.len() as u64 == to.at - from.at,
             "memory lacks some of what is in no segment",
         );
-        copy.pad_to_block();
+        copy.pad_to_block(PADDING);
         copy.slice(0..BLOCK)
     }
 
@@ -373,11 +374,11 @@ mod tests {
     }
 
     #[test]
-    fn an_unfinished_block_is_padded_with_zeros() {
+    fn an_unfinished_block_is_padded() {
         let tail = filled(&[4096, 100]);
         let block = tail.padded_block(position(4096), position(4196));
         assert_eq!(block.len(), BLOCK);
         assert!(block.is_aligned());
-        assert!(block[..100].iter().all(|b| *b == 1) && block[100..].iter().all(|b| *b == 0));
+        assert!(block[..100].iter().all(|b| *b == 1) && block[100..].iter().all(|b| *b == PADDING));
     }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use corelog_mem::SlabSlice;
 
+use crate::file::PADDING;
 use crate::id::{ShardId, TopicPartition};
 use crate::io::context::Context;
 use crate::io::effect::{Durability, FileAction, Notice, WriteSegment};
@@ -67,7 +68,8 @@ impl Storage {
             (MoveStep::Write(segment, at, bytes), _) => {
                 let id = self.begin(Operation::Arriving(partition), cx);
                 self.disk_took(bytes.len() as u64);
-                let (bytes, durability) = (vec![SlabSlice::padded(&bytes)], Durability::AtBarrier);
+                let (bytes, durability) =
+                    (vec![SlabSlice::padded(&bytes, PADDING)], Durability::AtBarrier);
                 cx.fx.segments.push(WriteSegment { id, segment, at, bytes, durability, reach: at });
             }
             (MoveStep::Truncate(file, len), _) => {

@@ -147,15 +147,19 @@ impl SlabWriter {
     /// # Panics
     /// When they do not fit.
     pub fn append_zeros(&mut self, count: usize) {
-        assert!(count <= self.room(), "{count} zeros do not fit in {}", self.room());
-        // SAFETY: as in `append`.
-        unsafe { self.memory.start.as_ptr().add(self.len).write_bytes(0, count) }
-        self.len += count;
+        self.fill(0, count);
     }
 
-    /// Appends zeros up to the next whole block.
-    pub fn pad_to_block(&mut self) {
-        self.append_zeros(align_up(self.len) - self.len);
+    /// Appends this byte up to the next whole block.
+    pub fn pad_to_block(&mut self, padding: u8) {
+        self.fill(padding, align_up(self.len) - self.len);
+    }
+
+    fn fill(&mut self, byte: u8, count: usize) {
+        assert!(count <= self.room(), "{count} bytes do not fit in {}", self.room());
+        // SAFETY: as in `append`.
+        unsafe { self.memory.start.as_ptr().add(self.len).write_bytes(byte, count) }
+        self.len += count;
     }
 
     /// What has been appended.
@@ -213,12 +217,12 @@ pub struct SlabSlice {
 }
 
 impl SlabSlice {
-    /// A copy of these bytes, which are some, with zeros up to the next whole block.
+    /// A copy of these bytes, which are some, with `padding` up to the next whole block.
     #[must_use]
-    pub fn padded(bytes: &[u8]) -> SlabSlice {
+    pub fn padded(bytes: &[u8], padding: u8) -> SlabSlice {
         let mut slab = SlabWriter::new(align_up(bytes.len()));
         slab.append(bytes);
-        slab.pad_to_block();
+        slab.pad_to_block(padding);
         slab.slice(0..slab.len())
     }
 
@@ -282,12 +286,12 @@ mod tests {
     }
 
     #[test]
-    fn memory_is_aligned_and_padded_with_zeros() {
+    fn memory_is_aligned_and_padded() {
         let mut writer = SlabWriter::new(2 * BLOCK);
         writer.append(&[1; 10]);
-        writer.pad_to_block();
+        writer.pad_to_block(9);
         assert_eq!(writer.len(), BLOCK);
-        assert!(writer.bytes()[10..].iter().all(|byte| *byte == 0));
+        assert!(writer.bytes()[10..].iter().all(|byte| *byte == 9));
         assert!((writer.bytes().as_ptr() as usize).is_multiple_of(BLOCK));
     }
 

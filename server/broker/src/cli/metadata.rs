@@ -8,7 +8,7 @@ use std::io::Write;
 use std::path::{self, Path, PathBuf};
 
 use clap::{Args, Subcommand};
-use corelog_core::file::SnapshotId;
+use corelog_core::file::{SnapshotId, is_padding};
 use corelog_core::id::{Offset, TopicId};
 use corelog_core::metadata::{Image, Record, batch, snapshot};
 
@@ -87,8 +87,7 @@ fn read_snapshot(path: &Path) -> Result<Image, Failure> {
 
 fn read_segment(mut image: Image, path: &Path) -> Result<Image, Failure> {
     let (file, mut at) = (fs::read(path).map_err(Failure::reading(path))?, 0);
-    // The last block of an active segment is filled with zeros.
-    while file[at..].iter().any(|byte| *byte != 0) {
+    while !file[at..].iter().copied().all(is_padding) {
         let damaged = |why| unreadable(path, format_args!("byte {at}: {why}"));
         let (header, batch) = batch::first(&file[at..]).map_err(damaged)?;
         batch::load_unless_known(&mut image, &header, batch).map_err(damaged)?;

@@ -4,6 +4,8 @@ use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
+use corelog_core::file::is_padding;
+
 use crate::cli::failure::Failure;
 use crate::cli::progress;
 
@@ -56,10 +58,11 @@ impl Reader {
         Ok(&self.window[(at - self.start) as usize..(end - self.start) as usize])
     }
 
-    /// Where the zeros begin that the file ends with.
+    /// Where the padding begins that the file ends with.
     pub(super) fn end_of_data(&mut self) -> Result<u64, Failure> {
         for at in (0..self.len.div_ceil(WINDOW)).rev().map(|window| window * WINDOW) {
-            if let Some(last) = self.bytes(at, WINDOW)?.iter().rposition(|byte| *byte != 0) {
+            if let Some(last) = self.bytes(at, WINDOW)?.iter().rposition(|byte| !is_padding(*byte))
+            {
                 return Ok(at + last as u64 + 1);
             }
         }

@@ -24,7 +24,7 @@ pub(super) enum Detail {
 /// What is known of a segment before it is read.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Segment {
-    /// How many bytes must be whole batches; if that is unknown, all but zeros at the end.
+    /// How many bytes must be whole batches; if that is unknown, all but padding at the end.
     pub(super) synced: Option<u64>,
     pub(super) detail: Detail,
 }

@@ -53,6 +53,7 @@ fn only_what_is_synced_must_be_batches() {
         ("whole", second.clone(), " batch", " batch", " batch"),
         ("missing", Vec::new(), "", " damage", ""),
         ("zeros", vec![0; 3 << 20], "", " damage", ""),
+        ("padding", vec![corelog_core::file::PADDING; 4000], "", " damage", ""),
         ("cut", second[..100].to_vec(), " note", " damage", " damage"),
         ("hole", [&[0; 4096], &second[..]].concat(), " note", " damage batch", " damage batch"),
         ("recycled", old, " note", " damage batch damage", " damage batch"),
