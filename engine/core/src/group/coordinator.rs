@@ -199,9 +199,7 @@ impl GroupCoordinator {
             None => {
                 let Some(group) = self.groups.get_mut(&id) else { return };
                 group.offsets.remove(&topic, partition);
-                if group.is_unused() && self.pending.of_group(&id).next().is_none() {
-                    self.groups.remove(&id);
-                }
+                outcome::remove_if_unused(&mut self.groups, &self.pending, &id);
             }
         }
     }

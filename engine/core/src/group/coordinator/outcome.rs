@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::group::coordinator::{Group, Groups, end_kind, look};
 use crate::group::name::{GroupId, MemberId};
+use crate::group::pending::PendingOffsets;
 use crate::group::protocol::classic::ClassicGroup;
 use crate::group::protocol::{Before, Kind, Then, Turn};
 use crate::group::request::{GroupError, JoinRefused, Refused, Reply};
@@ -47,12 +48,14 @@ pub(super) fn give_up(groups: &mut Groups, then: Then, error: GroupError, turn: 
                 classic.not_replaced(&replacement, error, turn);
             }
         }
-        Then::Created(id) => {
-            let has_pending = turn.pending.of_group(&id).next().is_some();
-            if !has_pending && groups.get(&id).is_some_and(Group::is_unused) {
-                groups.remove(&id);
-            }
-        }
+        Then::Created(id) => remove_if_unused(groups, turn.pending, &id),
+    }
+}
+
+/// Forgets a group that has no members and no offsets, not even in an open transaction.
+pub(super) fn remove_if_unused(groups: &mut Groups, pending: &PendingOffsets, id: &GroupId) {
+    if pending.of_group(id).next().is_none() && groups.get(id).is_some_and(Group::is_unused) {
+        groups.remove(id);
     }
 }
 
