@@ -1,6 +1,6 @@
 //! When a broker is as fast as it gets: a JVM compiles for a minute or so what it runs, and a
 //! measurement before that says little of the broker. Nor does one while it fills the machine's
-//! memory: that goes at an even rate, and in a virtual machine at half of what comes after.
+//! memory: that goes at an even rate, which may be half of what comes after.
 
 use std::fs;
 use std::time::{Duration, Instant};

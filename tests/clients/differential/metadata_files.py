@@ -24,7 +24,7 @@ def failures(corelog, cache, data):
     records.write_text(json.dumps(metadata_records.ALL))
     # What Corelog is given, and what Kafka is.
     cases = {made: [made], their_log[-1]: their_log, their_snapshot: [their_snapshot],
-             theirs.parent: their_log, log[-1]: log, snapshot: [snapshot]}
+             theirs.parent: their_log, log[-2]: log[:-1], log[-1]: log, snapshot: [snapshot]}
     images = output(*java, "MetadataImages", records, made, *map(listed, cases.values()))
     for path, image in zip(cases, images.splitlines(), strict=True):
         lines = output(corelog, "metadata", "dump", path, "-o", "json").splitlines()[1:]

@@ -45,9 +45,9 @@ pub(super) struct Totals {
     pub(super) counts: Counts,
     pub(super) durations: BTreeMap<ApiKey, Histogram>,
     pub(super) errors: BTreeMap<(ApiKey, ErrorCode), u64>,
-    /// How long those requests have waited for memory that had to.
+    /// Of requests that had to wait, for memory or to be decoded: how long.
     pub(super) queue_times: BTreeMap<ApiKey, Histogram>,
-    /// Requests that wait for it now.
+    /// Requests that wait so now.
     pub(super) queued: u64,
     /// Open ones, by the name of their listener.
     pub(super) connections: BTreeMap<Arc<str>, u64>,
