@@ -3,6 +3,7 @@
 use std::fs;
 
 use corelog_wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
+use corelog_wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use corelog_wire::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
 use corelog_wire::messages::list_groups::ListGroupsRequest;
 use corelog_wire::messages::produce::{ProduceRequest, TopicProduceData};
@@ -68,6 +69,31 @@ fn a_request_that_the_work_thread_decodes_has_been_in_the_queue() {
     let series = "kafka_network_RequestMetrics_Max{name='RequestQueueTimeMs',request='Produce'}";
     assert!(scraped.value(series) > 0.0);
     scraped.has(&[("kafka_network_RequestChannel_Value{name='RequestQueueSize'}", 0.0)]);
+}
+
+#[test]
+fn requests_are_in_the_queue_while_they_wait_for_memory() {
+    const QUEUED: &str = "kafka_network_RequestChannel_Value{name='RequestQueueSize'}";
+    let directory = Directory::new();
+    let watched = Watched::start(&directory, &["memory.share.requests=2"]);
+    watched.ask("topic create t --partitions 200");
+    let of = |partition| FetchPartition { partition, partition_max_bytes: 1, ..Default::default() };
+    let partitions = (0..200).map(of).collect();
+    let topics = vec![FetchTopic { topic: "t".into(), partitions, ..Default::default() }];
+    // Each keeps its memory while it waits for records, until the shortage is noticed.
+    let fetch = FetchRequest { max_wait_ms: 60_000, min_bytes: 1, topics, ..Default::default() };
+    let mut connections = Vec::new();
+    while watched.scrape().value(QUEUED) == 0.0 {
+        assert!(connections.len() < 100, "there is memory for all of them");
+        let mut connection = RawConnection::open(watched.broker.address());
+        connection.send("test", 12, &fetch);
+        connections.push(connection);
+    }
+    watched.produce("t", 0, 0.0);
+    for connection in &mut connections {
+        assert!(connection.receive::<FetchRequest>(12).is_some());
+    }
+    watched.scrape().has(&[(QUEUED, 0.0)]);
 }
 
 #[track_caller]
