@@ -70,7 +70,7 @@ pub(crate) fn listen(
     shards: usize,
 ) -> Result<Vec<Vec<ListeningSocket>>, RunError> {
     let mut by_shard: Vec<Vec<ListeningSocket>> = (0..shards).map(|_| Vec::new()).collect();
-    for address in addresses {
+    for (index, address) in addresses.iter_mut().enumerate() {
         let mut sockets = Vec::with_capacity(shards);
         for _ in 0..shards {
             let socket = net::listen(*address, BACKLOG).and_then(|socket| {
@@ -79,7 +79,7 @@ pub(crate) fn listen(
             });
             sockets.push(socket.map_err(|error| RunError::Bind { address: *address, error })?);
         }
-        let listener = Arc::new(Listener { address: *address, framing });
+        let listener = Arc::new(Listener { index, address: *address, framing });
         for (of_shard, socket) in by_shard.iter_mut().zip(sockets) {
             let socket = Arc::new(socket);
             of_shard.push(ListeningSocket { listener: listener.clone(), socket });

@@ -9,6 +9,8 @@ use crate::connection::framing::Framing;
 /// Something that clients connect to: an address, and the protocol that is spoken there.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Listener {
+    /// Which of the addresses that the broker was started with it is, from 0.
+    pub index: usize,
     /// Where it listens, port 0 resolved.
     pub address: SocketAddr,
     pub(crate) framing: Framing,

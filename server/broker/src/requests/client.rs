@@ -1,9 +1,11 @@
 //! The client of a connection.
 
 use std::cell::RefCell;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
+
+use corelog_drive::ConnectionContext;
 
 use crate::config::broker::Config;
 use crate::config::listener::{Address, Listener};
@@ -29,17 +31,17 @@ pub(crate) struct Client {
 impl Client {
     pub(crate) fn new(
         config: &Config,
-        peer: SocketAddr,
-        local: SocketAddr,
+        context: &ConnectionContext,
         throttle: Throttle,
         counters: &Rc<ShardCounters>,
     ) -> Client {
-        let listener = listener(&config.listeners, local);
+        let ConnectionContext { peer, local, .. } = *context;
+        let listener = &config.listeners[context.listener.index];
         Client {
             advertised: advertised(listener, local),
             host: format!("/{}", peer.ip()).into(),
             peer,
-            meter: ConnectionMeter::new(counters, listener.map_or("", |one| &one.name)),
+            meter: ConnectionMeter::new(counters, &listener.name),
             throttle,
             id: RefCell::default(),
             software: RefCell::default(),
@@ -65,40 +67,8 @@ impl Client {
     }
 }
 
-/// The listener of a client that has connected to `local`. One for IPv4 and one for IPv6 may share
-/// a port.
-fn listener(listeners: &[Listener], local: SocketAddr) -> Option<&Listener> {
-    listeners.iter().min_by_key(|Listener { bind, .. }| {
-        let is_other_family =
-            bind.host.parse().is_ok_and(|ip: IpAddr| ip.is_ipv4() != local.is_ipv4());
-        (bind.port != local.port(), bind.port != 0, is_other_family)
-    })
-}
-
-/// The address to advertise to it.
-fn advertised(listener: Option<&Listener>, local: SocketAddr) -> Address {
-    let advertised = listener.map_or_else(
-        || Address { host: local.ip().to_string(), port: local.port() },
-        |listener| listener.advertised.clone(),
-    );
-    let port = if advertised.port == 0 { local.port() } else { advertised.port };
-    Address { port, ..advertised }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_listener_is_told_by_its_port_and_then_by_its_family() {
-        let listeners = [("0.0.0.0", 1), ("::", 1), ("", 0), ("host", 2)].map(|(host, port)| {
-            let bind = Address { host: host.to_owned(), port };
-            Listener { name: String::new(), advertised: bind.clone(), bind }
-        });
-        for (local, expected) in [("10.0.0.1:1", 0), ("[::1]:1", 1), ("[::1]:7", 2), ("[::1]:2", 3)]
-        {
-            let found = listener(&listeners, local.parse().expect("an address"));
-            assert_eq!(found, Some(&listeners[expected]), "{local}");
-        }
-    }
+/// The address to advertise to a client that has connected to `local`.
+fn advertised(listener: &Listener, local: SocketAddr) -> Address {
+    let Address { host, port } = listener.advertised.clone();
+    Address { host, port: if port == 0 { local.port() } else { port } }
 }

@@ -69,10 +69,8 @@ impl Service for BrokerService {
     type Session = ClientConnection;
 
     fn connect(&self, context: &ConnectionContext) -> ClientConnection {
-        let (peer, local) = (context.peer, context.local);
-        let throttle = Throttle::new(&self.broker, self.buckets.clone(), peer.ip());
-        let client =
-            Rc::new(Client::new(&self.broker.config, peer, local, throttle, &self.counters));
+        let throttle = Throttle::new(&self.broker, self.buckets.clone(), context.peer.ip());
+        let client = Rc::new(Client::new(&self.broker.config, context, throttle, &self.counters));
         ClientConnection { broker: self.broker.clone(), client }
     }
 

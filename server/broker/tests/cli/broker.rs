@@ -93,7 +93,16 @@ impl BrokerProcess {
 
     /// With these settings, each `name=value`.
     pub(crate) fn start_with(directory: &Directory, settings: &[&str]) -> BrokerProcess {
-        let mut command = start_command(directory, "127.0.0.1:0");
+        BrokerProcess::start_on(directory, "127.0.0.1:0", settings)
+    }
+
+    /// The same on other listeners than one on a free port.
+    pub(crate) fn start_on(
+        directory: &Directory,
+        listen: &str,
+        settings: &[&str],
+    ) -> BrokerProcess {
+        let mut command = start_command(directory, listen);
         command.args(settings.iter().flat_map(|setting| ["--set", setting]));
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().expect("the binary starts");

@@ -10,6 +10,7 @@ mod features;
 mod fetch_sessions;
 mod formats;
 mod groups;
+mod listeners;
 mod log_dump;
 mod manual;
 mod member;
