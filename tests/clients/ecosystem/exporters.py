@@ -74,7 +74,9 @@ def kminion(cluster, mode):
         await_series(exporter, port, wanted)
         for what in ("messages_received", "offset_commits"):
             exporter.until(lambda: probes(what) > 0, True, what)
-        expect(probes("messages_produced_failed"), 0, "probes that failed")
+        # A commit that fails is counted among `offset_commits`, too.
+        for what in ("messages_produced_failed", "offset_commits_failed"):
+            expect(probes(what), 0, what)
 
 
 def burrow(cluster):
