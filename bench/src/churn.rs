@@ -51,11 +51,15 @@ pub(crate) fn run(args: &ChurnArgs) -> Result<(), Failure> {
     let (rate, time) = (args.rate, args.seconds);
     let pacing = Pacing::Open { rate, order: Order::InTurn, time, in_flight: usize::MAX };
     let mut report = args.produce.result.report("churn", args);
-    let alone = args.produce.run(BATCH, pacing)?;
+    let alone = args.produce.run(BATCH, pacing, &mut report)?;
 
     let at_once = ProduceArgs { steady: None, warm_up: Duration::ZERO, ..args.produce.clone() };
     let (mut admins, began) = (Vec::from_iter(0..args.admins), Instant::now());
-    let beside = each(&mut admins, |nth| args.change(*nth, began), || at_once.run(BATCH, pacing))??;
+    let beside = each(
+        &mut admins,
+        |nth| args.change(*nth, began),
+        || at_once.run(BATCH, pacing, &mut report),
+    )??;
     report.reading("all changed after", began.elapsed().as_secs_f64(), "s");
     tell_rise(&mut report, &alone, &beside);
     tell(&mut report, beside);

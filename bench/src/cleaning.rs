@@ -41,13 +41,13 @@ pub(crate) fn run(args: &CleaningArgs) -> Result<(), Failure> {
     let (rate, time) = (args.rate, args.seconds);
     let pacing = Pacing::Open { rate, order: Order::InTurn, time, in_flight: usize::MAX };
     let mut report = args.produce.result.report("cleaning", args);
-    let alone = args.produce.run(BATCH, pacing)?;
+    let alone = args.produce.run(BATCH, pacing, &mut report)?;
 
     let mut connection = Connection::open(&args.produce.topic.bootstrap)?;
     let before = args.bytes(&mut connection)?;
     alter(&mut connection, &args.cleaned, &args.by.0, &args.by.1)?;
     let at_once = ProduceArgs { steady: None, warm_up: Duration::ZERO, ..args.produce.clone() };
-    let beside = at_once.run(BATCH, pacing)?;
+    let beside = at_once.run(BATCH, pacing, &mut report)?;
     let left = args.bytes(&mut connection)?;
     if left >= before {
         return Err(Failure::NotCleaned(args.cleaned.clone()));

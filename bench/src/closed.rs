@@ -37,7 +37,7 @@ pub(crate) fn run(args: &ClosedArgs) -> Result<(), Failure> {
     let extent = args.bytes.map_or(Extent::Time(args.seconds), Extent::Bytes);
     let pacing = Pacing::Closed { in_flight: args.in_flight.max(1), extent };
     let mut report = args.produce.result.report("produce", args);
-    let outcome = args.produce.run(BATCH, pacing)?;
+    let outcome = args.produce.run(BATCH, pacing, &mut report)?;
     let tally = outcome.tally;
     report.throughput(tally.bytes, outcome.elapsed, outcome.usage);
     report.rate("records", tally.records, outcome.elapsed);

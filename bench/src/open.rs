@@ -53,7 +53,7 @@ pub(crate) fn run(args: &OpenArgs) -> Result<(), Failure> {
     let in_flight = args.in_flight.unwrap_or(usize::MAX).max(1);
     let pacing = Pacing::Open { rate: args.rate, order, time: args.seconds, in_flight };
     let mut report = args.produce.result.report("open", args);
-    let outcome = args.produce.run(BATCH, pacing)?;
+    let outcome = args.produce.run(BATCH, pacing, &mut report)?;
     report.reading("intended rate", f64::from(args.rate), "/s");
     tell(&mut report, outcome);
     args.produce.result.publish(&report)

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use corelog_measure::process::{Pid, Usage, thread_ends};
-use corelog_measure::report::Second;
+use corelog_measure::report::{Report, Second};
 use corelog_measure::schedule::Schedule;
 use corelog_measure::units::{self, mb_per_second};
 use corelog_wire::api::ApiKey;
@@ -81,12 +81,17 @@ impl ProduceArgs {
     ///
     /// # Errors
     /// As [`Plan::run`].
-    pub(crate) fn run(&self, fill: Fill, pacing: Pacing) -> Result<Outcome, Failure> {
+    pub(crate) fn run(
+        &self,
+        fill: Fill,
+        pacing: Pacing,
+        report: &mut Report,
+    ) -> Result<Outcome, Failure> {
         let topic = Topic::prepare(&self.topic)?;
         let supply = self.supply(&self.batch.spec(fill), &topic)?;
         let plan = self.plan(&topic, &supply, pacing);
         if let Some(window) = self.steady {
-            plan.warm(window)?;
+            plan.warm(window, report)?;
         }
         plan.run()
     }
@@ -244,7 +249,7 @@ impl Plan<'_> {
     }
 
     /// Sends without pause, in windows of this time, until the broker is warm.
-    fn warm(&self, window: Duration) -> Result<(), Failure> {
+    fn warm(&self, window: Duration, report: &mut Report) -> Result<(), Failure> {
         let in_flight = match self.pacing {
             Pacing::Closed { in_flight, .. } => in_flight,
             Pacing::Open { in_flight, .. } => in_flight.min(WARMING),
@@ -254,7 +259,7 @@ impl Plan<'_> {
         let mut warming = Warming::begin();
         loop {
             let Outcome { tally, elapsed, .. } = plan.run()?;
-            if warming.is_over(tally.requests as f64 / elapsed.as_secs_f64(), tally.bytes) {
+            if warming.is_over(tally.requests as f64 / elapsed.as_secs_f64(), tally.bytes, report) {
                 return Ok(());
             }
         }

@@ -5,6 +5,8 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
+use corelog_measure::report::Report;
+
 /// Two windows in a row that differ by less than this are stable.
 const STABLE: f64 = 0.05;
 /// A window that takes so many bytes of the machine's free memory is not.
@@ -16,6 +18,14 @@ const MOST: Duration = Duration::from_secs(150);
 
 /// Nor are more bytes sent to it: the disk has to take what is measured, too.
 const MOST_BYTES: u64 = 25_000_000_000;
+
+/// Why warming has ended.
+#[derive(Debug, PartialEq, Eq)]
+enum End {
+    Steady,
+    /// Time or bytes have run out: the broker may be faster than it is measured.
+    Bound,
+}
 
 /// A broker being warmed, window by window.
 pub(crate) struct Warming {
@@ -33,12 +43,19 @@ impl Warming {
     }
 
     /// Whether it is warm after one more window, in which it did so much per second and took so
-    /// many bytes.
-    pub(crate) fn is_over(&mut self, rate: f64, bytes: u64) -> bool {
+    /// many bytes. Then the report is told how long it took, and what ended it.
+    pub(crate) fn is_over(&mut self, rate: f64, bytes: u64, report: &mut Report) -> bool {
         let before = std::mem::replace(&mut self.rate, rate);
         let taken = std::mem::replace(&mut self.free, free_memory()).saturating_sub(self.free);
         self.bytes += bytes;
-        self.bytes >= MOST_BYTES || is_over(self.begun.elapsed(), before, rate, taken)
+        let elapsed = self.begun.elapsed();
+        let name = match end(elapsed, self.bytes, is_stable(before, rate, taken)) {
+            None => return false,
+            Some(End::Steady) => "warmed until steady",
+            Some(End::Bound) => "warmed, and not steady",
+        };
+        report.reading(name, elapsed.as_secs_f64(), "s");
+        true
     }
 }
 
@@ -49,9 +66,15 @@ fn free_memory() -> u64 {
     line.and_then(|kib| kib.trim().parse::<u64>().ok()).unwrap_or(0) << 10
 }
 
-fn is_over(elapsed: Duration, before: f64, rate: f64, memory_taken: u64) -> bool {
-    let is_stable = (rate - before).abs() < before * STABLE && memory_taken < FILLING;
-    elapsed >= MOST || (elapsed >= LEAST && is_stable)
+fn is_stable(before: f64, rate: f64, memory_taken: u64) -> bool {
+    (rate - before).abs() < before * STABLE && memory_taken < FILLING
+}
+
+fn end(elapsed: Duration, bytes: u64, is_stable: bool) -> Option<End> {
+    if elapsed >= LEAST && is_stable {
+        return Some(End::Steady);
+    }
+    (elapsed >= MOST || bytes >= MOST_BYTES).then_some(End::Bound)
 }
 
 #[cfg(test)]
@@ -60,16 +83,18 @@ mod tests {
 
     #[test]
     fn stable_is_what_changes_little_and_not_at_once() {
-        for (seconds, before, rate, taken, expected) in [
-            (10, 100.0, 100.0, 0, false),
-            (30, 0.0, 0.0, 0, false),
-            (30, 100.0, 104.0, 0, true),
-            (30, 100.0, 96.0, 0, true),
-            (30, 100.0, 106.0, 0, false),
-            (30, 100.0, 100.0, FILLING, false),
-            (150, 100.0, 200.0, FILLING, true),
+        for (seconds, bytes, before, rate, taken, expected) in [
+            (10, 0, 100.0, 100.0, 0, None),
+            (30, 0, 0.0, 0.0, 0, None),
+            (30, 0, 100.0, 104.0, 0, Some(End::Steady)),
+            (30, 0, 100.0, 96.0, 0, Some(End::Steady)),
+            (30, 0, 100.0, 106.0, 0, None),
+            (30, 0, 100.0, 100.0, FILLING, None),
+            (150, 0, 100.0, 200.0, FILLING, Some(End::Bound)),
+            (150, MOST_BYTES, 100.0, 100.0, 0, Some(End::Steady)),
+            (10, MOST_BYTES, 100.0, 100.0, 0, Some(End::Bound)),
         ] {
-            let told = is_over(Duration::from_secs(seconds), before, rate, taken);
+            let told = end(Duration::from_secs(seconds), bytes, is_stable(before, rate, taken));
             assert_eq!(told, expected, "{before} and {rate} after {seconds} s");
         }
     }

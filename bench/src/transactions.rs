@@ -12,6 +12,7 @@ use bytes::{Bytes, BytesMut};
 use clap::Args;
 use corelog_measure::latencies::Latencies;
 use corelog_measure::process::Usage;
+use corelog_measure::report::Report;
 use corelog_measure::units;
 use corelog_wire::api::ApiKey;
 use corelog_wire::messages::end_txn::EndTxnRequest;
@@ -96,7 +97,7 @@ pub(crate) fn run(args: &TransactionsArgs) -> Result<(), Failure> {
     let open = |nth| Transactional::open(args, &topic, &batch, nth);
     let mut producers: Vec<_> = (0..args.producers).map(open).collect::<Result<_, _>>()?;
     if let Some(window) = args.steady {
-        warm(args, &mut producers, window)?;
+        warm(args, &mut producers, window, &mut report)?;
     }
     let done = work(args, &mut producers, args.warm_up, args.seconds)?;
     let count = done.transactions.count();
@@ -112,12 +113,13 @@ fn warm(
     args: &TransactionsArgs,
     producers: &mut [Transactional<'_>],
     window: Duration,
+    report: &mut Report,
 ) -> Result<(), Failure> {
     let mut warming = Warming::begin();
     loop {
         let done = work(args, producers, Duration::ZERO, window)?;
         let rate = done.transactions.count() as f64 / done.elapsed.as_secs_f64();
-        if warming.is_over(rate, 0) {
+        if warming.is_over(rate, 0, report) {
             return Ok(());
         }
     }
