@@ -4,6 +4,35 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
+/// Where a version of cgroups tells of memory (the kernel's `cgroup-v1/memory.rst`,
+/// `cgroup-v2.rst`).
+#[derive(Clone, Copy)]
+struct GroupFiles {
+    /// What comes before the group's path in `/proc/self/cgroup`.
+    line: &'static str,
+    mount: &'static str,
+    limit: &'static str,
+    used: &'static str,
+    /// The lines of `memory.stat` that count page cache.
+    cached: [&'static str; 2],
+}
+
+const VERSION_1: GroupFiles = GroupFiles {
+    line: ":memory:/",
+    mount: "memory",
+    limit: "memory.limit_in_bytes",
+    used: "memory.usage_in_bytes",
+    cached: ["total_inactive_file ", "total_active_file "],
+};
+
+const VERSION_2: GroupFiles = GroupFiles {
+    line: "0::/",
+    mount: "",
+    limit: "memory.max",
+    used: "memory.current",
+    cached: ["inactive_file ", "active_file "],
+};
+
 /// Memory that a process may use: the machine's, or less if one of its cgroups allows less.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Memory {
@@ -21,16 +50,23 @@ impl Memory {
     pub fn now() -> io::Result<Memory> {
         let machine = Memory::of_machine(&fs::read_to_string("/proc/meminfo")?);
         let machine = machine.ok_or(ErrorKind::InvalidData)?;
-        // One line, `0::/path`, where there are no other cgroups than those of version 2.
         let own = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-        let own = own.lines().find_map(|line| line.strip_prefix("0::/")).unwrap_or_default();
         let root = Path::new("/sys/fs/cgroup");
-        let groups = Path::new(own).ancestors().filter_map(|group| {
-            let read = |name| fs::read_to_string(root.join(group).join(name)).ok();
-            let (max, current) = (read("memory.max")?, read("memory.current")?);
-            Memory::of_group(&max, &current, &read("memory.stat")?)
-        });
-        Ok(groups.fold(machine, Memory::within))
+        Ok(Memory::of_groups(root, &own).fold(machine, Memory::within))
+    }
+
+    /// What the cgroups of a process allow, its own and all above it. `own` is its
+    /// `/proc/self/cgroup`. In a container only the topmost may be there, which is the container's.
+    fn of_groups(root: &Path, own: &str) -> impl Iterator<Item = Memory> {
+        [VERSION_1, VERSION_2].into_iter().flat_map(move |files| {
+            let own = own.lines().find_map(|line| line.split_once(files.line));
+            Path::new(own.unwrap_or_default().1).ancestors().filter_map(move |group| {
+                let group = root.join(files.mount).join(group);
+                let read = |name| fs::read_to_string(group.join(name)).ok();
+                let (limit, used) = (read(files.limit)?, read(files.used)?);
+                Memory::of_group(&limit, &used, &read("memory.stat")?, files.cached)
+            })
+        })
     }
 
     fn within(self, other: Memory) -> Memory {
@@ -49,11 +85,11 @@ impl Memory {
         Some(Memory { total: total * 1024, available: available * 1024 })
     }
 
-    /// `None` where there is no limit.
-    fn of_group(max: &str, current: &str, stat: &str) -> Option<Memory> {
-        let total: u64 = max.trim().parse().ok()?;
-        let used: u64 = current.trim().parse().ok()?;
-        let cached = ["inactive_file ", "active_file "].map(|name| {
+    /// `None` where there is no limit; version 1 tells a huge one then.
+    fn of_group(limit: &str, used: &str, stat: &str, cached: [&str; 2]) -> Option<Memory> {
+        let total: u64 = limit.trim().parse().ok()?;
+        let used: u64 = used.trim().parse().ok()?;
+        let cached = cached.map(|name| {
             let line = stat.lines().find_map(|line| line.strip_prefix(name));
             line.and_then(|bytes| bytes.parse::<u64>().ok()).unwrap_or(0)
         });
@@ -65,6 +101,7 @@ impl Memory {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::testdir::TestDir;
 
     #[test]
     fn the_machine_tells_in_kilobytes() {
@@ -75,15 +112,27 @@ mod tests {
     }
 
     #[test]
-    fn a_group_may_allow_less() {
-        let stat = "anon 50\nfile 30\ninactive_file 10\nactive_file 5\n";
-        for (max, current, expected) in [
-            ("max\n", "70\n", None),
-            ("100\n", "70\n", Some((100, 45))),
-            ("60\n", "90\n", Some((60, 0))),
+    fn a_group_of_either_version_may_allow_less() {
+        let stat = "anon 50\ninactive_file 10\nactive_file 5\ntotal_inactive_file 20\n";
+        let (old, new) = ("4:memory:/a/b\n0::/\n", "0::/a/b\n");
+        for (own, files, group, limit, expected) in [
+            (new, VERSION_2, "a/b", "max\n", None),
+            (new, VERSION_2, "a/b", "100\n", Some((100, 45))),
+            (new, VERSION_2, "a", "50\n", Some((50, 0))),
+            (new, VERSION_2, "c", "100\n", None),
+            (old, VERSION_1, "a/b", "100\n", Some((100, 50))),
+            (old, VERSION_1, "", "100\n", Some((100, 50))),
+            (old, VERSION_1, "c", "100\n", None),
         ] {
-            let found = Memory::of_group(max, current, stat);
-            assert_eq!(found.map(|m| (m.total, m.available)), expected, "{max}");
+            let dir = TestDir::new();
+            let group = dir.path().join(files.mount).join(group);
+            fs::create_dir_all(&group).expect("made");
+            for (name, text) in [(files.limit, limit), (files.used, "70\n"), ("memory.stat", stat)]
+            {
+                fs::write(group.join(name), text).expect("written");
+            }
+            let found = Memory::of_groups(dir.path(), own).next();
+            assert_eq!(found.map(|m| (m.total, m.available)), expected, "{group:?}");
         }
         let (machine, group) =
             (Memory { total: 100, available: 20 }, Memory { total: 50, available: 40 });
