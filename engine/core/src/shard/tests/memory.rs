@@ -28,6 +28,30 @@ fn slabs_are_flushed_and_given_back_before_anyone_is_refused() {
     }
 }
 
+#[test]
+fn the_tail_gives_back_what_the_machine_lacks_and_takes_it_again() {
+    const MIB: usize = 1 << 20;
+    let mut plan = setup(1, 4);
+    plan.limits.tail_bytes = 32 << 20;
+    let mut world = World::new(plan);
+    let fill = |world: &mut World| {
+        for round in 0..400 {
+            assert_eq!(world.produce(append(round % 4, 100_000)), Some(Ok(())));
+            world.pass(10);
+        }
+        world.shard.slabs()
+    };
+    let full = fill(&mut world);
+    assert!(full > 24 * MIB, "{full}");
+    world.step(Event::MemoryFree(-(16 << 20)));
+    world.pass(10_000);
+    let left = world.shard.slabs();
+    assert!((4 * MIB..=full - 16 * MIB).contains(&left), "{left} of {full}");
+    assert!(fill(&mut world) < 20 * MIB, "it does not grow meanwhile");
+    world.step(Event::MemoryFree(1 << 30));
+    assert!(fill(&mut world) > 24 * MIB);
+}
+
 /// A bound that a disk which takes no segment byte makes appends come to.
 #[derive(Clone, Copy, Debug)]
 enum Bound {
