@@ -301,8 +301,20 @@ impl Config {
     }
 }
 
+/// Bytes of the largest request, memory aside: whoever allows a batch means it to be received.
+fn request_max_bytes(settings: &Settings) -> u64 {
+    const BESIDE_BATCH: u64 = 1 << 20;
+    let name = "socket.request.max.bytes";
+    match settings.origin(name) {
+        Origin::Default => {
+            settings.count(name).max(settings.count("message.max.bytes") + BESIDE_BATCH)
+        }
+        _ => settings.count(name),
+    }
+}
+
 fn connections(settings: &Settings, memory: Memory) -> Connections {
-    let largest = settings.count("socket.request.max.bytes").min(memory.requests);
+    let largest = request_max_bytes(settings).min(memory.requests);
     let overrides = form::address_counts(settings.text("max.connections.per.ip.overrides"));
     let rate = settings.count32("max.connection.creation.rate");
     Connections {

@@ -70,8 +70,8 @@ const MACHINE: &[Setting] = &[
         "The memory that each core may use for requests, records and indexes. It is a limit, not \
          a reservation. By default it is half of what the machine, or the process's cgroup, has, \
          divided by the cores, or by the directories if they are more; `512MiB` where that is not \
-         told. The newest records give memory back when less than a sixteenth of the machine's is \
-         free.",
+         told. The other half is for the kernel's sockets and for other programs. The newest \
+         records give memory back when less than a sixteenth of the machine's is free.",
     ),
     share("memory.share.requests").default("20").doc(
         "Percent of `memory.per.core` for requests: one half while they are \

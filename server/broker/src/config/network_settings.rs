@@ -35,7 +35,8 @@ pub(super) const NETWORK: &[Setting] = &[
          have another, it is left closed instead of being refused.",
     ),
     row("socket.request.max.bytes", int(1, INT_MAX).of(Unit::Bytes)).default("100MiB").doc(
-        "The largest request. A core never accepts one that is larger than its share for requests \
+        "The largest request. Unless it is set, it is at least 1 MiB more than `message.max.bytes` \
+         is at the start. A core never accepts one that is larger than its share for requests \
          (`memory.share.requests`).",
     ),
     row("max.connections", int(0, INT_MAX).of(Unit::Count))

@@ -134,7 +134,7 @@ pub(super) const TOPIC: &[Setting] = &[
         .default("1048588")
         .doc(
             "The largest record batch, as it is stored (compressed if it is). At most what a core \
-             has for requests.",
+             has for requests. It must fit a request, too (`socket.request.max.bytes`).",
         ),
     topic_row(
         "message.timestamp.after.max.ms",

@@ -1,4 +1,7 @@
-//! Clients are sent back to the listener that they came in by.
+//! What listeners advertise, and what they do not take.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
 
 use corelog_wire::messages::metadata::MetadataRequest;
 
@@ -20,4 +23,16 @@ fn each_listener_advertises_its_own_address() {
         let broker = &answer.brokers[0];
         assert_eq!(format!("{}:{}", broker.host, broker.port), expected, "{address}");
     }
+}
+
+#[test]
+fn a_request_that_memory_does_not_take_is_told_of_in_one_line() {
+    let directory = Directory::new();
+    let broker = BrokerProcess::start(&directory);
+    let mut stream = TcpStream::connect(broker.address()).expect("it listens");
+    stream.write_all(&50_000_000_u32.to_be_bytes()).expect("a reader");
+    assert_eq!(stream.read(&mut [0]).expect("closed"), 0);
+    let (_, log) = broker.terminate();
+    let lines: Vec<_> = log.lines().filter(|line| line.contains("50000000 bytes")).collect();
+    assert!(matches!(lines[..], [line] if line.contains("memory.per.core")), "{log}");
 }

@@ -282,6 +282,10 @@ fn limits_follow_from_each_other() {
     let large = toml("memory.per.core = \"8GiB\"");
     assert_eq!(large.memory.dirty, 3 * (32 << 20));
     assert_eq!(large.connections.request_max_bytes, 100 << 20);
+    for (more, expected) in [("", 201 << 20), ("socket.request.max.bytes=5MiB", 5 << 20)] {
+        let found = properties(&format!("memory.per.core=8GiB\nmessage.max.bytes=200MiB\n{more}"));
+        assert_eq!(found.config.connections.request_max_bytes, expected);
+    }
     assert_eq!(toml("connections.max.idle.ms = -1").connections.idle_ms, None);
 }
 
