@@ -49,12 +49,11 @@ impl Warming {
         let taken = std::mem::replace(&mut self.free, free_memory()).saturating_sub(self.free);
         self.bytes += bytes;
         let elapsed = self.begun.elapsed();
-        let name = match end(elapsed, self.bytes, is_stable(before, rate, taken)) {
-            None => return false,
-            Some(End::Steady) => "warmed until steady",
-            Some(End::Bound) => "warmed, and not steady",
+        let Some(end) = end(elapsed, self.bytes, is_stable(before, rate, taken)) else {
+            return false;
         };
-        report.reading(name, elapsed.as_secs_f64(), "s");
+        report.reading("warmed for", elapsed.as_secs_f64(), "s");
+        report.reading("steady", f64::from(end == End::Steady), "of 1");
         true
     }
 }
