@@ -62,7 +62,7 @@ enum Command {
     /// Get and set the settings of topics, brokers and groups; list them; check a file.
     #[command(subcommand)]
     Config(config::ConfigCommand),
-    /// Create, list, describe and delete topics.
+    /// Create, list, describe, alter, grow and delete topics; delete their records.
     #[command(subcommand)]
     Topic(topic::TopicCommand),
     /// List, describe, delete and reset consumer groups.
