@@ -70,3 +70,54 @@ impl References {
         effects
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use corelog_mem::{BLOCK, SlabWriter};
+
+    use super::*;
+    use crate::file::JournalFile;
+    use crate::id::{Offset, ShardId};
+    use crate::journal::commit::CommitBuilder;
+    use crate::journal::entry::{EntryHead, EntryKind, Reference};
+    use crate::journal::scan::tests::LIFE;
+    use crate::manifest::record::{Header, Record};
+    use crate::position::{LogVersion, Position};
+
+    /// A journal of one commit, which refers to a block.
+    fn journal() -> Scan {
+        let head = EntryHead {
+            kind: EntryKind::Data,
+            partition: TopicPartition::METADATA,
+            version: LogVersion::default(),
+            position: Position::default(),
+            next_offset: Offset(1),
+            len: 4096,
+            reference: Some(Reference { at: 0, len: 4096, cut: 0, checksum: 0 }),
+        };
+        let mut builder = CommitBuilder::new(SlabWriter::new(BLOCK));
+        builder.push(&head, std::iter::empty());
+        let mut scan = Scan::default();
+        let file = JournalFile { shard: ShardId(0), slot: 0 };
+        scan.file(file, builder.finish(LIFE, Seq(1), Seq(0)).bytes());
+        scan
+    }
+
+    /// Once a manifest has it as complete, its blocks may have been cut off their segment.
+    #[test]
+    fn a_commit_is_checked_unless_a_manifest_says_that_it_was_complete() {
+        let header = Header { start: 1, shard: ShardId(0), shards: 1, incarnation: LIFE };
+        let manifest = ManifestState::replay(vec![Record::Header(header), Record::Needed(Seq(1))]);
+        let manifest = manifest.expect("whole");
+        let says = |durable| vec![ManifestState { durable: Seq(durable), ..manifest.clone() }];
+        for (name, manifests, whole, checked) in [
+            ("not known to be complete", says(0), true, 1),
+            ("complete", says(1), true, 0),
+            ("of a journal that does not matter", vec![], true, 0),
+            ("its manifest may be lost", vec![], false, 1),
+        ] {
+            let references = References::new(&journal(), &manifests, whole);
+            assert_eq!(references.unsure.len(), checked, "{name}");
+        }
+    }
+}
