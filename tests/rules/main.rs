@@ -35,11 +35,44 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     ("engine/sys/os", &["corelog-mem"], &["glommio", "tokio"]),
     ("engine/drive", &["corelog-core", "corelog-mem", "corelog-os"], &["corelog-wire", "tokio"]),
     ("server/wire", &[], &["glommio", "tokio", "rustix", "libc"]),
+    ("server/config", &["corelog-core"], &["glommio", "io-uring", "tokio"]),
     (
-        "server/broker",
-        &["corelog-core", "corelog-drive", "corelog-wire"],
-        &["glommio", "io-uring", "corelog-os"],
+        "server/metrics",
+        &["corelog-config", "corelog-core", "corelog-drive", "corelog-wire"],
+        &["glommio", "io-uring"],
     ),
+    (
+        "server/kafka",
+        &["corelog-config", "corelog-core", "corelog-drive", "corelog-metrics", "corelog-wire"],
+        &["glommio", "io-uring", "tokio"],
+    ),
+    ("server/http", &["corelog-drive", "corelog-metrics"], &["glommio", "io-uring"]),
+    (
+        "server/daemon",
+        &[
+            "corelog-config",
+            "corelog-core",
+            "corelog-drive",
+            "corelog-http",
+            "corelog-kafka",
+            "corelog-metrics",
+            "corelog-wire",
+        ],
+        &["glommio", "io-uring"],
+    ),
+    (
+        "server/cli",
+        &[
+            "corelog-config",
+            "corelog-core",
+            "corelog-daemon",
+            "corelog-drive",
+            "corelog-metrics",
+            "corelog-wire",
+        ],
+        &["glommio", "io-uring"],
+    ),
+    ("server/broker", &["corelog-cli"], &["glommio", "io-uring"]),
     (
         "bench",
         &["corelog-core", "corelog-measure", "corelog-mem", "corelog-wire"],
@@ -81,9 +114,9 @@ const BANNED: &[(&str, &[&str])] = &[
     ("engine", &["debug_assert", "debug_assert_eq", "debug_assert_ne"]),
     ("engine/drive/src", &["ErrorCode", "corelog_wire"]),
     ("server/wire/src", &["corelog_core", "corelog_drive", "std::net", "std::fs", "await"]),
-    ("server/broker/src", &["corelog_os", "glommio", "io_uring"]),
+    ("server/", &["corelog_os", "glommio", "io_uring"]),
     // Tokio is for the control thread, and never runs on a shard.
-    ("server/broker/src/requests", &["tokio", "axum", "hyper"]),
+    ("server/kafka/src", &["tokio", "axum", "hyper"]),
     ("", &["todo!", "unimplemented!", "dbg!"]),
 ];
 
@@ -91,8 +124,8 @@ const BANNED: &[(&str, &[&str])] = &[
 const CLOCKS: &[&str] = &[
     "engine/drive/src/clock.rs",
     // Time-outs of the command line's client, and the time in front of log lines.
-    "server/broker/src/cli/",
-    "server/broker/src/daemon/",
+    "server/cli/src/",
+    "server/daemon/src/",
     "bench/",
 ];
 
@@ -159,7 +192,12 @@ const WITHOUT_CIRCLES: &[&str] = &[
     "engine/sys/mem/src/",
     "engine/sys/os/src/",
     "engine/drive/src/",
-    "server/broker/src/",
+    "server/config/src/",
+    "server/metrics/src/",
+    "server/kafka/src/",
+    "server/http/src/",
+    "server/daemon/src/",
+    "server/cli/src/",
     "bench/src/",
     "bench/measure/src/",
     "bench/streams/src/",

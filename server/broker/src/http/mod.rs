@@ -1,6 +1,0 @@
-//! The HTTP listener for metrics and health, on the control thread. `docs/metrics.md` describes it.
-
-mod routes;
-mod server;
-
-pub(crate) use server::serve;

@@ -1,0 +1,259 @@
+//! Reads and changes the settings of topics, brokers and groups.
+
+use std::fmt;
+
+use clap::{Args, ValueEnum};
+use corelog_wire::messages::describe_configs::{
+    DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult,
+    DescribeConfigsResponse,
+};
+use corelog_wire::messages::incremental_alter_configs::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+};
+use corelog_wire::text::Str;
+use serde::Serialize;
+
+use super::cluster::Cluster;
+use super::connection::Connection;
+use crate::failure::{Failure, check};
+
+/// Kafka's numbers for what is done to a setting.
+const SET: i8 = 0;
+const DELETE: i8 = 1;
+
+/// The source of a value that nobody has set.
+const DEFAULT: &str = "default";
+
+/// The kinds of things that have settings. The number is the one on the wire.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ValueEnum)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum ResourceType {
+    /// A topic
+    Topic = 2,
+    /// A broker, or all of them
+    Broker = 4,
+    /// The log levels of a broker
+    Logger = 8,
+    /// A consumer group, which need not exist yet
+    Group = 32,
+}
+
+/// Something that has settings.
+#[derive(Debug, Args, Serialize)]
+pub(crate) struct Resource {
+    /// What has the settings
+    #[arg(value_enum)]
+    kind: ResourceType,
+    /// A topic's or group's name, a broker's number, or `all` for all brokers
+    name: String,
+}
+
+/// A setting of a resource.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Config {
+    pub(crate) name: String,
+    /// Null when it is secret, or has none.
+    value: Option<String>,
+    source: &'static str,
+    read_only: bool,
+    sensitive: bool,
+}
+
+/// A value that a setting is to have.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Setting {
+    pub(crate) name: String,
+    pub(crate) value: String,
+}
+
+/// What is to change of a resource's settings; the others stay.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Changes {
+    pub(crate) set: Vec<Setting>,
+    pub(crate) unset: Vec<String>,
+}
+
+impl Cluster {
+    /// All settings of a resource, by name.
+    pub(crate) fn configs(&mut self, resource: &Resource) -> Result<Vec<Config>, Failure> {
+        let resources = vec![DescribeConfigsResource {
+            resource_type: resource.kind as i8,
+            resource_name: resource.wire_name(),
+            configuration_keys: None,
+        }];
+        let request = DescribeConfigsRequest { resources, ..Default::default() };
+        described(resource, self.broker_for(resource)?.call(&request)?)
+    }
+
+    /// Makes all of the changes, or none.
+    pub(crate) fn alter_configs(
+        &mut self,
+        resource: &Resource,
+        changes: &Changes,
+        validate_only: bool,
+    ) -> Result<(), Failure> {
+        let resources = vec![AlterConfigsResource {
+            resource_type: resource.kind as i8,
+            resource_name: resource.wire_name(),
+            configs: changes.operations(),
+        }];
+        let request = IncrementalAlterConfigsRequest { resources, validate_only };
+        let response = self.broker_for(resource)?.call(&request)?;
+        let what = || format!("{resource} cannot be altered");
+        match response.responses.into_iter().next() {
+            Some(answer) => check(answer.error_code, answer.error_message, what),
+            None => Err(Failure::NoAnswer { what: what() }),
+        }
+    }
+
+    /// Only a broker itself knows its own settings; any broker knows the others.
+    fn broker_for(&mut self, resource: &Resource) -> Result<&mut Connection, Failure> {
+        match resource.kind {
+            ResourceType::Topic => {
+                // For its words: a broker refuses a topic that does not exist too.
+                self.topic(&resource.name)?;
+                Ok(self.any())
+            }
+            ResourceType::Broker | ResourceType::Logger if !resource.is_all_brokers() => {
+                let brokers = self.brokers()?;
+                match resource.name.parse().ok().filter(|node| brokers.contains(node)) {
+                    Some(node) => Ok(self.broker(node)?),
+                    None => Err(Failure::NoBroker { name: resource.name.clone(), brokers }),
+                }
+            }
+            _ => Ok(self.any()),
+        }
+    }
+}
+
+fn described(
+    resource: &Resource,
+    response: DescribeConfigsResponse,
+) -> Result<Vec<Config>, Failure> {
+    let what = || format!("settings of {resource}");
+    let Some(result) = response.results.into_iter().next() else {
+        return Err(Failure::NoAnswer { what: what() });
+    };
+    check(result.error_code, result.error_message, what)?;
+    let mut configs: Vec<Config> = result.configs.into_iter().map(Config::from).collect();
+    configs.sort_by(|one, other| one.name.cmp(&other.name));
+    Ok(configs)
+}
+
+impl Resource {
+    /// The topic of this name.
+    pub(crate) fn topic(name: &str) -> Resource {
+        Resource { kind: ResourceType::Topic, name: name.to_owned() }
+    }
+
+    fn is_all_brokers(&self) -> bool {
+        self.kind == ResourceType::Broker && self.name == "all"
+    }
+
+    fn wire_name(&self) -> Str {
+        Str::from(if self.is_all_brokers() { "" } else { self.name.as_str() })
+    }
+}
+
+impl fmt::Display for Resource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = &self.name;
+        match self.kind {
+            ResourceType::Topic => write!(f, "topic `{name}`"),
+            ResourceType::Broker if self.is_all_brokers() => f.write_str("all brokers"),
+            ResourceType::Broker => write!(f, "broker {name}"),
+            ResourceType::Logger => write!(f, "the loggers of broker {name}"),
+            ResourceType::Group => write!(f, "group `{name}`"),
+        }
+    }
+}
+
+impl Config {
+    /// Whether nobody has set it.
+    pub(crate) fn is_default(&self) -> bool {
+        self.source == DEFAULT
+    }
+}
+
+impl From<DescribeConfigsResourceResult> for Config {
+    fn from(config: DescribeConfigsResourceResult) -> Config {
+        let source = match config.config_source {
+            1 => "topic",
+            2 => "broker, dynamic",
+            3 => "all brokers, dynamic",
+            4 => "broker, static",
+            5 => DEFAULT,
+            6 => "logger",
+            8 => "group",
+            _ => "other",
+        };
+        Config {
+            name: config.name.into(),
+            value: config.value.filter(|_| !config.is_sensitive).map(String::from),
+            source,
+            read_only: config.read_only,
+            sensitive: config.is_sensitive,
+        }
+    }
+}
+
+impl fmt::Display for Config {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let missing = if self.sensitive { "(hidden)" } else { "(none)" };
+        let value = self.value.as_deref().unwrap_or(missing);
+        write!(f, "{} = {value}  ({})", self.name, self.source)
+    }
+}
+
+impl Changes {
+    /// Of names with their new values, and names that are to have none.
+    pub(crate) fn new(set: &[(String, String)], unset: &[String]) -> Changes {
+        let set = set.iter().cloned().map(|(name, value)| Setting { name, value });
+        Changes { set: set.collect(), unset: unset.to_vec() }
+    }
+
+    fn operations(&self) -> Vec<AlterableConfig> {
+        let set = self.set.iter().map(|Setting { name, value }| AlterableConfig {
+            name: name.as_str().into(),
+            config_operation: SET,
+            value: Some(value.as_str().into()),
+        });
+        let unset = self.unset.iter().map(|name| AlterableConfig {
+            name: name.as_str().into(),
+            config_operation: DELETE,
+            value: None,
+        });
+        set.chain(unset).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use corelog_wire::error_code::ErrorCode;
+    use corelog_wire::messages::describe_configs::DescribeConfigsResult;
+
+    use super::*;
+
+    #[test]
+    fn all_is_a_name_like_any_other_but_for_brokers() {
+        for (kind, name, on_the_wire, words) in [
+            (ResourceType::Broker, "all", "", "all brokers"),
+            (ResourceType::Broker, "1", "1", "broker 1"),
+            (ResourceType::Topic, "all", "all", "topic `all`"),
+            (ResourceType::Group, "all", "all", "group `all`"),
+        ] {
+            let resource = Resource { kind, name: name.to_owned() };
+            assert_eq!(String::from(resource.wire_name()), on_the_wire);
+            assert_eq!(resource.to_string(), words);
+        }
+    }
+
+    #[test]
+    fn a_refusal_is_told() {
+        let error_code = ErrorCode::TopicAuthorizationFailed;
+        let results = vec![DescribeConfigsResult { error_code, ..Default::default() }];
+        let response = DescribeConfigsResponse { results, ..Default::default() };
+        let text = described(&Resource::topic("t"), response).expect_err("refused").to_string();
+        assert!(text.starts_with("settings of topic `t`: "), "{text}");
+    }
+}

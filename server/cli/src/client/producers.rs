@@ -1,0 +1,46 @@
+//! Which producers partitions remember.
+
+use std::collections::BTreeMap;
+
+use corelog_wire::messages::describe_producers::{
+    DescribeProducersRequest, DescribeProducersResponse, ProducerState, TopicRequest,
+};
+
+use super::cluster::{Cluster, Topic, by_leader};
+use crate::failure::{Failure, check};
+
+/// By partition.
+pub(crate) type Producers = BTreeMap<i32, Vec<ProducerState>>;
+
+impl Cluster {
+    /// Who has written to these partitions, and may have a transaction open there.
+    pub(crate) fn producers(
+        &mut self,
+        topic: &Topic,
+        partitions: &[i32],
+    ) -> Result<Producers, Failure> {
+        let mut found = Producers::new();
+        for (leader, partitions) in by_leader(topic, partitions.iter().copied(), |index| *index)? {
+            let topics =
+                vec![TopicRequest { name: topic.wire_name(), partition_indexes: partitions }];
+            let response = self.broker(leader)?.call(&DescribeProducersRequest { topics })?;
+            take(topic, response, &mut found)?;
+        }
+        Ok(found)
+    }
+}
+
+fn take(
+    topic: &Topic,
+    response: DescribeProducersResponse,
+    found: &mut Producers,
+) -> Result<(), Failure> {
+    for partition in response.topics.into_iter().flat_map(|topic| topic.partitions) {
+        let index = partition.partition_index;
+        check(partition.error_code, partition.error_message, || {
+            format!("producers of partition {index} of `{}`", topic.name)
+        })?;
+        found.insert(index, partition.active_producers);
+    }
+    Ok(())
+}

@@ -1,0 +1,99 @@
+//! `corelog config`: what is set in a cluster, what can be set, and whether a file is right.
+
+mod get;
+mod set;
+
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use clap::{Subcommand, ValueEnum};
+
+use super::exit_code;
+use super::failure::Failure;
+use super::output::OutputFormat;
+use super::start::{environment, host_name, memory_per_core, unknown_names};
+use corelog_config::check;
+use corelog_config::list::{ListFormat, list};
+use corelog_config::load::{ConfigFile, Flags, Loaded, Mode, Sources, load};
+use corelog_config::problem::Rejected;
+use corelog_daemon::MISCONFIGURED;
+
+#[derive(Debug, Subcommand)]
+pub(super) enum ConfigCommand {
+    /// Show the settings of a topic, broker or group, and where each value comes from.
+    Get(get::GetArguments),
+    /// Change settings of a topic, broker or group while the broker runs.
+    Set(set::SetArguments),
+    /// Show every setting with its type, default and meaning.
+    List {
+        /// How to print them
+        #[arg(short, long, value_enum, default_value_t = TableFormat::Text)]
+        output: TableFormat,
+    },
+    /// Say what a file, with the environment over it, adds up to, or all that is wrong with it.
+    Check {
+        /// TOML, or a Kafka server.properties as it is
+        file: PathBuf,
+        /// Refuse a server.properties with names that neither Kafka nor Corelog has
+        #[arg(long)]
+        strict: bool,
+        /// How to print
+        #[arg(short, long, value_enum, default_value_t = OutputFormat::Text)]
+        output: OutputFormat,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(super) enum TableFormat {
+    Text,
+    Json,
+    Markdown,
+}
+
+pub(super) fn run(command: ConfigCommand) -> ExitCode {
+    match command {
+        ConfigCommand::Get(arguments) => exit_code(get::run(&arguments)),
+        ConfigCommand::Set(arguments) => exit_code(set::run(&arguments)),
+        ConfigCommand::List { output } => {
+            let format = match output {
+                TableFormat::Text => ListFormat::Text,
+                TableFormat::Json => ListFormat::Json,
+                TableFormat::Markdown => ListFormat::Markdown,
+            };
+            print(&list(format))
+        }
+        ConfigCommand::Check { file, strict, output: OutputFormat::Json } => {
+            let outcome = outcome(&file, strict);
+            let printed = print(&format!("{:#}", check::json(&outcome)));
+            if outcome.is_ok() { printed } else { ExitCode::from(MISCONFIGURED) }
+        }
+        ConfigCommand::Check { file, strict, output: OutputFormat::Text } => {
+            let outcome = outcome(&file, strict);
+            let report = check::report(&outcome);
+            match outcome {
+                Ok(_) => print(&report),
+                Err(_) => {
+                    let _ = io::stderr().lock().write_all(report.as_bytes());
+                    ExitCode::from(MISCONFIGURED)
+                }
+            }
+        }
+    }
+}
+
+fn outcome(file: &Path, strict: bool) -> Result<Loaded, Rejected> {
+    load(&Sources {
+        mode: Mode::Production,
+        file: Some(ConfigFile::read(file)?),
+        environment: environment(),
+        unknown: unknown_names(strict),
+        flags: Flags::default(),
+        host_name: host_name(),
+        memory_per_core,
+    })
+}
+
+fn print(text: &str) -> ExitCode {
+    exit_code(writeln!(io::stdout().lock(), "{}", text.trim_end()).map_err(Failure::from))
+}

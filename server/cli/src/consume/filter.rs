@@ -1,0 +1,206 @@
+//! The language of `--filter`: a condition on one field of a record.
+
+use std::cmp::Ordering;
+use std::str::FromStr;
+
+use corelog_core::record::Record;
+use regex::bytes::Regex;
+use serde_json::Value;
+
+use crate::place::Place;
+
+/// For `--help` and the man page.
+pub(super) const HELP: &str = "Filters:
+  FIELD=TEXT   FIELD!=TEXT    it is this text, or is not
+  FIELD~REGEX  FIELD!~REGEX   it contains a match, or does not
+  FIELD<N, <=, >, >=          it is such a number; a timestamp may be a time
+  FIELD        !FIELD         it is there, or is null or missing: !value finds tombstones
+  FIELD is key, value, header.NAME, timestamp, or a path into JSON: value.items.0.price";
+
+const FIELDS: &str = "key, value, key.PATH, value.PATH, header.NAME, timestamp";
+/// Each before those that it begins with.
+const OPERATORS: [&str; 8] = ["!=", "!~", "<=", ">=", "=", "~", "<", ">"];
+
+/// A condition that records must meet.
+#[derive(Clone, Debug)]
+pub(super) struct Filter {
+    field: Field,
+    test: Test,
+    negated: bool,
+}
+
+/// Keys and values have a JSON pointer, which is empty for their bytes as they are.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Field {
+    Key(String),
+    Value(String),
+    Header(String),
+    Timestamp,
+}
+
+#[derive(Clone, Debug)]
+enum Test {
+    Exists,
+    Equals(String),
+    Matches(Regex),
+    Compares(fn(Ordering) -> bool, f64),
+}
+
+impl FromStr for Filter {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Filter, String> {
+        let found = text.char_indices().find_map(|(at, _)| {
+            let operator = OPERATORS.into_iter().find(|one| text[at..].starts_with(one))?;
+            Some((&text[..at], operator, &text[at + operator.len()..]))
+        });
+        let Some((name, operator, operand)) = found else {
+            let field = Field::named(text.strip_prefix('!').unwrap_or(text))?;
+            return Ok(Filter { field, test: Test::Exists, negated: text.starts_with('!') });
+        };
+        if name.ends_with(' ') {
+            return Err(format!("leave out the spaces around `{operator}`"));
+        }
+        let field = Field::named(name)?;
+        let test = match (&field, operand.parse()) {
+            (Field::Timestamp, Ok(Place::Time(time))) => Test::new(operator, &time.to_string()),
+            _ => Test::new(operator, operand),
+        }?;
+        Ok(Filter { field, test, negated: operator.starts_with('!') })
+    }
+}
+
+impl Filter {
+    /// Whether the record meets it. Of several headers with one name, one has to.
+    pub(super) fn accepts(&self, record: &Record<'_>) -> bool {
+        let test = &self.test;
+        let holds = match &self.field {
+            Field::Key(pointer) => test.holds_at(record.key, pointer),
+            Field::Value(pointer) => test.holds_at(record.value, pointer),
+            Field::Header(wanted) => {
+                let named = record.headers.filter(|(name, _)| *name == wanted.as_bytes());
+                named.filter_map(|(_, value)| value).any(|value| test.holds(value))
+            }
+            Field::Timestamp => test.holds(record.timestamp.0.to_string().as_bytes()),
+        };
+        holds != self.negated
+    }
+}
+
+impl Field {
+    fn named(name: &str) -> Result<Field, String> {
+        let (first, path) = name.split_at(name.find('.').unwrap_or(name.len()));
+        let pointer = path.replace('/', "~1").replace('.', "/");
+        match (first, path.strip_prefix('.')) {
+            ("key", _) => Ok(Field::Key(pointer)),
+            ("value", _) => Ok(Field::Value(pointer)),
+            ("header", Some(name)) => Ok(Field::Header(name.to_owned())),
+            ("timestamp", None) => Ok(Field::Timestamp),
+            _ => Err(format!("`{name}` is not one of {FIELDS}")),
+        }
+    }
+}
+
+impl Test {
+    fn new(operator: &str, operand: &str) -> Result<Test, String> {
+        let order: fn(Ordering) -> bool = match operator {
+            "=" if operand.starts_with(['=', '~']) => {
+                return Err("write `=` or `~` alone; `~^=` finds text that begins so".to_owned());
+            }
+            "=" | "!=" => return Ok(Test::Equals(operand.to_owned())),
+            "~" | "!~" => return Regex::new(operand).map(Test::Matches).map_err(|e| e.to_string()),
+            "<" => Ordering::is_lt,
+            "<=" => Ordering::is_le,
+            ">" => Ordering::is_gt,
+            _ => Ordering::is_ge,
+        };
+        let number = operand.parse().map_err(|_| format!("`{operand}` is not a number"))?;
+        Ok(Test::Compares(order, number))
+    }
+
+    fn holds_at(&self, bytes: Option<&[u8]>, pointer: &str) -> bool {
+        let Some(bytes) = bytes else { return false };
+        if pointer.is_empty() {
+            return self.holds(bytes);
+        }
+        match serde_json::from_slice::<Value>(bytes).unwrap_or_default().pointer(pointer) {
+            None | Some(Value::Null) => false,
+            Some(Value::String(text)) => self.holds(text.as_bytes()),
+            Some(other) => self.holds(other.to_string().as_bytes()),
+        }
+    }
+
+    fn holds(&self, bytes: &[u8]) -> bool {
+        match self {
+            Test::Exists => true,
+            Test::Equals(text) => bytes == text.as_bytes(),
+            Test::Matches(regex) => regex.is_match(bytes),
+            Test::Compares(order, operand) => {
+                let number = str::from_utf8(bytes).ok().and_then(|text| text.parse::<f64>().ok());
+                number.and_then(|number| number.partial_cmp(operand)).is_some_and(order)
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use corelog_core::id::Timestamp;
+    use corelog_core::record::{BatchBuilder, BatchHeader, Codec, NewRecord, Records};
+
+    use super::*;
+
+    #[test]
+    fn filters_choose_records() {
+        let mut builder = BatchBuilder::new(Codec::None);
+        builder.append(NewRecord {
+            timestamp: Timestamp(1000),
+            key: Some(b"a=b"),
+            value: Some(br#"{"user":{"name":"ann"},"prices":[9.5],"gone":null}"#),
+            headers: &[("trace.id", Some(b"1")), ("trace.id", Some(b"2"))],
+        });
+        builder.append(NewRecord { key: Some(b"12"), ..Default::default() });
+        builder.append(NewRecord { value: Some(b"\xffann"), ..Default::default() });
+        let batch = builder.build().expect("small");
+        let header = BatchHeader::parse(&batch).expect("whole");
+        let records = Records::open(&header, &batch, 1 << 20).expect("not compressed");
+        for (text, offsets) in [
+            ("key=a=b", &[0][..]),
+            ("key!=12", &[0, 2]),
+            ("key=", &[]),
+            ("key>9", &[1]),
+            ("key>12", &[]),
+            ("key", &[0, 1]),
+            ("!value", &[1]),
+            ("value~an+", &[0, 2]),
+            ("value!~n$", &[0, 1]),
+            ("value.user.name=ann", &[0]),
+            ("value.prices.0<=9.5", &[0]),
+            ("value.gone", &[]),
+            ("header.trace.id=2", &[0]),
+            ("header.trace.id!=2", &[1, 2]),
+            ("!header.trace.id", &[1, 2]),
+            ("timestamp<1000", &[1, 2]),
+            ("timestamp>=1970-01-01T00:00:01Z", &[0]),
+        ] {
+            let filter: Filter = text.parse().expect(text);
+            let chosen = records.iter().flatten().filter(|record| filter.accepts(record));
+            assert_eq!(chosen.map(|record| record.offset.0).collect::<Vec<_>>(), offsets, "{text}");
+        }
+    }
+
+    #[test]
+    fn mistakes_are_named() {
+        for (text, words) in [
+            ("", "is not one of key"),
+            ("header=1", "`header` is not one of"),
+            ("value.a = 1", "leave out the spaces"),
+            ("key==1", "write `=` or `~` alone"),
+            ("key<x", "`x` is not a number"),
+            ("key~(", "unclosed group"),
+        ] {
+            let error = text.parse::<Filter>().expect_err(text);
+            assert!(error.contains(words), "{text}: {error}");
+        }
+    }
+}

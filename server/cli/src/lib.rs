@@ -1,0 +1,172 @@
+//! The command line. `start` is the broker; `log` and `metadata` read its files; most other
+//! commands are a small Kafka client, for any cluster that speaks the protocol.
+//!
+//! Exit code 0: done. 1: not done, standard error says why. 2: wrong flags or settings. What a
+//! command found is printed to standard output: one value of one type, as text or as JSON.
+
+mod config;
+mod start;
+
+mod client;
+mod client_error;
+mod clock;
+mod failure;
+mod format;
+mod http_client;
+mod output;
+mod place;
+mod progress;
+mod rates;
+mod separator;
+mod unread;
+
+mod consume;
+mod generate;
+mod group;
+mod log;
+mod manual;
+mod metadata;
+mod produce;
+mod status;
+mod top;
+mod topic;
+mod transaction;
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::{CommandFactory, Parser, Subcommand};
+use clap_complete::Shell;
+
+use failure::Failure;
+
+/// A Kafka-compatible broker in one binary: durable, a thread per core.
+#[derive(Debug, Parser)]
+#[command(name = "corelog", version, max_term_width = 100)]
+struct Cli {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Run the broker.
+    Start(start::StartArguments),
+    /// Show how a broker is, and what to do; exit code 10 if it is unhealthy.
+    Status(http_client::WatchArguments),
+    /// Show a broker's busiest clients, topics and cores.
+    Top(top::TopArguments),
+    /// Print a dashboard or alert rules.
+    #[command(subcommand)]
+    Generate(generate::GenerateCommand),
+    /// Get and set the settings of topics, brokers and groups; list them; check a file.
+    #[command(subcommand)]
+    Config(config::ConfigCommand),
+    /// Create, list, describe, alter, grow and delete topics; delete their records.
+    #[command(subcommand)]
+    Topic(topic::TopicCommand),
+    /// List, describe, delete and reset consumer groups.
+    #[command(subcommand)]
+    Group(group::GroupCommand),
+    /// List, describe and abort transactions.
+    #[command(subcommand)]
+    Transaction(transaction::TransactionCommand),
+    /// Write each line of standard input to a topic, as one record.
+    Produce(produce::ProduceArguments),
+    /// Print the records of a topic.
+    Consume(consume::ConsumeArguments),
+    /// Look into the files of a data directory.
+    #[command(subcommand)]
+    Log(log::LogCommand),
+    /// Look into the cluster metadata on a disk, Corelog's or Apache Kafka's.
+    #[command(subcommand)]
+    Metadata(metadata::MetadataCommand),
+    /// Print the script with which a shell completes commands and flags.
+    Completion {
+        /// The shell
+        shell: Shell,
+    },
+    /// Write a man page for each command.
+    Man {
+        /// Where to, such as ~/.local/share/man/man1
+        directory: PathBuf,
+    },
+}
+
+impl Command {
+    /// The others are quick, or have another use for the terminal.
+    fn shows_progress(&self) -> bool {
+        use Command::{Config, Consume, Group, Log, Produce, Topic, Transaction};
+        matches!(
+            self,
+            Config(_) | Topic(_) | Group(_) | Transaction(_) | Produce(_) | Consume(_) | Log(_)
+        )
+    }
+}
+
+/// Does what the command line says. Ends the process itself for wrong flags, `--help` and
+/// `--version`.
+pub fn run() -> ExitCode {
+    let command = Cli::parse().command;
+    if command.shows_progress() {
+        progress::start();
+    }
+    let done = match command {
+        Command::Start(arguments) => return start::run(arguments),
+        Command::Status(arguments) => return status::run(&arguments).unwrap_or_else(report),
+        Command::Top(arguments) => top::run(&arguments),
+        Command::Generate(command) => generate::run(&command),
+        Command::Config(command) => return config::run(command),
+        Command::Topic(command) => topic::run(command),
+        Command::Group(command) => group::run(command),
+        Command::Transaction(command) => transaction::run(command),
+        Command::Produce(arguments) => produce::run(&arguments),
+        Command::Consume(arguments) => consume::run(&arguments),
+        Command::Log(command) => log::run(&command),
+        Command::Metadata(command) => metadata::run(&command),
+        Command::Completion { shell } => manual::completion(Cli::command(), shell),
+        Command::Man { directory } => manual::pages(Cli::command(), &directory),
+    };
+    exit_code(done)
+}
+
+fn exit_code(done: Result<(), Failure>) -> ExitCode {
+    progress::stop();
+    done.map_or_else(report, |()| ExitCode::SUCCESS)
+}
+
+/// A closed pipe is no error: its reader has read enough.
+fn report(failure: Failure) -> ExitCode {
+    if !failure.is_closed_pipe() {
+        output::print_error(failure);
+        return ExitCode::FAILURE;
+    }
+    ExitCode::SUCCESS
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_definition_is_consistent() {
+        Cli::command().debug_assert();
+    }
+
+    #[test]
+    fn every_command_prints_json_on_request() {
+        // The broker, and those that write files in the formats of other programs.
+        let exempt = ["start", "completion", "man", "generate"];
+        let root = Cli::command();
+        let checked = root.get_subcommands().filter(|one| !exempt.contains(&one.get_name()));
+        let mut commands: Vec<_> = checked.collect();
+        while let Some(command) = commands.pop() {
+            commands.extend(command.get_subcommands());
+            let has_json = command.get_arguments().any(|flag| {
+                (flag.get_short(), flag.get_long()) == (Some('o'), Some("output"))
+                    && flag.get_possible_values().iter().any(|value| value.get_name() == "json")
+            });
+            assert!(has_json || command.has_subcommands(), "`{command}` has no -o json");
+        }
+    }
+}

@@ -1,0 +1,31 @@
+//! A record of the metadata as a line of a dump.
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use corelog_core::id::Offset;
+use corelog_core::metadata::record::{AnyRecord, DecodeError, Value};
+use corelog_wire::uuid::Uuid;
+use serde_json::Value as Json;
+
+use super::report::Line;
+
+/// Of the record with this value.
+pub(crate) fn line(offset: Option<Offset>, value: &[u8]) -> Result<Line, DecodeError> {
+    let record = AnyRecord::decode(value)?;
+    let offset = offset.map(|offset| ("offset", Value::Int(offset.0)));
+    let fields = offset.iter().chain(record.fields());
+    Ok(fields.fold(Line::new(record.name()), |line, (name, value)| line.with(name, json(value))))
+}
+
+fn json(value: &Value) -> Json {
+    match value {
+        Value::Null => Json::Null,
+        Value::Bool(value) => (*value).into(),
+        Value::Int(number) => (*number).into(),
+        Value::Float(bits) => f64::from_bits(*bits).into(),
+        Value::Uuid(id) => Uuid(*id).to_string().into(),
+        Value::Text(text) => text.as_str().into(),
+        Value::Bytes(bytes) => BASE64_STANDARD.encode(bytes).into(),
+        Value::List(items) => items.iter().map(json).collect(),
+        Value::Struct(fields) => fields.iter().map(|(name, value)| (*name, json(value))).collect(),
+    }
+}

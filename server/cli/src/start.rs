@@ -1,0 +1,109 @@
+//! `corelog start`: reads the settings from all their sources, and runs the broker.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::Args;
+use corelog_drive::MachineMemory;
+
+use super::client::BOOTSTRAP_VARIABLE;
+use super::output::print_error;
+use corelog_config::load::{
+    CONFIG_FILE_VARIABLE, ConfigFile, Flags, Mode, Sources, UnknownNames, load,
+};
+use corelog_config::problem::Rejected;
+use corelog_daemon::MISCONFIGURED;
+
+/// What a core may use where the system does not tell how much there is.
+const DEFAULT_MEMORY: u64 = 512 << 20;
+/// The least that the setting allows; what is found is a multiple of it.
+const LEAST_MEMORY: u64 = 64 << 20;
+
+/// Flags win over the environment (CORELOG_NUM_PARTITIONS is num.partitions), which wins over the
+/// file.
+#[derive(Debug, Args)]
+pub(super) struct StartArguments {
+    /// Settings: TOML, or a Kafka server.properties as it is
+    #[arg(long, value_name = "FILE", env = CONFIG_FILE_VARIABLE)]
+    config: Option<PathBuf>,
+    /// The directory that holds everything, or one for each disk [default: ./corelog-data]
+    #[arg(long, value_name = "DIR[,DIR...]")]
+    data_dir: Option<String>,
+    /// Where to listen; an empty host is every address, port 0 a free port
+    #[arg(long, value_name = "HOST:PORT")]
+    listen: Option<String>,
+    /// Where clients are told to connect, when it is not where the broker listens
+    #[arg(long, value_name = "HOST:PORT")]
+    advertise: Option<String>,
+    /// The cores to run on, such as 0,1,4-7 [default: all]
+    #[arg(long, value_name = "LIST|all")]
+    cores: Option<String>,
+    /// For trying things out on one machine: advertises localhost, clamps replication
+    #[arg(long)]
+    dev: bool,
+    /// Refuse a server.properties with names that neither Kafka nor Corelog has
+    #[arg(long)]
+    strict: bool,
+    /// Any setting of `corelog config list`; may be repeated
+    #[arg(long, value_name = "KEY=VALUE")]
+    set: Vec<String>,
+}
+
+pub(super) fn run(arguments: StartArguments) -> ExitCode {
+    let loaded = sources(arguments).and_then(|sources| load(&sources));
+    match loaded {
+        Ok(loaded) => corelog_daemon::start(loaded),
+        Err(rejected) => refuse(&rejected),
+    }
+}
+
+fn sources(arguments: StartArguments) -> Result<Sources, Rejected> {
+    let StartArguments { config, data_dir, listen, advertise, cores, dev, strict, set } = arguments;
+    Ok(Sources {
+        mode: if dev { Mode::Dev } else { Mode::Production },
+        file: config.as_deref().map(ConfigFile::read).transpose()?,
+        environment: environment(),
+        unknown: unknown_names(strict),
+        flags: Flags { set, data_dir, listen, advertise, cores },
+        host_name: host_name(),
+        memory_per_core,
+    })
+}
+
+/// What `--strict` says.
+pub(super) fn unknown_names(strict: bool) -> UnknownNames {
+    match strict {
+        true => UnknownNames::Refused,
+        false => UnknownNames::Ignored,
+    }
+}
+
+/// Printed, not logged: the log level is one of the settings.
+fn refuse(rejected: &Rejected) -> ExitCode {
+    for problem in &rejected.problems {
+        print_error(problem);
+    }
+    ExitCode::from(MISCONFIGURED)
+}
+
+/// The environment, as far as it is text and for the broker.
+pub(super) fn environment() -> Vec<(String, String)> {
+    std::env::vars_os()
+        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
+        .filter(|(name, _)| name != BOOTSTRAP_VARIABLE)
+        .collect()
+}
+
+/// What the machine calls itself.
+pub(super) fn host_name() -> String {
+    rustix::system::uname().nodename().to_string_lossy().into_owned()
+}
+
+/// Half of the memory that this process may use, divided by its cores, or by the directories if
+/// they are more: the other half is for whatever else runs here, and for the page cache.
+pub(super) fn memory_per_core(directories: usize) -> u64 {
+    let Ok(memory) = MachineMemory::now() else { return DEFAULT_MEMORY };
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let shards = cores.max(directories) as u64;
+    (memory.total / 2 / shards / LEAST_MEMORY * LEAST_MEMORY).max(LEAST_MEMORY)
+}

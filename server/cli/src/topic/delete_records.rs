@@ -1,0 +1,165 @@
+//! `corelog topic delete-records`
+
+use std::fmt;
+
+use clap::Args;
+use corelog_wire::messages::delete_records::{
+    DeleteRecordsPartition, DeleteRecordsPartitionResult, DeleteRecordsRequest,
+    DeleteRecordsResponse, DeleteRecordsTopic,
+};
+use serde::Serialize;
+
+use super::TIMEOUT_MS;
+use crate::client::{ClientArguments, Cluster, EARLIEST, Found, LATEST, Topic, by_leader};
+use crate::failure::{Failure, check};
+use crate::output::{Table, print};
+use crate::place::Place;
+
+/// What stands for the end when the broker is asked, whatever comes until then.
+const END: i64 = -1;
+
+#[derive(Debug, Args)]
+pub(crate) struct DeleteRecordsArguments {
+    /// The topic's name
+    name: String,
+    /// Delete what is older than: end (all there is), an offset, or a time, either @ and
+    /// milliseconds since 1970 or as 2026-01-31T12:00:00Z
+    #[arg(long, value_name = "end|OFFSET|@MS|TIME")]
+    before: Place,
+    /// Only in this partition
+    #[arg(long, value_name = "N")]
+    partition: Option<i32>,
+    #[command(flatten)]
+    client: ClientArguments,
+}
+
+#[derive(Debug, PartialEq, Eq, Serialize)]
+struct Shortened {
+    name: String,
+    partitions: Vec<Start>,
+}
+
+#[derive(Debug, PartialEq, Eq, Serialize)]
+struct Start {
+    partition: i32,
+    /// The first offset that is left.
+    earliest: i64,
+}
+
+pub(super) fn run(arguments: &DeleteRecordsArguments) -> Result<(), Failure> {
+    let mut cluster = Cluster::connect(&arguments.client.bootstrap)?;
+    let topic = cluster.topic(&arguments.name)?;
+    let partitions = match arguments.partition {
+        Some(index) => vec![topic.partition(index)?.index],
+        None => topic.partitions.iter().map(|partition| partition.index).collect(),
+    };
+    let wanted = offsets(&mut cluster, &topic, &partitions, arguments.before)?;
+    let mut starts = Vec::new();
+    for (leader, some) in by_leader(&topic, wanted, |(index, _)| *index)? {
+        let response = cluster.broker(leader)?.call(&request(&topic, &some))?;
+        starts.extend(taken(&topic, response)?);
+    }
+    starts.sort_by_key(|start| start.partition);
+    print(arguments.client.output, &Shortened { name: topic.name, partitions: starts })
+}
+
+/// The first offset that is to be left in each partition; none where all there is goes.
+fn offsets(
+    cluster: &mut Cluster,
+    topic: &Topic,
+    partitions: &[i32],
+    before: Place,
+) -> Result<Found, Failure> {
+    let all = |offset| partitions.iter().map(|index| (*index, offset)).collect();
+    Ok(match before {
+        Place::Start => cluster.offsets(topic, partitions, EARLIEST)?,
+        Place::End => all(None),
+        Place::Offset(offset) => all(Some(offset)),
+        Place::Time(time) => {
+            // Asked for first: what comes later is not so old.
+            let ends = cluster.offsets(topic, partitions, LATEST)?;
+            let found = cluster.offsets(topic, partitions, time)?;
+            or_end(found, &ends)
+        }
+    })
+}
+
+/// Where no record is so late, all before the end is older.
+fn or_end(found: Found, ends: &Found) -> Found {
+    let end = |index: &i32| ends.get(index).copied().flatten();
+    found.into_iter().map(|(index, offset)| (index, offset.or(end(&index)))).collect()
+}
+
+fn request(topic: &Topic, partitions: &[(i32, Option<i64>)]) -> DeleteRecordsRequest {
+    let partition = |(index, offset): &(i32, Option<i64>)| DeleteRecordsPartition {
+        partition_index: *index,
+        offset: offset.unwrap_or(END),
+    };
+    let partitions = partitions.iter().map(partition).collect();
+    let topics = vec![DeleteRecordsTopic { name: topic.wire_name(), partitions }];
+    DeleteRecordsRequest { topics, timeout_ms: TIMEOUT_MS }
+}
+
+fn taken(topic: &Topic, response: DeleteRecordsResponse) -> Result<Vec<Start>, Failure> {
+    let partitions = response.topics.into_iter().flat_map(|topic| topic.partitions);
+    let start = |partition: DeleteRecordsPartitionResult| {
+        let index = partition.partition_index;
+        check(partition.error_code, None, || {
+            format!("records of partition {index} of `{}` cannot be deleted", topic.name)
+        })?;
+        Ok(Start { partition: index, earliest: partition.low_watermark })
+    };
+    partitions.map(start).collect()
+}
+
+impl fmt::Display for Shortened {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut rows = vec![vec!["partition".to_owned(), "earliest".to_owned()]];
+        let words = |start: &Start| vec![start.partition.to_string(), start.earliest.to_string()];
+        rows.extend(self.partitions.iter().map(words));
+        Table(rows).fmt(f)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use corelog_wire::error_code::ErrorCode;
+    use corelog_wire::messages::delete_records::DeleteRecordsTopicResult;
+    use corelog_wire::uuid::Uuid;
+
+    use super::*;
+
+    fn topic() -> Topic {
+        Topic { name: "t".to_owned(), id: Uuid::ZERO, internal: false, partitions: Vec::new() }
+    }
+
+    #[test]
+    fn no_record_goes_that_comes_later() {
+        let ends = Found::from([(0, Some(9)), (3, Some(7))]);
+        let found = or_end(Found::from([(0, Some(5)), (3, None)]), &ends);
+        assert_eq!(found, Found::from([(0, Some(5)), (3, Some(7))]));
+    }
+
+    #[test]
+    fn all_there_is_goes_up_to_the_end() {
+        let request = request(&topic(), &[(0, Some(5)), (3, None)]);
+        let asked = request.topics[0].partitions.iter().map(|p| (p.partition_index, p.offset));
+        assert_eq!(asked.collect::<Vec<_>>(), [(0, 5), (3, -1)]);
+    }
+
+    #[test]
+    fn outcomes_are_told() {
+        let answer = |error_code| {
+            let partition =
+                DeleteRecordsPartitionResult { partition_index: 2, low_watermark: 7, error_code };
+            let (name, partitions) = ("t".into(), vec![partition]);
+            let topics = vec![DeleteRecordsTopicResult { name, partitions }];
+            taken(&topic(), DeleteRecordsResponse { topics, ..Default::default() })
+        };
+        let partitions = answer(ErrorCode::None).expect("deleted");
+        let done = Shortened { name: "t".to_owned(), partitions };
+        assert_eq!(done.to_string(), "partition  earliest\n2          7");
+        let refused = answer(ErrorCode::PolicyViolation).expect_err("refused").to_string();
+        assert!(refused.starts_with("records of partition 2 of `t` cannot"), "{refused}");
+    }
+}

@@ -1,0 +1,185 @@
+//! `corelog topic describe`
+
+use std::fmt;
+
+use serde::Serialize;
+
+use super::open::{self, OpenTransaction};
+use crate::client::{
+    ClientArguments, Cluster, Config, EARLIEST, Found, LATEST, Partition, Resource, Topic,
+};
+use crate::failure::Failure;
+use crate::output::{Table, counted, print};
+
+#[derive(Debug, PartialEq, Eq, Serialize)]
+struct TopicDescription {
+    name: String,
+    id: String,
+    internal: bool,
+    partitions: Vec<PartitionRow>,
+    open_transactions: Vec<OpenTransaction>,
+    /// Those that are not default.
+    configs: Vec<Config>,
+}
+
+#[derive(Debug, PartialEq, Eq, Serialize)]
+struct PartitionRow {
+    partition: i32,
+    leader: Option<i32>,
+    replicas: Vec<i32>,
+    in_sync: Vec<i32>,
+    /// Null without a leader to ask.
+    earliest: Option<i64>,
+    /// The offset of the next record.
+    latest: Option<i64>,
+}
+
+pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
+    let mut cluster = Cluster::connect(&client.bootstrap)?;
+    let topic = cluster.topic(name)?;
+    let led: Vec<i32> = led_partitions(&topic);
+    let earliest = cluster.offsets(&topic, &led, EARLIEST)?;
+    let latest = cluster.offsets(&topic, &led, LATEST)?;
+    let mut configs = cluster.configs(&Resource::topic(name))?;
+    configs.retain(|config| !config.is_default());
+    let mut description = TopicDescription::new(&topic, &earliest, &latest, configs);
+    description.open_transactions = open::find(&mut cluster, &topic, &latest)?;
+    print(client.output, &description)
+}
+
+fn led_partitions(topic: &Topic) -> Vec<i32> {
+    let led = topic.partitions.iter().filter(|partition| partition.leader.is_some());
+    led.map(|partition| partition.index).collect()
+}
+
+impl TopicDescription {
+    fn new(
+        topic: &Topic,
+        earliest: &Found,
+        latest: &Found,
+        configs: Vec<Config>,
+    ) -> TopicDescription {
+        let row = |partition: &Partition| PartitionRow {
+            partition: partition.index,
+            leader: partition.leader,
+            replicas: partition.replicas.clone(),
+            in_sync: partition.in_sync.clone(),
+            earliest: earliest.get(&partition.index).copied().flatten(),
+            latest: latest.get(&partition.index).copied().flatten(),
+        };
+        TopicDescription {
+            name: topic.name.clone(),
+            id: topic.id.to_string(),
+            internal: topic.internal,
+            partitions: topic.partitions.iter().map(row).collect(),
+            open_transactions: Vec::new(),
+            configs,
+        }
+    }
+}
+
+impl fmt::Display for TopicDescription {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let partitions = counted(self.partitions.len(), "partition");
+        let internal = if self.internal { ", internal" } else { "" };
+        writeln!(f, "{}: {partitions}, id {}{internal}\n", self.name, self.id)?;
+        let head = ["partition", "leader", "replicas", "in sync", "earliest", "latest"];
+        let mut rows = vec![head.map(str::to_owned).to_vec()];
+        rows.extend(self.partitions.iter().map(PartitionRow::words));
+        Table(rows).fmt(f)?;
+        if !self.open_transactions.is_empty() {
+            write!(f, "\n\nopen transactions:\n{}", open::table(&self.open_transactions))?;
+        }
+        if !self.configs.is_empty() {
+            f.write_str("\n")?;
+        }
+        self.configs.iter().try_for_each(|config| write!(f, "\n{config}"))
+    }
+}
+
+impl PartitionRow {
+    fn words(&self) -> Vec<String> {
+        let number = |number: Option<i64>| number.map_or("-".to_owned(), |n| n.to_string());
+        let list = |nodes: &[i32]| nodes.iter().map(i32::to_string).collect::<Vec<_>>().join(",");
+        vec![
+            self.partition.to_string(),
+            number(self.leader.map(i64::from)),
+            list(&self.replicas),
+            list(&self.in_sync),
+            number(self.earliest),
+            number(self.latest),
+        ]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use corelog_wire::messages::describe_configs::DescribeConfigsResourceResult;
+    use corelog_wire::uuid::Uuid;
+
+    fn partition(index: i32, leader: Option<i32>) -> Partition {
+        Partition { index, leader, replicas: vec![1, 2], in_sync: vec![1] }
+    }
+
+    fn described(configs: Vec<Config>) -> TopicDescription {
+        let topic = Topic {
+            name: "t".to_owned(),
+            id: Uuid([1; 16]),
+            internal: false,
+            partitions: vec![partition(0, Some(1)), partition(1, None)],
+        };
+        assert_eq!(led_partitions(&topic), [0]);
+        TopicDescription::new(&topic, &[(0, Some(3))].into(), &[(0, Some(12))].into(), configs)
+    }
+
+    #[test]
+    fn partitions_and_settings_are_shown() {
+        let config = |name: &str, source, sensitive| DescribeConfigsResourceResult {
+            name: name.into(),
+            value: Some("v".into()),
+            config_source: source,
+            is_sensitive: sensitive,
+            ..Default::default()
+        };
+        let described = described(vec![config("b", 4, true).into(), config("z", 1, false).into()]);
+        assert_eq!(
+            described.to_string(),
+            "t: 2 partitions, id AQEBAQEBAQEBAQEBAQEBAQ\n\n\
+             partition  leader  replicas  in sync  earliest  latest\n\
+             0          1       1,2       1        3         12\n\
+             1          -       1,2       1        -         -\n\n\
+             b = (hidden)  (broker, static)\n\
+             z = v  (topic)"
+        );
+        let json = serde_json::to_value(&described).expect("serializes");
+        assert_eq!(json["partitions"][0]["latest"], 12);
+        assert_eq!(json["partitions"][1]["leader"], serde_json::Value::Null);
+        assert_eq!(json["configs"][0]["value"], serde_json::Value::Null);
+        assert_eq!(json["configs"][1]["source"], "topic");
+    }
+
+    #[test]
+    fn without_settings_the_table_ends_it() {
+        let text = described(Vec::new()).to_string();
+        assert!(text.ends_with("-         -"), "{text}");
+    }
+
+    #[test]
+    fn open_transactions_have_a_table_of_their_own() {
+        let mut described = described(Vec::new());
+        described.open_transactions = vec![OpenTransaction {
+            partition: 0,
+            start_offset: 7,
+            open_ms: Some(65_000),
+            producer_id: Some(1000),
+        }];
+        let end = "-         -\n\n\
+                   open transactions:\n\
+                   partition  committed up to  open for   producer\n\
+                   0          7                1 min 5 s  1000";
+        assert!(described.to_string().ends_with(end), "{described}");
+        let json = serde_json::to_value(&described).expect("serializes");
+        assert_eq!(json["open_transactions"][0]["start_offset"], 7);
+    }
+}

@@ -1,0 +1,449 @@
+//! The rows for the broker, in the groups of the documentation: Kafka's names that Corelog honours
+//! or that tools read, and Corelog's own.
+
+use super::metadata_settings::METADATA;
+use super::network_settings::NETWORK;
+use super::setting::{
+    Effect, Form, GIB, INT_MAX, KIB, Kind, LONG_MAX, MIB, Scope, Setting, SettingGroup, Unit,
+    UpdateMode, int, long, row,
+};
+use super::thread_settings::THREADS;
+use super::topic_settings::TOPIC;
+
+const ONE_REPLICA: Effect = Effect::Partly("a partition has one replica, more are refused");
+const LEVEL_30: Effect = Effect::Later("it is always 30");
+
+/// On the port that the JMX exporter usually has beside Kafka.
+pub const DEFAULT_HTTP_LISTENER: &str = "127.0.0.1:9404";
+
+/// Everything that the broker may set.
+pub(super) const BROKER: &[SettingGroup] = &[
+    SettingGroup { title: "Identity and network", rows: NETWORK },
+    SettingGroup { title: "Cores, memory and disk", rows: MACHINE },
+    SettingGroup { title: "Topics", rows: TOPICS },
+    SettingGroup { title: "Defaults of topic settings", rows: TOPIC_DEFAULTS },
+    SettingGroup { title: "Producers and consumers", rows: CLIENTS },
+    SettingGroup { title: "Consumer groups", rows: GROUPS },
+    SettingGroup { title: "The metadata log", rows: METADATA },
+    SettingGroup { title: "Running it", rows: OPERATION },
+    SettingGroup { title: "Kafka's pools of threads", rows: THREADS },
+];
+
+const MACHINE: &[Setting] = &[
+    row("data.dir", Kind::Text(Form::Directories))
+        .aliases(&["log.dirs", "log.dir"])
+        .default("./corelog-data")
+        .doc(
+            "The directories that hold everything Corelog writes, one for each disk. The one that \
+             is first at the very first start has the metadata for good: without it there is no \
+             start. Any other that fails, or is left out, takes only its own partitions offline. \
+             A new partition goes to the working one that has the fewest.",
+        ),
+    row("cordoned.log.dirs", Kind::List(Form::Path)).default("").live().doc(
+        "Directories in which no partition is created, and to which none is moved; `*` is all. \
+         Those that they have stay.",
+    ),
+    row("lost.log.dirs", Kind::List(Form::DirectoryId)).doc(
+        "Directories that will never come back, by the ids that the log names at a start without \
+         them. Their records are given up: their partitions begin anew, empty, in the others. \
+         Until then no empty directory is taken into use, since it may be a disk that is not \
+         mounted.",
+    ),
+    row("replica.alter.log.dirs.io.max.bytes.per.second", long(1, LONG_MAX).of(Unit::Bytes))
+        .default("9223372036854775807")
+        .live()
+        .doc(
+            "Bytes a second that are copied of partitions that move to another directory; each \
+             core has an equal part of it. A partition that is written faster never arrives. A \
+             restart cancels moves that are not finished.",
+        ),
+    replication_rate("leader.replication.throttled.rate")
+        .doc("Bytes a second that leaders send to throttled replicas."),
+    replication_rate("follower.replication.throttled.rate")
+        .doc("Bytes a second that throttled replicas fetch."),
+    row("cores", Kind::Text(Form::Cores)).default("all").doc(
+        "The processor cores to run on, one thread pinned to each: `all` that the process may \
+         use, or a list such as `0,1,4-7`. With more directories than cores there is a thread for \
+         each directory, and each has the memory and the journal of a core.",
+    ),
+    row("memory.per.core", long(64 * MIB, 1024 * GIB).of(Unit::Bytes)).default("512MiB").doc(
+        "The memory that each core may use for requests, records and indexes. It is a limit, not \
+         a reservation. By default it is half of what the machine, or the process's cgroup, has, \
+         divided by the cores, or by the directories if they are more; `512MiB` where that is not \
+         told. The other half is for the kernel's sockets and for other programs. The newest \
+         records give memory back when less than a sixteenth of the machine's is free.",
+    ),
+    share("memory.share.requests").default("20").doc(
+        "Percent of `memory.per.core` for requests: one half while they are \
+             received, one half for working on them and for their answers. A request \
+             that takes more than both to answer ends its connection.",
+    ),
+    share("memory.share.dirty").default("15").doc(
+        "Percent of `memory.per.core` for records that are in the journal and not yet in their \
+         segment, and never more than all journal files but one. Beyond it producers are asked to \
+         retry.",
+    ),
+    share("memory.share.tail").default("40").doc(
+        "Percent of `memory.per.core` for the newest records, from which consumers that keep up \
+         are served; with what the journal's size leaves of `memory.share.dirty`.",
+    ),
+    share("memory.share.fetches").default("15").doc(
+        "Percent of `memory.per.core` for responses on their way to consumers, for reading them \
+         from files, and an eighth of it for incremental fetch sessions.",
+    ),
+    share("memory.share.indexes")
+        .default("5")
+        .doc("Percent of `memory.per.core` for indexes of segments."),
+    row("journal.file.bytes", long(MIB, GIB).step(4 * KIB).of(Unit::Bytes))
+        .default("32MiB")
+        .doc("The size of a journal file. All journal files together are what a restart reads."),
+    row("journal.files", int(2, 64).of(Unit::Count))
+        .default("4")
+        .doc("How many journal files each core has; they are written in turn."),
+    row("journal.direct.bytes", long(4 * KIB, GIB).of(Unit::Bytes)).default("64KiB").doc(
+        "From this size on, record batches of a partition that are journaled together are written \
+         straight to their segment, and the journal only refers to them: once, not twice. `1GiB` \
+         is never; then the largest batch is a quarter of a journal file.",
+    ),
+    row("log.segment.recycle", Kind::Bool).default("true").doc(
+        "A partition that gets large batches without a pause writes its next segments over the \
+         files that retention has freed of it, which is faster. Those that it does not use come \
+         free up to `log.retention.check.interval.ms` later, at once when the disk is nearly full; \
+         the active segment takes the room of a whole one.",
+    ),
+    row("disk.reserve.bytes", long(0, LONG_MAX).of(Unit::Bytes)).default("256MiB").doc(
+        "Bytes of the disk that producers leave free. They are refused, whatever the size of what \
+         they send, while less is free than this and, for each core, its memory for \
+         `memory.share.dirty`, whose records still go to their segments; reading, committing \
+         offsets and deleting go on. The log says when it begins and when it is over.",
+    ),
+];
+
+const TOPICS: &[Setting] = &[
+    row("num.partitions", int(1, INT_MAX).of(Unit::Count))
+        .default("1")
+        .doc("How many partitions a topic gets whose creator does not say."),
+    row("default.replication.factor", int(1, i16::MAX as i64).of(Unit::Count))
+        .default("1")
+        .effect(ONE_REPLICA)
+        .doc("How many replicas a topic gets whose creator does not say."),
+    row("clamp.replication.factor", Kind::Bool).default("false").doc(
+        "Create a topic with as many replicas as there are brokers when more are asked for, \
+         instead of refusing it. On under `--dev`.",
+    ),
+    row("auto.create.topics.enable", Kind::Bool)
+        .default("true")
+        .doc("Create a topic when a client asks for one that does not exist and wants it created."),
+    row("delete.topic.enable", Kind::Bool)
+        .default("true")
+        .doc("Let clients delete topics; otherwise they are refused."),
+    row("log.retention.check.interval.ms", long(1, LONG_MAX).of(Unit::Millis))
+        .default("5m")
+        .doc("How often to look for segments that are too old or too many."),
+    row("log.cleaner.enable", Kind::Bool).default("true").doc(
+        "Compact the logs of topics with the policy `compact`. Without it they keep every record, \
+         those of groups' offsets too.",
+    ),
+    row("log.cleaner.backoff.ms", long(0, LONG_MAX).of(Unit::Millis))
+        .live()
+        .default("15s")
+        .doc("How often to look for a log to compact when there was none; at least 100 ms."),
+    row("log.cleaner.dedupe.buffer.size", long(MIB, LONG_MAX).of(Unit::Bytes))
+        .default("128MiB")
+        .live()
+        .doc(
+            "Memory, of all cores together and beside `memory.per.core`, for the keys of logs that \
+             are being compacted: 25 bytes or more for each, and 1 MiB or more for a core. A log \
+             with more keys is compacted in several passes.",
+        ),
+    row("log.cleaner.io.buffer.size", int(4 * KIB, INT_MAX).of(Unit::Bytes))
+        .default("512KiB")
+        .live()
+        .doc("How much of a log is read at a time to compact it."),
+    row("log.cleaner.io.max.bytes.per.second", Kind::Double(0.0, f64::MAX))
+        .default("1.7976931348623157E308")
+        .live()
+        .doc(
+            "How many bytes compaction reads and writes a second, at most, on all cores together. \
+             While producers write, it also takes no more than a quarter of the time, and less \
+             where journal writes take longer for it.",
+        ),
+];
+
+const TOPIC_DEFAULTS: &[Setting] = &[
+    default_of("cleanup.policy", "log.cleanup.policy"),
+    default_of("compression.type", "compression.type"),
+    default_of("compression.gzip.level", "compression.gzip.level"),
+    default_of("compression.lz4.level", "compression.lz4.level"),
+    default_of("compression.zstd.level", "compression.zstd.level"),
+    default_of("delete.retention.ms", "log.cleaner.delete.retention.ms"),
+    default_of("file.delete.delay.ms", "log.segment.delete.delay.ms"),
+    default_of("flush.messages", "log.flush.interval.messages"),
+    default_of("flush.ms", "log.flush.interval.ms").unset(),
+    weaker("flush.ms", "log.flush.scheduler.interval.ms", long(0, LONG_MAX).of(Unit::Millis))
+        .default("9223372036854775807"),
+    default_of("index.interval.bytes", "log.index.interval.bytes"),
+    default_of("local.retention.bytes", "log.local.retention.bytes"),
+    default_of("local.retention.ms", "log.local.retention.ms"),
+    default_of("max.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"),
+    default_of("max.message.bytes", "message.max.bytes"),
+    default_of("message.timestamp.after.max.ms", "log.message.timestamp.after.max.ms"),
+    default_of("message.timestamp.before.max.ms", "log.message.timestamp.before.max.ms"),
+    default_of("message.timestamp.type", "log.message.timestamp.type"),
+    default_of("min.cleanable.dirty.ratio", "log.cleaner.min.cleanable.ratio"),
+    default_of("min.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms"),
+    default_of("min.insync.replicas", "min.insync.replicas"),
+    default_of("preallocate", "log.preallocate"),
+    default_of("retention.bytes", "log.retention.bytes"),
+    weaker("retention.ms", "log.retention.ms", long(1, LONG_MAX).or(-1).of(Unit::Millis)).live(),
+    weaker("retention.ms", "log.retention.minutes", int(1, INT_MAX).or(-1).of(Unit::Minutes)),
+    weaker("retention.ms", "log.retention.hours", int(1, INT_MAX).or(-1).of(Unit::Hours))
+        .default("7d"),
+    default_of("segment.bytes", "log.segment.bytes"),
+    default_of("segment.index.bytes", "log.index.size.max.bytes"),
+    default_of("segment.jitter.ms", "log.roll.jitter.ms").unset(),
+    weaker("segment.jitter.ms", "log.roll.jitter.hours", int(0, INT_MAX).of(Unit::Hours))
+        .default("0"),
+    default_of("segment.ms", "log.roll.ms").unset(),
+    weaker("segment.ms", "log.roll.hours", int(1, INT_MAX).of(Unit::Hours)).default("7d"),
+    default_of("unclean.leader.election.enable", "unclean.leader.election.enable"),
+];
+
+const CLIENTS: &[Setting] = &[
+    row("fetch.max.bytes", int(1024, INT_MAX).of(Unit::Bytes))
+        .default("55MiB")
+        .doc("The most records, in bytes, that one fetch returns, whatever the consumer asks for."),
+    row("max.incremental.fetch.session.cache.slots", int(0, INT_MAX).of(Unit::Count))
+        .default("1000")
+        .doc(
+            "How many consumers may fetch incrementally at the same time: they are told only of \
+             partitions that have changed. Each core has an equal part, at least one. 0 turns it \
+             off, and every fetch is answered in full.",
+        ),
+    row("max.request.partition.size.limit", int(1, INT_MAX).of(Unit::Count))
+        .default("2000")
+        .doc("The most partitions in one response to DescribeTopicPartitions."),
+    row("producer.id.expiration.ms", int(1, INT_MAX).of(Unit::Millis))
+        .live()
+        .default("1d")
+        .doc("How long a partition remembers an idempotent producer that is silent."),
+    row("producers.per.partition.max", int(1, 1_000_000).of(Unit::Count)).default("10000").doc(
+        "How many idempotent producers a partition remembers; beyond it the one that has been \
+         silent longest is forgotten, unless its transaction is open.",
+    ),
+    row("transactional.id.expiration.ms", int(1, INT_MAX).of(Unit::Millis))
+        .default("7d")
+        .doc("How long a transactional id without a transaction is remembered."),
+    row("transaction.max.timeout.ms", int(1, INT_MAX).of(Unit::Millis))
+        .default("15m")
+        .doc("The longest transaction timeout a producer may ask for."),
+    row(
+        "transaction.remove.expired.transaction.cleanup.interval.ms",
+        int(1, INT_MAX).of(Unit::Millis),
+    )
+    .default("1h")
+    .doc("How often is looked for transactional ids that nobody uses."),
+    row("transaction.state.log.num.partitions", int(1, 10_000).of(Unit::Count)).default("50").doc(
+        "How many partitions the topic gets that keeps transactional ids. It matters only \
+             until the first transactional producer makes it.",
+    ),
+    row("transaction.state.log.segment.bytes", int(1 << 20, INT_MAX).of(Unit::Bytes))
+        .default("100MiB")
+        .doc("The size of a segment of the topic that keeps transactional ids."),
+];
+
+const ASSIGNORS: Form = Form::OneOf(&["uniform", "range"]);
+const PROTOCOLS: Form = Form::OneOf(&["classic", "consumer", "share", "streams"]);
+/// Kafka 5.0 will have them so (KIP-1237).
+const ALWAYS_ON: Effect = Effect::Never(
+    "the classic protocol and that of KIP-848 are always on, share and streams groups are not \
+     served",
+);
+
+const GROUPS: &[Setting] = &[
+    row("group.min.session.timeout.ms", int(0, INT_MAX).of(Unit::Millis))
+        .default("6s")
+        .doc("The shortest session timeout that a member of a classic group may ask for."),
+    row("group.max.session.timeout.ms", int(0, INT_MAX).of(Unit::Millis))
+        .default("30m")
+        .doc("The longest session timeout that a member of a classic group may ask for."),
+    row("group.initial.rebalance.delay.ms", int(0, INT_MAX).of(Unit::Millis)).default("3s").doc(
+        "How long the first members of an empty classic group wait for others; each that comes \
+         meanwhile prolongs it, up to the rebalance timeout.",
+    ),
+    row("group.max.size", int(1, INT_MAX).of(Unit::Count))
+        .default("2147483647")
+        .doc("The most members of a classic group."),
+    row("group.consumer.session.timeout.ms", int(1, INT_MAX).of(Unit::Millis)).default("45s").doc(
+        "How long a member of a consumer group (KIP-848) may be silent before it counts as gone.",
+    ),
+    row("group.consumer.heartbeat.interval.ms", int(1, INT_MAX).of(Unit::Millis))
+        .default("5s")
+        .doc(
+            "How often members of consumer groups are told to send heartbeats, if there are many.",
+        ),
+    row("group.consumer.quick.heartbeat.interval.ms", int(1, INT_MAX).of(Unit::Millis))
+        .default("250ms")
+        .doc(
+            "How often they are told to while there are few. Members hear of a change in their \
+             group with their next heartbeat, and assignments are as much more frequent, \
+             so a small group settles in a second. Up to 10 members of a coordinator are that \
+             quick, classic ones not counted; more get 25 ms for each, and from 50 on \
+             `group.consumer.heartbeat.interval.ms` counts. A member whose part is changing is \
+             counted only among such members.",
+        ),
+    row("group.consumer.min.session.timeout.ms", int(1, INT_MAX).of(Unit::Millis))
+        .default("45s")
+        .doc(
+            "The least `group.consumer.session.timeout.ms`, and the least \
+             `consumer.session.timeout.ms` of a group's own.",
+        ),
+    row("group.consumer.max.session.timeout.ms", int(1, INT_MAX).of(Unit::Millis))
+        .default("1m")
+        .doc(
+            "The greatest `group.consumer.session.timeout.ms`, and the greatest \
+             `consumer.session.timeout.ms` of a group's own.",
+        ),
+    row("group.consumer.min.heartbeat.interval.ms", int(1, INT_MAX).of(Unit::Millis))
+        .default("5s")
+        .doc(
+            "The least `group.consumer.heartbeat.interval.ms`, and the least \
+             `consumer.heartbeat.interval.ms` of a group's own.",
+        ),
+    row("group.consumer.max.heartbeat.interval.ms", int(1, INT_MAX).of(Unit::Millis))
+        .default("15s")
+        .doc(
+            "The greatest `group.consumer.heartbeat.interval.ms`, and the greatest \
+             `consumer.heartbeat.interval.ms` of a group's own.",
+        ),
+    row("group.consumer.max.size", int(1, INT_MAX).of(Unit::Count))
+        .default("2147483647")
+        .doc("The most members of a consumer group."),
+    row("group.consumer.assignors", Kind::List(ASSIGNORS)).default("uniform,range").doc(
+        "The assignors that members of consumer groups may choose; the first is for those who do \
+         not.",
+    ),
+    row(
+        "group.consumer.migration.policy",
+        Kind::Choice(&["bidirectional", "upgrade", "downgrade", "disabled"]),
+    )
+    .default("bidirectional")
+    .doc(
+        "Which way groups with members may change between the classic protocol and that of \
+         KIP-848, when members of the other one join or leave.",
+    ),
+    row("group.consumer.assignment.interval.ms", int(0, INT_MAX).of(Unit::Millis))
+        .default("1s")
+        .live()
+        .doc("The least time between two assignments of a consumer group (KIP-1263)."),
+    row("group.consumer.min.assignment.interval.ms", int(0, INT_MAX).of(Unit::Millis))
+        .default("0")
+        .doc(
+            "The least `group.consumer.assignment.interval.ms`, and the least \
+             `consumer.assignment.interval.ms` of a group's own.",
+        ),
+    row("group.consumer.max.assignment.interval.ms", int(0, INT_MAX).of(Unit::Millis))
+        .default("15s")
+        .doc(
+            "The greatest `group.consumer.assignment.interval.ms`, and the greatest \
+             `consumer.assignment.interval.ms` of a group's own.",
+        ),
+    row("group.coordinator.rebalance.protocols", Kind::List(PROTOCOLS))
+        .default("classic,consumer,streams")
+        .effect(ALWAYS_ON)
+        .doc("The protocols that groups may use."),
+    row("offset.metadata.max.bytes", int(0, INT_MAX).of(Unit::Bytes))
+        .default("4KiB")
+        .doc("The longest text that may be committed with an offset."),
+    row("offsets.retention.minutes", int(1, INT_MAX).of(Unit::Count)).default("10080").doc(
+        "How many minutes offsets are kept that nobody uses: from the last member's leaving on, or \
+         from the commit on where there never were members.",
+    ),
+    row("offsets.retention.check.interval.ms", long(1, LONG_MAX).of(Unit::Millis))
+        .default("10m")
+        .doc("How often is looked for offsets that nobody uses, and for groups without any."),
+    row("offsets.topic.num.partitions", int(1, 10_000).of(Unit::Count)).default("50").doc(
+        "How many partitions the topic gets that keeps groups. It matters only until the first \
+         group makes it.",
+    ),
+    row("offsets.topic.segment.bytes", int(1 << 20, INT_MAX).of(Unit::Bytes)).default("4MiB").doc(
+        "The size of a segment of the topic that keeps groups. A start reads the last one \
+             whole, so it is smaller than Kafka's.",
+    ),
+];
+
+const OPERATION: &[Setting] = &[
+    row("log.level", Kind::Choice(&["error", "warn", "info", "debug", "trace"]))
+        .default("info")
+        .doc("How much the broker says about itself, until its loggers are given other levels."),
+    row("log.format", Kind::Choice(&["text", "json"])).default("text").doc(
+        "With `json` each log line is an object: `time`, `level`, `logger`, `message`, and the \
+         fields of the line.",
+    ),
+    row("http.listener", Kind::Text(Form::AddressOrOff)).default(DEFAULT_HTTP_LISTENER).doc(
+        "Where metrics and health are served (`docs/metrics.md`). If the address is taken, that is \
+         an error if it was set, and a warning if it is the default.",
+    ),
+    row("metrics.series.max", int(0, 100_000).of(Unit::Count)).default("1000").doc(
+        "How many topics, partitions, groups and partitions of groups have series in `/metrics`, \
+         of each kind: the largest, and those that lag most.",
+    ),
+    row("telemetry.max.bytes", int(1, INT_MAX).of(Unit::Bytes))
+        .default("1MiB")
+        .doc("The most that a client may push of its metrics at a time, compressed or not."),
+    row("telemetry.series.max", int(0, 1_000_000).of(Unit::Count))
+        .default("10000")
+        .doc("How many series in `/metrics` all clients together may push; one client 1,000."),
+    row("feature.metadata.version", int(7, 30).of(Unit::Count)).default("30").effect(LEVEL_30).doc(
+        "The level of Kafka's `metadata.version` feature that clients are told; 30 is Kafka 4.3.",
+    ),
+    row("record.path", Kind::Text(Form::Path)).effect(Effect::Later("only tests record")).doc(
+        "For finding bugs: write every event that reaches a core to files that begin with this \
+         path, to be replayed later.",
+    ),
+];
+
+/// A percentage of the memory of a core.
+const fn share(name: &'static str) -> Setting {
+    row(name, int(1, 90).of(Unit::Count))
+}
+
+/// A rate that `kafka-reassign-partitions --throttle` sets.
+const fn replication_rate(name: &'static str) -> Setting {
+    row(name, long(0, LONG_MAX).of(Unit::Bytes))
+        .effect(Effect::Later("there is no other broker"))
+        .live()
+}
+
+/// The broker-wide default of a topic setting: live, and the same in all but its name.
+const fn default_of(topic: &str, name: &'static str) -> Setting {
+    let mut index = 0;
+    while index < TOPIC.len() {
+        let of = TOPIC[index];
+        if equal(of.name, topic) {
+            return Setting { name, scope: Scope::TopicDefault(of.name), ..of };
+        }
+        index += 1;
+    }
+    panic!("a broker setting is the default of a topic setting that does not exist")
+}
+
+/// A `default_of` with a type of its own, which is not changed while the broker runs.
+const fn weaker(topic: &'static str, name: &'static str, kind: Kind) -> Setting {
+    Setting { kind, change: UpdateMode::AtStart, ..default_of(topic, name).unset() }
+}
+
+const fn equal(left: &str, right: &str) -> bool {
+    let (left, right) = (left.as_bytes(), right.as_bytes());
+    if left.len() != right.len() {
+        return false;
+    }
+    let mut index = 0;
+    while index < left.len() {
+        if left[index] != right[index] {
+            return false;
+        }
+        index += 1;
+    }
+    true
+}

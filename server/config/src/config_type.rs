@@ -1,0 +1,38 @@
+//! The types of settings that clients are told.
+
+use super::setting::{Kind, Width};
+
+/// Kafka's types of settings, as numbered on the wire.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(i8)]
+pub enum ConfigType {
+    /// `true` or `false`.
+    Boolean = 1,
+    /// Text.
+    String = 2,
+    /// A number of 32 bits.
+    Int = 3,
+    /// A number of 16 bits.
+    Short = 4,
+    /// A number of 64 bits.
+    Long = 5,
+    /// A fraction.
+    Double = 6,
+    /// Comma-separated.
+    List = 7,
+}
+
+impl Kind {
+    /// The type that clients are told.
+    #[must_use]
+    pub fn config_type(self) -> ConfigType {
+        match self {
+            Kind::Bool => ConfigType::Boolean,
+            Kind::Number(number) if number.width == Width::Int => ConfigType::Int,
+            Kind::Number(_) => ConfigType::Long,
+            Kind::Double(..) => ConfigType::Double,
+            Kind::Choice(_) | Kind::Text(_) => ConfigType::String,
+            Kind::List(_) => ConfigType::List,
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! Broker settings that are set over the protocol, for all brokers or for this one.
+
+use std::collections::BTreeMap;
+
+use corelog_core::io::dynamic::largest_buffer;
+
+use super::broker::Config;
+use super::conflict::{self, BatchLimit};
+use super::cordon;
+use super::kafka_only::{self, Unsupported};
+use super::origin::Origin;
+use super::problem::{Problem, Wrong};
+use super::setting::{Effect, UpdateMode};
+use super::settings::{Assigned, Settings};
+use super::table;
+use super::value::{Dialect, Raw, Value};
+
+type Entries = BTreeMap<String, String>;
+
+impl Config {
+    /// This configuration with what was set over the protocol, for all brokers and for this one,
+    /// in place of what was set so before. The listeners stay.
+    ///
+    /// # Errors
+    /// Everything that is unknown, read only at the start, not allowed, or does not go together.
+    pub fn with_dynamic(&self, all: &Entries, this: &Entries) -> Result<Config, Vec<Problem>> {
+        let (settings, mut problems) = self.layered(all, this);
+        if problems.is_empty() {
+            problems.extend(conflict::check(&settings).into_iter().map(Problem::from));
+        }
+        match problems.is_empty() {
+            true => Ok(Config::assemble(settings, self.listeners.clone())),
+            false => Err(problems),
+        }
+    }
+
+    /// The same with stored entries. It never fails, because the broker has to run: those that the
+    /// static settings of this start do not allow are left out, and returned as problems.
+    pub fn restore_dynamic(&self, all: &Entries, this: &Entries) -> (Config, Vec<Problem>) {
+        let (settings, problems) = self.layered(all, this);
+        (Config::assemble(settings, self.listeners.clone()), problems)
+    }
+
+    /// Whether this may be set over the protocol, without regard to what else is.
+    pub fn accepts_dynamic(&self, name: &str, text: &str) -> bool {
+        parse(self.settings(), name, text).is_ok()
+    }
+
+    fn layered(&self, all: &Entries, this: &Entries) -> (Settings, Vec<Problem>) {
+        let mut settings = self.settings().without_dynamic();
+        let mut problems = Vec::new();
+        for (entries, origin) in [(all, Origin::DynamicDefault), (this, Origin::DynamicBroker)] {
+            for (name, text) in entries {
+                let origin = origin.clone();
+                match parse(&settings, name, text) {
+                    Ok((cordon::NAME, _)) if origin == Origin::DynamicDefault => {
+                        problems.push(Problem { origin, wrong: Wrong::PerBroker(cordon::NAME) });
+                    }
+                    Ok((name, value)) => settings.assign(name, Assigned { value, origin }),
+                    Err(wrong) => problems.push(Problem { origin, wrong }),
+                }
+            }
+        }
+        (settings, problems)
+    }
+}
+
+fn parse(settings: &Settings, name: &str, text: &str) -> Result<(&'static str, Value), Wrong> {
+    let setting = table::find_broker(name).ok_or_else(|| unknown(name.to_owned(), text))?;
+    if setting.change == UpdateMode::AtStart {
+        return Err(match setting.effect {
+            Effect::Later(why) | Effect::Never(why) => Wrong::Refused { name: name.into(), why },
+            Effect::Full | Effect::Partly(_) => Wrong::NotLive(setting.name),
+        });
+    }
+    let raw = Raw::Plain(text.to_owned());
+    let value = setting
+        .parse(&raw, Dialect::Digits)
+        .map_err(|invalid| Wrong::bad_value(setting, name, &raw, invalid))?;
+    let (limit, reason) = BatchLimit::of(settings);
+    let buffer = largest_buffer(name, settings.count("memory.per.core"));
+    match value {
+        Value::Number(message) if name == "message.max.bytes" && message > limit => {
+            Err(conflict::Conflict::MessageTooLarge { message, limit, reason }.into())
+        }
+        Value::Number(bytes) if buffer.is_some_and(|most| bytes.unsigned_abs() > most) => {
+            Err(Wrong::BeyondMemory(setting.name))
+        }
+        Value::List(ref items) if name == cordon::NAME => {
+            cordon::directories(settings, items).map_err(conflict::Conflict::UnknownCordon)?;
+            Ok((setting.name, value))
+        }
+        value => Ok((setting.name, value)),
+    }
+}
+
+fn unknown(name: String, text: &str) -> Wrong {
+    if let Some(setting) = table::find_topic(&name) {
+        return Wrong::TopicKey { name, instead: setting.scope.inherits_from().first().copied() };
+    }
+    match kafka_only::unsupported(&name, text) {
+        Some(Unsupported::Ignored(why) | Unsupported::Refused(why)) => {
+            Wrong::KafkaOnly { name, why }
+        }
+        Some(Unsupported::Replaced(instead)) => Wrong::Replaced { name, instead },
+        None => Wrong::UnknownKey { name, nearest: None },
+    }
+}

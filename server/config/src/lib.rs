@@ -1,0 +1,67 @@
+//! Settings: one table says what exists, everything else is derived from it.
+//!
+//! ```text
+//! defaults < file (TOML or server.properties) < environment < flags      static, read once <
+//! dynamic default < dynamic for this broker                   changed over the protocol
+//! ```
+//!
+//! `load` reads the static sources and checks every entry against the table; what comes out is a
+//! `broker::Config`, the parsed settings. No other module reads a file of settings or the
+//! environment, and only `load::ConfigFile::read` and `providers` do I/O. A topic's settings are
+//! the broker's defaults with the topic's own entries over them (`topic::TopicConfig`), a group's
+//! likewise (`group`).
+
+#![allow(missing_docs, reason = "public only to the other crates of the server")]
+
+pub mod setting;
+
+mod broker_settings;
+pub use broker_settings::DEFAULT_HTTP_LISTENER;
+mod fixed;
+mod group_settings;
+mod metadata_settings;
+mod network_settings;
+pub mod table;
+mod thread_settings;
+mod topic_settings;
+
+mod form;
+pub mod units;
+pub mod value;
+
+pub mod notice;
+pub mod origin;
+pub mod settings;
+
+mod entry;
+mod host_names;
+mod kafka_only;
+mod properties;
+mod providers;
+mod toml_file;
+
+pub(crate) mod conflict;
+mod cordon;
+pub mod listener;
+mod memory;
+pub mod problem;
+
+pub mod load;
+
+pub mod broker;
+pub mod client_metrics;
+mod dynamic;
+pub mod group;
+pub mod topic;
+mod topic_values;
+
+pub mod alteration;
+pub mod check;
+pub mod config_type;
+pub mod describe;
+mod docs;
+pub mod list;
+pub mod loggers;
+
+#[cfg(test)]
+mod tests;

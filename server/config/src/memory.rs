@@ -1,0 +1,84 @@
+//! How the memory of a core is divided, and the journal that holds back what is in it.
+
+use super::settings::Settings;
+
+/// At least this much of a core's memory belongs to no class: requests that free space use it.
+pub(crate) const MEMORY_RESERVE_PERCENT: u64 = 5;
+
+/// The memory of one core, in bytes, by what it is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Memory {
+    /// All of it.
+    pub total: u64,
+    /// Requests being received and worked on.
+    pub requests: u64,
+    /// Records in the journal and not yet in their segment; no more than the journal holds back.
+    pub dirty: u64,
+    /// The newest records, flushed or not.
+    pub tail: u64,
+    /// Responses on their way to consumers, and fetch sessions.
+    pub fetches: u64,
+    /// Indexes of segments.
+    pub indexes: u64,
+    /// For requests that free space.
+    pub reserve: u64,
+}
+
+impl Memory {
+    /// The part of what is for requests that those being worked on may take, beside the frames
+    /// that they came in.
+    pub const fn work(&self) -> u64 {
+        self.requests / 2
+    }
+
+    /// The part of what is for fetches that fetch sessions may take.
+    pub const fn fetch_sessions(&self) -> u64 {
+        self.fetches / 8
+    }
+
+    /// The settings that divide it.
+    pub(super) const SHARES: [&'static str; 5] = [
+        "memory.share.requests",
+        "memory.share.dirty",
+        "memory.share.tail",
+        "memory.share.fetches",
+        "memory.share.indexes",
+    ];
+
+    pub(super) fn of(settings: &Settings) -> Memory {
+        let total = settings.count("memory.per.core");
+        let [requests, share, tail, fetches, indexes] =
+            Memory::SHARES.map(|name| total / 100 * settings.count(name));
+        let dirty = share.min(Journal::of(settings).holds_back());
+        // What the journal does not hold back is of use there.
+        let tail = tail + share - dirty;
+        let reserve = total.saturating_sub(requests + dirty + tail + fetches + indexes);
+        Memory { total, requests, dirty, tail, fetches, indexes, reserve }
+    }
+}
+
+/// The journal of one core.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Journal {
+    /// The size of a file, a multiple of 4 KiB.
+    pub file_bytes: u64,
+    /// How many files, at least two.
+    pub files: u32,
+    /// Runs of batches from this size on go past it.
+    pub direct_bytes: u64,
+}
+
+impl Journal {
+    pub(super) fn of(settings: &Settings) -> Journal {
+        Journal {
+            file_bytes: settings.count("journal.file.bytes"),
+            files: settings.count32("journal.files"),
+            direct_bytes: settings.count("journal.direct.bytes"),
+        }
+    }
+
+    /// The bytes that are safe from being overwritten: all files but the one being written.
+    fn holds_back(self) -> u64 {
+        self.file_bytes.saturating_mul(u64::from(self.files) - 1)
+    }
+}

@@ -1,0 +1,59 @@
+//! What whoever wrote a setting should know, although it is accepted.
+
+use std::fmt;
+
+use super::origin::Origin;
+
+/// Something that is accepted, and that whoever wrote it should know.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Notice {
+    /// Where it was written.
+    pub origin: Origin,
+    /// The setting, as it was written.
+    pub name: String,
+    /// What to know.
+    pub why: String,
+    /// How much of it a start says.
+    pub detail: Detail,
+}
+
+/// How much a start says of a notice; `corelog config check` says all of it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Detail {
+    /// Every word.
+    Whole,
+    /// The name, in one line with all others of its file.
+    Name,
+}
+
+impl Notice {
+    /// One of which a start says every word.
+    pub(super) fn new(origin: Origin, name: &str, why: String) -> Notice {
+        Notice { origin, name: name.to_owned(), why, detail: Detail::Whole }
+    }
+
+    /// What a start says: a line for each notice, and one for all names that are ignored.
+    #[must_use]
+    pub fn lines(notices: &[Notice]) -> Vec<String> {
+        let (names, whole): (Vec<&Notice>, Vec<&Notice>) =
+            notices.iter().partition(|notice| notice.detail == Detail::Name);
+        let mut lines: Vec<String> = whole.iter().map(ToString::to_string).collect();
+        if let Some(first) = names.first() {
+            let place = first.origin.place();
+            let all: Vec<&str> = names.iter().map(|notice| notice.name.as_str()).collect();
+            lines.push(format!(
+                "{place}: settings that Corelog has no use for are ignored, {} of them: {}; \
+                 `corelog config check {place}` says why",
+                all.len(),
+                all.join(", ")
+            ));
+        }
+        lines
+    }
+}
+
+impl fmt::Display for Notice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}: {}", self.origin, self.name, self.why)
+    }
+}

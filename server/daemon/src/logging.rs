@@ -1,0 +1,165 @@
+//! Log lines: through `tracing` onto standard error. For people at a terminal short and coloured;
+//! for everything else `<UTC time> <LEVEL> <message> key=value`; JSON on request.
+
+use std::io::{self, IsTerminal};
+
+use tracing::Level;
+use tracing::level_filters::LevelFilter;
+use tracing_subscriber::filter::filter_fn;
+use tracing_subscriber::fmt::MakeWriter;
+use tracing_subscriber::layer::SubscriberExt;
+
+use super::json_lines::{self, JsonLines};
+use super::lines::{self, Flush, LogLines};
+use super::panic_hook;
+use corelog_config::broker::{Config, LogLevel};
+use corelog_config::loggers::Logger;
+
+/// Lines in the queue to standard error.
+const QUEUED_LINES: usize = 8192;
+
+/// The format of lines.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Style {
+    /// For programs and files.
+    Plain,
+    /// For a terminal whose user wants no colours (`NO_COLOR`).
+    Compact,
+    /// For a terminal.
+    Coloured,
+    /// For collectors of logs (`log.format`).
+    Json,
+}
+
+impl Style {
+    fn of_standard_error() -> Style {
+        let no_color = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
+        match (io::stderr().is_terminal(), no_color) {
+            (false, _) => Style::Plain,
+            (true, true) => Style::Compact,
+            (true, false) => Style::Coloured,
+        }
+    }
+}
+
+/// Starts logging. Dropping the returned value writes what is queued.
+#[must_use]
+pub(super) fn start(config: &Config) -> Flush {
+    let (style, warning): (_, lines::Warning) = match config.logs_json {
+        true => (Style::Json, json_lines::warning),
+        false => (Style::of_standard_error(), lines::text_warning),
+    };
+    Logger::ROOT.set_level(Some(max_level(config.log_level).into()));
+    let (lines, flush) = lines::start(io::stderr(), QUEUED_LINES, warning);
+    let to_all = subscriber(|module| Logger::of_module(module).level(), style, Sink(lines));
+    // Only tests start twice in a process; the first logger stays.
+    let _ = tracing::subscriber::set_global_default(to_all);
+    flush
+}
+
+fn max_level(level: LogLevel) -> Level {
+    match level {
+        LogLevel::Error => Level::ERROR,
+        LogLevel::Warn => Level::WARN,
+        LogLevel::Info => Level::INFO,
+        LogLevel::Debug => Level::DEBUG,
+        LogLevel::Trace => Level::TRACE,
+    }
+}
+
+/// Logs what `level_of` allows for its module. That is asked once for each place in the code, and
+/// again when a logger's level has changed.
+fn subscriber<S>(
+    level_of: impl Fn(&str) -> LevelFilter + Send + Sync + 'static,
+    style: Style,
+    sink: S,
+) -> Box<dyn tracing::Subscriber + Send + Sync>
+where
+    S: for<'a> MakeWriter<'a> + Send + Sync + 'static,
+{
+    let builder = tracing_subscriber::fmt()
+        .with_max_level(Level::TRACE)
+        .with_target(level_of("") >= Level::DEBUG)
+        .with_ansi(style == Style::Coloured)
+        .with_writer(sink);
+    let filter = filter_fn(move |place| {
+        // No level hides why the process ends.
+        place.target() == panic_hook::MODULE || *place.level() <= level_of(place.target())
+    });
+    match style {
+        Style::Plain => Box::new(builder.finish().with(filter)),
+        Style::Compact | Style::Coloured => Box::new(builder.compact().finish().with(filter)),
+        Style::Json => Box::new(builder.event_format(JsonLines).finish().with(filter)),
+    }
+}
+
+struct Sink(LogLines);
+
+impl<'a> MakeWriter<'a> for Sink {
+    type Writer = LogLines;
+
+    fn make_writer(&'a self) -> LogLines {
+        self.0.clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::{Arc, Mutex};
+
+    fn logged(level: LogLevel, style: Style) -> String {
+        let bytes = Arc::new(Mutex::new(Vec::new()));
+        let sink = {
+            let bytes = Arc::clone(&bytes);
+            move || Shared(Arc::clone(&bytes))
+        };
+        let level_of = move |_: &str| max_level(level).into();
+        tracing::subscriber::with_default(subscriber(level_of, style, sink), || {
+            tracing::debug!(target: "place", "hidden by default");
+            tracing::warn!(target: "place", partitions = 3, path = "/data", "recovered");
+        });
+        let bytes = bytes.lock().expect("lock").clone();
+        String::from_utf8(bytes).expect("UTF-8")
+    }
+
+    struct Shared(Arc<Mutex<Vec<u8>>>);
+
+    impl io::Write for Shared {
+        fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+            self.0.lock().expect("lock").extend_from_slice(bytes);
+            Ok(bytes.len())
+        }
+
+        fn flush(&mut self) -> io::Result<()> {
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn plain_lines_have_a_utc_time_a_level_and_fields() {
+        let text = logged(LogLevel::Info, Style::Plain);
+        let (time, rest) = text.split_once(' ').expect("words");
+        assert_eq!(rest, " WARN recovered partitions=3 path=\"/data\"\n");
+        assert!(time.starts_with("20") && time.contains('T') && time.ends_with('Z'), "{time}");
+    }
+
+    #[test]
+    fn levels_hide_and_debug_tells_the_place() {
+        assert_eq!(logged(LogLevel::Error, Style::Plain), "");
+        let text = logged(LogLevel::Debug, Style::Plain);
+        assert!(text.contains("DEBUG place: hidden by default\n"), "{text}");
+        assert!(text.contains(" WARN place: recovered "), "{text}");
+    }
+
+    #[test]
+    fn only_coloured_lines_have_escapes() {
+        for (style, coloured) in
+            [(Style::Plain, false), (Style::Compact, false), (Style::Coloured, true)]
+        {
+            let text = logged(LogLevel::Info, style);
+            assert!(text.contains("recovered"), "{text}");
+            assert_eq!(text.contains('\u{1b}'), coloured, "{style:?}: {text}");
+        }
+    }
+}

@@ -1,0 +1,361 @@
+//! Makes the settings of `corelog-drive` from those of the broker: resolves host names, finds the
+//! cores, and sets the defaults of topics.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use corelog_core::id::TopicId;
+use corelog_core::io::dynamic::{LEAST_BACKOFF_MS, part_of_keys, part_of_rate};
+use corelog_core::io::setup::{CleanerLimits, ShardLimits};
+use corelog_core::limits::{COPY_SLAB_BYTES, DirectLimits, ManifestLimits};
+use corelog_core::log::{Acknowledge, Compaction, LogConfig, ProducerMemory, Retention};
+use corelog_core::metadata::image::{
+    GROUP_VERSION, GROUP_VERSIONS, TRANSACTION_VERSION, TRANSACTION_VERSIONS,
+};
+use corelog_core::metadata::registration::{Endpoint, Registration};
+use corelog_drive::Settings;
+use rustix::thread::{CpuSet, sched_getaffinity};
+
+use super::refusal::Refusal;
+use corelog_config::broker::{Cleaner, Config, Cores};
+use corelog_config::listener::{Address, Listener};
+use corelog_config::topic::{self, Cleanup, TopicConfig};
+
+/// Journal writes of a core that can be in flight together. The next commit gathers meanwhile.
+const COMMITS_IN_FLIGHT: usize = 3;
+
+/// Exists where the kernel speaks IPv6.
+const IPV6: &str = "/proc/net/if_inet6";
+
+/// The settings for this machine.
+///
+/// # Errors
+/// Everything that is wrong with them on this machine.
+pub(super) fn of(config: &Config) -> Result<Settings, Vec<Refusal>> {
+    let allowed = allowed_cores().map_err(|error| {
+        vec![Refusal::new(
+            format!("the cores of this process cannot be listed: {error}"),
+            "name them in `cores`",
+        )]
+    })?;
+    let any = match fs::exists(IPV6).unwrap_or(false) {
+        true => IpAddr::V6(Ipv6Addr::UNSPECIFIED),
+        false => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
+    };
+    assemble(config, &allowed, any)
+}
+
+fn allowed_cores() -> io::Result<Vec<usize>> {
+    let set = sched_getaffinity(None)?;
+    Ok((0..CpuSet::MAX_CPU).filter(|core| set.is_set(*core)).collect())
+}
+
+fn assemble(config: &Config, allowed: &[usize], any: IpAddr) -> Result<Settings, Vec<Refusal>> {
+    let (listen, mut refusals) = addresses(&config.listeners, any);
+    let cores = cores(&config.cores, allowed).unwrap_or_else(|refusal| {
+        refusals.push(refusal);
+        Vec::new()
+    });
+    if !refusals.is_empty() {
+        return Err(refusals);
+    }
+    let limits = limits(config, cores.len().max(config.data_dirs.len()));
+    Ok(Settings {
+        data_dirs: config.data_dirs.clone(),
+        recycles_segments: config.recycles_segments,
+        lost_dirs: config.lost_dirs.clone(),
+        cores,
+        listen,
+        cluster_id: config.cluster_id.as_deref().and_then(cluster_id),
+        node_id: config.node_id,
+        registration: registration(config),
+        limits,
+        request_bytes: config.memory.requests - config.memory.work(),
+        work_bytes: config.memory.work(),
+        answer_bytes: config.memory.fetches - config.memory.fetch_sessions(),
+        max_frame_bytes: config.connections.request_max_bytes,
+        // As many as there are descriptors for: `max.connections` is live, and held by the front.
+        max_connections: usize::MAX,
+        idle_connection_ms: config.connections.idle_ms.unwrap_or(u64::MAX),
+        defaults: Arc::new(log_defaults(config)),
+        features: vec![
+            (GROUP_VERSION, *GROUP_VERSIONS.end()),
+            (TRANSACTION_VERSION, *TRANSACTION_VERSIONS.end()),
+        ],
+        record: None,
+    })
+}
+
+fn registration(config: &Config) -> Registration {
+    let endpoints = config.listeners.iter().cloned().map(|listener| {
+        let Address { host, port } = listener.advertised;
+        Endpoint { name: listener.name, host, port }
+    });
+    Registration { endpoints: endpoints.collect(), rack: config.rack.clone() }
+}
+
+/// Only an id in the form of topic ids can be kept; Kafka takes any text.
+fn cluster_id(text: &str) -> Option<[u8; 16]> {
+    let id = TopicId::parse(text);
+    if id.is_none() {
+        tracing::warn!(
+            "`cluster.id` {text} has no effect, and clients see the id of the data directory: give \
+             one as `kafka-storage random-uuid` prints it"
+        );
+    }
+    id.map(|id| id.0)
+}
+
+fn cores(wanted: &Cores, allowed: &[usize]) -> Result<Vec<usize>, Refusal> {
+    let Cores::Listed(listed) = wanted else { return Ok(allowed.to_vec()) };
+    let listed: Vec<usize> = listed.iter().copied().map(usize::from).collect();
+    match listed.iter().find(|core| !allowed.contains(core)) {
+        None => Ok(listed),
+        Some(core) => Err(Refusal::new(
+            format!("core {core} of `cores` is not one that this process may use"),
+            format!("it may use {}; or set `cores` to `all`", comma_separated(allowed)),
+        )),
+    }
+}
+
+/// `0,1,4`.
+pub(super) fn comma_separated(numbers: &[usize]) -> String {
+    let numbers: Vec<String> = numbers.iter().map(usize::to_string).collect();
+    numbers.join(",")
+}
+
+fn addresses(listeners: &[Listener], any: IpAddr) -> (Vec<SocketAddr>, Vec<Refusal>) {
+    let mut refusals = Vec::new();
+    let mut addresses = Vec::new();
+    for listener in listeners {
+        match address(&listener.bind, any) {
+            Ok(address) => addresses.push(address),
+            Err(error) => refusals.push(Refusal::new(
+                format!("listener {} cannot be opened: {}: {error}", listener.name, listener.bind),
+                "write an address of this machine in `listeners`, or a name that it can look up",
+            )),
+        }
+    }
+    (addresses, refusals)
+}
+
+/// The first address of a name, IPv4 before IPv6, as Java looks it up.
+fn address(bind: &Address, any: IpAddr) -> io::Result<SocketAddr> {
+    if bind.host.is_empty() {
+        return Ok(SocketAddr::new(any, bind.port));
+    }
+    let found: Vec<SocketAddr> = (bind.host.as_str(), bind.port).to_socket_addrs()?.collect();
+    let first = found.iter().find(|address| address.is_ipv4()).or(found.first());
+    first.copied().ok_or_else(|| io::ErrorKind::NotFound.into())
+}
+
+fn limits(config: &Config, shards: usize) -> ShardLimits {
+    ShardLimits {
+        journal_file_bytes: config.journal.file_bytes,
+        // At most 64, says the table of settings.
+        journal_files: u16::try_from(config.journal.files).unwrap_or(u16::MAX),
+        commits_in_flight: COMMITS_IN_FLIGHT,
+        direct: DirectLimits { least: config.journal.direct_bytes, ..DirectLimits::default() },
+        copy_slab_bytes: COPY_SLAB_BYTES,
+        dirty_bytes: config.memory.dirty,
+        tail_bytes: config.memory.tail,
+        index_bytes: config.memory.indexes,
+        manifest: ManifestLimits::default(),
+        metadata: config.metadata_log,
+        retention_check_ms: config.topics.retention_check_ms,
+        cleaner: cleaner(config.topics.cleaner, config.memory.total, shards),
+        move_bytes_per_second: part_of_rate(config.move_bytes_per_second, shards),
+        disk_reserve: config.disk_reserve_bytes,
+        groups: config.groups.coordinator.clone(),
+        transactions: config.transactions.coordinator.clone(),
+    }
+}
+
+/// A shard's part of the bounds of compaction.
+fn cleaner(all: Cleaner, memory_bytes: u64, shards: usize) -> CleanerLimits {
+    CleanerLimits {
+        is_enabled: all.is_enabled,
+        backoff_ms: all.backoff_ms.max(LEAST_BACKOFF_MS),
+        map_bytes: part_of_keys(all.key_bytes, shards),
+        piece_bytes: all.piece_bytes,
+        memory_bytes,
+        bytes_per_second: part_of_rate(all.bytes_per_second, shards),
+    }
+}
+
+/// The configs of a topic without settings of its own.
+fn log_defaults(config: &Config) -> LogConfig {
+    let (topic, _) = TopicConfig::restore(config, &BTreeMap::new());
+    LogConfig {
+        segment_bytes: u64::from(topic.segment.bytes),
+        segment_ms: topic.segment.ms,
+        segment_jitter_ms: topic.segment.jitter_ms,
+        retention: Retention {
+            deletes: matches!(topic.cleanup, Cleanup::Delete | Cleanup::CompactAndDelete),
+            ms: topic.retention.ms,
+            bytes: topic.retention.bytes,
+        },
+        compaction: Compaction {
+            compacts: matches!(topic.cleanup, Cleanup::Compact | Cleanup::CompactAndDelete),
+            min_lag_ms: topic.compaction.min_lag_ms,
+            max_lag_ms: topic.compaction.max_lag_ms,
+            min_dirty: Compaction::of_million(topic.compaction.min_dirty_ratio),
+            delete_retention_ms: topic.compaction.delete_retention_ms,
+        },
+        file_delete_delay_ms: topic.file_delete_delay_ms,
+        producers: ProducerMemory {
+            most: config.producers.per_partition_max as usize,
+            expiration_ms: i64::try_from(config.producers.expiration_ms).unwrap_or(i64::MAX),
+        },
+        acknowledge: match topic.acknowledge {
+            topic::Acknowledge::Durable => Acknowledge::Durable,
+            topic::Acknowledge::Cached => Acknowledge::Cached,
+        },
+        ..LogConfig::default()
+    }
+}
+
+/// The absolute path of the directory, if it exists.
+pub(super) fn resolved(directory: &Path) -> PathBuf {
+    fs::canonicalize(directory).unwrap_or(directory.to_path_buf())
+}
+
+#[cfg(test)]
+mod tests {
+    use corelog_core::io::dynamic::DynamicConfigs;
+
+    use super::*;
+    use corelog_config::load::{ConfigFile, Flags, Mode, Sources, UnknownNames, load};
+    use corelog_config::setting::{Effect, Kind, UpdateMode};
+    use corelog_config::table;
+
+    const ANY: IpAddr = IpAddr::V6(Ipv6Addr::UNSPECIFIED);
+
+    fn config(properties: &str) -> Config {
+        let file = ConfigFile::new("server.properties", properties.to_owned());
+        let sources = Sources {
+            mode: Mode::Production,
+            file: Some(file),
+            environment: Vec::new(),
+            flags: Flags::default(),
+            host_name: "host".to_owned(),
+            memory_per_core: |_| 512 << 20,
+            unknown: UnknownNames::Ignored,
+        };
+        load(&sources).expect("a valid configuration").config
+    }
+
+    #[test]
+    fn every_number_arrives_where_it_belongs() {
+        let properties = "\
+            listeners=PLAINTEXT://127.0.0.1:0,OTHER://:9093\n\
+            listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OTHER:PLAINTEXT\n\
+            cluster.id=AQEBAQEBAQEBAQEBAQEBAQ\nnode.id=7\ncores=1\ndata.dir=/d,/e\n\
+            lost.log.dirs=CQkJCQkJCQkJCQkJCQkJCQ\n\
+            replica.alter.log.dirs.io.max.bytes.per.second=2MiB\n\
+            memory.per.core=1GiB\nmemory.share.requests=10\nmemory.share.dirty=1\n\
+            memory.share.tail=30\njournal.file.bytes=8MiB\njournal.files=5\n\
+            disk.reserve.bytes=3\nconnections.max.idle.ms=-1\n\
+            socket.request.max.bytes=5MiB\nlog.segment.bytes=2MiB\nlog.roll.hours=1\n";
+        let settings = assemble(&config(properties), &[0, 1], ANY).expect("usable");
+        let limits = &settings.limits;
+        let percent = (1u64 << 30) / 100;
+        assert_eq!(settings.data_dirs, ["/d", "/e"].map(Path::new));
+        assert_eq!(settings.lost_dirs, [[9; 16]]);
+        assert_eq!(limits.move_bytes_per_second, 1 << 20);
+        assert_eq!(settings.cores, [1]);
+        let listen: Vec<String> = settings.listen.iter().map(SocketAddr::to_string).collect();
+        assert_eq!(listen, ["127.0.0.1:0", "[::]:9093"]);
+        assert_eq!(settings.cluster_id, Some([1; 16]));
+        assert_eq!(settings.node_id, 7);
+        assert_eq!((limits.journal_file_bytes, limits.journal_files), (8 << 20, 5));
+        assert_eq!(limits.commits_in_flight, 3);
+        assert_eq!((limits.dirty_bytes, limits.tail_bytes), (percent, 30 * percent));
+        assert_eq!(limits.disk_reserve, 3);
+        assert_eq!([settings.request_bytes, settings.work_bytes], [5 * percent; 2]);
+        assert_eq!(settings.max_frame_bytes, 5 << 20);
+        assert_eq!(settings.idle_connection_ms, u64::MAX);
+        assert_eq!(settings.defaults.segment_bytes, 2 << 20);
+        assert_eq!(settings.defaults.segment_ms, 3_600_000);
+        assert_eq!(settings.defaults.acknowledge, Acknowledge::Durable);
+    }
+
+    /// The engine reads dynamic configs from the metadata itself, and has to agree with the table.
+    #[test]
+    fn every_live_setting_has_the_effect_that_it_has_at_a_start() {
+        let of_engine = |limits: ShardLimits, logs: LogConfig| format!("{limits:?} {logs:?}");
+        let started = |config: &Config| of_engine(limits(config, 2), log_defaults(config));
+        let of_front = |config: &Config| {
+            (
+                TopicConfig::restore(config, &BTreeMap::new()).0,
+                config.connections.clone(),
+                config.cordoned_dirs.clone(),
+            )
+        };
+        for setting in table::broker().filter(|setting| setting.change == UpdateMode::Live) {
+            let (file, value) = match (setting.name, setting.kind) {
+                ("compression.gzip.level", _) => ("compression.type=gzip", "5"),
+                ("compression.zstd.level", _) => ("compression.type=zstd", "5"),
+                ("compression.lz4.level", _) => ("compression.type=lz4", "5"),
+                ("max.connections.per.ip.overrides", _) => ("", "10.0.0.1:5"),
+                ("cordoned.log.dirs", _) => ("", "*"),
+                // Coordinators look it up when they need it; their tests show that.
+                ("group.consumer.assignment.interval.ms", _) => continue,
+                (_, Kind::Bool) => ("", "true"),
+                (_, Kind::Choice(words)) => ("", words[1]),
+                (_, Kind::List(_)) => ("", "compact"),
+                (_, Kind::Double(..)) => ("", "0.25"),
+                _ => ("", "2000000"),
+            };
+            let (name, before) = (setting.name, config(file));
+            let own = Arc::new([(name.to_owned(), value.to_owned())].into());
+            let dynamic = DynamicConfigs { own, ..DynamicConfigs::default() };
+            let after = before.with_dynamic(&dynamic.cluster, &dynamic.own).expect(name);
+            let logs = dynamic.log_defaults(&log_defaults(&before));
+            let live = of_engine(dynamic.limits(&limits(&before, 2), 2), logs);
+            assert_eq!(live, started(&after), "{name}");
+            let differs = live != started(&before) || of_front(&after) != of_front(&before);
+            assert!(
+                differs || matches!(setting.effect, Effect::Later(_) | Effect::Never(_)),
+                "{name}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_stored_buffer_size_beyond_the_memory_is_left_out() {
+        for name in ["log.cleaner.dedupe.buffer.size", "log.cleaner.io.buffer.size"] {
+            let stored = |value: &str| Arc::new([(name.to_owned(), value.to_owned())].into());
+            let dynamic = DynamicConfigs { own: stored("2000000000"), cluster: stored("3000000") };
+            let before = config("memory.per.core=512MiB");
+            let (after, problems) = before.restore_dynamic(&dynamic.cluster, &dynamic.own);
+            assert_eq!(problems.len(), 1, "{name}");
+            let live = dynamic.limits(&limits(&before, 2), 2);
+            assert_eq!(format!("{live:?}"), format!("{:?}", limits(&after, 2)), "{name}");
+        }
+    }
+
+    #[test]
+    fn all_cores_are_those_that_are_allowed() {
+        let settings = assemble(&config(""), &[2, 5], ANY).expect("usable");
+        assert_eq!(settings.cores, [2, 5]);
+        assert_eq!(settings.cluster_id, None);
+    }
+
+    #[test]
+    fn everything_this_machine_lacks_is_said_at_once() {
+        let properties = "cores=0,3\nlisteners=PLAINTEXT://no-such-name.invalid:9092\n";
+        let refusals = assemble(&config(properties), &[0, 1], ANY).expect_err("unusable");
+        let told: Vec<String> = refusals.iter().map(Refusal::to_string).collect();
+        assert!(told[0].contains("PLAINTEXT cannot be opened: no-such-name.invalid:9092:"));
+        assert_eq!(
+            told[1],
+            "core 3 of `cores` is not one that this process may use; it may use 0,1; or set \
+             `cores` to `all`"
+        );
+    }
+}

@@ -1,0 +1,223 @@
+//! Runs the broker with checked settings, and returns the exit code.
+
+use std::io::{self, Write};
+use std::process::ExitCode;
+use std::sync::Arc;
+
+use corelog_drive::{Ready, RunError, Settings, Stop};
+
+use super::ready::ReadyLine;
+use super::refusal::Refusal;
+use super::{control, directories, logging, panic_hook, remedy, run_settings, signals};
+use corelog_config::load::Loaded;
+use corelog_config::notice::Notice;
+use corelog_metrics::monitor::Monitor;
+
+/// Wrong flags or settings.
+pub const MISCONFIGURED: u8 = 2;
+/// Could not start, or could not go on.
+const FAILED: u8 = 1;
+
+/// Runs the broker until it is stopped.
+pub fn start(loaded: Loaded) -> ExitCode {
+    let Loaded { config, notices } = loaded;
+    // Dropped last, so that every line is written before the process ends.
+    let flush = logging::start(&config);
+    panic_hook::install(flush.lines());
+    for line in Notice::lines(&notices) {
+        tracing::warn!("{line}");
+    }
+    let settings = match run_settings::of(&config) {
+        Ok(settings) => settings,
+        Err(refusals) => return refuse(&refusals, MISCONFIGURED),
+    };
+    let stop = Stop::new();
+    let received = match signals::watch(stop.clone()) {
+        Ok(received) => received,
+        Err(error) => {
+            let remedy = "see what limits this process, such as its container";
+            let refusal = Refusal::new(format!("signals cannot be received: {error}"), remedy);
+            return refuse(&[refusal], FAILED);
+        }
+    };
+    let monitor = Monitor::new(stop.clone());
+    if let Err(refusal) = control::start(&config, monitor.clone()) {
+        return refuse(&[refusal], FAILED);
+    }
+    let service = corelog_kafka::service(Arc::new(config), monitor.clone(), super::notice::log);
+    let ended = run(settings, stop, &monitor, service);
+    match ended {
+        Err(error) => refuse(&remedy::of_run(&error), FAILED),
+        Ok(()) if received.at_once() => ExitCode::from(signals::NOT_GRACEFUL),
+        Ok(()) => {
+            tracing::info!("stopped");
+            ExitCode::SUCCESS
+        }
+    }
+}
+
+fn run<S: corelog_drive::Service>(
+    settings: Settings,
+    stop: Stop,
+    monitor: &Monitor,
+    service: impl Fn(corelog_drive::ShardHandle) -> S + Clone + Send + 'static,
+) -> Result<(), RunError> {
+    let seen = settings.clone();
+    let ready = |ready: &Ready| {
+        monitor.set_ready(ready);
+        log_recovery(ready);
+        directories::log(ready, &seen);
+        let line = ReadyLine { ready, cores: &seen.cores };
+        // The broker runs whether or not anybody reads the line.
+        let mut out = io::stdout().lock();
+        let _ = writeln!(out, "{line}").and_then(|()| out.flush());
+    };
+    corelog_drive::run(settings, stop, ready, service)
+}
+
+fn refuse(refusals: &[Refusal], code: u8) -> ExitCode {
+    for refusal in refusals {
+        tracing::error!("{refusal}");
+    }
+    ExitCode::from(code)
+}
+
+fn log_recovery(ready: &Ready) {
+    let report = &ready.report;
+    tracing::info!(
+        version = env!("CARGO_PKG_VERSION"),
+        start = ready.identity.start,
+        node = ready.identity.node_id,
+        partitions = report.partitions,
+        replayed_entries = report.replayed_entries,
+        written_bytes = report.written_bytes,
+        milliseconds = u64::try_from(ready.took.as_millis()).unwrap_or(u64::MAX),
+        "ready"
+    );
+    if report.rescanned > 0 {
+        tracing::warn!(
+            partitions = report.rescanned,
+            "a manifest was lost, and partitions were made anew from their segments"
+        );
+    }
+    if report.removed_segments > 0 {
+        tracing::info!(
+            segments = report.removed_segments,
+            "removed files of segments that others have replaced"
+        );
+    }
+    if report.orphaned_segments > 0 {
+        tracing::warn!(
+            segments = report.orphaned_segments,
+            "moved files to orphans/ that no manifest names; another file of the same segment \
+             counts, or the log has none there"
+        );
+    }
+    if report.unknown_entries > 0 {
+        tracing::warn!(
+            entries = report.unknown_entries,
+            "the journal has entries of topics that do not exist any more"
+        );
+    }
+    for (snapshot, why) in &report.damaged_snapshots {
+        let remedy = "nothing is lost, and a new one takes its place; see `dmesg` for the disk";
+        tracing::warn!("{}", Refusal::new(format!("{snapshot} is damaged: {why}"), remedy));
+    }
+    for (partition, why) in &report.offline {
+        let refusal = Refusal::new(
+            format!("partition {}-{} is offline: {why}", partition.topic, partition.index.0),
+            "see `dmesg` for the disk; the other partitions are served",
+        );
+        tracing::error!("{refusal}");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::process::ExitStatusExt;
+    use std::path::Path;
+    use std::process::Command;
+    use std::{env, fs};
+
+    use corelog_core::id::TopicPartition;
+    use corelog_core::io::request::{Append, Request};
+    use corelog_core::record::{BatchBuilder, BatchHeader, Codec, NewRecord};
+    use corelog_drive::ShardHandle;
+
+    use super::*;
+    use corelog_config::load::{Flags, Mode, Sources, UnknownNames, load};
+
+    /// Has this test be a broker with this data directory.
+    const DIRECTORY: &str = "DIRECTORY_OF_A_BROKEN_BROKER";
+    const SIGABRT: i32 = 6;
+
+    /// In a process of its own: a broker whose front has checked nothing, and asks for an append
+    /// that ends before it starts.
+    #[test]
+    fn a_broken_invariant_is_logged_with_its_partition_and_ends_the_process() {
+        if let Some(directory) = env::var_os(DIRECTORY) {
+            return run_broken(Path::new(&directory));
+        }
+        let binary = env::current_exe().expect("a test binary has a path");
+        let directory = binary.with_file_name(format!("broken-{}", std::process::id()));
+        let test = "a_broken_invariant_is_logged_with_its_partition_and_ends_the_process";
+        let mut broker = Command::new(&binary);
+        broker.args(["--exact", &format!("{}::{test}", module()), "--nocapture"]);
+        let output = broker.env(DIRECTORY, &directory).output().expect("it runs");
+        let _ = fs::remove_dir_all(&directory);
+        let log = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.signal(), Some(SIGABRT), "{log}");
+        let line = log.lines().find(|line| line.contains(" ERROR ")).expect("an error");
+        for told in [
+            "thread corelog-0",
+            "an invariant of partition AAAAAAAAAAAAAAAAAAAAAQ-0 is broken: \
+             a batch's last offset is its first and -1",
+            "start it again",
+        ] {
+            assert!(line.contains(told), "{told}: {line}");
+        }
+    }
+
+    /// This module, as the test binary names it.
+    fn module() -> &'static str {
+        module_path!().split_once("::").expect("it is in a crate").1
+    }
+
+    fn run_broken(directory: &Path) {
+        let set = ["memory.per.core=128MiB", "journal.file.bytes=8MiB", "journal.files=2"];
+        let flags = Flags {
+            set: set.map(str::to_owned).into(),
+            data_dir: Some(directory.display().to_string()),
+            listen: Some("127.0.0.1:0".to_owned()),
+            ..Flags::default()
+        };
+        let loaded = load(&Sources {
+            mode: Mode::Dev,
+            file: None,
+            environment: Vec::new(),
+            flags,
+            host_name: "machine".to_owned(),
+            memory_per_core: |_| 512 << 20,
+            unknown: UnknownNames::Refused,
+        });
+        let config = loaded.expect("a configuration").config;
+        panic_hook::install(logging::start(&config).lines());
+        let settings = run_settings::of(&config).expect("a machine for it");
+        let monitor = Monitor::new(Stop::new());
+        let service = corelog_kafka::service(Arc::new(config), monitor.clone(), crate::notice::log);
+        let broken = move |shard: ShardHandle| {
+            drop(shard.submit(Request::Produce(vec![backwards()])));
+            service(shard)
+        };
+        run(settings, Stop::new(), &monitor, broken).expect("it goes on");
+    }
+
+    fn backwards() -> Append {
+        let mut batch = BatchBuilder::new(Codec::None);
+        batch.append(NewRecord::default());
+        let batch = batch.build().expect("a batch");
+        let header = BatchHeader::parse(&batch).expect("a header");
+        let header = BatchHeader { last_offset_delta: -1, ..header };
+        Append::new(TopicPartition::METADATA, header, batch)
+    }
+}

@@ -1,0 +1,113 @@
+//! The paths, and what each answers. None changes anything.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{RawQuery, State};
+use axum::http::StatusCode;
+use axum::http::header::CONTENT_TYPE;
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use serde::Serialize;
+
+use corelog_metrics::collect::{Collector, Scrape};
+use corelog_metrics::prometheus;
+use corelog_metrics::report::{Check, Health, Problem, Status};
+
+const PATHS: &str = "Corelog serves /metrics, /healthz, /readyz, /version, /status and /traffic.\n";
+
+type Shared = State<Arc<Collector>>;
+
+pub(super) fn router(collector: Collector) -> Router {
+    Router::new()
+        .route("/metrics", get(metrics))
+        .route("/healthz", get(alive))
+        .route("/readyz", get(ready))
+        .route("/version", get(version))
+        .route("/status", get(status))
+        .route("/traffic", get(traffic))
+        .fallback(|| async { (StatusCode::NOT_FOUND, PATHS) })
+        .with_state(Arc::new(collector))
+}
+
+async fn metrics(State(collector): Shared) -> Result<Response, Unhealthy> {
+    let text = prometheus::text(&collector.scrape().await?);
+    Ok(([(CONTENT_TYPE, prometheus::CONTENT_TYPE)], text).into_response())
+}
+
+/// Fails only for what a restart may cure: a long recovery or stop must not be cut short.
+async fn alive(State(collector): Shared) -> Response {
+    let stuck = collector.ping().await.err().filter(|problem| problem.check == Check::Shards);
+    verdict(stuck.into_iter().collect())
+}
+
+async fn ready(State(collector): Shared, RawQuery(query): RawQuery) -> Result<Response, Unhealthy> {
+    let mut problems = collector.problems().await?;
+    let query = query.unwrap_or_default();
+    for excluded in query.split('&').filter_map(|pair| pair.strip_prefix("exclude=")) {
+        problems.retain(|problem| problem.check.name() != excluded);
+    }
+    Ok(verdict(problems))
+}
+
+async fn version() -> Response {
+    let body = serde_json::json!({"name": "corelog", "version": env!("CARGO_PKG_VERSION")});
+    json(StatusCode::OK, &body)
+}
+
+async fn status(State(collector): Shared) -> Response {
+    let (problems, broker) = match collector.scrape().await {
+        Ok(Scrape { problems, summary, .. }) => (problems, Some(summary)),
+        Err(problem) => (vec![problem], None),
+    };
+    json(StatusCode::OK, &Status { health: Health::of(problems), broker })
+}
+
+async fn traffic(State(collector): Shared) -> Result<Response, Unhealthy> {
+    Ok(json(StatusCode::OK, &collector.traffic().await?))
+}
+
+/// A problem that ends a request.
+#[derive(Debug)]
+struct Unhealthy(Problem);
+
+impl From<Problem> for Unhealthy {
+    fn from(problem: Problem) -> Unhealthy {
+        Unhealthy(problem)
+    }
+}
+
+impl IntoResponse for Unhealthy {
+    fn into_response(self) -> Response {
+        verdict(vec![self.0])
+    }
+}
+
+fn verdict(problems: Vec<Problem>) -> Response {
+    let health = Health::of(problems);
+    json(if health.healthy { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }, &health)
+}
+
+fn json(status: StatusCode, body: &impl Serialize) -> Response {
+    match serde_json::to_string(body) {
+        Ok(text) => (status, [(CONTENT_TYPE, "application/json")], text + "\n").into_response(),
+        Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use corelog_drive::Stop;
+
+    use super::*;
+    use corelog_metrics::monitor::Monitor;
+
+    #[test]
+    fn a_broker_that_recovers_is_alive_and_not_ready() {
+        let state = State(Arc::new(Collector::new(Monitor::new(Stop::new()), "groups", 1)));
+        let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
+        assert_eq!(runtime.block_on(alive(state.clone())).status(), StatusCode::OK);
+        let problem = runtime.block_on(ready(state, RawQuery(None))).expect_err("not ready");
+        assert_eq!(problem.0.check, Check::Running);
+    }
+}

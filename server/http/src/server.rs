@@ -1,0 +1,103 @@
+//! The control thread: accepts HTTP connections, a bounded number for a bounded time.
+
+use std::net::{self, SocketAddr};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use std::{io, thread};
+
+use axum::Router;
+use hyper::Request;
+use hyper::body::Incoming;
+use hyper::server::conn::http1;
+use hyper::service::{Service, service_fn};
+use hyper_util::rt::TokioIo;
+use hyper_util::service::TowerToHyperService;
+use tokio::net::TcpListener;
+use tokio::runtime;
+use tokio::task::JoinHandle;
+use tokio::time::{sleep, timeout};
+
+use super::routes::router;
+use corelog_metrics::collect::Collector;
+
+const THREAD: &str = "corelog-control";
+
+/// Connections at a time, each for one request. Further ones wait to be accepted.
+const CONNECTIONS: usize = 32;
+
+/// Bytes of a request's head.
+const HEAD_BYTES: usize = 16 << 10;
+
+/// How long a request may take to come while others wait to be accepted.
+const GRACE: Duration = Duration::from_millis(100);
+
+/// How long a connection may last.
+const LIFETIME: Duration = Duration::from_secs(30);
+
+/// The pause after accepting has failed, as it does while descriptors are short.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// Serves until the process ends. Returns the address, port 0 resolved.
+///
+/// # Errors
+/// The address cannot be listened on, or no thread can be started.
+pub fn serve(address: SocketAddr, collector: Collector) -> io::Result<SocketAddr> {
+    let listener = net::TcpListener::bind(address)?;
+    listener.set_nonblocking(true)?;
+    let address = listener.local_addr()?;
+    let runtime =
+        runtime::Builder::new_current_thread().enable_all().thread_name(THREAD).build()?;
+    let listener = runtime.block_on(async { TcpListener::from_std(listener) })?;
+    let run = move || runtime.block_on(accept(listener, router(collector)));
+    thread::Builder::new().name(THREAD.to_owned()).spawn(run)?;
+    Ok(address)
+}
+
+async fn accept(listener: TcpListener, router: Router) {
+    let mut http = http1::Builder::new();
+    http.max_buf_size(HEAD_BYTES).keep_alive(false).half_close(true);
+    let mut open = Vec::new();
+    loop {
+        let Ok((socket, peer)) = listener.accept().await else {
+            sleep(PAUSE).await;
+            continue;
+        };
+        make_room(&mut open).await;
+        let has_asked = Arc::new(AtomicBool::new(false));
+        let (routes, asks) = (TowerToHyperService::new(router.clone()), has_asked.clone());
+        let service = service_fn(move |request: Request<Incoming>| {
+            asks.store(true, Ordering::Relaxed);
+            routes.call(request)
+        });
+        let connection = http.serve_connection(TokioIo::new(socket), service);
+        let task = tokio::spawn(async move {
+            if let Ok(Err(error)) = timeout(LIFETIME, connection).await {
+                tracing::debug!(%peer, %error, "an HTTP connection has failed");
+            }
+        });
+        open.push(Open { task, grace: tokio::spawn(sleep(GRACE)), has_asked });
+    }
+}
+
+/// A connection that is being served.
+struct Open {
+    task: JoinHandle<()>,
+    grace: JoinHandle<()>,
+    has_asked: Arc<AtomicBool>,
+}
+
+/// Waits until there is room for one more, and closes one that has asked nothing for it.
+async fn make_room(open: &mut Vec<Open>) {
+    open.retain(|one| !one.task.is_finished());
+    while open.len() >= CONNECTIONS {
+        // Requests that have come meanwhile are read first.
+        sleep(Duration::from_millis(1)).await;
+        open.retain(|one| !one.task.is_finished());
+        let is_idle =
+            |one: &Open| !one.has_asked.load(Ordering::Relaxed) && one.grace.is_finished();
+        if let Some(oldest) = open.iter().position(is_idle) {
+            open.remove(oldest).task.abort();
+        }
+    }
+}

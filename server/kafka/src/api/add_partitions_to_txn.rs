@@ -1,0 +1,138 @@
+//! AddPartitionsToTxn: has a transaction include partitions, all of a request or none.
+
+use corelog_core::metadata::Image;
+use corelog_core::transaction::request::{Missing, PartitionName};
+use corelog_drive::{Answer, Close};
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::add_partitions_to_txn::{
+    AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
+    AddPartitionsToTxnResult, AddPartitionsToTxnTopic, AddPartitionsToTxnTopicResult,
+};
+
+use crate::api::Handler;
+use crate::broker::Broker;
+use crate::call::Call;
+use crate::transactions::{self, Producer};
+use crate::{topics, translate};
+
+/// From this version on there is `PRODUCER_FENCED`.
+const FENCED_FROM: i16 = 2;
+/// From this version on brokers ask, for several transactions at once.
+const BROKERS_FROM: i16 = 4;
+
+impl Handler for AddPartitionsToTxnRequest {
+    async fn handle(self, call: Call) -> Result<Answer, Close> {
+        let (broker, version) = (&call.broker, call.header.version);
+        let mut response = AddPartitionsToTxnResponse::default();
+        if version < BROKERS_FROM {
+            let producer = Producer {
+                transactional_id: &self.v3_and_below_transactional_id,
+                id: self.v3_and_below_producer_id,
+                epoch: self.v3_and_below_producer_epoch,
+            };
+            let missing = Missing::Added { raises_epoch: false };
+            let topics = self.v3_and_below_topics;
+            response.results_by_topic_v3_and_below =
+                add(broker, producer, topics, missing, version >= FENCED_FROM).await;
+            return call.respond(response).await;
+        }
+        for transaction in self.transactions {
+            let producer = Producer {
+                transactional_id: &transaction.transactional_id,
+                id: transaction.producer_id,
+                epoch: transaction.producer_epoch,
+            };
+            let missing = match transaction.verify_only {
+                true => Missing::Told,
+                false => Missing::Added { raises_epoch: true },
+            };
+            let topic_results = add(broker, producer, transaction.topics, missing, true).await;
+            let transactional_id = transaction.transactional_id;
+            let result = AddPartitionsToTxnResult { transactional_id, topic_results };
+            response.results_by_transaction.push(result);
+        }
+        call.respond(response).await
+    }
+}
+
+async fn add(
+    broker: &Broker,
+    producer: Producer<'_>,
+    topics: Vec<AddPartitionsToTxnTopic>,
+    missing: Missing,
+    knows_fenced: bool,
+) -> Vec<AddPartitionsToTxnTopicResult> {
+    let (names, mut codes) = check(broker, &topics).await;
+    let all_exist = codes.iter().all(|code| *code == ErrorCode::None);
+    if all_exist && producer.transactional_id.is_empty() {
+        codes.fill(ErrorCode::InvalidRequest);
+    } else if all_exist {
+        match transactions::add(broker, producer, names, missing).await {
+            Ok(added) => {
+                for place in added.missing {
+                    codes[place as usize] = ErrorCode::TransactionAbortable;
+                }
+            }
+            Err(error) => codes.fill(translate::transaction(error, knows_fenced)),
+        }
+    } else {
+        // The others are not added either.
+        for code in codes.iter_mut().filter(|code| **code == ErrorCode::None) {
+            *code = ErrorCode::OperationNotAttempted;
+        }
+    }
+    respond(broker, topics, codes).await
+}
+
+/// The partitions that are named, and whether each exists.
+async fn check(
+    broker: &Broker,
+    topics: &[AddPartitionsToTxnTopic],
+) -> (Vec<PartitionName>, Vec<ErrorCode>) {
+    let image = broker.image();
+    let (mut names, mut codes) = (Vec::new(), Vec::new());
+    for topic in topics {
+        for index in &topic.partitions {
+            broker.shard.yield_if_needed().await;
+            match find(&image, topic, *index) {
+                Ok(name) => {
+                    names.push(name);
+                    codes.push(ErrorCode::None);
+                }
+                Err(code) => codes.push(code),
+            }
+        }
+    }
+    (names, codes)
+}
+
+fn find(
+    image: &Image,
+    topic: &AddPartitionsToTxnTopic,
+    index: i32,
+) -> Result<PartitionName, ErrorCode> {
+    let topic = image.topic(&topic.name).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    topics::partition(topic, index)?;
+    Ok((topic.name.clone(), index))
+}
+
+async fn respond(
+    broker: &Broker,
+    topics: Vec<AddPartitionsToTxnTopic>,
+    codes: Vec<ErrorCode>,
+) -> Vec<AddPartitionsToTxnTopicResult> {
+    let mut codes = codes.into_iter();
+    let mut results = Vec::with_capacity(topics.len());
+    for AddPartitionsToTxnTopic { name, partitions } in topics {
+        broker.shard.yield_if_needed().await;
+        let of_topic = partitions.into_iter().zip(codes.by_ref());
+        let results_by_partition = of_topic
+            .map(|(partition_index, partition_error_code)| AddPartitionsToTxnPartitionResult {
+                partition_index,
+                partition_error_code,
+            })
+            .collect();
+        results.push(AddPartitionsToTxnTopicResult { name, results_by_partition });
+    }
+    results
+}

@@ -1,0 +1,118 @@
+//! ApiVersions: the served versions of each API, and the cluster's features.
+
+use std::ops::RangeInclusive;
+use std::rc::Rc;
+
+use corelog_core::metadata::image::{
+    GROUP_VERSION, GROUP_VERSIONS, METADATA_VERSION, METADATA_VERSIONS, TRANSACTION_VERSION,
+    TRANSACTION_VERSIONS,
+};
+use corelog_drive::{Answer, Close, Response};
+use corelog_wire::api::ApiKey;
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::api_versions::{
+    ApiVersion, ApiVersionsRequest, ApiVersionsResponse, FinalizedFeatureKey, SupportedFeatureKey,
+};
+use corelog_wire::text::Str;
+
+use crate::api::Handler;
+use crate::broker::Broker;
+use crate::call::Call;
+use crate::response::ResponseHeader;
+
+/// Clients of earlier versions fail on a feature whose lowest level is 0 (KAFKA-17011).
+const LEVEL_ZERO_FROM: i16 = 4;
+
+impl Handler for ApiVersionsRequest {
+    async fn handle(self, call: Call) -> Result<Answer, Close> {
+        let named = is_software_name(&self.client_software_name)
+            && is_software_name(&self.client_software_version);
+        if call.header.version >= 3 {
+            if !named {
+                let error_code = ErrorCode::InvalidRequest;
+                let refused = ApiVersionsResponse { error_code, ..ApiVersionsResponse::default() };
+                return call.respond(refused).await;
+            }
+            call.client.set_software(&self.client_software_name, &self.client_software_version);
+        }
+        let mut response = answer(&call.broker);
+        if call.header.version < LEVEL_ZERO_FROM {
+            response.supported_features.retain(|feature| feature.min_version > 0);
+        }
+        call.respond(response).await
+    }
+}
+
+/// Kafka's rule for client software names and versions: letters, digits, `-` and `.`, with a letter
+/// or digit at both ends.
+fn is_software_name(text: &str) -> bool {
+    let inner = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '.';
+    let end = |c: Option<char>| c.is_some_and(|c| c.is_ascii_alphanumeric());
+    text.chars().all(inner) && end(text.chars().next()) && end(text.chars().next_back())
+}
+
+/// The response to an unknown version of ApiVersions: in version 0, which every client can read,
+/// with the versions to choose from.
+pub(crate) fn unsupported(broker: Rc<Broker>, correlation_id: i32) -> Response {
+    let header = ResponseHeader { version: 0, correlation_id };
+    Box::pin(async move {
+        let error_code = ErrorCode::UnsupportedVersion;
+        let mut body = ApiVersionsResponse { error_code, ..answer(&broker) };
+        body.api_keys.retain(|row| row.api_key == ApiKey::ApiVersions as i16);
+        header.encode(&body).map(Answer::from)
+    })
+}
+
+fn answer(broker: &Broker) -> ApiVersionsResponse {
+    let image = broker.image();
+    // A client that is told of these collects metrics and asks, whether anybody wants them or not.
+    let is_off = |api| {
+        matches!(api, ApiKey::GetTelemetrySubscriptions | ApiKey::PushTelemetry)
+            && image.client_metrics().is_empty()
+    };
+    let keys = ApiKey::advertised().filter(|(api, ..)| !is_off(*api));
+    let keys = keys.map(|(api, min_version, max_version)| ApiVersion {
+        api_key: api as i16,
+        min_version,
+        max_version,
+    });
+    let finalized = image.features().iter().map(|(name, level)| FinalizedFeatureKey {
+        name: Str::from(name.clone()),
+        max_version_level: *level,
+        min_version_level: *level,
+    });
+    ApiVersionsResponse {
+        api_keys: keys.collect(),
+        supported_features: vec![
+            supported(GROUP_VERSION, &GROUP_VERSIONS),
+            supported(METADATA_VERSION, &METADATA_VERSIONS),
+            supported(TRANSACTION_VERSION, &TRANSACTION_VERSIONS),
+        ],
+        finalized_features_epoch: i64::try_from(image.version()).unwrap_or(i64::MAX),
+        finalized_features: finalized.collect(),
+        ..ApiVersionsResponse::default()
+    }
+}
+
+fn supported(name: &'static str, levels: &RangeInclusive<i16>) -> SupportedFeatureKey {
+    SupportedFeatureKey {
+        name: Str::from_static(name),
+        min_version: *levels.start(),
+        max_version: *levels.end(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn software_names_are_kafkas() {
+        for good in ["librdkafka", "apache-kafka-java", "4.3.1", "v2.15.1-RC1", "a"] {
+            assert!(is_software_name(good), "{good}");
+        }
+        for bad in ["", "-a", "a.", "a b", "a_b", "ä"] {
+            assert!(!is_software_name(bad), "{bad}");
+        }
+    }
+}

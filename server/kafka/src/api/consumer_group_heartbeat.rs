@@ -1,0 +1,160 @@
+//! ConsumerGroupHeartbeat: a member joins a consumer group, stays in it, or leaves (KIP-848).
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use corelog_core::group::name::Epoch;
+use corelog_core::group::partitions::Partitions;
+use corelog_core::group::pattern::Pattern;
+use corelog_core::group::request::{
+    ConsumerHeartbeat, ConsumerStanding, GroupError, Refused, Reply, Request,
+};
+use corelog_core::id::TopicId;
+use corelog_drive::{Answer, Close};
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::consumer_group_heartbeat::{
+    Assignment, ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, TopicPartitions,
+};
+use corelog_wire::text::Str;
+use corelog_wire::uuid::Uuid;
+
+use crate::api::Handler;
+use crate::broker::{AT_ONCE, Broker};
+use crate::call::Call;
+use crate::cost::{Cost, ONE_STEP};
+use crate::{groups, translate};
+
+/// From this version on members choose their ids.
+const NAMES_ITSELF_FROM: i16 = 1;
+/// In place of a timeout that has not changed.
+const UNSAID: i32 = -1;
+
+impl Handler for ConsumerGroupHeartbeatRequest {
+    // A member may own very many partitions.
+    const COST: Cost<Self> = Cost { max_elements: 4 * ONE_STEP, ..Cost::DEFAULT };
+
+    async fn handle(self, call: Call) -> Result<Answer, Close> {
+        if !groups::has_consumer_protocol(&call.broker.image()) {
+            let refused = ConsumerGroupHeartbeatResponse {
+                error_code: ErrorCode::UnsupportedVersion,
+                error_message: Some(Str::from_static(groups::NO_CONSUMER_PROTOCOL)),
+                ..ConsumerGroupHeartbeatResponse::default()
+            };
+            return call.respond(refused).await;
+        }
+        let (group, client, is_quick) =
+            (self.group_id.clone(), MemberClient::of(&call), is_quick(&self));
+        let question = move || question(client, self);
+        let beat = match is_quick {
+            true => question(),
+            false => call.broker.shard.offload(question).await,
+        };
+        let response = respond(&call.broker, &group, beat).await;
+        call.respond(response).await
+    }
+}
+
+async fn respond(
+    broker: &Broker,
+    group: &str,
+    beat: ConsumerHeartbeat,
+) -> ConsumerGroupHeartbeatResponse {
+    // Errors of the request come before those of finding the coordinator.
+    if let Err(refused) = beat.check(&broker.config.groups.coordinator.consumer) {
+        return refusal(refused);
+    }
+    match groups::ask(broker, group, Request::ConsumerHeartbeat(Box::new(beat))).await {
+        Ok(Reply::ConsumerHeartbeat(Ok(standing))) => accepted(standing),
+        Ok(Reply::ConsumerHeartbeat(Err(refused))) => refusal(refused),
+        Ok(_) => refusal(Refused { error: GroupError::Unknown, why: None }),
+        Err(error) => refusal(Refused { error, why: None }),
+    }
+}
+
+/// Whether the request is short and has no pattern to compile.
+fn is_quick(request: &ConsumerGroupHeartbeatRequest) -> bool {
+    let topics = request.subscribed_topic_names.as_ref().map_or(0, Vec::len);
+    let owned = request.topic_partitions.iter().flatten();
+    let owned: usize = owned.map(|topic| 1 + topic.partitions.len()).sum();
+    let pattern = request.subscribed_topic_regex.as_deref();
+    pattern.is_none_or(str::is_empty) && topics + owned <= AT_ONCE
+}
+
+/// What the coordinator is told of a member beside the request's body.
+struct MemberClient {
+    client_id: Arc<str>,
+    client_host: Arc<str>,
+    client_software: Arc<str>,
+    fresh: [u8; 16],
+    names_itself: bool,
+}
+
+impl MemberClient {
+    fn of(call: &Call) -> MemberClient {
+        MemberClient {
+            client_id: call.client_id.clone(),
+            client_host: call.client.host.clone(),
+            client_software: call.client.software(),
+            fresh: call.broker.shard.random(),
+            names_itself: call.header.version >= NAMES_ITSELF_FROM,
+        }
+    }
+}
+
+fn question(from: MemberClient, request: ConsumerGroupHeartbeatRequest) -> ConsumerHeartbeat {
+    let shared = |text: Str| -> Arc<str> { Arc::from(&*text) };
+    let topics = request.subscribed_topic_names;
+    let MemberClient { client_id, client_host, client_software, fresh, names_itself } = from;
+    ConsumerHeartbeat {
+        group: (*request.group_id).into(),
+        member: (*request.member_id).into(),
+        epoch: Epoch(request.member_epoch),
+        instance: request.instance_id.as_deref().map(Into::into),
+        rack: request.rack_id.map(shared),
+        rebalance_ms: Some(request.rebalance_timeout_ms).filter(|ms| *ms != UNSAID),
+        topics: topics.map(|names| names.into_iter().map(shared).collect::<BTreeSet<_>>()),
+        regex: request.subscribed_topic_regex.map(|text| Pattern::new(&text)),
+        assignor: request.server_assignor.map(shared),
+        owned: request.topic_partitions.map(owned),
+        client_id,
+        client_host,
+        client_software,
+        fresh,
+        names_itself,
+    }
+}
+
+fn owned(topics: Vec<TopicPartitions>) -> Partitions {
+    let partitions = topics.into_iter().flat_map(|topic| {
+        let id = TopicId(topic.topic_id.0);
+        topic.partitions.into_iter().map(move |index| (id, index))
+    });
+    partitions.collect()
+}
+
+fn accepted(standing: ConsumerStanding) -> ConsumerGroupHeartbeatResponse {
+    let assignment = standing.assignment.map(|partitions| Assignment {
+        topic_partitions: partitions
+            .topics()
+            .map(|(topic, indexes)| TopicPartitions {
+                topic_id: Uuid(topic.0),
+                partitions: indexes.iter().copied().collect(),
+            })
+            .collect(),
+    });
+    ConsumerGroupHeartbeatResponse {
+        member_id: Some(Str::from(standing.member.as_str())),
+        member_epoch: standing.epoch.0,
+        heartbeat_interval_ms: standing.interval_ms,
+        assignment,
+        ..ConsumerGroupHeartbeatResponse::default()
+    }
+}
+
+fn refusal(refused: Refused) -> ConsumerGroupHeartbeatResponse {
+    ConsumerGroupHeartbeatResponse {
+        error_code: translate::group(refused.error),
+        error_message: translate::group_message(&refused),
+        ..ConsumerGroupHeartbeatResponse::default()
+    }
+}

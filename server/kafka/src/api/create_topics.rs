@@ -1,0 +1,220 @@
+//! CreateTopics: checks the settings; the metadata controller checks the rest.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use corelog_core::io::request::{Reply, Request};
+use corelog_core::metadata::command::{
+    Assignment, CreateResult, Created, Mode, NewTopic, TopicRef,
+};
+use corelog_core::metadata::record::BrokerId;
+use corelog_core::metadata::refusal::CreateRefusal;
+use corelog_core::metadata::{Outcome, name};
+use corelog_drive::{Answer, Close};
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::create_topics::{
+    CreatableTopic, CreatableTopicConfigs, CreatableTopicResult, CreateTopicsRequest,
+    CreateTopicsResponse,
+};
+use corelog_wire::text::Str;
+use corelog_wire::uuid::Uuid;
+
+use crate::api::Handler;
+use crate::broker::Broker;
+use crate::call::Call;
+use crate::cost::{Cost, ExtraMemory};
+use crate::quotas::mutations::Mutations;
+use crate::topic_creation;
+use crate::translate::{self, ApiError};
+use corelog_config::broker::Config;
+use corelog_config::describe::describe_topic;
+use corelog_config::topic::{TopicConfig, without_nulls};
+
+/// Memory for the settings of a created topic.
+const SETTINGS: u64 = 6 << 10;
+
+impl Handler for CreateTopicsRequest {
+    /// The response lists the settings of every topic.
+    const COST: Cost<Self> = Cost {
+        extra: |_, request| ExtraMemory {
+            request: request.topics.len() as u64 * SETTINGS,
+            state: 0,
+        },
+        ..Cost::DEFAULT
+    };
+
+    async fn handle(self, call: Call) -> Result<Answer, Close> {
+        let mut mutations = Mutations::begin(&call.client.throttle, call.header.version >= 6);
+        let (results, refused) = create(&call.broker, self, &mut mutations).await;
+        mutations.end().await;
+        let config = call.broker.live_config();
+        call.respond_offloaded(move || {
+            let answered = results.into_iter().map(|result| answer(&config, result));
+            let topics = answered.chain(refused).collect();
+            CreateTopicsResponse { topics, ..CreateTopicsResponse::default() }
+        })
+        .await
+    }
+}
+
+/// The controller's result for a topic, or the topic's name with the error of the whole command.
+type Decision = Result<CreateResult, (Arc<str>, ApiError)>;
+
+/// Creates the topics whose settings are valid. Returns the controller's results, and the responses
+/// for the other topics.
+async fn create(
+    broker: &Rc<Broker>,
+    request: CreateTopicsRequest,
+    mutations: &mut Mutations<'_>,
+) -> (Vec<Decision>, Vec<CreatableTopicResult>) {
+    let mode = if request.validate_only { Mode::ValidateOnly } else { Mode::Apply };
+    let mut refused = Vec::new();
+    let mut topics = Vec::new();
+    let mut names = BTreeMap::<Str, usize>::new();
+    request.topics.iter().for_each(|wanted| *names.entry(wanted.name.clone()).or_default() += 1);
+    for wanted in request.topics {
+        broker.shard.yield_if_needed().await;
+        // An invalid name is reported before invalid settings, and by the controller.
+        let named = names.get(&wanted.name) == Some(&1) && name::check(&wanted.name).is_ok();
+        match check_configs(broker, &wanted) {
+            // Kafka reports that a topic exists before it reports invalid settings. The controller
+            // is not asked, since the topic could be deleted by then.
+            Err(_) if named && broker.image().topic(&wanted.name).is_some() => {
+                let error = translate::create(&CreateRefusal::Exists);
+                refused.push(failed(wanted.name, error));
+            }
+            Err(error) if named => refused.push(failed(wanted.name, error)),
+            _ => {
+                let topic = new_topic(broker, &wanted);
+                let cost = |now| if named && now == 0 { partitions(broker, &topic) } else { 0 };
+                match mutations.admit(TopicRef::ByName(topic.name.clone()), cost) {
+                    Ok(()) => topics.push(topic),
+                    Err(error) => refused.push(failed(wanted.name, error)),
+                }
+            }
+        }
+    }
+    let names: Vec<Arc<str>> = topics.iter().map(|topic| topic.name.clone()).collect();
+    let command = topic_creation::command(broker, topics, mode);
+    let results = match broker.shard.submit(Request::Metadata(command)).await {
+        Reply::Metadata(Ok(Outcome::Topics(results))) => results.into_iter().map(Ok).collect(),
+        Reply::Metadata(Err(error)) => {
+            let error = translate::metadata(&error);
+            names.into_iter().map(|name| Err((name, error.clone()))).collect()
+        }
+        _ => Vec::new(),
+    };
+    (results, refused)
+}
+
+/// Settings that a new topic may have; fewer exist.
+const MOST_CONFIGS: usize = 1_000;
+
+/// Checks the settings of a new topic.
+fn check_configs(broker: &Rc<Broker>, wanted: &CreatableTopic) -> Result<(), ApiError> {
+    let invalid = |error: corelog_config::topic::TopicConfigError| {
+        ApiError::new(ErrorCode::InvalidConfig, error.to_string())
+    };
+    if wanted.configs.len() > MOST_CONFIGS {
+        let why = format!("A topic has no more than {MOST_CONFIGS} settings.");
+        return Err(ApiError::new(ErrorCode::InvalidConfig, why));
+    }
+    let configs = without_nulls(&configs(wanted)).map_err(invalid)?;
+    TopicConfig::validate(&broker.live_config(), &configs).map(|_| ()).map_err(invalid)
+}
+
+fn configs(wanted: &CreatableTopic) -> BTreeMap<String, Option<String>> {
+    let configs = wanted.configs.iter().take(MOST_CONFIGS);
+    configs.map(|c| (c.name.to_string(), c.value.as_ref().map(ToString::to_string))).collect()
+}
+
+fn new_topic(broker: &Broker, wanted: &CreatableTopic) -> NewTopic {
+    let assignments = wanted.assignments.iter().map(|assignment| Assignment {
+        partition: assignment.partition_index,
+        brokers: assignment.broker_ids.iter().map(|id| BrokerId(*id)).collect(),
+    });
+    NewTopic {
+        name: Arc::from(&wanted.name[..]),
+        id: topic_creation::topic_id(broker),
+        partitions: wanted.num_partitions,
+        replication_factor: wanted.replication_factor,
+        assignments: assignments.collect(),
+        configs: configs(wanted),
+    }
+}
+
+/// How many partitions a new topic would have.
+fn partitions(broker: &Broker, topic: &NewTopic) -> u32 {
+    match (topic.assignments.len(), topic.partitions) {
+        (0, -1) => broker.config.topics.num_partitions,
+        (0, wanted) => u32::try_from(wanted).unwrap_or(0),
+        (assigned, _) => u32::try_from(assigned).unwrap_or(u32::MAX),
+    }
+}
+
+fn answer(config: &Arc<Config>, decision: Decision) -> CreatableTopicResult {
+    let result = match decision {
+        Ok(result) => result,
+        Err((name, error)) => return failed(Str::from(name.to_string()), error),
+    };
+    let name = Str::from(result.name.to_string());
+    match result.result {
+        Ok(created) => created_topic(config, name, &created),
+        Err(refusal) => failed(name, translate::create(&refusal)),
+    }
+}
+
+fn created_topic(config: &Arc<Config>, name: Str, created: &Created) -> CreatableTopicResult {
+    let configs = describe_topic(config, &created.configs);
+    let configs = configs.into_iter().map(|entry| CreatableTopicConfigs {
+        name: Str::from_static(entry.name),
+        value: entry.value.map(Str::from),
+        read_only: entry.read_only,
+        config_source: entry.source as i8,
+        is_sensitive: entry.sensitive,
+    });
+    let clamped = created.clamped_from.map(|factor| {
+        let now = created.replication_factor;
+        Str::from(format!(
+            "Replication factor {factor} was lowered to {now}: there are no more brokers."
+        ))
+    });
+    CreatableTopicResult {
+        name,
+        topic_id: Uuid(created.id.0),
+        error_message: clamped,
+        num_partitions: created.partitions as i32,
+        replication_factor: created.replication_factor as i16,
+        configs: Some(configs.collect()),
+        ..CreatableTopicResult::default()
+    }
+}
+
+fn failed(name: Str, mut error: ApiError) -> CreatableTopicResult {
+    // Clients raise one exception for all topics of a request, and scripts look for these words.
+    if error.code == ErrorCode::TopicAlreadyExists {
+        error = ApiError::new(error.code, format!("Topic '{name}' already exists."));
+    }
+    CreatableTopicResult {
+        name,
+        error_code: error.code,
+        error_message: error.message,
+        configs: Some(Vec::new()),
+        ..CreatableTopicResult::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use corelog_config::table;
+
+    #[test]
+    fn settings_are_charged_for() {
+        // An allocation takes at least 32 bytes; a name and a value some fifty when encoded.
+        let setting = size_of::<CreatableTopicConfigs>() + 32 + 50;
+        let settings = table::topic().count() * setting;
+        assert!(settings as u64 <= SETTINGS, "{settings}");
+    }
+}

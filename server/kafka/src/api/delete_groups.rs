@@ -1,0 +1,55 @@
+//! DeleteGroups: deletes groups without members, and their offsets.
+
+use std::collections::HashSet;
+
+use corelog_core::group::request::{GroupError, Reply, Request};
+use corelog_drive::{Answer, Close};
+use corelog_wire::messages::delete_groups::{
+    DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse,
+};
+use corelog_wire::text::Str;
+
+use crate::api::Handler;
+use crate::broker::{AT_ONCE, Broker};
+use crate::call::Call;
+use crate::{groups, translate};
+
+impl Handler for DeleteGroupsRequest {
+    async fn handle(self, call: Call) -> Result<Answer, Close> {
+        let broker = &call.broker;
+        let names = distinct(broker, self.groups_names).await;
+        let mut results = Vec::with_capacity(names.len());
+        // A thousand at a time, which bounds the number of open requests.
+        for names in names.chunks(AT_ONCE) {
+            let question = |name: &Str| Request::Delete((**name).into());
+            let ask = |name: &Str| groups::ask(broker, name, question(name));
+            let pending: Vec<_> = names.iter().map(ask).collect();
+            for (group_id, pending) in names.iter().cloned().zip(pending) {
+                broker.shard.yield_if_needed().await;
+                let result = match pending.await {
+                    Ok(Reply::Delete(result)) => result,
+                    Ok(_) => Err(GroupError::Unknown),
+                    Err(error) => Err(error),
+                };
+                let error_code = translate::group_result(result);
+                results.push(DeletableGroupResult { group_id, error_code });
+            }
+        }
+        broker.shard.free(names).await;
+        call.respond(DeleteGroupsResponse { results, ..DeleteGroupsResponse::default() }).await
+    }
+}
+
+/// Each name once: as in Kafka, a repeated one is answered once.
+async fn distinct(broker: &Broker, names: Vec<Str>) -> Vec<Str> {
+    let mut seen = HashSet::with_capacity(names.len());
+    let mut distinct = Vec::with_capacity(names.len());
+    for name in &names {
+        broker.shard.yield_if_needed().await;
+        if seen.insert(&name[..]) {
+            distinct.push(name.clone());
+        }
+    }
+    broker.shard.free(names).await;
+    distinct
+}

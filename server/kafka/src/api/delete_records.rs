@@ -1,0 +1,125 @@
+//! DeleteRecords: the first records of partitions go. Kafka's rules are in `KafkaApis` and
+//! `Partition.deleteRecordsOnLeader`.
+
+use corelog_core::id::Offset;
+use corelog_core::io::request::{DeletedRange, Deletion};
+use corelog_core::log::ReadError;
+use corelog_drive::{Answer, Close};
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::delete_records::{
+    DeleteRecordsPartition, DeleteRecordsPartitionResult, DeleteRecordsRequest,
+    DeleteRecordsResponse, DeleteRecordsTopicResult,
+};
+use corelog_wire::text::Str;
+use corelog_wire::uuid::Uuid;
+
+use crate::api::Handler;
+use crate::broker::Broker;
+use crate::call::Call;
+use crate::topics;
+use crate::translate;
+use corelog_config::topic::Cleanup;
+
+/// The offset that stands for the high watermark.
+const HIGH_WATERMARK: i64 = -1;
+
+/// What stands for no offset, beside an error.
+const NONE: i64 = -1;
+
+/// A response that waits for the engine's results.
+struct DeleteRecordsDraft {
+    response: DeleteRecordsResponse,
+    places: Vec<(usize, usize)>,
+}
+
+impl Handler for DeleteRecordsRequest {
+    async fn handle(self, call: Call) -> Result<Answer, Close> {
+        let broker = &call.broker;
+        let (mut draft, deletions) = draft(broker, &self).await;
+        broker.shard.free(self.topics).await;
+        let timeout = self.timeout_ms.max(0) as u64;
+        let deadline = broker.shard.now().instant.plus_ms(timeout);
+        let results = broker.delete(deletions, deadline).await;
+        draft.fill(broker, results).await;
+        call.respond(draft.response).await
+    }
+}
+
+async fn draft(
+    broker: &Broker,
+    request: &DeleteRecordsRequest,
+) -> (DeleteRecordsDraft, Vec<Deletion>) {
+    // Allocated at once: growing a very long list is a long step.
+    let count = request.topics.iter().map(|topic| topic.partitions.len()).sum();
+    let (response, places) = (DeleteRecordsResponse::default(), Vec::with_capacity(count));
+    let mut draft = DeleteRecordsDraft { response, places };
+    let mut deletions = Vec::with_capacity(count);
+    for topic in &request.topics {
+        broker.shard.yield_if_needed().await;
+        let mut partitions = Vec::with_capacity(topic.partitions.len());
+        for partition in &topic.partitions {
+            broker.shard.yield_if_needed().await;
+            let deletion = deletion(broker, &topic.name, partition);
+            partitions.push(DeleteRecordsPartitionResult {
+                partition_index: partition.partition_index,
+                low_watermark: NONE,
+                error_code: deletion.err().unwrap_or(ErrorCode::None),
+            });
+            if let Ok(deletion) = deletion {
+                draft.places.push((draft.response.topics.len(), partitions.len() - 1));
+                deletions.push(deletion);
+            }
+        }
+        let name = topic.name.clone();
+        draft.response.topics.push(DeleteRecordsTopicResult { name, partitions });
+    }
+    (draft, deletions)
+}
+
+/// What is to be deleted, if clients may: the broker's own topics, and those that are compacted and
+/// nothing else, lose records by themselves alone.
+fn deletion(
+    broker: &Broker,
+    topic: &Str,
+    wanted: &DeleteRecordsPartition,
+) -> Result<Deletion, ErrorCode> {
+    let topic = topics::find(&broker.image(), Uuid::ZERO, topic)?.clone();
+    let partition = topics::partition(&topic, wanted.partition_index)?;
+    if topic.is_internal() {
+        return Err(ErrorCode::InvalidTopicException);
+    }
+    if broker.known_topic(&topic).config.cleanup == Cleanup::Compact {
+        return Err(ErrorCode::PolicyViolation);
+    }
+    let before = (wanted.offset != HIGH_WATERMARK).then_some(Offset(wanted.offset));
+    Ok(Deletion { partition, range: DeletedRange::Before(before) })
+}
+
+impl DeleteRecordsDraft {
+    async fn fill(&mut self, broker: &Broker, results: Vec<Option<Result<Offset, ReadError>>>) {
+        for ((topic, partition), result) in self.places.iter().zip(results) {
+            broker.shard.yield_if_needed().await;
+            let answer = &mut self.response.topics[*topic].partitions[*partition];
+            match result {
+                Some(Ok(start)) => answer.low_watermark = start.0,
+                Some(Err(error)) => answer.error_code = translate::read(error),
+                None => answer.error_code = ErrorCode::RequestTimedOut,
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn partitions_are_charged_for() {
+        let response = size_of::<DeleteRecordsPartitionResult>() + size_of::<(usize, usize)>();
+        // Split by owner, and joined again; an allocation takes at least 32 bytes.
+        let engine = 2 * (size_of::<Deletion>() + 32);
+        for made in [response, engine] {
+            assert!(made as u64 <= DeleteRecordsRequest::COST.per_element, "{made}");
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! DeleteTopics, by name or by id.
+
+use std::sync::Arc;
+
+use corelog_core::id::TopicId;
+use corelog_core::io::request::{Reply, Request};
+use corelog_core::metadata::command::{DeleteResult, TopicRef};
+use corelog_core::metadata::{Command, Outcome};
+use corelog_drive::{Answer, Close};
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::delete_topics::{
+    DeletableTopicResult, DeleteTopicsRequest, DeleteTopicsResponse,
+};
+use corelog_wire::text::Str;
+use corelog_wire::uuid::Uuid;
+
+use crate::api::Handler;
+use crate::call::Call;
+use crate::cost::{Cost, ONE_STEP};
+use crate::quotas::mutations::Mutations;
+use crate::translate::{self, ApiError};
+
+impl Handler for DeleteTopicsRequest {
+    const COST: Cost<Self> = Cost { max_elements: ONE_STEP, ..Cost::DEFAULT };
+
+    async fn handle(self, call: Call) -> Result<Answer, Close> {
+        let (topics, mut refused) = wanted(self);
+        if !call.broker.config.topics.delete {
+            let code = match call.header.version {
+                ..3 => ErrorCode::InvalidRequest,
+                _ => ErrorCode::TopicDeletionDisabled,
+            };
+            let why = "Deleting topics is switched off on this broker (delete.topic.enable).";
+            let error = ApiError::new(code, why);
+            let failed = topics.iter().map(|topic| failed(topic, &error)).collect();
+            return call.respond(response(failed)).await;
+        }
+        if topics.is_empty() {
+            return call.respond(response(refused)).await;
+        }
+        let shard = &call.broker.shard;
+        let mut mutations = Mutations::begin(&call.client.throttle, call.header.version >= 5);
+        let admit = |topic: TopicRef| {
+            if let Err(error) = mutations.admit(topic.clone(), |partitions| partitions) {
+                refused.push(failed(&topic, &error));
+                return None;
+            }
+            Some(topic)
+        };
+        let topics: Vec<_> = shard.map(topics, admit).await.into_iter().flatten().collect();
+        let command = Command::DeleteTopics(topics.clone());
+        let mut results = match shard.submit(Request::Metadata(command)).await {
+            Reply::Metadata(Ok(Outcome::Deleted(results))) => shard.map(results, answer).await,
+            Reply::Metadata(Err(error)) => {
+                let error = translate::metadata(&error);
+                shard.map(topics, |topic| failed(&topic, &error)).await
+            }
+            _ => Vec::new(),
+        };
+        mutations.end().await;
+        results.append(&mut refused);
+        call.respond(response(results)).await
+    }
+}
+
+fn response(responses: Vec<DeletableTopicResult>) -> DeleteTopicsResponse {
+    DeleteTopicsResponse { responses, ..DeleteTopicsResponse::default() }
+}
+
+/// The topics to delete, and the errors of those with both a name and an id, or neither.
+fn wanted(request: DeleteTopicsRequest) -> (Vec<TopicRef>, Vec<DeletableTopicResult>) {
+    let by_name = |name: &Str| TopicRef::ByName(Arc::from(&name[..]));
+    let mut topics: Vec<TopicRef> = request.topic_names.iter().map(by_name).collect();
+    let mut refused = Vec::new();
+    for topic in request.topics {
+        match (&topic.name, topic.topic_id.is_zero()) {
+            (Some(name), true) => topics.push(by_name(name)),
+            (None, false) => topics.push(TopicRef::ById(TopicId(topic.topic_id.0))),
+            (name, _) => {
+                let why = match name {
+                    Some(_) => "Name the topic by its name or by its id, not by both.",
+                    None => "Name the topic by its name or by its id.",
+                };
+                refused.push(DeletableTopicResult {
+                    name: topic.name,
+                    topic_id: topic.topic_id,
+                    error_code: ErrorCode::InvalidRequest,
+                    error_message: Some(Str::from_static(why)),
+                });
+            }
+        }
+    }
+    (topics, refused)
+}
+
+fn answer(result: DeleteResult) -> DeletableTopicResult {
+    let error = result.result.as_ref().err().map(translate::delete);
+    let (error_code, error_message) = ApiError::fields(error);
+    DeletableTopicResult {
+        name: result.name.map(|name| Str::from(name.to_string())),
+        topic_id: result.id.map_or(Uuid::ZERO, |id| Uuid(id.0)),
+        error_code,
+        error_message,
+    }
+}
+
+fn failed(topic: &TopicRef, error: &ApiError) -> DeletableTopicResult {
+    let (name, topic_id) = match topic {
+        TopicRef::ByName(name) => (Some(Str::from(name.to_string())), Uuid::ZERO),
+        TopicRef::ById(id) => (None, Uuid(id.0)),
+    };
+    let (error_code, error_message) = (error.code, error.message.clone());
+    DeletableTopicResult { name, topic_id, error_code, error_message }
+}

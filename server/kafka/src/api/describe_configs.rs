@@ -1,0 +1,160 @@
+//! DescribeConfigs: the settings of topics, groups, subscriptions and this broker, with sources.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use corelog_core::metadata::{Image, name};
+use corelog_drive::{Answer, Close};
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::describe_configs::{
+    DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult,
+    DescribeConfigsResponse, DescribeConfigsResult, DescribeConfigsSynonym,
+};
+use corelog_wire::text::Str;
+
+use crate::api::Handler;
+use crate::call::Call;
+use crate::config_resource::{
+    BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, check_subscription, unknown_type,
+};
+use crate::cost::{Cost, ExtraMemory};
+use crate::logger_configs;
+use crate::translate::ApiError;
+use corelog_config::broker::Config;
+use corelog_config::describe::{
+    ConfigEntry, SynonymValue, describe_broker, describe_client_metrics, describe_cluster,
+    describe_group, describe_topic,
+};
+
+/// Up to so many resources and names of settings are described on the shard's thread.
+const FEW: usize = 10;
+
+/// Bytes for the settings of a topic, a broker and a group.
+const TOPIC_SETTINGS: u64 = 12 << 10;
+const BROKER_SETTINGS: u64 = 96 << 10;
+const GROUP_SETTINGS: u64 = 4 << 10;
+
+impl Handler for DescribeConfigsRequest {
+    const COST: Cost<Self> = Cost { extra: settings, ..Cost::DEFAULT };
+
+    async fn handle(self, call: Call) -> Result<Answer, Close> {
+        let (config, image) = (call.broker.live_config(), call.broker.image());
+        let keys = |resource: &DescribeConfigsResource| {
+            resource.configuration_keys.as_ref().map_or(0, Vec::len)
+        };
+        let asked = self.resources.len() + self.resources.iter().map(keys).sum::<usize>();
+        // The lists of a subscription may have thousands of items.
+        let is_long = |resource: &DescribeConfigsResource| resource.resource_type == CLIENT_METRICS;
+        match asked <= FEW && !self.resources.iter().any(is_long) {
+            true => call.respond(describe(&config, &image, &self)).await,
+            false => call.respond_offloaded(move || describe(&config, &image, &self)).await,
+        }
+    }
+}
+
+/// As if all settings were asked for.
+fn settings(_: &Image, request: &DescribeConfigsRequest) -> ExtraMemory {
+    let of = |resource: &DescribeConfigsResource| match resource.resource_type {
+        TOPIC => TOPIC_SETTINGS,
+        BROKER | CLIENT_METRICS => BROKER_SETTINGS,
+        _ => GROUP_SETTINGS,
+    };
+    ExtraMemory { request: request.resources.iter().map(of).sum(), state: 0 }
+}
+
+fn describe(
+    config: &Arc<Config>,
+    image: &Image,
+    request: &DescribeConfigsRequest,
+) -> DescribeConfigsResponse {
+    let results = request.resources.iter().map(|resource| {
+        let found = find(config, image, resource);
+        let (error, entries) = match found {
+            Ok(entries) => (None, entries),
+            Err(error) => (Some(error), Vec::new()),
+        };
+        let (error_code, error_message) = ApiError::fields(error);
+        let keys = resource.configuration_keys.as_ref().filter(|keys| !keys.is_empty());
+        let keys: Option<BTreeSet<&str>> = keys.map(|keys| keys.iter().map(|key| &**key).collect());
+        let is_wanted = |entry: &ConfigEntry| keys.as_ref().is_none_or(|k| k.contains(entry.name));
+        let wanted = entries.into_iter().filter(is_wanted);
+        DescribeConfigsResult {
+            error_code,
+            error_message,
+            resource_type: resource.resource_type,
+            resource_name: resource.resource_name.clone(),
+            configs: wanted.map(|entry| shown(request, entry)).collect(),
+        }
+    });
+    let results = results.collect();
+    DescribeConfigsResponse { results, ..DescribeConfigsResponse::default() }
+}
+
+fn find(
+    config: &Arc<Config>,
+    image: &Image,
+    resource: &DescribeConfigsResource,
+) -> Result<Vec<ConfigEntry>, ApiError> {
+    match resource.resource_type {
+        TOPIC => topic(config, image, &resource.resource_name),
+        BROKER => broker(config, &resource.resource_name),
+        BROKER_LOGGER => logger_configs::describe(config.node_id, &resource.resource_name),
+        GROUP => group(config, image, &resource.resource_name),
+        CLIENT_METRICS => {
+            check_subscription(&resource.resource_name)?;
+            let own = image.client_metrics().get(&*resource.resource_name);
+            Ok(describe_client_metrics(&own.cloned().unwrap_or_default()))
+        }
+        other => Err(unknown_type(other)),
+    }
+}
+
+fn topic(config: &Arc<Config>, image: &Image, topic: &str) -> Result<Vec<ConfigEntry>, ApiError> {
+    name::check(topic)
+        .map_err(|fault| ApiError::new(ErrorCode::InvalidTopicException, fault.to_string()))?;
+    let topic =
+        image.topic(topic).ok_or_else(|| ApiError::from(ErrorCode::UnknownTopicOrPartition))?;
+    Ok(describe_topic(config, &topic.configs))
+}
+
+/// The settings of a group of this name, whether or not it exists.
+fn group(config: &Arc<Config>, image: &Image, group: &str) -> Result<Vec<ConfigEntry>, ApiError> {
+    if group.is_empty() {
+        return Err(ApiError::new(ErrorCode::InvalidRequest, "No group is named; name one."));
+    }
+    let own = image.group_configs(group).cloned().unwrap_or_default();
+    Ok(describe_group(config, &own))
+}
+
+fn broker(config: &Arc<Config>, name: &str) -> Result<Vec<ConfigEntry>, ApiError> {
+    if name.is_empty() {
+        return Ok(describe_cluster(config));
+    }
+    if name.parse() == Ok(config.node_id) {
+        return Ok(describe_broker(config));
+    }
+    let why = format!("This is broker {}; ask broker '{name}' for its settings.", config.node_id);
+    Err(ApiError::new(ErrorCode::InvalidRequest, why))
+}
+
+fn shown(request: &DescribeConfigsRequest, entry: ConfigEntry) -> DescribeConfigsResourceResult {
+    let synonyms = entry.synonyms.into_iter().map(synonym);
+    DescribeConfigsResourceResult {
+        name: Str::from_static(entry.name),
+        value: entry.value.map(Str::from),
+        read_only: entry.read_only,
+        config_source: entry.source as i8,
+        is_sensitive: entry.sensitive,
+        synonyms: if request.include_synonyms { synonyms.collect() } else { Vec::new() },
+        config_type: entry.config_type as i8,
+        documentation: request.include_documentation.then(|| Str::from(entry.documentation)),
+    }
+}
+
+fn synonym(synonym: SynonymValue) -> DescribeConfigsSynonym {
+    DescribeConfigsSynonym {
+        name: Str::from_static(synonym.name),
+        value: synonym.value.map(Str::from),
+        source: synonym.source as i8,
+    }
+}

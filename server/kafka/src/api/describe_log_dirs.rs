@@ -1,0 +1,209 @@
+//! DescribeLogDirs: the data directories, with the size of each log. Kafka's rules are in
+//! `ReplicaManager.describeLogDirs`. `corelog topic retention` also asks what holds their records.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::Arc;
+
+use corelog_core::id::{DirectoryIndex, TopicPartition};
+use corelog_core::io::request::{Described, FutureLog};
+use corelog_core::log::ReadError;
+use corelog_core::metadata::{Image, Topic};
+use corelog_drive::{Answer, Close};
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::describe_log_dirs::{
+    DescribableLogDirTopic, DescribeLogDirsPartition, DescribeLogDirsRequest,
+    DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic, LogRetention,
+};
+use corelog_wire::text::Str;
+use rustix::fs::statvfs;
+
+use crate::api::Handler;
+use crate::broker::Directory;
+use crate::call::Call;
+use crate::cost::{Cost, ExtraMemory};
+use crate::topics;
+
+/// Memory for a partition: in the response, twice if it moves, and to the engine and back.
+const PARTITION: u64 = 896;
+
+/// The logs that are described.
+struct Chosen {
+    /// With how many of the partitions are theirs.
+    topics: Vec<(Arc<Topic>, usize)>,
+    partitions: Vec<TopicPartition>,
+}
+
+impl Handler for DescribeLogDirsRequest {
+    /// Without a list of topics, all partitions are described.
+    const COST: Cost<Self> = Cost {
+        per_element: PARTITION,
+        extra: |image, request| {
+            let all = if request.topics.is_none() { image.partition_count() } else { 0 };
+            ExtraMemory { request: 0, state: all * PARTITION }
+        },
+        ..Cost::DEFAULT
+    };
+
+    async fn handle(self, call: Call) -> Result<Answer, Close> {
+        let (broker, charge) = (call.broker.clone(), call.charge);
+        let image = broker.image();
+        let choose = move || (Chosen::by(&image, self.topics), charge);
+        let (chosen, charge) = broker.shard.offload(choose).await;
+        let call = Call { charge, ..call };
+        let logs = broker.describe(&chosen.partitions).await;
+        let directories = broker.directories().await;
+        call.respond_offloaded(move || {
+            let mut topics = by_directory(chosen, logs, self.include_retention);
+            let result = |Directory { path, online, is_cordoned }| match online {
+                Some(index) => DescribeLogDirsResult {
+                    is_cordoned,
+                    ..described(&path, topics.remove(&index).unwrap_or_default())
+                },
+                None => offline(&path),
+            };
+            let results = directories.into_iter().map(result).collect();
+            DescribeLogDirsResponse { results, ..DescribeLogDirsResponse::default() }
+        })
+        .await
+    }
+}
+
+impl Chosen {
+    /// Those that exist, each once.
+    fn by(image: &Image, wanted: Option<Vec<DescribableLogDirTopic>>) -> Chosen {
+        let mut chosen = Chosen { topics: Vec::new(), partitions: Vec::new() };
+        let Some(wanted) = wanted else {
+            image.topics().for_each(|topic| chosen.add(topic, 0..topic.partitions as i32));
+            return chosen;
+        };
+        let mut by_name: BTreeMap<Str, BTreeSet<i32>> = BTreeMap::new();
+        for topic in wanted {
+            by_name.entry(topic.topic).or_default().extend(topic.partitions);
+        }
+        for (name, partitions) in by_name {
+            image.topic(&name).into_iter().for_each(|topic| chosen.add(topic, partitions.clone()));
+        }
+        chosen
+    }
+
+    fn add(&mut self, topic: &Arc<Topic>, partitions: impl IntoIterator<Item = i32>) {
+        let before = self.partitions.len();
+        let known = partitions.into_iter().filter_map(|index| topics::partition(topic, index).ok());
+        self.partitions.extend(known);
+        self.topics.push((topic.clone(), self.partitions.len() - before));
+    }
+}
+
+fn described(directory: &Path, topics: Vec<DescribeLogDirsTopic>) -> DescribeLogDirsResult {
+    let (total, usable) = match statvfs(directory) {
+        Ok(found) => {
+            let bytes = |blocks: u64| signed(blocks.saturating_mul(found.f_frsize));
+            (bytes(found.f_blocks), bytes(found.f_bavail))
+        }
+        Err(error) => {
+            tracing::warn!(%error, directory = %directory.display(), "cannot examine the disk");
+            (-1, -1)
+        }
+    };
+    DescribeLogDirsResult {
+        log_dir: Str::from(directory.display().to_string()),
+        topics,
+        total_bytes: total,
+        usable_bytes: usable,
+        ..DescribeLogDirsResult::default()
+    }
+}
+
+fn offline(directory: &Path) -> DescribeLogDirsResult {
+    DescribeLogDirsResult {
+        error_code: ErrorCode::KafkaStorageError,
+        log_dir: Str::from(directory.display().to_string()),
+        ..DescribeLogDirsResult::default()
+    }
+}
+
+/// The logs of each directory. One that moves is in two.
+fn by_directory(
+    chosen: Chosen,
+    logs: Vec<Result<Described, ReadError>>,
+    include_retention: bool,
+) -> BTreeMap<DirectoryIndex, Vec<DescribeLogDirsTopic>> {
+    let mut logs = chosen.partitions.into_iter().zip(logs);
+    let mut topics: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for (topic, count) in chosen.topics {
+        let mut rows: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (partition, log) in logs.by_ref().take(count) {
+            let (index, Ok(log)) = (partition.index.0 as i32, log) else { continue };
+            rows.entry(log.directory).or_default().push(row(index, &log, include_retention));
+            if let Some(future) = &log.future {
+                rows.entry(future.directory).or_default().push(future_row(index, future));
+            }
+        }
+        let name = Str::from(topic.name.to_string());
+        for (directory, partitions) in rows {
+            let topic = DescribeLogDirsTopic { name: name.clone(), partitions };
+            topics.entry(directory).or_default().push(topic);
+        }
+    }
+    topics
+}
+
+fn future_row(partition_index: i32, future: &FutureLog) -> DescribeLogDirsPartition {
+    DescribeLogDirsPartition {
+        partition_index,
+        partition_size: signed(future.bytes),
+        offset_lag: signed(future.lag),
+        is_future_key: true,
+        retention: LogRetention::default(),
+    }
+}
+
+fn row(
+    partition_index: i32,
+    described: &Described,
+    include_retention: bool,
+) -> DescribeLogDirsPartition {
+    DescribeLogDirsPartition {
+        partition_index,
+        partition_size: signed(described.log.bytes),
+        // How far the log is behind the high watermark, which it never is.
+        offset_lag: 0,
+        is_future_key: false,
+        retention: match include_retention {
+            true => retention(described),
+            false => LogRetention::default(),
+        },
+    }
+}
+
+fn retention(described: &Described) -> LogRetention {
+    let or_none = |number: Option<u64>| number.map_or(-1, signed);
+    let oldest = described.log.oldest;
+    LogRetention {
+        oldest_offset: oldest.base.0,
+        oldest_bytes: signed(oldest.bytes),
+        expires_in_ms: or_none(oldest.expires_in_ms),
+        room: or_none(oldest.room),
+        dirty: described.log.dirty.map_or(-1, |share| share as i32),
+        compacted_ms_ago: or_none(described.cleaned_ms_ago),
+        uncompactable: described.uncleanable.as_deref().map(|why| Str::from(why.to_owned())),
+    }
+}
+
+fn signed(number: u64) -> i64 {
+    i64::try_from(number).unwrap_or(i64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn partitions_are_charged_for() {
+        let response = size_of::<DescribeLogDirsPartition>() + size_of::<DescribeLogDirsTopic>();
+        // Chosen, asked for by owner, and joined again.
+        let engine = 3 * size_of::<TopicPartition>() + 2 * (size_of::<Described>() + 32);
+        assert!((2 * response + engine) as u64 <= PARTITION, "{response} + {engine}");
+    }
+}

@@ -1,0 +1,38 @@
+//! DescribeUserScramCredentials: nobody has any. `kafka-configs` asks beside a user's quotas.
+
+use std::collections::BTreeMap;
+
+use corelog_drive::{Answer, Close};
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::describe_user_scram_credentials::{
+    DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse,
+    DescribeUserScramCredentialsResult,
+};
+use corelog_wire::text::Str;
+
+use crate::api::Handler;
+use crate::call::Call;
+use crate::cost::{Cost, ONE_STEP};
+
+impl Handler for DescribeUserScramCredentialsRequest {
+    const COST: Cost<Self> = Cost { max_elements: ONE_STEP, ..Cost::DEFAULT };
+
+    async fn handle(self, call: Call) -> Result<Answer, Close> {
+        let mut is_repeated = BTreeMap::new();
+        for user in self.users.into_iter().flatten() {
+            call.broker.shard.yield_if_needed().await;
+            is_repeated.entry(user.name).and_modify(|is| *is = true).or_insert(false);
+        }
+        let results = is_repeated.into_iter().map(refuse).collect();
+        call.respond(DescribeUserScramCredentialsResponse { results, ..Default::default() }).await
+    }
+}
+
+fn refuse((user, is_repeated): (Str, bool)) -> DescribeUserScramCredentialsResult {
+    let (error_code, why) = match is_repeated {
+        true => (ErrorCode::DuplicateResource, "The user is named twice; name it once."),
+        false => (ErrorCode::ResourceNotFound, "No user has credentials; connect without SASL."),
+    };
+    let error_message = Some(Str::from_static(why));
+    DescribeUserScramCredentialsResult { user, error_code, error_message, ..Default::default() }
+}

@@ -1,0 +1,65 @@
+//! IncrementalAlterConfigs: changes single settings of a resource (KIP-339).
+
+use corelog_core::metadata::command::Mode;
+use corelog_drive::{Answer, Close};
+use corelog_wire::messages::incremental_alter_configs::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+    IncrementalAlterConfigsResponse,
+};
+
+use crate::api::Handler;
+use crate::call::Call;
+use crate::config_changes::{Changes, ResourceChanges, alter, refuse_nulls};
+use crate::cost::{Cost, ONE_STEP};
+use crate::translate::{ApiError, invalid_request};
+use corelog_config::alteration::AlterOp;
+
+/// Kafka's `AlterConfigOp.OpType`.
+const SET: i8 = 0;
+const DELETE: i8 = 1;
+const APPEND: i8 = 2;
+const SUBTRACT: i8 = 3;
+
+impl Handler for IncrementalAlterConfigsRequest {
+    const COST: Cost<Self> = Cost { max_elements: ONE_STEP, ..Cost::DEFAULT };
+
+    async fn handle(self, call: Call) -> Result<Answer, Close> {
+        let mode = if self.validate_only { Mode::ValidateOnly } else { Mode::Apply };
+        let resources = call.broker.shard.map(self.resources, resource_changes).await;
+        let responses = alter(&call.broker, resources, mode).await;
+        call.respond(IncrementalAlterConfigsResponse {
+            responses,
+            ..IncrementalAlterConfigsResponse::default()
+        })
+        .await
+    }
+}
+
+fn resource_changes(resource: AlterConfigsResource) -> ResourceChanges {
+    let changes = changes(&resource.configs);
+    let AlterConfigsResource { resource_type, resource_name, .. } = resource;
+    ResourceChanges { resource_type, resource_name, changes }
+}
+
+fn changes(configs: &[AlterableConfig]) -> Result<Changes, ApiError> {
+    let is_null =
+        |config: &&AlterableConfig| config.value.is_none() && config.config_operation != DELETE;
+    let nulls = configs.iter().filter(is_null).map(|config| &config.name[..]);
+    refuse_nulls(&nulls.collect::<Vec<_>>())?;
+    let changes: Result<Vec<_>, ApiError> = configs.iter().map(change).collect();
+    changes.map(Changes::Some)
+}
+
+fn change(config: &AlterableConfig) -> Result<(String, AlterOp), ApiError> {
+    let value = config.value.as_ref().map(ToString::to_string).unwrap_or_default();
+    let change = match config.config_operation {
+        SET => AlterOp::Set(value),
+        DELETE => AlterOp::Delete,
+        APPEND => AlterOp::Append(value),
+        SUBTRACT => AlterOp::Subtract(value),
+        other => {
+            return Err(invalid_request(format!("There is no operation {other}; use 0 to 3.")));
+        }
+    };
+    Ok((config.name.to_string(), change))
+}

@@ -1,0 +1,86 @@
+//! One file for each Kafka API.
+
+mod acls;
+mod add_offsets_to_txn;
+mod add_partitions_to_txn;
+mod alter_client_quotas;
+mod alter_configs;
+mod alter_partition_reassignments;
+mod alter_replica_log_dirs;
+pub(crate) mod api_versions;
+mod consumer_group_describe;
+mod consumer_group_heartbeat;
+mod create_partitions;
+mod create_topics;
+mod delete_groups;
+mod delete_records;
+mod delete_topics;
+mod describe_client_quotas;
+mod describe_cluster;
+mod describe_configs;
+mod describe_groups;
+mod describe_log_dirs;
+mod describe_producers;
+mod describe_quorum;
+mod describe_topic_partitions;
+mod describe_transactions;
+mod describe_user_scram_credentials;
+mod elect_leaders;
+mod end_txn;
+mod fetch;
+mod find_coordinator;
+mod get_telemetry_subscriptions;
+mod heartbeat;
+mod incremental_alter_configs;
+mod init_producer_id;
+mod join_group;
+mod leave_group;
+mod list_config_resources;
+mod list_groups;
+mod list_offsets;
+mod list_partition_reassignments;
+mod list_transactions;
+mod metadata;
+mod offset_commit;
+mod offset_delete;
+mod offset_fetch;
+mod offset_for_leader_epoch;
+mod produce;
+mod push_telemetry;
+mod sasl_handshake;
+mod sync_group;
+mod txn_offset_commit;
+mod unregister_broker;
+mod update_features;
+mod write_txn_markers;
+
+use corelog_drive::{Answer, Close, Response};
+use corelog_wire::api::Request;
+
+use crate::admission::UndecodedRequest;
+use crate::call::Call;
+use crate::cost::Cost;
+
+/// Answers the requests of one API. The wire's table lists the APIs, and each has to have a
+/// handler, except for Produce, which implements [`Dispatch`] itself.
+pub(crate) trait Handler: Request {
+    /// What a request may have, and how much memory it takes.
+    const COST: Cost<Self> = Cost::DEFAULT;
+
+    /// Answers a request. All earlier ones of the connection are answered by now.
+    async fn handle(self, call: Call) -> Result<Answer, Close>;
+}
+
+/// Begins a request, and returns the future of its response.
+pub(crate) trait Dispatch: Request {
+    async fn dispatch(undecoded: UndecodedRequest) -> Result<Response, Close>;
+}
+
+impl<R: Handler> Dispatch for R {
+    async fn dispatch(undecoded: UndecodedRequest) -> Result<Response, Close> {
+        Ok(Box::pin(async move {
+            let (request, call) = undecoded.admit(R::COST).await?;
+            request.handle(call).await
+        }))
+    }
+}

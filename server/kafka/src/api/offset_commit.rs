@@ -1,0 +1,100 @@
+//! OffsetCommit: sends the offsets of partitions that exist to the group's coordinator.
+
+use corelog_core::group::name::Generation;
+use corelog_core::group::request::CommitRequest;
+use corelog_drive::{Answer, Close};
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::offset_commit::{
+    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+    OffsetCommitResponse, OffsetCommitResponsePartition, OffsetCommitResponseTopic,
+};
+
+use crate::api::Handler;
+use crate::broker::Broker;
+use crate::call::Call;
+use crate::offsets::{self, RequestedOffset};
+use crate::{topics, translate};
+
+/// From this version on there is an error code for a missing group.
+const NOT_FOUND_FROM: i16 = 9;
+/// From this version on topics are named by their ids.
+const IDS_FROM: i16 = 10;
+
+impl Handler for OffsetCommitRequest {
+    async fn handle(self, call: Call) -> Result<Answer, Close> {
+        let response = commit(&call.broker, call.header.version, self).await;
+        call.respond(response).await
+    }
+}
+
+async fn commit(
+    broker: &Broker,
+    version: i16,
+    request: OffsetCommitRequest,
+) -> OffsetCommitResponse {
+    let mut wanted = Vec::new();
+    // For each offset, the indexes of its topic and partition in the response.
+    let mut places = Vec::new();
+    let mut answer = Vec::with_capacity(request.topics.len());
+    let image = broker.image();
+    for (at, topic) in request.topics.into_iter().enumerate() {
+        broker.shard.yield_if_needed().await;
+        let found = match topic.topic_id.is_zero() && version >= IDS_FROM {
+            true => Err(ErrorCode::UnknownTopicId),
+            false => topics::find(&image, topic.topic_id, &topic.name).cloned(),
+        };
+        let mut codes = Vec::with_capacity(topic.partitions.len());
+        for (nth, partition) in topic.partitions.iter().enumerate() {
+            broker.shard.yield_if_needed().await;
+            codes.push(match offsets::check(found.as_ref(), &requested(partition)) {
+                Ok(offset) => {
+                    wanted.push(offset);
+                    places.push((at, nth));
+                    ErrorCode::None
+                }
+                Err(code) => code,
+            });
+        }
+        answer.push(topic_response(topic, codes));
+    }
+    let response = |topics| OffsetCommitResponse { topics, ..OffsetCommitResponse::default() };
+    if wanted.is_empty() {
+        return response(answer);
+    }
+    let commit = CommitRequest {
+        group: (*request.group_id).into(),
+        member: (*request.member_id).into(),
+        instance: request.group_instance_id.as_deref().map(Into::into),
+        generation: Generation(request.generation_id_or_member_epoch),
+        retention_ms: u64::try_from(request.retention_time_ms).ok(),
+        knows_not_found: version >= NOT_FOUND_FROM,
+        within: None,
+        offsets: Vec::new(),
+    };
+    let results = offsets::commit(broker, &request.group_id, &commit, wanted).await;
+    for ((at, nth), result) in places.into_iter().zip(results) {
+        broker.shard.yield_if_needed().await;
+        answer[at].partitions[nth].error_code = translate::group_result(result);
+    }
+    response(answer)
+}
+
+fn requested(partition: &OffsetCommitRequestPartition) -> RequestedOffset<'_> {
+    RequestedOffset {
+        partition_index: partition.partition_index,
+        offset: partition.committed_offset,
+        leader_epoch: partition.committed_leader_epoch,
+        metadata: &partition.committed_metadata,
+    }
+}
+
+fn topic_response(
+    topic: OffsetCommitRequestTopic,
+    codes: Vec<ErrorCode>,
+) -> OffsetCommitResponseTopic {
+    let partitions = topic.partitions.iter().zip(codes).map(|(partition, error_code)| {
+        OffsetCommitResponsePartition { partition_index: partition.partition_index, error_code }
+    });
+    let partitions = partitions.collect();
+    OffsetCommitResponseTopic { name: topic.name, topic_id: topic.topic_id, partitions }
+}

@@ -1,0 +1,106 @@
+//! OffsetDelete: deletes a group's offsets of partitions that exist.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use corelog_core::group::request::{DeleteOffsetsRequest, GroupError, Reply, Request};
+use corelog_core::metadata::{Image, Topic};
+use corelog_drive::{Answer, Close};
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::offset_delete::{
+    OffsetDeleteRequest, OffsetDeleteRequestTopic, OffsetDeleteResponse,
+    OffsetDeleteResponsePartition, OffsetDeleteResponseTopic,
+};
+
+use crate::api::Handler;
+use crate::broker::Broker;
+use crate::call::Call;
+use crate::portions::{Indexes, Portion, Portions};
+use crate::{groups, topics, translate};
+
+impl Handler for OffsetDeleteRequest {
+    async fn handle(self, call: Call) -> Result<Answer, Close> {
+        let broker = &call.broker;
+        let image = broker.image();
+        let mut topics = Vec::with_capacity(self.topics.len());
+        for requested in &self.topics {
+            topics.push((Arc::from(&*requested.name), existing(broker, &image, requested).await));
+        }
+        let deleted = delete(broker, &self.group_id, &topics).await;
+        broker.shard.free(topics).await;
+        let results = match deleted {
+            Ok(results) => results,
+            Err(error) => {
+                broker.shard.free(self.topics).await;
+                return call.respond(failed(error)).await;
+            }
+        };
+        let mut topics = Vec::with_capacity(results.len());
+        for (requested, result) in self.topics.into_iter().zip(results.into_values()) {
+            topics.push(topic_response(broker, &image, requested, result).await);
+        }
+        call.respond(OffsetDeleteResponse { topics, ..OffsetDeleteResponse::default() }).await
+    }
+}
+
+/// Has the coordinator delete offsets, in portions; a result for each topic, by its index.
+async fn delete(
+    broker: &Broker,
+    group: &str,
+    topics: &[Indexes],
+) -> Result<BTreeMap<usize, Result<(), GroupError>>, GroupError> {
+    let mut results = BTreeMap::new();
+    for Portion { places, topics } in Portions::of(topics) {
+        let question = DeleteOffsetsRequest { group: group.into(), topics };
+        match groups::ask(broker, group, Request::DeleteOffsets(question)).await? {
+            Reply::DeleteOffsets(each) => results.extend(places.into_iter().zip(each?)),
+            _ => return Err(GroupError::Unknown),
+        }
+    }
+    Ok(results)
+}
+
+fn exists(topic: Option<&Arc<Topic>>, index: i32) -> bool {
+    topic.is_some_and(|topic| topics::partition(topic, index).is_ok())
+}
+
+/// The requested partitions that exist.
+async fn existing(
+    broker: &Broker,
+    image: &Image,
+    requested: &OffsetDeleteRequestTopic,
+) -> Vec<i32> {
+    broker.shard.yield_if_needed().await;
+    let topic = image.topic(&requested.name);
+    let mut indexes = Vec::new();
+    for partition in &requested.partitions {
+        broker.shard.yield_if_needed().await;
+        indexes.extend(Some(partition.partition_index).filter(|index| exists(topic, *index)));
+    }
+    indexes
+}
+
+async fn topic_response(
+    broker: &Broker,
+    image: &Image,
+    requested: OffsetDeleteRequestTopic,
+    result: Result<(), GroupError>,
+) -> OffsetDeleteResponseTopic {
+    broker.shard.yield_if_needed().await;
+    let topic = image.topic(&requested.name);
+    let mut partitions = Vec::with_capacity(requested.partitions.len());
+    for partition in requested.partitions {
+        broker.shard.yield_if_needed().await;
+        let partition_index = partition.partition_index;
+        let error_code = match exists(topic, partition_index) {
+            true => translate::group_result(result),
+            false => ErrorCode::UnknownTopicOrPartition,
+        };
+        partitions.push(OffsetDeleteResponsePartition { partition_index, error_code });
+    }
+    OffsetDeleteResponseTopic { name: requested.name, partitions }
+}
+
+fn failed(error: GroupError) -> OffsetDeleteResponse {
+    OffsetDeleteResponse { error_code: translate::group(error), ..OffsetDeleteResponse::default() }
+}

@@ -1,0 +1,391 @@
+//! Produce: validates batches, has the engine append them, and responds when they are as durable as
+//! their topics require.
+
+use std::rc::Rc;
+
+use bytes::Bytes;
+use corelog_core::id::{PartitionIndex, Timestamp, TopicId, TopicPartition};
+use corelog_core::io::request::{Append, AppendError, Appended, Lookup, Reply, Request, Target};
+use corelog_core::log::Isolation;
+use corelog_core::record::{Compression, Invalid, Rules, TimestampType};
+use corelog_drive::{Answer, Close, Response};
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::produce::{
+    BatchIndexAndErrorMessage, PartitionProduceResponse, ProduceRequest, ProduceResponse,
+    TopicProduceData, TopicProduceResponse,
+};
+use corelog_wire::text::Str;
+
+use crate::admission::UndecodedRequest;
+use crate::api::Dispatch;
+use crate::broker::AT_ONCE;
+use crate::call::Call;
+use crate::check::{Checked, check, is_other, recompress};
+use crate::cost::Cost;
+use crate::topics::{self, KnownTopic};
+use crate::transactional_appends;
+use crate::translate::{self, ApiError};
+use corelog_metrics::shard::Batch;
+
+const COST: Cost<ProduceRequest> = Cost { per_element: 640, ..Cost::DEFAULT };
+
+/// Rejected records that a response lists. Any further ones are rejected without being listed.
+const MAX_REJECTIONS: usize = 1_000;
+/// Memory for one of them, before and after it is encoded.
+const REJECTION: usize = 512;
+
+/// Kafka's own tools write internal topics under this client id.
+const ADMIN_CLIENT: &str = "__admin_client";
+
+/// The `acks` of a request: when it is answered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum RequiredAcks {
+    /// Never; an error closes the connection, as in Kafka.
+    None,
+    Leader,
+    All,
+}
+
+/// The error of a batch, as the response has it.
+struct RefusedBatch {
+    error: ApiError,
+    records: Vec<BatchIndexAndErrorMessage>,
+    /// Kafka's log would have refused it, and told its start (`ReplicaManager.appendToLocalLog`).
+    tells_start: bool,
+}
+
+/// A response that waits for the engine's results.
+#[derive(Default)]
+struct ProduceDraft {
+    response: ProduceResponse,
+    /// For each append, the indexes of its topic and partition in the response.
+    places: Vec<(usize, usize, Batch)>,
+    /// Rejected records that are listed.
+    rejections: usize,
+    /// The places of refusals that are to tell where their logs start.
+    starts: Vec<(usize, usize, TopicPartition)>,
+}
+
+impl Dispatch for ProduceRequest {
+    /// Returns once the batches are with the engine, so that the client's next request can follow
+    /// before this one is answered.
+    async fn dispatch(undecoded: UndecodedRequest) -> Result<Response, Close> {
+        let (request, mut call) = undecoded.admit(COST).await?;
+        let acks = acks(request.acks);
+        let (mut draft, mut appends) = draft(&mut call, &request, acks).await;
+        let rejections = (draft.rejections * REJECTION) as u64;
+        call.broker.shard.grow_work(&mut call.charge, rejections).await;
+        let id = request.transactional_id.as_deref();
+        let refused = transactional_appends::decide(&call, id, &mut appends).await;
+        if !refused.is_empty() {
+            draft.leave_out(&call, refused);
+        }
+        if appends.is_empty() {
+            return Ok(Box::pin(respond(call, draft, acks)));
+        }
+        call.broker.shard.ready_for_appends().await;
+        let pending = call.broker.shard.submit(Request::Produce(appends));
+        Ok(Box::pin(async move {
+            if let Reply::Produce(results) = pending.await {
+                draft.fill(&call, results).await;
+            }
+            respond(call, draft, acks).await
+        }))
+    }
+}
+
+fn acks(acks: i16) -> Option<RequiredAcks> {
+    match acks {
+        0 => Some(RequiredAcks::None),
+        1 => Some(RequiredAcks::Leader),
+        -1 => Some(RequiredAcks::All),
+        _ => None,
+    }
+}
+
+async fn respond(
+    call: Call,
+    mut draft: ProduceDraft,
+    acks: Option<RequiredAcks>,
+) -> Result<Answer, Close> {
+    if acks != Some(RequiredAcks::None) {
+        if !draft.starts.is_empty() {
+            // Boxed, so that the future of a request without refusals stays small.
+            Box::pin(draft.tell_starts(&call)).await;
+        }
+        return call.respond(draft.response).await;
+    }
+    let partitions = draft.response.responses.iter().flat_map(|topic| &topic.partition_responses);
+    let failed = partitions.map(|partition| partition.error_code).find(|e| *e != ErrorCode::None);
+    match failed {
+        Some(error) => {
+            Err(Close(format!("a produce request without acks failed: {}", error.name()).into()))
+        }
+        None => Ok(Vec::new().into()),
+    }
+}
+
+async fn draft(
+    call: &mut Call,
+    request: &ProduceRequest,
+    acks: Option<RequiredAcks>,
+) -> (ProduceDraft, Vec<Append>) {
+    let mut draft = ProduceDraft::default();
+    let mut appends = Vec::new();
+    for data in &request.topic_data {
+        call.broker.shard.yield_if_needed().await;
+        let topic = find_topic(call, data, acks);
+        let mut partitions = Vec::with_capacity(data.partition_data.len());
+        for partition in &data.partition_data {
+            call.broker.shard.yield_if_needed().await;
+            let append = match &topic {
+                Ok(topic) => prepare(call, topic, partition.index, &partition.records).await,
+                Err(error) => Err(error.clone().into()),
+            };
+            let mut answer = unanswered(partition.index);
+            match append {
+                Ok(append) => {
+                    let batch = Batch::of(&append);
+                    draft.places.push((draft.response.responses.len(), partitions.len(), batch));
+                    appends.push(append);
+                }
+                Err(refused) => {
+                    let topic = topic.as_ref().ok().map(|known| known.topic.id);
+                    call.meter.failed(topic, refused.error.code);
+                    if let Some(topic) = topic.filter(|_| refused.tells_start) {
+                        let log = partition_of(topic, partition.index);
+                        draft.starts.push((draft.response.responses.len(), partitions.len(), log));
+                    }
+                    draft.refuse(refused, &mut answer);
+                }
+            }
+            partitions.push(answer);
+        }
+        draft.response.responses.push(TopicProduceResponse {
+            name: data.name.clone(),
+            topic_id: data.topic_id,
+            partition_responses: partitions,
+        });
+    }
+    (draft, appends)
+}
+
+fn find_topic(
+    call: &Call,
+    data: &TopicProduceData,
+    acks: Option<RequiredAcks>,
+) -> Result<Rc<KnownTopic>, ApiError> {
+    if acks.is_none() {
+        return Err(ApiError::from(ErrorCode::InvalidRequiredAcks));
+    }
+    if data.topic_id.is_zero() && call.header.version >= 13 {
+        return Err(ApiError::from(ErrorCode::UnknownTopicId));
+    }
+    let image = call.broker.image();
+    let topic = topics::find(&image, data.topic_id, &data.name).map_err(ApiError::from)?;
+    if topic.is_internal() && *call.client_id != *ADMIN_CLIENT {
+        return Err(ApiError::from(ErrorCode::InvalidTopicException));
+    }
+    Ok(call.broker.known_topic(topic))
+}
+
+/// Validates a batch and prepares it for the engine.
+async fn prepare(
+    call: &mut Call,
+    topic: &KnownTopic,
+    index: i32,
+    records: &Option<Bytes>,
+) -> Result<Append, RefusedBatch> {
+    let partition = topic.partition(index).map_err(ApiError::from)?;
+    let bytes = records.as_ref().filter(|bytes| !bytes.is_empty());
+    let Some(bytes) = bytes else { return Err(RefusedBatch::from(&Invalid::NoBatch)) };
+    let (rules, now) = (topic.rules(call.header.version), call.broker.shard.now().wall);
+    let checked = match topic.compression().filter(|to| is_other(bytes, *to)) {
+        Some(to) => compress(call, bytes, rules, to).await?,
+        None => check(&call.broker, bytes, rules, now).await,
+    };
+    let Checked { facts, header, batch, .. } =
+        checked.map_err(|invalid| RefusedBatch::from(&invalid))?;
+    let most = topic.config.segment.bytes;
+    if batch.len() > most as usize {
+        let why = format!("The batch is larger than a segment: segment.bytes is {most}.");
+        return Err(ApiError::new(ErrorCode::RecordListTooLarge, why).into());
+    }
+    let log_append = facts.timestamps == TimestampType::LogAppend;
+    let append_time = if log_append { facts.max_timestamp } else { Timestamp::NONE };
+    Ok(Append { append_time, ..Append::new(partition, header, batch) })
+}
+
+/// Validates a batch and compresses it as its topic says. Memory for the copy is charged before it
+/// is made, as much as it may take.
+async fn compress(
+    call: &mut Call,
+    bytes: &Bytes,
+    rules: Rules,
+    to: Compression,
+) -> Result<Result<Checked, Invalid>, ApiError> {
+    if !call.may_grow() {
+        return Err(translate::append(&AppendError::Busy));
+    }
+    let most = rules.max_batch_bytes as u64;
+    call.grow(most).await;
+    let now = call.broker.shard.now().wall;
+    let checked = recompress(&call.broker, bytes, rules, to, now).await;
+    let taken = checked.as_ref().map_or(0, |checked| checked.batch.len() as u64);
+    call.shrink(most.saturating_sub(taken));
+    Ok(checked)
+}
+
+/// Of an index that the topic is known to have.
+fn partition_of(topic: TopicId, index: i32) -> TopicPartition {
+    TopicPartition { topic, index: PartitionIndex(index.unsigned_abs()) }
+}
+
+fn unanswered(index: i32) -> PartitionProduceResponse {
+    PartitionProduceResponse { index, base_offset: -1, ..PartitionProduceResponse::default() }
+}
+
+impl ProduceDraft {
+    fn refuse(&mut self, mut refused: RefusedBatch, answer: &mut PartitionProduceResponse) {
+        refused.records.truncate(MAX_REJECTIONS - self.rejections);
+        refused.records.shrink_to_fit();
+        self.rejections += refused.records.len();
+        refused.write_to(answer);
+    }
+
+    /// Answers appends that are refused after all; their places are ascending.
+    fn leave_out(&mut self, call: &Call, refused: Vec<(usize, ApiError)>) {
+        let mut left_out = Vec::with_capacity(refused.len());
+        for (place, error) in refused {
+            let (topic, partition, batch) = self.places[place];
+            call.meter.failed(Some(batch.topic), error.code);
+            let answer = &mut self.response.responses[topic].partition_responses[partition];
+            RefusedBatch::from(error).write_to(answer);
+            left_out.push(place);
+        }
+        let (mut place, mut left_out) = (0.., left_out.into_iter().peekable());
+        self.places.retain(|_| left_out.next_if_eq(&place.next().unwrap_or(0)).is_none());
+    }
+
+    async fn fill(&mut self, call: &Call, results: Vec<Result<Appended, AppendError>>) {
+        for ((at, partition, batch), result) in self.places.iter().zip(results) {
+            call.broker.shard.yield_if_needed().await;
+            let topic = &mut self.response.responses[*at];
+            let by_id = !topic.topic_id.is_zero();
+            let answer = &mut topic.partition_responses[*partition];
+            match result {
+                Ok(appended) => {
+                    answer.base_offset = appended.base.0;
+                    answer.log_append_time_ms = appended.append_time.0;
+                    answer.log_start_offset = appended.log_start.0;
+                }
+                Err(AppendError::UnknownPartition) if by_id => {
+                    RefusedBatch::from(ApiError::from(ErrorCode::UnknownTopicId)).write_to(answer);
+                }
+                Err(error) => {
+                    if is_of_producer(&error) {
+                        let log = partition_of(batch.topic, answer.index);
+                        self.starts.push((*at, *partition, log));
+                    }
+                    RefusedBatch::from(translate::append(&error)).write_to(answer);
+                }
+            }
+            match answer.error_code {
+                ErrorCode::None => call.meter.produced(*batch),
+                error => call.meter.failed(Some(batch.topic), error),
+            }
+        }
+    }
+
+    async fn tell_starts(&mut self, call: &Call) {
+        let (target, isolation) = (Target::Earliest, Isolation::ReadUncommitted);
+        for some in self.starts.chunks(AT_ONCE) {
+            let lookup = |&(_, _, partition)| Lookup { partition, epoch: None, target, isolation };
+            let results = call.broker.look_up(some.iter().map(lookup).collect()).await;
+            for ((topic, partition, _), result) in some.iter().zip(results) {
+                let answer = &mut self.response.responses[*topic].partition_responses[*partition];
+                let found = result.ok().and_then(|found| found.record);
+                answer.log_start_offset = found.map_or(-1, |(start, _)| start.0);
+            }
+        }
+    }
+}
+
+/// Whether a batch does not go with what the log knows of its producer.
+fn is_of_producer(error: &AppendError) -> bool {
+    use AppendError::{Fenced, NotInTransaction, OutOfOrder};
+    matches!(error, OutOfOrder { .. } | Fenced { .. } | NotInTransaction)
+}
+
+impl RefusedBatch {
+    fn write_to(self, answer: &mut PartitionProduceResponse) {
+        answer.error_code = self.error.code;
+        answer.error_message = self.error.message;
+        answer.record_errors = self.records;
+    }
+}
+
+impl From<ApiError> for RefusedBatch {
+    fn from(error: ApiError) -> RefusedBatch {
+        RefusedBatch { error, records: Vec::new(), tells_start: false }
+    }
+}
+
+impl From<&Invalid> for RefusedBatch {
+    fn from(invalid: &Invalid) -> RefusedBatch {
+        let rejections = match invalid {
+            Invalid::Rejected(rejections) | Invalid::RejectedTimestamp(rejections) => {
+                rejections.as_slice()
+            }
+            _ => &[],
+        };
+        let records = rejections.iter().map(|rejection| BatchIndexAndErrorMessage {
+            batch_index: rejection.index as i32,
+            batch_index_error_message: Some(Str::from(rejection.rule.to_string())),
+        });
+        let tells_start = matches!(
+            invalid,
+            Invalid::BaseOffset(_)
+                | Invalid::UnknownCodec(_)
+                | Invalid::Header(_)
+                | Invalid::Records(_)
+                | Invalid::Rejected(_)
+                | Invalid::RejectedTimestamp(_)
+        );
+        RefusedBatch { error: translate::invalid(invalid), records: records.collect(), tells_start }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use corelog_core::record::validate::{BrokenRule, Rejection};
+
+    #[test]
+    fn partitions_are_charged_for() {
+        let response = size_of::<PartitionProduceResponse>() + size_of::<(usize, usize, Batch)>();
+        let partition = response + size_of::<Append>() + size_of::<Appended>();
+        assert!(partition as u64 <= COST.per_element, "{partition}");
+    }
+
+    #[test]
+    fn no_more_rejected_records_are_named_than_are_charged_for() {
+        let (timestamp, latest) = (Timestamp(i64::MIN), Timestamp(i64::MAX));
+        let rule = BrokenRule::Timestamp { timestamp, earliest: timestamp, latest };
+        let rejection = Rejection { index: u32::MAX, rule };
+        let mut draft = ProduceDraft::default();
+        for (rejected, named) in [(600, 600), (600, 400), (1, 0)] {
+            let invalid = Invalid::RejectedTimestamp(vec![rejection; rejected]);
+            let mut answer = unanswered(0);
+            draft.refuse((&invalid).into(), &mut answer);
+            assert_eq!(answer.error_code, ErrorCode::InvalidTimestamp);
+            assert_eq!(answer.record_errors.len(), named);
+            let texts = answer.record_errors.iter();
+            let texts =
+                texts.map(|record| record.batch_index_error_message.as_ref().unwrap().len());
+            let each = size_of::<BatchIndexAndErrorMessage>() + 2 * texts.max().unwrap_or(0);
+            assert!(each <= REJECTION, "{each}");
+        }
+        assert_eq!(draft.rejections, MAX_REJECTIONS);
+    }
+}

@@ -1,0 +1,70 @@
+//! SyncGroup: the group's coordinator answers it when the leader has sent the assignment.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use corelog_core::group::name::Generation;
+use corelog_core::group::request::{GroupError, Reply, Request, SyncRequest, Synced};
+use corelog_drive::{Answer, Close};
+use corelog_wire::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
+use corelog_wire::text::Str;
+
+use crate::api::Handler;
+use crate::call::Call;
+use crate::cost::{Cost, ONE_STEP};
+use crate::{groups, translate};
+
+/// From this version on members have to name the group's protocol.
+const PROTOCOL_FROM: i16 = 5;
+
+impl Handler for SyncGroupRequest {
+    const COST: Cost<Self> = Cost { max_elements: ONE_STEP, ..Cost::DEFAULT };
+
+    async fn handle(self, mut call: Call) -> Result<Answer, Close> {
+        let silent = self.protocol_type.is_none() || self.protocol_name.is_none();
+        if call.header.version >= PROTOCOL_FROM && silent {
+            return call.respond(refused(GroupError::InconsistentProtocol)).await;
+        }
+        let synced = groups::ask(&call.broker, &self.group_id, question(&self));
+        // As for JoinGroup: the answer may take minutes.
+        drop(self);
+        call.charge.settle(0);
+        let response = match synced.await {
+            Ok(Reply::Sync(Ok(synced))) => accepted(synced),
+            Ok(Reply::Sync(Err(error))) | Err(error) => refused(error),
+            Ok(_) => refused(GroupError::Unknown),
+        };
+        call.respond(response).await
+    }
+}
+
+fn question(request: &SyncGroupRequest) -> Request {
+    let text = |text: &Str| Arc::from(&**text);
+    let assignments = request.assignments.iter();
+    // Assignments are copied, because the group keeps them and must not keep the frame.
+    Request::Sync(SyncRequest {
+        group: (*request.group_id).into(),
+        member: (*request.member_id).into(),
+        instance: request.group_instance_id.as_deref().map(Into::into),
+        generation: Generation(request.generation_id),
+        protocol_type: request.protocol_type.as_ref().map(text),
+        protocol: request.protocol_name.as_ref().map(text),
+        assignments: assignments
+            .map(|part| ((*part.member_id).into(), Bytes::copy_from_slice(&part.assignment)))
+            .collect(),
+    })
+}
+
+fn accepted(synced: Synced) -> SyncGroupResponse {
+    let text = |text: Arc<str>| Str::from(&*text);
+    SyncGroupResponse {
+        protocol_type: synced.protocol_type.map(text),
+        protocol_name: synced.protocol.map(text),
+        assignment: synced.assignment,
+        ..SyncGroupResponse::default()
+    }
+}
+
+fn refused(error: GroupError) -> SyncGroupResponse {
+    SyncGroupResponse { error_code: translate::group(error), ..SyncGroupResponse::default() }
+}

@@ -1,0 +1,146 @@
+//! TxnOffsetCommit: offsets that count once a transaction is committed.
+
+use corelog_core::group::name::Generation;
+use corelog_core::group::request::{CommitRequest, Within};
+use corelog_core::id::{ProducerEpoch, ProducerId};
+use corelog_core::transaction::request::{Missing, TransactionError};
+use corelog_drive::{Answer, Close};
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::txn_offset_commit::{
+    TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitResponse,
+    TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
+};
+
+use crate::api::Handler;
+use crate::broker::Broker;
+use crate::call::Call;
+use crate::offsets::{self, RequestedOffset};
+use crate::transactions::{self, Producer};
+use crate::{groups, translate};
+
+/// From this version on clients know `COORDINATOR_LOAD_IN_PROGRESS` (KAFKA-7296).
+const LOADING_FROM: i16 = 2;
+/// From this version on there is `TRANSACTION_ABORTABLE` (KIP-890).
+const ABORTABLE_FROM: i16 = 4;
+/// From this version on nobody has said before that the transaction commits offsets.
+const ADDS_FROM: i16 = 5;
+
+impl Handler for TxnOffsetCommitRequest {
+    async fn handle(self, call: Call) -> Result<Answer, Close> {
+        let response = commit(&call.broker, call.header.version, self).await;
+        call.respond(response).await
+    }
+}
+
+async fn commit(
+    broker: &Broker,
+    version: i16,
+    request: TxnOffsetCommitRequest,
+) -> TxnOffsetCommitResponse {
+    let (image, mut wanted, mut places) = (broker.image(), Vec::new(), Vec::new());
+    let mut topics = Vec::with_capacity(request.topics.len());
+    for topic in &request.topics {
+        let found = image.topic(&topic.name).ok_or(ErrorCode::UnknownTopicOrPartition);
+        let mut partitions = Vec::with_capacity(topic.partitions.len());
+        for partition in &topic.partitions {
+            broker.shard.yield_if_needed().await;
+            let error_code = match offsets::check(found.as_ref().copied(), &requested(partition)) {
+                Ok(offset) => {
+                    wanted.push(offset);
+                    places.push((topics.len(), partitions.len()));
+                    ErrorCode::None
+                }
+                Err(code) => code,
+            };
+            let partition_index = partition.partition_index;
+            partitions.push(TxnOffsetCommitResponsePartition { partition_index, error_code });
+        }
+        topics.push(TxnOffsetCommitResponseTopic { name: topic.name.clone(), partitions });
+    }
+    if wanted.is_empty() {
+        return TxnOffsetCommitResponse { topics, ..TxnOffsetCommitResponse::default() };
+    }
+    let codes = match within(broker, version, &request).await {
+        Ok(within) => {
+            let commit = commit_request(&request, within);
+            let results = offsets::commit(broker, &request.group_id, &commit, wanted).await;
+            results.into_iter().map(translate::group_result).collect()
+        }
+        Err(code) => vec![code; places.len()],
+    };
+    for ((topic, partition), code) in places.into_iter().zip(codes) {
+        broker.shard.yield_if_needed().await;
+        topics[topic].partitions[partition].error_code = match code {
+            ErrorCode::CoordinatorLoadInProgress if version < LOADING_FROM => {
+                ErrorCode::CoordinatorNotAvailable
+            }
+            code => code,
+        };
+    }
+    TxnOffsetCommitResponse { topics, ..TxnOffsetCommitResponse::default() }
+}
+
+/// Has the transaction include the group's partition, or makes sure that it does.
+async fn within(
+    broker: &Broker,
+    version: i16,
+    request: &TxnOffsetCommitRequest,
+) -> Result<Within, ErrorCode> {
+    if request.group_id.is_empty() {
+        return Err(ErrorCode::InvalidGroupId);
+    }
+    let partition = groups::partition_name(&broker.image(), &request.group_id)
+        .ok_or(ErrorCode::NotCoordinator)?;
+    let producer = Producer {
+        transactional_id: &request.transactional_id,
+        id: request.producer_id,
+        epoch: request.producer_epoch,
+    };
+    let missing = match version >= ADDS_FROM {
+        true => Missing::Added { raises_epoch: true },
+        false => Missing::Told,
+    };
+    let added = transactions::add(broker, producer, vec![partition], missing).await;
+    let added = added.map_err(refused)?;
+    match added.missing.is_empty() {
+        true => Ok(Within {
+            producer: ProducerId(request.producer_id),
+            epoch: ProducerEpoch(request.producer_epoch),
+            decided: added.at,
+        }),
+        false if version >= ABORTABLE_FROM => Err(ErrorCode::TransactionAbortable),
+        false => Err(ErrorCode::InvalidTxnState),
+    }
+}
+
+/// The client takes an error of a coordinator for one of the group's, and asks for that again.
+fn refused(error: TransactionError) -> ErrorCode {
+    match error {
+        TransactionError::NotCoordinator
+        | TransactionError::LoadInProgress
+        | TransactionError::NotAvailable => ErrorCode::CoordinatorNotAvailable,
+        error => translate::transaction(error, false),
+    }
+}
+
+fn commit_request(request: &TxnOffsetCommitRequest, within: Within) -> CommitRequest {
+    CommitRequest {
+        group: (*request.group_id).into(),
+        member: (*request.member_id).into(),
+        instance: request.group_instance_id.as_deref().map(Into::into),
+        generation: Generation(request.generation_id),
+        retention_ms: None,
+        knows_not_found: false,
+        within: Some(within),
+        offsets: Vec::new(),
+    }
+}
+
+fn requested(partition: &TxnOffsetCommitRequestPartition) -> RequestedOffset<'_> {
+    RequestedOffset {
+        partition_index: partition.partition_index,
+        offset: partition.committed_offset,
+        leader_epoch: partition.committed_leader_epoch,
+        metadata: &partition.committed_metadata,
+    }
+}

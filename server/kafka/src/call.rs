@@ -1,0 +1,87 @@
+//! The context of a request that is being answered, and the ways to respond to it.
+
+use std::rc::Rc;
+use std::sync::Arc;
+
+use corelog_drive::{Answer, Charge, Close};
+use corelog_wire::api::Response;
+
+use crate::broker::Broker;
+use crate::client::Client;
+use crate::response::ResponseHeader;
+use corelog_metrics::shard::RequestMeter;
+
+/// Up to this charge a response is encoded on the shard's thread: some thousand elements, which
+/// take less than a millisecond.
+const QUICK: u64 = 4 << 20;
+
+/// Everything about a request but its body.
+pub(crate) struct Call {
+    pub(crate) broker: Rc<Broker>,
+    pub(crate) client: Rc<Client>,
+    /// The request's `client.id`.
+    pub(crate) client_id: Arc<str>,
+    pub(crate) header: ResponseHeader,
+    /// Memory that working on the request takes, the response included.
+    pub(crate) charge: Charge,
+    /// The part of it that was added while the response was made.
+    pub(crate) grown: u64,
+    pub(crate) meter: RequestMeter,
+}
+
+impl Call {
+    /// Whether the response is quick to encode.
+    pub(crate) fn is_quick(&self) -> bool {
+        !self.charge.exceeds(QUICK)
+    }
+
+    /// Whether the response may [grow](Self::grow) further. A request can name the same thing very
+    /// often, so there has to be a limit.
+    pub(crate) fn may_grow(&self) -> bool {
+        self.grown < self.broker.config.memory.requests
+    }
+
+    /// Charges for so many more bytes of the response, once there is memory.
+    pub(crate) async fn grow(&mut self, bytes: u64) {
+        self.broker.shard.yield_if_needed().await;
+        self.grown = self.grown.saturating_add(bytes);
+        self.broker.shard.grow_work(&mut self.charge, bytes).await;
+    }
+
+    /// Gives back what was charged too much.
+    pub(crate) fn shrink(&mut self, bytes: u64) {
+        self.grown = self.grown.saturating_sub(bytes);
+        self.charge.settle(self.charge.bytes().saturating_sub(bytes));
+    }
+
+    /// For how long the client's quotas want it to send nothing.
+    pub(crate) fn throttle_time_ms(&self) -> i32 {
+        self.client.throttle.time_ms()
+    }
+
+    /// Responds with this body.
+    pub(crate) async fn respond<R: Response>(self, mut body: R) -> Result<Answer, Close> {
+        self.broker.shard.label_task(R::API.name());
+        body.set_throttle_time(self.throttle_time_ms());
+        match self.is_quick() {
+            true => self.header.answer(&body, self.charge),
+            false => Box::pin(self.respond_offloaded(move || body)).await,
+        }
+    }
+
+    /// Responds with a body that takes milliseconds to make: the work thread makes and encodes it.
+    /// The charge goes with it, since it is made to its end even if the client has gone.
+    pub(crate) async fn respond_offloaded<R: Response>(
+        self,
+        body: impl FnOnce() -> R + Send + 'static,
+    ) -> Result<Answer, Close> {
+        let throttle_time_ms = self.throttle_time_ms();
+        let body = move || {
+            let mut body = body();
+            body.set_throttle_time(throttle_time_ms);
+            body
+        };
+        let Call { broker, header, charge, .. } = self;
+        broker.shard.offload(move || header.answer(&body(), charge)).await
+    }
+}

@@ -1,0 +1,327 @@
+//! Changes the settings of topics, groups, subscriptions and brokers, for IncrementalAlterConfigs
+//! and AlterConfigs. Rules: Kafka's `ConfigAdminManager` and `ControllerConfigurationValidator`.
+//!
+//! The new settings are computed and checked here, from those in the metadata image. The controller
+//! only accepts them if nobody has changed those meanwhile; else they are computed again.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use corelog_core::io::request::{Reply, Request};
+use corelog_core::metadata::command::{AlterConfigs, Alteration, Altered, Configured, Mode};
+use corelog_core::metadata::image::Configs;
+use corelog_core::metadata::record::BrokerId;
+use corelog_core::metadata::{Command, Image, Outcome, name};
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::alter_configs::AlterConfigsResourceResponse;
+use corelog_wire::text::Str;
+
+use crate::broker::Broker;
+use crate::config_resource::{
+    BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, check_broker, check_subscription,
+    unknown_type,
+};
+use crate::logger_configs;
+use crate::translate::{self, ApiError, invalid_request};
+use corelog_config::alteration::{self, AlterOp};
+use corelog_config::broker::Config;
+use corelog_config::client_metrics::{self, Subscription, SubscriptionError};
+use corelog_config::setting::{Effect, Setting};
+use corelog_config::topic::{self, TopicConfig};
+use corelog_config::{group, table};
+
+/// Groups that may have settings of their own. They need not exist, so nothing else limits them.
+const GROUPS: usize = 100_000;
+
+/// Changes of a broker's settings that are checked in one step; fewer settings are dynamic.
+const BROKER_CHANGES: usize = 100;
+
+/// A resource with the changes that are asked for.
+pub(crate) struct ResourceChanges {
+    pub(crate) resource_type: i8,
+    pub(crate) resource_name: Str,
+    /// Or why they are invalid.
+    pub(crate) changes: Result<Changes, ApiError>,
+}
+
+/// Changes of a resource's settings.
+pub(crate) enum Changes {
+    /// Changes these, and keeps the others.
+    Some(Vec<(String, AlterOp)>),
+    /// Replaces all settings by these.
+    All(Vec<(String, String)>),
+}
+
+/// Changes the settings of each resource for which that is possible; a response for each.
+pub(crate) async fn alter(
+    broker: &Broker,
+    resources: Vec<ResourceChanges>,
+    mode: Mode,
+) -> Vec<AlterConfigsResourceResponse> {
+    let twice = named_twice(broker, &resources).await;
+    let mut results: Vec<Option<Result<(), ApiError>>> = Vec::with_capacity(resources.len());
+    for resource in &resources {
+        broker.shard.yield_if_needed().await;
+        results.push(
+            match twice.contains(&(resource.resource_type, &resource.resource_name[..])) {
+                true => Some(Err(invalid_request("Each resource must appear at most once."))),
+                false if resource.resource_type == BROKER_LOGGER => {
+                    Some(alter_loggers(broker, resource, mode))
+                }
+                false => check(broker, resource).err().map(Err),
+            },
+        );
+    }
+    while results.iter().any(Option::is_none) {
+        attempt(broker, &resources, mode, &mut results).await;
+    }
+    for (resource, result) in resources.iter().zip(&results) {
+        if let (BROKER, Mode::Apply, Ok(changes), Some(Ok(()))) =
+            (resource.resource_type, mode, &resource.changes, result)
+        {
+            warn_of_no_effect(changes);
+        }
+    }
+    let decided = resources.into_iter().zip(results.into_iter().flatten()).collect();
+    broker.shard.map(decided, |(resource, result)| response(resource, result)).await
+}
+
+/// The answer has no place for it, so the log says it, as of the settings of a start.
+fn warn_of_no_effect(changes: &Changes) {
+    let is_set = |name: &str| match changes {
+        Changes::Some(some) => some.iter().any(|(of, op)| of == name && *op != AlterOp::Delete),
+        Changes::All(all) => all.iter().any(|(of, _)| of == name),
+    };
+    for setting in table::broker() {
+        if let Effect::Later(why) | Effect::Never(why) = setting.effect
+            && is_set(setting.name)
+        {
+            tracing::warn!("the dynamic config {} has no effect: {why}", setting.name);
+        }
+    }
+}
+
+async fn named_twice<'a>(
+    broker: &Broker,
+    resources: &'a [ResourceChanges],
+) -> BTreeSet<(i8, &'a str)> {
+    let (mut seen, mut twice) = (BTreeSet::new(), BTreeSet::new());
+    for resource in resources {
+        broker.shard.yield_if_needed().await;
+        let key = (resource.resource_type, &resource.resource_name[..]);
+        if !seen.insert(key) {
+            twice.insert(key);
+        }
+    }
+    twice
+}
+
+/// Refuses settings without a value.
+pub(crate) fn refuse_nulls(names: &[&str]) -> Result<(), ApiError> {
+    match names {
+        [] => Ok(()),
+        names => Err(invalid_request(format!("No value for {}; give each one.", names.join(", ")))),
+    }
+}
+
+/// Levels of loggers are not in the metadata: they last until the broker stops, as in Kafka.
+fn alter_loggers(broker: &Broker, resource: &ResourceChanges, mode: Mode) -> Result<(), ApiError> {
+    check(broker, resource)?;
+    match &resource.changes {
+        Ok(Changes::Some(changes)) => logger_configs::alter(changes, mode),
+        _ => Err(invalid_request(
+            "Loggers cannot be replaced as a whole; use IncrementalAlterConfigs.",
+        )),
+    }
+}
+
+/// Checks what does not depend on the current settings.
+fn check(broker: &Broker, resource: &ResourceChanges) -> Result<(), ApiError> {
+    let names: Vec<&str> = match resource.changes.as_ref().map_err(ApiError::clone)? {
+        Changes::Some(changes) => changes.iter().map(|(name, _)| name.as_str()).collect(),
+        Changes::All(configs) => configs.iter().map(|(name, _)| name.as_str()).collect(),
+    };
+    let distinct: BTreeSet<_> = names.iter().collect();
+    if distinct.len() < names.len() {
+        return Err(invalid_request("Name each config once."));
+    }
+    let resource_name = &resource.resource_name;
+    match resource.resource_type {
+        TOPIC if resource_name.is_empty() => {
+            Err(invalid_request("No topic is named; defaults are configs of the broker."))
+        }
+        TOPIC => name::check(resource_name)
+            .map_err(|fault| ApiError::new(ErrorCode::InvalidTopicException, fault.to_string())),
+        GROUP if resource_name.is_empty() => {
+            Err(invalid_request("No group is named; defaults are configs of the broker."))
+        }
+        GROUP => Ok(()),
+        BROKER | BROKER_LOGGER if names.len() > BROKER_CHANGES => Err(invalid_request(format!(
+            "Change at most {BROKER_CHANGES} configs of a broker at once."
+        ))),
+        BROKER if resource_name.is_empty() => Ok(()),
+        BROKER | BROKER_LOGGER => check_broker(broker.id(), resource_name),
+        CLIENT_METRICS => check_subscription(resource_name),
+        other => Err(unknown_type(other)),
+    }
+}
+
+/// Tries to change the resources that have no result yet, from the current image on. Those that
+/// somebody else has changed meanwhile still have none after that.
+async fn attempt(
+    broker: &Broker,
+    resources: &[ResourceChanges],
+    mode: Mode,
+    results: &mut [Option<Result<(), ApiError>>],
+) {
+    let image = broker.image();
+    let (mut places, mut alterations) = (Vec::new(), Vec::new());
+    for (place, resource) in resources.iter().enumerate() {
+        if results[place].is_some() {
+            continue;
+        }
+        broker.shard.yield_if_needed().await;
+        match alteration(broker, &image, resource).await {
+            Ok(alteration) => {
+                places.push(place);
+                alterations.push(alteration);
+            }
+            Err(error) => results[place] = Some(Err(error)),
+        }
+    }
+    if places.is_empty() {
+        return;
+    }
+    let command = AlterConfigs { alterations, mode, max_groups: GROUPS };
+    let command = Command::AlterConfigs(command);
+    match broker.shard.submit(Request::Metadata(command)).await {
+        Reply::Metadata(Ok(Outcome::Altered(altered))) => {
+            for (place, altered) in places.into_iter().zip(altered) {
+                broker.shard.yield_if_needed().await;
+                results[place] = match altered {
+                    Ok(Altered::Done) => Some(Ok(())),
+                    Ok(Altered::Overtaken) => None,
+                    Err(refusal) => Some(Err(translate::alter(&refusal))),
+                };
+            }
+        }
+        Reply::Metadata(Err(error)) => {
+            let error = translate::metadata(&error);
+            places.into_iter().for_each(|place| results[place] = Some(Err(error.clone())));
+        }
+        _ => {
+            let error = ApiError::from(ErrorCode::UnknownServerError);
+            places.into_iter().for_each(|place| results[place] = Some(Err(error.clone())));
+        }
+    }
+}
+
+async fn alteration(
+    broker: &Broker,
+    image: &Image,
+    resource: &ResourceChanges,
+) -> Result<Alteration, ApiError> {
+    let name: Arc<str> = Arc::from(&resource.resource_name[..]);
+    let changes = resource.changes.as_ref().map_err(ApiError::clone)?;
+    let config = &broker.live_config();
+    if resource.resource_type == BROKER {
+        let id = (!name.is_empty()).then_some(BrokerId(config.node_id));
+        return broker_alteration(config, image, id, changes);
+    }
+    if resource.resource_type == CLIENT_METRICS {
+        let from = image.client_metrics().get(&*name).cloned().unwrap_or_default();
+        let to = after(client_metrics::find, &from, changes)?;
+        let to = broker.shard.offload(move || checked_subscription(to)).await?;
+        return Ok(Alteration { of: Configured::ClientMetrics(name), from, to });
+    }
+    let refused = |why: String| ApiError::new(ErrorCode::InvalidConfig, why);
+    let (of, from, to) = if resource.resource_type == GROUP {
+        let from = image.group_configs(&name).cloned().unwrap_or_default();
+        let to = after(table::find_group, &from, changes)?;
+        let counting = counting(&to, changes, |name, value| group::accepts(config, name, value));
+        group::validate(config, &counting).map_err(|error| refused(error.to_string()))?;
+        (Configured::Group(name), from, to)
+    } else {
+        // The controller reports a missing topic. Invalid settings are reported before that.
+        let from = image.topic(&name).map(|topic| topic.configs.clone()).unwrap_or_default();
+        let to = after(table::find_topic, &from, changes)?;
+        let counting = counting(&to, changes, |name, value| topic::accepts(config, name, value));
+        TopicConfig::validate(config, &counting).map_err(|error| refused(error.to_string()))?;
+        (Configured::Topic(name), from, to)
+    };
+    Ok(Alteration { of, from, to: Arc::new(to) })
+}
+
+fn checked_subscription(configs: BTreeMap<String, String>) -> Result<Configs, ApiError> {
+    match Subscription::parse(&configs) {
+        Ok(_) => Ok(Arc::new(configs)),
+        Err(error @ (SubscriptionError::UnknownName(_) | SubscriptionError::OutOfBounds(_))) => {
+            Err(invalid_request(error.to_string()))
+        }
+        Err(error) => Err(ApiError::new(ErrorCode::InvalidConfig, error.to_string())),
+    }
+}
+
+/// Of this broker's own settings, or without an id of those for all. Kafka has INVALID_REQUEST for
+/// whatever is wrong with them.
+fn broker_alteration(
+    config: &Config,
+    image: &Image,
+    id: Option<BrokerId>,
+    changes: &Changes,
+) -> Result<Alteration, ApiError> {
+    let from = image.broker_configs(id);
+    let to = after(table::find_broker, &from, changes)?;
+    let accepts = |name: &str, value: &str| config.accepts_dynamic(name, value);
+    let stored = |id| counting(&image.broker_configs(id), &Changes::Some(Vec::new()), accepts);
+    let (all, this) = match id {
+        Some(_) => (stored(None), counting(&to, changes, accepts)),
+        None => (counting(&to, changes, accepts), stored(Some(BrokerId(config.node_id)))),
+    };
+    config.with_dynamic(&all, &this).map_err(|problems| {
+        let told = problems.iter().map(|one| format!("{}; {}.", one.wrong, one.wrong.remedy()));
+        invalid_request(told.collect::<Vec<_>>().join(" "))
+    })?;
+    Ok(Alteration { of: Configured::Broker(id), from, to: Arc::new(to) })
+}
+
+fn after(
+    find: impl Fn(&str) -> Option<&'static Setting>,
+    from: &Configs,
+    changes: &Changes,
+) -> Result<BTreeMap<String, String>, ApiError> {
+    match changes {
+        Changes::Some(changes) => alteration::apply(find, from, changes)
+            .map_err(|error| ApiError::new(ErrorCode::InvalidConfig, error.to_string())),
+        Changes::All(configs) => Ok(configs.iter().cloned().collect()),
+    }
+}
+
+/// The settings to check: all but those that are not changed by the request and are invalid now,
+/// though they were accepted once. They have no effect, and must not prevent other changes.
+fn counting(
+    to: &BTreeMap<String, String>,
+    changes: &Changes,
+    accepts: impl Fn(&str, &str) -> bool,
+) -> BTreeMap<String, String> {
+    let is_touched = |name: &str| match changes {
+        Changes::Some(changes) => changes.iter().any(|(changed, _)| changed == name),
+        Changes::All(_) => true,
+    };
+    let counts = |name: &str, value: &str| is_touched(name) || accepts(name, value);
+    let pairs = to.iter().filter(|(name, value)| counts(name, value));
+    pairs.map(|(name, value)| (name.clone(), value.clone())).collect()
+}
+
+fn response(
+    resource: ResourceChanges,
+    result: Result<(), ApiError>,
+) -> AlterConfigsResourceResponse {
+    let (error_code, error_message) = ApiError::fields(result.err());
+    AlterConfigsResourceResponse {
+        error_code,
+        error_message,
+        resource_type: resource.resource_type,
+        resource_name: resource.resource_name,
+    }
+}

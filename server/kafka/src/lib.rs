@@ -1,0 +1,60 @@
+//! Answers Kafka's requests: a session per connection, and a file per API, which turns requests
+//! into engine requests and engine replies into responses.
+//!
+//! ```text
+//! frame → header → API and version known → decode → validate → engine → response
+//! ```
+//!
+//! A connection's next Produce is begun once the engine has the batches of the one before. Every
+//! other request is begun when all those before it are answered.
+
+mod admission;
+mod api;
+mod authorized_operations;
+mod broker;
+mod call;
+mod check;
+mod client;
+mod config_changes;
+mod config_resource;
+mod cost;
+mod fetch_context;
+mod fetch_sessions;
+mod groups;
+mod internal_topics;
+mod leadership;
+mod live_config;
+mod logger_configs;
+mod offsets;
+mod portions;
+mod quotas;
+mod remedy;
+mod response;
+mod session;
+mod telemetry;
+mod topic_creation;
+mod topics;
+mod transactional_appends;
+mod transactions;
+mod translate;
+
+use std::sync::Arc;
+
+use corelog_drive::ShardHandle;
+
+use crate::quotas::buckets::Buckets;
+use corelog_config::broker::Config;
+use corelog_metrics::monitor::Monitor;
+
+pub use groups::OFFSETS_TOPIC;
+pub use session::{BrokerService, LogNotice};
+
+/// Makes the broker of each shard. Notices of the core are logged by `log`.
+pub fn service(
+    config: Arc<Config>,
+    monitor: Arc<Monitor>,
+    log: LogNotice,
+) -> impl Fn(ShardHandle) -> BrokerService + Clone + Send + 'static {
+    let buckets = Arc::<Buckets>::default();
+    move |shard| BrokerService::new(config.clone(), buckets.clone(), shard, monitor.clone(), log)
+}

@@ -1,0 +1,202 @@
+//! The quotas of one connection, and how long it is muted for them (KIP-219). Without quotas
+//! no request reads the clock here, or touches what shards share.
+
+use std::cell::{Cell, Ref, RefCell};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use corelog_core::id::Instant;
+use corelog_core::metadata::Image;
+use corelog_core::metadata::record::QuotaEntity;
+use corelog_drive::{Close, ShardHandle};
+
+use crate::broker::Broker;
+use crate::quotas::bucket::Bucket;
+use crate::quotas::buckets::Buckets;
+use crate::quotas::connections::Counted;
+use crate::quotas::entity;
+use crate::quotas::kind::QuotaKind;
+use corelog_config::broker::Connections;
+
+/// Milliseconds after which a muted connection looks whether its quotas have changed.
+const RECHECK_MS: u64 = 500;
+
+/// Milliseconds that a new connection waits for its turn, at most.
+const LONGEST_HOLD_MS: u64 = 10_000;
+
+/// A fetch may overdraw its quota by that of so many seconds.
+const FETCH_AHEAD: f64 = 0.25;
+
+/// The quotas of a connection.
+pub(crate) struct Throttle {
+    pub(super) shard: ShardHandle,
+    shared: Arc<Buckets>,
+    /// Of the image that the buckets were looked up in.
+    version: Cell<u64>,
+    /// Whom they were looked up for; `None` if nobody has quotas.
+    client_id: RefCell<Option<String>>,
+    /// By kind.
+    buckets: RefCell<[Option<Arc<Bucket>>; QuotaKind::OF_CLIENTS.len()]>,
+    muted_until: Cell<Option<Instant>>,
+    /// Whether its last fetch was left empty.
+    has_waited: Cell<bool>,
+    hold: Cell<Option<Hold>>,
+    counted: Option<Counted>,
+}
+
+/// A new connection is not read for a while.
+#[derive(Clone, Copy)]
+struct Hold {
+    until: Instant,
+    /// Why it is closed then, if it is.
+    refusal: Option<&'static str>,
+}
+
+impl Throttle {
+    /// Of a new connection from this address.
+    pub(crate) fn new(broker: &Broker, shared: Arc<Buckets>, address: IpAddr) -> Throttle {
+        let mut throttle = Throttle {
+            shard: broker.shard.clone(),
+            shared,
+            version: Cell::new(0),
+            client_id: RefCell::default(),
+            buckets: RefCell::default(),
+            muted_until: Cell::new(None),
+            has_waited: Cell::new(false),
+            hold: Cell::new(None),
+            counted: None,
+        };
+        throttle.hold =
+            throttle.connect(address.to_canonical(), &broker.live_config().connections).into();
+        throttle
+    }
+
+    /// Counts the connection. As in Kafka, one that is beyond its address's quota is held without
+    /// an answer until there is room for another, and closed then.
+    fn connect(&mut self, address: IpAddr, limits: &Connections) -> Option<Hold> {
+        let (image, kind, now) = (self.shard.image(), QuotaKind::Connections, self.shard.instant());
+        let refuse = |ms, why| Some(Hold { until: now.plus_ms(ms), refusal: Some(why) });
+        match self.shared.connections.add(address, limits) {
+            Ok(counted) => self.counted = Some(counted),
+            Err(why) => return refuse(0, why),
+        }
+        if image.quotas().count() > 0
+            && let Some((_, value)) = strongest(&image, &entity::of_address(address), kind)
+        {
+            let bucket = self.shared.get(kind, value, address, now);
+            match bucket.debt_ms(now) {
+                0 => bucket.take(1, now),
+                ms => return refuse(ms, "its address is beyond its connection_creation_rate"),
+            }
+        }
+        let bucket = self.shared.get(kind, limits.per_second?.into(), (), now);
+        if bucket.debt_ms(now) > LONGEST_HOLD_MS {
+            return refuse(0, "too many wait because of max.connection.creation.rate");
+        }
+        bucket.take(1, now);
+        Some(Hold { until: now.plus_ms(bucket.debt_ms(now)), refusal: None })
+    }
+
+    /// Takes up the quotas that count for a request of this client id.
+    pub(crate) fn select(&self, client_id: &str) {
+        let is_other = self.client_id.borrow().as_ref().is_some_and(|known| known != client_id);
+        if is_other || self.version.get() != self.shard.image_version() {
+            self.look_up(client_id);
+        }
+    }
+
+    fn look_up(&self, client_id: &str) {
+        let image = self.shard.image();
+        let id = (image.quotas().count() > 0).then_some(client_id);
+        let entities = id.map(entity::of_client).unwrap_or_default();
+        let buckets = QuotaKind::OF_CLIENTS.map(|kind| {
+            let (entity, value) = strongest(&image, &entities, kind)?;
+            // The clients of a user share its quota; of a default client id each has its own.
+            let owner = entity.contains_key(entity::CLIENT_ID).then_some(client_id);
+            Some(self.shared.get(kind, value, owner, self.shard.now().instant))
+        });
+        // A mute ends with the quota that it was for.
+        if let Some(until) = self.muted_until.get() {
+            let now = self.shard.now().instant;
+            let debt_ms = buckets.iter().flatten().map(|bucket| bucket.debt_ms(now)).max();
+            self.muted_until.set(debt_ms.map(|ms| until.min(now.plus_ms(ms))));
+        }
+        self.buckets.replace(buckets);
+        self.client_id.replace(id.map(str::to_owned));
+        self.version.set(image.version());
+    }
+
+    pub(super) fn bucket(&self, kind: QuotaKind) -> Option<Ref<'_, Arc<Bucket>>> {
+        Ref::filter_map(self.buckets.borrow(), |all| all.get(kind as usize)?.as_ref()).ok()
+    }
+
+    /// Counts so much if there is such a quota, and mutes the connection while that is overdrawn.
+    pub(crate) fn record(&self, kind: QuotaKind, amount: impl FnOnce() -> u64) {
+        let Some(bucket) = self.bucket(kind) else { return };
+        let now = self.shard.now().instant;
+        bucket.take(amount(), now);
+        if let ms @ 1.. = bucket.debt_ms(now) {
+            self.muted_until.set(self.muted_until.get().max(Some(now.plus_ms(ms))));
+        }
+    }
+
+    /// The most bytes that a fetch should return, so that pauses are short. `None` while its quota
+    /// is overdrawn: then the connection is muted. Never twice in a row, or a quicker consumer of
+    /// the same quota would take all of it.
+    pub(crate) fn fetch_bytes(&self) -> Option<u32> {
+        let Some(bucket) = self.bucket(QuotaKind::Fetch) else { return Some(u32::MAX) };
+        let balance = bucket.balance(self.shard.instant());
+        self.has_waited.set(balance < 0.0 && !self.has_waited.get());
+        if self.has_waited.get() {
+            self.record(QuotaKind::Fetch, || 0);
+            return None;
+        }
+        Some((balance + bucket.per_second() * FETCH_AHEAD).max(1.0) as u32)
+    }
+
+    /// Counts the bytes of a fetch. If they overdraw the quota, the next one is throttled.
+    pub(crate) fn fetched(&self, bytes: impl FnOnce() -> u64) {
+        if let Some(bucket) = self.bucket(QuotaKind::Fetch) {
+            bucket.take(bytes(), self.shard.instant());
+        }
+    }
+
+    /// The `throttle_time_ms` of a response that is made now.
+    pub(crate) fn time_ms(&self) -> i32 {
+        self.record(QuotaKind::RequestTime, || 0);
+        let ms = self.muted_until.get().map_or(0, |until| self.ms_until(until));
+        i32::try_from(ms).unwrap_or(i32::MAX)
+    }
+
+    /// As [`corelog_drive::Session::muted_ms`].
+    pub(crate) fn muted_ms(&self) -> Result<u64, Close> {
+        if let Some(Hold { until, refusal }) = self.hold.get() {
+            match (self.ms_until(until), refusal) {
+                (0, Some(why)) => return Err(Close::because(why)),
+                (0, None) => self.hold.set(None),
+                (ms, _) => return Ok(ms),
+            }
+        }
+        if self.muted_until.get().is_some() && self.version.get() != self.shard.image_version() {
+            self.look_up(&self.client_id.take().unwrap_or_default());
+        }
+        let ms = self.muted_until.get().map_or(0, |until| self.ms_until(until));
+        if ms == 0 {
+            self.muted_until.set(None);
+        }
+        Ok(ms.min(RECHECK_MS))
+    }
+
+    fn ms_until(&self, then: Instant) -> u64 {
+        then.0.saturating_sub(self.shard.now().instant.0).div_ceil(1000)
+    }
+}
+
+/// The first of these entities that has such a quota, and its value.
+fn strongest<'a>(
+    image: &Image,
+    entities: &'a [QuotaEntity],
+    kind: QuotaKind,
+) -> Option<(&'a QuotaEntity, f64)> {
+    entities.iter().find_map(|entity| Some((entity, image.quotas().of(entity)?.get(kind.key())?.0)))
+}

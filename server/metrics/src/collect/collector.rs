@@ -1,0 +1,139 @@
+//! Puts together what each path of the HTTP listener answers with.
+
+use std::sync::Arc;
+
+use corelog_wire::uuid::Uuid;
+use tokio::sync::Mutex;
+
+use super::ages::Ages;
+use super::averages::Averages;
+use super::groups::{self, Lag};
+use super::logs::{self, Logs};
+use super::process::Process;
+use super::request_times::RequestTimes;
+use super::{counters, disk, health};
+use crate::monitor::{Monitor, Snapshot};
+use crate::report::{Problem, Summary};
+use crate::telemetry::Pushed;
+use crate::traffic::Traffic;
+
+/// All that a scrape has found.
+pub struct Scrape {
+    pub problems: Vec<Problem>,
+    pub summary: Summary,
+    pub shards: Vec<Snapshot>,
+    pub traffic: Traffic,
+    pub(crate) averages: Arc<Averages>,
+    pub(crate) request_times: RequestTimes,
+    pub logs: Logs,
+    pub lag: Lag,
+    pub process: Process,
+    pub(crate) pushed: Vec<Arc<Pushed>>,
+    /// The share of the time since the scrape before in which shards did not run.
+    pub idle: f64,
+}
+
+/// What a scrape leaves for the next.
+#[derive(Default)]
+struct Previous {
+    ages: Ages,
+    averages: Arc<Averages>,
+    request_times: RequestTimes,
+    /// Seconds that all shards together have run, and could have.
+    busy: (f64, f64),
+}
+
+/// Each method fails with the reason why the shards cannot be asked.
+pub struct Collector {
+    monitor: Arc<Monitor>,
+    offsets_topic: &'static str,
+    max_series: usize,
+    /// Locked during a scrape: there is one at a time.
+    previous: Mutex<Previous>,
+}
+
+impl Collector {
+    /// Groups are in `offsets_topic`. No list of a scrape is longer than `max_series`.
+    pub fn new(monitor: Arc<Monitor>, offsets_topic: &'static str, max_series: usize) -> Self {
+        Collector { monitor, offsets_topic, max_series, previous: Mutex::default() }
+    }
+
+    /// Sees whether each shard answers.
+    pub async fn ping(&self) -> Result<(), Problem> {
+        self.monitor.shards()?.snapshots().await.map(drop)
+    }
+
+    /// The checks that fail.
+    pub async fn problems(&self) -> Result<Vec<Problem>, Problem> {
+        let shards = self.monitor.shards()?;
+        let snapshots = shards.snapshots().await?;
+        let logs = logs::survey(shards, &snapshots[0].image, 0).await?;
+        let directories = health::directories(shards).await?;
+        Ok(health::problems(&snapshots, &directories, &logs))
+    }
+
+    /// The counters alone; the engine is not asked.
+    pub async fn traffic(&self) -> Result<Traffic, Problem> {
+        let shards = self.monitor.shards()?;
+        let traffic = counters::traffic(shards, &shards.snapshots().await?).await?;
+        counters::with_clients(shards, traffic).await
+    }
+
+    pub async fn scrape(&self) -> Result<Scrape, Problem> {
+        let shards = self.monitor.shards()?;
+        let mut previous = self.previous.lock().await;
+        let snapshots = shards.snapshots().await?;
+        let Snapshot { image, now, .. } = &snapshots[0];
+        let traffic = counters::traffic(shards, &snapshots).await?;
+        let logs = logs::survey(shards, image, self.max_series).await?;
+        let mut lag =
+            groups::survey(shards, image, &logs, self.offsets_topic, self.max_series).await?;
+        previous.ages.fill(shards, now.wall, &mut lag).await;
+        let mut directories = health::directories(shards).await?;
+        for directory in &mut directories {
+            if directory.online {
+                directory.space = disk::space(directory.path.clone().into()).await;
+            }
+        }
+        let problems = health::problems(&snapshots, &directories, &logs);
+        let summary = Summary {
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            cluster_id: Uuid(shards.identity.cluster_id).to_string(),
+            node_id: shards.identity.node_id,
+            addresses: shards.addresses.iter().map(ToString::to_string).collect(),
+            uptime_seconds: traffic.seconds,
+            topics: image.topic_count() as u64,
+            partitions: image.partition_count(),
+            groups: lag.groups.len() as u64 + lag.omitted_groups,
+            directories,
+            lag: lag.groups.iter().filter(|group| group.records > 0).cloned().collect(),
+        };
+        let (process, idle) = (Process::now(), previous.idle_until(&traffic));
+        let pushed = self.monitor.telemetry.pushed(now.instant);
+        let averages = Arc::new(previous.averages.until(&traffic));
+        previous.averages = averages.clone();
+        previous.request_times.advance(traffic.seconds, snapshots.iter().map(|one| &one.totals));
+        Ok(Scrape {
+            averages,
+            request_times: previous.request_times.clone(),
+            problems,
+            summary,
+            shards: snapshots,
+            traffic,
+            logs,
+            lag,
+            process,
+            pushed,
+            idle,
+        })
+    }
+}
+
+impl Previous {
+    fn idle_until(&mut self, now: &Traffic) -> f64 {
+        let run: f64 = now.shards.iter().map(|shard| shard.cpu_seconds).sum();
+        let possible = now.seconds * now.shards.len() as f64;
+        let before = std::mem::replace(&mut self.busy, (run, possible));
+        (1.0 - (run - before.0) / (possible - before.1)).clamp(0.0, 1.0)
+    }
+}

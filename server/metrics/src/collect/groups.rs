@@ -1,0 +1,192 @@
+//! How many records each group is behind.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::Duration;
+
+use corelog_core::group::request::{self as group, FetchRequest, GroupState, Listing};
+use corelog_core::id::{Offset, PartitionIndex, TopicPartition};
+use corelog_core::io::request::{GroupCall, Reply, Request};
+use corelog_core::metadata::Image;
+use tokio::time::timeout;
+
+use super::largest::Largest;
+use super::logs::Logs;
+use crate::label::shortened;
+use crate::monitor::Shards;
+use crate::report::{GroupLag, Problem};
+
+/// How long groups are asked. A scrape without some of them is better than one that times out.
+const PATIENCE: Duration = Duration::from_secs(3);
+
+/// Coordinators that are asked for a page of their groups at a time, and groups for their offsets.
+const LISTS_AT_ONCE: usize = 25;
+const GROUPS_AT_ONCE: usize = 8;
+
+/// How far a group is behind in a partition.
+pub struct PartitionLag {
+    pub group: Arc<str>,
+    pub topic: Arc<str>,
+    pub partition: TopicPartition,
+    pub committed: Offset,
+    /// What it reads next: not what was deleted.
+    pub(super) next: Offset,
+    pub records: u64,
+    pub seconds: Option<f64>,
+}
+
+/// The lag of groups, each list with the largest first.
+pub struct Lag {
+    pub groups: Vec<GroupLag>,
+    pub partitions: Vec<PartitionLag>,
+    pub(crate) omitted_groups: u64,
+    pub(crate) omitted_partitions: u64,
+    /// Whether all that was asked was answered in time.
+    pub(crate) is_complete: bool,
+}
+
+struct Survey<'a> {
+    shards: &'a Shards,
+    image: &'a Arc<Image>,
+    logs: &'a Logs,
+    groups: Largest<u64, GroupLag>,
+    /// The worst partition of each group comes before all others, so that each group has an age.
+    partitions: Largest<(bool, u64), PartitionLag>,
+    is_complete: bool,
+}
+
+/// Asks the coordinators of all groups, and lists at most so many groups and partitions.
+pub(super) async fn survey(
+    shards: &Shards,
+    image: &Arc<Image>,
+    logs: &Logs,
+    offsets_topic: &str,
+    most: usize,
+) -> Result<Lag, Problem> {
+    let (groups, partitions) = (Largest::new(most), Largest::new(most));
+    let mut survey = Survey { shards, image, logs, groups, partitions, is_complete: true };
+    let in_time = timeout(PATIENCE, survey.add_all(offsets_topic)).await.ok().transpose()?;
+    Ok(Lag {
+        omitted_groups: survey.groups.omitted(),
+        omitted_partitions: survey.partitions.omitted(),
+        groups: survey.groups.into_vec(),
+        partitions: survey.partitions.into_vec(),
+        is_complete: survey.is_complete && in_time.is_some(),
+    })
+}
+
+impl Survey<'_> {
+    async fn add_all(&mut self, offsets_topic: &str) -> Result<(), Problem> {
+        let Some(topic) = self.image.topic(offsets_topic) else { return Ok(()) };
+        // Each is asked on its own shard, so that no other one is woken for it.
+        let mut lists = vec![Vec::new(); self.shards.count()];
+        for coordinator in topic.partitions_from(0) {
+            let shard = self.logs.owners.get(&coordinator).copied().unwrap_or(0);
+            lists[shard].push((coordinator, group::Request::List(None)));
+        }
+        for (shard, lists) in lists.into_iter().enumerate() {
+            self.add_listed(shard, lists).await?;
+        }
+        Ok(())
+    }
+
+    async fn add_listed(
+        &mut self,
+        shard: usize,
+        mut lists: Vec<(TopicPartition, group::Request)>,
+    ) -> Result<(), Problem> {
+        while !lists.is_empty() {
+            let some = lists.split_off(lists.len().saturating_sub(LISTS_AT_ONCE));
+            let mut groups = Vec::new();
+            for (reply, (coordinator, _)) in
+                self.ask(shard, some.clone()).await?.into_iter().zip(some)
+            {
+                let Some(group::Reply::List(listed)) = reply else { continue };
+                lists.extend(group::Request::list_on(&listed).map(|more| (coordinator, more)));
+                groups.extend(listed.into_iter().map(|listing| (coordinator, listing)));
+            }
+            for some in groups.chunks(GROUPS_AT_ONCE) {
+                self.add_some(shard, some).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn add_some(
+        &mut self,
+        shard: usize,
+        groups: &[(TopicPartition, Listing)],
+    ) -> Result<(), Problem> {
+        let requests = groups.iter().map(|(coordinator, listing)| {
+            let group = listing.group.clone();
+            let all = FetchRequest { group, member: None, stable: false, topics: None };
+            (*coordinator, group::Request::Fetch(all))
+        });
+        let requests = requests.collect();
+        for (reply, (_, listing)) in self.ask(shard, requests).await?.into_iter().zip(groups) {
+            if let Some(group::Reply::Fetch(Ok(topics))) = reply {
+                self.add(listing, &topics);
+            }
+        }
+        Ok(())
+    }
+
+    async fn ask(
+        &mut self,
+        shard: usize,
+        requests: Vec<(TopicPartition, group::Request)>,
+    ) -> Result<Vec<Option<group::Reply>>, Problem> {
+        let call = |(partition, request)| {
+            Request::Group(Box::new(GroupCall { partition, image: self.image.clone(), request }))
+        };
+        let replies =
+            self.shards.submit_to(shard, requests.into_iter().map(call).collect()).await?;
+        let answer = |reply| if let Reply::Group(answer) = reply { answer.ok() } else { None };
+        let answers: Vec<_> = replies.into_iter().map(answer).collect();
+        self.is_complete &= answers.iter().all(Option::is_some);
+        Ok(answers)
+    }
+
+    fn add(&mut self, of: &Listing, topics: &[group::TopicOffsets]) {
+        let group: Arc<str> = shortened(of.group.as_str()).into();
+        let commits = commits(self.image, topics);
+        // Of a partition that is offline nobody knows how much is unread.
+        let is_known = commits.iter().all(|(_, at, _)| self.logs.served.contains_key(at));
+        self.is_complete &= is_known;
+        let mut lags = Vec::new();
+        for (topic, partition, committed) in commits {
+            let Some(log) = self.logs.served.get(&partition) else { continue };
+            let next = committed.max(log.start);
+            let records = u64::try_from(log.end.0 - committed.0).unwrap_or(0);
+            let (group, seconds) = (group.clone(), (records == 0).then_some(0.0));
+            lags.push(PartitionLag { group, topic, partition, committed, next, records, seconds });
+        }
+        let records = lags.iter().map(|lag| lag.records).fold(0, u64::saturating_add);
+        let seconds = (is_known && records == 0).then_some(0.0);
+        let (group, has_members) = (group.to_string(), of.state != GroupState::Empty);
+        self.groups.add(records, GroupLag { group, has_members, records, seconds });
+        lags.sort_by_key(|lag| Reverse(lag.records));
+        for (rank, lag) in lags.into_iter().enumerate() {
+            self.partitions.add((rank == 0 && lag.records > 0, lag.records), lag);
+        }
+    }
+}
+
+/// The committed offsets that mean something: in topics that exist, and not negative.
+fn commits(
+    image: &Image,
+    topics: &[group::TopicOffsets],
+) -> Vec<(Arc<str>, TopicPartition, Offset)> {
+    let mut commits = Vec::new();
+    for offsets in topics {
+        let Some(topic) = image.topic(&offsets.topic) else { continue };
+        commits.extend(offsets.partitions.iter().filter_map(|(index, committed)| {
+            let index = PartitionIndex(u32::try_from(*index).ok()?);
+            // Offsets of an earlier topic with the same name do not count.
+            let own = committed.as_ref().filter(|one| one.topic.is_none_or(|id| id == topic.id));
+            let offset = own.map(|one| one.offset).filter(|at| at.0 >= 0)?;
+            Some((topic.name.clone(), TopicPartition { topic: topic.id, index }, offset))
+        }));
+    }
+    commits
+}

@@ -1,0 +1,53 @@
+//! The checks of a broker whose shards answer, each with its reason and remedy.
+
+use corelog_core::io::disk::Health;
+use corelog_core::io::request::{Reply, Request};
+
+use super::logs::Logs;
+use crate::monitor::{Shards, Snapshot};
+use crate::report::{Check, Directory, Problem};
+
+const REPAIR: &str = "see the broker's log and `dmesg`, repair the disk, and restart the broker";
+
+/// Those in use by their indexes, then the others; without their space.
+pub(super) async fn directories(shards: &Shards) -> Result<Vec<Directory>, Problem> {
+    let health = match shards.submit(vec![Request::Directories]).await?.pop() {
+        Some(Reply::Directories(health)) => health,
+        _ => Vec::new(),
+    };
+    let in_use = shards.identity.directories.iter().map(|directory| &directory.path);
+    let all = in_use.chain(shards.identity.unusable.iter().map(|(path, _)| path));
+    let all = all.enumerate().map(|(index, path)| Directory {
+        path: path.display().to_string(),
+        online: health.get(index) == Some(&Health::Online),
+        space: None,
+    });
+    Ok(all.collect())
+}
+
+/// The checks that fail.
+pub(super) fn problems(
+    shards: &[Snapshot],
+    directories: &[Directory],
+    logs: &Logs,
+) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for Directory { path, .. } in directories.iter().filter(|directory| !directory.online) {
+        problems.push(Problem::new(Check::Directories, format!("{path} is offline"), REPAIR));
+    }
+    for index in shards.iter().filter_map(|shard| shard.totals.full_directory) {
+        let path = &directories[index].path;
+        let reason = format!("the disk of {path} is full, and producers are refused");
+        let remedy = "make room, delete topics or records, or lower retention.ms, retention.bytes \
+                      or disk.reserve.bytes";
+        problems.push(Problem::new(Check::Disk, reason, remedy));
+    }
+    if let Some(first) = &logs.first_offline {
+        let reason = match logs.offline {
+            1 => format!("partition {first} is offline"),
+            count => format!("{count} partitions are offline, {first} among them"),
+        };
+        problems.push(Problem::new(Check::Partitions, reason, REPAIR));
+    }
+    problems
+}

@@ -1,0 +1,19 @@
+//! Gathers reports on the control thread, by many small questions to the shards.
+
+mod ages;
+mod averages;
+mod collector;
+mod counters;
+mod disk;
+mod groups;
+mod health;
+mod largest;
+mod logs;
+mod process;
+mod request_times;
+
+pub(super) use averages::Average;
+pub use collector::{Collector, Scrape};
+pub(super) use groups::PartitionLag;
+pub(super) use logs::{PartitionLog, TopicLogs};
+pub(super) use request_times::Times;

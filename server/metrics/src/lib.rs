@@ -1,0 +1,19 @@
+//! What the broker does, in numbers.
+//!
+//! ```text
+//! shard (counts) ── monitor (questions, answers) ──▶ collect ──▶ report ──▶ prometheus, or JSON
+//! ```
+//!
+//! Only `shard` runs on a shard's thread. Summing, sorting and printing are the control thread's.
+
+#![allow(missing_docs, reason = "public only to the other crates of the server")]
+
+pub mod collect;
+pub mod histogram;
+mod label;
+pub mod monitor;
+pub mod prometheus;
+pub mod report;
+pub mod shard;
+pub mod telemetry;
+pub mod traffic;

@@ -1,0 +1,173 @@
+//! How the control thread asks shards: a queue of questions to each, and a task there that answers.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
+
+use corelog_core::id::{Now, ShardId, TopicId};
+use corelog_core::io::request::{Reply, Request};
+use corelog_core::metadata::Image;
+use corelog_drive::{Identity, Ready, Stop, Usage};
+use corelog_wire::api::ApiKey;
+use corelog_wire::error_code::ErrorCode;
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::timeout;
+
+use super::histogram::Histogram;
+use super::report::{Check, Problem};
+use super::telemetry::Telemetry;
+use super::traffic::Counts;
+
+/// Questions that wait for one shard.
+const QUEUE: usize = 16;
+
+/// How long a shard has for an answer.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+/// Topics of one answer.
+pub(super) const TOPICS: usize = 4_000;
+
+/// What a shard is asked. Each is one short step.
+pub(super) enum Question {
+    Snapshot(oneshot::Sender<Snapshot>),
+    Clients(oneshot::Sender<Vec<(Arc<str>, Counts)>>),
+    /// The topics behind this one, [`TOPICS`] at most.
+    Topics(Option<TopicId>, oneshot::Sender<Vec<(TopicId, Counts)>>),
+    /// Several at once: waking a shard costs it more than most requests do.
+    Engine(Vec<Request>, oneshot::Sender<Vec<Reply>>),
+}
+
+/// What a shard counts of itself as a whole.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Totals {
+    pub(super) counts: Counts,
+    pub(super) durations: BTreeMap<ApiKey, Histogram>,
+    pub(super) errors: BTreeMap<(ApiKey, ErrorCode), u64>,
+    /// Of requests that had to wait, for memory or to be decoded: how long.
+    pub(super) queue_times: BTreeMap<ApiKey, Histogram>,
+    /// Requests that wait so now.
+    pub(super) queued: u64,
+    /// Open ones, by the name of their listener.
+    pub(super) connections: BTreeMap<Arc<str>, u64>,
+    pub(super) accepted: u64,
+    pub(super) rebalances: u64,
+    pub(super) damaged_batches: u64,
+    pub(super) late_transactions: u64,
+    /// The index of its directory, while that is full. The first shard of a directory knows.
+    pub(super) full_directory: Option<usize>,
+}
+
+impl Totals {
+    pub(super) fn all_connections(&self) -> u64 {
+        self.connections.values().sum()
+    }
+}
+
+/// A shard at one moment.
+pub struct Snapshot {
+    pub(super) totals: Totals,
+    pub(super) usage: Usage,
+    pub(super) now: Now,
+    pub(super) image: Arc<Image>,
+}
+
+/// Where the shards of a run and the control thread meet.
+pub struct Monitor {
+    pub(super) stop: Stop,
+    pub telemetry: Arc<Telemetry>,
+    registered: Mutex<BTreeMap<ShardId, mpsc::Sender<Question>>>,
+    shards: OnceLock<Shards>,
+}
+
+impl Monitor {
+    pub fn new(stop: Stop) -> Arc<Monitor> {
+        Arc::new(Monitor {
+            stop,
+            telemetry: Arc::default(),
+            registered: Mutex::default(),
+            shards: OnceLock::new(),
+        })
+    }
+
+    /// The questions to a shard that is starting.
+    pub(super) fn register(&self, shard: ShardId) -> mpsc::Receiver<Question> {
+        let (sender, receiver) = mpsc::channel(QUEUE);
+        self.registered.lock().unwrap_or_else(PoisonError::into_inner).insert(shard, sender);
+        receiver
+    }
+
+    /// All shards have started.
+    pub fn set_ready(&self, ready: &Ready) {
+        let registered = self.registered.lock().unwrap_or_else(PoisonError::into_inner);
+        self.shards.get_or_init(|| Shards {
+            identity: Arc::new(ready.identity.clone()),
+            addresses: ready.addresses.clone(),
+            queues: registered.values().cloned().collect(),
+            next: AtomicUsize::new(0),
+        });
+    }
+
+    /// The shards, once they have started.
+    pub(super) fn shards(&self) -> Result<&Shards, Problem> {
+        let reason = "the broker is starting, and recovers its data";
+        self.shards.get().ok_or_else(|| Problem::new(Check::Running, reason, "wait"))
+    }
+}
+
+/// The shards of a broker that has started.
+pub(super) struct Shards {
+    pub(super) identity: Arc<Identity>,
+    pub(super) addresses: Vec<SocketAddr>,
+    queues: Vec<mpsc::Sender<Question>>,
+    next: AtomicUsize,
+}
+
+impl Shards {
+    pub(super) async fn ask<T>(
+        &self,
+        shard: usize,
+        question: impl FnOnce(oneshot::Sender<T>) -> Question,
+    ) -> Result<T, Problem> {
+        let (sender, answer) = oneshot::channel();
+        let asked = async {
+            self.queues[shard].send(question(sender)).await.ok()?;
+            answer.await.ok()
+        };
+        let answer = timeout(PATIENCE, asked).await.map_err(|_| {
+            let reason = format!("shard {shard} has not answered within {PATIENCE:?}");
+            let remedy = "see what else uses its core; restart the broker if this lasts";
+            Problem::new(Check::Shards, reason, remedy)
+        })?;
+        let remedy = "start it again when it has ended";
+        answer.ok_or_else(|| Problem::new(Check::Running, "the broker is stopping", remedy))
+    }
+
+    /// One of each shard, in order.
+    pub(super) async fn snapshots(&self) -> Result<Vec<Snapshot>, Problem> {
+        let mut snapshots = Vec::new();
+        for shard in 0..self.queues.len() {
+            snapshots.push(self.ask(shard, Question::Snapshot).await?);
+        }
+        Ok(snapshots)
+    }
+
+    /// Asks the engine. The shards take turns at being the home of such requests.
+    pub(super) async fn submit(&self, requests: Vec<Request>) -> Result<Vec<Reply>, Problem> {
+        let home = self.next.fetch_add(1, Ordering::Relaxed) % self.queues.len();
+        self.submit_to(home, requests).await
+    }
+
+    pub(super) async fn submit_to(
+        &self,
+        home: usize,
+        requests: Vec<Request>,
+    ) -> Result<Vec<Reply>, Problem> {
+        self.ask(home, |answer| Question::Engine(requests, answer)).await
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.queues.len()
+    }
+}

@@ -1,0 +1,183 @@
+//! Corelog's own metrics.
+
+use std::collections::BTreeMap;
+
+use corelog_drive::MemoryUsage;
+
+use super::family::{Family, Labels, Samples, counter, gauge, histogram};
+use crate::collect::Scrape;
+use crate::report::{Check, Summary};
+
+const COMMIT: Labels = &["group", "topic", "partition"];
+
+pub(super) const FAMILIES: &[Family] = &[
+    gauge("corelog_info", &["version", "cluster", "node"])
+        .help("Always 1; the labels say which broker this is.")
+        .of(info),
+    gauge("corelog_uptime_seconds", &[])
+        .help("Time since the start.")
+        .of(|s, out| out.add(&[], s.summary.uptime_seconds)),
+    gauge("corelog_check_failing", &["check"])
+        .help("1 while this check of /readyz fails.")
+        .of(checks),
+    histogram("corelog_request_duration_seconds", &["shard", "api"])
+        .help("Time from taking up a request until its response is made, waiting included.")
+        .of(durations),
+    counter("corelog_errors_total", &["api", "error"])
+        .help("Partitions of Produce and Fetch requests that were answered with an error.")
+        .of(errors),
+    counter("corelog_produced_bytes_total", &["shard"])
+        .help("Bytes of acknowledged batches, as they are stored.")
+        .of(|s, out| out.shards(s, |shard| shard.totals.counts.bytes_in)),
+    counter("corelog_produced_records_total", &["shard"])
+        .help("Records of acknowledged batches.")
+        .of(|s, out| out.shards(s, |shard| shard.totals.counts.records_in)),
+    counter("corelog_produced_batches_total", &["shard"])
+        .help("Acknowledged batches.")
+        .of(|s, out| out.shards(s, |shard| shard.totals.counts.batches_in)),
+    counter("corelog_fetched_bytes_total", &["shard"])
+        .help("Bytes of batches in responses to Fetch.")
+        .of(|s, out| out.shards(s, |shard| shard.totals.counts.bytes_out)),
+    gauge("corelog_connections", &["shard"])
+        .help("Open connections.")
+        .of(|s, out| out.shards(s, |shard| shard.totals.all_connections())),
+    counter("corelog_connections_accepted_total", &["shard"])
+        .help("Accepted connections.")
+        .of(|s, out| out.shards(s, |shard| shard.totals.accepted)),
+    counter("corelog_shard_cpu_seconds_total", &["shard"])
+        .help("Processor time of the shard's thread, without its helper threads.")
+        .of(|s, out| out.shards(s, |shard| shard.usage.cpu_time.as_secs_f64())),
+    counter("corelog_shard_stalls_total", &["shard"])
+        .help("Steps that held up the shard for too long; the log names them.")
+        .of(|s, out| out.shards(s, |shard| shard.usage.stalls)),
+    gauge("corelog_shard_backpressure", &["shard"])
+        .help("1 while producers wait because they are faster than the disk.")
+        .of(|s, out| out.shards(s, |shard| u8::from(shard.usage.holds_back_appends))),
+    gauge("corelog_memory_used_bytes", &["shard", "class"])
+        .help("Memory that connections hold: for frames, for work, for fetches.")
+        .of(|s, out| memory(s, out, |class| class.used)),
+    gauge("corelog_memory_limit_bytes", &["shard", "class"])
+        .help("The budget of that class.")
+        .of(|s, out| memory(s, out, |class| class.limit)),
+    gauge("corelog_directory_online", &["directory"])
+        .help("1 while the data directory is in use.")
+        .of(|s, out| out.directories(s, |one| Some(one.online.into()))),
+    gauge("corelog_disk_free_bytes", &["directory"])
+        .help("Free space of its file system.")
+        .of(|s, out| out.directories(s, |one| Some(one.space?.free_bytes))),
+    gauge("corelog_disk_size_bytes", &["directory"])
+        .help("Size of its file system.")
+        .of(|s, out| out.directories(s, |one| Some(one.space?.total_bytes))),
+    gauge("corelog_log_size_bytes", &[])
+        .help("Size of all partitions.")
+        .of(|s, out| out.add(&[], s.logs.bytes)),
+    gauge("corelog_topics", &[])
+        .help("Topics, internal ones included.")
+        .of(|s, out| out.add(&[], s.summary.topics)),
+    gauge("corelog_partitions", &[])
+        .help("Their partitions.")
+        .of(|s, out| out.add(&[], s.summary.partitions)),
+    gauge("corelog_partitions_offline", &[])
+        .help("Partitions that are not served.")
+        .of(|s, out| out.add(&[], s.logs.offline)),
+    gauge("corelog_partitions_uncleanable", &[])
+        .help("Partitions whose last compaction has failed.")
+        .of(|s, out| out.add(&[], s.logs.uncleanable)),
+    counter("corelog_damaged_batches_total", &[])
+        .help("Times that a stored batch was found not to match its checksum.")
+        .of(|s, out| out.sum(s, |shard| shard.totals.damaged_batches)),
+    counter("corelog_late_transactions_total", &[])
+        .help("Times that a transaction was found open for longer than any may be.")
+        .of(|s, out| out.sum(s, |shard| shard.totals.late_transactions)),
+    gauge("corelog_topic_size_bytes", &["topic"])
+        .help("Size of the topic's partitions.")
+        .of(|s, out| out.topics(s, |logs| logs.bytes)),
+    counter("corelog_topic_produced_bytes_total", &["topic"])
+        .help("Bytes of its acknowledged batches.")
+        .of(|s, out| out.traffic(s, |counts| counts.bytes_in)),
+    counter("corelog_topic_produced_records_total", &["topic"])
+        .help("Records of its acknowledged batches.")
+        .of(|s, out| out.traffic(s, |counts| counts.records_in)),
+    counter("corelog_topic_fetched_bytes_total", &["topic"])
+        .help("Bytes of its batches in responses to Fetch.")
+        .of(|s, out| out.traffic(s, |counts| counts.bytes_out)),
+    gauge("corelog_groups", &[]).help("Groups.").of(|s, out| out.add(&[], s.summary.groups)),
+    counter("corelog_rebalances_total", &[])
+        .help("Rebalances of all groups.")
+        .of(|s, out| out.sum(s, |shard| shard.totals.rebalances)),
+    gauge("corelog_group_active", &["group"])
+        .help("1 while the group has members.")
+        .of(|s, out| out.groups(s, |lag| Some(u8::from(lag.has_members)))),
+    gauge("corelog_group_lag_records", &["group"])
+        .help("The sum of the lag in all partitions in which the group has committed.")
+        .of(|s, out| out.groups(s, |lag| Some(lag.records))),
+    gauge("corelog_group_lag_seconds", &["group"])
+        .help("The largest of its corelog_group_partition_lag_seconds.")
+        .of(|s, out| out.groups(s, |lag| lag.seconds)),
+    gauge("corelog_group_partition_lag_records", COMMIT)
+        .help("The high watermark less the committed offset.")
+        .of(|s, out| out.commits(s, |lag| Some(lag.records))),
+    gauge("corelog_group_partition_lag_seconds", COMMIT)
+        .help("Age of the batch that the group reads next; 0 if there is none.")
+        .of(|s, out| out.commits(s, |lag| lag.seconds)),
+    gauge("corelog_lag_complete", &[])
+        .help("0 if this scrape lacks groups or ages: they did not come, or not in time.")
+        .of(|s, out| out.add(&[], u8::from(s.lag.is_complete))),
+    gauge("corelog_series_omitted", &["kind"])
+        .help("Things that have no series because of a bound, such as metrics.series.max.")
+        .of(omitted),
+    counter("process_cpu_seconds_total", &[])
+        .help("Processor time of all threads.")
+        .of(|s, out| out.add_known(&[], s.process.cpu_seconds)),
+    gauge("process_resident_memory_bytes", &[])
+        .help("Resident memory.")
+        .of(|s, out| out.add_known(&[], s.process.resident_bytes)),
+];
+
+fn info(scrape: &Scrape, out: &mut Samples<'_>) {
+    let Summary { version, cluster_id, node_id, .. } = &scrape.summary;
+    out.add(&[version, cluster_id, node_id], 1);
+}
+
+/// While one of the others fails there is no scrape.
+fn checks(scrape: &Scrape, out: &mut Samples<'_>) {
+    for check in [Check::Directories, Check::Disk, Check::Partitions] {
+        let fails = scrape.problems.iter().any(|problem| problem.check == check);
+        out.add(&[&check.name()], u8::from(fails));
+    }
+}
+
+fn durations(scrape: &Scrape, out: &mut Samples<'_>) {
+    for (number, shard) in scrape.traffic.shards.iter().enumerate() {
+        for (api, histogram) in &shard.durations {
+            out.add_histogram(&[&number, api], histogram);
+        }
+    }
+}
+
+fn errors(scrape: &Scrape, out: &mut Samples<'_>) {
+    let mut sums: BTreeMap<_, u64> = BTreeMap::new();
+    for (key, count) in scrape.shards.iter().flat_map(|shard| &shard.totals.errors) {
+        *sums.entry(*key).or_default() += count;
+    }
+    for ((api, error), count) in sums {
+        out.add(&[&api.name(), &error.name()], count);
+    }
+}
+
+fn memory(scrape: &Scrape, out: &mut Samples<'_>, value: fn(&MemoryUsage) -> u64) {
+    for (number, shard) in scrape.shards.iter().enumerate() {
+        for usage in &shard.usage.memory {
+            out.add(&[&number, &usage.class], value(usage));
+        }
+    }
+}
+
+fn omitted(Scrape { summary, logs, lag, pushed, .. }: &Scrape, out: &mut Samples<'_>) {
+    out.add(&[&"topics"], summary.topics.saturating_sub(logs.topics.len() as u64));
+    let online = summary.partitions.saturating_sub(logs.offline);
+    out.add(&[&"partitions"], online.saturating_sub(logs.partitions.len() as u64));
+    out.add(&[&"groups"], lag.omitted_groups);
+    out.add(&[&"group_partitions"], lag.omitted_partitions);
+    out.add(&[&"client_metrics"], pushed.iter().map(|one| one.omitted).sum::<usize>());
+}

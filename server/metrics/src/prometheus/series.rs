@@ -1,0 +1,97 @@
+//! A series for each shard, topic, partition and so on: what rows of both tables have in common.
+
+use std::fmt::Display;
+
+use super::family::Samples;
+use crate::collect::{Average, PartitionLag, PartitionLog, Scrape, Times, TopicLogs};
+use crate::monitor::Snapshot;
+use crate::report::{Directory, GroupLag};
+use crate::traffic::Counts;
+
+impl Samples<'_> {
+    pub(super) fn shards<T: Display>(&mut self, scrape: &Scrape, value: fn(&Snapshot) -> T) {
+        for (number, shard) in scrape.shards.iter().enumerate() {
+            self.add(&[&number], value(shard));
+        }
+    }
+
+    /// One series: the sum over all shards.
+    pub(super) fn sum(&mut self, scrape: &Scrape, value: fn(&Snapshot) -> u64) {
+        self.add(&[], scrape.shards.iter().map(value).sum::<u64>());
+    }
+
+    pub(super) fn directories(&mut self, scrape: &Scrape, value: fn(&Directory) -> Option<u64>) {
+        for directory in &scrape.summary.directories {
+            self.add_known(&[&directory.path], value(directory));
+        }
+    }
+
+    pub(super) fn topics(&mut self, scrape: &Scrape, value: impl Fn(&TopicLogs) -> u64) {
+        for logs in &scrape.logs.topics {
+            self.add(&[&logs.topic.name], value(logs));
+        }
+    }
+
+    pub(super) fn traffic(&mut self, scrape: &Scrape, value: fn(&Counts) -> u64) {
+        self.topics(scrape, |logs| scrape.traffic.topics.get(&*logs.topic.name).map_or(0, value));
+    }
+
+    /// As in Kafka, the series without a topic is that of the broker.
+    pub(super) fn traffic_and_total(&mut self, scrape: &Scrape, value: fn(&Counts) -> u64) {
+        self.add(&[], value(&scrape.traffic.total()));
+        self.traffic(scrape, value);
+    }
+
+    /// Likewise, of each meter. Nothing is replicated.
+    pub(super) fn averages(&mut self, scrape: &Scrape, value: fn(&Average) -> f64) {
+        let shown = |average| format!("{:.6}", value(average));
+        scrape.averages.of("").for_each(|(meter, average)| self.add(&[&meter], shown(average)));
+        for meter in ["ReplicationBytesInPerSec", "ReplicationBytesOutPerSec"] {
+            self.add(&[&meter], 0);
+        }
+        for topic in scrape.logs.topics.iter().map(|logs| &logs.topic.name) {
+            for (meter, average) in scrape.averages.of(topic) {
+                self.add(&[&meter, topic], shown(average));
+            }
+        }
+    }
+
+    /// Of each time of each API.
+    pub(super) fn request_times(&mut self, scrape: &Scrape, value: fn(Times<'_>) -> f64) {
+        for (request, api) in scrape.request_times.all() {
+            for (name, times) in api.times() {
+                self.add(&[&name, &request], format!("{:.3}", value(times)));
+            }
+        }
+    }
+
+    pub(super) fn partitions<T: Display>(
+        &mut self,
+        scrape: &Scrape,
+        value: impl Fn(&PartitionLog) -> Option<T>,
+    ) {
+        for log in &scrape.logs.partitions {
+            self.add_known(&[&log.topic, &log.partition.index.0], value(log));
+        }
+    }
+
+    pub(super) fn groups<T: Display>(
+        &mut self,
+        scrape: &Scrape,
+        value: fn(&GroupLag) -> Option<T>,
+    ) {
+        for lag in &scrape.lag.groups {
+            self.add_known(&[&lag.group], value(lag));
+        }
+    }
+
+    pub(super) fn commits<T: Display>(
+        &mut self,
+        scrape: &Scrape,
+        value: fn(&PartitionLag) -> Option<T>,
+    ) {
+        for lag in &scrape.lag.partitions {
+            self.add_known(&[&lag.group, &lag.topic, &lag.partition.index.0], value(lag));
+        }
+    }
+}

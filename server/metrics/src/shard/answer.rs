@@ -1,0 +1,73 @@
+//! The task of a shard that answers the control thread. Without questions it never runs.
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::task::{Context, Poll};
+
+use corelog_core::io::request::Reply;
+use corelog_drive::PendingReply;
+use tokio::sync::oneshot;
+
+use super::counters::ShardCounters;
+use crate::monitor::{Monitor, Question, Snapshot};
+
+/// Requests that are with the engine. One that takes long holds up no other question.
+type Submitted = Vec<(Pin<Box<dyn Future<Output = Vec<Reply>>>>, oneshot::Sender<Vec<Reply>>)>;
+
+/// Makes the shard known to the monitor, at once, and answers until the broker is to stop.
+pub fn answer_questions(
+    monitor: &Monitor,
+    counters: Rc<ShardCounters>,
+) -> impl Future<Output = ()> + use<> {
+    let (mut questions, stop) = (monitor.register(counters.shard.shard()), monitor.stop.clone());
+    async move {
+        let mut submitted = Submitted::new();
+        loop {
+            let next = poll_fn(|cx| {
+                pass_on_replies(&mut submitted, cx);
+                questions.poll_recv(cx)
+            });
+            let Some(question) = next.await.filter(|_| !stop.is_requested()) else { return };
+            answer(&counters, question, &mut submitted);
+            counters.shard.yield_if_needed().await;
+        }
+    }
+}
+
+/// An answer that nobody waits for any more is dropped.
+fn answer(counters: &ShardCounters, question: Question, submitted: &mut Submitted) {
+    let ShardCounters { shard, totals, topics, clients } = counters;
+    shard.label_task("metrics");
+    match question {
+        Question::Snapshot(asker) => {
+            let (usage, now, image) = (shard.usage(), shard.now(), shard.image());
+            drop(asker.send(Snapshot { totals: totals.borrow().clone(), usage, now, image }));
+        }
+        Question::Clients(asker) => drop(asker.send(clients.borrow().all())),
+        Question::Topics(last, asker) => drop(asker.send(topics.borrow().page(last))),
+        Question::Engine(requests, asker) => {
+            let pending = requests.into_iter().map(|request| shard.submit(request)).collect();
+            submitted.push((Box::pin(replies(pending)), asker));
+        }
+    }
+}
+
+async fn replies(pending: Vec<PendingReply>) -> Vec<Reply> {
+    let mut replies = Vec::with_capacity(pending.len());
+    for reply in pending {
+        replies.push(reply.await);
+    }
+    replies
+}
+
+/// Also cancels the requests whose askers have given up.
+fn pass_on_replies(submitted: &mut Submitted, cx: &mut Context<'_>) {
+    for (mut pending, mut asker) in std::mem::take(submitted) {
+        if let Poll::Ready(reply) = pending.as_mut().poll(cx) {
+            drop(asker.send(reply));
+        } else if asker.poll_closed(cx).is_pending() {
+            submitted.push((pending, asker));
+        }
+    }
+}

@@ -1,0 +1,39 @@
+//! All counters of one shard.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use corelog_core::io::effect::Notice;
+use corelog_drive::ShardHandle;
+
+use super::clients::ClientCounters;
+use super::topics::TopicCounters;
+use crate::monitor::Totals;
+
+/// Shared by the connections of a shard.
+pub struct ShardCounters {
+    pub(super) shard: ShardHandle,
+    pub(super) totals: RefCell<Totals>,
+    pub(super) topics: RefCell<TopicCounters>,
+    pub(super) clients: RefCell<ClientCounters>,
+}
+
+impl ShardCounters {
+    pub fn new(shard: ShardHandle) -> Rc<ShardCounters> {
+        let (totals, topics, clients) = Default::default();
+        Rc::new(ShardCounters { shard, totals, topics, clients })
+    }
+
+    /// Notes what the core tells once, and cannot be asked for.
+    pub fn notice(&self, notice: &Notice) {
+        let mut totals = self.totals.borrow_mut();
+        match notice {
+            Notice::DiskFull(_) => totals.full_directory = Some(self.shard.directory().0.into()),
+            Notice::DiskFreed { .. } => totals.full_directory = None,
+            Notice::Rebalanced(..) => totals.rebalances += 1,
+            Notice::Damaged(..) => totals.damaged_batches += 1,
+            Notice::LateTransaction(_) => totals.late_transactions += 1,
+            _ => {}
+        }
+    }
+}

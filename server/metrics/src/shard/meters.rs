@@ -1,0 +1,136 @@
+//! What connections and requests count with. Each counts its own end when it is dropped.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use corelog_core::id::{Instant, TopicId};
+use corelog_core::io::request::Append;
+use corelog_wire::api::ApiKey;
+use corelog_wire::error_code::ErrorCode;
+
+use super::clients::SharedCounts;
+use super::counters::ShardCounters;
+use crate::traffic::Counts;
+
+/// An open connection.
+pub struct ConnectionMeter {
+    counters: Rc<ShardCounters>,
+    listener: Arc<str>,
+    /// The client id of its last request, so that the next need not look it up.
+    client: RefCell<Option<(Arc<str>, SharedCounts)>>,
+}
+
+impl ConnectionMeter {
+    pub fn new(counters: &Rc<ShardCounters>, listener: &str) -> ConnectionMeter {
+        let (mut totals, listener) = (counters.totals.borrow_mut(), Arc::<str>::from(listener));
+        totals.accepted += 1;
+        *totals.connections.entry(listener.clone()).or_default() += 1;
+        ConnectionMeter { counters: counters.clone(), listener, client: RefCell::default() }
+    }
+
+    /// A request begins.
+    pub fn begin(&self, api: ApiKey, client_id: &Arc<str>) -> RequestMeter {
+        let counters = self.counters.clone();
+        let mut last = self.client.borrow_mut();
+        last.take_if(|(id, _)| !Arc::ptr_eq(id, client_id));
+        let look_up = || (client_id.clone(), counters.clients.borrow_mut().of(client_id));
+        let client = last.get_or_insert_with(look_up).1.clone();
+        client.borrow_mut().requests += 1;
+        counters.totals.borrow_mut().counts.requests += 1;
+        RequestMeter { began: counters.shard.instant(), counters, client, api }
+    }
+}
+
+impl Drop for ConnectionMeter {
+    fn drop(&mut self) {
+        if let Some(open) = self.counters.totals.borrow_mut().connections.get_mut(&self.listener) {
+            *open -= 1;
+        }
+    }
+}
+
+/// What is counted of a batch once the engine has answered.
+#[derive(Clone, Copy)]
+pub struct Batch {
+    pub topic: TopicId,
+    bytes: u32,
+    records: u32,
+}
+
+impl Batch {
+    pub fn of(append: &Append) -> Batch {
+        let (bytes, records) = (append.batch.len() as u32, append.header.count());
+        Batch { topic: append.partition.topic, bytes, records }
+    }
+}
+
+/// A request that is being answered.
+pub struct RequestMeter {
+    counters: Rc<ShardCounters>,
+    client: SharedCounts,
+    api: ApiKey,
+    began: Instant,
+}
+
+impl RequestMeter {
+    /// It is not taken up at once, but when the result is dropped.
+    pub fn queue(&self) -> QueueMeter<'_> {
+        self.counters.totals.borrow_mut().queued += 1;
+        QueueMeter(self)
+    }
+
+    /// A batch was acknowledged.
+    pub fn produced(&self, batch: Batch) {
+        let (bytes_in, records_in) = (batch.bytes.into(), batch.records.into());
+        let more = Counts { bytes_in, records_in, batches_in: 1, ..Counts::default() };
+        self.add(Some(batch.topic), more);
+    }
+
+    /// So many bytes were read of a partition.
+    pub fn fetched(&self, topic: TopicId, bytes_out: u64) {
+        self.add(Some(topic), Counts { bytes_out, reads: 1, ..Counts::default() });
+    }
+
+    /// A partition of a produce or a fetch is answered with an error. The topic, if it exists.
+    pub fn failed(&self, topic: Option<TopicId>, error: ErrorCode) {
+        *self.counters.totals.borrow_mut().errors.entry((self.api, error)).or_default() += 1;
+        let more = match self.api {
+            ApiKey::Produce => Counts { refused_batches: 1, ..Counts::default() },
+            _ => Counts { reads: 1, failed_reads: 1, ..Counts::default() },
+        };
+        self.add(topic, more);
+    }
+
+    fn elapsed_us(&self) -> u64 {
+        self.counters.shard.instant().0.saturating_sub(self.began.0)
+    }
+
+    fn add(&self, topic: Option<TopicId>, more: Counts) {
+        let ShardCounters { shard, totals, topics, .. } = &*self.counters;
+        totals.borrow_mut().counts.add(&more);
+        self.client.borrow_mut().add(&more);
+        if let Some(topic) = topic {
+            let exists = |topic| shard.image().topic_by_id(topic).is_some();
+            topics.borrow_mut().add(topic, &Counts { requests: 1, ..more }, exists);
+        }
+    }
+}
+
+impl Drop for RequestMeter {
+    fn drop(&mut self) {
+        let us = self.elapsed_us();
+        self.counters.totals.borrow_mut().durations.entry(self.api).or_default().record(us);
+    }
+}
+
+/// A request that waits for memory, or for the work thread to decode it.
+pub struct QueueMeter<'a>(&'a RequestMeter);
+
+impl Drop for QueueMeter<'_> {
+    fn drop(&mut self) {
+        let mut totals = self.0.counters.totals.borrow_mut();
+        totals.queued -= 1;
+        totals.queue_times.entry(self.0.api).or_default().record(self.0.elapsed_us());
+    }
+}
