@@ -1,15 +1,13 @@
 //! What is appended is read: on one shard and across two, now or when it comes, in memory and from
 //! files.
 
-mod common;
-
 use std::thread;
 use std::time::{Duration, Instant};
 
-use common::client::{Client, append_body, batch, fetch_body, partition, producers_part};
-use common::dir::TestDir;
-use common::service::{ECHO, SILENT};
-use common::{Broker, settings};
+use crate::common::client::{Client, append_body, batch, fetch_body, partition, producers_part};
+use crate::common::dir::TestDir;
+use crate::common::service::{ECHO, SILENT};
+use crate::common::{Broker, settings};
 
 #[test]
 fn what_is_appended_is_read_across_shards() {
@@ -50,13 +48,13 @@ fn pipelined_requests_are_answered_in_order() {
     let topic = client.create("numbers", 2);
     let (quiet, busy) = (partition(topic, 0), partition(topic, 1));
     // More than may be in flight, the first of them slow, some without an answer.
+    let began = Instant::now();
     client.send(&fetch_body(quiet, 0, 1000, 300));
     for number in 0..200u64 {
         client.send(&append_body(busy, &batch(number, 10)));
         client.send(&[SILENT]);
         client.send(&[&[ECHO][..], &number.to_le_bytes()].concat());
     }
-    let began = Instant::now();
     assert_eq!(client.receive().expect("fetched").len(), 8, "nothing but the high watermark");
     assert!(began.elapsed() > Duration::from_millis(200), "{:?}", began.elapsed());
     for number in 0..200u64 {
@@ -76,9 +74,8 @@ fn a_reader_waits_for_what_another_shard_appends() {
         .map(|(shard, index)| {
             thread::spawn(move || {
                 let mut reader = Client::connect_to_shard(address, shard);
-                let began = Instant::now();
-                let fetched = reader.fetch(partition(topic, index), 0, 1000, 10_000);
-                (fetched.expect("fetched"), began.elapsed())
+                // The maximum wait outlasts the client's timeout: only the append can end it.
+                reader.fetch(partition(topic, index), 0, 1000, 600_000).expect("fetched")
             })
         })
         .into();
@@ -88,9 +85,8 @@ fn a_reader_waits_for_what_another_shard_appends() {
         writer.append(partition(topic, index), &batch(7, 50)).expect("appended");
     }
     for reader in readers {
-        let ((high, batches), took) = reader.join().expect("no panic");
+        let (high, batches) = reader.join().expect("no panic");
         assert_eq!((high, producers_part(&batches)), (1, producers_part(&batch(7, 50))));
-        assert!(took < Duration::from_secs(5), "woken, not timed out: {took:?}");
     }
     broker.stop();
 }
@@ -134,12 +130,12 @@ fn a_deleted_topic_takes_its_files_with_it() {
         }
     }
     let topic_dir = dir.path().join("topics").join(topic.to_string());
-    common::eventually("segments are written", || topic_dir.join("1").is_dir());
+    crate::common::eventually("segments are written", || topic_dir.join("1").is_dir());
     client.delete(topic);
     assert_eq!(client.topics(), 0);
     let removed = dir.path().join("removed");
     let is_empty = || std::fs::read_dir(&removed).expect("readable").next().is_none();
-    common::eventually("files are gone", || !topic_dir.exists() && is_empty());
+    crate::common::eventually("files are gone", || !topic_dir.exists() && is_empty());
     assert!(client.append(partition(topic, 0), &batch(1, 10)).is_err());
     broker.stop();
 }

@@ -1,7 +1,5 @@
 //! Whose directory it is, and who may not have it.
 
-mod common;
-
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::Write;
@@ -11,9 +9,9 @@ use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use common::client::{Client, batch, partition};
-use common::dir::TestDir;
-use common::{Broker, eventually, settings};
+use crate::common::client::{Client, batch, partition};
+use crate::common::dir::TestDir;
+use crate::common::{Broker, eventually, settings};
 use corelog_core::id::TopicId;
 use corelog_core::manifest::record::{Record, decode};
 use corelog_drive::{RunError, Settings};
@@ -264,7 +262,7 @@ fn an_address_that_is_taken_is_named() {
     }
     // A broker's port too, though its sockets let others share it.
     let other_dir = TestDir::new();
-    let broker = Broker::start(common::settings(other_dir.path(), 2));
+    let broker = Broker::start(crate::common::settings(other_dir.path(), 2));
     settings.listen = vec![broker.address()];
     assert!(matches!(refused(settings.clone()), RunError::Bind { .. }));
     settings.listen = vec!["127.0.0.1:0".parse().expect("address"); 2];
@@ -292,10 +290,12 @@ fn a_start_waits_for_what_a_dead_process_has_in_flight() {
     drop(locking);
     let waited = thread::spawn(move || {
         thread::sleep(Duration::from_secs(4));
+        let released = Instant::now();
         drop(lock);
+        released
     });
-    let began = Instant::now();
-    Broker::start(settings(dir.path(), 1)).stop();
-    assert!(began.elapsed() > Duration::from_secs(3), "{:?}", began.elapsed());
-    waited.join().expect("no panic");
+    let broker = Broker::start(settings(dir.path(), 1));
+    let ready = Instant::now();
+    assert!(waited.join().expect("no panic") < ready, "it started while the lock was held");
+    broker.stop();
 }

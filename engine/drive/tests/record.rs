@@ -1,12 +1,10 @@
 //! What a real broker's shards did, the core does again when it is given the same.
 
-mod common;
-
 use std::thread;
 
-use common::client::{Client, batch, partition};
-use common::dir::TestDir;
-use common::{Broker, settings};
+use crate::common::client::{Client, batch, partition};
+use crate::common::dir::TestDir;
+use crate::common::{Broker, settings};
 use corelog_core::io::effect::Effects;
 use corelog_core::io::event::Event;
 use corelog_core::shard::Shard;

@@ -1,7 +1,5 @@
 //! What was acknowledged is there after every kind of end, whatever the number of shards.
 
-mod common;
-
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
@@ -13,10 +11,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use common::client::{Client, append_body, batch, partition, producers_part};
-use common::dir::TestDir;
-use common::service::Tiny;
-use common::{Broker, eventually, settings};
+use crate::common::client::{Client, append_body, batch, partition, producers_part};
+use crate::common::dir::TestDir;
+use crate::common::service::Tiny;
+use crate::common::{Broker, eventually, settings};
 use corelog_core::id::{TopicId, TopicPartition};
 use corelog_core::limits::DirectLimits;
 use corelog_core::log::{LogConfig, Retention};
@@ -244,7 +242,7 @@ fn broker_to_be_killed() {
 
 fn start_child(dir: &Path, shards: usize) -> (Child, SocketAddr) {
     let mut child = Command::new(std::env::current_exe().expect("path"))
-        .args(["--exact", "broker_to_be_killed", "--ignored", "--nocapture"])
+        .args(["--exact", "restart::broker_to_be_killed", "--ignored", "--nocapture"])
         .env(DIR, dir)
         .env(SHARDS, shards.to_string())
         .stdout(Stdio::piped())

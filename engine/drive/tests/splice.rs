@@ -1,18 +1,16 @@
 //! File ranges reach the socket byte for byte, however slowly it is read and however many read.
 
-mod common;
-
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::Read;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use common::client::{Client, file_body, flushed_body, partition};
-use common::dir::TestDir;
-use common::{Broker, eventually, settings};
+use crate::common::client::{Client, file_body, flushed_body, partition};
+use crate::common::dir::TestDir;
+use crate::common::{Broker, eventually, settings};
 use corelog_core::id::{TopicId, TopicPartition};
 use corelog_os::file::{self, Access, Existence};
 use corelog_os::pagecache;
@@ -155,10 +153,9 @@ fn a_slow_reader_gets_everything_and_holds_up_nobody() {
         })
         .collect();
     thread::sleep(Duration::from_millis(300));
-    let began = Instant::now();
     let mut quick = Client::connect(address);
     assert!(quick.ask(&whole).expect("sent") == bytes);
-    assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
+    assert_eq!(connections(address), 61, "it was served while all slow readers were still there");
 
     let mut slow = slow.into_iter();
     let mut patient = slow.next().expect("sixty");

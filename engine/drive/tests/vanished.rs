@@ -1,14 +1,12 @@
 //! A segment that somebody removes or cuts under a running broker: its partition goes offline, the
 //! others go on, and no file is made anew in the middle of a log.
 
-mod common;
-
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use common::client::{Client, batch, partition};
-use common::dir::TestDir;
-use common::{Broker, eventually, settings};
+use crate::common::client::{Client, batch, partition};
+use crate::common::dir::TestDir;
+use crate::common::{Broker, eventually, settings};
 use corelog_core::id::TopicId;
 use corelog_core::limits::DirectLimits;
 

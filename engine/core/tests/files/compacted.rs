@@ -10,8 +10,8 @@ use corelog_core::io::request::AppendError;
 use corelog_core::record::BatchHeader;
 use corelog_core::record::batch::split;
 
-use crate::broker::Broker;
-use crate::directory::{Directory, Name};
+use super::broker::Broker;
+use super::directory::{Directory, Name};
 
 const SEGMENT: &[u8] = include_bytes!("compacted/segment.log");
 const DUMP: &str = include_str!("compacted/segment.txt");

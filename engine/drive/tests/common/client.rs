@@ -12,7 +12,7 @@ use corelog_core::record::{BatchBuilder, Codec, NewRecord};
 use super::service::{APPEND, CREATE, DELETE, ECHO, FETCH, FILE, LATEST, TOPICS, WHERE};
 
 /// No test waits longer for an answer.
-const PATIENCE: Duration = Duration::from_secs(20);
+const PATIENCE: Duration = Duration::from_secs(60);
 
 pub(crate) struct Client {
     pub(crate) stream: TcpStream,

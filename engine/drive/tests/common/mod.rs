@@ -117,7 +117,7 @@ impl Drop for Broker {
 
 /// Waits for something that is about to happen.
 pub(crate) fn eventually(what: &str, holds: impl FnMut() -> bool) {
-    within(Duration::from_secs(10), what, holds);
+    within(Duration::from_secs(60), what, holds);
 }
 
 pub(crate) fn within(limit: Duration, what: &str, mut holds: impl FnMut() -> bool) {

@@ -1,0 +1,5 @@
+//! The integration tests of the core, in one binary.
+
+mod files;
+mod indexes;
+mod steps;

@@ -1,0 +1,11 @@
+//! The integration tests of the driver, in one binary.
+
+mod common;
+
+mod append_and_read;
+mod directory;
+mod frames;
+mod record;
+mod restart;
+mod splice;
+mod vanished;
