@@ -15,7 +15,7 @@ use corelog_wire::api::ApiKey;
 use corelog_wire::messages::produce::ProduceRequest;
 
 use crate::batch::{BatchSpec, Fill};
-use crate::client::{Connection, accepted};
+use crate::client::{accepted, connect};
 use crate::failure::Failure;
 use crate::held::Group;
 use crate::request::{Acks, produce_request};
@@ -161,7 +161,7 @@ fn append(args: &TopicArgs) -> Result<(), Failure> {
     let topic = Topic::prepare(args)?;
     let batch = BatchSpec::plain(1024, Fill::Records(1)).build()?;
     for share in topic.shares(topic.leaders())? {
-        let mut connection = Connection::open(&share.leader)?;
+        let mut connection = connect(&share.leader)?;
         let request: ProduceRequest =
             produce_request(&topic, Acks::All, &[(share.partitions[0], &batch)]);
         let response = connection.call(&request)?;
@@ -231,7 +231,7 @@ pub(crate) enum Sign<'a> {
 impl Sign<'_> {
     fn is_there(&self) -> bool {
         match self {
-            Sign::Answer(address) => Connection::open(address).is_ok(),
+            Sign::Answer(address) => connect(address).is_ok(),
             Sign::Listening(Address { host, port }) => {
                 TcpStream::connect((host.as_str(), *port)).is_ok()
             }

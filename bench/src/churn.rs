@@ -7,7 +7,7 @@ use clap::Args;
 use corelog_measure::units;
 use serde::Serialize;
 
-use crate::client::{ClientError, Connection};
+use crate::client::{ClientError, Connection, connect};
 use crate::failure::Failure;
 use crate::load::Order;
 use crate::open::{BATCH, tell, tell_rise};
@@ -70,7 +70,7 @@ impl ChurnArgs {
     /// One client's share. The requests of all clients are due at the same moments.
     fn change(&self, admin: u32, mut due: Instant) -> Result<(), ClientError> {
         let bootstrap = &self.produce.topic.bootstrap;
-        let mut connection = Connection::open(bootstrap)?;
+        let mut connection = connect(bootstrap)?;
         for step in STEPS {
             for nth in 0..self.topics {
                 sleep(due.saturating_duration_since(Instant::now()));

@@ -7,7 +7,7 @@ use corelog_measure::units;
 use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
 use serde::Serialize;
 
-use crate::client::{ClientError, Connection};
+use crate::client::{ClientError, Connection, connect};
 use crate::failure::Failure;
 use crate::load::Order;
 use crate::open::{BATCH, tell, tell_rise};
@@ -43,7 +43,7 @@ pub(crate) fn run(args: &CleaningArgs) -> Result<(), Failure> {
     let mut report = args.produce.result.report("cleaning", args);
     let alone = args.produce.run(BATCH, pacing, &mut report)?;
 
-    let mut connection = Connection::open(&args.produce.topic.bootstrap)?;
+    let mut connection = connect(&args.produce.topic.bootstrap)?;
     let before = args.bytes(&mut connection)?;
     alter(&mut connection, &args.cleaned, &args.by.0, &args.by.1)?;
     let at_once = ProduceArgs { steady: None, warm_up: Duration::ZERO, ..args.produce.clone() };

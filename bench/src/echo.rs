@@ -253,7 +253,7 @@ fn acknowledged(request: ProduceRequest) -> ProduceResponse {
 mod tests {
     use super::*;
     use crate::batch::{BatchSpec, Fill};
-    use crate::client::Connection;
+    use crate::client::connect;
     use crate::produce::{Extent, Identity, Outcome, Pacing, Plan};
     use crate::request::{Acks, produce_request};
     use crate::supply::Supply;
@@ -283,7 +283,7 @@ mod tests {
         let topic = Topic::prepare(&TopicArgs::of(&address, "t", 3)).expect("a topic");
         assert_eq!(topic.partitions(), 3);
         let batch = BatchSpec::plain(10, Fill::Records(1)).build().expect("a batch");
-        let mut connection = Connection::open(&address).expect("a broker");
+        let mut connection = connect(&address).expect("a broker");
         let request = produce_request(&topic, Acks::All, &[(0, &batch), (2, &batch)]);
         let response = connection.call(&request).expect("an answer");
         let told = response.responses[0].partition_responses.iter();

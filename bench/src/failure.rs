@@ -74,3 +74,9 @@ pub(crate) enum Failure {
     )]
     Twice { scenario: String, system: String, round: u32 },
 }
+
+impl From<corelog_client::ClientError> for Failure {
+    fn from(error: corelog_client::ClientError) -> Failure {
+        ClientError::from(error).into()
+    }
+}

@@ -24,7 +24,7 @@ use corelog_wire::messages::fetch::{
 use serde::Serialize;
 
 use crate::batch::BatchArgs;
-use crate::client::{ClientError, Connection, accepted, persist};
+use crate::client::{ClientError, Connection, accepted, connect, persist};
 use crate::failure::Failure;
 use crate::memory::MemoryArgs;
 use crate::offsets::{End, offsets};
@@ -253,7 +253,7 @@ struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     fn open(plan: &'a FetchPlan<'a>, share: &Share) -> Result<Reader<'a>, ClientError> {
-        let mut connection = Connection::open(&share.leader)?;
+        let mut connection = connect(&share.leader)?;
         let version = connection.version::<FetchRequest>()?;
         let starts = offsets(&mut connection, &plan.topic.name, &share.partitions, End::First)?;
         let ends = offsets(&mut connection, &plan.topic.name, &share.partitions, End::Last)?;
@@ -297,7 +297,7 @@ impl<'a> Reader<'a> {
 
     fn fetch(&mut self, start: Instant) -> Result<(), Failure> {
         let sent = Instant::now();
-        self.connection.send(self.version, &self.request())?;
+        self.connection.send_version(&self.request(), self.version)?;
         let frame = self.receive()?;
         let latency = sent.elapsed();
         let (_, response) = decode_response::<FetchResponse>(frame.clone(), self.version)
@@ -331,13 +331,7 @@ impl<'a> Reader<'a> {
 
     /// The next response, in the buffer; it may be followed by what an earlier one left there.
     fn receive(&mut self) -> Result<Bytes, ClientError> {
-        let size = self.connection.receive_size()?;
-        if self.buffer.len() < size {
-            self.buffer.resize(size, 0);
-        }
-        self.connection.receive_exact(&mut self.buffer[..size])?;
-        self.connection.expect_own(&self.buffer[..size])?;
-        Ok(std::mem::take(&mut self.buffer).freeze())
+        Ok(self.connection.receive_into(ApiKey::Fetch, std::mem::take(&mut self.buffer))?)
     }
 
     fn take(&mut self, data: &PartitionData, read: &mut Read) -> Result<(), Failure> {
@@ -400,7 +394,7 @@ pub(crate) fn request(
 /// A connection fails, or a partition does not answer in time.
 pub(crate) fn answer_fetches(topic: &Topic) -> Result<(), Failure> {
     for share in topic.shares(topic.leaders())? {
-        let mut connection = Connection::open(&share.leader)?;
+        let mut connection = connect(&share.leader)?;
         let ends = offsets(&mut connection, &topic.name, &share.partitions, End::Last)?;
         let place = |(&partition, fetch_offset)| FetchPartition {
             partition,

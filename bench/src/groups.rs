@@ -18,7 +18,7 @@ use corelog_measure::process::Usage;
 use corelog_measure::units;
 use serde::Serialize;
 
-use crate::client::{ClientError, Connection, persist};
+use crate::client::{ClientError, connect, persist};
 use crate::failure::Failure;
 use crate::report::ResultArgs;
 use crate::threads::{each, measure_each};
@@ -101,7 +101,7 @@ fn open(
 ) -> Result<Vec<Member>, Failure> {
     let member = |nth: usize| -> Result<Member, ClientError> {
         let group = format!("{name}-{}", nth % groups);
-        let mut connection = Connection::open(&args.topic.bootstrap)?;
+        let mut connection = connect(&args.topic.bootstrap)?;
         // The first one has the broker make its topic for groups.
         if nth < groups {
             persist(|| member::find_coordinator(&mut connection, &group))?;

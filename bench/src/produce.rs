@@ -17,7 +17,7 @@ use corelog_wire::messages::produce::ProduceRequest;
 use serde::Serialize;
 
 use crate::batch::{Batch, BatchArgs, BatchSpec, Fill, Producer};
-use crate::client::{ClientError, Connection, accepted, persist};
+use crate::client::{ClientError, Connection, accepted, connect, persist};
 use crate::failure::Failure;
 use crate::load::{Load, Order, Tally};
 use crate::pace::{Pace, Until};
@@ -285,7 +285,7 @@ impl Plan<'_> {
     }
 
     fn ready(&self, share: &Share) -> Result<Ready, ClientError> {
-        let mut connection = Connection::open(&share.leader)?;
+        let mut connection = connect(&share.leader)?;
         let version = connection.version::<ProduceRequest>()?;
         let stamp = match self.identity {
             Identity::None => Stamp::Nothing,
@@ -310,7 +310,7 @@ impl Plan<'_> {
             _ => Order::InTurn,
         };
         Load {
-            socket: ready.connection.into_stream(),
+            socket: ready.connection.into_socket(),
             version: ready.version,
             acks: self.acks,
             requests: ready.requests,

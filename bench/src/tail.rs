@@ -17,7 +17,7 @@ use corelog_wire::messages::fetch::{FetchPartition, FetchRequest};
 use serde::Serialize;
 
 use crate::batch::{BatchSpec, Fill};
-use crate::client::{ClientError, Connection, accepted};
+use crate::client::{ClientError, Connection, accepted, connect};
 use crate::failure::Failure;
 use crate::fetch;
 use crate::load::Order;
@@ -179,7 +179,7 @@ impl<'a> Consumer<'a> {
     pub(crate) fn open(topic: &'a Topic, marking: Marking) -> Result<Consumer<'a>, Failure> {
         let shares = topic.shares(topic.leaders())?;
         let [share] = shares.as_slice() else { return Err(Failure::SeveralLeaders(shares.len())) };
-        let mut connection = Connection::open(&share.leader)?;
+        let mut connection = connect(&share.leader)?;
         connection.version::<FetchRequest>()?;
         let ends = offsets(&mut connection, &topic.name, &share.partitions, End::Last)?;
         let positions = share.partitions.iter().copied().zip(ends).collect();

@@ -20,7 +20,7 @@ use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 use serde::Serialize;
 
-use crate::client::{ClientError, Connection, accepted, persist};
+use crate::client::{ClientError, Connection, accepted, connect, persist};
 use crate::offsets::{End, offsets};
 
 const UNKNOWN: ErrorCode = ErrorCode::UnknownTopicOrPartition;
@@ -72,6 +72,12 @@ pub(crate) enum TopicError {
     Connections { leaders: usize, connections: usize },
 }
 
+impl From<corelog_client::ClientError> for TopicError {
+    fn from(error: corelog_client::ClientError) -> TopicError {
+        ClientError::from(error).into()
+    }
+}
+
 /// A topic with its leaders.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Topic {
@@ -93,7 +99,7 @@ impl Topic {
     /// # Errors
     /// It has another number of partitions, or the cluster does not do its part.
     pub(crate) fn prepare(args: &TopicArgs) -> Result<Topic, TopicError> {
-        let mut connection = Connection::open(&args.bootstrap)?;
+        let mut connection = connect(&args.bootstrap)?;
         let mut found = find(&mut connection, args);
         if matches!(found, Err(ClientError::Refused { code, .. }) if code == UNKNOWN) {
             create(&mut connection, args)?;
@@ -104,7 +110,7 @@ impl Topic {
         }
         let topic = found?.checked(args)?;
         for share in topic.shares(topic.leaders())? {
-            let mut connection = Connection::open(&share.leader)?;
+            let mut connection = connect(&share.leader)?;
             persist(|| offsets(&mut connection, &topic.name, &share.partitions, End::Last))?;
         }
         Ok(topic)

@@ -23,7 +23,7 @@ use corelog_wire::text::Str;
 use serde::Serialize;
 
 use crate::batch::{Batch, BatchSpec, Fill, Producer, set_sequence, set_transactional};
-use crate::client::{ClientError, Connection, accepted, persist};
+use crate::client::{ClientError, Connection, accepted, connect, persist};
 use crate::failure::Failure;
 use crate::report::ResultArgs;
 use crate::request::{Acks, produce_request};
@@ -169,7 +169,7 @@ impl Transactional<'_> {
         batch: &Batch,
         nth: usize,
     ) -> Result<Transactional<'a>, ClientError> {
-        let mut connection = Connection::open(&args.topic.bootstrap)?;
+        let mut connection = connect(&args.topic.bootstrap)?;
         if connection.version::<EndTxnRequest>()? < NEXT_EPOCH_FROM {
             return Err(ClientError::NoVersion(ApiKey::EndTxn));
         }

@@ -35,6 +35,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     ("engine/sys/os", &["corelog-mem"], &["glommio", "tokio"]),
     ("engine/drive", &["corelog-core", "corelog-mem", "corelog-os"], &["corelog-wire", "tokio"]),
     ("server/wire", &[], &["glommio", "tokio", "rustix", "libc"]),
+    ("server/client", &["corelog-wire"], &["glommio", "io-uring", "tokio"]),
     ("server/config", &["corelog-core"], &["glommio", "io-uring", "tokio"]),
     (
         "server/metrics",
@@ -63,6 +64,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     (
         "server/cli",
         &[
+            "corelog-client",
             "corelog-config",
             "corelog-core",
             "corelog-daemon",
@@ -75,7 +77,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     ("server/broker", &["corelog-cli"], &["glommio", "io-uring"]),
     (
         "bench",
-        &["corelog-core", "corelog-measure", "corelog-mem", "corelog-wire"],
+        &["corelog-client", "corelog-core", "corelog-measure", "corelog-mem", "corelog-wire"],
         &["corelog-drive", "glommio", "tokio", "async-nats", "rabbitmq-stream-client"],
     ),
     ("bench/measure", &[], &["clap", "glommio", "tokio"]),
@@ -83,7 +85,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     ("bench/streams", &["corelog-measure"], &["glommio"]),
     (
         "tests",
-        &["corelog-core", "corelog-mem", "corelog-wire", "corelog-drive"],
+        &["corelog-client", "corelog-core", "corelog-mem", "corelog-wire", "corelog-drive"],
         &["glommio", "tokio"],
     ),
 ];
@@ -192,6 +194,7 @@ const WITHOUT_CIRCLES: &[&str] = &[
     "engine/sys/mem/src/",
     "engine/sys/os/src/",
     "engine/drive/src/",
+    "server/client/src/",
     "server/config/src/",
     "server/metrics/src/",
     "server/kafka/src/",

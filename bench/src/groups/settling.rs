@@ -13,7 +13,7 @@ use corelog_wire::api::ApiKey;
 use corelog_wire::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
 use serde::Serialize;
 
-use crate::client::{ClientError, Connection, PATIENCE, accepted, persist};
+use crate::client::{ClientError, Connection, PATIENCE, accepted, connect, persist};
 use crate::failure::Failure;
 use crate::groups::member::find_coordinator;
 use crate::report::ResultArgs;
@@ -58,7 +58,7 @@ pub(crate) fn run(args: &SettlingArgs) -> Result<(), Failure> {
     let topic = Topic::prepare(&args.topic)?;
     let mut report = args.result.report("settling", args);
     let name = format!("bench-settling-{}", std::process::id());
-    let mut connection = Connection::open(&args.topic.bootstrap)?;
+    let mut connection = connect(&args.topic.bootstrap)?;
     persist(|| find_coordinator(&mut connection, &name))?;
     let mut group = Group { name, topic, connection, members: Vec::new() };
     (0..args.members).for_each(|nth| group.join(nth));

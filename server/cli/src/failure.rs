@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::text::Str;
 
-use super::client_error::ClientError;
+use corelog_client::ClientError;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Failure {

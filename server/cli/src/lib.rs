@@ -8,7 +8,6 @@ mod config;
 mod start;
 
 mod client;
-mod client_error;
 mod clock;
 mod failure;
 mod format;

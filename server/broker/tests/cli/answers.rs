@@ -2,11 +2,10 @@
 //! the version can carry and that another codec reads, and the connection stays.
 
 use std::collections::BTreeSet;
-use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::time::Duration;
 
 use bytes::Bytes;
+use corelog_client::Stream;
 use corelog_wire::api::{ApiKey, EachApi, Request, each_api};
 use corelog_wire::header::{decode_response, encode_request};
 use corelog_wire::populate::{Seed, message};
@@ -32,7 +31,7 @@ const NOT_IN_ORACLE: &[(ApiKey, i16)] = &[
 /// A client that asks and looks at the answers.
 pub(crate) struct Asker {
     address: String,
-    stream: TcpStream,
+    stream: Stream,
     /// What did not go well, to be told together.
     failures: Vec<String>,
     asked: BTreeSet<(i16, i16)>,
@@ -69,22 +68,13 @@ impl Asker {
     }
 
     fn exchange(&mut self, frame: &[u8]) -> Result<Bytes, String> {
-        let mut exchange = || {
-            self.stream.write_all(frame)?;
-            let mut size = [0; 4];
-            self.stream.read_exact(&mut size)?;
-            let mut answer = vec![0; u32::from_be_bytes(size) as usize];
-            self.stream.read_exact(&mut answer)?;
-            Ok(answer.into())
-        };
-        exchange().map_err(|error: std::io::Error| error.to_string())
+        self.stream.send_bytes(frame).map_err(|error| error.to_string())?;
+        self.stream.receive_frame().map_err(|error| error.to_string())
     }
 }
 
-fn connect(address: &str) -> TcpStream {
-    let stream = TcpStream::connect(address).expect("it listens");
-    stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
-    stream
+fn connect(address: &str) -> Stream {
+    Stream::connect(address.parse().expect("an address"), PATIENCE).expect("it listens")
 }
 
 /// What we read of an answer, if the other codec reads it, too.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use corelog_client::ClientError;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponseBroker,
@@ -12,8 +13,7 @@ use corelog_wire::messages::metadata::{
 use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
-use super::connection::Connection;
-use crate::client_error::ClientError;
+use super::connection::{self, Connection};
 use crate::failure::{Failure, check};
 use crate::progress;
 
@@ -58,7 +58,7 @@ impl Cluster {
         let mut failure = ClientError::NotAnAddress(bootstrap.to_owned());
         for address in bootstrap.split(',').map(str::trim) {
             progress::set(format_args!("waiting for the cluster at {address}"));
-            match Connection::open(address) {
+            match connection::open(address) {
                 Ok(bootstrap) => return Ok(Cluster::new(bootstrap)),
                 Err(error) => failure = error,
             }
@@ -140,7 +140,7 @@ impl Cluster {
             Entry::Vacant(place) => {
                 let address = self.addresses.get(&node).ok_or(ClientError::NoBroker(node))?;
                 let opened =
-                    Connection::open(address).map_err(|error| ClientError::Advertised {
+                    connection::open(address).map_err(|error| ClientError::Advertised {
                         node,
                         address: address.clone(),
                         error: Box::new(error),

@@ -13,8 +13,8 @@ use serde::Serialize;
 use super::assignment::{Assignment, decode};
 use super::some;
 use crate::client::Cluster;
-use crate::client_error::ClientError;
 use crate::failure::{Failure, check};
+use corelog_client::ClientError;
 
 /// The protocol type of members that read topics.
 const CONSUMER: &str = "consumer";

@@ -6,8 +6,10 @@ use std::time::Duration;
 use corelog_wire::api::ApiKey;
 use corelog_wire::error::EncodeError;
 
+/// Why a broker cannot be asked.
+#[allow(missing_docs, reason = "each variant has its message")]
 #[derive(Debug, thiserror::Error)]
-pub(super) enum ClientError {
+pub enum ClientError {
     #[error("`{0}` is not of the form HOST:PORT")]
     NotAnAddress(String),
     #[error("`{address}` cannot be looked up: {error}")]

@@ -1,5 +1,6 @@
 //! Brokers of other ages, and things that are no broker.
 
+use std::io::{Read, Write};
 use std::net::TcpListener;
 use std::thread::{self, JoinHandle};
 
@@ -8,6 +9,8 @@ use corelog_wire::messages::metadata::{MetadataRequest, MetadataResponse};
 use corelog_wire::reader::Reader;
 
 use super::*;
+
+const OPTIONS: Options = Options::new("test", Duration::from_secs(30));
 
 /// Answers each request of one connection with the bytes that come next, then closes it.
 fn serve(answers: Vec<Vec<u8>>) -> (String, JoinHandle<Vec<RequestHeader>>) {
@@ -66,13 +69,13 @@ fn an_older_broker_is_understood_and_asked_in_its_versions() {
         let next = i32::try_from(answers.len()).expect("few");
         let answers = [answers, vec![response(expected, next, &metadata)]].concat();
         let (address, server) = serve(answers);
-        let mut connection = Connection::open(&address).expect("understood");
+        let mut connection = Connection::open(&address, OPTIONS).expect("understood");
         let answer = connection.call(&MetadataRequest::default()).expect("answered");
         assert_eq!(answer.controller_id, 3);
         let asked = server.join().expect("served");
         let versions: Vec<i16> = asked.iter().map(|header| header.version).collect();
         assert_eq!(versions, [asked_in, vec![expected]].concat());
-        assert_eq!(asked[1].client_id, CLIENT_ID);
+        assert_eq!(asked[1].client_id, OPTIONS.client_id);
     }
 }
 
@@ -80,7 +83,7 @@ fn an_older_broker_is_understood_and_asked_in_its_versions() {
 fn versions_that_do_not_meet_are_named() {
     let newest = ApiVersionsRequest::SERVED.max;
     let (address, _server) = serve(vec![versions(newest, 0, (90, 99))]);
-    let mut connection = Connection::open(&address).expect("understood");
+    let mut connection = Connection::open(&address, OPTIONS).expect("understood");
     let error = connection.call(&MetadataRequest::default()).expect_err("no common version");
     let told =
         format!("{address} serves Metadata in versions 90 to 99, this program speaks 0 to 13");
@@ -99,7 +102,7 @@ fn other_protocols_are_recognised() {
         (Vec::new(), "closed the connection on ApiVersions: does it expect TLS or SASL?"),
     ] {
         let (address, _server) = serve(vec![answer]);
-        let error = Connection::open(&address).expect_err("not Kafka").to_string();
+        let error = Connection::open(&address, OPTIONS).expect_err("not Kafka").to_string();
         assert!(error.contains(words) && error.contains(&address), "{error}");
     }
 }
@@ -107,10 +110,26 @@ fn other_protocols_are_recognised() {
 #[test]
 fn addresses_are_hosts_and_ports() {
     for address in ["127.0.0.1", "127.0.0.1:x", ":9092", ""] {
-        let error = Connection::open(address).expect_err("no address").to_string();
+        let error = Connection::open(address, OPTIONS).expect_err("no address").to_string();
         assert_eq!(error, format!("`{address}` is not of the form HOST:PORT"));
     }
-    let error = Connection::open("no-such-name.invalid:1").expect_err("no such name").to_string();
+    let error =
+        Connection::open("no-such-name.invalid:1", OPTIONS).expect_err("no such name").to_string();
     assert!(error.starts_with("`no-such-name.invalid:1` cannot be looked up: "), "{error}");
     assert!(look_up("[::1]:9092").expect("an address").any(|found| found.is_ipv6()));
+}
+
+#[test]
+fn a_buffer_is_reused_and_grows_for_a_longer_response() {
+    let newest = ApiVersionsRequest::SERVED.max;
+    let metadata = |id| response(5, id, &MetadataResponse::default());
+    let (address, _server) = serve(vec![versions(newest, 0, (0, 5)), metadata(1), metadata(2)]);
+    let mut connection = Connection::open(&address, OPTIONS).expect("understood");
+    let size = metadata(1).len() - 4;
+    for (id, before, after) in [(1, 1_000, 1_000), (2, 3, size)] {
+        connection.send_version(&MetadataRequest::default(), 5).expect("sent");
+        let frame = connection.receive_into(ApiKey::Metadata, BytesMut::zeroed(before));
+        let frame = frame.expect("answered");
+        assert_eq!((frame.len(), &frame[..size]), (after, &metadata(id)[4..]));
+    }
 }
