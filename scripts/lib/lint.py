@@ -1,0 +1,147 @@
+"""Runs the linters on new files. scripts/lint installs them and calls this."""
+
+import json
+import re
+import subprocess
+import sys
+from collections.abc import Callable
+from pathlib import Path
+
+# Files of this release are exempt.
+BASE = "fc2dec7"
+
+
+def run(*command: str, cwd: Path | None = None) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(command, cwd=cwd, capture_output=True, text=True, check=False)
+
+
+def git(*arguments: str) -> list[str]:
+    done = run("git", "-c", "core.quotePath=false", *arguments)
+    if done.returncode != 0:
+        sys.exit(f"git {' '.join(arguments)} failed: {done.stderr.strip()}")
+    return done.stdout.splitlines()
+
+
+def new_files() -> list[str]:
+    """Files of the work tree that are neither in BASE nor renamed from a file of BASE."""
+    exempt = set(git("ls-tree", "-r", "--name-only", BASE))
+    renames = ["--find-renames", "-l0", "--diff-filter=R", "--name-status"]
+    # Commit by commit, so that a file stays exempt when it is edited after its move.
+    history = git("log", "--reverse", "--format=", *renames, f"{BASE}..HEAD")
+    for line in filter(None, history + git("diff", *renames, "HEAD")):
+        _, old, new = line.split("\t")
+        if old in exempt:
+            exempt.add(new)
+    present = git("ls-files", "--cached", "--others", "--exclude-standard")
+    return sorted(path for path in set(present) - exempt if Path(path).is_file())
+
+
+def language(path: str) -> str:
+    """The file's suffix; for a file without one, the suffix that its first lines imply."""
+    if suffix := Path(path).suffix:
+        return suffix
+    with open(path, "rb") as file:
+        head = file.read(200)
+    if re.match(rb"#!.*python", head):
+        return ".py"
+    if re.match(rb"#!.*\b(ba)?sh\b", head) or b"# shellcheck shell=" in head:
+        return ".sh"
+    return ""
+
+
+def failure(done: subprocess.CompletedProcess[str]) -> str:
+    if done.returncode == 0:
+        return ""
+    return done.stdout + done.stderr or f"exit code {done.returncode}"
+
+
+def rustfmt(files: list[str]) -> str:
+    done = run("cargo", "fmt", "--all", "--check", "--", "--files-with-diff")
+    listed = {Path(line).resolve() for line in done.stdout.splitlines()}
+    if not listed:
+        return failure(done)
+    return "".join(f"{path}: run cargo fmt\n" for path in files if Path(path).resolve() in listed)
+
+
+def clippy(files: list[str]) -> str:
+    packages = ["--workspace"]
+    # That package needs two hundred crates of its own.
+    if not any(path.startswith("bench/streams/") for path in files):
+        packages += ["--exclude", "corelog-bench-streams"]
+    # Lints are capped so that a denied lint in an exempt file does not stop the run.
+    flags = ["--quiet", "--all-targets", "--message-format=json", "--", "--cap-lints=warn"]
+    done = run("cargo", "clippy", *packages, *flags)
+    findings = set()
+    for line in done.stdout.splitlines():
+        if message := json.loads(line).get("message"):
+            paths = {span["file_name"] for span in message["spans"] if span["is_primary"]}
+            if message["level"] == "error" or not paths.isdisjoint(files):
+                findings.add(message["rendered"])
+    return "".join(sorted(findings)) + (done.stderr if done.returncode != 0 else "")
+
+
+def ruff(files: list[str]) -> str:
+    return failure(run("ruff", "check", "--no-cache", *files))
+
+
+def mypy(files: list[str]) -> str:
+    # One run for each file, since scripts in different folders may share a module name.
+    flags = ["--strict", "--follow-imports=silent", "--cache-dir=target/lint/mypy"]
+    return "".join(failure(run("mypy", *flags, path)) for path in files)
+
+
+def vet(files: list[str]) -> str:
+    findings = ""
+    for package in sorted({Path(path).parent for path in files}):
+        names = {Path(path).name for path in files if Path(path).parent == package}
+        for line in failure(run("go", "vet", ".", cwd=package)).splitlines():
+            place = re.match(r"(?:\./)?([^:\s]+\.go):\d+", line)
+            if not line.startswith("#") and (place is None or place[1] in names):
+                findings += f"{package}: {line}\n"
+    return findings
+
+
+def shellcheck(files: list[str]) -> str:
+    return failure(run("shellcheck", "--external-sources", "--source-path=SCRIPTDIR", *files))
+
+
+# Each linter's language, and the function that returns its findings.
+LINTERS: dict[str, tuple[str, Callable[[list[str]], str]]] = {
+    "rustfmt": (".rs", rustfmt),
+    "clippy": (".rs", clippy),
+    "ruff": (".py", ruff),
+    "mypy": (".py", mypy),
+    "vet": (".go", vet),
+    "shellcheck": (".sh", shellcheck),
+}
+
+
+def main(names: list[str]) -> int:
+    if unknown := set(names) - set(LINTERS):
+        print(f"unknown: {', '.join(sorted(unknown))}; use {', '.join(LINTERS)}", file=sys.stderr)
+        return 2
+    if run("git", "cat-file", "-e", BASE).returncode != 0:
+        print(f"skipped lint: commit {BASE} is not in this checkout; lint needs a full clone")
+        print(f"0 passed, 0 failed, {len(names)} skipped")
+        return 0
+    languages = {path: language(path) for path in new_files()}
+    passed = failed = 0
+    for name in names:
+        suffix, lint = LINTERS[name]
+        files = [path for path, found in languages.items() if found == suffix]
+        if name == "mypy":
+            files = [path for path in files if "tests" not in Path(path).parts]
+        if not files:
+            print(f"lint/{name}: no new files")
+        elif findings := lint(files):
+            print(f"FAILED lint/{name}:\n{findings}", flush=True)
+            failed += 1
+        else:
+            print(f"ok lint/{name} ({len(files)} files)", flush=True)
+            passed += 1
+    print(f"{passed} passed, {failed} failed")
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:] or list(LINTERS)))
