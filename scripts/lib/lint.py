@@ -96,7 +96,8 @@ def vet(files: list[str]) -> str:
         names = {Path(path).name for path in files if Path(path).parent == package}
         for line in failure(run("go", "vet", ".", cwd=package)).splitlines():
             place = re.match(r"(?:\./)?([^:\s]+\.go):\d+", line)
-            if not line.startswith("#") and (place is None or place[1] in names):
+            is_progress = line.startswith(("#", "go: downloading"))
+            if not is_progress and (place is None or place[1] in names):
                 findings += f"{package}: {line}\n"
     return findings
 
