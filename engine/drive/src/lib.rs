@@ -28,6 +28,7 @@ mod testdir;
 
 pub use connection::context::{ConnectionContext, Listener};
 pub use connection::service::{Answer, Close, Execution, Response, Service, Session};
+pub use corelog_os::allocations::peak_heap_bytes;
 pub use corelog_os::memory::Memory as MachineMemory;
 pub use corelog_os::preflight::Obstacle;
 pub use error::RunError;

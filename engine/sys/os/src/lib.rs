@@ -20,6 +20,7 @@ pub mod lock;
 pub mod net;
 pub mod pagecache;
 
+pub mod allocations;
 pub mod cpu;
 pub mod memory;
 pub mod process;

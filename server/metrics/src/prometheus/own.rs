@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use corelog_drive::MemoryUsage;
+use corelog_drive::{MemoryUsage, peak_heap_bytes};
 
 use super::family::{Family, Labels, Samples, counter, gauge, histogram};
 use crate::collect::Scrape;
@@ -59,6 +59,9 @@ pub(super) const FAMILIES: &[Family] = &[
     gauge("corelog_memory_limit_bytes", &["shard", "class"])
         .help("The budget of that class.")
         .of(|s, out| memory(s, out, |class| class.limit)),
+    gauge("corelog_heap_peak_bytes", &[])
+        .help("The most memory that was allocated at one time. Only debug builds count it.")
+        .of(|_, out| out.add_known(&[], peak_heap_bytes())),
     gauge("corelog_directory_online", &["directory"])
         .help("1 while the data directory is in use.")
         .of(|s, out| out.directories(s, |one| Some(one.online.into()))),
