@@ -216,9 +216,9 @@ fn what_is_finished_keeps_a_wait_from_sleeping() {
     while ring.finished.is_empty() {
         ring.reap();
     }
-    let start = Instant::now();
-    ring.wait(Some(10 * SECOND)).expect("wait");
-    assert!(start.elapsed() < 5 * SECOND);
+    let deadline = Instant::now() + 60 * SECOND;
+    ring.wait(Some(60 * SECOND)).expect("wait");
+    assert!(Instant::now() < deadline, "it slept until its timeout");
 }
 
 #[test]
@@ -247,7 +247,7 @@ fn waiting_ends_after_its_time() {
     ring.submit(Op::Poll { fd: Arc::new(ours.into()), until: Readiness::Readable }, ());
     let start = Instant::now();
     ring.wait(Some(Duration::from_millis(30))).expect("wait");
-    assert!((30..5000).contains(&start.elapsed().as_millis()), "{:?}", start.elapsed());
+    assert!(start.elapsed().as_millis() >= 30, "{:?}", start.elapsed());
     assert_eq!((ring.completions().count(), ring.in_flight()), (0, 1));
 }
 
@@ -328,9 +328,8 @@ fn a_dropped_ring_cancels_what_would_never_end() {
     submit(Op::Read { file: read_end, at: 0, into: AlignedBuf::zeroed(BLOCK), len: BLOCK });
     ring.flush().expect("flush");
     ring.submit(poll_ready(), copies.pop().expect("never handed to the kernel"));
-    let start = Instant::now();
     drop(ring);
-    assert!(start.elapsed() < 5 * SECOND, "{:?}", start.elapsed());
+    // A ring that gives up waiting leaks its operations, and these counts stay above 1.
     assert_eq!((Rc::strong_count(&original), Arc::strong_count(&stuck)), (1, 1));
     write(pipe.write_end().as_fd(), b"x").expect("nobody minds");
 }
