@@ -2,15 +2,32 @@
 //! which of those owns the partition is computed anew at every start: layout on disk does not
 //! depend on it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::id::{DirectoryIndex, ShardId, TopicPartition};
 use crate::metadata::Image;
-use crate::metadata::record::DirectoryId;
+use crate::metadata::record::{BrokerId, DirectoryId};
+
+/// Kafka's reserved ids of a replica that has no directory yet: `MIGRATING` and `UNASSIGNED`.
+const NO_DIRECTORY: [DirectoryId; 2] =
+    [DirectoryId(0u128.to_be_bytes()), DirectoryId(1u128.to_be_bytes())];
+
+/// Where this broker's replica of a partition is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Location {
+    /// In a directory that is in use.
+    Hosted(DirectoryIndex),
+    /// In a directory that is not in use.
+    Offline(DirectoryId),
+    /// This broker has no replica of it.
+    NotHosted,
+}
 
 /// The shards and directories of a start, and the partitions at one point of the metadata.
 #[derive(Clone, Debug)]
 pub struct Placement {
+    broker: BrokerId,
     shards: u16,
     directories: Arc<[DirectoryId]>,
     image: Arc<Image>,
@@ -22,9 +39,14 @@ impl Placement {
     /// # Panics
     /// Unless there is a directory, and a shard for each.
     #[must_use]
-    pub fn new(shards: u16, directories: Arc<[DirectoryId]>, image: Arc<Image>) -> Placement {
+    pub fn new(
+        broker: BrokerId,
+        shards: u16,
+        directories: Arc<[DirectoryId]>,
+        image: Arc<Image>,
+    ) -> Placement {
         assert!((1..=usize::from(shards)).contains(&directories.len()), "{shards} shards");
-        Placement { shards, directories, image }
+        Placement { broker, shards, directories, image }
     }
 
     /// The same at another point of the metadata.
@@ -61,13 +83,49 @@ impl Placement {
         DirectoryIndex(shard.0 % self.directories.len() as u16)
     }
 
-    /// Where a partition is; `None` if that directory is not in use. Where the metadata name none,
-    /// it is their own.
+    /// Where this broker's replica of a partition is. One whose directory the metadata do not name
+    /// is in the metadata directory, and so is a partition that they do not have.
+    #[must_use]
+    pub fn location(&self, partition: TopicPartition) -> Location {
+        let topic = self.image.topic_by_id(partition.topic);
+        let Some(topic) = topic.filter(|topic| partition.index.0 < topic.partitions) else {
+            return Location::Hosted(DirectoryIndex::METADATA);
+        };
+        let replicas = || topic.replicas(partition.index);
+        let Some((_, id)) = replicas().find(|(broker, _)| *broker == self.broker) else {
+            // A directory belongs to one broker, so a replica in one of ours is ours, also after an
+            // operator has changed `node.id` in `meta.properties`.
+            let renumbered = replicas().find_map(|(_, id)| self.index_of(id?));
+            return renumbered.map_or(Location::NotHosted, Location::Hosted);
+        };
+        match id.filter(|id| !NO_DIRECTORY.contains(id)) {
+            Some(id) => self.index_of(id).map_or(Location::Offline(id), Location::Hosted),
+            None => Location::Hosted(DirectoryIndex::METADATA),
+        }
+    }
+
+    /// The directory of a partition; `None` if it is not in use, or the partition is not hosted.
     #[must_use]
     pub fn directory(&self, partition: TopicPartition) -> Option<DirectoryIndex> {
-        let Some(id) = self.image.directory(partition) else {
-            return Some(DirectoryIndex::METADATA);
-        };
+        match self.location(partition) {
+            Location::Hosted(directory) => Some(directory),
+            Location::Offline(_) | Location::NotHosted => None,
+        }
+    }
+
+    /// This broker's directories that are not in use, with their numbers of replicas.
+    #[must_use]
+    pub fn offline_directories(&self) -> BTreeMap<DirectoryId, u64> {
+        let mut counts = BTreeMap::new();
+        for partition in self.image.topics().flat_map(|topic| topic.partitions_from(0)) {
+            if let Location::Offline(id) = self.location(partition) {
+                *counts.entry(id).or_default() += 1;
+            }
+        }
+        counts
+    }
+
+    fn index_of(&self, id: DirectoryId) -> Option<DirectoryIndex> {
         self.directories.iter().position(|other| *other == id).map(|at| DirectoryIndex(at as u16))
     }
 
@@ -113,6 +171,42 @@ fn turn(partition: TopicPartition) -> u32 {
 mod tests {
     use super::*;
     use crate::id::{PartitionIndex, TopicId};
+    use crate::metadata::record::{Broker, PartitionRecord};
+    use crate::metadata::{Record, first_state};
+
+    #[test]
+    fn a_broker_finds_its_own_replica() {
+        let (topic, index) = (TopicId([9; 16]), PartitionIndex(0));
+        let id = |number: u128| DirectoryId(number.to_be_bytes());
+        let hosted = |index| Location::Hosted(DirectoryIndex(index));
+        // Broker 2 uses the directories 20 and 21.
+        let rows: &[(&str, &[i32], &[u128], Location)] = &[
+            ("first replica", &[2, 1], &[21, 10], hosted(1)),
+            ("last replica", &[1, 3, 2], &[10, 30, 21], hosted(1)),
+            ("other directory", &[1, 2], &[10, 20], hosted(0)),
+            ("directory not in use", &[1, 2], &[10, 22], Location::Offline(id(22))),
+            ("no replica", &[1, 3], &[10, 30], Location::NotHosted),
+            ("no directories", &[1, 2], &[], hosted(0)),
+            ("no replica, no directories", &[1, 3], &[], Location::NotHosted),
+            ("migrating", &[1, 2], &[10, 0], hosted(0)),
+            ("unassigned", &[1, 2], &[10, 1], hosted(0)),
+            ("former node.id", &[7], &[21], hosted(1)),
+        ];
+        for (name, replicas, directories, expected) in rows {
+            let state = PartitionRecord {
+                replicas: replicas.iter().copied().map(BrokerId).collect(),
+                directories: directories.iter().copied().map(id).collect(),
+                ..first_state(Broker { id: BrokerId(1), directory: id(10) }, topic, index)
+            };
+            let mut image = Image::default();
+            image.replay(&Record::Topic { name: "t".into(), id: topic }).expect("a new topic");
+            image.replay(&Record::Partition(state)).expect("its first partition");
+            let placement = Placement::new(BrokerId(2), 2, [id(20), id(21)].into(), image.into());
+            assert_eq!(placement.location(TopicPartition { topic, index }), *expected, "{name}");
+            let offline = matches!(expected, Location::Offline(_)).then_some((id(22), 1));
+            assert_eq!(placement.offline_directories(), BTreeMap::from_iter(offline), "{name}");
+        }
+    }
 
     #[test]
     fn partitions_of_a_directory_spread_over_its_shards() {
@@ -123,7 +217,7 @@ mod tests {
             (4, 3, &[20, 40, 40, 20]),
         ] {
             let ids = (0..directories).map(|id| DirectoryId([id as u8; 16])).collect();
-            let placement = Placement::new(shards, ids, Arc::default());
+            let placement = Placement::new(BrokerId(1), shards, ids, Arc::default());
             let mut counts = vec![0; usize::from(shards)];
             for index in (0..120).map(PartitionIndex) {
                 let directory = DirectoryIndex(index.0 as u16 % directories);

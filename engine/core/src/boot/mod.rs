@@ -112,7 +112,8 @@ impl BootPlan {
     }
 
     fn placement(&self, image: &Arc<Image>) -> Placement {
-        Placement::new(self.incarnations.len() as u16, self.directories.clone(), image.clone())
+        let shards = self.incarnations.len() as u16;
+        Placement::new(self.broker.id, shards, self.directories.clone(), image.clone())
     }
 }
 

@@ -371,10 +371,8 @@ impl Settle {
         report: &mut BootReport,
     ) -> (Vec<ShardSetup>, Arc<Image>) {
         let mut setups: Vec<_> = self.shards.iter().map(|id| self.setup(plan, *id)).collect();
-        let directories = self.image.directories().iter().map(|(id, count)| (*id, *count));
-        report.absent = directories
-            .filter(|(id, _)| !plan.directories.contains(id) && !plan.lost.contains(id))
-            .collect();
+        let offline = self.placement.offline_directories().into_iter();
+        report.absent = offline.filter(|(id, _)| !plan.lost.contains(id)).collect();
         report.orphaned_partitions = self.strays.orphaned;
         report.unknown_entries = self.unknown_entries;
         report.rescanned = self.rescanned;

@@ -186,7 +186,7 @@ impl ShardSetup {
     /// Where partitions are at the start.
     #[must_use]
     pub fn placement(&self) -> Placement {
-        Placement::new(self.shards, self.directories.clone(), self.image.clone())
+        Placement::new(self.broker, self.shards, self.directories.clone(), self.image.clone())
     }
 
     /// The shard's own directory.

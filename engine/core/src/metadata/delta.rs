@@ -39,7 +39,7 @@ pub enum Fate {
     Removed,
     /// They existed before, and their topic's configs, which are these, or their defaults are new.
     Configured(Configs),
-    /// They are in another directory now; their topic has these configs.
+    /// Their replicas, or the directories of those, have changed; their topic has these configs.
     Moved(Configs),
 }
 
@@ -78,7 +78,7 @@ impl Delta {
     fn add_topic(&mut self, old: Option<&Arc<Topic>>, new: &Topic, has_new_defaults: bool) {
         let before = old.map_or(0, |old| old.partitions);
         for index in (0..before).map(PartitionIndex) {
-            if old.is_some_and(|old| old.directory(index) != new.directory(index)) {
+            if old.is_some_and(|old| !old.replicas(index).eq(new.replicas(index))) {
                 self.add(new.id, index.0..index.0 + 1, Fate::Moved(new.configs.clone()));
             }
         }

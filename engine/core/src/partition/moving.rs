@@ -9,7 +9,7 @@ use crate::io::message::{Answer, Message, OwnerCall};
 use crate::io::request::Move;
 use crate::log::{LogConfig, ReadError};
 use crate::partition::{Partition, Partitions};
-use crate::placement::Placement;
+use crate::placement::{Location, Placement};
 
 impl Partitions {
     pub(super) fn move_call(&mut self, call: OwnerCall, parts: &[Move], cx: &mut Context<'_>) {
@@ -35,10 +35,11 @@ impl Partitions {
         let placement = &self.placement;
         let is_moved =
             placement.owner(partition) != self.shard || self.storage.is_arriving(partition);
-        match placement.directory(partition) {
-            None => ReadError::Offline,
-            Some(_) if is_moved && placement.image().has(partition) => ReadError::Moved,
-            Some(_) => ReadError::UnknownPartition,
+        match placement.location(partition) {
+            Location::Offline(_) => ReadError::Offline,
+            Location::NotHosted => ReadError::Moved,
+            Location::Hosted(_) if is_moved && placement.image().has(partition) => ReadError::Moved,
+            Location::Hosted(_) => ReadError::UnknownPartition,
         }
     }
 

@@ -5,13 +5,14 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use crate::id::{Instant, Now, ShardId, TopicPartition};
+use crate::invariant;
 use crate::io::dynamic::DynamicConfigs;
 use crate::io::setup::{ShardLimits, ShardSetup};
 use crate::log::LogConfig;
 use crate::metadata::Delta;
 use crate::metadata::delta::Fate;
 use crate::metadata::record::BrokerId;
-use crate::placement::Placement;
+use crate::placement::{Location, Placement};
 
 /// Partitions that are taken in, or let go of, in one step: about a millisecond's worth.
 const PIECE: usize = if cfg!(test) { 3 } else { 512 };
@@ -138,20 +139,35 @@ impl Applying {
             self.at.config.get_or_insert_with(made).clone()
         };
         let was_here = || self.before.owner(partition) == shard;
-        Some(match fate {
-            Fate::Removed => was_here().then_some(Change::Removed(partition))?,
-            Fate::Moved(_) if after.owner(partition) != shard => {
-                was_here().then_some(Change::Departed(partition))?
+        let is_here = || after.owner(partition) == shard;
+        match fate {
+            Fate::Removed => was_here().then_some(Change::Removed(partition)),
+            Fate::Created(configs) => {
+                let is_here = is_here() && after.location(partition) != Location::NotHosted;
+                is_here.then(|| Change::Created(partition, config(configs)))
             }
-            _ if after.owner(partition) != shard => return None,
-            Fate::Moved(configs) if self.before.directory(partition).is_some() => {
-                Change::Arrived(partition, config(configs))
+            Fate::Configured(configs) => {
+                is_here().then(|| Change::Configured(partition, config(configs)))
             }
-            // Nothing comes along from a directory that was given up.
-            Fate::Created(configs) | Fate::Moved(configs) => {
-                Change::Created(partition, config(configs))
+            Fate::Moved(configs) => {
+                match (self.before.directory(partition), after.directory(partition)) {
+                    // Only replicas of other brokers have changed.
+                    (from, to) if from == to => None,
+                    // Nothing comes along from a directory that was given up, or from another broker.
+                    (None, _) => is_here().then(|| Change::Created(partition, config(configs))),
+                    (Some(_), None) => {
+                        let location = after.location(partition);
+                        invariant::check(partition, location == Location::NotHosted, || {
+                            format!("its log is open, and the metadata move it to {location:?}")
+                        });
+                        was_here().then_some(Change::Removed(partition))
+                    }
+                    (Some(_), Some(_)) if is_here() => {
+                        Some(Change::Arrived(partition, config(configs)))
+                    }
+                    (Some(_), Some(_)) => was_here().then_some(Change::Departed(partition)),
+                }
             }
-            Fate::Configured(configs) => Change::Configured(partition, config(configs)),
-        })
+        }
     }
 }

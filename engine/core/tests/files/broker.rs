@@ -80,7 +80,7 @@ pub(crate) fn kept_back(shards: u16) -> u64 {
     limits().dirty_bytes * u64::from(shards)
 }
 
-fn plan(directory: &Directory, shards: u16) -> BootPlan {
+pub(crate) fn plan(directory: &Directory, shards: u16) -> BootPlan {
     let incarnation = |shard| {
         Incarnation([directory.starts as u8, shard as u8].repeat(8).try_into().expect("16"))
     };

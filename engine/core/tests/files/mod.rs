@@ -16,6 +16,7 @@ mod generations;
 mod lengths;
 mod lookups;
 mod newer;
+mod replicas;
 mod retention;
 mod snapshots;
 

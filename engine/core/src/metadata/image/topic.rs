@@ -1,12 +1,13 @@
 //! A topic of the image, with the states of its partitions.
 
 use std::collections::BTreeMap;
+use std::iter::{once, repeat};
 use std::sync::Arc;
 
 use crate::id::{LeaderEpoch, PartitionIndex, TopicId, TopicPartition};
 use crate::metadata::name;
 use crate::metadata::record::{
-    ConfigRecord, ConfigResource, DirectoryId, PartitionChange, PartitionRecord, Record,
+    BrokerId, ConfigRecord, ConfigResource, DirectoryId, PartitionChange, PartitionRecord, Record,
 };
 
 /// Configs by name.
@@ -56,10 +57,23 @@ impl Topic {
         self.epochs.get(index.0 as usize).copied().unwrap_or(first)
     }
 
-    /// The directory of a partition, if there is such a partition and its records name one.
+    /// The directory of a partition's first replica, if there is such a partition and its records
+    /// name one.
     #[must_use]
     pub fn directory(&self, index: PartitionIndex) -> Option<DirectoryId> {
         self.directories.get(index.0 as usize).copied().flatten()
+    }
+
+    /// The replicas of a partition, each with its directory if the records name one.
+    pub fn replicas(
+        &self,
+        index: PartitionIndex,
+    ) -> impl Iterator<Item = (BrokerId, Option<DirectoryId>)> {
+        self.states.get(index.0 as usize).into_iter().flat_map(move |state| {
+            let others = state.directories.iter().copied().map(Some);
+            let directories = once(self.directory(index)).chain(others).chain(repeat(None));
+            state.replicas.iter().copied().zip(directories)
+        })
     }
 
     /// Its partitions, from the one numbered `first` on.
