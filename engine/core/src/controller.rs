@@ -4,11 +4,10 @@
 
 mod snapshots;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::controller::snapshots::Snapshots;
-use crate::id::{EffectId, Instant, ShardId, TopicPartition};
+use crate::id::{EffectId, Instant, TopicPartition};
 use crate::io::context::Context;
 use crate::io::job::{Job, RunJob};
 use crate::io::message::{Answer, Message, OwnerCall};
@@ -16,7 +15,7 @@ use crate::io::request::{Append, AppendError, MetadataError};
 use crate::io::setup::ShardSetup;
 use crate::metadata::job::{Change, Decided, Undecidable, Undecided};
 use crate::metadata::record::DirectoryId;
-use crate::metadata::{Command, Controller, Outcome as Answered, Refusal};
+use crate::metadata::{Command, Controller, Delta, Outcome as Answered, Refusal};
 use crate::partition::{Partitions, Waiter};
 use crate::queue::Queue;
 
@@ -47,7 +46,6 @@ enum Stage {
     /// Shards are taking in the change.
     Publishing {
         version: u64,
-        open: BTreeSet<ShardId>,
         decisions: Vec<Decision>,
     },
 }
@@ -55,7 +53,6 @@ enum Stage {
 /// What has been decided, and the commands that are not.
 #[derive(Debug)]
 pub(crate) struct ActiveController {
-    shards: u16,
     controller: Controller,
     /// Directories that have not failed.
     usable: Vec<DirectoryId>,
@@ -70,7 +67,6 @@ impl ActiveController {
     /// `None` on other shards than 0.
     pub(crate) fn new(setup: &ShardSetup) -> Option<ActiveController> {
         Some(ActiveController {
-            shards: setup.shards,
             controller: setup.controller.clone()?,
             usable: setup.directories.to_vec(),
             lost: setup.lost.clone(),
@@ -220,44 +216,43 @@ impl ActiveController {
         partitions.append_or_tell(append, Waiter::Controller, cx);
     }
 
-    /// The records of a decision are durable, or will not be.
-    pub(crate) fn on_batch(&mut self, result: Result<(), AppendError>, cx: &mut Context<'_>) {
+    /// The records of a decision are durable, or will not be. Returns the change to publish.
+    #[must_use]
+    pub(crate) fn on_batch(
+        &mut self,
+        result: Result<(), AppendError>,
+        cx: &mut Context<'_>,
+    ) -> Option<Arc<Delta>> {
         let (change, decisions) = match std::mem::replace(&mut self.stage, Stage::Idle) {
             Stage::Appending { change, decisions } => (change, decisions),
-            other => return self.stage = other,
+            other => {
+                self.stage = other;
+                return None;
+            }
         };
         if let Err(error) = result {
             for decision in decisions {
                 let error = Err(MetadataError::Unwritten(error.clone()));
                 self.answer_command(decision.call, error, cx);
             }
-            return self.decide(cx);
+            self.decide(cx);
+            return None;
         }
         let Change { controller, delta, .. } = *change;
         self.controller = controller;
-        let open: BTreeSet<ShardId> = (0..self.shards).map(ShardId).collect();
-        let version = delta.version;
-        self.stage = Stage::Publishing { version, open: open.clone(), decisions };
-        for shard in open {
-            cx.send(shard, Message::Publish(delta.clone()));
-        }
+        self.stage = Stage::Publishing { version: delta.version, decisions };
+        Some(delta)
     }
 
-    /// A shard has taken in a change.
-    pub(crate) fn on_applied(&mut self, from: ShardId, version: u64, cx: &mut Context<'_>) {
-        let Stage::Publishing { version: published, open, .. } = &mut self.stage else { return };
-        if *published != version {
-            return;
+    /// Every shard has applied the metadata up to this version.
+    pub(crate) fn on_applied(&mut self, applied: u64, cx: &mut Context<'_>) {
+        match std::mem::replace(&mut self.stage, Stage::Idle) {
+            Stage::Publishing { version, decisions } if version <= applied => {
+                self.answer_commands(decisions, cx);
+                self.decide(cx);
+            }
+            other => self.stage = other,
         }
-        open.remove(&from);
-        if !open.is_empty() {
-            return;
-        }
-        let stage = std::mem::replace(&mut self.stage, Stage::Idle);
-        if let Stage::Publishing { decisions, .. } = stage {
-            self.answer_commands(decisions, cx);
-        }
-        self.decide(cx);
     }
 
     fn answer_commands(&mut self, decisions: Vec<Decision>, cx: &mut Context<'_>) {

@@ -23,6 +23,7 @@ mod partition;
 pub mod placement;
 pub mod position;
 pub mod producer;
+mod publisher;
 mod queue;
 pub mod record;
 pub mod shard;

@@ -18,6 +18,7 @@ use crate::file::{JournalFile, ManifestName, RescueFile};
 use crate::id::{DirectoryIndex, ShardId, Timestamp, TopicPartition};
 use crate::io::dynamic::DynamicConfigs;
 use crate::io::event::{Adopted, Health};
+use crate::io::message::METADATA_SHARD;
 use crate::io::setup::{MetadataLimits, ShardSetup, SnapshotFiles, quorum_epoch};
 use crate::journal::commit::Seq;
 use crate::journal::rescue;
@@ -408,7 +409,7 @@ impl Settle {
     fn setup(&self, plan: &BootPlan, id: ShardId) -> ShardSetup {
         let reusable = self.reusable(plan, id);
         let controller =
-            (id == ShardId(0)).then(|| Controller::new(plan.broker, Image::clone(&self.image)));
+            (id == METADATA_SHARD).then(|| Controller::new(plan.broker, Image::clone(&self.image)));
         ShardSetup {
             broker: plan.broker.id,
             id,

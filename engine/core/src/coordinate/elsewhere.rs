@@ -59,7 +59,7 @@ impl<C: Coordinator> Coordinators<C> {
         let call = cx.next_call();
         self.asked.insert(call, Asked::Ids(slot));
         let command = Command::AllocateProducerIds { count: PRODUCER_ID_BLOCK };
-        cx.send(ShardId(0), Message::Command(call, command));
+        cx.send_command(call, command);
     }
 
     /// Somebody has answered what was asked for a coordinator.

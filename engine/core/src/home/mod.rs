@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use crate::answers::Answers;
 use crate::id::{CallId, Instant, ShardId, Ticket, TopicPartition};
 use crate::io::context::Context;
-use crate::io::message::{Answer, Call, Message};
+use crate::io::message::{Answer, Call, METADATA_SHARD, Message};
 use crate::io::request::{
     Append, AppendError, Appended, Described, FoundOffset, Lookup, Move, Reply, Request,
 };
@@ -166,7 +166,7 @@ impl Home {
     fn command(&mut self, ticket: Ticket, command: Command, cx: &mut Context<'_>) {
         let id = self.calls.open(ticket, Vec::new(), cx);
         self.joins.insert(ticket, Join::Metadata(id));
-        cx.send(ShardId(0), Message::Command(id, command));
+        cx.send_command(id, command);
     }
 
     fn ask_coordinator(
@@ -249,7 +249,7 @@ impl Home {
             Some(Join::Lookup(LookupJoin { calls, .. })) => {
                 calls.into_iter().for_each(|(to, id)| self.calls.cancel(to, id, cx));
             }
-            Some(Join::Metadata(id)) => self.calls.cancel(ShardId(0), id, cx),
+            Some(Join::Metadata(id)) => self.calls.cancel(METADATA_SHARD, id, cx),
             Some(Join::Coordinator(to, id)) => self.calls.cancel(to, id, cx),
             Some(Join::Delete(delete)) => self.end_delete(ticket, &delete, cx),
             Some(Join::Produce(_) | Join::Describe(_) | Join::Move(_) | Join::Producers) | None => {

@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use crate::id::{CallId, EffectId, Now, ShardId, Ticket};
 use crate::io::effect::{Effects, FileAction, FileEffect, Notice};
-use crate::io::message::Message;
+use crate::io::message::{METADATA_SHARD, Message};
 use crate::io::request::Reply;
+use crate::metadata::Command;
 use crate::placement::Placement;
 
 /// One step's surroundings.
@@ -53,6 +54,13 @@ impl Context<'_> {
             true => self.own.push_back(message),
             false => self.fx.messages.push((to, message)),
         }
+    }
+
+    /// Sends a command to the controller, which answers `call` with [`Answer::Metadata`].
+    ///
+    /// [`Answer::Metadata`]: crate::io::message::Answer::Metadata
+    pub(crate) fn send_command(&mut self, call: CallId, command: Command) {
+        self.send(METADATA_SHARD, Message::Command(call, command));
     }
 
     pub(crate) fn file(&mut self, id: EffectId, action: FileAction) {

@@ -20,6 +20,9 @@ use crate::producer::ActiveProducer;
 use crate::transaction::request as transaction;
 use crate::transaction::request::TransactionError;
 
+/// The shard that has the metadata log, takes commands and publishes changes.
+pub(crate) const METADATA_SHARD: ShardId = ShardId(0);
+
 /// One message.
 #[derive(Clone, Debug)]
 pub enum Message {

@@ -105,12 +105,9 @@ impl Controller {
     ///
     /// A record contradicts those before it; the image is as it was.
     pub fn replay(&mut self, records: &[Record]) -> Result<Delta, ReplayError> {
-        let mut image = Image::clone(&self.image);
-        for record in records {
-            image.replay(record)?;
-        }
-        let old = std::mem::replace(&mut self.image, Arc::new(image));
-        Ok(Delta::between(&old, &self.image, records))
+        let delta = Delta::from_records(&self.image, records)?;
+        self.image = delta.image.clone();
+        Ok(delta)
     }
 }
 

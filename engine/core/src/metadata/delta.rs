@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use crate::id::{PartitionIndex, TopicId, TopicPartition};
-use crate::metadata::image::{Configs, Image, Topic};
+use crate::metadata::image::{Configs, Image, ReplayError, Topic};
 use crate::metadata::record::{ConfigResource, Record};
 
 /// A change of the metadata. Published to every shard, in the order of versions.
@@ -57,11 +57,35 @@ impl Delta {
         self.changes.iter().any(|change| change.fate == Fate::Removed)
     }
 
-    /// What `records` have made of `old`.
-    pub(super) fn between(old: &Image, new: &Arc<Image>, records: &[Record]) -> Delta {
+    /// The change that committed `records` make to `old`.
+    ///
+    /// # Errors
+    ///
+    /// A record contradicts those before it.
+    pub fn from_records(old: &Image, records: &[Record]) -> Result<Delta, ReplayError> {
+        let mut image = old.clone();
+        for record in records {
+            image.replay(record)?;
+        }
+        let ids = touched(old, &image, records);
+        Ok(Delta::between(old, &Arc::new(image), ids, records.iter().any(is_broker_config)))
+    }
+
+    /// The change from `old` to a later snapshot, without the records between them.
+    #[must_use]
+    pub fn from_snapshot(old: &Image, new: &Arc<Image>) -> Delta {
+        let ids = old.topics().chain(new.topics()).map(|topic| topic.id).collect();
+        Delta::between(old, new, ids, !new.has_broker_configs_of(old))
+    }
+
+    /// Compares the topics with these ids, or all if the defaults of their configs are new.
+    fn between(
+        old: &Image,
+        new: &Arc<Image>,
+        mut ids: BTreeSet<TopicId>,
+        has_new_defaults: bool,
+    ) -> Delta {
         let mut delta = Delta { version: new.version(), image: new.clone(), changes: Vec::new() };
-        let mut ids = touched(old, new, records);
-        let has_new_defaults = records.iter().any(is_broker_config);
         if has_new_defaults {
             ids.extend(new.topics().map(|topic| topic.id));
         }

@@ -155,6 +155,11 @@ impl Image {
         self.brokers.get(&broker).cloned().unwrap_or_default()
     }
 
+    /// Whether all dynamic configs of brokers are the same in `other`.
+    pub(super) fn has_broker_configs_of(&self, other: &Image) -> bool {
+        self.brokers == other.brokers
+    }
+
     /// The subscriptions to metrics of clients, by name.
     #[must_use]
     pub fn client_metrics(&self) -> &Arc<BTreeMap<String, Configs>> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::id::{ShardId, TopicPartition};
 use crate::io::context::Context;
 use crate::io::event::Adopted;
-use crate::io::message::Message;
+use crate::io::message::{METADATA_SHARD, Message};
 use crate::metadata::name::TRANSACTION_STATE;
 use crate::shard::Shard;
 use crate::shard::apply::Change;
@@ -24,7 +24,16 @@ impl Shard {
             self.groups.topics_deleted(&delta.image, cx.now);
         }
         cx.fx.published = Some(delta.image.clone());
-        cx.send(ShardId(0), Message::Applied(delta.version));
+        cx.send(METADATA_SHARD, Message::Applied(delta.version));
+    }
+
+    /// A shard has applied a change. The controller answers once all have.
+    pub(super) fn on_applied(&mut self, from: ShardId, version: u64, cx: &mut Context<'_>) {
+        let publisher = self.publisher.as_mut().expect("only the metadata shard is told");
+        let applied = publisher.on_applied(from, version);
+        if let Some(controller) = &mut self.controller {
+            controller.on_applied(applied, cx);
+        }
     }
 
     /// Gives the storage the limits that dynamic configs can change.

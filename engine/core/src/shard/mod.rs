@@ -3,8 +3,8 @@
 //!
 //! It consists of machines that know nothing of each other but what is below them, and routes
 //! events and messages to them: the [`Home`] of its connections, the [`Partitions`] placed on it
-//! with their storage, the [`Coordinators`] of groups, and on shard 0 the [`ActiveController`].
-//! They talk in messages, which are queued even within one shard.
+//! with their storage, the [`Coordinators`] of groups, and on shard 0 the [`ActiveController`] and
+//! the [`Publisher`]. They talk in messages, which are queued even within one shard.
 
 mod apply;
 mod changes;
@@ -31,6 +31,7 @@ use crate::io::message::{Message, OwnerCall, Pressure};
 use crate::io::setup::ShardSetup;
 use crate::metadata::name::TRANSACTION_STATE;
 use crate::partition::Partitions;
+use crate::publisher::Publisher;
 use crate::shard::apply::Applying;
 use crate::shard::disk_reports::DiskReports;
 use crate::shard::pressure::FullShards;
@@ -47,6 +48,8 @@ pub struct Shard {
     transactions: Coordinators<TransactionCoordinator>,
     /// On shard 0.
     controller: Option<ActiveController>,
+    /// On shard 0.
+    publisher: Option<Publisher>,
     applying: Applying,
     disk_reports: DiskReports,
     full_shards: FullShards,
@@ -62,7 +65,7 @@ impl Shard {
         let mut partitions = Partitions::new(&setup);
         let (placement, controller) = (setup.placement(), ActiveController::new(&setup));
         let disk_reports = DiskReports::new(placement.shards_of(setup.directory()).collect());
-        let applying = Applying::new(&setup);
+        let (publisher, applying) = (Publisher::new(&setup), Applying::new(&setup));
         setup.partitions.into_iter().for_each(|adopted| partitions.adopt(adopted));
         let shards = setup.shards;
         Shard {
@@ -73,6 +76,7 @@ impl Shard {
             groups: Coordinators::new(setup.limits.groups, &setup.image),
             transactions: Coordinators::new(setup.limits.transactions, &setup.image),
             controller,
+            publisher,
             applying,
             disk_reports,
             full_shards: FullShards::new(shards),
@@ -191,10 +195,7 @@ impl Shard {
                     self.apply_piece(cx);
                 }
             }
-            Message::Applied(version) => {
-                let controller = self.controller.iter_mut();
-                controller.for_each(|controller| controller.on_applied(from, version, cx));
-            }
+            Message::Applied(version) => self.on_applied(from, version, cx),
             Message::DirectoryOffline => self.on_directory_offline(from, cx),
             Message::ShardOffline => self.on_shard_offline(from, cx),
             Message::Move(partition, step) => storage.on_move_step((from, partition), step, cx),

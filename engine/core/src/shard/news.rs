@@ -13,8 +13,12 @@ impl Shard {
     pub(super) fn on_news(&mut self, news: PartitionNews, cx: &mut Context<'_>) {
         match news {
             PartitionNews::Decided(Waiter::Controller, result) => {
-                if let Some(controller) = &mut self.controller {
-                    controller.on_batch(result, cx);
+                if let (Some(controller), Some(publisher)) =
+                    (&mut self.controller, &mut self.publisher)
+                {
+                    if let Some(committed) = controller.on_batch(result, cx) {
+                        publisher.publish(&committed, cx);
+                    }
                     controller.snapshot_if_due(&mut self.partitions, cx);
                 }
             }

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::id::{CallId, DirectoryIndex, Instant, ShardId, TopicPartition};
+use crate::id::{CallId, DirectoryIndex, Instant, TopicPartition};
 use crate::io::context::Context;
 use crate::io::effect::{Notice, ReadFile, ReadIndex};
 use crate::io::event::{Health, Outcome};
@@ -255,7 +255,7 @@ impl Storage {
         self.moved.insert(current.slot);
         self.news.push_back(StorageNews::Moved(current.slot));
         let command = Command::AssignDirectories(vec![(current.partition, Some(to))]);
-        cx.send(ShardId(0), Message::Command(call, command));
+        cx.send_command(call, command);
     }
 
     /// Whether this call is to the controller, for a move.

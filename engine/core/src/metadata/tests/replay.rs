@@ -294,6 +294,29 @@ fn a_delta_names_the_partitions_that_came_went_or_changed() {
 }
 
 #[test]
+fn a_snapshot_gives_the_same_delta_as_the_records_before_it() {
+    let (topic, broker) = (ConfigResource::Topic, ConfigResource::Broker);
+    let before = [named("a", 1), partition(1, 0), named("b", 2), partition(2, 0)];
+    let directories = Some(vec![DirectoryId([7; 16]), DirectoryId([8; 16])]);
+    let moved = PartitionChange { directories, ..PartitionChange::of(id(2), PartitionIndex(0)) };
+    let rows = [
+        (vec![producer_ids(9)], 0),
+        (vec![named("c", 3), partition(3, 0), partition(1, 1)], 2),
+        (vec![Record::RemoveTopic(id(1)), named("a", 3), partition(3, 0)], 2),
+        (vec![config(topic, "b", "x", Some("1"))], 1),
+        (vec![config(broker, "", "x", Some("1"))], 2),
+        (vec![Record::PartitionChange(moved)], 1),
+    ];
+    for (records, changes) in rows {
+        let (old, new) = (image(&before), image(&[&before[..], &records].concat()));
+        let replayed = Delta::from_records(&old, &records).unwrap();
+        let installed = Delta::from_snapshot(&old, &new.into());
+        assert_eq!(installed.changes.len(), changes, "{records:?}");
+        assert_eq!((installed.version, installed.changes), (replayed.version, replayed.changes));
+    }
+}
+
+#[test]
 fn commands_decided_together_see_each_other() {
     let create = |byte| {
         Command::CreateTopics(CreateTopics {
