@@ -10,8 +10,8 @@ use crate::sim::model::TopicState;
 impl World {
     /// Partitions have files in the directory that the metadata names, and in no other.
     pub(super) fn check_places(&self) -> Step<()> {
-        for on in self.directories.indexes() {
-            let directory = &self.directories[on];
+        for on in self.node.directories.indexes() {
+            let directory = &self.node.directories[on];
             for partition in directory.disk.partitions() {
                 if self.model.directory(partition).is_some_and(|id| id != directory.id) {
                     return broken(format!("{partition:?} is left over in {on:?}"));
@@ -42,12 +42,12 @@ impl World {
 
     /// Nothing is left on a disk that no start will use.
     pub(super) fn check_leftovers(&self, on: DirectoryIndex) -> Step<()> {
-        let (start, disk) = (self.model.start, &self.directories[on].disk);
+        let (start, disk) = (self.model.start, &self.node.directories[on].disk);
         for name in disk.names() {
             let wanted = match name {
                 Name::Manifest(manifest) => manifest.start == start,
-                Name::Journal(file) if self.directories.of(file.shard) != on => false,
-                Name::Journal(file) => file.slot < self.geometry.limits.journal_files,
+                Name::Journal(file) if self.node.directories.of(file.shard) != on => false,
+                Name::Journal(file) => file.slot < self.node.geometry.limits.journal_files,
                 Name::Rescue(_) => false,
                 // Where records go by themselves, some may just have gone.
                 Name::Segment(segment) if self.model.lets_go(segment.partition) => true,

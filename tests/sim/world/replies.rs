@@ -44,7 +44,7 @@ enum Held {
 
 impl World {
     pub(super) fn reply(&mut self, shard: ShardId, ticket: Ticket, reply: Reply) -> Step<()> {
-        self.trace.note(self.now, "reply", &[u64::from(shard.0), ticket.0], &reply);
+        self.env.trace.note(self.env.now, "reply", &[u64::from(shard.0), ticket.0], &reply);
         let answer = match reply {
             Reply::Produce(results) => Answer::Produce(results),
             Reply::Lookup(results) => Answer::Lookup(results),
@@ -60,13 +60,13 @@ impl World {
             Reply::Metadata(result) => Answer::Metadata(result),
             Reply::Group(result) => Answer::Group(result),
             Reply::Stopped => {
-                self.host(shard).stopped = true;
+                self.node.host(shard).stopped = true;
                 return Ok(());
             }
             Reply::Fetch(results) => {
                 let parts = results.into_iter().map(|result| self.hold(result?)).collect();
-                let at = self.later(1, 20_000);
-                self.schedule(at, Due::Deliver(ticket, Delivery(parts)));
+                let at = self.env.later(1, 20_000);
+                self.env.schedule(at, Due::Deliver(ticket, Delivery(parts)));
                 return Ok(());
             }
         };
@@ -81,7 +81,7 @@ impl World {
             self.direct = Some(answer);
             return Ok(());
         }
-        check(self.workload.answered(&mut self.model, self.now, ticket, answer))
+        check(self.workload.answered(&mut self.model, self.env.now, ticket, answer))
     }
 
     /// Opens the files that a plan names. The file of a deleted topic may be gone.
@@ -89,7 +89,7 @@ impl World {
         let hold = |piece| match piece {
             Piece::Memory(bytes) => Ok(Held::Memory(bytes)),
             Piece::File { directory, segment, at, len, lease, .. } => {
-                let inode = self.directories[directory].disk.find(Name::Segment(segment));
+                let inode = self.node.directories[directory].disk.find(Name::Segment(segment));
                 let inode = inode.ok_or(ReadError::UnknownPartition)?;
                 Ok(Held::File { directory, segment, inode, at, len, _lease: lease })
             }
@@ -122,7 +122,7 @@ impl World {
                     return Err(ReadError::Offline);
                 }
                 Held::File { directory, segment, inode, at, len, .. } => {
-                    let disk = &self.directories[*directory].disk;
+                    let disk = &self.node.directories[*directory].disk;
                     if disk.find(Name::Segment(*segment)) != Some(*inode) {
                         return Err(ReadError::UnknownPartition);
                     }

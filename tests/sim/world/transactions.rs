@@ -17,7 +17,7 @@ impl World {
     pub(super) fn verify_transactions(&mut self) -> Step<()> {
         let mut found = Vec::new();
         for partition in self.workload.transactions.partitions(&self.model) {
-            let (mut next, until) = (0, self.now + PATIENCE);
+            let (mut next, until) = (0, self.env.now + PATIENCE);
             loop {
                 let read = self.read_committed(partition, next)?;
                 let (records, further) =
@@ -26,7 +26,7 @@ impl World {
                 if further == next && read.last_stable == read.high {
                     break;
                 }
-                if further == next && self.now > until {
+                if further == next && self.env.now > until {
                     return broken(format!("{partition:?} stays at {next}: {read:?}"));
                 }
                 if further == next {
@@ -41,7 +41,7 @@ impl World {
 
     /// Groups have the offsets that were committed with transactions.
     fn verify_offsets(&mut self) -> Step<()> {
-        let until = self.now + PATIENCE;
+        let until = self.env.now + PATIENCE;
         for (who, request) in self.workload.offsets_of_writers(&self.model) {
             loop {
                 let Answer::Group(answer) = self.ask(request.clone())? else {
@@ -51,7 +51,7 @@ impl World {
                     check(checked)?;
                     break;
                 }
-                if self.now > until {
+                if self.env.now > until {
                     return broken(format!("the offset of writer {who} stays {answer:?}"));
                 }
                 self.pass(500_000)?;
@@ -61,13 +61,13 @@ impl World {
     }
 
     fn read_committed(&mut self, partition: TopicPartition, next: i64) -> Step<Read> {
-        let max_bytes = self.rng.verify.spread(1..=1 << 20) as u32;
+        let max_bytes = self.env.rng.verify.spread(1..=1 << 20) as u32;
         let (offset, epoch, last_epoch) = (Offset(next), None, None);
         let fetch = Fetch {
             isolation: Isolation::ReadCommitted,
             max_bytes,
             min_bytes: 0,
-            deadline: self.time().instant,
+            deadline: self.node.time(&self.env).instant,
             parts: Arc::new([FetchPart { partition, offset, max_bytes, epoch, last_epoch }]),
         };
         match self.ask(Request::Fetch(fetch))? {

@@ -25,17 +25,17 @@ const PATIENCE: u64 = 60_000_000;
 impl World {
     /// Asks a shard of chance and waits for the answer.
     pub(super) fn ask(&mut self, request: Request) -> Step<Answer> {
-        let home = ShardId(self.rng.verify.below(self.hosts.len() as u64) as u16);
+        let home = ShardId(self.env.rng.verify.below(self.node.hosts.len() as u64) as u16);
         self.asked += 1;
         self.direct = None;
         let event = Event::Request(Ticket(DIRECT + self.asked), request);
-        self.arrive(home, event, Vec::new());
-        let until = self.now + PATIENCE;
+        self.node.arrive(&mut self.env, home, event, Vec::new());
+        let until = self.env.now + PATIENCE;
         loop {
             if let Some(answer) = self.direct.take() {
                 return Ok(answer);
             }
-            if self.now > until {
+            if self.env.now > until {
                 return broken(format!("request {} is not answered", self.asked));
             }
             self.advance()?;
@@ -67,7 +67,7 @@ impl World {
         let (start, end) = (self.model.start_of(partition), self.model.high(partition));
         let (mut next, mut bases) = (start, BTreeSet::new());
         while next < end {
-            let max_bytes = self.rng.verify.spread(1..=1 << 20) as u32;
+            let max_bytes = self.env.rng.verify.spread(1..=1 << 20) as u32;
             let offset = Offset(next);
             let (epoch, last_epoch) = (None, None);
             let part = FetchPart { partition, offset, max_bytes, epoch, last_epoch };
@@ -87,7 +87,7 @@ impl World {
     }
 
     fn fetch_one(&mut self, part: FetchPart) -> Step<Result<Read, ReadError>> {
-        let deadline = self.time().instant;
+        let deadline = self.node.time(&self.env).instant;
         let parts: Arc<[FetchPart]> = [part].into();
         let fetch = Fetch {
             isolation: Default::default(),
@@ -103,10 +103,10 @@ impl World {
     }
 
     fn verify_lookups(&mut self, partition: TopicPartition) -> Step<()> {
-        let wall = self.time().wall;
+        let wall = self.node.time(&self.env).wall;
         let mut targets = vec![Target::Earliest, Target::MaxTimestamp];
         for _ in 0..3 {
-            targets.push(Target::At(self.workload.sizes.time(wall, &mut self.rng.verify)));
+            targets.push(Target::At(self.workload.sizes.time(wall, &mut self.env.rng.verify)));
         }
         targets.push(Target::At(Timestamp(0)));
         let current = self.model.epoch(partition);
@@ -195,7 +195,7 @@ impl World {
         let mut builder = BatchBuilder::new(Codec::None).producer(producer.id, epoch, first);
         let uid = u64::MAX - self.asked;
         let value = uid.to_be_bytes();
-        let timestamp = self.time().wall;
+        let timestamp = self.node.time(&self.env).wall;
         builder.append(NewRecord { timestamp, key: None, value: Some(&value), headers: &[] });
         let bytes = builder.build().expect("a batch of one small record");
         self.model.make(uid, partition, bytes, vec![timestamp.0]);
@@ -221,13 +221,13 @@ impl World {
     /// With no fault left, appends to every partition succeed after a while.
     pub(super) fn append_everywhere(&mut self) -> Step<()> {
         for partition in self.model.partitions(TopicState::Live) {
-            let wall = self.time().wall;
+            let wall = self.node.time(&self.env).wall;
             let mut uid = self.workload.plain_batch(&mut self.model, partition, wall);
-            let until = self.now + PATIENCE;
+            let until = self.env.now + PATIENCE;
             loop {
                 match self.append_again(uid)? {
                     Ok(_) => break,
-                    Err(AppendError::Busy) if self.now < until => self.pass(50_000)?,
+                    Err(AppendError::Busy) if self.env.now < until => self.pass(50_000)?,
                     // Something that nobody waited for has come after the last cut.
                     Err(AppendError::Misplaced { end }) if self.model.was_cut(partition) => {
                         self.workload.goes_on(partition, end.0, i64::max);
@@ -242,11 +242,11 @@ impl World {
 
     /// Lets time pass, in microseconds.
     pub(super) fn pass(&mut self, time: u64) -> Step<()> {
-        let until = self.now + time;
-        while self.queue.first_key_value().is_some_and(|((at, _), _)| *at <= until) {
+        let until = self.env.now + time;
+        while self.env.queue.first_key_value().is_some_and(|((at, _), _)| *at <= until) {
             self.advance()?;
         }
-        self.now = self.now.max(until);
+        self.env.now = self.env.now.max(until);
         Ok(())
     }
 }

@@ -7,11 +7,13 @@ use corelog_core::boot::{Boot, BootPlan, BootRefusal, Recovered, Role};
 use corelog_core::file::EntryFile;
 use corelog_core::id::{DirectoryIndex, LeaderEpoch};
 use corelog_core::journal::commit::Incarnation;
-use corelog_core::metadata::record::{Broker, BrokerId};
+use corelog_core::metadata::record::Broker;
 use corelog_core::metadata::registration::Registration;
 
-use super::{FIRST, Step, World, broken};
+use super::Node;
 use crate::sim::disk::{Disk, Landing, Name, Op};
+use crate::sim::world::env::Env;
+use crate::sim::world::{FIRST, Step, broken};
 
 /// Steps of a boot after which it is taken to hang.
 const MOST_STEPS: u64 = 100_000;
@@ -19,18 +21,19 @@ const MOST_STEPS: u64 = 100_000;
 /// What an injected error says.
 const INJECTED: &str = "injected";
 
-impl World {
+impl Node {
     /// Recovers all directories; nothing if a fault has the first one refused. Without another
     /// one it begins all over.
-    pub(super) fn boot(&mut self) -> Step<Option<Recovered>> {
-        let plan = self.boot_plan();
-        let Some(mut all) = self.recover(FIRST, plan.clone())? else { return Ok(None) };
+    pub(crate) fn boot(&mut self, env: &mut Env) -> Step<Option<Recovered>> {
+        let plan = self.boot_plan(env);
+        let Some(mut all) = self.recover(env, FIRST, plan.clone())? else { return Ok(None) };
         for on in self.directories.indexes().skip(1) {
             let (role, settled) = (Role::Data(on, all.image.clone()), self.directories[on].settled);
-            let Some(more) = self.recover(on, BootPlan { role, settled, ..plan.clone() })? else {
+            let Some(more) = self.recover(env, on, BootPlan { role, settled, ..plan.clone() })?
+            else {
                 self.directories.leave_out(on);
-                self.model.start += 1;
-                return self.boot();
+                self.start += 1;
+                return self.boot(env);
             };
             all.shards.extend(more.shards);
             all.report.add(more.report);
@@ -40,40 +43,49 @@ impl World {
     }
 
     /// That of the first directory.
-    fn boot_plan(&mut self) -> BootPlan {
+    fn boot_plan(&mut self, env: &mut Env) -> BootPlan {
         let shards = self.geometry.shards.max(self.directories.count());
         BootPlan {
-            start: self.model.start,
+            start: self.start,
             settled: self.directories[FIRST].settled,
-            incarnations: (0..shards).map(|_| Incarnation(self.rng.setup.id())).collect(),
+            incarnations: (0..shards).map(|_| Incarnation(env.rng.setup.id())).collect(),
             limits: self.geometry.limits.clone(),
             defaults: self.geometry.defaults.clone(),
-            broker: Broker { id: BrokerId(1), directory: self.directories[FIRST].id },
+            broker: Broker { id: self.id, directory: self.directories[FIRST].id },
             directories: self.directories.ids(),
             role: Role::Metadata,
             registration: Registration::default(),
             lost: Vec::new(),
             least_epoch: LeaderEpoch(0),
-            now: self.time().wall,
+            now: self.time(env).wall,
             features: Vec::new(),
         }
     }
 
     /// Recovers one directory; nothing if a fault has it refused.
-    fn recover(&mut self, on: DirectoryIndex, plan: BootPlan) -> Step<Option<Recovered>> {
+    fn recover(
+        &mut self,
+        env: &mut Env,
+        on: DirectoryIndex,
+        plan: BootPlan,
+    ) -> Step<Option<Recovered>> {
         let facts = [u64::from(plan.start), u64::from(on.0), plan.incarnations.len() as u64];
-        self.trace.note(self.now, "boot", &facts, &(&plan.directories, &self.geometry));
+        env.trace.note(env.now, "boot", &facts, &(&plan.directories, &self.geometry));
         let was_clean = std::mem::take(&mut self.directories[on].is_clean);
         let (mut boot, mut answers) = (Boot::new(plan), Vec::new());
         for _ in 0..MOST_STEPS {
             match boot.step(std::mem::take(&mut answers)) {
-                BootStep::Perform(effects) => answers = self.carry_out(on, &effects)?,
+                BootStep::Perform(effects) => answers = self.carry_out(env, on, &effects)?,
                 BootStep::Ready(recovered) => {
                     let report = &recovered.report;
-                    if report.offline.iter().any(|(_, why)| !self.is_injected(on, why)) {
+                    if report.offline.iter().any(|(_, why)| !self.is_injected(env, on, why)) {
                         return broken(format!("offline: {report:?}"));
                     }
-                    if report.damaged_snapshots.iter().any(|(_, why)| !self.is_injected(on, why)) {
+                    if report
+                        .damaged_snapshots
+                        .iter()
+                        .any(|(_, why)| !self.is_injected(env, on, why))
+                    {
                         return broken(format!("damaged: {report:?}"));
                     }
                     if was_clean && report.replayed_entries > 0 {
@@ -81,10 +93,10 @@ impl World {
                     }
                     // The note of it is a change of its own.
                     self.burn()?;
-                    self.directories[on].settled = self.model.start;
+                    self.directories[on].settled = self.start;
                     return Ok(Some(*recovered));
                 }
-                BootStep::Refuse(BootRefusal::Io(why)) if self.may_refuse(on, &why) => {
+                BootStep::Refuse(BootRefusal::Io(why)) if self.may_refuse(env, on, &why) => {
                     return Ok(None);
                 }
                 BootStep::Refuse(refusal) => return broken(format!("refused: {refusal}")),
@@ -93,31 +105,36 @@ impl World {
         broken("the boot goes on and on")
     }
 
-    fn is_injected(&self, on: DirectoryIndex, error: &str) -> bool {
-        self.directories[on].has_faults && self.faults.errors.boot > 0 && error == INJECTED
+    fn is_injected(&self, env: &Env, on: DirectoryIndex, error: &str) -> bool {
+        self.directories[on].has_faults && env.faults.errors.boot > 0 && error == INJECTED
     }
 
-    fn may_refuse(&self, on: DirectoryIndex, error: &str) -> bool {
+    fn may_refuse(&self, env: &Env, on: DirectoryIndex, error: &str) -> bool {
         let may_be_full = self.directories[on].disk.capacity.is_some();
-        self.is_injected(on, error) || (may_be_full && error == "full")
+        self.is_injected(env, on, error) || (may_be_full && error == "full")
     }
 
-    fn carry_out(&mut self, on: DirectoryIndex, effects: &[BootEffect]) -> Step<Vec<BootAnswer>> {
+    fn carry_out(
+        &mut self,
+        env: &mut Env,
+        on: DirectoryIndex,
+        effects: &[BootEffect],
+    ) -> Step<Vec<BootAnswer>> {
         let mut order: Vec<usize> = (0..effects.len()).collect();
-        self.rng.schedule.shuffle(&mut order);
+        env.rng.schedule.shuffle(&mut order);
         let mut answers = vec![BootAnswer::Done; effects.len()];
         for at in order {
-            self.now += self.rng.disk.spread(1..=500);
+            env.now += env.rng.disk.spread(1..=500);
             self.burn()?;
             answers[at] = if self.directories[on].has_faults
-                && self.rng.faults.one_in(self.faults.errors.boot)
+                && env.rng.faults.one_in(env.faults.errors.boot)
             {
                 BootAnswer::Failed(INJECTED.to_owned())
             } else {
                 self.act(on, &effects[at])?
             };
             let facts = [at as u64, length(&answers[at])];
-            self.trace.note(self.now, "recover", &facts, &effects[at]);
+            env.trace.note(env.now, "recover", &facts, &effects[at]);
         }
         Ok(answers)
     }

@@ -8,8 +8,10 @@ use corelog_core::io::event::{Event, Failure, Outcome};
 use corelog_core::log::Allocation;
 
 use super::perform::EIO;
-use super::{Due, Step, World};
+use super::{Node, NodeDue};
 use crate::sim::disk::{Cover, Landing, Name, Op};
+use crate::sim::world::Step;
+use crate::sim::world::env::Env;
 
 /// An act under way.
 #[derive(Debug)]
@@ -56,16 +58,16 @@ enum Act {
     Missing,
 }
 
-impl World {
+impl Node {
     /// Begins the next act, unless one is under way.
-    pub(super) fn next_file(&mut self, shard: ShardId) -> Step<()> {
+    pub(super) fn next_file(&mut self, env: &mut Env, shard: ShardId) -> Step<()> {
         let host = self.host(shard);
         if host.doing.is_some() {
             return Ok(());
         }
         let Some((effect, cover)) = host.files.pop_front() else { return Ok(()) };
         self.burn()?;
-        let errors = self.faults.errors;
+        let errors = env.faults.errors;
         let odds = match &effect.action {
             FileAction::Barrier => errors.barrier,
             FileAction::AppendManifest(_)
@@ -75,15 +77,15 @@ impl World {
             FileAction::Rescue(..) => errors.files,
             _ => errors.files,
         };
-        let fails = self.fails(shard, odds);
-        let act = self.begin(shard, effect.action, cover);
+        let fails = self.fails(env, shard, odds);
+        let act = self.begin(env, shard, effect.action, cover);
         self.host(shard).doing = Some(Doing { id: effect.id, act, fails });
-        let at = self.now + self.latency();
-        self.schedule(at, Due::File(shard));
+        let at = env.now + env.latency();
+        self.schedule(env, at, NodeDue::File(shard));
         Ok(())
     }
 
-    fn begin(&mut self, shard: ShardId, action: FileAction, cover: Cover) -> Act {
+    fn begin(&mut self, env: &mut Env, shard: ShardId, action: FileAction, cover: Cover) -> Act {
         let manifest = self.host(shard).manifest;
         match action {
             FileAction::FormatJournal(slot) => {
@@ -110,7 +112,7 @@ impl World {
             }
             FileAction::Allocate(Allocation { segment, until, reach, .. }) => {
                 let name = Name::Segment(segment);
-                if reach == 0 && self.rng.disk.one_in(2) {
+                if reach == 0 && env.rng.disk.one_in(2) {
                     self.disk(shard).recycle(segment);
                 }
                 Act::Allocate { op: self.disk(shard).write(name, 0, Bytes::new()), name, until }
@@ -157,23 +159,23 @@ impl World {
     }
 
     /// The act under way ends.
-    pub(super) fn file_done(&mut self, shard: ShardId) -> Step<()> {
+    pub(super) fn file_done(&mut self, env: &mut Env, shard: ShardId) -> Step<()> {
         let Some(Doing { id, act, fails }) = self.host(shard).doing.take() else { return Ok(()) };
         let mut reports = Vec::new();
         let outcome = match act {
-            Act::Barrier(cover) => self.end_barrier(shard, cover, fails),
+            Act::Barrier(cover) => self.end_barrier(env, shard, cover, fails),
             Act::Change { op, landing, grows } => {
                 reports = vec![op];
-                self.end_change(shard, op, landing, grows, fails)
+                self.end_change(env, shard, op, landing, grows, fails)
             }
             Act::Allocate { op, name, until } => {
                 reports = vec![op];
-                self.end_allocation(shard, op, name, until, fails)
+                self.end_allocation(env, shard, op, name, until, fails)
             }
             Act::Missing => Outcome::Failed(Failure::Missing),
             Act::Draft { manifest, grows } => self.end_draft(shard, manifest, grows, fails),
             Act::Format { op, name, grows } => {
-                let outcome = self.end_change(shard, op, Landing::Durable, grows, fails);
+                let outcome = self.end_change(env, shard, op, Landing::Durable, grows, fails);
                 reports = vec![op];
                 if matches!(outcome, Outcome::Failed(_)) {
                     let removal = self.disk(shard).remove(|other| other == name);
@@ -182,7 +184,7 @@ impl World {
                 outcome
             }
             Act::Manifest { op, landing, grows, end } => {
-                let outcome = self.end_change(shard, op, landing, grows, fails);
+                let outcome = self.end_change(env, shard, op, landing, grows, fails);
                 let host = self.host(shard);
                 host.manifest_refused = matches!(outcome, Outcome::Failed(Failure::Full));
                 if matches!(outcome, Outcome::Done) {
@@ -194,18 +196,17 @@ impl World {
         if matches!(outcome, Outcome::Failed(_)) {
             reports.clear();
         }
-        self.arrive(shard, Event::Done(id, outcome), reports);
-        self.next_file(shard)
+        self.arrive(env, shard, Event::Done(id, outcome), reports);
+        self.next_file(env, shard)
     }
 
     /// Each shard of a disk hears once of what is lost: by its next barrier, and by no later one.
-    fn end_barrier(&mut self, shard: ShardId, cover: Cover, fails: bool) -> Outcome {
+    fn end_barrier(&mut self, env: &mut Env, shard: ShardId, cover: Cover, fails: bool) -> Outcome {
         let directory = &mut self.directories[shard];
         if fails || (directory.barrier_failed && !self.told_of_loss.contains(&shard)) {
             self.told_of_loss.insert(shard);
             directory.barrier_failed = true;
-            self.model.excuses.lost = true;
-            directory.disk.fail_barrier(cover, &mut self.rng.disk);
+            directory.disk.fail_barrier(cover, &mut env.rng.disk);
             return Outcome::Failed(Failure::Io(EIO));
         }
         directory.disk.settle(cover);
@@ -214,6 +215,7 @@ impl World {
 
     fn end_allocation(
         &mut self,
+        env: &mut Env,
         shard: ShardId,
         op: Op,
         name: Name,
@@ -221,7 +223,7 @@ impl World {
         fails: bool,
     ) -> Outcome {
         let grows = until.saturating_sub(self.disk(shard).allocated(name));
-        let outcome = self.end_change(shard, op, Landing::Durable, grows, fails);
+        let outcome = self.end_change(env, shard, op, Landing::Durable, grows, fails);
         if matches!(outcome, Outcome::Done) {
             self.disk(shard).allocate(name, until);
         }
@@ -249,6 +251,7 @@ impl World {
 
     fn end_change(
         &mut self,
+        env: &mut Env,
         shard: ShardId,
         op: Op,
         landing: Landing,
@@ -256,10 +259,10 @@ impl World {
         fails: bool,
     ) -> Outcome {
         if fails {
-            self.directories[shard].disk.spoil(op, &mut self.rng.disk);
+            self.directories[shard].disk.spoil(op, &mut env.rng.disk);
             Outcome::Failed(Failure::Io(EIO))
         } else if grows > self.disk(shard).free() {
-            self.directories[shard].disk.overflow(op, &mut self.rng.disk);
+            self.directories[shard].disk.overflow(op, &mut env.rng.disk);
             Outcome::Failed(Failure::Full)
         } else {
             self.disk(shard).land(op, landing);

@@ -14,8 +14,10 @@ use corelog_core::io::request::{AppendError, MetadataError};
 use corelog_core::metadata::Command;
 use corelog_mem::{BLOCK, SlabSlice};
 
-use super::{Due, Step, World, Written, broken};
+use super::{Node, NodeDue, Written};
 use crate::sim::disk::{Landing, Name};
+use crate::sim::world::env::Env;
+use crate::sim::world::{Step, broken};
 
 /// The operating system's number for an I/O error.
 pub(super) const EIO: i32 = 5;
@@ -30,91 +32,74 @@ pub(super) struct Writing {
     is_durable: bool,
 }
 
-impl World {
-    /// Carries out the effects of a turn, in the order that is promised.
-    pub(super) fn perform(&mut self, shard: ShardId, effects: Effects) -> Step<()> {
-        effects.notices.iter().for_each(|notice| self.excuse_errors(notice));
-        if let Some(image) = effects.published {
-            self.model.published(&image);
-            self.workload.learn(image);
-        }
+impl Node {
+    /// Carries out the effects of a turn, in the order that is promised. Replies and notices come
+    /// last, and are the world's.
+    pub(crate) fn perform(&mut self, env: &mut Env, shard: ShardId, effects: Effects) -> Step<()> {
         for write in effects.journal {
             self.burn()?;
-            self.write_journal(shard, &write)?;
+            self.write_journal(env, shard, &write)?;
         }
         for write in effects.segments {
             self.burn()?;
-            self.write_segment(shard, &write)?;
+            self.write_segment(env, shard, &write)?;
         }
         for file in effects.files {
             self.burn()?;
             let cover = self.disk(shard).cover();
-            self.trace.note(self.now, "file", &[u64::from(shard.0), file.id.0], &file.action);
+            env.trace.note(env.now, "file", &[u64::from(shard.0), file.id.0], &file.action);
             self.host(shard).files.push_back((file, cover));
-            self.next_file(shard)?;
+            self.next_file(env, shard)?;
         }
         for ReadIndex { id, segment } in effects.indexes {
-            self.trace.note(self.now, "index", &[u64::from(shard.0), id.0], &segment);
-            let (at, name) = (self.now + self.latency(), Name::Index(segment));
-            self.schedule(at, Due::Read(shard, id, name, 0, u64::MAX >> 1));
+            env.trace.note(env.now, "index", &[u64::from(shard.0), id.0], &segment);
+            let (at, name) = (env.now + env.latency(), Name::Index(segment));
+            self.schedule(env, at, NodeDue::Read(shard, id, name, 0, u64::MAX >> 1));
         }
         for RunJob { id, job } in effects.jobs {
-            self.trace.note(self.now, "job", &[u64::from(shard.0), id.0], &());
-            let at = self.now + self.latency();
-            self.schedule(at, Due::Arrive(shard, Event::Finished(id, job.run())));
+            env.trace.note(env.now, "job", &[u64::from(shard.0), id.0], &());
+            let at = env.now + env.latency();
+            self.schedule(env, at, NodeDue::Arrive(shard, Event::Finished(id, job.run())));
         }
         for read in effects.reads {
-            self.start_read(shard, &read);
+            self.start_read(env, shard, &read);
         }
         for (to, message) in effects.messages {
             self.burn()?;
-            let (from, to, message) = match self.refuse_move(&message) {
+            let (from, to, message) = match self.refuse_move(env, &message) {
                 Some(refusal) => (to, shard, refusal),
                 None => (shard, to, message),
             };
             let earliest = self.lines.get(&(from, to)).copied().unwrap_or(0);
-            let at = self.later(1, 500).max(earliest);
+            let at = env.later(1, 500).max(earliest);
             self.lines.insert((from, to), at);
-            self.schedule(at, Due::Arrive(to, Event::Message(from, message)));
-        }
-        for (ticket, reply) in effects.replies {
-            self.burn()?;
-            self.reply(shard, ticket, reply)?;
-        }
-        for notice in effects.notices {
-            self.notice(shard, &notice)?;
+            self.schedule(env, at, NodeDue::Arrive(to, Event::Message(from, message)));
         }
         Ok(())
     }
 
-    /// Microseconds that a disk operation takes.
-    pub(super) fn latency(&mut self) -> u64 {
-        let slow = if self.rng.disk.one_in(self.faults.slow) { 100 } else { 1 };
-        self.rng.disk.spread(20..=2000) * slow
-    }
-
     /// What the controller answers to the last step of a move if its journal is full, too. By
     /// itself it is that in one of ten thousand seeds.
-    fn refuse_move(&mut self, message: &Message) -> Option<Message> {
+    fn refuse_move(&mut self, env: &mut Env, message: &Message) -> Option<Message> {
         let Message::Command(call, Command::AssignDirectories(moves)) = message else {
             return None;
         };
         let is_move = moves.iter().all(|(_, to)| to.is_some());
         let refusal = Answer::Metadata(Err(MetadataError::Unwritten(AppendError::DiskFull)));
-        (is_move && self.faults.fills && self.fails(ShardId(0), 4))
+        (is_move && env.faults.fills && self.fails(env, ShardId(0), 4))
             .then_some(Message::Answer(*call, refusal))
     }
 
     /// Whether an operation of a shard fails, as it does once in so many times on a bad disk.
-    pub(super) fn fails(&mut self, shard: ShardId, odds: u64) -> bool {
-        self.directories[shard].has_faults && self.rng.faults.one_in(odds)
+    pub(super) fn fails(&mut self, env: &mut Env, shard: ShardId, odds: u64) -> bool {
+        self.directories[shard].has_faults && env.rng.faults.one_in(odds)
     }
 
-    fn write_journal(&mut self, shard: ShardId, write: &WriteJournal) -> Step<()> {
+    fn write_journal(&mut self, env: &mut Env, shard: ShardId, write: &WriteJournal) -> Step<()> {
         let (at, len) = (write.at, write.bytes.len() as u64);
         let file = JournalFile { shard, slot: write.slot };
-        self.trace.note(
-            self.now,
+        env.trace.note(
+            env.now,
             "commit",
             &[u64::from(shard.0), write.id.0, u64::from(write.slot), at, digest(&write.bytes)],
             &len,
@@ -133,23 +118,23 @@ impl World {
         flying.push((write.id, write.slot, at, at + len));
         let op =
             self.disk(shard).write(Name::Journal(file), at, Bytes::copy_from_slice(&write.bytes));
-        let fails = self.fails(shard, self.faults.errors.journal);
+        let fails = self.fails(env, shard, env.faults.errors.journal);
         let fails = fails.then_some(Failure::Io(EIO));
         let (landing, grows) = (Landing::Bytes, 0);
-        let at = self.now + self.latency();
+        let at = env.now + env.latency();
         let written = Written { shard, id: write.id, op, landing, fails, grows };
-        self.schedule(at, Due::Written(written));
+        self.schedule(env, at, NodeDue::Written(written));
         Ok(())
     }
 
-    fn write_segment(&mut self, shard: ShardId, write: &WriteSegment) -> Step<()> {
+    fn write_segment(&mut self, env: &mut Env, shard: ShardId, write: &WriteSegment) -> Step<()> {
         let bytes = gather(&write.bytes);
         let facts = [u64::from(shard.0), write.id.0, write.at, bytes.len() as u64, digest(&bytes)];
         let kind = match write.durability {
             Durability::AtBarrier => "segment",
             Durability::Durable => "direct",
         };
-        self.trace.note(self.now, kind, &facts, &write.segment);
+        env.trace.note(env.now, kind, &facts, &write.segment);
         let pieces = write.bytes.iter().all(|piece| piece.is_aligned() && !piece.is_empty());
         let blocks = write.at.is_multiple_of(BLOCK as u64) && pieces && !bytes.is_empty();
         let name = Name::Segment(write.segment);
@@ -175,65 +160,73 @@ impl World {
             false => (Landing::Volatile, end.saturating_sub(len)),
         };
         let op = self.disk(shard).write(name, write.at, bytes);
-        let is_unsynced = is_durable && self.fails(shard, self.faults.errors.barrier);
-        let fails = match self.fails(shard, self.faults.errors.segment) {
+        let is_unsynced = is_durable && self.fails(env, shard, env.faults.errors.barrier);
+        let fails = match self.fails(env, shard, env.faults.errors.segment) {
             true => Some(Failure::Io(EIO)),
             false => is_unsynced.then_some(Failure::Lost),
         };
-        let at = self.now + self.latency();
+        let at = env.now + env.latency();
         let written = Written { shard, id: write.id, op, landing, fails, grows };
-        self.schedule(at, Due::Written(written));
+        self.schedule(env, at, NodeDue::Written(written));
         Ok(())
     }
 
     /// A journal or segment write ends, one way or another.
-    pub(super) fn written(&mut self, written: &Written) -> Step<()> {
+    pub(super) fn written(&mut self, env: &mut Env, written: &Written) -> Step<()> {
         let Written { shard, id, op, landing, fails, grows } = *written;
         let host = self.host(shard);
         host.journal.retain(|(other, ..)| *other != id);
         host.writing.retain(|other| other.id != id);
         let mut reports = Vec::new();
         let outcome = if let Some(failure) = fails {
-            self.directories[shard].disk.spoil(op, &mut self.rng.disk);
-            self.shorten_fuse();
+            self.directories[shard].disk.spoil(op, &mut env.rng.disk);
+            self.shorten_fuse(env);
             Outcome::Failed(failure)
         } else if grows > self.disk(shard).free() {
-            self.directories[shard].disk.overflow(op, &mut self.rng.disk);
+            self.directories[shard].disk.overflow(op, &mut env.rng.disk);
             Outcome::Failed(Failure::Full)
         } else {
             self.disk(shard).land(op, landing);
             reports.push(op);
             Outcome::Done
         };
-        self.arrive(shard, Event::Done(id, outcome), reports);
+        self.arrive(env, shard, Event::Done(id, outcome), reports);
         Ok(())
     }
 
-    fn start_read(&mut self, shard: ShardId, read: &ReadFile) {
+    fn start_read(&mut self, env: &mut Env, shard: ShardId, read: &ReadFile) {
         let facts = [u64::from(shard.0), read.id.0, read.at, u64::from(read.len)];
-        self.trace.note(self.now, "read", &facts, &read.segment);
-        let at = self.now + self.latency();
+        env.trace.note(env.now, "read", &facts, &read.segment);
+        let at = env.now + env.latency();
         self.schedule(
+            env,
             at,
-            Due::Read(shard, read.id, Name::Segment(read.segment), read.at, u64::from(read.len)),
+            NodeDue::Read(
+                shard,
+                read.id,
+                Name::Segment(read.segment),
+                read.at,
+                u64::from(read.len),
+            ),
         );
     }
 
     pub(super) fn read(
         &mut self,
+        env: &mut Env,
         shard: ShardId,
         id: EffectId,
         name: Name,
         at: u64,
         len: u64,
     ) -> Step<()> {
-        let fails = self.fails(shard, self.faults.errors.read);
+        let fails = self.fails(env, shard, env.faults.errors.read);
         let outcome = match self.disk(shard).find(name) {
             _ if fails => Outcome::Failed(Failure::Io(EIO)),
             None => Outcome::Failed(Failure::Missing),
             Some(inode) => Outcome::Read(self.disk(shard).read(inode, at, len)),
         };
-        self.arrive(shard, Event::Done(id, outcome), Vec::new());
+        self.arrive(env, shard, Event::Done(id, outcome), Vec::new());
         Ok(())
     }
 }
