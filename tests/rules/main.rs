@@ -140,6 +140,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "shard",
             "home",
             "controller",
+            "publisher",
             "coordinate",
             "partition",
             "storage",
