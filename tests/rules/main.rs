@@ -216,6 +216,10 @@ const MACHINES: &[(&str, &str)] = &[
     ("engine/core/src/partition/mod.rs", "Partitions"),
     ("engine/core/src/storage/mod.rs", "Storage"),
     ("engine/core/src/storage/memory.rs", "Memory"),
+    ("engine/core/src/storage/cleaner.rs", "Cleaner"),
+    ("engine/core/src/storage/cleaning.rs", "Cleaning"),
+    ("engine/core/src/storage/move_in.rs", "Arrivals"),
+    ("engine/core/src/storage/move_out.rs", "Departures"),
     ("engine/core/src/log/mod.rs", "Log"),
 ];
 

@@ -5,14 +5,17 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use crate::id::Instant;
+use crate::cleaner::{OffsetMap, Uncleanable, Worked};
+use crate::id::{Instant, Timestamp};
 use crate::io::context::Context;
-use crate::io::event::Health;
+use crate::io::event::{Health, Outcome};
 use crate::io::setup::{CleanerLimits, ShardSetup};
 use crate::log::Dirt;
-use crate::storage::cleaning::{Cleaning, Stopped};
+use crate::storage::LogSlot;
+use crate::storage::cleaning::Cleaning;
+use crate::storage::cleaning_step::{CleanerView, Progress, Step, Stopped};
+use crate::storage::merge::Lacks;
 use crate::storage::pauses::{Beside, Pauses};
-use crate::storage::{LogSlot, Storage};
 
 /// Logs that are looked at in one step.
 const LOGS: usize = if cfg!(test) { 2 } else { 1_000 };
@@ -23,9 +26,9 @@ const MOST_DOUBLINGS: u32 = 8;
 /// State of the cleaner.
 #[derive(Debug)]
 pub(super) struct Cleaner {
-    pub(super) limits: CleanerLimits,
+    limits: CleanerLimits,
     /// Makes the hashes of keys unknown to those who choose the keys.
-    pub(super) secret: [u8; 16],
+    secret: [u8; 16],
     /// When it goes on, unless it waits for something else.
     due: Option<Instant>,
     /// The last log that was looked at, where there are too many for a step.
@@ -33,7 +36,7 @@ pub(super) struct Cleaner {
     /// The dirtiest of those, and whether any is compacted at all.
     dirtiest: Option<(Dirt, LogSlot)>,
     has_compacted: bool,
-    pub(super) cleaning: Option<Cleaning>,
+    cleaning: Option<Cleaning>,
     pauses: Pauses,
     runs: BTreeMap<LogSlot, Runs>,
 }
@@ -78,7 +81,7 @@ impl Cleaner {
     }
 
     /// A step has taken from `began` until now, for so many bytes: when the next one may begin.
-    pub(super) fn pause(&mut self, began: Instant, now: Instant, bytes: u64, is_busy: bool) {
+    fn pause(&mut self, began: Instant, now: Instant, bytes: u64, is_busy: bool) {
         let took_us = now.0.saturating_sub(began.0);
         let for_others = if is_busy { self.pauses.after(took_us) } else { 0 };
         let for_rate = bytes.saturating_mul(1_000_000).checked_div(self.limits.bytes_per_second);
@@ -100,8 +103,7 @@ impl Cleaner {
     }
 
     /// A log has been cleaned as far as can be, or not.
-    pub(super) fn ended(&mut self, slot: LogSlot, how: Result<(), Stopped>, now: Instant) {
-        self.cleaning = None;
+    fn ended(&mut self, slot: LogSlot, how: Result<(), Stopped>, now: Instant) {
         self.due = Some(now);
         let why = match how {
             Ok(()) => {
@@ -132,68 +134,146 @@ impl Cleaner {
 
     /// Whether this log is being cleaned.
     pub(super) fn is_at(&self, slot: LogSlot) -> bool {
-        self.cleaning.as_ref().is_some_and(|cleaning| cleaning.slot == slot)
+        self.slot() == Some(slot)
+    }
+
+    /// The log that is being cleaned.
+    pub(super) fn slot(&self) -> Option<LogSlot> {
+        self.cleaning.as_ref().map(Cleaning::slot)
+    }
+
+    /// Whether the effect in flight is a barrier.
+    pub(super) fn awaits_barrier(&self) -> bool {
+        self.cleaning.as_ref().is_some_and(|cleaning| cleaning.lacks() == Lacks::Barrier)
     }
 
     fn is_ready(&self, slot: LogSlot, now: Instant) -> bool {
         self.runs.get(&slot).is_none_or(|runs| runs.again <= now)
     }
-}
 
-impl Storage {
     /// Other limits end a pause that followed from the old ones.
-    pub(crate) fn set_cleaner_limits(&mut self, limits: CleanerLimits, now: Instant) {
-        if self.cleaner.limits != limits {
-            self.cleaner.limits = limits;
-            self.cleaner.due = self.cleaner.due.map(|due| due.min(now));
+    pub(super) fn set_limits(&mut self, limits: CleanerLimits, now: Instant) {
+        if self.limits != limits {
+            self.limits = limits;
+            self.due = self.due.map(|due| due.min(now));
+            self.cleaning.iter_mut().for_each(|one| one.set_piece_bytes(limits.piece_bytes));
         }
     }
 
     /// Goes on with cleaning, if it is time.
-    pub(super) fn clean(&mut self, cx: &mut Context<'_>) {
-        if self.cleaner.due.is_none_or(|due| due > cx.now.instant) {
+    pub(super) fn clean(&mut self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) {
+        if self.due.is_none_or(|due| due > cx.now.instant) {
             return;
         }
-        self.cleaner.due = None;
-        if self.is_offline() {
-            return self.abandon_cleaning(cx);
+        self.due = None;
+        if view.is_offline {
+            return self.abandon_cleaning(view, cx);
         }
-        if self.flusher.is_stopping() {
+        if view.is_stopping {
             return;
         }
-        match self.cleaner.cleaning {
-            Some(_) => self.clean_on(cx),
-            None => self.look_for_dirt(cx),
+        match self.cleaning {
+            Some(_) => self.clean_on(view, cx),
+            None => self.look_for_dirt(view, cx),
         }
     }
 
     /// Looks at some more logs; at the end of all, begins with the dirtiest.
-    fn look_for_dirt(&mut self, cx: &mut Context<'_>) {
-        let (now, time) = (cx.now.instant, self.expiry.time.at(cx.now));
-        let from = self.cleaner.after.map_or(Bound::Unbounded, Bound::Excluded);
+    fn look_for_dirt(&mut self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) {
+        let (now, time) = (cx.now.instant, view.time.at(cx.now));
+        let from = self.after.map_or(Bound::Unbounded, Bound::Excluded);
         let (mut seen, mut last) = (0, None);
-        for (slot, stored) in self.logs.range((from, Bound::Unbounded)).take(LOGS) {
+        for (slot, stored) in view.logs.range((from, Bound::Unbounded)).take(LOGS) {
             (seen, last) = (seen + 1, Some(*slot));
-            self.cleaner.has_compacted |= stored.log.config().compaction.compacts;
+            self.has_compacted |= stored.log.config().compaction.compacts;
             let is_open = stored.health == Health::Online && stored.is_open();
-            let dirt = stored.log.dirt(time).filter(|_| is_open && !self.departures.is_at(*slot));
-            let Some(dirt) = dirt.filter(|_| self.cleaner.is_ready(*slot, now)) else { continue };
-            if self.cleaner.dirtiest.is_none_or(|(most, _)| dirt.share > most.share) {
-                self.cleaner.dirtiest = Some((dirt, *slot));
+            let dirt = stored.log.dirt(time).filter(|_| is_open && view.departing != Some(*slot));
+            let Some(dirt) = dirt.filter(|_| self.is_ready(*slot, now)) else { continue };
+            if self.dirtiest.is_none_or(|(most, _)| dirt.share > most.share) {
+                self.dirtiest = Some((dirt, *slot));
             }
         }
         let is_over = seen < LOGS;
-        self.cleaner.after = last.filter(|_| !is_over);
+        self.after = last.filter(|_| !is_over);
         if !is_over {
-            self.cleaner.due = Some(now);
+            self.due = Some(now);
             return;
         }
-        match self.cleaner.dirtiest.take() {
-            Some((dirt, slot)) => self.begin_cleaning(slot, dirt, time, cx),
-            None if std::mem::take(&mut self.cleaner.has_compacted) => {
-                self.cleaner.due = Some(now.plus_ms(self.cleaner.limits.backoff_ms));
+        match self.dirtiest.take() {
+            Some((dirt, slot)) => self.begin_cleaning(slot, dirt, time, view, cx),
+            None if std::mem::take(&mut self.has_compacted) => {
+                self.due = Some(now.plus_ms(self.limits.backoff_ms));
             }
             None => {}
+        }
+    }
+
+    /// Begins to compact a log.
+    fn begin_cleaning(
+        &mut self,
+        slot: LogSlot,
+        dirt: Dirt,
+        now: Timestamp,
+        view: &mut CleanerView<'_>,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(stored) = view.logs.get(&slot) else { return self.wake() };
+        let buffers = (OffsetMap::new(self.secret, self.limits.map_bytes), self.limits.piece_bytes);
+        self.cleaning = Some(Cleaning::new((slot, &stored.log), dirt, buffers, now, cx));
+        self.clean_on(view, cx);
+    }
+
+    /// The next step, after a pause or at once.
+    fn clean_on(&mut self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) {
+        let Some(cleaning) = &mut self.cleaning else { return };
+        let step = cleaning.next_piece(view, cx);
+        self.settle_step(step, view, cx);
+    }
+
+    /// The shard is offline: nothing is cleaned any more.
+    fn abandon_cleaning(&mut self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) {
+        self.settle_step(Err(Stopped::Changed), view, cx);
+    }
+
+    /// An effect that the cleaning waited for has ended.
+    pub(super) fn on_cleaning(
+        &mut self,
+        outcome: Outcome,
+        view: &mut CleanerView<'_>,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(cleaning) = &mut self.cleaning else { return };
+        let step = cleaning.on_cleaning(outcome, view, cx);
+        self.settle_step(step, view, cx);
+    }
+
+    /// A job of the cleaning has ended.
+    pub(super) fn on_worked(
+        &mut self,
+        worked: Result<Worked, Uncleanable>,
+        view: &mut CleanerView<'_>,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(cleaning) = &mut self.cleaning else { return };
+        let step = cleaning.on_worked(worked, view, cx);
+        self.settle_step(step, view, cx);
+    }
+
+    /// Schedules the next step of the cleaning, or ends it.
+    fn settle_step(&mut self, step: Step, view: &mut CleanerView<'_>, cx: &mut Context<'_>) {
+        if let Ok(Progress::Paused { began, bytes, is_busy }) = step {
+            self.pause(began, cx.now.instant, bytes, is_busy);
+        }
+        let Some(cleaning) = &mut self.cleaning else { return };
+        let how = match step {
+            Ok(Progress::Done) => Some(Ok(())),
+            step => cleaning.settle(step.err(), view, cx).map(Err),
+        };
+        if let Some(how) = how
+            && let Some(cleaning) = self.cleaning.take()
+        {
+            self.ended(cleaning.slot(), how, cx.now.instant);
+            cleaning.free(view, cx);
         }
     }
 }

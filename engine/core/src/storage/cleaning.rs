@@ -19,13 +19,14 @@ use crate::cleaner::{
 use crate::id::{EffectId, Instant, Offset, ProducerId, Timestamp, TopicPartition};
 use crate::io::context::Context;
 use crate::io::effect::{Durability, FileAction, Notice, ReadFile, WriteSegment};
-use crate::io::event::{Failure, FileName, Health, Outcome};
+use crate::io::event::{Failure, Health, Outcome};
 use crate::io::job::{Job, RunJob};
-use crate::log::{CleanedSegment, Dirt, Source, whole_index};
+use crate::log::{CleanedSegment, Dirt, Log, Source, whole_index};
 use crate::position::Layout;
+use crate::storage::cleaning_step::{CleanerView, Progress, Step, Stopped};
 use crate::storage::merge::{Lacks, Merge};
 use crate::storage::reading::Reading;
-use crate::storage::{LogSlot, Operation, Storage};
+use crate::storage::{LogSlot, Operation};
 
 /// Producers whose last records are looked up in one step.
 const PRODUCERS: usize = if cfg!(test) { 2 } else { 10_000 };
@@ -33,7 +34,7 @@ const PRODUCERS: usize = if cfg!(test) { 2 } else { 10_000 };
 /// A log being compacted.
 #[derive(Debug)]
 pub(super) struct Cleaning {
-    pub(super) slot: LogSlot,
+    slot: LogSlot,
     partition: TopicPartition,
     layout: Layout,
     /// Records before this offset were cleaned before.
@@ -43,6 +44,7 @@ pub(super) struct Cleaning {
     rules: Rules,
     map: Arc<OffsetMap>,
     reading: Reading,
+    piece_bytes: u32,
     stage: Stage,
     /// Segments that are still to be written anew.
     rest: VecDeque<Source>,
@@ -71,60 +73,28 @@ enum Stage {
 }
 
 impl Cleaning {
-    /// What the file that is being made has yet to get.
-    fn lacks(&self) -> Lacks {
-        match &self.stage {
-            Stage::Writing(merge) => merge.lacks,
-            Stage::Producers(_) | Stage::Aborted(_) | Stage::Gathering | Stage::Replaced => {
-                Lacks::Batches
-            }
-        }
-    }
-}
-
-/// What ends a cleaning before its time.
-#[derive(Debug)]
-pub(super) enum Stopped {
-    /// The log is gone, or no longer what it was: nothing is wrong.
-    Changed,
-    /// This.
-    Failed(String),
-}
-
-impl From<Uncleanable> for Stopped {
-    fn from(why: Uncleanable) -> Stopped {
-        Stopped::Failed(why.to_string())
-    }
-}
-
-/// Whether a cleaning goes on.
-type Step = Result<(), Stopped>;
-
-impl Storage {
     /// Begins to compact a log.
-    pub(super) fn begin_cleaning(
-        &mut self,
-        slot: LogSlot,
+    pub(super) fn new(
+        (slot, log): (LogSlot, &Log),
         dirt: Dirt,
+        (map, piece_bytes): (OffsetMap, u32),
         now: Timestamp,
-        cx: &mut Context<'_>,
-    ) {
-        let Some(stored) = self.logs.get(&slot) else { return self.cleaner.wake() };
-        let log = &stored.log;
+        cx: &Context<'_>,
+    ) -> Cleaning {
         let retention = log.config().compaction.delete_retention_ms;
         let retention = i64::try_from(retention).unwrap_or(i64::MAX);
         // Whichever clock is ahead: a tombstone may stay too long, but not go too early.
         let horizon = Timestamp(now.max(cx.now.wall).0.saturating_add(retention));
-        let limits = &self.cleaner.limits;
-        self.cleaner.cleaning = Some(Cleaning {
+        Cleaning {
             slot,
             partition: log.partition(),
             layout: log.layout(),
             from: dirt.from,
             until: dirt.until,
             rules: Rules { now, horizon, producers: Arc::default(), aborted: Arc::default() },
-            map: Arc::new(OffsetMap::new(self.cleaner.secret, limits.map_bytes)),
+            map: Arc::new(map),
             reading: Reading::of(log.sources(dirt.from, dirt.until)),
+            piece_bytes,
             stage: Stage::Producers(None),
             rest: VecDeque::new(),
             left: Left::default(),
@@ -132,270 +102,272 @@ impl Storage {
             stopped: None,
             began: cx.now.instant,
             moved: 0,
-        });
-        self.clean_on(cx);
+        }
     }
 
-    /// The next step, after a pause or at once.
-    pub(super) fn clean_on(&mut self, cx: &mut Context<'_>) {
-        let step = self.next_piece(cx);
-        self.settle_step(step, cx);
+    pub(super) fn slot(&self) -> LogSlot {
+        self.slot
+    }
+
+    pub(super) fn set_piece_bytes(&mut self, bytes: u32) {
+        self.piece_bytes = bytes;
+    }
+
+    /// What the file that is being made has yet to get.
+    pub(super) fn lacks(&self) -> Lacks {
+        match &self.stage {
+            Stage::Writing(merge) => merge.lacks,
+            Stage::Producers(_) | Stage::Aborted(_) | Stage::Gathering | Stage::Replaced => {
+                Lacks::Batches
+            }
+        }
     }
 
     /// Something of the cleaning begins.
-    fn begin_effect(&mut self, cx: &mut Context<'_>) -> Result<EffectId, Stopped> {
-        self.cleaning()?.under_way += 1;
-        Ok(self.begin(Operation::Cleaning, cx))
-    }
-
-    /// The shard is offline: nothing is cleaned any more.
-    pub(super) fn abandon_cleaning(&mut self, cx: &mut Context<'_>) {
-        self.settle_step(Err(Stopped::Changed), cx);
+    fn begin_effect(
+        &mut self,
+        view: &mut CleanerView<'_>,
+        cx: &mut Context<'_>,
+    ) -> Result<EffectId, Stopped> {
+        self.goes_on(view)?;
+        self.under_way += 1;
+        Ok(Operation::Cleaning.begin(view.pending, cx))
     }
 
     /// An effect that the cleaning waited for has ended.
-    pub(super) fn on_cleaning(&mut self, outcome: Outcome, cx: &mut Context<'_>) {
-        let Some(cleaning) = &mut self.cleaner.cleaning else { return };
-        cleaning.under_way -= 1;
-        let lacks = cleaning.lacks();
-        if let (Outcome::Failed(failure), Lacks::Barrier) = (&outcome, lacks) {
-            // What it has lost, nobody knows, whatever has become of this log meanwhile.
-            cx.notice(Notice::DirectoryOffline(FileName::Directory, *failure));
-            self.go_offline(cx);
+    pub(super) fn on_cleaning(
+        &mut self,
+        outcome: Outcome,
+        view: &mut CleanerView<'_>,
+        cx: &mut Context<'_>,
+    ) -> Step {
+        self.under_way -= 1;
+        self.goes_on(view)?;
+        match outcome {
+            Outcome::Read(bytes) => self.take_piece(bytes, view, cx),
+            Outcome::Done => self.written(self.lacks(), view, cx),
+            Outcome::Failed(Failure::Full) => Err(Stopped::Failed("the disk is full".to_owned())),
+            Outcome::Failed(failure) => Err(Stopped::Failed(format!("{failure:?}"))),
         }
-        let step = self.take_outcome(lacks, outcome, cx);
-        self.settle_step(step, cx);
     }
 
     /// A job of the cleaning has ended.
-    pub(crate) fn on_worked(
+    pub(super) fn on_worked(
         &mut self,
-        id: EffectId,
         worked: Result<Worked, Uncleanable>,
+        view: &mut CleanerView<'_>,
         cx: &mut Context<'_>,
-    ) {
-        let Some(Operation::Cleaning) = self.pending.remove(&id) else { return };
-        self.cleaner.cleaning.iter_mut().for_each(|cleaning| cleaning.under_way -= 1);
-        let step = match worked {
-            Ok(Worked::Freed) => Ok(()),
-            Ok(Worked::Gathered(gathered)) => self.take_keys(gathered, cx),
-            Ok(Worked::Filtered(filtered)) => self.take_filtered(filtered, cx),
-            Err(why) => Err(why.into()),
-        };
-        self.settle_step(step, cx);
+    ) -> Step {
+        self.under_way -= 1;
+        match worked? {
+            Worked::Freed => Ok(Progress::Waiting),
+            Worked::Gathered(gathered) => self.take_keys(gathered, view),
+            Worked::Filtered(filtered) => self.take_filtered(filtered, view, cx),
+        }
     }
 
     /// Ends a cleaning that cannot go on, once nothing of it is under way: what comes of that would
     /// be taken for the next one's. What it has written is removed.
-    fn settle_step(&mut self, step: Step, cx: &mut Context<'_>) {
-        let Some(cleaning) = &mut self.cleaner.cleaning else { return };
-        if let Err(stopped) = step {
-            cleaning.stopped.get_or_insert(stopped);
+    pub(super) fn settle(
+        &mut self,
+        stopped: Option<Stopped>,
+        view: &mut CleanerView<'_>,
+        cx: &mut Context<'_>,
+    ) -> Option<Stopped> {
+        self.stopped = self.stopped.take().or(stopped);
+        if self.under_way > 0 {
+            return None;
         }
-        if cleaning.under_way > 0 {
-            return;
-        }
-        let Some(stopped) = cleaning.stopped.take() else { return };
-        let Some(cleaning) = self.cleaner.cleaning.take() else { return };
-        if let Stage::Writing(merge) = cleaning.stage {
-            let id = self.begin(Operation::Nothing, cx);
+        let stopped = self.stopped.take()?;
+        if let Stage::Writing(merge) = &self.stage {
+            let id = Operation::Nothing.begin(view.pending, cx);
             cx.file(id, FileAction::RemoveSegment(merge.segment));
         }
-        let stopped = match (stopped, cleaning.reading.place()) {
+        let stopped = match (stopped, self.reading.place()) {
             (Stopped::Failed(why), Some((file, at))) => {
                 Stopped::Failed(format!("{why}, from byte {at} of {file} on"))
             }
             (stopped, _) => stopped,
         };
         if let Stopped::Failed(why) = &stopped {
-            cx.notice(Notice::Uncleanable(cleaning.partition, why.clone()));
+            cx.notice(Notice::Uncleanable(self.partition, why.clone()));
         }
-        self.cleaner.ended(cleaning.slot, Err(stopped), cx.now.instant);
-        self.free(cleaning.map, cleaning.rules, cx);
+        Some(stopped)
     }
 
     /// Frees what may be large, as a job.
-    fn free(&mut self, keys: Arc<OffsetMap>, rules: Rules, cx: &mut Context<'_>) {
-        let id = self.begin(Operation::Nothing, cx);
-        cx.fx.jobs.push(RunJob { id, job: Job::Clean(Box::new(Work::Free(keys, rules))) });
+    pub(super) fn free(self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) {
+        let id = Operation::Nothing.begin(view.pending, cx);
+        cx.fx.jobs.push(RunJob { id, job: Job::Clean(Box::new(Work::Free(self.map, self.rules))) });
     }
 
-    /// The cleaning under way, if its log is still what it was and the shard goes on.
-    fn cleaning(&mut self) -> Result<&mut Cleaning, Stopped> {
-        let is_over = self.is_offline() || self.flusher.is_stopping();
-        let cleaning = self.cleaner.cleaning.as_mut().ok_or(Stopped::Changed)?;
-        let stored = self.logs.get(&cleaning.slot).ok_or(Stopped::Changed)?;
-        let is_same = stored.log.layout() == cleaning.layout && stored.is_open();
-        let is_over = is_over || self.departures.is_at(cleaning.slot);
+    /// `Ok` if its log is still what it was and the shard goes on.
+    fn goes_on(&self, view: &CleanerView<'_>) -> Result<(), Stopped> {
+        let is_over = view.is_offline || view.is_stopping;
+        let stored = view.logs.get(&self.slot).ok_or(Stopped::Changed)?;
+        let is_same = stored.log.layout() == self.layout && stored.is_open();
+        let is_over = is_over || view.departing == Some(self.slot);
         let is_wanted = stored.log.config().compaction.compacts && stored.health == Health::Online;
-        match is_same && is_wanted && !is_over && cleaning.stopped.is_none() {
-            true => Ok(cleaning),
+        match is_same && is_wanted && !is_over && self.stopped.is_none() {
+            true => Ok(()),
             false => Err(Stopped::Changed),
         }
     }
 
     /// Reads the next piece of a segment, or goes on with what comes behind them.
-    fn next_piece(&mut self, cx: &mut Context<'_>) -> Step {
-        let piece = self.cleaner.limits.piece_bytes;
-        let cleaning = self.cleaning()?;
-        cleaning.began = cx.now.instant;
-        match cleaning.stage {
-            Stage::Producers(after) => return self.look_up_producers(after, cx),
-            Stage::Aborted(from) => return self.look_up_aborted(from, cx),
+    pub(super) fn next_piece(&mut self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) -> Step {
+        self.goes_on(view)?;
+        self.began = cx.now.instant;
+        match self.stage {
+            Stage::Producers(after) => return self.look_up_producers(after, view),
+            Stage::Aborted(from) => return self.look_up_aborted(from, view),
             _ => {}
         }
-        if let Some((segment, at, len)) = cleaning.reading.next(piece) {
-            let id = self.begin_effect(cx)?;
+        if let Some((segment, at, len)) = self.reading.next(self.piece_bytes) {
+            let id = self.begin_effect(view, cx)?;
             cx.fx.reads.push(ReadFile { id, segment, at, len });
-            return Ok(());
+            return Ok(Progress::Waiting);
         }
-        match &cleaning.stage {
-            Stage::Writing(_) => self.next_source(cx),
-            _ => self.next_group(cx),
+        match &self.stage {
+            Stage::Writing(_) => self.next_source(view, cx),
+            _ => self.next_group(view, cx),
         }
     }
 
     /// Adds the next segment to the file if that has room; else ends it.
-    fn next_source(&mut self, cx: &mut Context<'_>) -> Step {
-        let cleaning = self.cleaner.cleaning.as_mut().ok_or(Stopped::Changed)?;
-        let stored = self.logs.get(&cleaning.slot).ok_or(Stopped::Changed)?;
-        let Stage::Writing(merge) = &mut cleaning.stage else { return Err(Stopped::Changed) };
-        let next = cleaning.rest.front().copied();
-        let has_room = |next: &Source| self.disk.has_room_for(merge.file.len() + next.end.bytes);
+    fn next_source(&mut self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) -> Step {
+        let stored = view.logs.get(&self.slot).ok_or(Stopped::Changed)?;
+        let Stage::Writing(merge) = &mut self.stage else { return Err(Stopped::Changed) };
+        let next = self.rest.front().copied();
+        let has_room = |next: &Source| view.disk.has_room_for(merge.file.len() + next.end.bytes);
         let next = next.filter(has_room);
         if let Some(next) = next.filter(|next| merge.add(*next, stored.log.config().segment_bytes))
         {
-            cleaning.rest.pop_front();
-            cleaning.reading = Reading::of(vec![next]);
-            return self.next_piece(cx);
+            self.rest.pop_front();
+            self.reading = Reading::of(vec![next]);
+            return self.next_piece(view, cx);
         }
-        let last = merge.end(&mut cleaning.rest);
-        self.end_file(last, cx)
+        let last = merge.end(&mut self.rest);
+        self.end_file(last, view, cx)
     }
 
     /// The last records of some more producers.
-    fn look_up_producers(&mut self, after: Option<ProducerId>, cx: &mut Context<'_>) -> Step {
-        let cleaning = self.cleaner.cleaning.as_mut().ok_or(Stopped::Changed)?;
-        let stored = self.logs.get(&cleaning.slot).ok_or(Stopped::Changed)?;
+    fn look_up_producers(&mut self, after: Option<ProducerId>, view: &CleanerView<'_>) -> Step {
+        let stored = view.logs.get(&self.slot).ok_or(Stopped::Changed)?;
         let some = stored.log.producers().last_offsets(after).take(PRODUCERS);
         let some: LastOffsets = some.collect();
         let last = some.last_key_value().map(|(id, _)| *id).filter(|_| some.len() == PRODUCERS);
-        Arc::make_mut(&mut cleaning.rules.producers).extend(some);
+        Arc::make_mut(&mut self.rules.producers).extend(some);
         let next = Stage::Aborted(Offset::ZERO);
-        cleaning.stage = last.map_or(next, |last| Stage::Producers(Some(last)));
-        self.cleaner.pause(cx.now.instant, cx.now.instant, 0, false);
-        Ok(())
+        self.stage = last.map_or(next, |last| Stage::Producers(Some(last)));
+        Ok(Progress::Paused { began: self.began, bytes: 0, is_busy: false })
     }
 
     /// Some more aborted transactions.
-    fn look_up_aborted(&mut self, from: Offset, cx: &mut Context<'_>) -> Step {
-        let cleaning = self.cleaner.cleaning.as_mut().ok_or(Stopped::Changed)?;
-        let stored = self.logs.get(&cleaning.slot).ok_or(Stopped::Changed)?;
+    fn look_up_aborted(&mut self, from: Offset, view: &CleanerView<'_>) -> Step {
+        let stored = view.logs.get(&self.slot).ok_or(Stopped::Changed)?;
         let some = stored.log.aborted_from(from);
         let some = &some[..some.len().min(PRODUCERS)];
         let aborted = some.iter().map(|one| ((one.producer, one.last), one.first));
-        Arc::make_mut(&mut cleaning.rules.aborted).extend(aborted);
+        Arc::make_mut(&mut self.rules.aborted).extend(aborted);
         let last = some.last().filter(|_| some.len() == PRODUCERS);
-        cleaning.stage = last.map_or(Stage::Gathering, |last| Stage::Aborted(last.last.plus(1)));
-        self.cleaner.pause(cx.now.instant, cx.now.instant, 0, false);
-        Ok(())
-    }
-
-    fn take_outcome(&mut self, lacks: Lacks, outcome: Outcome, cx: &mut Context<'_>) -> Step {
-        self.cleaning()?;
-        match outcome {
-            Outcome::Read(bytes) => self.take_piece(bytes, cx),
-            Outcome::Done => self.written(lacks, cx),
-            Outcome::Failed(Failure::Full) => Err(Stopped::Failed("the disk is full".to_owned())),
-            Outcome::Failed(failure) => Err(Stopped::Failed(format!("{failure:?}"))),
-        }
+        self.stage = last.map_or(Stage::Gathering, |last| Stage::Aborted(last.last.plus(1)));
+        Ok(Progress::Paused { began: self.began, bytes: 0, is_busy: false })
     }
 
     /// Has a job read a piece of a segment.
-    fn take_piece(&mut self, piece: bytes::Bytes, cx: &mut Context<'_>) -> Step {
-        let id = self.begin_effect(cx)?;
-        let cleaning = self.cleaning()?;
-        let work = match &mut cleaning.stage {
+    fn take_piece(
+        &mut self,
+        piece: bytes::Bytes,
+        view: &mut CleanerView<'_>,
+        cx: &mut Context<'_>,
+    ) -> Step {
+        let id = self.begin_effect(view, cx)?;
+        let work = match &mut self.stage {
             Stage::Writing(merge) => {
-                let (map, rules) = (cleaning.map.clone(), cleaning.rules.clone());
+                let (map, rules) = (self.map.clone(), self.rules.clone());
                 let empty = CleanedFile::new(merge.file.spacing, Left::default());
                 let file = std::mem::replace(&mut merge.file, empty);
                 Work::Filter(Filter { map, rules, file, piece })
             }
             // What the job changes it has for itself: it would be copied.
             _ => {
-                let map = std::mem::take(&mut cleaning.map);
-                let aborted = cleaning.rules.aborted.clone();
-                Work::Gather(Gather { map, from: cleaning.from, aborted, piece })
+                let map = std::mem::take(&mut self.map);
+                let aborted = self.rules.aborted.clone();
+                Work::Gather(Gather { map, from: self.from, aborted, piece })
             }
         };
         cx.fx.jobs.push(RunJob { id, job: Job::Clean(Box::new(work)) });
-        Ok(())
+        Ok(Progress::Waiting)
     }
 
     /// More keys are known, or all that there is memory for.
-    fn take_keys(&mut self, gathered: Gathered, cx: &mut Context<'_>) -> Step {
+    fn take_keys(&mut self, gathered: Gathered, view: &CleanerView<'_>) -> Step {
         let Gathered { map, taken, is_full } = gathered;
-        self.cleaner.cleaning.as_mut().ok_or(Stopped::Changed)?.map = map;
-        let cleaning = self.cleaning()?;
+        self.map = map;
+        self.goes_on(view)?;
         if is_full {
-            cleaning.until = cleaning.map.end();
-            cleaning.reading = Reading::default();
+            self.until = self.map.end();
+            self.reading = Reading::default();
         } else {
-            cleaning.reading.advance(taken).ok_or(Uncleanable::Damaged(taken.bytes))?;
+            self.reading.advance(taken).ok_or(Uncleanable::Damaged(taken.bytes))?;
         }
-        cleaning.moved += taken.bytes;
-        self.pause_cleaning(cx)
+        self.moved += taken.bytes;
+        self.pause_cleaning(view)
     }
 
     /// Segments that become one are next, if there are any more; else the log is clean.
-    fn next_group(&mut self, cx: &mut Context<'_>) -> Step {
-        let cleaning = self.cleaner.cleaning.as_mut().ok_or(Stopped::Changed)?;
-        let stored = self.logs.get_mut(&cleaning.slot).ok_or(Stopped::Changed)?;
-        let (log, end) = (&mut stored.log, cleaning.until);
-        if !matches!(cleaning.stage, Stage::Replaced) {
-            cleaning.rest = log.sources(Offset::ZERO, end).into();
+    fn next_group(&mut self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) -> Step {
+        let stored = view.logs.get_mut(&self.slot).ok_or(Stopped::Changed)?;
+        let (log, end) = (&mut stored.log, self.until);
+        if !matches!(self.stage, Stage::Replaced) {
+            self.rest = log.sources(Offset::ZERO, end).into();
         }
-        let Some(first) = cleaning.rest.pop_front() else {
+        let Some(first) = self.rest.pop_front() else {
             log.set_cleaned(end);
-            let (slot, map) = (cleaning.slot, std::mem::take(&mut cleaning.map));
-            let rules = cleaning.rules.clone();
-            self.flusher.starts.insert(slot);
-            self.cleaner.ended(slot, Ok(()), cx.now.instant);
-            self.free(map, rules, cx);
-            return Ok(());
+            view.starts.insert(self.slot);
+            return Ok(Progress::Done);
         };
-        if !self.disk.has_room_for(first.end.bytes) {
+        if !view.disk.has_room_for(first.end.bytes) {
             return Err(Stopped::Failed("the disk has no room for another copy".to_owned()));
         }
         let segment = log.next_cleaned(first.segment);
-        let left = std::mem::take(&mut cleaning.left).carried_on();
+        let left = std::mem::take(&mut self.left).carried_on();
         let file = CleanedFile::new(log.config().index_spacing, left);
-        cleaning.reading = Reading::of(vec![first]);
-        cleaning.stage = Stage::Writing(Merge::new(first, segment, file));
-        self.next_piece(cx)
+        self.reading = Reading::of(vec![first]);
+        self.stage = Stage::Writing(Merge::new(first, segment, file));
+        self.next_piece(view, cx)
     }
 
     /// What is left of a piece goes to the file.
-    fn take_filtered(&mut self, filtered: Filtered, cx: &mut Context<'_>) -> Step {
-        let cleaning = self.cleaning()?;
+    fn take_filtered(
+        &mut self,
+        filtered: Filtered,
+        view: &mut CleanerView<'_>,
+        cx: &mut Context<'_>,
+    ) -> Step {
+        self.goes_on(view)?;
         let Filtered { file, blocks, taken } = filtered;
-        cleaning.reading.advance(taken).ok_or(Uncleanable::Damaged(taken.bytes))?;
-        cleaning.moved += taken.bytes;
-        let Stage::Writing(merge) = &mut cleaning.stage else { return Err(Stopped::Changed) };
+        self.reading.advance(taken).ok_or(Uncleanable::Damaged(taken.bytes))?;
+        self.moved += taken.bytes;
+        let Stage::Writing(merge) = &mut self.stage else { return Err(Stopped::Changed) };
         merge.file = file;
         match blocks {
-            Some(blocks) => self.write_cleaned(blocks, cx),
-            None => self.pause_cleaning(cx),
+            Some(blocks) => self.write_cleaned(blocks, view, cx),
+            None => self.pause_cleaning(view),
         }
     }
 
     /// Writes the next whole blocks of the file; the last of them end where `whole` does.
-    fn write_cleaned(&mut self, blocks: SlabSlice, cx: &mut Context<'_>) -> Step {
-        let id = self.begin_effect(cx)?;
-        let cleaning = self.cleaning()?;
-        cleaning.moved += blocks.len() as u64;
-        let Stage::Writing(merge) = &mut cleaning.stage else { return Err(Stopped::Changed) };
+    fn write_cleaned(
+        &mut self,
+        blocks: SlabSlice,
+        view: &mut CleanerView<'_>,
+        cx: &mut Context<'_>,
+    ) -> Step {
+        let id = self.begin_effect(view, cx)?;
+        self.moved += blocks.len() as u64;
+        let Stage::Writing(merge) = &mut self.stage else { return Err(Stopped::Changed) };
         let at = match merge.lacks {
             Lacks::Batches => merge.file.whole - blocks.len() as u64,
             Lacks::Ends(_) | Lacks::Barrier => merge.file.whole,
@@ -403,35 +375,40 @@ impl Storage {
         let segment = merge.segment;
         let (bytes, durability) = (vec![blocks], Durability::AtBarrier);
         cx.fx.segments.push(WriteSegment { id, segment, at, bytes, durability, reach: at });
-        Ok(())
+        Ok(Progress::Waiting)
     }
 
     /// All batches of the file are made, and written but for the last block.
-    fn end_file(&mut self, last: Option<SlabSlice>, cx: &mut Context<'_>) -> Step {
-        let cleaning = self.cleaning()?;
-        let Stage::Writing(merge) = &mut cleaning.stage else { return Err(Stopped::Changed) };
+    fn end_file(
+        &mut self,
+        last: Option<SlabSlice>,
+        view: &mut CleanerView<'_>,
+        cx: &mut Context<'_>,
+    ) -> Step {
+        self.goes_on(view)?;
+        let Stage::Writing(merge) = &mut self.stage else { return Err(Stopped::Changed) };
         merge.lacks = Lacks::Ends(0);
         if merge.sources.len() == 1 && !merge.file.differs {
             // It would be the same.
             let segment = merge.segment;
-            cleaning.left = std::mem::take(&mut merge.file.transactions);
-            cleaning.stage = Stage::Replaced;
-            let id = self.begin(Operation::Nothing, cx);
+            self.left = std::mem::take(&mut merge.file.transactions);
+            self.stage = Stage::Replaced;
+            let id = Operation::Nothing.begin(view.pending, cx);
             cx.file(id, FileAction::RemoveSegment(segment));
-            return self.next_group(cx);
+            return self.next_group(view, cx);
         }
         match last {
-            Some(last) => self.write_cleaned(last, cx),
-            None => self.written(Lacks::Ends(0), cx),
+            Some(last) => self.write_cleaned(last, view, cx),
+            None => self.written(Lacks::Ends(0), view, cx),
         }
     }
 
     /// Something has been written that the file lacked.
-    fn written(&mut self, lacks: Lacks, cx: &mut Context<'_>) -> Step {
-        let cleaning = self.cleaning()?;
-        let Stage::Writing(merge) = &mut cleaning.stage else { return Err(Stopped::Changed) };
+    fn written(&mut self, lacks: Lacks, view: &mut CleanerView<'_>, cx: &mut Context<'_>) -> Step {
+        self.goes_on(view)?;
+        let Stage::Writing(merge) = &mut self.stage else { return Err(Stopped::Changed) };
         match lacks {
-            Lacks::Batches => return self.pause_cleaning(cx),
+            Lacks::Batches => return self.pause_cleaning(view),
             Lacks::Ends(0) => {
                 merge.lacks = Lacks::Ends(2);
                 let (segment, bytes) = (merge.segment, merge.file.len());
@@ -440,26 +417,25 @@ impl Storage {
                 let ends =
                     [FileAction::Truncate(segment, bytes), FileAction::WriteIndex(segment, pages)];
                 for end in ends {
-                    let id = self.begin_effect(cx)?;
+                    let id = self.begin_effect(view, cx)?;
                     cx.file(id, end);
                 }
             }
             Lacks::Ends(1) => {
                 merge.lacks = Lacks::Barrier;
-                let id = self.begin_effect(cx)?;
+                let id = self.begin_effect(view, cx)?;
                 cx.file(id, FileAction::Barrier);
             }
             Lacks::Ends(more) => merge.lacks = Lacks::Ends(more - 1),
-            Lacks::Barrier => return self.replace_segments(cx),
+            Lacks::Barrier => return self.replace_segments(view, cx),
         }
-        Ok(())
+        Ok(Progress::Waiting)
     }
 
     /// The file is durable: it takes the place of what it was made of.
-    fn replace_segments(&mut self, cx: &mut Context<'_>) -> Step {
-        let cleaning = self.cleaner.cleaning.as_mut().ok_or(Stopped::Changed)?;
-        let stored = self.logs.get_mut(&cleaning.slot).ok_or(Stopped::Changed)?;
-        let Stage::Writing(merge) = &mut cleaning.stage else { return Err(Stopped::Changed) };
+    fn replace_segments(&mut self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) -> Step {
+        let stored = view.logs.get_mut(&self.slot).ok_or(Stopped::Changed)?;
+        let Stage::Writing(merge) = &mut self.stage else { return Err(Stopped::Changed) };
         let file = &merge.file;
         let cleaned = CleanedSegment {
             segment: merge.segment,
@@ -468,27 +444,25 @@ impl Storage {
             max_timestamp: file.max_timestamp,
         };
         let freed = stored.log.replace(&merge.sources, cleaned).ok_or(Stopped::Changed)?;
-        cleaning.left = std::mem::take(&mut merge.file.transactions);
-        stored.log.forget_aborted(&cleaning.left.markers_gone);
-        cleaning.layout = stored.log.layout();
-        self.memory.freed(freed);
-        let slot = cleaning.slot;
+        self.left = std::mem::take(&mut merge.file.transactions);
+        stored.log.forget_aborted(&self.left.markers_gone);
+        self.layout = stored.log.layout();
+        view.memory.freed(freed);
+        let slot = self.slot;
         for source in &merge.sources {
             let base = source.segment.base;
-            self.memory.index_unloaded(self.indexes.forget_segment(slot, base));
+            view.memory.index_unloaded(view.indexes.forget_segment(slot, base));
         }
         // The file is the log's from now on.
-        cleaning.stage = Stage::Replaced;
-        self.flusher.starts.insert(slot);
-        self.next_group(cx)
+        self.stage = Stage::Replaced;
+        view.starts.insert(slot);
+        self.next_group(view, cx)
     }
 
     /// Lets others go first.
-    fn pause_cleaning(&mut self, cx: &mut Context<'_>) -> Step {
-        let is_busy = self.memory.dirty() > 0;
-        let cleaning = self.cleaning()?;
-        let (began, moved) = (cleaning.began, std::mem::take(&mut cleaning.moved));
-        self.cleaner.pause(began, cx.now.instant, moved, is_busy);
-        Ok(())
+    fn pause_cleaning(&mut self, view: &CleanerView<'_>) -> Step {
+        let is_busy = view.memory.dirty() > 0;
+        self.goes_on(view)?;
+        Ok(Progress::Paused { began: self.began, bytes: std::mem::take(&mut self.moved), is_busy })
     }
 }

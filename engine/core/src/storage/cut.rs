@@ -8,6 +8,7 @@ use crate::io::context::Context;
 use crate::io::event::Health;
 use crate::log::{FileLease, Finish, LogImage, Remains};
 use crate::producer::Rewind;
+use crate::storage::flusher::Flusher;
 use crate::storage::{LogSlot, Storage, StorageNews, Stored};
 
 /// Logs that are settled at a time.
@@ -33,6 +34,17 @@ impl Stored {
         matches!(self.cutting, Cutting::No)
     }
 
+    /// See [`Storage::settle`].
+    pub(super) fn settle(&mut self, slot: LogSlot, flusher: &mut Flusher) {
+        self.cutting = Cutting::Settling;
+        flusher.settling.insert(slot);
+    }
+
+    /// See [`Storage::reopen`].
+    pub(super) fn reopen(&mut self) {
+        self.cutting = Cutting::No;
+    }
+
     /// Whether the manifest is to be told of it although nothing was synced.
     pub(super) fn has_news(&self) -> bool {
         match self.cutting {
@@ -49,14 +61,13 @@ impl Storage {
     /// when nothing is under way for it.
     pub(crate) fn settle(&mut self, slot: LogSlot) {
         let Some(stored) = self.logs.get_mut(&slot) else { return };
-        stored.cutting = Cutting::Settling;
-        self.flusher.settling.insert(slot);
+        stored.settle(slot, &mut self.flusher);
     }
 
     /// Takes batches again for a log that is settled, and stays what it is.
     pub(crate) fn reopen(&mut self, slot: LogSlot) {
         if let Some(stored) = self.logs.get_mut(&slot) {
-            stored.cutting = Cutting::No;
+            stored.reopen();
         }
     }
 

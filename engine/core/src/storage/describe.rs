@@ -18,7 +18,7 @@ impl Storage {
         let mut rest = self.logs.range(LogSlot(from)..);
         let mut logs = Vec::with_capacity(SURVEYED.min(self.logs.len()));
         for (slot, stored) in rest.by_ref().take(SURVEYED) {
-            if stored.health == Health::Online && !self.moved.contains(slot) {
+            if stored.health == Health::Online && !self.departures.has_moved(*slot) {
                 logs.push(Surveyed {
                     partition: stored.log.partition(),
                     bytes: stored.log.size(),

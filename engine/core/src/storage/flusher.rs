@@ -177,8 +177,8 @@ impl Storage {
     pub(crate) fn end_of_turn(&mut self, cx: &mut Context<'_>) {
         self.build_commits(cx);
         self.flush(cx);
-        self.move_on(cx);
-        self.attend_arrivals(cx);
+        self.with_departures(|departures, view| departures.move_on(view, cx));
+        self.with_arrivals(|arrivals, view| arrivals.attend_arrivals(view, cx));
         self.check();
     }
 
@@ -187,7 +187,7 @@ impl Storage {
         self.seal_journal(cx);
         self.housekeep(cx.now);
         self.expire(cx);
-        self.clean(cx);
+        self.with_cleaner(|cleaner, view| cleaner.clean(view, cx));
         self.remove_deleted(cx);
     }
 

@@ -10,6 +10,7 @@
 //! - `retention`: records that are too old or too many; `steady_time`: how old they are
 //! - `cleaner`: which log is compacted; `cleaning`: one that is; `reading`: its segments
 //! - `move_out`, `move_in`: logs that go to another directory, and come from one
+//! - `machines`, `cleaning_step`: the parts of the storage that the cleaner and the moves borrow
 //! - `memory`, `disk`: how much room there is
 //! - `offline`: what happens after an I/O error
 //! - `invariants`: what must hold of all these together
@@ -17,6 +18,7 @@
 mod append;
 mod cleaner;
 mod cleaning;
+mod cleaning_step;
 mod commit;
 mod cut;
 mod deletion;
@@ -28,6 +30,7 @@ mod in_flight;
 mod index;
 mod invariants;
 mod late;
+mod machines;
 mod memory;
 mod merge;
 mod move_in;
@@ -63,7 +66,7 @@ use disk::DiskRoom;
 use flusher::Flusher;
 use index::{Indexes, Rebuild};
 use memory::Memory;
-use move_in::Arrival;
+use move_in::Arrivals;
 use move_out::Departures;
 use retention::Expiry;
 
@@ -109,6 +112,18 @@ enum Operation {
     Arriving(TopicPartition),
     /// Nothing depends on it.
     Nothing,
+}
+
+/// The effects in flight.
+type Pending = Map<EffectId, Operation>;
+
+impl Operation {
+    /// An effect is wanted; its name.
+    fn begin(self, pending: &mut Pending, cx: &mut Context<'_>) -> EffectId {
+        let id = cx.next_effect();
+        pending.insert(id, self);
+        id
+    }
 }
 
 /// What others want to know of.
@@ -184,12 +199,11 @@ pub(crate) struct Storage {
     shards: u16,
     /// Of all directories: whether a shard of theirs has failed.
     directories: Vec<Health>,
-    defaults: Arc<LogConfig>,
     version: LogVersion,
     limits: ShardLimits,
     logs: BTreeMap<LogSlot, Stored>,
     next_slot: u64,
-    pending: Map<EffectId, Operation>,
+    pending: Pending,
     commits: Commits,
     /// Logs whose active segments are being given room.
     making_room: BTreeSet<LogSlot>,
@@ -210,9 +224,7 @@ pub(crate) struct Storage {
     expiry: Expiry,
     cleaner: Cleaner,
     departures: Departures,
-    arrivals: BTreeMap<TopicPartition, Arrival>,
-    /// Logs that have gone over to another directory, for reads that were under way.
-    moved: BTreeSet<LogSlot>,
+    arrivals: Arrivals,
     news: VecDeque<StorageNews>,
 }
 
@@ -225,7 +237,6 @@ impl Storage {
             directory,
             shards,
             directories: vec![Health::Online; setup.directories.len()],
-            defaults: setup.defaults.clone(),
             version: LogVersion { start: setup.start, change: 0 },
             limits: setup.limits.clone(),
             logs: BTreeMap::new(),
@@ -247,9 +258,8 @@ impl Storage {
                 u64::from(setup.limits.transactions.max_timeout_ms.unsigned_abs()),
             ),
             cleaner: Cleaner::new(setup),
-            departures: Departures::default(),
-            arrivals: BTreeMap::new(),
-            moved: BTreeSet::new(),
+            departures: Departures::new(&setup.limits),
+            arrivals: Arrivals::new(setup),
             news: VecDeque::new(),
         }
     }
@@ -275,7 +285,7 @@ impl Storage {
 
     /// A log, unless it is offline.
     pub(crate) fn log(&self, slot: LogSlot) -> Result<&Log, ReadError> {
-        if self.moved.contains(&slot) {
+        if self.departures.has_moved(slot) {
             return Err(ReadError::Moved);
         }
         let stored = self.logs.get(&slot).ok_or(ReadError::UnknownPartition)?;
@@ -302,9 +312,7 @@ impl Storage {
 
     /// An effect is wanted; its name.
     fn begin(&mut self, operation: Operation, cx: &mut Context<'_>) -> EffectId {
-        let id = cx.next_effect();
-        self.pending.insert(id, operation);
-        id
+        operation.begin(&mut self.pending, cx)
     }
 
     /// An effect has ended; gives it back if it was somebody else's.
@@ -334,8 +342,14 @@ impl Storage {
             }
             Operation::Rebuild(slot, rebuild) => self.on_rebuild(slot, rebuild, outcome, cx),
             Operation::Cleaning => self.on_cleaning(outcome, cx),
-            Operation::Departing(lacked) => self.on_departing(lacked, outcome, cx),
-            Operation::Arriving(partition) => self.on_arriving(partition, &outcome, cx),
+            Operation::Departing(lacked) => {
+                self.with_departures(|moves, view| moves.on_departing(lacked, outcome, view, cx));
+            }
+            Operation::Arriving(of) => {
+                let action =
+                    self.with_arrivals(|moves, view| moves.on_arriving(of, &outcome, view, cx));
+                self.act_for_arrival(action, cx);
+            }
             // A job, whose end is told otherwise.
             Operation::Copying(_) | Operation::Nothing => {}
         }
@@ -359,10 +373,7 @@ impl Storage {
             Operation::Copying(slot) => ("a batch copied", Some(*slot)),
             Operation::Index { slot, .. } => ("an index", Some(*slot)),
             Operation::Rebuild(slot, _) => ("an index made anew", Some(*slot)),
-            Operation::Cleaning => {
-                let log = self.cleaner.cleaning.as_ref().map(|cleaning| cleaning.slot);
-                ("a piece of a log being cleaned", log)
-            }
+            Operation::Cleaning => ("a piece of a log being cleaned", self.cleaner.slot()),
             Operation::Departing(_) | Operation::Arriving(_) => {
                 ("a piece of a log being moved", None)
             }

@@ -2,6 +2,7 @@
 //! manifest names a copy from its first byte on, as an empty log, so that a start knows it for one
 //! that it may remove.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use corelog_mem::SlabSlice;
@@ -13,13 +14,63 @@ use crate::io::effect::{Durability, FileAction, Notice, WriteSegment};
 use crate::io::event::{Adopted, Failure, FileName, Outcome};
 use crate::io::message::Message;
 use crate::io::moving::MoveStep;
-use crate::log::Pages;
+use crate::io::setup::ShardSetup;
+use crate::log::{LogConfig, Pages};
 use crate::storage::cut::Cutting;
-use crate::storage::{LogSlot, Operation, Storage};
+use crate::storage::deletion::DeletedFiles;
+use crate::storage::disk::DiskRoom;
+use crate::storage::{LogSlot, Operation, Pending, Stored};
+
+/// The parts of the storage that arrivals borrow for one step.
+pub(super) struct ArrivalView<'a> {
+    pub(super) logs: &'a BTreeMap<LogSlot, Stored>,
+    pub(super) pending: &'a mut Pending,
+    pub(super) disk: &'a DiskRoom,
+    pub(super) deleted_files: &'a DeletedFiles,
+    pub(super) is_offline: bool,
+    pub(super) is_stopping: bool,
+    /// The partition that is being copied to another directory.
+    pub(super) departing: Option<TopicPartition>,
+}
+
+impl ArrivalView<'_> {
+    fn change_copy(&mut self, partition: TopicPartition, action: FileAction, cx: &mut Context<'_>) {
+        let id = Operation::Arriving(partition).begin(self.pending, cx);
+        cx.file(id, action);
+    }
+
+    /// Whether a partition that is asked to come back has not quite left yet.
+    fn has_files_of(&self, partition: TopicPartition) -> bool {
+        self.departing == Some(partition) || self.deleted_files.has_log(partition)
+    }
+}
+
+/// A change that the storage must make after a step of an arrival.
+#[derive(Debug)]
+pub(super) enum ArrivalAction {
+    /// Count these bytes as written to the disk.
+    Written(u64),
+    /// Adopt this log as the copy, and pass its slot to [`Arrivals::set_slot`].
+    Record(Box<Adopted>),
+    /// Remove this copy with its files.
+    Remove(LogSlot),
+    /// Take the directory offline: a barrier has failed.
+    GoOffline,
+}
+
+/// The logs that are being copied to this shard.
+#[derive(Debug)]
+pub(super) struct Arrivals {
+    copies: BTreeMap<TopicPartition, Arrival>,
+    /// The number of this start of the broker.
+    start: u32,
+    defaults: Arc<LogConfig>,
+    piece_bytes: u64,
+}
 
 /// A copy that is being made.
 #[derive(Debug)]
-pub(super) struct Arrival {
+struct Arrival {
     from: ShardId,
     /// What the manifest has of it. It takes no batches, and nobody reads it.
     slot: Option<LogSlot>,
@@ -48,83 +99,93 @@ impl Arrival {
     }
 }
 
-impl Storage {
+impl Arrivals {
+    pub(super) fn new(setup: &ShardSetup) -> Arrivals {
+        Arrivals {
+            copies: BTreeMap::new(),
+            start: setup.start,
+            defaults: setup.defaults.clone(),
+            piece_bytes: setup.limits.copy_slab_bytes as u64,
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.copies.is_empty()
+    }
+
     /// The owner of a partition asks for the next step.
-    pub(crate) fn on_move_step(
+    pub(super) fn on_move_step(
         &mut self,
         (from, partition): (ShardId, TopicPartition),
         step: MoveStep,
+        view: &mut ArrivalView<'_>,
         cx: &mut Context<'_>,
-    ) {
-        let mut awaits = Awaits::Change;
-        match (step, self.refuses_copies()) {
-            (MoveStep::Abort, _) => return self.drop_arrival(from, partition, cx),
-            (_, Some(why)) => return cx.send(from, Message::MoveDone(Err(why.to_owned()))),
+    ) -> Option<ArrivalAction> {
+        let (mut awaits, mut action) = (Awaits::Change, None);
+        match (step, self.refuses_copies(view)) {
+            (MoveStep::Abort, _) => return self.drop_arrival(from, partition),
+            (_, Some(why)) => {
+                cx.send(from, Message::MoveDone(Err(why.to_owned())));
+                return None;
+            }
             (MoveStep::Begin, _) => {
                 let new = Arrival { from, slot: None, awaits: Awaits::Readers };
-                let old = self.arrivals.insert(partition, new).and_then(|old| old.slot);
-                return old.into_iter().for_each(|slot| self.remove(slot, cx));
+                let old = self.copies.insert(partition, new).and_then(|old| old.slot);
+                return old.map(ArrivalAction::Remove);
             }
             (MoveStep::Write(segment, at, bytes), _) => {
-                let id = self.begin(Operation::Arriving(partition), cx);
-                self.disk_took(bytes.len() as u64);
+                let id = Operation::Arriving(partition).begin(view.pending, cx);
+                action = Some(ArrivalAction::Written(bytes.len() as u64));
                 let (bytes, durability) =
                     (vec![SlabSlice::padded(&bytes, PADDING)], Durability::AtBarrier);
                 cx.fx.segments.push(WriteSegment { id, segment, at, bytes, durability, reach: at });
             }
             (MoveStep::Truncate(file, len), _) => {
-                self.change_copy(partition, FileAction::Truncate(file, len), cx);
+                view.change_copy(partition, FileAction::Truncate(file, len), cx);
             }
             (MoveStep::Index(file, bytes), _) => {
-                self.change_copy(
+                view.change_copy(
                     partition,
                     FileAction::WriteIndex(file, Pages { at: 0, bytes }),
                     cx,
                 );
             }
             (MoveStep::Remove(file), _) => {
-                self.change_copy(partition, FileAction::RemoveSegment(file), cx);
+                view.change_copy(partition, FileAction::RemoveSegment(file), cx);
             }
             (MoveStep::Handover(log, epoch), _) => {
                 let adopted = Adopted { log: *log, epoch, ..self.empty_log(partition) };
                 awaits = Awaits::Barrier(Box::new(adopted));
-                self.change_copy(partition, FileAction::Barrier, cx);
+                view.change_copy(partition, FileAction::Barrier, cx);
             }
         }
-        if let Some(arrival) = self.arrivals.get_mut(&partition) {
+        if let Some(arrival) = self.copies.get_mut(&partition) {
             arrival.awaits = awaits;
         }
+        action
     }
 
-    fn refuses_copies(&self) -> Option<&'static str> {
+    fn refuses_copies(&self, view: &ArrivalView<'_>) -> Option<&'static str> {
         let reasons = [
-            (self.is_offline(), "that directory is offline"),
+            (view.is_offline, "that directory is offline"),
             // Before producers are refused for it.
             (
-                self.lacks_disk() || !self.disk.has_room_for(self.limits.copy_slab_bytes as u64),
+                !view.disk.is_open() || !view.disk.has_room_for(self.piece_bytes),
                 "that directory has no room",
             ),
-            (self.flusher.is_stopping(), "the broker stops"),
+            (view.is_stopping, "the broker stops"),
         ];
         reasons.into_iter().find_map(|(holds, why)| holds.then_some(why))
     }
 
     /// It gets its topic's configs when it is served.
     fn empty_log(&self, partition: TopicPartition) -> Adopted {
-        Adopted::created(partition, self.version.start, Arc::clone(&self.defaults))
+        Adopted::created(partition, self.start, Arc::clone(&self.defaults))
     }
 
-    fn change_copy(&mut self, partition: TopicPartition, action: FileAction, cx: &mut Context<'_>) {
-        let id = self.begin(Operation::Arriving(partition), cx);
-        cx.file(id, action);
-    }
-
-    fn drop_arrival(&mut self, from: ShardId, partition: TopicPartition, cx: &mut Context<'_>) {
-        if self.arrivals.get(&partition).is_some_and(|arrival| arrival.from == from)
-            && let Some(slot) = self.arrivals.remove(&partition).and_then(|arrival| arrival.slot)
-        {
-            self.remove(slot, cx);
-        }
+    fn drop_arrival(&mut self, from: ShardId, partition: TopicPartition) -> Option<ArrivalAction> {
+        self.copies.get(&partition).filter(|arrival| arrival.from == from)?;
+        self.copies.remove(&partition)?.slot.map(ArrivalAction::Remove)
     }
 
     /// An effect for a copy has ended.
@@ -132,13 +193,14 @@ impl Storage {
         &mut self,
         of: TopicPartition,
         outcome: &Outcome,
+        view: &ArrivalView<'_>,
         cx: &mut Context<'_>,
-    ) {
-        let Some(mut arrival) = self.arrivals.remove(&of) else { return };
+    ) -> Option<ArrivalAction> {
+        let arrival = self.copies.get_mut(&of)?;
         match (std::mem::replace(&mut arrival.awaits, Awaits::Manifest), outcome) {
             (Awaits::Barrier(_), Outcome::Failed(failure)) => {
                 cx.notice(Notice::DirectoryOffline(FileName::Directory, *failure));
-                self.go_offline(cx);
+                return Some(ArrivalAction::GoOffline);
             }
             (_, Outcome::Failed(Failure::Full)) => {
                 arrival.answer(Err("that directory has no room".to_owned()), cx);
@@ -147,64 +209,46 @@ impl Storage {
                 arrival.answer(Err(format!("its copy cannot be written: {failure:?}")), cx);
             }
             // Answered at the end of the turn.
-            _ if self.is_offline() => {}
-            (Awaits::Removal, _) => self.record_copy(&mut arrival, self.empty_log(of)),
-            (Awaits::Barrier(adopted), _) => self.record_copy(&mut arrival, *adopted),
+            _ if view.is_offline => {}
+            (Awaits::Removal, _) => return Some(ArrivalAction::Record(self.empty_log(of).into())),
+            (Awaits::Barrier(adopted), _) => return Some(ArrivalAction::Record(adopted)),
             _ => arrival.answer(Ok(()), cx),
         }
-        self.arrivals.insert(of, arrival);
+        None
     }
 
-    /// Has the manifest say that a copy is this log.
-    fn record_copy(&mut self, arrival: &mut Arrival, adopted: Adopted) {
-        let slot = self.adopt(adopted);
-        arrival.slot.replace(slot).and_then(|before| self.take_log(before));
-        if let Some(stored) = self.logs.get_mut(&slot) {
-            stored.cutting = Cutting::Arrived;
-            self.flusher.starts.insert(slot);
-        }
+    /// Sets the slot of a partition's copy, and returns the previous one.
+    pub(super) fn set_slot(&mut self, partition: TopicPartition, slot: LogSlot) -> Option<LogSlot> {
+        self.copies.get_mut(&partition)?.slot.replace(slot)
     }
 
     /// Goes on with the copies for which readers, or the manifest, were waited for.
-    pub(super) fn attend_arrivals(&mut self, cx: &mut Context<'_>) {
-        let mut arrivals = std::mem::take(&mut self.arrivals);
-        for (partition, arrival) in &mut arrivals {
-            let stored = arrival.slot.and_then(|slot| self.logs.get(&slot));
+    pub(super) fn attend_arrivals(&mut self, view: &mut ArrivalView<'_>, cx: &mut Context<'_>) {
+        let refusal = self.refuses_copies(view);
+        for (partition, arrival) in &mut self.copies {
+            let stored = arrival.slot.and_then(|slot| view.logs.get(&slot));
             let is_recorded = stored.is_some_and(|one| matches!(one.cutting, Cutting::Settled));
-            match (&arrival.awaits, self.refuses_copies()) {
+            match (&arrival.awaits, refusal) {
                 (Awaits::Readers | Awaits::Manifest, Some(why)) => {
                     arrival.answer(Err(why.to_owned()), cx);
                 }
-                (Awaits::Readers, None) if !self.has_files_of(*partition) => {
+                (Awaits::Readers, None) if !view.has_files_of(*partition) => {
                     arrival.awaits = Awaits::Removal;
-                    self.change_copy(*partition, FileAction::RemovePartition(*partition), cx);
+                    view.change_copy(*partition, FileAction::RemovePartition(*partition), cx);
                 }
                 (Awaits::Manifest, None) if is_recorded => arrival.answer(Ok(()), cx),
                 _ => {}
             }
         }
-        self.arrivals = arrivals;
-    }
-
-    /// Whether a partition that is asked to come back has not quite left yet.
-    fn has_files_of(&self, partition: TopicPartition) -> bool {
-        self.departures.is_of(partition) || self.deleted_files.has_log(partition)
     }
 
     /// Whether there is a copy of this partition.
-    pub(crate) fn is_arriving(&self, partition: TopicPartition) -> bool {
-        self.arrivals.contains_key(&partition)
+    pub(super) fn is_arriving(&self, partition: TopicPartition) -> bool {
+        self.copies.contains_key(&partition)
     }
 
     /// The metadata say that a partition is here: its copy is its log.
-    pub(crate) fn arrive(&mut self, partition: TopicPartition) -> Option<LogSlot> {
-        let slot = self.arrivals.remove(&partition)?.slot?;
-        self.reopen(slot);
-        Some(slot)
-    }
-
-    /// Whether anything is left to do for a move, from here or to here.
-    pub(crate) fn is_moving(&self) -> bool {
-        !self.departures.is_empty() || !self.arrivals.is_empty() || self.deleted_files.has_logs()
+    pub(super) fn arrive(&mut self, partition: TopicPartition) -> Option<LogSlot> {
+        self.copies.remove(&partition)?.slot
     }
 }

@@ -5,7 +5,7 @@
 //!
 //! The metadata record alone decides: before it a start removes the copy, after it the original.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use crate::id::{CallId, DirectoryIndex, Instant, TopicPartition};
 use crate::io::context::Context;
@@ -14,19 +14,52 @@ use crate::io::event::{Health, Outcome};
 use crate::io::message::{Answer, Message};
 use crate::io::moving::MoveStep;
 use crate::io::request::{AppendError, FutureLog, MetadataError};
+use crate::io::setup::ShardLimits;
 use crate::log::{Copies, Difference, Log, ReadError};
 use crate::metadata::Command;
 use crate::storage::cut::Cutting;
-use crate::storage::{LogSlot, Operation, Storage, StorageNews};
+use crate::storage::flusher::Flusher;
+use crate::storage::{LogSlot, Operation, Pending, StorageNews, Stored};
+
+/// The parts of the storage that departures borrow for one step.
+pub(super) struct DepartureView<'a> {
+    pub(super) logs: &'a mut BTreeMap<LogSlot, Stored>,
+    pub(super) pending: &'a mut Pending,
+    pub(super) flusher: &'a mut Flusher,
+    pub(super) news: &'a mut VecDeque<StorageNews>,
+    pub(super) directory: DirectoryIndex,
+    pub(super) directories: &'a [Health],
+    pub(super) is_offline: bool,
+    pub(super) is_disk_full: bool,
+    /// The log that is being cleaned.
+    pub(super) cleaning: Option<LogSlot>,
+}
+
+impl DepartureView<'_> {
+    /// A log, unless it is offline.
+    fn log(&self, slot: LogSlot) -> Option<&Log> {
+        let online = |stored: &&Stored| !self.is_offline && stored.health == Health::Online;
+        self.logs.get(&slot).filter(online).map(|stored| &stored.log)
+    }
+
+    fn can_move_to(&self, to: DirectoryIndex) -> bool {
+        let health = |of: DirectoryIndex| self.directories.get(usize::from(of.0)).copied();
+        [to, DirectoryIndex::METADATA].map(health) == [Some(Health::Online); 2]
+    }
+}
 
 /// The logs of a shard that are to be moved.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Departures {
     /// Where to, the one under way among them unless it is cancelled.
     wanted: BTreeMap<LogSlot, DirectoryIndex>,
     current: Option<Departure>,
     /// The next piece is not read before.
     pause: Option<Instant>,
+    /// Logs that have gone over to another directory, for reads that were under way.
+    moved: BTreeSet<LogSlot>,
+    bytes_per_second: u64,
+    piece_bytes: u32,
 }
 
 #[derive(Debug)]
@@ -50,7 +83,26 @@ enum Stage {
     Assigning(CallId),
 }
 
+impl Departure {
+    fn ask(&mut self, step: MoveStep, cx: &mut Context<'_>) {
+        self.is_waiting = true;
+        let next_owner = cx.placement.owner_in(self.to, self.partition);
+        cx.send(next_owner, Message::Move(self.partition, step));
+    }
+}
+
 impl Departures {
+    pub(super) fn new(limits: &ShardLimits) -> Departures {
+        Departures {
+            wanted: BTreeMap::new(),
+            current: None,
+            pause: None,
+            moved: BTreeSet::new(),
+            bytes_per_second: limits.move_bytes_per_second,
+            piece_bytes: limits.copy_slab_bytes as u32,
+        }
+    }
+
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         self.pause
     }
@@ -59,14 +111,19 @@ impl Departures {
         self.wanted.is_empty() && self.current.is_none()
     }
 
-    /// Whether this log is being copied.
-    pub(super) fn is_at(&self, slot: LogSlot) -> bool {
-        self.at(slot).is_some()
+    /// The log that is being copied.
+    pub(super) fn slot(&self) -> Option<LogSlot> {
+        self.current.as_ref().map(|current| current.slot)
     }
 
     /// The same by its partition.
-    pub(super) fn is_of(&self, partition: TopicPartition) -> bool {
-        self.current.as_ref().is_some_and(|current| current.partition == partition)
+    pub(super) fn partition(&self) -> Option<TopicPartition> {
+        self.current.as_ref().map(|current| current.partition)
+    }
+
+    /// Whether a log has gone over to another directory.
+    pub(super) fn has_moved(&self, slot: LogSlot) -> bool {
+        self.moved.contains(&slot)
     }
 
     fn at(&self, slot: LogSlot) -> Option<&Departure> {
@@ -86,96 +143,96 @@ impl Departures {
         let lag = offsets * u128::from(size.saturating_sub(bytes)) / u128::from(size.max(1));
         Some(FutureLog { directory, bytes, lag: lag as u64 })
     }
-}
 
-impl Departure {
-    fn ask(&mut self, step: MoveStep, cx: &mut Context<'_>) {
-        self.is_waiting = true;
-        let next_owner = cx.placement.owner_in(self.to, self.partition);
-        cx.send(next_owner, Message::Move(self.partition, step));
-    }
-}
-
-impl Storage {
     /// Has a log moved to a directory, or stay if it is there.
-    pub(crate) fn move_to(&mut self, slot: LogSlot, to: DirectoryIndex) -> Result<(), ReadError> {
-        if to == self.directory {
-            self.departures.forget(slot);
-        } else if self.can_move_to(to) {
-            self.departures.wanted.insert(slot, to);
+    pub(super) fn move_to(
+        &mut self,
+        slot: LogSlot,
+        to: DirectoryIndex,
+        view: &DepartureView<'_>,
+    ) -> Result<(), ReadError> {
+        if to == view.directory {
+            self.forget(slot);
+        } else if view.can_move_to(to) {
+            self.wanted.insert(slot, to);
         } else {
             return Err(ReadError::Offline);
         }
         Ok(())
     }
 
-    fn can_move_to(&self, to: DirectoryIndex) -> bool {
-        let health = |of: DirectoryIndex| self.directories.get(usize::from(of.0)).copied();
-        [to, DirectoryIndex::METADATA].map(health) == [Some(Health::Online); 2]
-    }
-
     /// Whether a log must stay as it is, since its copy is being finished.
-    pub(crate) fn is_leaving(&self, slot: LogSlot) -> bool {
-        self.departures.at(slot).is_some_and(|current| current.stage != Stage::Copying)
+    pub(super) fn is_leaving(&self, slot: LogSlot) -> bool {
+        self.at(slot).is_some_and(|current| current.stage != Stage::Copying)
     }
 
     /// Takes the next step, unless one is under way.
-    pub(super) fn move_on(&mut self, cx: &mut Context<'_>) {
-        self.departures.pause.take_if(|until| *until <= cx.now.instant);
-        if let Some(mut current) = self.departures.current.take_if(|current| !current.is_waiting) {
-            let is_wanted = self.departures.wanted.get(&current.slot) == Some(&current.to);
-            if !is_wanted || self.flusher.is_stopping() {
-                self.abort_move(current, cx);
-            } else if self.log(current.slot).is_err() || !self.can_move_to(current.to) {
-                self.fail_move(current, "it is offline, or a directory is".to_owned(), cx);
-            } else if self.disk.is_full() && self.flusher.settling.contains(&current.slot) {
-                self.fail_move(current, "its last records find no room where it is".to_owned(), cx);
+    pub(super) fn move_on(&mut self, view: &mut DepartureView<'_>, cx: &mut Context<'_>) {
+        self.pause.take_if(|until| *until <= cx.now.instant);
+        if let Some(mut current) = self.current.take_if(|current| !current.is_waiting) {
+            let is_wanted = self.wanted.get(&current.slot) == Some(&current.to);
+            if !is_wanted || view.flusher.is_stopping() {
+                self.abort_move(current, view, cx);
+            } else if view.log(current.slot).is_none() || !view.can_move_to(current.to) {
+                self.fail_move(current, "it is offline, or a directory is".to_owned(), view, cx);
+            } else if view.is_disk_full && view.flusher.settling.contains(&current.slot) {
+                self.fail_move(
+                    current,
+                    "its last records find no room where it is".to_owned(),
+                    view,
+                    cx,
+                );
             } else {
-                self.step_move(&mut current, cx);
-                self.departures.current = Some(current);
+                self.step_move(&mut current, view, cx);
+                self.current = Some(current);
             }
         }
-        if self.departures.current.is_none() && !self.flusher.is_stopping() {
-            self.begin_move(cx);
+        if self.current.is_none() && !view.flusher.is_stopping() {
+            self.begin_move(view, cx);
         }
     }
 
-    fn begin_move(&mut self, cx: &mut Context<'_>) {
-        let Some((&slot, &to)) = self.departures.wanted.first_key_value() else { return };
-        let Some(partition) = self.logs.get(&slot).map(|one| one.log.partition()) else { return };
+    fn begin_move(&mut self, view: &DepartureView<'_>, cx: &mut Context<'_>) {
+        let Some((&slot, &to)) = self.wanted.first_key_value() else { return };
+        let Some(partition) = view.logs.get(&slot).map(|one| one.log.partition()) else { return };
         let (copies, stage) = (Copies::default(), Stage::Copying);
         let first = Departure { slot, partition, to, copies, stage, is_waiting: false };
-        self.departures.current.insert(first).ask(MoveStep::Begin, cx);
+        self.current.insert(first).ask(MoveStep::Begin, cx);
     }
 
     /// Another rate ends a pause that followed from the old one.
-    pub(crate) fn set_move_rate(&mut self, bytes_per_second: u64, now: Instant) {
-        if self.limits.move_bytes_per_second != bytes_per_second {
-            self.limits.move_bytes_per_second = bytes_per_second;
-            self.departures.pause = self.departures.pause.map(|end| end.min(now));
+    pub(super) fn set_move_rate(&mut self, bytes_per_second: u64, now: Instant) {
+        if self.bytes_per_second != bytes_per_second {
+            self.bytes_per_second = bytes_per_second;
+            self.pause = self.pause.map(|end| end.min(now));
         }
     }
 
-    fn step_move(&mut self, current: &mut Departure, cx: &mut Context<'_>) {
-        let (slot, piece) = (current.slot, self.limits.copy_slab_bytes as u32);
-        let Some(stored) = self.logs.get(&slot) else { return };
+    fn step_move(
+        &mut self,
+        current: &mut Departure,
+        view: &mut DepartureView<'_>,
+        cx: &mut Context<'_>,
+    ) {
+        let (slot, piece) = (current.slot, self.piece_bytes);
+        let Some(stored) = view.logs.get_mut(&slot) else { return };
         let log = &stored.log;
         match (current.stage, &stored.cutting) {
-            (Stage::Copying, Cutting::No) if self.departures.pause.is_none() => {
+            (Stage::Copying, Cutting::No) if self.pause.is_none() => {
                 match log.difference(&mut current.copies, piece, false) {
-                    Some(difference) => self.copy(current, difference, cx),
+                    Some(difference) => self.copy(current, difference, view, cx),
                     // A cleaning that has been stopped has yet to remove its file.
-                    None if self.cleaner.is_at(slot) => {}
+                    None if view.cleaning == Some(slot) => {}
                     None => {
                         current.stage = Stage::Settling;
-                        self.settle(slot);
-                        self.departures.pause = Some(cx.now.instant);
+                        stored.settle(slot, view.flusher);
+                        self.pause = Some(cx.now.instant);
                     }
                 }
             }
             (Stage::Settling, Cutting::Settled) => {
                 match log.difference(&mut current.copies, piece, true) {
-                    Some(difference) => self.copy(current, difference, cx),
+                    Some(difference) => self.copy(current, difference, view, cx),
                     None => {
                         current.stage = Stage::HandingOver;
                         current
@@ -183,24 +240,29 @@ impl Storage {
                     }
                 }
             }
-            (Stage::HandingOver, _) => self.assign(current, cx),
+            (Stage::HandingOver, _) => self.assign(current, view, cx),
             _ => {}
         }
     }
 
-    fn copy(&mut self, current: &mut Departure, difference: Difference, cx: &mut Context<'_>) {
+    fn copy(
+        &mut self,
+        current: &mut Departure,
+        difference: Difference,
+        view: &mut DepartureView<'_>,
+        cx: &mut Context<'_>,
+    ) {
         current.copies.mend(difference);
         current.is_waiting = true;
         match difference {
             Difference::Bytes(segment, at, len) => {
-                let us =
-                    (u64::from(len) * 1_000_000).checked_div(self.limits.move_bytes_per_second);
-                self.departures.pause = us.map(|us| Instant(cx.now.instant.0 + us));
-                let id = self.begin(Operation::Departing(difference), cx);
+                let us = (u64::from(len) * 1_000_000).checked_div(self.bytes_per_second);
+                self.pause = us.map(|us| Instant(cx.now.instant.0 + us));
+                let id = Operation::Departing(difference).begin(view.pending, cx);
                 cx.fx.reads.push(ReadFile { id, segment, at, len });
             }
             Difference::Index(segment, _) => {
-                let id = self.begin(Operation::Departing(difference), cx);
+                let id = Operation::Departing(difference).begin(view.pending, cx);
                 cx.fx.indexes.push(ReadIndex { id, segment });
             }
             Difference::Length(segment, len) => current.ask(MoveStep::Truncate(segment, len), cx),
@@ -209,8 +271,14 @@ impl Storage {
     }
 
     /// What the copy lacks has been read, or not.
-    pub(super) fn on_departing(&mut self, lacked: Difference, read: Outcome, cx: &mut Context<'_>) {
-        let Some(mut current) = self.departures.current.take() else { return };
+    pub(super) fn on_departing(
+        &mut self,
+        lacked: Difference,
+        read: Outcome,
+        view: &mut DepartureView<'_>,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(mut current) = self.current.take() else { return };
         match (lacked, read) {
             (Difference::Bytes(file, at, len), Outcome::Read(bytes))
                 if bytes.len() == len as usize =>
@@ -219,15 +287,16 @@ impl Storage {
             }
             (Difference::Bytes(file, at, len), _) => {
                 let end = at + u64::from(len);
-                if self.log(current.slot).is_ok_and(|log| log.has_bytes(file, end)) {
+                if view.log(current.slot).is_some_and(|log| log.has_bytes(file, end)) {
                     return self.fail_move(
                         current,
                         format!("byte {at} of {file} cannot be read"),
+                        view,
                         cx,
                     );
                 }
                 // It was deleted or cut meanwhile.
-                self.copy(&mut current, Difference::Gone(file), cx);
+                self.copy(&mut current, Difference::Gone(file), view, cx);
             }
             (Difference::Index(file, _), Outcome::Read(bytes)) => {
                 current.ask(MoveStep::Index(file, bytes), cx);
@@ -235,54 +304,65 @@ impl Storage {
             // An index is made anew when it is missed.
             _ => current.is_waiting = false,
         }
-        self.departures.current = Some(current);
+        self.current = Some(current);
     }
 
     /// The next owner has answered.
-    pub(crate) fn on_move_done(&mut self, result: Result<(), String>, cx: &mut Context<'_>) {
-        let Some(current) = self.departures.current.take() else { return };
+    pub(super) fn on_move_done(
+        &mut self,
+        result: Result<(), String>,
+        view: &mut DepartureView<'_>,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(current) = self.current.take() else { return };
         match result {
-            Ok(()) => self.departures.current = Some(Departure { is_waiting: false, ..current }),
-            Err(why) => self.fail_move(current, why, cx),
+            Ok(()) => self.current = Some(Departure { is_waiting: false, ..current }),
+            Err(why) => self.fail_move(current, why, view, cx),
         }
     }
 
     /// Not even readers are served from here on: the next owner may hear of the record first, and
     /// take batches that this log would call out of range.
-    fn assign(&mut self, current: &mut Departure, cx: &mut Context<'_>) {
+    fn assign(
+        &mut self,
+        current: &mut Departure,
+        view: &mut DepartureView<'_>,
+        cx: &mut Context<'_>,
+    ) {
         let (call, to) = (cx.next_call(), cx.placement.directories()[usize::from(current.to.0)]);
         (current.stage, current.is_waiting) = (Stage::Assigning(call), true);
         self.moved.insert(current.slot);
-        self.news.push_back(StorageNews::Moved(current.slot));
+        view.news.push_back(StorageNews::Moved(current.slot));
         let command = Command::AssignDirectories(vec![(current.partition, Some(to))]);
         cx.send_command(call, command);
     }
 
     /// Whether this call is to the controller, for a move.
-    pub(crate) fn awaits(&self, call: CallId) -> bool {
-        self.departures.current.as_ref().is_some_and(|one| one.stage == Stage::Assigning(call))
+    pub(super) fn awaits(&self, call: CallId) -> bool {
+        self.current.as_ref().is_some_and(|one| one.stage == Stage::Assigning(call))
     }
 
     /// The controller has answered, after all shards have taken in what it has decided. Gives the
     /// partition if it is served here again.
-    pub(crate) fn on_assigned(
+    pub(super) fn on_assigned(
         &mut self,
         answer: &Answer,
+        view: &mut DepartureView<'_>,
         cx: &mut Context<'_>,
     ) -> Option<TopicPartition> {
-        let mut current = self.departures.current.take()?;
+        let mut current = self.current.take()?;
         let Departure { slot, partition, to, .. } = current;
         if let Answer::Metadata(Err(MetadataError::Unwritten(AppendError::DiskFull))) = answer {
             self.moved.remove(&slot);
-            self.fail_move(current, "the disk with the metadata is full".to_owned(), cx);
+            self.fail_move(current, "the disk with the metadata is full".to_owned(), view, cx);
             return Some(partition);
         }
-        self.departures.forget(slot);
+        self.forget(slot);
         if !cx.placement.image().has(partition) {
             current.ask(MoveStep::Abort, cx);
         } else if matches!(answer, Answer::Metadata(Ok(_))) {
             cx.notice(Notice::Moved(partition, to));
-        } else if let Some(stored) = self.logs.get_mut(&slot) {
+        } else if let Some(stored) = view.logs.get_mut(&slot) {
             // The record may be on disk all the same. Both logs stay, and the next start knows.
             stored.health = Health::Offline;
             self.moved.remove(&slot);
@@ -292,28 +372,32 @@ impl Storage {
         None
     }
 
-    fn fail_move(&mut self, current: Departure, why: String, cx: &mut Context<'_>) {
-        if self.departures.wanted.get(&current.slot) == Some(&current.to) {
-            self.departures.forget(current.slot);
+    fn fail_move(
+        &mut self,
+        current: Departure,
+        why: String,
+        view: &mut DepartureView<'_>,
+        cx: &mut Context<'_>,
+    ) {
+        if self.wanted.get(&current.slot) == Some(&current.to) {
+            self.forget(current.slot);
             cx.notice(Notice::NotMoved(current.partition, current.to, why));
         }
-        self.abort_move(current, cx);
+        self.abort_move(current, view, cx);
     }
 
-    fn abort_move(&mut self, mut current: Departure, cx: &mut Context<'_>) {
+    fn abort_move(
+        &mut self,
+        mut current: Departure,
+        view: &mut DepartureView<'_>,
+        cx: &mut Context<'_>,
+    ) {
         current.ask(MoveStep::Abort, cx);
         if current.stage != Stage::Copying {
-            self.flusher.settling.remove(&current.slot);
-            self.reopen(current.slot);
+            view.flusher.settling.remove(&current.slot);
+            view.logs.get_mut(&current.slot).into_iter().for_each(Stored::reopen);
             // Records may have been deleted meanwhile, of which the manifest is to hear.
-            self.departures.pause = Some(cx.now.instant);
-        }
-    }
-
-    /// The metadata say that a log is elsewhere.
-    pub(crate) fn depart(&mut self, slot: LogSlot, cx: &Context<'_>) {
-        if let Some(log) = self.take_log(slot) {
-            self.deleted_files.add_log(cx.now.instant, log);
+            self.pause = Some(cx.now.instant);
         }
     }
 }
