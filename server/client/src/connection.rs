@@ -81,6 +81,12 @@ impl Connection {
         Ok(Pending { version, request: PhantomData })
     }
 
+    /// Sends a request that gets no response: a Produce with `acks=0`.
+    pub fn send_one_way<R: Request>(&mut self, request: &R) -> Result<(), ClientError> {
+        let version = self.version::<R>()?;
+        self.stream.send_one_way(version, request).map_err(|error| self.failed(R::API, error))
+    }
+
     /// Receives the response to the oldest request without one.
     pub fn receive<R: Request>(&mut self, pending: Pending<R>) -> Result<R::Response, ClientError> {
         let frame = self.receive_into(R::API, BytesMut::new())?;

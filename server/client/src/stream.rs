@@ -114,10 +114,24 @@ impl Stream {
     /// # Errors
     /// The version cannot say it, or the connection failed.
     pub fn send<R: Request>(&mut self, version: i16, request: &R) -> Result<(), StreamError> {
+        self.send_one_way(version, request)?;
+        self.sent = self.sent.wrapping_add(1);
+        Ok(())
+    }
+
+    /// Sends a request that gets no response: a Produce with `acks=0`. The next request has the
+    /// same correlation id.
+    ///
+    /// # Errors
+    /// As [`Stream::send`].
+    pub fn send_one_way<R: Request>(
+        &mut self,
+        version: i16,
+        request: &R,
+    ) -> Result<(), StreamError> {
         let frame = encode_request(version, self.sent, Some(&self.client_id), request);
         // Only responses have holes.
         let frame = frame.map_err(StreamError::Encode)?.into_bytes().unwrap_or_default();
-        self.sent = self.sent.wrapping_add(1);
         Ok(self.stream.write_all(&frame)?)
     }
 

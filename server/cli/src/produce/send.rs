@@ -1,7 +1,7 @@
 //! Sends batches to the leaders of their partitions. A batch is only sent again if its broker has
 //! certainly not written it; else the command fails, so that nothing is written twice.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::metadata::MetadataRequest;
@@ -66,7 +66,7 @@ impl Sender {
         if self.acks != Acks::Nobody {
             return Ok(());
         }
-        let leaders: Vec<i32> =
+        let leaders: BTreeSet<i32> =
             self.topic.partitions.iter().filter_map(|partition| partition.leader).collect();
         for leader in leaders {
             // Requests of a connection are worked on in order.
@@ -82,7 +82,11 @@ impl Sender {
         let mut sent = Vec::new();
         for (leader, batches) in by_leader {
             let request = request(&self.topic, &batches, self.acks);
-            sent.push((leader, self.cluster.broker(leader)?.send(&request)?));
+            let broker = self.cluster.broker(leader)?;
+            match self.acks {
+                Acks::Nobody => broker.send_one_way(&request)?,
+                Acks::Leader | Acks::All => sent.push((leader, broker.send(&request)?)),
+            }
         }
         let mut answers = Answers::new();
         if self.acks == Acks::Nobody {
