@@ -12,9 +12,23 @@ use crate::failure::Failure;
 
 /// Of a partition, where many are asked for: the first batch is wanted, and most are smaller.
 const FEW_BYTES: i32 = 64 << 10;
+/// Partitions in one fetch: so many fit into a response with `FEW_BYTES` each.
+const PARTITIONS_PER_FETCH: usize = 512;
 
 /// When the first records at or after these offsets were written, where that can be found out.
 pub(super) fn since(
+    cluster: &mut Cluster,
+    topic: &Topic,
+    starts: &[Start],
+) -> Result<BTreeMap<i32, Timestamp>, Failure> {
+    let mut found = BTreeMap::new();
+    for starts in starts.chunks(PARTITIONS_PER_FETCH) {
+        found.extend(since_in_one_fetch(cluster, topic, starts)?);
+    }
+    Ok(found)
+}
+
+fn since_in_one_fetch(
     cluster: &mut Cluster,
     topic: &Topic,
     starts: &[Start],

@@ -184,8 +184,8 @@ impl Topic {
     /// # Errors
     /// [`Failure::NoPartition`].
     pub(crate) fn partition(&self, index: i32) -> Result<&Partition, Failure> {
-        let found = self.partitions.iter().find(|partition| partition.index == index);
-        found.ok_or_else(|| Failure::NoPartition {
+        let found = self.partitions.binary_search_by_key(&index, |partition| partition.index);
+        found.map(|at| &self.partitions[at]).map_err(|_| Failure::NoPartition {
             topic: self.name.clone(),
             partition: index,
             count: self.partitions.len(),

@@ -14,6 +14,10 @@ use crate::client::{Cluster, EARLIEST, Found, LATEST, Start, Topic};
 use crate::failure::Failure;
 use crate::place::Place;
 
+/// Partitions in one fetch, unless following. A response has a size limit, so naming all partitions
+/// in each fetch would be quadratic in their number.
+const PARTITIONS_PER_FETCH: usize = 4096;
+
 /// A partition being read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Position {
@@ -33,6 +37,7 @@ impl Position {
 /// All partitions being read.
 #[derive(Debug)]
 pub(super) struct Positions {
+    /// Sorted by partition.
     positions: Vec<Position>,
     /// Records still to print; `None` for all.
     left: Option<u64>,
@@ -84,11 +89,16 @@ impl Positions {
         })
     }
 
+    /// The partitions to fetch next.
     pub(super) fn unfinished(&self) -> Vec<Start> {
         let unfinished = self.positions.iter().filter(|position| !position.is_finished());
         let start =
             |position: &Position| Start { partition: position.partition, offset: position.next };
-        unfinished.map(start).collect()
+        let follows = self.positions.iter().any(|position| position.end.is_none());
+        unfinished
+            .take(if follows { usize::MAX } else { PARTITIONS_PER_FETCH })
+            .map(start)
+            .collect()
     }
 
     /// Prints the records of batches that were read from a partition, and moves on behind them.
@@ -99,9 +109,10 @@ impl Positions {
         printer: &mut impl Print,
     ) -> Result<(), Failure> {
         let Positions { positions, left } = self;
-        let Some(position) = positions.iter_mut().find(|one| one.partition == partition) else {
+        let Ok(at) = positions.binary_search_by_key(&partition, |one| one.partition) else {
             return Ok(());
         };
+        let position = &mut positions[at];
         let before = position.next;
         for batch in split(batches) {
             if *left == Some(0) || position.is_finished() {

@@ -52,11 +52,12 @@ fn committed(
         return Ok(found);
     }
     check(code, None, || format!("offsets of group `{group}`"))?;
+    let names: BTreeMap<_, _> = topics.iter().map(|topic| (topic.id.0, &*topic.name)).collect();
     let newer = response.groups.into_iter().flat_map(|group| group.topics);
     let newer = newer.map(|topic| (topic.name, topic.topic_id, topic.partitions));
     let older = response.topics.into_iter().map(|topic| (topic.name, Uuid::ZERO, topic.partitions));
     for (topic, id, partitions) in older.chain(newer) {
-        let Some(topic) = name(topic, id, topics) else { continue };
+        let Some(topic) = name(topic, id, &names) else { continue };
         for OffsetFetchResponsePartition {
             partition_index, committed_offset, error_code, ..
         } in partitions
@@ -72,10 +73,10 @@ fn committed(
     Ok(found)
 }
 
-fn name(topic: Str, id: Uuid, topics: &[Topic]) -> Option<String> {
+fn name(topic: Str, id: Uuid, names: &BTreeMap<[u8; 16], &str>) -> Option<String> {
     match id.is_zero() {
         true => Some(String::from(topic)),
-        false => topics.iter().find(|topic| topic.id == id).map(|topic| topic.name.clone()),
+        false => names.get(&id.0).map(|name| (*name).to_owned()),
     }
 }
 

@@ -1,6 +1,7 @@
 //! `corelog topic retention`. Only Corelog reports most of this, in a field that other brokers
 //! ignore.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use corelog_wire::error_code::ErrorCode;
@@ -61,10 +62,9 @@ pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
         let response = cluster.broker(leader)?.call(&request(&topic, partitions_there))?;
         partitions.extend(rows(name, response)?);
     }
-    let is_told = |index| partitions.iter().any(|row: &LogRow| row.partition == index);
+    let told: BTreeSet<i32> = partitions.iter().map(|row| row.partition).collect();
     let untold = topic.partitions.iter().map(|partition| partition.index);
-    let untold: Vec<_> = untold.filter(|index| !is_told(*index)).map(LogRow::offline).collect();
-    partitions.extend(untold);
+    partitions.extend(untold.filter(|index| !told.contains(index)).map(LogRow::offline));
     partitions.sort_by_key(|row| row.partition);
     print(client.output, &TopicRetention { name: name.to_owned(), partitions })
 }

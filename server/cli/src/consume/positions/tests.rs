@@ -119,3 +119,21 @@ fn one_offset_is_for_one_partition_that_has_it() {
     let failure = check_offset(&topic, 5, &two, &two).expect_err("which one?").to_string();
     assert!(failure.contains("--partition"), "{failure}");
 }
+
+#[test]
+fn a_fetch_names_a_bounded_number_of_partitions_unless_it_follows() {
+    let count = PARTITIONS_PER_FETCH + 2;
+    for (end, fetches) in [(Some(1), [PARTITIONS_PER_FETCH, 2]), (None, [count, count])] {
+        let all = (0..).take(count).map(|partition| Position { partition, next: 0, end });
+        let mut positions = Positions { positions: all.collect(), left: None };
+        let (mut printed, batch) = (Printed::default(), batch(0, 1));
+        for expected in fetches {
+            let starts = positions.unfinished();
+            assert_eq!(starts.len(), expected);
+            for start in starts.iter().filter(|start| start.offset == 0) {
+                positions.take(start.partition, &batch, &mut printed).expect("readable");
+            }
+        }
+        assert_eq!(printed.0.len(), count);
+    }
+}
