@@ -66,6 +66,8 @@ pub(super) enum Failure {
     NoBroker { name: String, brokers: Vec<i32> },
     #[error("there is no setting `{name}` of {resource}; --all shows all there are")]
     NoSetting { resource: String, name: String },
+    #[error("`{name}={value}`: the value must be whole, and {expected}")]
+    BadUnit { name: String, value: String, expected: &'static str },
     #[error("line {line} {why}; only the lines before it were sent")]
     BadLine { line: u64, why: String },
     #[error(
@@ -86,7 +88,7 @@ pub(super) enum Failure {
     )]
     NothingToDump(PathBuf),
     #[error(
-        "{first}\ndamaged places in all: {count}; if a broker is writing these files, stop it and \
+        "{first}; damaged places in all: {count}; if a broker is writing these files, stop it and \
          look again, else copy them before one starts"
     )]
     Damaged { first: String, count: usize },
@@ -98,6 +100,11 @@ pub(super) enum Failure {
     Write { path: PathBuf, error: io::Error },
     #[error("{url}: {why}; does the broker run, and is --http its http.listener?")]
     Http { url: String, why: String },
+    #[error(
+        "the input is {0}, and nothing was sent: save it as UTF-8, or pipe it through \
+         `iconv -f {0} -t UTF-8`; --raw sends the bytes unchanged"
+    )]
+    WideInput(&'static str),
     #[error("standard input cannot be read: {0}")]
     Input(io::Error),
     #[error("standard output cannot be written: {0}")]

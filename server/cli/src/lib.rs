@@ -9,6 +9,7 @@ mod start;
 
 mod client;
 mod clock;
+mod escape;
 mod failure;
 mod format;
 mod http_client;
@@ -106,7 +107,8 @@ impl Command {
 /// Does what the command line says. Ends the process itself for wrong flags, `--help` and
 /// `--version`.
 pub fn run() -> ExitCode {
-    let command = Cli::parse().command;
+    let command =
+        Cli::parse_from(consume::short_flag::resolve(std::env::args_os().collect())).command;
     if command.shows_progress() {
         progress::start();
     }

@@ -10,6 +10,7 @@ use corelog_core::record::Record;
 use rustix::fs::{FileType, fstat};
 use serde::ser::{Serialize, SerializeMap, Serializer};
 
+use super::escape::{self, Escaped};
 use super::failure::Failure;
 use super::progress;
 
@@ -28,7 +29,8 @@ pub(super) fn print(
     found: &(impl Display + Serialize),
 ) -> Result<(), Failure> {
     let text = match format {
-        OutputFormat::Text => found.to_string(),
+        // Tables escape their cells; other text must escape its own newlines.
+        OutputFormat::Text => escape::lines(&found.to_string()),
         OutputFormat::Json => serde_json::to_string_pretty(found).map_err(io::Error::from)?,
     };
     progress::stop();
@@ -38,7 +40,7 @@ pub(super) fn print(
 /// Prints an error to standard error, which may be closed.
 pub(super) fn print_error(what: impl Display) {
     progress::stop();
-    let _ = writeln!(io::stderr().lock(), "corelog: {what}");
+    let _ = writeln!(io::stderr().lock(), "corelog: {}", Escaped(what));
 }
 
 /// Standard output, for a command that prints as it goes.
@@ -68,19 +70,26 @@ impl Write for Stream {
     }
 }
 
-/// A table with aligned columns.
+/// A table with aligned columns. Its cells are escaped.
 pub(super) struct Table(pub(super) Vec<Vec<String>>);
 
 impl Display for Table {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Table(rows) = self;
+        let escaped =
+            |row: &Vec<String>| row.iter().map(|cell| Escaped(cell).to_string()).collect();
+        let rows: Vec<Vec<String>> = self.0.iter().map(escaped).collect();
         let columns = rows.iter().map(Vec::len).max().unwrap_or(0);
         let cells = |column: usize| rows.iter().filter_map(move |row| row.get(column));
         let width = |column| cells(column).map(|cell| cell.chars().count()).max().unwrap_or(0);
         let widths: Vec<usize> = (0..columns).map(width).collect();
         for (index, row) in rows.iter().enumerate() {
-            let cells = row.iter().zip(&widths);
-            let line: String = cells.map(|(cell, width)| format!("{cell:width$}  ")).collect();
+            // `format!` panics on a width above 65,535, which a list of partitions can have.
+            let (mut line, mut padding) = (String::new(), 0);
+            for (cell, width) in row.iter().zip(&widths) {
+                line.extend(std::iter::repeat_n(' ', padding));
+                line.push_str(cell);
+                padding = width - cell.chars().count() + 2;
+            }
             let newline = if index == 0 { "" } else { "\n" };
             write!(f, "{newline}{}", line.trim_end())?;
         }
@@ -123,8 +132,9 @@ pub(super) fn counted(count: usize, noun: &str) -> String {
 pub(super) fn partitions_words(topics: &BTreeMap<String, Vec<i32>>) -> String {
     let list = |indexes: &[i32]| indexes.iter().map(i32::to_string).collect::<Vec<_>>().join(",");
     let topics = topics.iter().filter(|(_, partitions)| !partitions.is_empty());
-    let words: Vec<String> =
-        topics.map(|(topic, partitions)| format!("{topic}:{}", list(partitions))).collect();
+    let words: Vec<String> = topics
+        .map(|(topic, partitions)| format!("{}:{}", Escaped(topic), list(partitions)))
+        .collect();
     if words.is_empty() { "-".to_owned() } else { words.join(" ") }
 }
 
@@ -210,6 +220,13 @@ mod tests {
         let expected = "a          long  x\n\u{fc}berl\u{e4}nge  b\nc";
         assert_eq!(Table(rows).to_string(), expected);
         assert_eq!(Table(Vec::new()).to_string(), "");
+    }
+
+    #[test]
+    fn cells_are_escaped_and_may_have_any_width() {
+        let wide = "x".repeat(70_000);
+        let rows = vec![vec!["a\n".to_owned(), wide.clone()], vec!["b".to_owned(), "c".to_owned()]];
+        assert_eq!(Table(rows).to_string(), format!("a\\n  {wide}\nb    c"));
     }
 
     #[test]

@@ -36,7 +36,9 @@ impl FromStr for Place {
                 number(text).map(Place::Offset).or_else(|| milliseconds(text).map(Place::Time))
             }
         };
-        place.ok_or("not one of start, end, OFFSET, @MILLISECONDS, @-1h, 2026-01-31T12:00:00Z")
+        place.ok_or(
+            "not one of start, end, OFFSET, @MILLISECONDS, @-1h, 2026-01-31, 2026-01-31T12:00:00Z",
+        )
     }
 }
 
@@ -47,10 +49,13 @@ fn ago(text: &str, now: i64) -> Option<i64> {
     Some((now - span).max(0))
 }
 
-/// Since 1970, of a time as RFC 3339 has it; so does TOML.
+/// Since 1970, of a time as RFC 3339 has it; so does TOML. A plain date is midnight UTC.
 pub(super) fn milliseconds(text: &str) -> Option<i64> {
     let Datetime { date, time, offset } = text.parse().ok()?;
-    let (date, time) = (date?, time?);
+    let date = date?;
+    let Some(time) = time else {
+        return Some(days(date) * 24 * 60 * 60 * 1000).filter(|milliseconds| *milliseconds >= 0);
+    };
     let east = match offset? {
         Offset::Z => 0,
         Offset::Custom { minutes } => i64::from(minutes),
@@ -112,9 +117,12 @@ mod tests {
             ("2023-11-15T00:13:20.25+02:00", Some(1_700_000_000_250)),
             ("2023-11-14T17:13:20-05:00", Some(1_700_000_000_000)),
             ("9999-12-31T23:59:59Z", Some(253_402_300_799_000)),
+            ("1970-01-01", Some(0)),
+            ("2023-11-14", Some(1_699_920_000_000)),
+            ("2023-02-29", None),
+            ("1969-12-31", None),
             // Of which place?
             ("2023-11-14T22:13:20", None),
-            ("2023-11-14", None),
             ("2023-02-29T00:00:00Z", None),
             // There is a meaning to negative numbers.
             ("1969-12-31T23:59:59Z", None),

@@ -9,6 +9,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::escape::Escaped;
+
 const DELAY: Duration = Duration::from_secs(1);
 const INTERVAL: Duration = Duration::from_millis(200);
 
@@ -60,7 +62,7 @@ pub(super) fn start() {
 /// Says what is being done, or how far it is.
 pub(super) fn set(text: impl Display) {
     if let Some(line) = line().as_mut() {
-        line.text = text.to_string();
+        line.text = Escaped(text).to_string();
     }
 }
 

@@ -15,6 +15,8 @@ use serde::Serialize;
 
 use super::cluster::Cluster;
 use super::connection::Connection;
+use super::units::plain_value;
+use crate::escape::Escaped;
 use crate::failure::{Failure, check};
 
 /// Kafka's numbers for what is done to a setting.
@@ -157,7 +159,7 @@ impl Resource {
 
 impl fmt::Display for Resource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = &self.name;
+        let name = Escaped(&self.name);
         match self.kind {
             ResourceType::Topic => write!(f, "topic `{name}`"),
             ResourceType::Broker if self.is_all_brokers() => f.write_str("all brokers"),
@@ -201,15 +203,29 @@ impl fmt::Display for Config {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let missing = if self.sensitive { "(hidden)" } else { "(none)" };
         let value = self.value.as_deref().unwrap_or(missing);
-        write!(f, "{} = {value}  ({})", self.name, self.source)
+        write!(f, "{} = {}  ({})", Escaped(&self.name), Escaped(value), self.source)
+    }
+}
+
+impl fmt::Display for Setting {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} = {}", Escaped(&self.name), Escaped(&self.value))
     }
 }
 
 impl Changes {
     /// Of names with their new values, and names that are to have none.
-    pub(crate) fn new(set: &[(String, String)], unset: &[String]) -> Changes {
-        let set = set.iter().cloned().map(|(name, value)| Setting { name, value });
-        Changes { set: set.collect(), unset: unset.to_vec() }
+    ///
+    /// # Errors
+    /// A value has an invalid unit.
+    pub(crate) fn new(set: &[(String, String)], unset: &[String]) -> Result<Changes, Failure> {
+        let setting = |(name, value): &(String, String)| {
+            plain_value(name, value).map(|value| Setting { name: name.clone(), value })
+        };
+        Ok(Changes {
+            set: set.iter().map(setting).collect::<Result<_, _>>()?,
+            unset: unset.to_vec(),
+        })
     }
 
     fn operations(&self) -> Vec<AlterableConfig> {

@@ -8,6 +8,7 @@
 //! - [`producers`]: who has written to it
 //! - [`fetch`]: its records
 //! - [`retries`]: when to retry
+//! - [`units`]: config values such as `7d`
 
 mod cluster;
 mod configs;
@@ -17,13 +18,15 @@ mod fetch;
 mod offsets;
 mod producers;
 mod retries;
+mod units;
 
 pub(super) use cluster::{Cluster, Partition, Topic, by_leader};
-pub(super) use configs::{Changes, Config, Resource, Setting};
+pub(super) use configs::{Changes, Config, Resource};
 pub(super) use coordinator::patiently;
 pub(super) use fetch::{Refusal, Start, records};
 pub(super) use offsets::{EARLIEST, Found, LATEST};
 pub(super) use retries::Retries;
+pub(super) use units::plain_value;
 
 use clap::Args;
 

@@ -4,6 +4,7 @@ mod bound;
 mod filter;
 mod positions;
 mod printer;
+pub(super) mod short_flag;
 
 use clap::Args;
 
@@ -23,7 +24,8 @@ pub(super) struct ConsumeArguments {
     /// The topic's name
     topic: String,
     /// Where to begin in each partition: start, end, an offset, +N behind the start, -N before the
-    /// end, or a time: @MILLISECONDS since 1970, @-15m, 2026-01-31T12:00:00Z
+    /// end, or a time: @MILLISECONDS since 1970, @-15m, 2026-01-31T12:00:00Z, or 2026-01-31 for
+    /// midnight UTC
     #[arg(long, value_name = "PLACE", default_value = "start", allow_negative_numbers = true)]
     from: Bound,
     /// Where to end, written as --from; the record there is not printed
@@ -39,7 +41,7 @@ pub(super) struct ConsumeArguments {
     /// End after so many records are printed
     #[arg(short = 'n', long, value_name = "N")]
     count: Option<u64>,
-    /// Wait for more at the end, instead of ending there
+    /// Wait for more at the end, instead of ending there; -f without a format does the same
     #[arg(short = 'F', long, conflicts_with = "to")]
     follow: bool,
     /// How to print each record, such as '%p:%o %k %v\n'; --help lists the fields

@@ -7,6 +7,7 @@ use corelog_wire::messages::delete_groups::{DeleteGroupsRequest, DeleteGroupsRes
 use serde::Serialize;
 
 use crate::client::{ClientArguments, Cluster};
+use crate::escape::Escaped;
 use crate::failure::{Failure, check};
 use crate::output::{print, print_error};
 
@@ -58,7 +59,7 @@ fn outcome(name: &str, response: DeleteGroupsResponse) -> Result<(), Failure> {
 impl fmt::Display for DeletedGroups {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let lines: Vec<String> =
-            self.groups.iter().map(|row| format!("deleted `{}`", row.name)).collect();
+            self.groups.iter().map(|row| format!("deleted `{}`", Escaped(&row.name))).collect();
         f.write_str(&lines.join("\n"))
     }
 }

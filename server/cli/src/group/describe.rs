@@ -12,6 +12,7 @@ use super::rebalances::{self, Rebalance};
 use super::{number, word};
 use crate::client::{ClientArguments, Cluster, LATEST, Start, Topic};
 use crate::clock;
+use crate::escape::Escaped;
 use crate::failure::Failure;
 use crate::output::{Table, partitions_words, print};
 use crate::unread;
@@ -49,8 +50,11 @@ pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
     let topics = cluster.topics()?;
     let committed = committed::find(&mut cluster, name, &topics)?;
     let mut partitions = rows(&group.members, &committed);
-    for topic in &topics {
-        look(&mut cluster, topic, &mut partitions)?;
+    // Both are sorted by topic name.
+    for rows in partitions.chunk_by_mut(|one, next| one.topic == next.topic) {
+        if let Ok(at) = topics.binary_search_by(|topic| topic.name.cmp(&rows[0].topic)) {
+            look(&mut cluster, &topics[at], rows)?;
+        }
     }
     let rebalances = rebalances::find(&mut cluster, name, clock::now().0)?;
     print(client.output, &GroupDescription { name: name.to_owned(), group, partitions, rebalances })
@@ -140,12 +144,12 @@ impl PartitionLag {
 impl fmt::Display for GroupDescription {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Group { kind, state, protocol_type, assignor, .. } = &self.group;
-        write!(f, "{}: {kind} group, {state}", self.name)?;
+        write!(f, "{}: {kind} group, {}", Escaped(&self.name), Escaped(state))?;
         if let Some(protocol_type) = protocol_type.as_ref().filter(|_| *kind == "classic") {
-            write!(f, ", protocol type {protocol_type}")?;
+            write!(f, ", protocol type {}", Escaped(protocol_type))?;
         }
         if let Some(assignor) = assignor {
-            write!(f, ", assignor {assignor}")?;
+            write!(f, ", assignor {}", Escaped(assignor))?;
         }
         if let (Some(epoch), Some(assigned)) = (self.group.epoch, self.group.assignment_epoch) {
             write!(f, ", epoch {epoch}, assigned in epoch {assigned}")?;

@@ -8,6 +8,7 @@ use corelog_wire::uuid::Uuid;
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::escape;
 use crate::failure::Failure;
 use crate::output::OutputFormat;
 
@@ -73,7 +74,7 @@ impl<'a> Report<'a> {
 
     pub(crate) fn print(&mut self, line: &Line) -> Result<(), Failure> {
         Ok(match self.format {
-            OutputFormat::Text => writeln!(self.out, "{line}"),
+            OutputFormat::Text => writeln!(self.out, "{}", escape::json(&line.to_string())),
             OutputFormat::Json => line.write_json(self.out),
         }?)
     }

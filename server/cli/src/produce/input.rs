@@ -62,6 +62,17 @@ impl InputFormat {
         InputFormat::Text(Format(pieces))
     }
 
+    /// Whether the format spells out a carriage return, which must then stay in the line.
+    pub(super) fn has_carriage_return(&self) -> bool {
+        let has = |piece: &Piece| matches!(piece, Piece::Text(text) if text.contains(&b'\r'));
+        matches!(self, InputFormat::Text(Format(pieces)) if pieces.iter().any(has))
+    }
+
+    /// Whether a line has no record. In text, a blank line is a record with an empty value.
+    pub(super) fn skips(&self, line: &[u8]) -> bool {
+        matches!(self, InputFormat::Json) && line.trim_ascii().is_empty()
+    }
+
     /// The record of a line.
     ///
     /// # Errors
@@ -147,6 +158,8 @@ impl<'a> InputRecord<'a> {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct JsonRecord {
+    #[serde(default, rename = "topic")]
+    _topic: IgnoredAny,
     partition: Option<i32>,
     #[serde(default, rename = "offset")]
     _offset: IgnoredAny,

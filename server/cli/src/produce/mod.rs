@@ -11,9 +11,11 @@ mod send;
 mod summary;
 
 use std::hash::{BuildHasher, RandomState};
-use std::io::{self, IsTerminal};
+use std::io::{self, IsTerminal, Read};
 
 use clap::Args;
+use corelog_config::setting::Unit;
+use corelog_config::units;
 use corelog_core::id::Timestamp;
 use corelog_core::record::{Codec, NewRecord};
 
@@ -25,7 +27,7 @@ use super::place::Place;
 use super::{format, progress, separator};
 use batches::{Batches, record_len};
 use input::{InputFormat, InputRecord};
-use lines::Lines;
+use lines::{LineRules, Lines};
 use partitioner::Partitioner;
 use send::{Acks, Sender};
 use summary::Summary;
@@ -64,6 +66,12 @@ pub(super) struct ProduceArguments {
     /// Who must have the records before they count as written
     #[arg(long, value_enum, default_value_t = Acks::All)]
     acks: Acks,
+    /// Keep a CR at the end of a line and a byte order mark at the start of the input
+    #[arg(long)]
+    raw: bool,
+    /// The longest line of input; a longer one ends the command
+    #[arg(long, value_name = "SIZE", default_value = "256MiB", value_parser = size)]
+    max_line_bytes: usize,
     #[command(flatten)]
     client: ClientArguments,
 }
@@ -71,6 +79,11 @@ pub(super) struct ProduceArguments {
 fn codec(name: &str) -> Result<Codec, &'static str> {
     let found = Codec::ALL.into_iter().find(|codec| codec.name() == name);
     found.ok_or("not one of none, gzip, snappy, lz4, zstd")
+}
+
+fn size(text: &str) -> Result<usize, String> {
+    let bytes = units::parse(text, Unit::Bytes).and_then(|bytes| usize::try_from(bytes).ok());
+    bytes.ok_or_else(|| format!("not {}", Unit::Bytes.written()))
 }
 
 fn time(text: &str) -> Result<i64, &'static str> {
@@ -100,21 +113,17 @@ pub(super) fn run(arguments: &ProduceArguments) -> Result<(), Failure> {
         true => progress::stop(),
         false => progress::set("reading standard input"),
     }
-    let mut lines = Lines::new(io::stdin().lock());
-    while let Some((number, line)) = lines.next().map_err(Failure::Input)? {
-        match producer.read(line) {
-            Ok(record) => producer.add(&record)?,
-            Err(why) => {
-                // Else it would depend on the pipe which of the earlier lines are written.
-                producer.finish()?;
-                return Err(Failure::BadLine { line: number, why });
-            }
-        }
-        if !lines.is_at_hand() {
-            producer.flush()?;
-        }
+    let rules = LineRules {
+        max_bytes: arguments.max_line_bytes,
+        drop_cr: !arguments.raw && !producer.format.has_carriage_return(),
+        check_bom: !arguments.raw,
+    };
+    let read = producer.read_all(Lines::new(io::stdin().lock(), rules));
+    // Also after a bad line: else it would depend on the pipe which earlier lines are written.
+    if matches!(read, Ok(()) | Err(Failure::BadLine { .. })) {
+        producer.finish()?;
     }
-    producer.finish()?;
+    read?;
     print(arguments.client.output, &producer.summary)
 }
 
@@ -128,6 +137,20 @@ struct Producer<'a> {
 }
 
 impl Producer<'_> {
+    fn read_all(&mut self, mut lines: Lines<impl Read>) -> Result<(), Failure> {
+        while let Some((number, line)) = lines.next()? {
+            if !self.format.skips(line) {
+                let record =
+                    self.read(line).map_err(|why| Failure::BadLine { line: number, why })?;
+                self.add(&record)?;
+            }
+            if !lines.is_at_hand() {
+                self.flush()?;
+            }
+        }
+        Ok(())
+    }
+
     fn read<'a>(&self, line: &'a [u8]) -> Result<InputRecord<'a>, String> {
         let mut record = self.format.read(line)?;
         if self.arguments.partition.is_some() {

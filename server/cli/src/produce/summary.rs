@@ -6,6 +6,7 @@ use std::fmt;
 use serde::Serialize;
 
 use super::send::Written;
+use crate::escape::Escaped;
 use crate::output::{Table, counted};
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -59,7 +60,7 @@ impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let acknowledged = self.partitions.values().all(|share| share.first_offset.is_some());
         let done = if acknowledged { "written" } else { "sent" };
-        write!(f, "{} {done} to `{}`", counted(self.records, "record"), self.topic)?;
+        write!(f, "{} {done} to `{}`", counted(self.records, "record"), Escaped(&self.topic))?;
         if self.partitions.is_empty() {
             return Ok(());
         }

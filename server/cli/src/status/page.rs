@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use super::activity::{Activity, ROWS};
 use super::advice;
+use crate::escape::Escaped;
 use crate::output::{Table, counted, duration, size};
 use crate::rates::{printable, table};
 use corelog_metrics::report::{Problem, Status, Summary};
@@ -32,7 +33,7 @@ impl fmt::Display for Page {
         let Status { health, broker } = &self.status;
         f.write_str(if health.healthy { "healthy" } else { "unhealthy" })?;
         for Problem { reason, remedy, .. } in &health.problems {
-            write!(f, "\n- {reason}: {remedy}")?;
+            write!(f, "\n- {}: {}", Escaped(reason), Escaped(remedy))?;
         }
         if let Some(broker) = broker {
             write_broker(f, broker)?;
@@ -42,7 +43,8 @@ impl fmt::Display for Page {
             write_activity(f, activity)?;
         }
         if !self.advice.is_empty() {
-            write!(f, "\n\nwhat to do\n- {}", self.advice.join("\n- "))?;
+            f.write_str("\n\nwhat to do")?;
+            self.advice.iter().try_for_each(|advice| write!(f, "\n- {}", Escaped(advice)))?;
         }
         Ok(())
     }
@@ -51,11 +53,13 @@ impl fmt::Display for Page {
 fn write_broker(f: &mut Formatter<'_>, broker: &Summary) -> fmt::Result {
     let Summary { version, node_id, cluster_id, topics, partitions, groups, .. } = broker;
     let (on, up) = (broker.addresses.join(","), duration((broker.uptime_seconds * 1e3) as i64));
+    let (version, on, cluster_id) = (Escaped(version), Escaped(on), Escaped(cluster_id));
     writeln!(f, "\n\ncorelog {version} on {on}, node {node_id} of cluster {cluster_id}, up {up}")?;
     let has = [(topics, "topic"), (partitions, "partition"), (groups, "group")];
     f.write_str(&has.map(|(count, noun)| counted(*count as usize, noun)).join(", "))?;
     for directory in &broker.directories {
-        write!(f, "\n{}: {}", directory.path, if directory.online { "online" } else { "offline" })?;
+        let state = if directory.online { "online" } else { "offline" };
+        write!(f, "\n{}: {state}", Escaped(&directory.path))?;
         if let Some(space) = directory.space {
             let (free, total) = (size(space.free_bytes as i64), size(space.total_bytes as i64));
             write!(f, ", {free} of {total} free")?;

@@ -5,7 +5,7 @@ use std::fmt;
 use clap::{ArgGroup, Args};
 use serde::Serialize;
 
-use crate::client::{Changes, ClientArguments, Cluster, Resource, Setting};
+use crate::client::{Changes, ClientArguments, Cluster, Resource};
 use crate::failure::Failure;
 use crate::output::print;
 use crate::separator::pair;
@@ -15,7 +15,8 @@ use crate::separator::pair;
 pub(crate) struct AlterArguments {
     /// The topic's name
     name: String,
-    /// A setting that the topic is to have; may be repeated
+    /// A setting that the topic is to have, such as retention.ms=7d or segment.bytes=1GiB; may be
+    /// repeated
     #[arg(long = "config", value_name = "KEY=VALUE", value_parser = pair, group = "changes")]
     configs: Vec<(String, String)>,
     /// A setting that the topic is to have no longer: the broker's counts; may be repeated
@@ -34,7 +35,7 @@ struct AlteredTopic {
 
 pub(super) fn run(arguments: &AlterArguments) -> Result<(), Failure> {
     let AlterArguments { name, configs, unset, client } = arguments;
-    let changes = Changes::new(configs, unset);
+    let changes = Changes::new(configs, unset)?;
     Cluster::connect(&client.bootstrap)?.alter_configs(&Resource::topic(name), &changes, false)?;
     print(client.output, &AlteredTopic { name: name.clone(), changes })
 }
@@ -42,9 +43,7 @@ pub(super) fn run(arguments: &AlterArguments) -> Result<(), Failure> {
 impl fmt::Display for AlteredTopic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "altered `{}`", self.name)?;
-        for Setting { name, value } in &self.changes.set {
-            write!(f, "\n{name} = {value}")?;
-        }
+        self.changes.set.iter().try_for_each(|setting| write!(f, "\n{setting}"))?;
         self.changes.unset.iter().try_for_each(|name| write!(f, "\n{name} is the broker's"))
     }
 }
@@ -83,7 +82,7 @@ mod tests {
     #[test]
     fn what_has_changed_is_told() {
         let arguments = arguments("--config a=1 --unset b").expect("valid");
-        let changes = Changes::new(&arguments.configs, &arguments.unset);
+        let changes = Changes::new(&arguments.configs, &arguments.unset).expect("valid");
         let done = AlteredTopic { name: arguments.name, changes };
         assert_eq!(done.to_string(), "altered `t`\na = 1\nb is the broker's");
         let json = serde_json::to_string(&done).expect("serializes");

@@ -9,7 +9,7 @@ use corelog_wire::messages::create_topics::{
 use serde::Serialize;
 
 use super::TIMEOUT_MS;
-use crate::client::{ClientArguments, Cluster};
+use crate::client::{ClientArguments, Cluster, plain_value};
 use crate::failure::{Failure, check};
 use crate::output::{counted, print};
 use crate::separator::pair;
@@ -24,7 +24,7 @@ pub(crate) struct CreateArguments {
     /// How many brokers have a copy [default: the broker's default.replication.factor]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
     replication_factor: Option<i16>,
-    /// A setting of the topic; may be repeated
+    /// A setting of the topic, such as retention.ms=7d or segment.bytes=1GiB; may be repeated
     #[arg(long = "config", value_name = "KEY=VALUE", value_parser = pair)]
     configs: Vec<(String, String)>,
     #[command(flatten)]
@@ -41,28 +41,29 @@ struct Created {
 }
 
 pub(super) fn run(arguments: &CreateArguments) -> Result<(), Failure> {
+    let request = request(arguments)?;
     let mut cluster = Cluster::connect(&arguments.client.bootstrap)?;
-    let response = cluster.controller()?.call(&request(arguments))?;
+    let response = cluster.controller()?.call(&request)?;
     print(arguments.client.output, &created(&arguments.name, response)?)
 }
 
 /// -1 leaves the choice to the broker.
-fn request(arguments: &CreateArguments) -> CreateTopicsRequest {
-    let config = |(name, value): &(String, String)| CreatableTopicConfig {
-        name: name.as_str().into(),
-        value: Some(value.as_str().into()),
+fn request(arguments: &CreateArguments) -> Result<CreateTopicsRequest, Failure> {
+    let config = |(name, value): &(String, String)| {
+        let value = Some(plain_value(name, value)?.as_str().into());
+        Ok(CreatableTopicConfig { name: name.as_str().into(), value })
     };
-    CreateTopicsRequest {
+    Ok(CreateTopicsRequest {
         topics: vec![CreatableTopic {
             name: arguments.name.as_str().into(),
             num_partitions: arguments.partitions.unwrap_or(-1),
             replication_factor: arguments.replication_factor.unwrap_or(-1),
             assignments: Vec::new(),
-            configs: arguments.configs.iter().map(config).collect(),
+            configs: arguments.configs.iter().map(config).collect::<Result<_, Failure>>()?,
         }],
         timeout_ms: TIMEOUT_MS,
         validate_only: false,
-    }
+    })
 }
 
 fn created(name: &str, response: CreateTopicsResponse) -> Result<Created, Failure> {

@@ -8,6 +8,7 @@ use super::open::{self, OpenTransaction};
 use crate::client::{
     ClientArguments, Cluster, Config, EARLIEST, Found, LATEST, Partition, Resource, Topic,
 };
+use crate::escape::Escaped;
 use crate::failure::Failure;
 use crate::output::{Table, counted, print};
 
@@ -82,7 +83,7 @@ impl fmt::Display for TopicDescription {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let partitions = counted(self.partitions.len(), "partition");
         let internal = if self.internal { ", internal" } else { "" };
-        writeln!(f, "{}: {partitions}, id {}{internal}\n", self.name, self.id)?;
+        writeln!(f, "{}: {partitions}, id {}{internal}\n", Escaped(&self.name), self.id)?;
         let head = ["partition", "leader", "replicas", "in sync", "earliest", "latest"];
         let mut rows = vec![head.map(str::to_owned).to_vec()];
         rows.extend(self.partitions.iter().map(PartitionRow::words));

@@ -1,0 +1,75 @@
+//! Escapes text from a cluster, so that it cannot control a terminal or forge a line of output.
+//!
+//! Quotes and backslashes stay as they are: ordinary text is unchanged, and escaping twice is
+//! harmless. `-o json` has the exact text.
+
+use std::fmt::{self, Display, Write};
+
+/// Control characters, line separators, and invisible characters that hide or reorder text.
+fn needs_escape(character: char) -> bool {
+    character.is_control()
+        || matches!(
+            character,
+            '\u{61c}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}'
+                | '\u{2066}'..='\u{2069}' | '\u{feff}'
+        )
+}
+
+/// Displays a value on one line, with escapes such as `\n` and `\u{1b}`.
+pub(super) struct Escaped<T>(pub(super) T);
+
+impl<T: Display> Display for Escaped<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.to_string().chars().try_for_each(|character| match needs_escape(character) {
+            true => write!(f, "{}", character.escape_default()),
+            false => f.write_char(character),
+        })
+    }
+}
+
+/// Escapes everything but the newlines.
+pub(super) fn lines(text: &str) -> String {
+    text.split('\n').map(|line| Escaped(line).to_string()).collect::<Vec<_>>().join("\n")
+}
+
+/// Escapes a line whose strings are JSON, in JSON's notation. JSON itself requires only the
+/// characters below U+0020 to be escaped.
+pub(super) fn json(line: &str) -> String {
+    let mut escaped = String::with_capacity(line.len());
+    for character in line.chars() {
+        match needs_escape(character) {
+            true => escaped.push_str(&format!("\\u{:04x}", u32::from(character))),
+            false => escaped.push(character),
+        }
+    }
+    escaped
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_control_and_invisible_characters_are_escaped() {
+        let ordinary = "Topic 't' \"a\\b\" e\u{301} \u{4e2d} \u{1f469}\u{200d}\u{1f4bb}";
+        for (text, expected) in [
+            (ordinary, ordinary),
+            ("g\x1b[31m\nERROR", r"g\u{1b}[31m\nERROR"),
+            ("\r\t\0\x7f", r"\r\t\u{0}\u{7f}"),
+            ("\u{9b}2J", r"\u{9b}2J"),
+            ("a\u{202e}b\u{2028}", r"a\u{202e}b\u{2028}"),
+        ] {
+            assert_eq!(Escaped(text).to_string(), expected);
+            assert_eq!(Escaped(expected).to_string(), expected, "escaped twice");
+        }
+        assert_eq!(lines("a\r\n\nb\n"), "a\\r\n\nb\n");
+    }
+
+    #[test]
+    fn escaped_json_has_the_same_value() {
+        let text = "\x1b\x7f\u{9b}\u{202e}\\";
+        let escaped = json(&serde_json::to_string(text).expect("serializes"));
+        assert!(escaped.is_ascii() && !escaped.contains('\x7f'), "{escaped}");
+        assert_eq!(serde_json::from_str::<String>(&escaped).expect("JSON"), text);
+    }
+}
