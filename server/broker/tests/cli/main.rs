@@ -6,6 +6,7 @@ mod broker_configs;
 mod cluster_requests;
 mod config_commands;
 mod configs;
+mod doc_examples;
 mod escaping;
 mod features;
 mod fetch_sessions;
