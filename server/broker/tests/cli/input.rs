@@ -29,6 +29,7 @@ fn saved_files_give_the_records_that_they_show() {
         ("-K :", "\u{feff}ann:1\n", json!([["ann", "1"]])),
         ("-K : --raw", "\u{feff}ann:1\n", json!([["\u{feff}ann", "1"]])),
         ("", "a\n\u{feff}b", json!([[null, "a"], [null, "\u{feff}b"]])),
+        ("-K :", "\nann:1\n  \n\n", json!([["ann", "1"]])),
         ("", "\u{feff}", json!([])),
         ("-f json", "\u{feff}{\"value\":\"a\"}\n", json!([[null, "a"]])),
         ("-f json", "{\"value\":\"a\"}\n\n{\"value\":\"b\"}\n\n", two.clone()),

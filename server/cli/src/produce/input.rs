@@ -68,9 +68,9 @@ impl InputFormat {
         matches!(self, InputFormat::Text(Format(pieces)) if pieces.iter().any(has))
     }
 
-    /// Whether a line has no record. In text, a blank line is a record with an empty value.
+    /// Whether a line is blank and does not match the format. A plain blank line is a record.
     pub(super) fn skips(&self, line: &[u8]) -> bool {
-        matches!(self, InputFormat::Json) && line.trim_ascii().is_empty()
+        line.trim_ascii().is_empty() && self.read(line).is_err()
     }
 
     /// The record of a line.
