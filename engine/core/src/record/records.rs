@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::ops::ControlFlow;
 
 use super::batch::BatchHeader;
-use super::compress::MAX_DECOMPRESSED;
+use super::compress::{MAX_DECOMPRESSED, Strictness};
 use super::parse::{self, ParseError, Source};
 use super::walk::{Opened, RecordsError, open, walk};
 use crate::id::{Offset, Timestamp};
@@ -49,7 +49,7 @@ impl<'a> Records<'a> {
         batch: &'a [u8],
         limit: u64,
     ) -> Result<Records<'a>, RecordsError> {
-        let payload = match open(header, batch, limit)? {
+        let payload = match open(header, batch, limit, Strictness::Lenient)? {
             Opened::Plain(records) => Cow::Borrowed(records),
             Opened::Compressed(decoder) => {
                 Cow::Owned(decoder.read_to_end().map_err(RecordsError::Decompress)?)
@@ -145,7 +145,7 @@ fn find(
     batch: &[u8],
     wanted: impl Fn(Offset, Timestamp) -> bool,
 ) -> Result<Option<(Offset, Timestamp)>, RecordsError> {
-    walk(header, batch, MAX_DECOMPRESSED, |record| {
+    walk(header, batch, MAX_DECOMPRESSED, Strictness::Lenient, |record| {
         let offset = header.offset_of(record.offset_delta);
         let timestamp = header.timestamp_of(record.timestamp_delta);
         match wanted(offset, timestamp) {

@@ -18,7 +18,7 @@ use std::ops::ControlFlow;
 use super::batch::{
     BatchHeader, FRAME_LEN, FrameError, MAGIC, TimestampType, crc, stamp, stamp_timestamps,
 };
-use super::compress::{Codec, MAX_DECOMPRESSED, UnknownCodec};
+use super::compress::{Codec, MAX_DECOMPRESSED, Strictness, UnknownCodec};
 use super::parse::RecordFault;
 use super::walk::{Facts, RecordsError, walk};
 use crate::id::{LeaderEpoch, Offset, Timestamp};
@@ -303,7 +303,7 @@ fn check_records(
     let mut rejected = Vec::new();
     let mut by_timestamp = false;
     let most = EXPANDED.max(batch.len() as u64 * EXPANSION).min(rules.max_decompressed);
-    let misplaced = walk(header, batch, most, |record| {
+    let misplaced = walk(header, batch, most, Strictness::Strict, |record| {
         if i64::from(record.offset_delta) != i64::from(record.index) {
             return ControlFlow::Break(record.index);
         }

@@ -5,7 +5,7 @@ use std::fmt;
 use std::ops::ControlFlow;
 
 use super::batch::{BatchHeader, HEADER_LEN};
-use super::compress::{Codec, Decoder, DecompressError, UnknownCodec};
+use super::compress::{Codec, Decoder, DecompressError, Strictness, UnknownCodec};
 use super::parse::{self, ParseError, RecordFault, Source};
 
 /// Decompressed bytes held at a time, at most; fewer for a small payload, which then costs less
@@ -70,9 +70,10 @@ pub(super) fn walk<B>(
     header: &BatchHeader,
     batch: &[u8],
     limit: u64,
+    strictness: Strictness,
     visit: impl FnMut(Facts) -> ControlFlow<B>,
 ) -> Result<Option<B>, RecordsError> {
-    match open(header, batch, limit)? {
+    match open(header, batch, limit, strictness)? {
         Opened::Plain(records) => walk_records(records, header.count(), visit),
         Opened::Compressed(decoder) => {
             let window = (8 * batch.len()).clamp(WINDOW_MIN, WINDOW_MAX);
@@ -92,12 +93,13 @@ pub(super) fn open<'a>(
     header: &BatchHeader,
     batch: &'a [u8],
     limit: u64,
+    strictness: Strictness,
 ) -> Result<Opened<'a>, RecordsError> {
     let payload = batch.get(HEADER_LEN..).unwrap_or_default();
     match header.codec().map_err(RecordsError::Codec)? {
         _ if header.count() == 0 => Ok(Opened::Plain(&[])),
         Codec::None => Ok(Opened::Plain(payload)),
-        codec => Decoder::new(codec, payload, limit)
+        codec => Decoder::open(codec, payload, limit, strictness)
             .map(Opened::Compressed)
             .map_err(RecordsError::Decompress),
     }

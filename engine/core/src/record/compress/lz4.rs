@@ -1,11 +1,11 @@
 //! LZ4 frames, read and refused as Kafka's `Lz4BlockInputStream` does, because what the broker lets
 //! in every Java consumer must be able to read: one frame of independent blocks; no dictionary. The
-//! header's and the blocks' checksums are verified, content size and content checksum are skipped,
-//! and nothing after the end mark is looked at.
+//! header's and the blocks' checksums are verified, content size and content checksum are skipped
+//! but must be present, and nothing after them is looked at.
 //!
 //! ```text
 //! magic u32 | flags u8 | block size u8 | [content size u64] | header checksum u8
-//! { size u32, top bit: stored as is | bytes | [xxh32 u32] }* | end mark u32 = 0
+//! { size u32, top bit: stored as is | bytes | [xxh32 u32] }* | end mark u32 = 0 | [xxh32 u32]
 //! ```
 //!
 //! Integers are little-endian.
@@ -15,7 +15,7 @@ use std::io::{self, Read, Write};
 use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
 use twox_hash::XxHash32;
 
-use super::{cut, cut_array, invalid};
+use super::{Strictness, cut, cut_array, invalid, lz4_block};
 
 const MAGIC: u32 = 0x184d_2204;
 const VERSION_MASK: u8 = 0b1100_0000;
@@ -23,6 +23,7 @@ const VERSION: u8 = 0b0100_0000;
 const INDEPENDENT_BLOCKS: u8 = 0b0010_0000;
 const BLOCK_CHECKSUMS: u8 = 0b0001_0000;
 const CONTENT_SIZE: u8 = 0b0000_1000;
+const CONTENT_CHECKSUM: u8 = 0b0000_0100;
 /// A reserved bit and the dictionary id.
 const FLAGS_REFUSED: u8 = 0b0000_0011;
 const BLOCK_SIZE_REFUSED: u8 = 0b1000_1111;
@@ -46,6 +47,8 @@ pub(super) struct Reader<'a> {
     rest: &'a [u8],
     block_len_max: usize,
     checksums: BlockChecksums,
+    has_content_checksum: bool,
+    strictness: Strictness,
     block: Block<'a>,
     /// Where compressed blocks are expanded to.
     expanded: Vec<u8>,
@@ -64,7 +67,7 @@ enum Block<'a> {
 }
 
 impl<'a> Reader<'a> {
-    pub(super) fn new(payload: &'a [u8]) -> io::Result<Reader<'a>> {
+    pub(super) fn new(payload: &'a [u8], strictness: Strictness) -> io::Result<Reader<'a>> {
         let mut rest = payload;
         if u32::from_le_bytes(cut_array(&mut rest)?) != MAGIC {
             return Err(invalid("not an LZ4 frame"));
@@ -95,6 +98,8 @@ impl<'a> Reader<'a> {
                 0 => BlockChecksums::Absent,
                 _ => BlockChecksums::Present,
             },
+            has_content_checksum: flags & CONTENT_CHECKSUM != 0,
+            strictness,
             block: Block::Stored(&[]),
             expanded: Vec::new(),
         })
@@ -104,8 +109,13 @@ impl<'a> Reader<'a> {
         let size = u32::from_le_bytes(cut_array(&mut self.rest)?);
         let len = (size & !STORED) as usize;
         if len == 0 {
+            let is_cut = self.has_content_checksum && self.rest.len() < size_of::<u32>();
+            self.strictness.refuse_if(is_cut, "LZ4 frame lacks its announced content checksum")?;
             return Ok(Block::EndMark);
         }
+        // Kafka's reader takes an empty block for the end of the stream.
+        let follows_empty = matches!(self.block, Block::Expanded { len: 0, .. });
+        self.strictness.refuse_if(follows_empty, "LZ4 frame continues after an empty block")?;
         if len > self.block_len_max {
             return Err(invalid("LZ4 block exceeds the frame's block size"));
         }
@@ -125,6 +135,8 @@ impl<'a> Reader<'a> {
         }
         let len = lz4_flex::block::decompress_into(bytes, &mut self.expanded[..most])
             .map_err(|e| io::Error::new(io::ErrorKind::InvalidData, e))?;
+        let is_unfinished = lz4_block::ends_too_early(bytes, self.block_len_max - len);
+        self.strictness.refuse_if(is_unfinished, "LZ4 block has a match too close to its end")?;
         Ok(Block::Expanded { taken: 0, len })
     }
 }

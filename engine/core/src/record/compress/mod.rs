@@ -14,7 +14,9 @@
 //! | LZ4 | the block at hand: 4 MiB or 255 times its compressed size |
 //! | zstd | the window its frame asks for, 128 MiB at most, touched only as far as bytes come out |
 
+mod gzip;
 mod lz4;
+mod lz4_block;
 mod snappy;
 
 use std::fmt;
@@ -129,6 +131,25 @@ pub const MAX_DECOMPRESSED: u64 = 256 << 20;
 /// How much [`Decoder::read_to_end`] asks for at a time.
 const CHUNK_LEN: usize = 32 << 10;
 
+/// Consecutive gzip members or snappy stream headers without data that a producer may send. Java's
+/// readers recurse for each one, and overflow their stack on some thousands.
+const MAX_EMPTY_STREAMS: usize = 100;
+
+/// How to treat a stream that can be decompressed here but makes Kafka's Java reader throw.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Strictness {
+    /// Refuse it: for batches from producers.
+    Strict,
+    /// Read it: for stored batches, which an earlier release may have accepted.
+    Lenient,
+}
+
+impl Strictness {
+    fn refuse_if(self, is_faulty: bool, reason: &'static str) -> io::Result<()> {
+        if self == Strictness::Strict && is_faulty { Err(invalid(reason)) } else { Ok(()) }
+    }
+}
+
 /// The records of one batch as a stream of decompressed bytes, under a cap.
 pub struct Decoder<'a> {
     codec: Codec,
@@ -139,7 +160,7 @@ pub struct Decoder<'a> {
 
 enum Stream<'a> {
     None(&'a [u8]),
-    Gzip(Box<flate2::bufread::MultiGzDecoder<&'a [u8]>>),
+    Gzip(Box<gzip::Reader<'a>>),
     Snappy(snappy::Reader<'a>),
     Lz4(lz4::Reader<'a>),
     Zstd(zstd::stream::read::Decoder<'static, &'a [u8]>),
@@ -155,8 +176,18 @@ impl<'a> Decoder<'a> {
         payload: &'a [u8],
         limit: u64,
     ) -> Result<Decoder<'a>, DecompressError> {
+        Decoder::open(codec, payload, limit, Strictness::Lenient)
+    }
+
+    /// As [`Decoder::new`], with a choice of strictness.
+    pub(super) fn open(
+        codec: Codec,
+        payload: &'a [u8],
+        limit: u64,
+        strictness: Strictness,
+    ) -> Result<Decoder<'a>, DecompressError> {
         let stream =
-            Stream::open(codec, payload).map_err(|e| DecompressError::corrupt(codec, &e))?;
+            Stream::open(codec, payload, strictness).map_err(|e| DecompressError::corrupt(codec, &e))?;
         Ok(Decoder { codec, stream, limit, left: limit })
     }
 
@@ -200,12 +231,12 @@ impl<'a> Decoder<'a> {
 }
 
 impl<'a> Stream<'a> {
-    fn open(codec: Codec, payload: &'a [u8]) -> io::Result<Stream<'a>> {
+    fn open(codec: Codec, payload: &'a [u8], strictness: Strictness) -> io::Result<Stream<'a>> {
         Ok(match codec {
             Codec::None => Stream::None(payload),
-            Codec::Gzip => Stream::Gzip(Box::new(flate2::bufread::MultiGzDecoder::new(payload))),
-            Codec::Snappy => Stream::Snappy(snappy::Reader::new(payload)),
-            Codec::Lz4 => Stream::Lz4(lz4::Reader::new(payload)?),
+            Codec::Gzip => Stream::Gzip(Box::new(gzip::Reader::new(payload, strictness))),
+            Codec::Snappy => Stream::Snappy(snappy::Reader::new(payload, strictness)),
+            Codec::Lz4 => Stream::Lz4(lz4::Reader::new(payload, strictness)?),
             Codec::Zstd => {
                 let mut stream = zstd::stream::read::Decoder::with_buffer(payload)?;
                 stream.window_log_max(ZSTD_WINDOW_LOG_MAX)?;

@@ -3,7 +3,7 @@
 
 use std::io::{self, Read};
 
-use super::{cut, cut_array, invalid};
+use super::{MAX_EMPTY_STREAMS, Strictness, cut, cut_array, invalid};
 
 const MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
 /// The stream's version, and the oldest version whose readers understand it.
@@ -32,6 +32,7 @@ pub(super) fn compress(input: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
 pub(super) struct Reader<'a> {
     rest: &'a [u8],
     framing: Framing,
+    strictness: Strictness,
     block: Vec<u8>,
     /// What was handed out of `block`.
     taken: usize,
@@ -43,10 +44,11 @@ enum Framing {
 }
 
 impl<'a> Reader<'a> {
-    pub(super) fn new(payload: &'a [u8]) -> Reader<'a> {
+    pub(super) fn new(payload: &'a [u8], strictness: Strictness) -> Reader<'a> {
         let xerial = payload.len() >= MAGIC.len() + VERSIONS.len() && payload.starts_with(&MAGIC);
         let framing = if xerial { Framing::Xerial } else { Framing::Bare };
-        Reader { rest: payload, framing, block: Vec::new(), taken: 0 }
+        let rest = if xerial { &payload[MAGIC.len() + VERSIONS.len()..] } else { payload };
+        Reader { rest, framing, strictness, block: Vec::new(), taken: 0 }
     }
 
     fn next_block(&mut self) -> io::Result<()> {
@@ -66,11 +68,17 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// Streams may be concatenated, so a header may stand wherever a block may. Versions are not
-    /// looked at, as in snappy-java.
+    /// Streams may be concatenated, so a header may stand wherever a block may. snappy-java checks
+    /// the version in each header but the first.
     fn skip_headers(&mut self) -> io::Result<()> {
-        while self.rest.starts_with(&MAGIC) {
-            cut(&mut self.rest, MAGIC.len() + VERSIONS.len())?;
+        let mut headers = 0;
+        while let Some(rest) = self.rest.strip_prefix(&MAGIC) {
+            self.rest = rest;
+            let [a, b, c, d, ..] = cut_array::<{ VERSIONS.len() }>(&mut self.rest)?;
+            let version = i32::from_be_bytes([a, b, c, d]);
+            self.strictness.refuse_if(version < 1, "snappy stream has a version below 1")?;
+            headers += 1;
+            self.strictness.refuse_if(headers > MAX_EMPTY_STREAMS, "too many empty snappy streams")?;
         }
         Ok(())
     }

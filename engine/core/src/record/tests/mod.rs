@@ -3,6 +3,7 @@
 mod batch;
 mod builder;
 mod clients;
+mod frames;
 mod hostile;
 mod records;
 mod validate;
