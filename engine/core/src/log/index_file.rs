@@ -192,6 +192,19 @@ fn lack(page: &[u8]) -> Lack {
     if written && !whole { Lack::Damaged } else { Lack::Unfinished }
 }
 
+/// Whether a file begins as an index of the first format does.
+#[must_use]
+pub fn is_first_format_index(file: &[u8]) -> bool {
+    Fields::new(file).u32() == Some(FIRST_MAGIC)
+}
+
+/// Whether a whole file is an undamaged index of the first format.
+#[must_use]
+pub fn is_sound_first_format_index(file: &[u8]) -> bool {
+    let segment_bytes = file.get(8..).and_then(|rest| Fields::new(rest).u64());
+    segment_bytes.is_some_and(|bytes| decode_first(file, bytes).is_some())
+}
+
 fn decode_first(file: &[u8], segment_bytes: u64) -> Option<Points> {
     let mut fields = Fields::new(file);
     let (magic, checksum) = (fields.u32()?, fields.u32()?);

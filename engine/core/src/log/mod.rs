@@ -62,7 +62,10 @@ pub use direct::Allocation;
 pub use epochs::{EpochEnd, Epochs};
 pub use flush::{Finish, SyncPoint};
 pub use index::{Index, NotLoaded};
-pub use index_file::{Decoded, Lack, PAGE_BYTES, PAGE_SPAN, Page, Pages, whole_index};
+pub use index_file::{
+    Decoded, Lack, PAGE_BYTES, PAGE_SPAN, Page, Pages, is_first_format_index,
+    is_sound_first_format_index, whole_index,
+};
 pub use journaling::Journaling;
 pub use manifest::ManifestUpdate;
 pub use moving::{Copies, Difference};

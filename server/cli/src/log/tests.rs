@@ -135,3 +135,16 @@ fn each_page_of_an_index_stands_alone() {
         assert_eq!(types(bytes, index::dump), expected);
     }
 }
+
+#[test]
+fn an_index_of_the_first_format_is_checked_as_a_whole() {
+    let bytes = include_bytes!("format-1.index");
+    for (bytes, expected) in [
+        (&bytes[..], "note"),
+        (&flipped(bytes, 600), "damage"),
+        (&bytes[..bytes.len() - 24], "damage"),
+        (&bytes[..6], "damage"),
+    ] {
+        assert_eq!(types(bytes, index::dump), expected);
+    }
+}
