@@ -127,6 +127,71 @@ fn records_in_another_directory_than_the_metadata_say_are_kept() {
     assert!(second.path().join(format!("orphans/{topic}-1/{:020}.log", 0)).exists());
 }
 
+#[test]
+fn only_redundant_copies_are_removed_from_orphans() {
+    let (first, second) = (TestDir::new(), TestDir::new());
+    let mut both = settings(first.path(), 1);
+    both.data_dirs.push(second.path().to_owned());
+    let broker = Broker::start(both.clone());
+    let mut client = Client::connect(broker.address());
+    let topic = client.create("moved", 2);
+    for number in 0..3 {
+        client.append(partition(topic, 1), &batch(number, 100)).expect("appended");
+    }
+    let stored = client.fetch_all(partition(topic, 1), 0);
+    broker.stop();
+
+    let name = |base: u64| format!("{base:020}.log");
+    let padded = fs::read(second.path().join(format!("topics/{topic}/1")).join(name(0)));
+    let (padded, whole) = (padded.expect("readable"), stored.concat());
+    let fourth = [&3i64.to_be_bytes()[..], &stored[2][8..]].concat();
+    let changed = |at: usize| {
+        let mut bytes = whole.clone();
+        bytes[at] ^= 1;
+        vec![(name(0), bytes)]
+    };
+    let last = whole.len() - fourth.len();
+    let and = |other: String, bytes: &[u8]| vec![(name(0), whole.clone()), (other, bytes.to_vec())];
+    let rows = [
+        ("behind", vec![(name(0), stored[0].to_vec())], false),
+        ("recycled", vec![(name(0), [&whole[..], &stored[0]].concat())], false),
+        ("an empty last segment", and(name(3), &[]), false),
+        ("one more batch", vec![(name(0), [&whole[..], &fourth].concat())], true),
+        ("one more segment", and(name(3), &fourth), true),
+        ("a damaged last segment", and(name(3), &[9; 100]), true),
+        ("another leader epoch", changed(last + 15), true),
+        ("another checksum", changed(last + 17), true),
+        ("an operator's file", and("notes.txt".to_owned(), b"keep"), true),
+    ];
+    let orphan = |row: usize| first.path().join(format!("orphans/{topic}-1.{}", row + 1));
+    for (row, (_, files, _)) in rows.iter().enumerate() {
+        fs::create_dir(orphan(row)).expect("made");
+        files
+            .iter()
+            .try_for_each(|(name, bytes)| fs::write(orphan(row).join(name), bytes))
+            .expect("written");
+    }
+    // The original of a move that was interrupted after its metadata record.
+    let original = first.path().join(format!("topics/{topic}/1"));
+    fs::create_dir_all(&original)
+        .and_then(|()| fs::write(original.join(name(0)), padded))
+        .expect("written");
+
+    // While the served log's directory is away, any copy may be the last one.
+    let broker = Broker::start(settings(first.path(), 1));
+    assert_eq!(broker.ready.report.orphaned_partitions, rows.len() + 1);
+    broker.stop();
+
+    let broker = Broker::start(both);
+    for (row, (case, _, stays)) in rows.iter().enumerate() {
+        assert_eq!(orphan(row).exists(), *stays, "{case}");
+    }
+    assert!(!original.exists() && !first.path().join(format!("orphans/{topic}-1")).exists());
+    let kept = rows.iter().filter(|(.., stays)| *stays).count();
+    assert_eq!(broker.ready.report.orphaned_partitions, kept);
+    assert_eq!(Client::connect(broker.address()).fetch_all(partition(topic, 1), 0), stored);
+}
+
 /// Every file of a directory with its bytes, but for the lock.
 fn contents(directory: &Path) -> BTreeMap<PathBuf, Option<Vec<u8>>> {
     let mut all = BTreeMap::new();

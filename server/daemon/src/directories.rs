@@ -25,9 +25,9 @@ pub(super) fn log(ready: &Ready, settings: &Settings) {
     if ready.report.orphaned_partitions > 0 {
         tracing::warn!(
             partitions = ready.report.orphaned_partitions,
-            "moved partitions to orphans/ that the metadata have in another directory, as after a \
-             move that was interrupted or a directory that was given up; they are not served from \
-             there; those of such a directory are the only copy of its records"
+            "orphans/ has partitions that are not served and may be the only copy of their \
+             records, as after `lost.log.dirs`; read them with `corelog log dump`, and remove \
+             those that you do not need"
         );
     }
 }

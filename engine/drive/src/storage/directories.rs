@@ -14,6 +14,7 @@ use crate::settings::Settings;
 use crate::storage::directory::DataDirectory;
 use crate::storage::identity::{Identity, LogDirectory};
 use crate::storage::meta_properties::spelled;
+use crate::storage::orphans;
 use crate::storage::recovery::recover;
 
 /// An empty directory may be where a disk is not mounted.
@@ -103,6 +104,7 @@ impl DataDirectories {
             }
             if failures.is_empty() {
                 all.shards.sort_by_key(|shard| shard.id);
+                all.report.orphaned_partitions = orphans::remove_copies(&self.usable, &all);
                 return Ok(all);
             }
             for (at, why) in failures.into_iter().rev() {

@@ -182,6 +182,16 @@ pub(crate) fn parse_partition(topic: TopicId, name: &str) -> Option<TopicPartiti
     Some(TopicPartition { topic, index: PartitionIndex(number(name)?) })
 }
 
+/// Which partition has a directory of this name in `orphans/`. Later ones end in `.1`, `.2`.
+pub(crate) fn parse_orphan(name: &str) -> Option<TopicPartition> {
+    let name = match name.split_once('.') {
+        Some((name, suffix)) => number::<u32>(suffix).map(|_| name)?,
+        None => name,
+    };
+    let (topic, index) = name.rsplit_once('-')?;
+    parse_partition(TopicId::parse(topic)?, index)
+}
+
 /// Which segment of a partition has this file name.
 pub(crate) fn parse_segment(partition: TopicPartition, name: &str) -> Option<SegmentId> {
     let name = name.strip_suffix(".log")?;

@@ -8,6 +8,7 @@ pub(crate) mod fd_cache;
 pub(crate) mod identity;
 pub(crate) mod layout;
 pub(crate) mod meta_properties;
+mod orphans;
 mod read_files;
 pub(crate) mod recovery;
 pub(crate) mod replace;
