@@ -149,6 +149,9 @@ pub enum FileAction {
     Allocate(Allocation),
     /// Cuts a segment's file to this length. Durable at the next barrier.
     Truncate(SegmentId, u64),
+    /// Truncates a closed segment's file to drop records that consumers may have been sent. The
+    /// driver defers it while a socket references their pages; a start repeats it if it was lost.
+    TruncateRecords(SegmentId, u64),
     /// Writes pages of a segment's index beside it, creating the file when it is missing. Durable
     /// at the next barrier. Derived: its loss costs a scan.
     WriteIndex(SegmentId, Pages),

@@ -177,7 +177,7 @@ impl Storage {
             let id = self.begin(Operation::Nothing, cx);
             let action = match remains {
                 Remains::Nothing => FileAction::RemoveSegment(file),
-                Remains::Bytes(len) => FileAction::Truncate(file, len),
+                Remains::Bytes(len) => FileAction::TruncateRecords(file, len),
             };
             cx.file(id, action);
         }

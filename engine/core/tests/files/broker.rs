@@ -470,7 +470,9 @@ impl Broker {
             FileAction::Allocate(room) => {
                 self.change(|d| d.write(Name::Segment(room.segment), 0, &[]))
             }
-            FileAction::Truncate(segment, len) => self.change(|d| d.cut(segment, len)),
+            FileAction::Truncate(segment, len) | FileAction::TruncateRecords(segment, len) => {
+                self.change(|d| d.cut(segment, len))
+            }
             FileAction::WriteIndex(segment, pages) => {
                 self.change(|d| d.write(Name::Index(segment), pages.at, &pages.bytes))
             }

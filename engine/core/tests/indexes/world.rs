@@ -251,7 +251,7 @@ impl World {
                 file.resize(file.len().max(end), 0);
                 file[pages.at as usize..end].copy_from_slice(&pages.bytes);
             }
-            FileAction::Truncate(segment, len) => {
+            FileAction::Truncate(segment, len) | FileAction::TruncateRecords(segment, len) => {
                 disk.segments.entry(segment).or_default().truncate(len as usize);
             }
             _ => {}

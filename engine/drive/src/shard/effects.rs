@@ -98,6 +98,7 @@ fn removed_by(action: &FileAction) -> Option<Removed> {
         | FileAction::ReplaceManifest(..)
         | FileAction::Allocate(..)
         | FileAction::Truncate(..)
+        | FileAction::TruncateRecords(..)
         | FileAction::WriteIndex(..)
         | FileAction::WriteSnapshot(..)
         | FileAction::RemoveSnapshot(_)

@@ -14,5 +14,6 @@ pub(crate) mod recovery;
 pub(crate) mod replace;
 pub(crate) mod segment_file;
 pub(crate) mod spares;
+pub(crate) mod spliced;
 pub(crate) mod sweep;
 pub(crate) mod unsynced;

@@ -15,6 +15,7 @@ use corelog_core::io::setup::ShardLimits;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 
 use crate::storage::layout::Layout;
+use crate::storage::spliced;
 use crate::storage::sweep::{Sweeper, is_ours_alone, scarce_bytes};
 
 /// A log that has asked for no room for so many milliseconds gets few large runs.
@@ -82,7 +83,10 @@ impl Spares {
         };
         let path = self.layout.segment(was);
         let is_fit = |facts: fs::Metadata| facts.len() >= LEAST_BYTES && is_ours_alone(&facts);
-        if was.generation.cleaning == 0 && fs::symlink_metadata(&path).is_ok_and(is_fit) {
+        if was.generation.cleaning == 0
+            && fs::symlink_metadata(&path).is_ok_and(is_fit)
+            && spliced::can_overwrite(&path).unwrap_or(false)
+        {
             let aside = self.sweeper.set_aside(&path)?;
             log.spares.extend(aside.map(|path| Spare { was, path, since: now }));
         }
@@ -133,6 +137,7 @@ mod tests {
     use corelog_core::id::{Offset, PartitionIndex};
 
     use super::*;
+    use crate::storage::spliced::tests::Unread;
     use crate::testdir::TestDir;
 
     const LOG: TopicPartition = TopicPartition::METADATA;
@@ -194,6 +199,27 @@ mod tests {
                 fs::read_dir(spares.layout.removed()).is_ok_and(|all| all.count() == 0)
             };
             assert!((0..1_000).any(is_free), "{name}: a spare is left");
+        }
+    }
+
+    #[test]
+    fn a_file_with_spliced_pages_is_not_recycled() {
+        for is_read in [false, true] {
+            let dir = TestDir::new();
+            let layout = Layout::new(dir.path());
+            [layout.removed(), layout.partition(LOG)]
+                .iter()
+                .try_for_each(fs::create_dir_all)
+                .expect("made");
+            let mut unread =
+                Some(Unread::of_new_file(&layout.segment(OLD), LEAST_BYTES as usize, 0));
+            drop(unread.take_if(|_| is_read));
+            let sweeper = Arc::new(Sweeper::start(&layout, 1, 0).expect("started"));
+            let mut spares = Spares::new(layout, sweeper, SpareLimits { age_ms: 1_000, free: 100 });
+            spares.expire(at(0), 100);
+            spares.note_busy(LOG, at(0));
+            spares.keep(OLD, at(0)).expect("kept, or left");
+            assert_eq!(spares.reuse(NEW), is_read);
         }
     }
 }

@@ -18,6 +18,7 @@ use corelog_os::file;
 
 use crate::clock::Clock;
 use crate::storage::layout::Layout;
+use crate::storage::spliced;
 
 /// Steps double whenever something has waited so long: freeing keeps up with any writer.
 const DOUBLE_AFTER: Duration = Duration::from_secs(10);
@@ -32,7 +33,7 @@ pub(super) fn scarce_bytes(limits: &ShardLimits, shards: u64) -> u64 {
 /// How fast space is freed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Pace {
-    /// Bytes of a step. A multiple of any page: one that is being sent stays whole.
+    /// Bytes of a step.
     step: u64,
     /// The rest behind a step is so many times as long as that took.
     rest: u32,
@@ -137,14 +138,14 @@ fn free(path: &Path, since: Clock, scarce: u64) -> io::Result<()> {
     Pace::URGENT.run(|| fs::remove_file(path))
 }
 
-/// Cuts a file of `len` bytes to nothing.
+/// Cuts a file of `len` bytes to nothing. Steps that would zero spliced pages are skipped.
 fn shorten(path: &Path, mut len: u64, since: Clock, scarce: u64) -> io::Result<()> {
-    let file = fs::File::options().write(true).open(path)?;
+    let file = spliced::open_evicted(path)?;
     while len > 0 {
         let disk = rustix::fs::fstatvfs(&file)?;
         let pace = Pace::of(since.running(), disk.f_bavail.saturating_mul(disk.f_frsize), scarce);
         len = (len - 1) / pace.step * pace.step;
-        pace.run(|| file.set_len(len))?;
+        pace.run(|| spliced::try_truncate(&file, len).map(drop))?;
     }
     Ok(())
 }
@@ -157,6 +158,7 @@ pub(super) fn is_ours_alone(facts: &fs::Metadata) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::storage::spliced::tests::Unread;
     use crate::testdir::TestDir;
 
     #[test]
@@ -188,5 +190,17 @@ mod tests {
         free(&gone, Clock::start(), 0).expect("freed");
         let lengths = [gone, linked, target].map(|path| fs::metadata(path).ok().map(|f| f.len()));
         assert_eq!(lengths, [None, Some(LEN), Some(LEN)]);
+    }
+
+    #[test]
+    fn spliced_pages_keep_their_bytes() {
+        const LEN: u64 = 16 << 20;
+        let dir = TestDir::new();
+        let path = dir.path().join("segment");
+        for at in [0, LEN / 2 + Pace::GENTLE.step - 100, LEN - Pace::GENTLE.step] {
+            let unread = Unread::of_new_file(&path, LEN as usize, at);
+            free(&path, Clock::start(), 0).expect("freed");
+            assert_eq!((unread.changed_bytes(), path.exists()), (0, false), "at {at}");
+        }
     }
 }

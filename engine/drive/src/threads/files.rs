@@ -31,6 +31,7 @@ use crate::storage::layout::Layout;
 use crate::storage::replace::{publish_draft, replace_file, sync_parent, write_draft};
 use crate::storage::segment_file;
 use crate::storage::spares::Spares;
+use crate::storage::spliced::PendingTruncations;
 use crate::storage::sweep::Sweeper;
 use crate::storage::unsynced::{Names, UnsyncedFiles};
 use crate::threads::abort::AbortOnPanic;
@@ -84,7 +85,8 @@ impl FilesThread {
         let (sender, commands) = channel();
         let name = format!("corelog-files-{}", setup.manifest.shard.0);
         let path = layout.root().to_path_buf();
-        let worker = FilesWorker { manifest, root: Arc::new(root), has_journal: false, setup };
+        let (root, truncations) = (Arc::new(root), PendingTruncations::default());
+        let worker = FilesWorker { manifest, root, has_journal: false, truncations, setup };
         let thread = thread::Builder::new().name(name).spawn(move || worker.run(&commands));
         Ok((FilesThread(sender), thread.context("starting a thread for", path)?))
     }
@@ -125,6 +127,7 @@ struct FilesWorker {
     root: SharedFd,
     /// Whether a journal file was formatted.
     has_journal: bool,
+    truncations: PendingTruncations,
 }
 
 impl FilesWorker {
@@ -145,7 +148,7 @@ impl FilesWorker {
     }
 
     fn next(&self, commands: &Receiver<FilesCommand>) -> Option<FilesCommand> {
-        if self.setup.spares.is_empty() {
+        if self.setup.spares.is_empty() && self.truncations.is_empty() {
             return commands.recv().ok();
         }
         match commands.recv_timeout(SPARES_PAUSE) {
@@ -155,6 +158,7 @@ impl FilesWorker {
     }
 
     fn measure(&mut self) {
+        self.truncations.run(&self.setup.layout);
         let free = file::free_bytes(&self.root);
         self.setup.spares.expire(self.setup.clock.instant(), *free.as_ref().unwrap_or(&0));
         match free {
@@ -183,6 +187,11 @@ impl FilesWorker {
             FileAction::ReplaceManifest(at, bytes) => self.replace_manifest(at, &bytes),
             FileAction::Allocate(allocation) => self.allocate(allocation),
             FileAction::Truncate(segment, len) => self.truncate(segment, len),
+            FileAction::TruncateRecords(segment, len) => {
+                self.truncations.add(segment, len);
+                self.truncations.run(&self.setup.layout);
+                Ok(())
+            }
             FileAction::WriteIndex(segment, pages) => self.write_index(segment, &pages),
             FileAction::RemoveSegment(segment) => self.remove_segment(segment),
             FileAction::RemovePartition(partition) => self.remove_partition(partition),
@@ -278,12 +287,14 @@ impl FilesWorker {
 
     fn remove_segment(&mut self, segment: SegmentId) -> io::Result<()> {
         self.setup.bulk.forget(Removed::Segment(segment));
+        self.truncations.forget(Removed::Segment(segment));
         self.setup.spares.keep(segment, self.setup.clock.instant())?;
         self.setup.sweeper.discard_segment(&self.setup.layout, segment)
     }
 
     fn remove_partition(&mut self, partition: TopicPartition) -> io::Result<()> {
         self.setup.bulk.forget(Removed::Partition(partition));
+        self.truncations.forget(Removed::Partition(partition));
         self.setup.spares.forget(partition);
         let FilesSetup { layout, sweeper, .. } = &self.setup;
         sweeper.discard(&layout.partition(partition))?;

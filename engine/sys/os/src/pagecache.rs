@@ -1,8 +1,11 @@
 //! What of a file the page cache holds, found out without reading.
 
-use std::io::IoSliceMut;
+use std::io::{self, IoSliceMut};
+use std::ops;
 use std::os::fd::{AsFd, AsRawFd};
+use std::ptr;
 
+use rustix::fs::{Advice, fadvise};
 use rustix::io::{ReadWriteFlags, preadv2};
 use rustix::param::page_size;
 
@@ -54,6 +57,47 @@ fn has_byte(file: impl AsFd, at: u64) -> bool {
     let mut byte = [0];
     let mut into = [IoSliceMut::new(&mut byte)];
     preadv2(file, &mut into, at, ReadWriteFlags::NOWAIT).is_ok_and(|count| count > 0)
+}
+
+/// Drops a file's pages from the page cache, except those that are dirty or that a pipe or socket
+/// still references. On a tmpfs all of them stay.
+///
+/// # Errors
+/// What the kernel says.
+pub fn evict(file: impl AsFd) -> io::Result<()> {
+    Ok(fadvise(file, 0, None, Advice::DontNeed)?)
+}
+
+/// Whether any page of a byte range is in the page cache. The file must be open for reading.
+///
+/// This uses mincore(2): cachestat(2) needs Linux 6.5, and does not look through an overlay.
+///
+/// # Errors
+/// What the kernel says.
+pub fn holds_any(file: impl AsFd, range: ops::Range<u64>) -> io::Result<bool> {
+    if range.is_empty() {
+        return Ok(false);
+    }
+    let start = range.start - range.start % page_size() as u64;
+    let len = usize::try_from(range.end - start).map_err(io::Error::other)?;
+    let offset = libc::off_t::try_from(start).map_err(io::Error::other)?;
+    let mut pages = vec![0u8; len.div_ceil(page_size())];
+    let fd = file.as_fd().as_raw_fd();
+    // SAFETY: the descriptor is borrowed, and the kernel chooses the address of the mapping, which
+    // is never dereferenced.
+    let map =
+        unsafe { libc::mmap(ptr::null_mut(), len, libc::PROT_NONE, libc::MAP_SHARED, fd, offset) };
+    if map == libc::MAP_FAILED {
+        return Err(io::Error::last_os_error());
+    }
+    // SAFETY: `pages` has a byte for each page of the mapping.
+    let found = match unsafe { libc::mincore(map, len, pages.as_mut_ptr()) } {
+        0 => Ok(pages.iter().any(|page| page & 1 == 1)),
+        _ => Err(io::Error::last_os_error()),
+    };
+    // SAFETY: this is the mapping made above, and nothing refers to it.
+    unsafe { libc::munmap(map, len) };
+    found
 }
 
 #[cfg(test)]

@@ -43,7 +43,6 @@ impl PipePair {
     }
 
     /// The end to splice out of.
-    #[cfg(test)]
     #[must_use]
     pub fn read_end(&self) -> SharedFd {
         Arc::clone(&self.read)

@@ -117,12 +117,12 @@ impl Node {
                 }
                 Act::Allocate { op: self.disk(shard).write(name, 0, Bytes::new()), name, until }
             }
-            FileAction::Truncate(segment, _)
+            FileAction::Truncate(segment, _) | FileAction::TruncateRecords(segment, _)
                 if self.disk(shard).find(Name::Segment(segment)).is_none() =>
             {
                 Act::Missing
             }
-            FileAction::Truncate(segment, len) => {
+            FileAction::Truncate(segment, len) | FileAction::TruncateRecords(segment, len) => {
                 self.change(shard, |disk| disk.cut(Name::Segment(segment), len))
             }
             FileAction::WriteIndex(segment, pages) => {

@@ -27,7 +27,8 @@ impl Read for Reader<'_> {
                 return Ok(len);
             }
             members += 1;
-            self.strictness.refuse_if(members > MAX_EMPTY_STREAMS, "too many empty gzip members")?;
+            self.strictness
+                .refuse_if(members > MAX_EMPTY_STREAMS, "too many empty gzip members")?;
             self.member.reset(rest);
         }
     }

@@ -186,8 +186,8 @@ impl<'a> Decoder<'a> {
         limit: u64,
         strictness: Strictness,
     ) -> Result<Decoder<'a>, DecompressError> {
-        let stream =
-            Stream::open(codec, payload, strictness).map_err(|e| DecompressError::corrupt(codec, &e))?;
+        let stream = Stream::open(codec, payload, strictness)
+            .map_err(|e| DecompressError::corrupt(codec, &e))?;
         Ok(Decoder { codec, stream, limit, left: limit })
     }
 

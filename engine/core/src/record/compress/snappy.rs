@@ -78,7 +78,8 @@ impl<'a> Reader<'a> {
             let version = i32::from_be_bytes([a, b, c, d]);
             self.strictness.refuse_if(version < 1, "snappy stream has a version below 1")?;
             headers += 1;
-            self.strictness.refuse_if(headers > MAX_EMPTY_STREAMS, "too many empty snappy streams")?;
+            self.strictness
+                .refuse_if(headers > MAX_EMPTY_STREAMS, "too many empty snappy streams")?;
         }
         Ok(())
     }

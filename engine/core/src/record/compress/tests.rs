@@ -124,7 +124,10 @@ fn lz4_frames_that_java_reads() {
         ("plain", lz4_frame(0x60, 0x40, &[], stored)),
         ("largest blocks", lz4_frame(0x60, 0x70, &[], stored)),
         ("content size, even a wrong one", lz4_frame(0x68, 0x40, &[9; 8], stored)),
-        ("content checksum, even a wrong one", lz4_frame(0x64, 0x40, &[], b"\x03\0\0\x80abc\0\0\0\0none")),
+        (
+            "content checksum, even a wrong one",
+            lz4_frame(0x64, 0x40, &[], b"\x03\0\0\x80abc\0\0\0\0none"),
+        ),
         ("bytes after the end", lz4_frame(0x60, 0x40, &[], b"\x03\0\0\x80abc\0\0\0\0junk")),
         ("empty stored block is an end", lz4_frame(0x60, 0x40, &[], b"\x03\0\0\x80abc\0\0\0\x80x")),
     ];

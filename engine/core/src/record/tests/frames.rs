@@ -53,7 +53,8 @@ fn a_stream_that_kafka_cannot_read_is_refused() {
     let block = &lz4_flex::block::compress(&small)[..];
     let snappy = compressed(Codec::Snappy, &small);
     let version_0 = [&snappy[..8], &[0; 8]].concat();
-    let after_empty = |codec, count| [compressed(codec, &[]).repeat(count), compressed(codec, &small)].concat();
+    let after_empty =
+        |codec, count| [compressed(codec, &[]).repeat(count), compressed(codec, &small)].concat();
     let rows = [
         (Codec::Lz4, lz4_frame(CONTENT_CHECKSUM, &[block], &[9; 4]), None),
         (Codec::Lz4, lz4_frame(CONTENT_CHECKSUM, &[block], &[9; 3]), Some("content checksum")),
