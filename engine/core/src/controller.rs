@@ -4,11 +4,13 @@
 
 mod snapshots;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::controller::snapshots::Snapshots;
-use crate::id::{EffectId, Instant, TopicPartition};
+use crate::id::{EffectId, Instant, ShardId, TopicPartition};
 use crate::io::context::Context;
+use crate::io::disk::Intake;
 use crate::io::job::{Job, RunJob};
 use crate::io::message::{Answer, Message, OwnerCall};
 use crate::io::request::{Append, AppendError, MetadataError};
@@ -56,6 +58,8 @@ pub(crate) struct ActiveController {
     controller: Controller,
     /// Directories that have not failed.
     usable: Vec<DirectoryId>,
+    /// Shards that lack disk space, with their directories.
+    full: BTreeMap<ShardId, DirectoryId>,
     /// Directories that the operator has given up.
     lost: Vec<DirectoryId>,
     waiting: Queue<OwnerCall, Command>,
@@ -69,6 +73,7 @@ impl ActiveController {
         Some(ActiveController {
             controller: setup.controller.clone()?,
             usable: setup.directories.to_vec(),
+            full: BTreeMap::new(),
             lost: setup.lost.clone(),
             waiting: Queue::default(),
             stage: Stage::Idle,
@@ -116,6 +121,14 @@ impl ActiveController {
     /// A directory has failed: it gets no new partitions.
     pub(crate) fn avoid(&mut self, directory: DirectoryId) {
         self.usable.retain(|other| *other != directory);
+    }
+
+    /// A shard's directory has become full, or has room again.
+    pub(crate) fn on_intake(&mut self, shard: ShardId, directory: DirectoryId, intake: Intake) {
+        match intake {
+            Intake::Open => self.full.remove(&shard),
+            Intake::Refused(_) => self.full.insert(shard, directory),
+        };
     }
 
     /// Commands that wait to be decided, and jobs that decide.
@@ -166,7 +179,8 @@ impl ActiveController {
         let (calls, commands) = self.take_together();
         let id = cx.next_effect();
         self.stage = Stage::Deciding(id, calls);
-        let controller = self.controller.clone().using(self.usable.clone());
+        let full = self.full.values().copied().collect();
+        let controller = self.controller.clone().using(self.usable.clone()).with_full(full);
         let undecided = Box::new(Undecided { controller, commands, now: cx.now.wall });
         cx.fx.jobs.push(RunJob { id, job: Job::Decide(undecided) });
     }

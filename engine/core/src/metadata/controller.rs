@@ -30,6 +30,8 @@ pub struct Controller {
     broker: Broker,
     /// The directories that take new partitions.
     usable: Vec<DirectoryId>,
+    /// The directories that refuse producers for lack of disk space.
+    full: Vec<DirectoryId>,
     image: Arc<Image>,
 }
 
@@ -37,13 +39,24 @@ impl Controller {
     /// A controller that goes on from `image`, the whole log replayed.
     #[must_use]
     pub fn new(broker: Broker, image: Image) -> Controller {
-        Controller { broker, usable: vec![broker.directory], image: Arc::new(image) }
+        Controller {
+            broker,
+            usable: vec![broker.directory],
+            full: Vec::new(),
+            image: Arc::new(image),
+        }
     }
 
     /// The same, spreading new partitions over these directories.
     #[must_use]
     pub fn using(self, usable: Vec<DirectoryId>) -> Controller {
         Controller { usable, ..self }
+    }
+
+    /// The same, placing new partitions in these directories only if no other one has room.
+    #[must_use]
+    pub fn with_full(self, full: Vec<DirectoryId>) -> Controller {
+        Controller { full, ..self }
     }
 
     /// The durable metadata.
@@ -124,7 +137,7 @@ fn try_decide(
     command: &Command,
 ) -> Result<(Vec<Record>, Outcome), Refusal> {
     let (broker, mut directories) =
-        (controller.broker, Directories::new(&controller.usable, image));
+        (controller.broker, Directories::new(&controller.usable, &controller.full, image));
     let (mut records, outcome) = match command {
         Command::CreateTopics(command) => {
             directories.avoid(&command.limits.cordoned);

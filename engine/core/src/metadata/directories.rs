@@ -6,22 +6,34 @@ use crate::metadata::image::Image;
 use crate::metadata::record::{DirectoryId, PartitionChange, Record};
 
 /// Directories that take partitions, with how many they have.
-pub(super) struct Directories(Vec<(DirectoryId, u64)>);
+pub(super) struct Directories(Vec<Candidate>);
+
+struct Candidate {
+    id: DirectoryId,
+    partitions: u64,
+    /// A full directory is chosen only when all candidates are full.
+    is_full: bool,
+}
 
 impl Directories {
-    pub(super) fn new(usable: &[DirectoryId], image: &Image) -> Directories {
-        let count = |id| image.directories().get(id).copied().unwrap_or(0);
-        Directories(usable.iter().map(|id| (*id, count(id))).collect())
+    pub(super) fn new(usable: &[DirectoryId], full: &[DirectoryId], image: &Image) -> Directories {
+        let count = |id: &DirectoryId| image.directories().get(id).copied().unwrap_or(0);
+        let candidate = |id: &DirectoryId| Candidate {
+            id: *id,
+            partitions: count(id),
+            is_full: full.contains(id),
+        };
+        Directories(usable.iter().map(candidate).collect())
     }
 
     pub(super) fn avoid(&mut self, cordoned: &Cordoned) {
-        self.0.retain(|(id, _)| matches!(cordoned, Cordoned::Only(ids) if !ids.contains(id)));
+        self.0.retain(|one| matches!(cordoned, Cordoned::Only(ids) if !ids.contains(&one.id)));
     }
 
     fn choose(&mut self) -> Option<DirectoryId> {
-        let (id, count) = self.0.iter_mut().min_by_key(|(_, count)| *count)?;
-        *count += 1;
-        Some(*id)
+        let chosen = self.0.iter_mut().min_by_key(|one| (one.is_full, one.partitions))?;
+        chosen.partitions += 1;
+        Some(chosen.id)
     }
 
     /// Spreads the partitions that these records create.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::id::{ShardId, TopicPartition};
 use crate::io::context::Context;
+use crate::io::disk::Intake;
 use crate::io::event::Adopted;
 use crate::io::message::{METADATA_SHARD, Message};
 use crate::metadata::name::TRANSACTION_STATE;
@@ -70,6 +71,18 @@ impl Shard {
         if topic.is_some_and(|topic| topic.id == partition.topic) {
             self.transactions.take_over(cx);
             self.transactions.begin_one(partition, &self.partitions, cx);
+        }
+    }
+
+    /// A shard's directory has become full, or has room again.
+    pub(super) fn on_intake(&mut self, shard: ShardId, intake: Intake, cx: &mut Context<'_>) {
+        let directory = cx.placement.directory_of(shard);
+        if let Some(controller) = &mut self.controller {
+            let id = cx.placement.directories()[usize::from(directory.0)];
+            controller.on_intake(shard, id, intake);
+        }
+        if directory == cx.placement.directory_of(self.id) {
+            self.disk_reports.on_intake(shard, intake, self.partitions.storage(), cx);
         }
     }
 

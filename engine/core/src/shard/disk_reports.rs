@@ -66,6 +66,10 @@ impl DiskReports {
         let own = if intake == Intake::Open { Reported::Room } else { Reported::NoRoom };
         if mem::replace(&mut self.own, own) != own {
             cx.send(self.shards[0], Message::Disk(intake));
+            if self.shards[0] != ShardId(0) {
+                // The controller places new partitions.
+                cx.send(ShardId(0), Message::Disk(intake));
+            }
         }
     }
 

@@ -201,7 +201,7 @@ impl Shard {
             Message::Move(partition, step) => storage.on_move_step((from, partition), step, cx),
             Message::MoveDone(result) => storage.on_move_done(result, cx),
             Message::Pressure(pressure) => self.full_shards.on_pressure(from, pressure),
-            Message::Disk(intake) => self.disk_reports.on_intake(from, intake, storage, cx),
+            Message::Disk(intake) => self.on_intake(from, intake, cx),
             Message::Weigh => disk_reports::weigh(from, storage, cx),
             Message::Weighed(topics) => self.disk_reports.on_weighed(topics, storage, cx),
             Message::Command(id, command) => {
@@ -270,6 +270,8 @@ impl Shard {
     /// Whether it should hear soon of free disk and memory, although nothing else happens.
     #[must_use]
     pub fn wants_measures(&self) -> bool {
+        // With several directories, placement must know that an idle one has become full.
         self.partitions.storage().wants_measures()
+            || self.partitions.placement().directories().len() > 1
     }
 }

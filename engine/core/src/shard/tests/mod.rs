@@ -7,6 +7,7 @@ mod disk;
 mod groups;
 mod leaks;
 mod memory;
+mod new_partitions;
 mod replicas;
 mod transactions;
 mod watching;
