@@ -104,6 +104,9 @@ pub struct Space {
 pub struct GroupLag {
     pub group: String,
     pub has_members: bool,
+    /// Older brokers do not report it.
+    #[serde(default)]
+    pub members: u64,
     /// In all its partitions.
     pub records: u64,
     /// The age of the oldest unread batch that was looked at.

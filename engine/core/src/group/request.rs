@@ -450,4 +450,6 @@ pub struct Listing {
     pub state: GroupState,
     /// Its protocol.
     pub kind: GroupType,
+    /// How many members it has.
+    pub members: usize,
 }

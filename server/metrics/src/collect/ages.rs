@@ -1,9 +1,11 @@
-//! Lag in seconds: the age of the first batch that a group has not read, by the batch's header.
+//! Lag in seconds: the age of the first committed batch that a group has not read, by the batch's
+//! header. Aborted batches, markers and batches that compaction has emptied are skipped.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
+use std::iter;
 use std::time::Duration;
 
-use corelog_core::id::{Instant, Offset, Timestamp, TopicPartition};
+use corelog_core::id::{Instant, Offset, ProducerId, Timestamp, TopicPartition};
 use corelog_core::io::request::{Fetch, FetchPart, Reply, Request};
 use corelog_core::log::Isolation;
 use corelog_core::record::BatchHeader;
@@ -18,31 +20,47 @@ use crate::monitor::Shards;
 /// How long a scrape reads headers. The next one need not read the same ones again.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// Batches without records that are skipped, such as markers of transactions.
-const MOST_SKIPPED: usize = 16;
+/// Bytes that are read at a time once a batch has been skipped.
+const SKIP_BYTES: u32 = 64 << 10;
+
+/// Milliseconds after which a batch is looked up again, since compaction may have removed it.
+const RECHECK_MS: i64 = 60_000;
 
 /// Batches that are asked for at a time.
 const AT_ONCE: usize = 32;
 
 /// What a reader finds at an offset.
+#[derive(Debug, PartialEq)]
 enum Unread {
     Nothing,
     Since(Timestamp),
     /// No records before this offset.
     Behind(Offset),
+    /// The group is beyond the last stable offset, so it reads uncommitted records.
+    Unstable,
 }
 
 /// For the first record that a group has not read.
 struct Search<'a> {
     lag: &'a mut PartitionLag,
     at: Offset,
-    skipped: usize,
+    max_bytes: u32,
+    isolation: Isolation,
 }
 
-/// When what groups had to read next at the last scrape was written, so that a group that stands
-/// still causes no reads.
+/// The result of a search, as far as it has come.
+#[derive(Clone, Copy)]
+enum Progress {
+    /// The group has no committed record to read before this offset.
+    SkippedTo(Offset),
+    /// A search from `at` found a batch, at the time `checked`.
+    Found { at: Offset, written: Timestamp, checked: Timestamp },
+}
+
+/// The searches of the last scrape, by the offset that the group reads next. So a group that stands
+/// still causes few reads, and a long aborted transaction is skipped over several scrapes.
 #[derive(Default)]
-pub(super) struct Ages(HashMap<(TopicPartition, Offset), Timestamp>);
+pub(super) struct Ages(HashMap<(TopicPartition, Offset), Progress>);
 
 impl Ages {
     /// Fills in the seconds of partitions and groups.
@@ -68,66 +86,185 @@ impl Ages {
         now: Timestamp,
         all: &mut [PartitionLag],
     ) -> bool {
-        let behind: Vec<_> = all.iter_mut().filter(|lag| lag.records > 0).collect();
-        let known = std::mem::take(&mut self.0);
-        let mut searches = Vec::new();
-        for lag in behind {
-            match known.get(&(lag.partition, lag.next)) {
-                Some(written) => self.note(lag, *written, now),
-                None => searches.push(Search { at: lag.next, skipped: 0, lag }),
-            }
-        }
+        let mut searches = self.resume(now, all);
         let mut is_complete = true;
         while !searches.is_empty() {
             let some: Vec<_> = searches.drain(..AT_ONCE.min(searches.len())).collect();
-            let requests = some.iter().map(one_batch).collect();
+            let requests = some.iter().map(request).collect();
             let Ok(replies) = shards.submit(requests).await else { return false };
-            for (Search { lag, at, skipped }, reply) in some.into_iter().zip(replies) {
-                match unread(shards, reply, at).await {
-                    Some(Unread::Nothing) => lag.seconds = Some(0.0),
-                    Some(Unread::Since(written)) => self.note(lag, written, now),
-                    Some(Unread::Behind(at)) if skipped < MOST_SKIPPED => {
-                        searches.push(Search { lag, at, skipped: skipped + 1 });
-                    }
-                    _ => is_complete = false,
+            for (search, reply) in some.into_iter().zip(replies) {
+                if let Some(unread) = unread(shards, reply, &search).await {
+                    searches.extend(self.advance(search, &unread, now));
+                } else {
+                    self.0.remove(&(search.lag.partition, search.lag.next));
+                    is_complete = false;
                 }
             }
         }
         is_complete
     }
 
-    fn note(&mut self, lag: &mut PartitionLag, written: Timestamp, now: Timestamp) {
-        self.0.insert((lag.partition, lag.next), written);
-        lag.seconds = (written.0 >= 0).then(|| now.ms_since(written).max(0) as f64 / 1e3);
+    /// Fills in the ages that are known, and returns the searches for the others.
+    fn resume<'a>(&mut self, now: Timestamp, all: &'a mut [PartitionLag]) -> VecDeque<Search<'a>> {
+        let known = std::mem::take(&mut self.0);
+        let mut searches = VecDeque::new();
+        for lag in all.iter_mut().filter(|lag| lag.records > 0) {
+            let key = (lag.partition, lag.next);
+            let progress = known.get(&key).copied().unwrap_or(Progress::SkippedTo(lag.next));
+            self.0.insert(key, progress);
+            let at = match progress {
+                Progress::SkippedTo(at) => at,
+                Progress::Found { at, written, checked } => {
+                    lag.seconds = age(written, now);
+                    if (0..RECHECK_MS).contains(&now.ms_since(checked)) {
+                        continue;
+                    }
+                    at
+                }
+            };
+            let (max_bytes, isolation) = (HEADER_LEN as u32, Isolation::ReadCommitted);
+            searches.push_back(Search { lag, at, max_bytes, isolation });
+        }
+        searches
+    }
+
+    /// Records the result of one read. Returns the search if it needs another.
+    fn advance<'a>(
+        &mut self,
+        search: Search<'a>,
+        unread: &Unread,
+        now: Timestamp,
+    ) -> Option<Search<'a>> {
+        let (key, at) = ((search.lag.partition, search.lag.next), search.at);
+        // An uncommitted batch may be aborted by the next scrape.
+        let is_final = search.isolation == Isolation::ReadCommitted;
+        let (progress, next) = match *unread {
+            Unread::Nothing => {
+                search.lag.seconds = Some(0.0);
+                (Progress::SkippedTo(at), None)
+            }
+            Unread::Since(written) => {
+                search.lag.seconds = age(written, now);
+                (Progress::Found { at, written, checked: now }, None)
+            }
+            Unread::Behind(at) => {
+                (Progress::SkippedTo(at), Some(Search { at, max_bytes: SKIP_BYTES, ..search }))
+            }
+            Unread::Unstable => {
+                return Some(Search { isolation: Isolation::ReadUncommitted, ..search });
+            }
+        };
+        if is_final {
+            self.0.insert(key, progress);
+        }
+        next
     }
 }
 
-/// Its reply says where the batch is; none of it is read.
-fn one_batch(search: &Search<'_>) -> Request {
-    let (partition, offset) = (search.lag.partition, search.at);
-    let part = FetchPart { partition, offset, max_bytes: 1, epoch: None, last_epoch: None };
+fn age(written: Timestamp, now: Timestamp) -> Option<f64> {
+    (written.0 >= 0).then(|| now.ms_since(written).max(0) as f64 / 1e3)
+}
+
+/// Its reply says where the batches are; none of them is read.
+fn request(search: &Search<'_>) -> Request {
+    let Search { at: offset, max_bytes, isolation, .. } = *search;
+    let partition = search.lag.partition;
+    let part = FetchPart { partition, offset, max_bytes, epoch: None, last_epoch: None };
     Request::Fetch(Fetch {
-        max_bytes: 1,
+        max_bytes,
         min_bytes: 0,
         deadline: Instant::default(),
-        isolation: Isolation::ReadUncommitted,
+        isolation,
         parts: [part].into(),
     })
 }
 
-async fn unread(shards: &Shards, reply: Reply, offset: Offset) -> Option<Unread> {
+async fn unread(shards: &Shards, reply: Reply, search: &Search<'_>) -> Option<Unread> {
     let Reply::Fetch(mut results) = reply else { return None };
     let fetched = results.pop()?.ok()?;
+    if search.isolation == Isolation::ReadCommitted && search.lag.next > fetched.last_stable {
+        return Some(Unread::Unstable);
+    }
     if fetched.is_empty() {
         return Some(Unread::Nothing);
     }
-    let identity = shards.identity.clone();
-    let bytes = disk::call(move || peek(&identity, &fetched.pieces, HEADER_LEN).ok()).await?;
-    let header = BatchHeader::parse(&bytes).ok()?;
-    if header.is_control() || header.record_count <= 0 || header.next_offset() <= offset {
-        return Some(Unread::Behind(offset.max(header.next_offset())));
+    let (identity, most) = (shards.identity.clone(), search.max_bytes as usize);
+    let bytes = disk::call(move || peek(&identity, &fetched.pieces, most).ok()).await?;
+    let mut rest = &bytes[..];
+    let headers = iter::from_fn(|| {
+        let header = BatchHeader::parse(rest).ok()?;
+        rest = rest.get(header.total_len()..).unwrap_or_default();
+        Some(header)
+    });
+    first_unread(headers, search.at, fetched.aborted)
+}
+
+/// Finds the first batch with records to read from `offset` on. `aborted` has the producer and the
+/// first offset of each aborted transaction that ends there or later.
+fn first_unread(
+    headers: impl Iterator<Item = BatchHeader>,
+    offset: Offset,
+    mut aborted: Vec<(ProducerId, Offset)>,
+) -> Option<Unread> {
+    let mut end = None;
+    for header in headers.filter(|header| header.next_offset() > offset) {
+        let covers = |(producer, first): &(ProducerId, Offset)| {
+            *producer == header.producer_id && *first <= header.base_offset
+        };
+        let is_aborted = header.is_transactional() && aborted.iter().any(covers);
+        if header.is_control() {
+            aborted.retain(|transaction| !covers(transaction));
+        } else if header.record_count > 0 && !is_aborted {
+            // A delete horizon takes the place of the first record's timestamp.
+            let first = header.delete_horizon().is_none().then(|| header.timestamp_of(0));
+            return Some(Unread::Since(first.unwrap_or(header.max_timestamp)));
+        }
+        end = Some(header.next_offset());
     }
-    // A delete horizon takes the place of the first record's timestamp.
-    let first = header.delete_horizon().is_none().then(|| header.timestamp_of(0));
-    Some(Unread::Since(first.unwrap_or(header.max_timestamp)))
+    end.map(Unread::Behind)
+}
+
+#[cfg(test)]
+mod tests {
+    use corelog_core::record::{BatchBuilder, Codec, NewRecord};
+
+    use super::*;
+
+    /// The header of a batch of producer 7 whose timestamp is its offset: `p` is plain, `t`
+    /// transactional, `m` a marker, `e` emptied by compaction. A space is a gap.
+    fn header((offset, kind): (i64, char)) -> Option<BatchHeader> {
+        let mut batch = BatchBuilder::new(Codec::None);
+        batch.append(NewRecord { timestamp: Timestamp(offset), ..NewRecord::default() });
+        let mut header = BatchHeader::parse(&batch.build().expect("a batch")).expect("a header");
+        (header.base_offset, header.producer_id) = (Offset(offset), ProducerId(7));
+        match kind {
+            'p' => {}
+            't' => header.attributes = header.attributes.transactional(),
+            'm' => header.attributes = header.attributes.transactional().control(),
+            'e' => header.record_count = 0,
+            _ => return None,
+        }
+        Some(header)
+    }
+
+    #[test]
+    fn batches_without_committed_records_are_skipped() {
+        let since = |offset| Some(Unread::Since(Timestamp(offset)));
+        let behind = |offset| Some(Unread::Behind(Offset(offset)));
+        for (log, aborted, expected) in [
+            ("  p", &[][..], since(2)),
+            ("e m", &[], behind(3)),
+            ("ttm", &[(7, 0)], behind(3)),
+            ("tmtm", &[(7, 0)], since(2)),
+            ("tmtm", &[(7, 2)], since(0)),
+            ("tmtm", &[(7, 0), (7, 2)], behind(4)),
+            ("tm", &[(8, 0)], since(0)),
+            ("tpm", &[(7, 0)], since(1)),
+            ("", &[], None),
+        ] {
+            let headers = (0..).zip(log.chars()).filter_map(header);
+            let aborted = aborted.iter().map(|(id, first)| (ProducerId(*id), Offset(*first)));
+            assert_eq!(first_unread(headers, Offset(0), aborted.collect()), expected, "{log:?}");
+        }
+    }
 }

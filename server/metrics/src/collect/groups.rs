@@ -35,11 +35,21 @@ pub struct PartitionLag {
     pub seconds: Option<f64>,
 }
 
+/// Sums over all partitions of a topic in which a group has committed.
+pub struct TopicLag {
+    pub group: Arc<str>,
+    pub topic: Arc<str>,
+    pub committed: u64,
+    pub records: u64,
+}
+
 /// The lag of groups, each list with the largest first.
 pub struct Lag {
     pub groups: Vec<GroupLag>,
+    pub topics: Vec<TopicLag>,
     pub partitions: Vec<PartitionLag>,
     pub(crate) omitted_groups: u64,
+    pub(crate) omitted_topics: u64,
     pub(crate) omitted_partitions: u64,
     /// Whether all that was asked was answered in time.
     pub(crate) is_complete: bool,
@@ -50,12 +60,13 @@ struct Survey<'a> {
     image: &'a Arc<Image>,
     logs: &'a Logs,
     groups: Largest<u64, GroupLag>,
+    topics: Largest<u64, TopicLag>,
     /// The worst partition of each group comes before all others, so that each group has an age.
     partitions: Largest<(bool, u64), PartitionLag>,
     is_complete: bool,
 }
 
-/// Asks the coordinators of all groups, and lists at most so many groups and partitions.
+/// Asks the coordinators of all groups, and lists at most so many groups, topics and partitions.
 pub(super) async fn survey(
     shards: &Shards,
     image: &Arc<Image>,
@@ -63,13 +74,15 @@ pub(super) async fn survey(
     offsets_topic: &str,
     most: usize,
 ) -> Result<Lag, Problem> {
-    let (groups, partitions) = (Largest::new(most), Largest::new(most));
-    let mut survey = Survey { shards, image, logs, groups, partitions, is_complete: true };
+    let (groups, topics, partitions) = (Largest::new(most), Largest::new(most), Largest::new(most));
+    let mut survey = Survey { shards, image, logs, groups, topics, partitions, is_complete: true };
     let in_time = timeout(PATIENCE, survey.add_all(offsets_topic)).await.ok().transpose()?;
     Ok(Lag {
         omitted_groups: survey.groups.omitted(),
+        omitted_topics: survey.topics.omitted(),
         omitted_partitions: survey.partitions.omitted(),
         groups: survey.groups.into_vec(),
+        topics: survey.topics.into_vec(),
         partitions: survey.partitions.into_vec(),
         is_complete: survey.is_complete && in_time.is_some(),
     })
@@ -161,10 +174,20 @@ impl Survey<'_> {
             let (group, seconds) = (group.clone(), (records == 0).then_some(0.0));
             lags.push(PartitionLag { group, topic, partition, committed, next, records, seconds });
         }
+        for of_topic in lags.chunk_by(|a, b| a.partition.topic == b.partition.topic) {
+            let sum = |value: fn(&PartitionLag) -> u64| {
+                of_topic.iter().map(value).fold(0, u64::saturating_add)
+            };
+            let (group, topic) = (group.clone(), of_topic[0].topic.clone());
+            let committed = sum(|lag| lag.committed.0.unsigned_abs());
+            let records = sum(|lag| lag.records);
+            self.topics.add(records, TopicLag { group, topic, committed, records });
+        }
         let records = lags.iter().map(|lag| lag.records).fold(0, u64::saturating_add);
         let seconds = (is_known && records == 0).then_some(0.0);
         let (group, has_members) = (group.to_string(), of.state != GroupState::Empty);
-        self.groups.add(records, GroupLag { group, has_members, records, seconds });
+        let members = of.members as u64;
+        self.groups.add(records, GroupLag { group, has_members, members, records, seconds });
         lags.sort_by_key(|lag| Reverse(lag.records));
         for (rank, lag) in lags.into_iter().enumerate() {
             self.partitions.add((rank == 0 && lag.records > 0, lag.records), lag);

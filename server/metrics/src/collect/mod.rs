@@ -14,6 +14,6 @@ mod request_times;
 
 pub(super) use averages::Average;
 pub use collector::{Collector, Scrape};
-pub(super) use groups::PartitionLag;
+pub(super) use groups::{PartitionLag, TopicLag};
 pub(super) use logs::{PartitionLog, TopicLogs};
 pub(super) use request_times::Times;

@@ -5,6 +5,7 @@ use super::family::{Family, Labels, counter, gauge};
 
 const PARTITION: Labels = &["topic", "partition"];
 const REQUEST: Labels = &["name", "request"];
+const GROUP_TOPIC: Labels = &["consumergroup", "topic"];
 const COMMIT: Labels = &["consumergroup", "topic", "partition"];
 
 pub(super) const FAMILIES: &[Family] = &[
@@ -139,6 +140,9 @@ pub(super) const FAMILIES: &[Family] = &[
     gauge("kafka_topic_partition_leader", PARTITION)
         .help("This broker's node.id.")
         .of(|s, out| out.partitions(s, |_| Some(s.summary.node_id))),
+    gauge("kafka_topic_partition_leader_is_preferred", PARTITION)
+        .help("1: the only replica is the preferred leader.")
+        .of(|s, out| out.partitions(s, |_| Some(1))),
     gauge("kafka_topic_partition_replicas", PARTITION)
         .alias("kafka_cluster_partition_replicascount")
         .help("1: a partition has one replica.")
@@ -155,4 +159,13 @@ pub(super) const FAMILIES: &[Family] = &[
     gauge("kafka_consumergroup_lag", COMMIT)
         .help("The high watermark less the committed offset.")
         .of(|s, out| out.commits(s, |lag| Some(lag.records))),
+    gauge("kafka_consumergroup_current_offset_sum", GROUP_TOPIC)
+        .help("The sum of the committed offsets in all partitions of the topic.")
+        .of(|s, out| out.group_topics(s, |lag| lag.committed)),
+    gauge("kafka_consumergroup_lag_sum", GROUP_TOPIC)
+        .help("The sum of the lag in all partitions of the topic.")
+        .of(|s, out| out.group_topics(s, |lag| lag.records)),
+    gauge("kafka_consumergroup_members", &["consumergroup"])
+        .help("Members of the group.")
+        .of(|s, out| out.groups(s, |lag| Some(lag.members))),
 ];

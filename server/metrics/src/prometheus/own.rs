@@ -121,7 +121,7 @@ pub(super) const FAMILIES: &[Family] = &[
         .help("The high watermark less the committed offset.")
         .of(|s, out| out.commits(s, |lag| Some(lag.records))),
     gauge("corelog_group_partition_lag_seconds", COMMIT)
-        .help("Age of the batch that the group reads next; 0 if there is none.")
+        .help("Age of the next committed batch that the group reads; 0 if there is none.")
         .of(|s, out| out.commits(s, |lag| lag.seconds)),
     gauge("corelog_lag_complete", &[])
         .help("0 if this scrape lacks groups or ages: they did not come, or not in time.")
@@ -181,6 +181,7 @@ fn omitted(Scrape { summary, logs, lag, pushed, .. }: &Scrape, out: &mut Samples
     let online = summary.partitions.saturating_sub(logs.offline);
     out.add(&[&"partitions"], online.saturating_sub(logs.partitions.len() as u64));
     out.add(&[&"groups"], lag.omitted_groups);
+    out.add(&[&"group_topics"], lag.omitted_topics);
     out.add(&[&"group_partitions"], lag.omitted_partitions);
     out.add(&[&"client_metrics"], pushed.iter().map(|one| one.omitted).sum::<usize>());
 }

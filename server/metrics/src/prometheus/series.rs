@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use super::family::Samples;
-use crate::collect::{Average, PartitionLag, PartitionLog, Scrape, Times, TopicLogs};
+use crate::collect::{Average, PartitionLag, PartitionLog, Scrape, Times, TopicLag, TopicLogs};
 use crate::monitor::Snapshot;
 use crate::report::{Directory, GroupLag};
 use crate::traffic::Counts;
@@ -82,6 +82,12 @@ impl Samples<'_> {
     ) {
         for lag in &scrape.lag.groups {
             self.add_known(&[&lag.group], value(lag));
+        }
+    }
+
+    pub(super) fn group_topics(&mut self, scrape: &Scrape, value: fn(&TopicLag) -> u64) {
+        for lag in &scrape.lag.topics {
+            self.add(&[&lag.group, &lag.topic], value(lag));
         }
     }
 

@@ -2,5 +2,6 @@
 
 mod commands;
 mod health;
+mod lag;
 mod metrics;
 mod watched;

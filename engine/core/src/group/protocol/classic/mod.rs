@@ -267,6 +267,7 @@ impl ClassicGroup {
             protocol_type: self.protocol_type.clone().unwrap_or_default(),
             state: self.state.into(),
             kind: GroupType::Classic,
+            members: self.members.len(),
         }
     }
 }

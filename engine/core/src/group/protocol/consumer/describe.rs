@@ -40,6 +40,7 @@ impl ConsumerGroup {
             protocol_type: crate::group::protocol::classic::CONSUMER.into(),
             state: self.state(),
             kind: GroupType::Consumer,
+            members: self.members.len(),
         }
     }
 }
