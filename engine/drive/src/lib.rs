@@ -36,6 +36,7 @@ pub use memory::budget::Charge;
 pub use peek::peek;
 pub use recording::{Digest, RecordedCall, Recording, ShardRecording};
 pub use run::{Ready, run};
+pub use runtime::log_rate::LogRate;
 pub use settings::Settings;
 pub use shard::handle::{PendingReply, ShardHandle};
 pub use shard::stop::Stop;

@@ -25,6 +25,7 @@ use crate::connection::state::ConnectionState;
 use crate::error::RunError;
 use crate::memory::budget::Budget;
 use crate::ring::ShardRing;
+use crate::runtime::log_rate::LogRate;
 use crate::runtime::tasks::Tasks;
 use crate::runtime::timers::Timers;
 use crate::threads::bulk::BulkThread;
@@ -107,6 +108,19 @@ pub(crate) struct Acceptor<S> {
     pub(crate) clock: Clock,
     pub(crate) listeners: Vec<ListeningSocket>,
     pub(crate) receive_buffer: Rc<RefCell<Vec<u8>>>,
+    pub(crate) log_rates: Rc<LogRates>,
+}
+
+/// How often a shard logs about connections.
+pub(crate) struct LogRates {
+    refused: LogRate,
+    closed: LogRate,
+}
+
+impl Default for LogRates {
+    fn default() -> LogRates {
+        LogRates { refused: LogRate::default(), closed: LogRate::new(20, 1_000) }
+    }
 }
 
 /// A receive buffer for all connections of a shard; one uses it at a time.
@@ -159,7 +173,12 @@ impl<S: Service> Acceptor<S> {
     fn accept(self: &Rc<Self>, socket: OwnedFd, listener: &Arc<Listener>, peer: SocketAddr) {
         match self.start_connection(socket, listener.clone(), peer) {
             Ok(true) => {}
-            Ok(false) => tracing::warn!(%peer, "refused a connection: too many"),
+            Ok(false) => {
+                if let Some(suppressed) = self.log_rates.refused.admit(self.clock.instant()) {
+                    let remedy = "raise the limit of open files (ulimit -Hn, LimitNOFILE)";
+                    tracing::warn!(%peer, suppressed, "refused a connection: too many; {remedy}");
+                }
+            }
             Err(error) => tracing::warn!(%peer, %error, "cannot serve a connection"),
         }
     }
@@ -190,6 +209,7 @@ impl<S: Service> Acceptor<S> {
             timers: self.timers.clone(),
             receive_buffer: self.receive_buffer.clone(),
         };
+        let (log_rates, clock) = (self.log_rates.clone(), self.clock);
         let task = async move {
             let _registered = registered;
             match connection.serve().await {
@@ -198,7 +218,10 @@ impl<S: Service> Acceptor<S> {
                     tracing::debug!(peer = %context, %error, "lost a connection")
                 }
                 Err(ConnectionEnd::Close(why)) => {
-                    tracing::info!(peer = %context, why = %why.0, "closed a connection")
+                    if let Some(suppressed) = log_rates.closed.admit(clock.instant()) {
+                        let why = why.0;
+                        tracing::info!(peer = %context, %why, suppressed, "closed a connection");
+                    }
                 }
             }
         };

@@ -160,6 +160,7 @@ fn prepare<S: Service>(
         clock,
         listeners,
         receive_buffer: receive_buffer(),
+        log_rates: Rc::default(),
     });
     let effect_handler = EffectHandler {
         ring: ring.clone(),
