@@ -285,7 +285,7 @@ impl fmt::Display for CreateRefusal {
             CreateRefusal::NoRoom { wanted, present, limit } => write!(
                 f,
                 "{wanted} more partitions beside the {present} there are exceed the broker's \
-                 limit of {limit}; ask for fewer, delete topics, or raise the limit"
+                 limit of {limit}; ask for fewer, or delete topics"
             ),
             CreateRefusal::Id(id) => {
                 write!(f, "the id {id} that was chosen for this topic cannot be used; try again")

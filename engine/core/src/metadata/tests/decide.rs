@@ -401,7 +401,7 @@ fn refusals_say_the_cause_and_the_remedy() {
         (
             &CreateRefusal::NoRoom { wanted: 6, present: 5, limit: 10 },
             "6 more partitions beside the 5 there are exceed the broker's limit of 10; ask for \
-             fewer, delete topics, or raise the limit",
+             fewer, or delete topics",
         ),
         (
             &CreateRefusal::Name(NameFault::Length(250)),
