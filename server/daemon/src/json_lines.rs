@@ -9,7 +9,7 @@ use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
 
-use super::lines;
+use super::{escape, lines};
 use corelog_config::loggers::Logger;
 
 /// The format.
@@ -51,7 +51,7 @@ impl Fields {
         self.put("time", lines::time());
         self.put("level", level.as_str());
         self.put("logger", Logger::of_module(module).name());
-        format!("{}\n", Value::Object(self.0))
+        format!("{}\n", escape::json(&Value::Object(self.0).to_string()))
     }
 }
 

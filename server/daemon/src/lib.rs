@@ -18,6 +18,7 @@ mod ready;
 mod run_settings;
 mod storage;
 
+mod escape;
 mod json_lines;
 mod lines;
 mod logging;

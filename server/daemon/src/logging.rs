@@ -9,6 +9,7 @@ use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt;
 
+use super::escape::EscapedFields;
 use super::json_lines::{self, JsonLines};
 use super::lines::{self, Flush, LogLines};
 use super::panic_hook;
@@ -78,6 +79,7 @@ where
     S: for<'a> MakeWriter<'a> + Send + Sync + 'static,
 {
     let builder = tracing_subscriber::fmt()
+        .fmt_fields(EscapedFields)
         .with_max_level(Level::TRACE)
         .with_target(level_of("") >= Level::DEBUG)
         .with_ansi(style == Style::Coloured)
@@ -109,16 +111,20 @@ mod tests {
     use std::sync::{Arc, Mutex};
 
     fn logged(level: LogLevel, style: Style) -> String {
+        logged_by(level, style, || {
+            tracing::debug!(target: "place", "hidden by default");
+            tracing::warn!(target: "place", partitions = 3, path = "/data", "recovered");
+        })
+    }
+
+    fn logged_by(level: LogLevel, style: Style, log: impl FnOnce()) -> String {
         let bytes = Arc::new(Mutex::new(Vec::new()));
         let sink = {
             let bytes = Arc::clone(&bytes);
             move || Shared(Arc::clone(&bytes))
         };
         let level_of = move |_: &str| max_level(level).into();
-        tracing::subscriber::with_default(subscriber(level_of, style, sink), || {
-            tracing::debug!(target: "place", "hidden by default");
-            tracing::warn!(target: "place", partitions = 3, path = "/data", "recovered");
-        });
+        tracing::subscriber::with_default(subscriber(level_of, style, sink), log);
         let bytes = bytes.lock().expect("lock").clone();
         String::from_utf8(bytes).expect("UTF-8")
     }
@@ -150,6 +156,23 @@ mod tests {
         let text = logged(LogLevel::Debug, Style::Plain);
         assert!(text.contains("DEBUG place: hidden by default\n"), "{text}");
         assert!(text.contains(" WARN place: recovered "), "{text}");
+    }
+
+    #[test]
+    fn control_characters_are_escaped_in_messages_and_fields() {
+        let id = "é\n\r\0\u{1b}[35m\u{7f}\u{9b}\u{2028}\u{202e}";
+        for style in [Style::Plain, Style::Compact, Style::Coloured, Style::Json] {
+            let log = || tracing::warn!(shown = %id, text = id, debug = ?id, "group {id}");
+            let text = logged_by(LogLevel::Info, style, log);
+            let line = text.strip_suffix('\n').expect("a line");
+            let raw = ['\n', '\r', '\0', '\u{7f}', '\u{9b}', '\u{2028}', '\u{202e}'];
+            assert!(!line.contains(raw) && !line.contains("\u{1b}[35m"), "{style:?}: {line:?}");
+            assert!(line.contains("group é\\n\\r"), "{style:?}: {line:?}");
+            if style == Style::Json {
+                let object: serde_json::Value = serde_json::from_str(line).expect("JSON");
+                assert_eq!(object["shown"], id);
+            }
+        }
     }
 
     #[test]
