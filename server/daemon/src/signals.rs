@@ -1,5 +1,5 @@
 //! SIGTERM and SIGINT. The first one stops the broker gracefully. The second ends it without
-//! waiting for anything; the next start recovers.
+//! waiting for anything; the next start recovers. SIGHUP is logged and ignored.
 
 use std::io;
 use std::process;
@@ -9,7 +9,7 @@ use std::thread;
 use std::time::Duration;
 
 use corelog_drive::Stop;
-use signal_hook::consts::{SIGINT, SIGTERM};
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
 /// The exit code of a process that did not end gracefully.
@@ -39,10 +39,14 @@ impl Received {
 /// The signal handlers cannot be installed.
 pub(super) fn watch(stop: Stop) -> io::Result<Received> {
     let received = Received::default();
-    let mut signals = Signals::new([SIGTERM, SIGINT])?;
+    let mut signals = Signals::new([SIGTERM, SIGINT, SIGHUP])?;
     let seen = received.clone();
     thread::spawn(move || {
         for signal in signals.forever() {
+            if signal == SIGHUP {
+                tracing::info!("SIGHUP is ignored; `corelog config set` changes live settings");
+                continue;
+            }
             let name = if signal == SIGTERM { "SIGTERM" } else { "SIGINT" };
             match seen.another() {
                 1 => {

@@ -1,6 +1,6 @@
 //! The control thread: accepts HTTP connections, a bounded number for a bounded time.
 
-use std::net::{self, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -13,7 +13,7 @@ use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::TokioIo;
 use hyper_util::service::TowerToHyperService;
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpSocket};
 use tokio::runtime;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
@@ -25,6 +25,9 @@ const THREAD: &str = "corelog-control";
 
 /// Connections at a time, each for one request. Further ones wait to be accepted.
 const CONNECTIONS: usize = 32;
+
+/// Connections that wait to be accepted.
+const BACKLOG: u32 = 1024;
 
 /// Bytes of a request's head.
 const HEAD_BYTES: usize = 16 << 10;
@@ -43,15 +46,22 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// # Errors
 /// The address cannot be listened on, or no thread can be started.
 pub fn serve(address: SocketAddr, collector: Collector) -> io::Result<SocketAddr> {
-    let listener = net::TcpListener::bind(address)?;
-    listener.set_nonblocking(true)?;
-    let address = listener.local_addr()?;
     let runtime =
         runtime::Builder::new_current_thread().enable_all().thread_name(THREAD).build()?;
-    let listener = runtime.block_on(async { TcpListener::from_std(listener) })?;
+    let listener = runtime.block_on(async { listen(address) })?;
+    let address = listener.local_addr()?;
     let run = move || runtime.block_on(accept(listener, router(collector)));
     thread::Builder::new().name(THREAD.to_owned()).spawn(run)?;
     Ok(address)
+}
+
+/// Accepted sockets inherit SO_KEEPALIVE.
+fn listen(address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    socket.set_reuseaddr(true)?;
+    socket.set_keepalive(true)?;
+    socket.bind(address)?;
+    socket.listen(BACKLOG)
 }
 
 async fn accept(listener: TcpListener, router: Router) {

@@ -18,13 +18,14 @@ use rustix::net::{
 const MOST_PIECES: usize = 1024;
 
 /// A non-blocking listening socket. Several may listen on one address, one per core, and the kernel
-/// spreads connections over them.
+/// spreads connections over them. Accepted sockets inherit SO_KEEPALIVE.
 ///
 /// # Errors
 /// AddrInUse, or what the kernel says.
 pub fn listen(address: SocketAddr, backlog: u32) -> io::Result<OwnedFd> {
     let socket = socket_for(address)?;
     sockopt::set_socket_reuseport(&socket, true)?;
+    sockopt::set_socket_keepalive(&socket, true)?;
     bind(&socket, &address)?;
     start_listening(&socket, i32::try_from(backlog).unwrap_or(i32::MAX))?;
     Ok(socket)
