@@ -12,6 +12,7 @@ use io_uring::{IoUring, Probe, opcode};
 use rustix::io::Errno;
 
 use crate::aligned::{AlignedBuf, BLOCK};
+use crate::cpu::{allowed_cores, pin_current_thread};
 use crate::file::{self, Access, DirectAlignment, Existence};
 use crate::process::{Allowance, Limit, may_lock_without_limit};
 use crate::ring::Ring;
@@ -44,6 +45,15 @@ pub enum Obstacle {
         /// Its name, as in `IORING_OP_SPLICE`.
         name: &'static str,
     },
+    /// A ring can be made, but a system call that uses it is denied.
+    IoUringCallDenied {
+        /// Its name, as in `io_uring_enter`.
+        call: &'static str,
+        /// The kernel's answer.
+        error: io::Error,
+    },
+    /// Threads cannot be pinned to cores.
+    PinningDenied(io::Error),
     /// A ring cannot be made for another reason.
     IoUringFailed(io::Error),
     /// RLIMIT_MEMLOCK.
@@ -102,6 +112,9 @@ const OPERATIONS: [(u8, &str); 7] = [
 #[must_use]
 pub fn obstacles(needs: Needs) -> Vec<Obstacle> {
     let mut found = io_uring_obstacles();
+    // To the cores that the thread has already, which changes nothing.
+    let pinned = allowed_cores().and_then(|cores| pin_current_thread(&cores));
+    found.extend(pinned.err().map(Obstacle::PinningDenied));
     found.extend(locked_memory_obstacle(
         needs.locked_memory,
         Limit::LockedMemory.current(),
@@ -119,13 +132,22 @@ fn io_uring_obstacles() -> Vec<Obstacle> {
     }
     match supported_operations() {
         Ok(probe) => missing_operations(|code| probe.is_supported(code)),
-        Err(error) => vec![Obstacle::IoUringFailed(error)],
+        Err(obstacle) => vec![obstacle],
     }
 }
 
-fn supported_operations() -> io::Result<Probe> {
-    let mut probe = Probe::new();
-    IoUring::new(8)?.submitter().register_probe(&mut probe)?;
+/// Makes each of io_uring's three system calls, since a seccomp filter may deny any one of them.
+fn supported_operations() -> Result<Probe, Obstacle> {
+    let failed = |call, error: io::Error| match error.raw_os_error() {
+        Some(libc::EPERM | libc::EACCES | libc::ENOSYS) => {
+            Obstacle::IoUringCallDenied { call, error }
+        }
+        _ => Obstacle::IoUringFailed(error),
+    };
+    let (ring, mut probe) = (IoUring::new(8).map_err(Obstacle::IoUringFailed)?, Probe::new());
+    ring.submit().map_err(|error| failed("io_uring_enter", error))?;
+    let registered = ring.submitter().register_probe(&mut probe);
+    registered.map_err(|error| failed("io_uring_register", error))?;
     Ok(probe)
 }
 

@@ -8,6 +8,9 @@ use super::system;
 use crate::refusal::Refusal;
 
 const NEWER_KERNEL: &str = "run Linux 6.1 or newer";
+const ALLOW_IO_URING: &str = "in a container, use a seccomp profile that allows io_uring_setup, \
+                              io_uring_enter and io_uring_register, or `--security-opt \
+                              seccomp=unconfined`; under systemd, add them to SystemCallFilter=";
 const OTHER_FILE_SYSTEM: &str = "choose a directory on a local ext4 or XFS file system with \
                                  --data-dir; tmpfs and network file systems cannot be used";
 
@@ -28,6 +31,11 @@ pub(super) fn of_obstacle(obstacle: &Obstacle) -> Refusal {
         Obstacle::DirectoryUnusable { directory, error } => {
             system::of_file(directory, "writing to", error)
         }
+        Obstacle::PinningDenied(error) => Refusal::new(
+            format!("threads cannot be pinned to cores: sched_setaffinity fails: {error}"),
+            "allow sched_setaffinity in the container's seccomp profile, or add \
+             SystemCallFilter=sched_setaffinity to the systemd unit",
+        ),
         ring => of_ring(ring),
     }
 }
@@ -35,8 +43,8 @@ pub(super) fn of_obstacle(obstacle: &Obstacle) -> Refusal {
 fn of_ring(obstacle: &Obstacle) -> Refusal {
     match obstacle {
         Obstacle::IoUringMissing => Refusal::new(
-            "this kernel has no io_uring (ENOSYS)",
-            format!("{NEWER_KERNEL}, built with CONFIG_IO_URING"),
+            "this kernel has no io_uring, or a seccomp filter hides it (ENOSYS)",
+            format!("{NEWER_KERNEL}, built with CONFIG_IO_URING; {ALLOW_IO_URING}"),
         ),
         Obstacle::IoUringDisabled { level: 1 } => Refusal::new(
             "io_uring is switched off for unprivileged processes (kernel.io_uring_disabled is 1)",
@@ -50,9 +58,11 @@ fn of_ring(obstacle: &Obstacle) -> Refusal {
         Obstacle::IoUringForbidden => Refusal::new(
             "io_uring is forbidden to this process (EPERM), as Docker's default seccomp profile \
              does",
-            "in a container, use a seccomp profile that allows io_uring_setup, io_uring_enter and \
-             io_uring_register, or `--security-opt seccomp=unconfined`",
+            ALLOW_IO_URING,
         ),
+        Obstacle::IoUringCallDenied { call, error } => {
+            Refusal::new(format!("{call} is denied to this process: {error}"), ALLOW_IO_URING)
+        }
         Obstacle::IoUringTooOld => {
             Refusal::new("the io_uring of this kernel is too old (EINVAL)", NEWER_KERNEL)
         }

@@ -4,6 +4,8 @@ use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::path::Path;
 
+use rustix::io::Errno;
+
 use crate::refusal::Refusal;
 
 /// The lowest port that needs no privileges, by default.
@@ -32,6 +34,11 @@ pub(super) fn of_bind(address: SocketAddr, error: &io::Error) -> Refusal {
 /// `doing` something to `path` failed.
 pub(super) fn of_file(path: &Path, doing: &str, error: &io::Error) -> Refusal {
     let remedy = match error.kind() {
+        // A file's owner and mode give EACCES.
+        _ if Errno::from_io_error(error) == Some(Errno::PERM) => {
+            "the kernel forbids this process the operation: see the seccomp profile of its \
+             container or systemd unit, the audit log, and `lsattr` for immutable files"
+        }
         ErrorKind::PermissionDenied => {
             "give the directory to the user that runs the broker (`chown -R`), or choose another \
              one with --data-dir"
