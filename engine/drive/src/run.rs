@@ -88,7 +88,8 @@ pub fn run<S: Service>(
     give_back_freed_memory();
 
     let mut addresses = settings.listen.clone();
-    let framing = Framing::SizePrefix { max_bytes: settings.max_frame_bytes };
+    let (max_bytes, max_skipped) = (settings.max_frame_bytes, settings.max_skipped_bytes);
+    let framing = Framing::SizePrefix { max_bytes, max_skipped };
     let listeners = accept::listen(&mut addresses, framing, shards.len())?;
     let mailboxes = mailboxes(shards.len()).context("making eventfds for", "the shards")?;
     stop.set_shards(&mailboxes);

@@ -45,6 +45,9 @@ pub struct Settings {
     /// The largest frame that is read, in bytes without its length prefix
     /// (`socket.request.max.bytes`).
     pub max_frame_bytes: u32,
+    /// A larger frame of up to this size is read and dropped but for its first bytes, which go to
+    /// [`Session::oversized`](crate::Session::oversized).
+    pub max_skipped_bytes: u32,
     /// Connections of all shards together.
     pub max_connections: usize,
     /// Milliseconds after which a connection that says nothing, and waits for nothing, is closed

@@ -19,8 +19,8 @@ const DEFAULT_MEMORY: u64 = 512 << 20;
 /// The least that the setting allows; what is found is a multiple of it.
 const LEAST_MEMORY: u64 = 64 << 20;
 
-/// Flags win over the environment (CORELOG_NUM_PARTITIONS is num.partitions), which wins over the
-/// file.
+/// Flags win over the environment (CORELOG_NUM_PARTITIONS, then KAFKA_NUM_PARTITIONS, is
+/// num.partitions), which wins over the file.
 #[derive(Debug, Args)]
 pub(super) struct StartArguments {
     /// Settings: TOML, or a Kafka server.properties as it is

@@ -7,11 +7,13 @@ use std::path::PathBuf;
 use corelog_core::group::GroupSettings;
 use corelog_core::group::assignor::Assignor;
 use corelog_core::group::settings::{ConsumerSettings, ConsumerTimes, Migration, TimeBounds};
+use corelog_core::io::dynamic::LEAST_PIECE_BYTES;
 use corelog_core::io::setup::MetadataLimits;
 use corelog_core::log::Retention;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::transaction::TransactionSettings;
 
+use super::batch_limit::BatchLimit;
 use super::conflict;
 use super::cordon;
 use super::form;
@@ -23,6 +25,9 @@ use super::problem::Problem;
 use super::setting::Unit;
 use super::settings::Settings;
 use super::units::pretty;
+
+/// The least `segment.bytes` of a topic.
+const LEAST_SEGMENT_BYTES: u32 = 1 << 20;
 
 /// The settings with which the broker runs.
 #[derive(Clone, Debug, PartialEq)]
@@ -53,6 +58,8 @@ pub struct Config {
     pub memory: Memory,
     /// The journal of one core.
     pub journal: Journal,
+    /// The largest batch that the two can take.
+    pub batch_limit: BatchLimit,
     /// Refuse producers when less than this many bytes of the disk are free.
     pub disk_reserve_bytes: u64,
     /// Creation and deletion of topics.
@@ -103,6 +110,8 @@ pub struct Connections {
     pub idle_ms: Option<u64>,
     /// The largest frame, without its size prefix; within a core's memory for requests.
     pub request_max_bytes: u32,
+    /// The same without regard to memory. A frame between the two is read, dropped and refused.
+    pub skipped_max_bytes: u32,
 }
 
 /// Bounds of the metrics that clients push.
@@ -232,6 +241,7 @@ impl Config {
             Ok((listeners, mut notices)) if conflicts.is_empty() => {
                 let config = Config::assemble(settings, listeners);
                 notices.extend(config.smaller_requests());
+                notices.extend(config.smaller_batches());
                 Ok((config, notices))
             }
             Ok(_) => Err(conflicts),
@@ -257,6 +267,7 @@ impl Config {
             cores: cores(s.text("cores")),
             memory,
             journal: Journal::of(s),
+            batch_limit: BatchLimit::of(memory, Journal::of(s)),
             disk_reserve_bytes: s.count("disk.reserve.bytes"),
             topics: topics(s),
             fetch_max_bytes: s.count32("fetch.max.bytes"),
@@ -294,6 +305,12 @@ impl Config {
         cut.then(|| Notice::new(origin, name, why()))
     }
 
+    fn smaller_batches(&self) -> Option<Notice> {
+        let (name, limit) = ("message.max.bytes", self.batch_limit);
+        let notice = || Notice::new(self.settings.origin(name), name, limit.to_string());
+        (self.settings.count(name) > limit.bytes).then(notice)
+    }
+
     /// Every value, with where it comes from.
     #[must_use]
     pub fn settings(&self) -> &Settings {
@@ -321,9 +338,10 @@ fn connections(settings: &Settings, memory: Memory) -> Connections {
         max: settings.count32("max.connections"),
         per_address: settings.count32("max.connections.per.ip"),
         overrides: overrides.unwrap_or_default(),
-        per_second: (rate < i32::MAX as u32).then_some(rate),
+        per_second: (rate < i32::MAX as u32).then_some(rate.max(1)),
         idle_ms: u64::try_from(settings.number("connections.max.idle.ms")).ok(),
         request_max_bytes: u32::try_from(largest).unwrap_or(u32::MAX),
+        skipped_max_bytes: u32::try_from(request_max_bytes(settings)).unwrap_or(u32::MAX),
     }
 }
 
@@ -368,7 +386,7 @@ fn groups(s: &Settings) -> Groups {
     let coordinator = GroupSettings {
         min_session_ms: whole("group.min.session.timeout.ms"),
         max_session_ms: whole("group.max.session.timeout.ms"),
-        initial_delay_ms: s.count("group.initial.rebalance.delay.ms"),
+        initial_delay_ms: u64::try_from(s.number("group.initial.rebalance.delay.ms")).unwrap_or(0),
         max_size: s.count32("group.max.size") as usize,
         max_metadata: s.count32("offset.metadata.max.bytes") as usize,
         retention_ms: s.count("offsets.retention.minutes").saturating_mul(60_000),
@@ -381,7 +399,7 @@ fn groups(s: &Settings) -> Groups {
         coordinator,
         topic: CoordinatorTopic {
             partitions: whole("offsets.topic.num.partitions"),
-            segment_bytes: s.count32("offsets.topic.segment.bytes"),
+            segment_bytes: s.count32("offsets.topic.segment.bytes").max(LEAST_SEGMENT_BYTES),
         },
     }
 }
@@ -402,7 +420,9 @@ fn transactions(s: &Settings) -> Transactions {
         },
         topic: CoordinatorTopic {
             partitions: whole("transaction.state.log.num.partitions"),
-            segment_bytes: s.count32("transaction.state.log.segment.bytes"),
+            segment_bytes: s
+                .count32("transaction.state.log.segment.bytes")
+                .max(LEAST_SEGMENT_BYTES),
         },
     }
 }
@@ -428,7 +448,7 @@ fn cleaner(settings: &Settings) -> Cleaner {
         is_enabled: settings.bool("log.cleaner.enable"),
         backoff_ms: settings.count("log.cleaner.backoff.ms"),
         key_bytes: settings.count("log.cleaner.dedupe.buffer.size"),
-        piece_bytes: settings.count32("log.cleaner.io.buffer.size"),
+        piece_bytes: settings.count32("log.cleaner.io.buffer.size").max(LEAST_PIECE_BYTES),
         bytes_per_second: (rate < u64::MAX as f64).then_some(rate as u64),
     }
 }

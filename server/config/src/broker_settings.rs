@@ -49,7 +49,7 @@ const MACHINE: &[Setting] = &[
          Until then no empty directory is taken into use, since it may be a disk that is not \
          mounted.",
     ),
-    row("replica.alter.log.dirs.io.max.bytes.per.second", long(1, LONG_MAX).of(Unit::Bytes))
+    row("replica.alter.log.dirs.io.max.bytes.per.second", long(0, LONG_MAX).of(Unit::Bytes))
         .default("9223372036854775807")
         .live()
         .doc(
@@ -156,10 +156,10 @@ const TOPICS: &[Setting] = &[
              are being compacted: 25 bytes or more for each, and 1 MiB or more for a core. A log \
              with more keys is compacted in several passes.",
         ),
-    row("log.cleaner.io.buffer.size", int(4 * KIB, INT_MAX).of(Unit::Bytes))
+    row("log.cleaner.io.buffer.size", int(0, INT_MAX).of(Unit::Bytes))
         .default("512KiB")
         .live()
-        .doc("How much of a log is read at a time to compact it."),
+        .doc("How much of a log is read at a time to compact it; less than 4 KiB counts as 4 KiB."),
     row("log.cleaner.io.max.bytes.per.second", Kind::Double(0.0, f64::MAX))
         .default("1.7976931348623157E308")
         .live()
@@ -195,9 +195,14 @@ const TOPIC_DEFAULTS: &[Setting] = &[
     default_of("min.insync.replicas", "min.insync.replicas"),
     default_of("preallocate", "log.preallocate"),
     default_of("retention.bytes", "log.retention.bytes"),
-    weaker("retention.ms", "log.retention.ms", long(1, LONG_MAX).or(-1).of(Unit::Millis)).live(),
-    weaker("retention.ms", "log.retention.minutes", int(1, INT_MAX).or(-1).of(Unit::Minutes)),
-    weaker("retention.ms", "log.retention.hours", int(1, INT_MAX).or(-1).of(Unit::Hours))
+    weaker("retention.ms", "log.retention.ms", long(1, LONG_MAX).or_negative().of(Unit::Millis))
+        .live(),
+    weaker(
+        "retention.ms",
+        "log.retention.minutes",
+        int(1, INT_MAX).or_negative().of(Unit::Minutes),
+    ),
+    weaker("retention.ms", "log.retention.hours", int(1, INT_MAX).or_negative().of(Unit::Hours))
         .default("7d"),
     default_of("segment.bytes", "log.segment.bytes"),
     default_of("segment.index.bytes", "log.index.size.max.bytes"),
@@ -247,9 +252,9 @@ const CLIENTS: &[Setting] = &[
         "How many partitions the topic gets that keeps transactional ids. It matters only \
              until the first transactional producer makes it.",
     ),
-    row("transaction.state.log.segment.bytes", int(1 << 20, INT_MAX).of(Unit::Bytes))
+    row("transaction.state.log.segment.bytes", int(1, INT_MAX).of(Unit::Bytes))
         .default("100MiB")
-        .doc("The size of a segment of the topic that keeps transactional ids."),
+        .doc("The size of a segment of the topic that keeps transactional ids; 1 MiB at least."),
 ];
 
 const ASSIGNORS: Form = Form::OneOf(&["uniform", "range"]);
@@ -261,16 +266,18 @@ const ALWAYS_ON: Effect = Effect::Never(
 );
 
 const GROUPS: &[Setting] = &[
-    row("group.min.session.timeout.ms", int(0, INT_MAX).of(Unit::Millis))
+    row("group.min.session.timeout.ms", int(0, INT_MAX).or_negative().of(Unit::Millis))
         .default("6s")
         .doc("The shortest session timeout that a member of a classic group may ask for."),
     row("group.max.session.timeout.ms", int(0, INT_MAX).of(Unit::Millis))
         .default("30m")
         .doc("The longest session timeout that a member of a classic group may ask for."),
-    row("group.initial.rebalance.delay.ms", int(0, INT_MAX).of(Unit::Millis)).default("3s").doc(
-        "How long the first members of an empty classic group wait for others; each that comes \
+    row("group.initial.rebalance.delay.ms", int(0, INT_MAX).or_negative().of(Unit::Millis))
+        .default("3s")
+        .doc(
+            "How long the first members of an empty classic group wait for others; each that comes \
          meanwhile prolongs it, up to the rebalance timeout.",
-    ),
+        ),
     row("group.max.size", int(1, INT_MAX).of(Unit::Count))
         .default("2147483647")
         .doc("The most members of a classic group."),
@@ -366,9 +373,9 @@ const GROUPS: &[Setting] = &[
         "How many partitions the topic gets that keeps groups. It matters only until the first \
          group makes it.",
     ),
-    row("offsets.topic.segment.bytes", int(1 << 20, INT_MAX).of(Unit::Bytes)).default("4MiB").doc(
-        "The size of a segment of the topic that keeps groups. A start reads the last one \
-             whole, so it is smaller than Kafka's.",
+    row("offsets.topic.segment.bytes", int(1, INT_MAX).of(Unit::Bytes)).default("4MiB").doc(
+        "The size of a segment of the topic that keeps groups; 1 MiB at least. A start reads the \
+         last one whole, so it is smaller than Kafka's.",
     ),
 ];
 

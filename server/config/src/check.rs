@@ -4,7 +4,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::load::Loaded;
-use super::notice::Notice;
+use super::notice::{Detail, Notice};
 use super::origin::Source;
 use super::problem::Rejected;
 use super::setting::Setting;
@@ -68,5 +68,9 @@ fn value(loaded: &Loaded, setting: &Setting) -> Option<Effective> {
 }
 
 fn notices(notices: &[Notice]) -> String {
-    notices.iter().map(|notice| format!("note: {notice}\n")).collect()
+    let line = |notice: &Notice| match notice.detail {
+        Detail::Warning => format!("warning: {notice}\n"),
+        Detail::Whole | Detail::Name => format!("note: {notice}\n"),
+    };
+    notices.iter().map(line).collect()
 }

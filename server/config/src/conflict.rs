@@ -1,20 +1,12 @@
 //! Conflicts between settings that are valid by themselves.
 
-use corelog_core::journal::commit::largest_batch;
-use corelog_core::limits::DirectLimits;
-
 use super::cordon;
 use super::form;
-use super::memory::{Journal, MEMORY_RESERVE_PERCENT, Memory};
+use super::memory::{MEMORY_RESERVE_PERCENT, Memory};
 use super::origin::Origin;
-use super::setting::{GIB, KIB, Unit};
+use super::setting::Unit;
 use super::settings::Settings;
 use super::units::pretty;
-
-/// A record batch is at most this part of a journal file, so that a commit never straddles files.
-const BATCHES_PER_JOURNAL_FILE: i64 = 4;
-/// What a commit is aligned to, in bytes; `journal.file.bytes` is a multiple of it.
-const BLOCK: i64 = 4 * KIB;
 
 const HEARTBEAT: &str = "group.consumer.heartbeat.interval.ms";
 const SESSION: &str = "group.consumer.session.timeout.ms";
@@ -34,63 +26,9 @@ const BOUNDED: [[&str; 3]; 3] = [
     ],
 ];
 
-/// What limits the size of a record batch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum BatchLimit {
-    /// It must fit a quarter of a journal file.
-    Journal,
-    /// It must fit the memory for requests, or it is never received.
-    Requests,
-    /// It must fit the memory for unflushed records, or it is never admitted.
-    Dirty,
-}
-
-impl BatchLimit {
-    /// The largest record batch that this broker can take, in bytes, and why it is no larger.
-    pub(super) fn of(settings: &Settings) -> (i64, BatchLimit) {
-        let memory = Memory::of(settings);
-        let signed = |bytes: u64| i64::try_from(bytes).unwrap_or(i64::MAX);
-        let Journal { file_bytes, direct_bytes, .. } = Journal::of(settings);
-        let requests = (signed(memory.requests), BatchLimit::Requests);
-        let direct = DirectLimits { least: direct_bytes, ..DirectLimits::default() };
-        if direct.take_all_beyond(largest_batch(file_bytes)) {
-            return requests;
-        }
-        let journal = (signed(file_bytes) / BATCHES_PER_JOURNAL_FILE, BatchLimit::Journal);
-        let dirty = (signed(memory.dirty), BatchLimit::Dirty);
-        [requests, dirty].into_iter().fold(
-            journal,
-            |least, other| {
-                if other.0 < least.0 { other } else { least }
-            },
-        )
-    }
-
-    pub(super) fn reason(self) -> &'static str {
-        match self {
-            BatchLimit::Journal => "a quarter of journal.file.bytes",
-            BatchLimit::Requests => "memory.share.requests of memory.per.core",
-            BatchLimit::Dirty => "memory.share.dirty of memory.per.core",
-        }
-    }
-}
-
 /// Two settings that contradict each other.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Conflict {
-    /// The largest batch that may be sent cannot be taken.
-    #[error(
-        "message.max.bytes is {}, more than {} ({})",
-        pretty(*.message, Unit::Bytes), .reason.reason(), pretty(*.limit, Unit::Bytes)
-    )]
-    MessageTooLarge {
-        /// `message.max.bytes`.
-        message: i64,
-        /// The largest batch, in bytes.
-        limit: i64,
-        /// Why it is no larger.
-        reason: BatchLimit,
-    },
     /// The shares leave no reserve. Percent.
     #[error("the memory.share settings add up to {0} percent")]
     SharesBeyondMemory(u64),
@@ -150,16 +88,6 @@ pub enum Conflict {
 impl Conflict {
     pub(super) fn remedy(&self) -> String {
         match self {
-            Conflict::MessageTooLarge { message, reason: BatchLimit::Journal, .. } => {
-                match journal_file_for(*message) {
-                    bytes if bytes <= GIB => {
-                        let bytes = pretty(bytes, Unit::Bytes);
-                        format!("lower it, or raise journal.file.bytes to {bytes}")
-                    }
-                    _ => "lower it; journal.file.bytes is at most 1GiB".to_owned(),
-                }
-            }
-            Conflict::MessageTooLarge { .. } => "lower it, or raise memory.per.core".to_owned(),
             Conflict::SharesBeyondMemory(_) => {
                 let limit = 100 - MEMORY_RESERVE_PERCENT;
                 format!("lower some until they add up to at most {limit}")
@@ -177,20 +105,11 @@ impl Conflict {
     }
 }
 
-fn journal_file_for(message: i64) -> i64 {
-    let bytes = message.saturating_mul(BATCHES_PER_JOURNAL_FILE);
-    bytes.saturating_add(BLOCK - 1) / BLOCK * BLOCK
-}
-
 /// Every conflict among `settings`, with the place to look at first.
 pub(super) fn check(settings: &Settings) -> Vec<(Origin, Conflict)> {
     let bounded = BOUNDED.iter().map(|names| (out_of_bounds(settings, names), names.as_slice()));
     let found = [
-        (
-            message_too_large(settings),
-            ["message.max.bytes", "journal.file.bytes", "memory.per.core"].as_slice(),
-        ),
-        (shares_beyond_memory(settings), &Memory::SHARES),
+        (shares_beyond_memory(settings), Memory::SHARES.as_slice()),
         (
             lags_cross(settings),
             &["log.cleaner.min.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"],
@@ -216,12 +135,6 @@ fn no_connection(settings: &Settings) -> Option<Conflict> {
 fn blame(settings: &Settings, names: &[&str]) -> Origin {
     let written = names.iter().map(|name| settings.origin(name));
     written.into_iter().find(|origin| *origin != Origin::Default).unwrap_or(Origin::Default)
-}
-
-fn message_too_large(settings: &Settings) -> Option<Conflict> {
-    let message = settings.number("message.max.bytes");
-    let (limit, reason) = BatchLimit::of(settings);
-    (message > limit).then_some(Conflict::MessageTooLarge { message, limit, reason })
 }
 
 fn shares_beyond_memory(settings: &Settings) -> Option<Conflict> {

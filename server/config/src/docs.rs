@@ -16,9 +16,10 @@ Stronger sources come later:
 
 1. the defaults below;
 2. a file: TOML, or a Kafka `server.properties` as it is;
-3. the environment: `CORELOG_NUM_PARTITIONS` is `num.partitions`;
-4. flags: `--set num.partitions=3`, and `--data-dir`, `--listen`, `--advertise`, `--cores`;
-5. what is set over the protocol, first for all brokers, then for one.
+3. `KAFKA_*` variables, as in the apache/kafka image: `KAFKA_NUM_PARTITIONS` is `num.partitions`;
+4. `CORELOG_*` variables: `CORELOG_NUM_PARTITIONS`;
+5. flags: `--set num.partitions=3`, and `--data-dir`, `--listen`, `--advertise`, `--cores`;
+6. what is set over the protocol, first for all brokers, then for one.
 
 In TOML, `\"num.partitions\" = 3`, `num.partitions = 3` and `partitions = 3` under `[num]` are the
 same. Sizes and times are numbers in the unit of the setting, or text with a suffix: `\"64MiB\"`,
@@ -26,6 +27,17 @@ same. Sizes and times are numbers in the unit of the setting, or text with a suf
 setting that it does not know or a value that is not allowed, and says all that is wrong at once;
 `corelog config check` says it beforehand. Only in a `server.properties` a name that nobody knows is
 a warning, as in Kafka, and with `--strict` refused there, too.
+
+A file is UTF-8; a `.properties` file may also be Latin-1. UTF-16, JSON, XML and nested YAML are
+refused. A file named neither `.toml` nor `.properties` is read as TOML if it parses as TOML, or has
+a table or a value in quotes; otherwise as properties. A leading `~` in a path is `$HOME`.
+
+In a `KAFKA_*` name, `_` is a dot, `__` an underscore and `___` a hyphen. The variables are read
+like lines of a `server.properties`, and `corelog config check` shows which ones count. Those for
+the JVM (`KAFKA_HEAP_OPTS`), for clients and from Kubernetes are ignored, also with `--strict`.
+Beside a `KAFKA_*` setting of a broker, `CLUSTER_ID` is `cluster.id` and `KAFKA_LOG4J_ROOT_LOGLEVEL`
+is `log.level`. If no source sets `listeners`, those in `KAFKA_ADVERTISED_LISTENERS` are opened on
+every address.
 
 A `server.properties` may have `config.providers`: variables of Kafka's providers for the
 environment, for files and for directories are filled in. One that cannot be is refused, unless its

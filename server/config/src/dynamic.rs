@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use corelog_core::io::dynamic::largest_buffer;
 
 use super::broker::Config;
-use super::conflict::{self, BatchLimit};
+use super::conflict;
 use super::cordon;
 use super::kafka_only::{self, Unsupported};
 use super::origin::Origin;
@@ -77,12 +77,8 @@ fn parse(settings: &Settings, name: &str, text: &str) -> Result<(&'static str, V
     let value = setting
         .parse(&raw, Dialect::Digits)
         .map_err(|invalid| Wrong::bad_value(setting, name, &raw, invalid))?;
-    let (limit, reason) = BatchLimit::of(settings);
     let buffer = largest_buffer(name, settings.count("memory.per.core"));
     match value {
-        Value::Number(message) if name == "message.max.bytes" && message > limit => {
-            Err(conflict::Conflict::MessageTooLarge { message, limit, reason }.into())
-        }
         Value::Number(bytes) if buffer.is_some_and(|most| bytes.unsigned_abs() > most) => {
             Err(Wrong::BeyondMemory(setting.name))
         }

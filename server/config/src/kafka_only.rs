@@ -2,6 +2,8 @@
 //! them; each is reported with the reason. What would leave a cluster less protected than its
 //! owner believes is refused instead.
 
+use std::sync::LazyLock;
+
 /// What happens with a setting that only Kafka has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Unsupported {
@@ -26,13 +28,6 @@ impl Ignored {
     /// The names and beginnings of names.
     pub(super) fn names(&self) -> impl Iterator<Item = &'static str> {
         self.names.split_ascii_whitespace()
-    }
-
-    fn has(&self, name: &str) -> bool {
-        self.names().any(|known| match known.ends_with('.') {
-            true => name.starts_with(known) && name.len() > known.len(),
-            false => name == known,
-        })
     }
 }
 
@@ -233,6 +228,11 @@ pub(super) const IGNORED: &[Ignored] = &[
     },
 ];
 
+/// The names of `IGNORED`, split once, each with its reason.
+static IGNORED_NAMES: LazyLock<Vec<(&str, &str)>> = LazyLock::new(|| {
+    IGNORED.iter().flat_map(|group| group.names().map(|name| (name, group.why))).collect()
+});
+
 /// Names that Kafka's broker does not have (any more), and the settings that do what they say.
 const REPLACED: [(&str, &str); 10] = [
     ("port", "use `listeners`"),
@@ -270,14 +270,23 @@ pub(super) fn unsupported(name: &str, value: &str) -> Option<Unsupported> {
     if let Some((_, instead)) = REPLACED.iter().find(|(replaced, _)| *replaced == name) {
         return Some(Unsupported::Replaced(instead));
     }
-    IGNORED.iter().find(|group| group.has(name)).map(|group| Unsupported::Ignored(group.why))
+    let is_it = |known: &str| match name.strip_prefix(known) {
+        Some(rest) => known.ends_with('.') != rest.is_empty(),
+        None => false,
+    };
+    IGNORED_NAMES.iter().find(|(known, _)| is_it(known)).map(|(_, why)| Unsupported::Ignored(why))
+}
+
+/// Whether Kafka's broker has a setting of this name.
+pub(super) fn is_known(name: &str) -> bool {
+    matches!(unsupported(name, ""), Some(Unsupported::Ignored(_) | Unsupported::Refused(_)))
 }
 
 /// Every name, to find the one that was misspelt.
 pub(super) fn names() -> impl Iterator<Item = &'static str> {
-    IGNORED
+    IGNORED_NAMES
         .iter()
-        .flat_map(Ignored::names)
+        .map(|(name, _)| *name)
         .chain(REFUSED.iter().map(|(refused, _)| *refused))
         .filter(|name| !name.ends_with('.'))
 }

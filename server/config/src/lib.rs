@@ -1,15 +1,15 @@
 //! Settings: one table says what exists, everything else is derived from it.
 //!
 //! ```text
-//! defaults < file (TOML or server.properties) < environment < flags      static, read once <
-//! dynamic default < dynamic for this broker                   changed over the protocol
+//! defaults < file (TOML or server.properties) < KAFKA_* < CORELOG_* < flags   static, read once <
+//! dynamic default < dynamic for this broker                        changed over the protocol
 //! ```
 //!
 //! `load` reads the static sources and checks every entry against the table; what comes out is a
 //! `broker::Config`, the parsed settings. No other module reads a file of settings or the
-//! environment, and only `load::ConfigFile::read` and `providers` do I/O. A topic's settings are
-//! the broker's defaults with the topic's own entries over them (`topic::TopicConfig`), a group's
-//! likewise (`group`).
+//! environment, and only `file`, `paths`, `host_names` and `providers` do I/O. A topic's settings
+//! are the broker's defaults with the topic's own entries over them (`topic::TopicConfig`), a
+//! group's likewise (`group`).
 
 #![allow(missing_docs, reason = "public only to the other crates of the server")]
 
@@ -34,12 +34,16 @@ pub mod origin;
 pub mod settings;
 
 mod entry;
+mod file;
 mod host_names;
+mod kafka_environment;
 mod kafka_only;
+mod paths;
 mod properties;
 mod providers;
 mod toml_file;
 
+pub mod batch_limit;
 pub(crate) mod conflict;
 mod cordon;
 pub mod listener;

@@ -2,11 +2,12 @@
 //! all errors are reported together.
 
 use std::collections::BTreeMap;
-use std::path::Path;
-use std::sync::Arc;
 
 use super::broker::Config;
 use super::entry::Entry;
+pub use super::file::ConfigFile;
+use super::file::FileFormat;
+use super::kafka_environment::{self, is_service_link};
 use super::kafka_only::{self, Unsupported};
 use super::notice::{Detail, Notice};
 use super::origin::Origin;
@@ -15,12 +16,10 @@ use super::problem::{Problem, Rejected, Wrong};
 use super::setting::{Effect, Setting};
 use super::settings::{Assigned, Settings};
 use super::value::{Dialect, Raw, Value};
-use super::{host_names, properties, providers, table, toml_file};
+use super::{host_names, paths, properties, providers, table, toml_file};
 
 /// The prefix of names in the environment.
 const ENVIRONMENT_PREFIX: &str = "CORELOG_";
-/// Some editors begin a file of UTF-8 with it.
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 /// The variable that names the file; it is for whoever reads the command line.
 pub const CONFIG_FILE_VARIABLE: &str = "CORELOG_CONFIG";
 
@@ -31,7 +30,7 @@ pub struct Sources {
     pub mode: Mode,
     /// The file, if there is one.
     pub file: Option<ConfigFile>,
-    /// The environment; only `CORELOG_` matters.
+    /// The environment; `CORELOG_*`, `KAFKA_*`, `CLUSTER_ID` and `HOME` matter.
     pub environment: Vec<(String, String)>,
     /// The command line.
     pub flags: Flags,
@@ -77,63 +76,6 @@ pub struct Flags {
     pub cores: Option<String>,
 }
 
-/// A file's text and format.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ConfigFile {
-    path: Arc<str>,
-    format: FileFormat,
-    text: String,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum FileFormat {
-    Toml,
-    Properties,
-}
-
-impl ConfigFile {
-    /// A file of this text; its format follows from the path's extension, else from the text.
-    #[must_use]
-    pub fn new(path: &str, text: String) -> ConfigFile {
-        let format = match Path::new(path).extension().and_then(|extension| extension.to_str()) {
-            Some("toml") => FileFormat::Toml,
-            Some("properties") => FileFormat::Properties,
-            _ if toml_file::is_toml(&text) => FileFormat::Toml,
-            _ if text.lines().any(|line| line.trim_start().starts_with('[')) => FileFormat::Toml,
-            _ => FileFormat::Properties,
-        };
-        ConfigFile { path: Arc::from(path), format, text }
-    }
-
-    /// Reads the file at `path`.
-    ///
-    /// # Errors
-    /// When the system does not let it be read, or it is not text.
-    pub fn read(path: &Path) -> Result<ConfigFile, Rejected> {
-        let name = path.display().to_string();
-        let is_properties = path.extension().is_some_and(|extension| extension == "properties");
-        let text = std::fs::read(path).map_err(|error| error.to_string()).and_then(|bytes| {
-            let bytes = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&bytes).to_vec();
-            match String::from_utf8(bytes) {
-                Ok(text) => Ok(text),
-                // Java reads these as Latin-1, in which a byte is a character.
-                Err(other) if is_properties => {
-                    Ok(other.as_bytes().iter().copied().map(char::from).collect())
-                }
-                Err(other) => Err(other.to_string()),
-            }
-        });
-        match text {
-            Ok(text) => Ok(ConfigFile::new(&name, text)),
-            Err(why) => {
-                let origin = Origin::File { path: Arc::from(name), line: 0 };
-                let problem = Problem { origin, wrong: Wrong::Unreadable(why) };
-                Err(Rejected { problems: vec![problem], notices: Vec::new() })
-            }
-        }
-    }
-}
-
 /// A configuration with which the broker starts.
 #[derive(Clone, Debug)]
 pub struct Loaded {
@@ -149,13 +91,16 @@ pub struct Loaded {
 /// All invalid entries, or if there are none, all conflicts between settings.
 pub fn load(sources: &Sources) -> Result<Loaded, Rejected> {
     let settings = Settings::defaults();
-    let mut loader = Loader { settings, notices: Vec::new(), problems: Vec::new() };
+    let home = sources.environment.iter().find(|(name, _)| name == "HOME");
+    let home = home.map(|(_, path)| path.clone()).filter(|path| path.starts_with('/'));
+    let mut loader = Loader { settings, home, notices: Vec::new(), problems: Vec::new() };
     if sources.mode == Mode::Dev {
         loader.level(vec![dev_entry()], Names::Ours);
     }
     if let Some(file) = &sources.file {
         loader.file(file, sources);
     }
+    loader.kafka_environment(&sources.environment);
     let entries = loader.environment(&sources.environment);
     loader.level(entries, Names::Ours);
     let entries = loader.flags(&sources.flags);
@@ -189,6 +134,8 @@ impl Names {
 
 struct Loader {
     settings: Settings,
+    /// The directory that `~` stands for.
+    home: Option<String>,
     notices: Vec<Notice>,
     problems: Vec<Problem>,
 }
@@ -206,9 +153,30 @@ impl Loader {
                 problems.extend(providers::resolve(&mut entries, &sources.environment));
                 ((entries, problems), names)
             }
+            FileFormat::Other(found) => {
+                let origin = Origin::File { path: file.path.clone(), line: 0 };
+                return self.problems.push(Problem { origin, wrong: Wrong::Format(found) });
+            }
         };
         self.problems.extend(problems);
         self.level(entries, names);
+    }
+
+    /// The image appends these to the file, so they replace its values, with two exceptions: its
+    /// `log.dirs` outranks `log.dir`, and its listeners are not opened on more addresses.
+    fn kafka_environment(&mut self, environment: &[(String, String)]) {
+        let (mut entries, notices) = kafka_environment::read(environment);
+        self.notices.extend(notices);
+        self.problems.extend(providers::resolve(&mut entries, environment));
+        if self.settings.origin("data.dir") != Origin::Default {
+            entries.retain(|entry| !self.is_outranked(entry));
+        }
+        if self.settings.origin("listeners") == Origin::Default
+            && entries.iter().all(|entry| entry.name != "listeners")
+        {
+            entries.extend(kafka_environment::default_listeners(&entries));
+        }
+        self.level(entries, Names::Any);
     }
 
     /// Takes over the entries of one source, which is stronger than those before it.
@@ -218,7 +186,7 @@ impl Loader {
         }
         entries.iter_mut().for_each(host_names::resolve);
         let mut level: BTreeMap<&'static str, (String, Assigned)> = BTreeMap::new();
-        for entry in entries {
+        for mut entry in entries {
             let Some(setting) = table::find_broker(&entry.name) else {
                 self.no_setting(entry, names);
                 continue;
@@ -228,10 +196,9 @@ impl Loader {
                 self.notice(&entry.origin, &entry.name, "counts as not set".to_owned());
                 continue;
             }
-            let value = match setting.parse(&entry.raw, Dialect::Suffixes) {
+            let value = match self.value(setting, &mut entry) {
                 Ok(value) => value,
-                Err(invalid) => {
-                    let wrong = Wrong::bad_value(setting, &entry.name, &entry.raw, invalid);
+                Err(wrong) => {
                     self.problems.push(Problem { origin: entry.origin, wrong });
                     continue;
                 }
@@ -255,6 +222,19 @@ impl Loader {
         for (name, (_, assigned)) in level {
             self.settings.assign(name, assigned);
         }
+    }
+
+    fn value(&mut self, setting: &'static Setting, entry: &mut Entry) -> Result<Value, Wrong> {
+        self.notices.extend(paths::expand(setting, entry, self.home.as_deref())?);
+        let Entry { name, raw, origin } = entry;
+        let value = setting.parse(raw, Dialect::Suffixes);
+        let value = value.map_err(|invalid| Wrong::bad_value(setting, name, raw, invalid))?;
+        if let Raw::Plain(text) = raw
+            && let Some(why) = taken_literally(text.trim())
+        {
+            self.notices.push(Notice::warning(origin.clone(), name, why.to_owned()));
+        }
+        Ok(value)
     }
 
     /// As in Kafka, `log.dir` is read only where there is no `log.dirs`.
@@ -286,7 +266,7 @@ impl Loader {
         if names == Names::Any && !matches!(wrong, Wrong::Refused { .. }) {
             let why =
                 format!("not a setting of brokers, and ignored as by Kafka; {}", wrong.remedy());
-            return self.notice(&origin, &name, why);
+            return self.notices.push(Notice::warning(origin, &name, why));
         }
         self.problems.push(Problem { origin, wrong });
     }
@@ -383,6 +363,17 @@ impl Loader {
     }
 }
 
+/// The warning for syntax of other formats that plain text does not have.
+fn taken_literally(text: &str) -> Option<&'static str> {
+    if text.starts_with(['"', '\'', '“', '‘']) {
+        Some("the quotes are part of the value, as in Kafka; remove them")
+    } else if text.contains(" #") || text.contains("\t#") {
+        Some("the text after `#` is part of the value, as in Kafka; put a comment on its own line")
+    } else {
+        None
+    }
+}
+
 /// What templates write where they were given nothing.
 fn means_unset(setting: &Setting, entry: &Entry) -> bool {
     match entry.raw.to_string().trim() {
@@ -396,7 +387,11 @@ fn unknown(name: String, names: Names) -> Wrong {
     match table::find_topic(&name) {
         Some(setting) => Wrong::TopicKey { name, instead: broker_default(setting) },
         None => {
-            let nearest = table::nearest(&name, known_names(names)).map(str::to_owned);
+            // `KAFKA_NUM_PARTITIONS` and `num-partitions` are near to `num.partitions`.
+            let dotted = name.to_lowercase().replace(['_', '-'], ".");
+            let bare = ["kafka.", "corelog."].iter().find_map(|prefix| dotted.strip_prefix(prefix));
+            let nearest = |name| table::nearest(name, known_names(names));
+            let nearest = nearest(&dotted).or_else(|| nearest(bare?)).map(str::to_owned);
             Wrong::UnknownKey { name, nearest }
         }
     }
@@ -416,14 +411,4 @@ fn known_names(names: Names) -> impl Iterator<Item = &'static str> {
 /// `num.partitions` is `CORELOG_NUM_PARTITIONS`.
 fn environment_name(name: &str) -> String {
     format!("{ENVIRONMENT_PREFIX}{}", name.to_ascii_uppercase().replace('.', "_"))
-}
-
-/// Container platforms describe a service called `corelog` in variables of their own, such as
-/// `CORELOG_SERVICE_HOST` and `CORELOG_PORT_9092_TCP`. No setting looks like one of them.
-fn is_service_link(rest: &str) -> bool {
-    rest == "PORT"
-        || rest.ends_with("_PORT")
-        || rest.contains("SERVICE_HOST")
-        || rest.contains("SERVICE_PORT")
-        || rest.split("PORT_").skip(1).any(|after| after.starts_with(|c: char| c.is_ascii_digit()))
 }

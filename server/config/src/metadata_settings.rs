@@ -15,12 +15,16 @@ pub(super) const METADATA: &[Setting] = &[
     row("metadata.log.segment.ms", long(1, LONG_MAX).of(Unit::Millis))
         .default("7d")
         .doc("The age at which a segment of the metadata log is closed."),
-    row("metadata.max.retention.bytes", long(-1, LONG_MAX).of(Unit::Bytes)).default("100MiB").doc(
-        "After a snapshot, segments of the metadata log beyond this size are deleted if two \
-         snapshots have their records; -1 for no limit.",
-    ),
-    row("metadata.max.retention.ms", long(-1, LONG_MAX).of(Unit::Millis)).default("7d").doc(
-        "After a snapshot, segments of the metadata log beyond this age are deleted if two \
-         snapshots have their records; -1 for no limit.",
-    ),
+    row("metadata.max.retention.bytes", long(0, LONG_MAX).or_negative().of(Unit::Bytes))
+        .default("100MiB")
+        .doc(
+            "After a snapshot, segments of the metadata log beyond this size are deleted if two \
+         snapshots have their records; negative for no limit.",
+        ),
+    row("metadata.max.retention.ms", long(0, LONG_MAX).or_negative().of(Unit::Millis))
+        .default("7d")
+        .doc(
+            "After a snapshot, segments of the metadata log beyond this age are deleted if two \
+         snapshots have their records; negative for no limit.",
+        ),
 ];

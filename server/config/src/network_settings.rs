@@ -51,17 +51,19 @@ pub(super) const NETWORK: &[Setting] = &[
         .default("")
         .live()
         .doc("Addresses that may have another number. Only a start takes host names, too."),
-    row("max.connection.creation.rate", int(1, INT_MAX).of(Unit::Count))
+    row("max.connection.creation.rate", int(0, INT_MAX).of(Unit::Count))
         .default("2147483647")
         .live()
         .doc(
             "New connections a second, over ten seconds. Further ones wait for their turn, or are \
-             closed if that is more than ten seconds away.",
+             closed if that is more than ten seconds away. 0 counts as 1.",
         ),
-    row("connections.max.idle.ms", long(-1, LONG_MAX).of(Unit::Millis)).default("10m").doc(
-        "A connection on which nothing happened for this time is closed; -1 \
+    row("connections.max.idle.ms", long(0, LONG_MAX).or_negative().of(Unit::Millis))
+        .default("10m")
+        .doc(
+            "A connection on which nothing happened for this time is closed; negative is \
              never. That holds amid a request or an answer too; but while others wait \
              for memory, a client that moves less than 16 KiB of it in a second is \
              cut off.",
-    ),
+        ),
 ];

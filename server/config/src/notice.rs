@@ -22,7 +22,9 @@ pub struct Notice {
 pub enum Detail {
     /// Every word.
     Whole,
-    /// The name, in one line with all others of its file.
+    /// Every word, and a check calls it a warning: it is probably a mistake.
+    Warning,
+    /// The name, in one line with all others of its file, or of the environment.
     Name,
 }
 
@@ -32,12 +34,30 @@ impl Notice {
         Notice { origin, name: name.to_owned(), why, detail: Detail::Whole }
     }
 
+    /// One of a probable mistake.
+    pub(super) fn warning(origin: Origin, name: &str, why: String) -> Notice {
+        Notice { detail: Detail::Warning, ..Notice::new(origin, name, why) }
+    }
+
     /// What a start says: a line for each notice, and one for all names that are ignored.
     #[must_use]
     pub fn lines(notices: &[Notice]) -> Vec<String> {
         let (names, whole): (Vec<&Notice>, Vec<&Notice>) =
             notices.iter().partition(|notice| notice.detail == Detail::Name);
         let mut lines: Vec<String> = whole.iter().map(ToString::to_string).collect();
+        let variable = |notice: &&Notice| match &notice.origin {
+            Origin::Environment(variable) => Some(variable.clone()),
+            _ => None,
+        };
+        let variables: Vec<String> = names.iter().filter_map(variable).collect();
+        if !variables.is_empty() {
+            lines.push(format!(
+                "environment: variables that Corelog has no use for are ignored: {}; `corelog \
+                 config check /dev/null` says why",
+                variables.join(", ")
+            ));
+        }
+        let names = Vec::from_iter(names.into_iter().filter(|notice| variable(notice).is_none()));
         if let Some(first) = names.first() {
             let place = first.origin.place();
             let all: Vec<&str> = names.iter().map(|notice| notice.name.as_str()).collect();

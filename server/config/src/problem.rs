@@ -25,6 +25,18 @@ pub enum Wrong {
     /// The file cannot be read; the system's reason.
     #[error("cannot be read: {0}")]
     Unreadable(String),
+    /// The file is not UTF-8; the finding.
+    #[error("{0}")]
+    Encoding(&'static str),
+    /// The file is of neither format; the finding.
+    #[error("the file {0}, and the formats that are read are TOML and Kafka's server.properties")]
+    Format(&'static str),
+    /// A TOML key that is a value and a table at once, since one setting's name extends another's.
+    #[error("TOML allows no dotted key that is the start of another, as here with `{0}`")]
+    NeedsQuotes(String),
+    /// A path that starts with something that only a shell expands.
+    #[error("the start of the path `{0}` cannot be expanded")]
+    NotExpanded(String),
     /// The file is not of its format; the parser's reason.
     #[error("{0}")]
     Syntax(String),
@@ -155,6 +167,12 @@ impl Wrong {
     pub fn remedy(&self) -> String {
         match self {
             Wrong::Unreadable(_) => "check that the file exists and may be read".to_owned(),
+            Wrong::Encoding(_) => "save it as UTF-8".to_owned(),
+            Wrong::Format(_) => "write one setting a line, as in num.partitions = 3".to_owned(),
+            Wrong::NeedsQuotes(key) => format!("put the name in quotes: \"{key}\" = ..."),
+            Wrong::NotExpanded(path) => {
+                format!("write the full path, or `./{path}` for a directory of that name")
+            }
             Wrong::Unresolved { .. } => "provide it, or write the value itself".to_owned(),
             Wrong::Syntax(_) => "correct the line".to_owned(),
             Wrong::NotAPair(_) => "write it as in --set num.partitions=3".to_owned(),

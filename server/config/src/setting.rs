@@ -73,6 +73,8 @@ pub struct Number {
     pub max: i64,
     /// One more value, outside the bounds.
     pub also: Option<i64>,
+    /// Whether all negative values are allowed too, outside the bounds.
+    pub negative: bool,
     /// It must be a multiple of this; 1 for most.
     pub step: i64,
     /// What it counts.
@@ -272,7 +274,7 @@ impl Setting {
 }
 
 pub(super) const fn int(min: i64, max: i64) -> Number {
-    Number { width: Width::Int, min, max, also: None, step: 1, unit: Unit::Count }
+    Number { width: Width::Int, min, max, also: None, negative: false, step: 1, unit: Unit::Count }
 }
 
 pub(super) const fn long(min: i64, max: i64) -> Number {
@@ -286,6 +288,10 @@ impl Number {
 
     pub(super) const fn or(self, value: i64) -> Number {
         Number { also: Some(value), ..self }
+    }
+
+    pub(super) const fn or_negative(self) -> Number {
+        Number { negative: true, ..self }
     }
 
     pub(super) const fn step(self, step: i64) -> Number {

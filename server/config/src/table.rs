@@ -50,11 +50,45 @@ pub(super) fn nearest<'a>(
     candidates: impl Iterator<Item = &'a str>,
 ) -> Option<&'a str> {
     let limit = (name.len() / 3).min(4);
+    let letters = Letters::of(name);
     candidates
+        .filter(|candidate| letters.may_be_within(limit, candidate))
         .map(|candidate| (distance(name, candidate), candidate))
         .filter(|(distance, _)| *distance <= limit)
         .min()
         .map(|(_, candidate)| candidate)
+}
+
+/// The characters of a name without their order, for a cheap lower bound of the edit distance.
+struct Letters {
+    /// How often each ASCII character occurs. Candidates have no others.
+    counts: [u8; 128],
+    len: usize,
+}
+
+impl Letters {
+    fn of(name: &str) -> Letters {
+        let mut counts = [0_u8; 128];
+        for byte in name.bytes().filter(u8::is_ascii) {
+            counts[usize::from(byte)] = counts[usize::from(byte)].saturating_add(1);
+        }
+        Letters { counts, len: name.chars().count() }
+    }
+
+    /// An edit adds at most one character to those that two names have in common.
+    fn may_be_within(&self, edits: usize, candidate: &str) -> bool {
+        if self.len.abs_diff(candidate.len()) > edits {
+            return false;
+        }
+        let (mut unused, mut common) = (self.counts, 0);
+        for byte in candidate.bytes() {
+            if let Some(count @ 1..) = unused.get_mut(usize::from(byte)) {
+                *count -= 1;
+                common += 1;
+            }
+        }
+        self.len.max(candidate.len()) - common <= edits
+    }
 }
 
 /// The edit distance: characters to insert, remove, replace, or swap with their neighbour.
@@ -95,6 +129,18 @@ mod tests {
         for (left, right, expected) in table {
             assert_eq!(distance(left, right), expected, "{left} {right}");
             assert_eq!(distance(right, left), expected, "{right} {left}");
+        }
+    }
+
+    #[test]
+    fn distances_are_computed_for_few_candidates_and_for_all_near_ones() {
+        let names = || broker().map(|row| row.name).chain(crate::kafka_only::names());
+        for name in ["plugin.setting123", "log.retention.hour", "nmu.partitionz", "log.dïrs"] {
+            let letters = Letters::of(name);
+            let (computed, skipped): (Vec<_>, Vec<_>) =
+                names().partition(|candidate| letters.may_be_within(4, candidate));
+            assert!(computed.len() < 8, "{name}: {computed:?}");
+            assert!(skipped.iter().all(|candidate| distance(name, candidate) > 4), "{name}");
         }
     }
 

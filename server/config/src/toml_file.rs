@@ -14,19 +14,34 @@ use super::value::Raw;
 pub(super) fn parse(path: &Arc<str>, text: &str) -> (Vec<Entry>, Vec<Problem>) {
     let (table, errors) = DeTable::parse_recoverable(text);
     let at = |offset: usize| Origin::File { path: Arc::clone(path), line: line(text, offset) };
-    let problem = |error: toml::de::Error| {
-        let origin = at(error.span().map_or(0, |span| span.start));
-        Problem { origin, wrong: Wrong::Syntax(error.message().to_owned()) }
-    };
-    let problems: Vec<Problem> = errors.into_iter().map(problem).collect();
     let mut entries = Vec::new();
     flatten("", table.get_ref(), &at, &mut entries);
+    let problem = |error: toml::de::Error| {
+        let offset = error.span().map_or(0, |span| span.start);
+        let written = text.lines().nth(line(text, offset) - 1).unwrap_or_default();
+        Problem { origin: at(offset), wrong: syntax(error.message(), written, &entries) }
+    };
+    let problems: Vec<Problem> = errors.into_iter().map(problem).collect();
     // What the parser made of a broken line is nothing that anybody wrote.
     entries.retain(|(_, entry): &(usize, Entry)| {
         problems.iter().all(|problem| problem.origin != entry.origin)
     });
     entries.sort_by_key(|(offset, _)| *offset);
     (entries.into_iter().map(|(_, entry)| entry).collect(), problems)
+}
+
+/// The parser's error on this line. Names such as `max.connections` and `max.connections.per.ip`
+/// collide as dotted keys, in either order.
+fn syntax(message: &str, line: &str, entries: &[(usize, Entry)]) -> Wrong {
+    let key = line.split_once('=').map_or("", |(key, _)| key.trim());
+    let as_table = format!("{key}.");
+    let collides = message.starts_with("cannot extend value")
+        || (message == "duplicate key"
+            && entries.iter().any(|(_, entry)| entry.name.contains(&as_table)));
+    match collides && key.contains('.') && !key.contains(['"', '\'']) {
+        true => Wrong::NeedsQuotes(key.to_owned()),
+        false => Wrong::Syntax(message.to_owned()),
+    }
 }
 
 /// Whether `text` is TOML at all.

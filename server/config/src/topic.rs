@@ -130,7 +130,7 @@ impl TopicConfig {
     /// Checks the settings that a client wants a topic to have.
     ///
     /// # Errors
-    /// The first thing that Kafka would refuse, or that the journal cannot take.
+    /// The first thing that Kafka would refuse.
     pub fn validate(
         config: &Config,
         overrides: &BTreeMap<String, String>,
@@ -159,8 +159,8 @@ impl TopicConfig {
 
 /// Whether a topic may have this value, without regard to its other settings.
 #[must_use]
-pub fn accepts(config: &Config, name: &str, text: &str) -> bool {
-    own_value(config.settings(), name, text).is_ok()
+pub fn accepts(name: &str, text: &str) -> bool {
+    own_value(name, text).is_ok()
 }
 
 /// The entries of a request, or the names of those that have no value.

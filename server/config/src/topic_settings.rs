@@ -133,8 +133,9 @@ pub(super) const TOPIC: &[Setting] = &[
     topic_row("max.message.bytes", int(0, INT_MAX).of(Unit::Bytes), &[same("message.max.bytes")])
         .default("1048588")
         .doc(
-            "The largest record batch, as it is stored (compressed if it is). At most what a core \
-             has for requests. It must fit a request, too (`socket.request.max.bytes`).",
+            "The largest record batch, as it is stored (compressed if it is). A batch beyond a \
+             core's memory for requests (`memory.share.requests`) is refused whatever this allows. \
+             It must fit a request, too (`socket.request.max.bytes`).",
         ),
     topic_row(
         "message.timestamp.after.max.ms",

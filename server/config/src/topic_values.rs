@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 
-use super::conflict::BatchLimit;
 use super::setting::Setting;
 use super::settings::Settings;
 use super::table;
@@ -24,19 +23,6 @@ pub enum TopicConfigError {
     /// A value that the table does not allow.
     #[error(transparent)]
     InvalidValue(#[from] InvalidValue),
-    /// A batch that this broker cannot take. Bytes.
-    #[error(
-        "Invalid value {value} for configuration max.message.bytes: must be at most {limit}, {} \
-         of this broker", .reason.reason()
-    )]
-    MessageTooLarge {
-        /// The requested value.
-        value: i64,
-        /// The largest batch.
-        limit: i64,
-        /// Why it is no larger.
-        reason: BatchLimit,
-    },
     /// Tiered storage was requested.
     #[error(
         "Invalid value true for configuration remote.storage.enable: there is no tiered storage"
@@ -70,7 +56,7 @@ impl<'a> TopicValues<'a> {
         let mut values = TopicValues { settings, own: BTreeMap::new() };
         let mut errors = Vec::new();
         for (name, text) in overrides {
-            match own_value(settings, name, text) {
+            match own_value(name, text) {
                 Ok((name, value)) => {
                     values.own.insert(name, value);
                 }
@@ -114,6 +100,10 @@ pub(super) fn inherited(settings: &Settings, setting: &Setting) -> Option<Value>
             Some(Value::Number(value)) if *value >= 0 => {
                 return Some(Value::Number(value.saturating_mul(synonym.factor)));
             }
+            // A topic has only -1 for it.
+            Some(Value::Number(_)) if setting.name == "retention.ms" => {
+                return Some(Value::Number(-1));
+            }
             Some(value) => return Some(value.clone()),
             None => {}
         }
@@ -121,20 +111,12 @@ pub(super) fn inherited(settings: &Settings, setting: &Setting) -> Option<Value>
     setting.default_value()
 }
 
-pub(super) fn own_value(
-    settings: &Settings,
-    name: &str,
-    text: &str,
-) -> Result<(&'static str, Value), TopicConfigError> {
+pub(super) fn own_value(name: &str, text: &str) -> Result<(&'static str, Value), TopicConfigError> {
     let Some(setting) = table::find_topic(name) else {
         return Err(TopicConfigError::UnknownName(name.to_owned()));
     };
     let value = setting.parse_sent(text)?;
-    let (limit, reason) = BatchLimit::of(settings);
     match (&value, setting.name) {
-        (Value::Number(value), "max.message.bytes") if *value > limit => {
-            Err(TopicConfigError::MessageTooLarge { value: *value, limit, reason })
-        }
         (Value::Bool(true), "remote.storage.enable") => Err(TopicConfigError::NoTieredStorage),
         _ => Ok((setting.name, value)),
     }

@@ -79,6 +79,9 @@ pub enum Invalid {
     /// A list that names something twice.
     #[error("{0} is listed twice")]
     Duplicate(String),
+    /// A TOML integer for `cores`, which may be meant as a count.
+    #[error("expected a list of cores, not a count: \"{0}\" or [{0}] is core {0} alone")]
+    BareCore(i64),
     /// A TOML value of the wrong type.
     #[error("expected {expected}, found {found}")]
     WrongType {
@@ -132,6 +135,9 @@ impl Setting {
                 let text = match raw {
                     Raw::List(items) if matches!(form, Form::Cores | Form::Directories) => {
                         items.join(",")
+                    }
+                    Raw::Integer(core) if form == Form::Cores => {
+                        return Err(Invalid::BareCore(*core));
                     }
                     other => other.text("a string")?.to_owned(),
                 };
@@ -299,7 +305,8 @@ impl Number {
             return Err(Invalid::NotANumber(self.width.name()));
         }
         let inside = (self.min..=self.max).contains(&value) && value % self.step == 0;
-        match inside || self.also == Some(value) {
+        let fits_width = self.width == Width::Long || i32::try_from(value).is_ok();
+        match inside || self.also == Some(value) || (self.negative && value < 0 && fits_width) {
             true => Ok(value),
             false => Err(Invalid::OutOfBounds(self.allowed())),
         }
@@ -327,6 +334,9 @@ impl Number {
         }
         if let Some(also) = self.also {
             text.push_str(&format!(", or {also}"));
+        }
+        if self.negative {
+            text.push_str(", or negative");
         }
         text
     }

@@ -39,7 +39,7 @@ pub(super) fn of(config: &Config) -> Result<Settings, Vec<Refusal>> {
     let allowed = allowed_cores().map_err(|error| {
         vec![Refusal::new(
             format!("the cores of this process cannot be listed: {error}"),
-            "name them in `cores`",
+            "allow sched_getaffinity in the seccomp profile of the container or the systemd unit",
         )]
     })?;
     let any = match fs::exists(IPV6).unwrap_or(false) {
@@ -78,6 +78,7 @@ fn assemble(config: &Config, allowed: &[usize], any: IpAddr) -> Result<Settings,
         work_bytes: config.memory.work(),
         answer_bytes: config.memory.fetches - config.memory.fetch_sessions(),
         max_frame_bytes: config.connections.request_max_bytes,
+        max_skipped_bytes: config.connections.skipped_max_bytes,
         // As many as there are descriptors for: `max.connections` is live, and held by the front.
         max_connections: usize::MAX,
         idle_connection_ms: config.connections.idle_ms.unwrap_or(u64::MAX),

@@ -9,8 +9,11 @@ use corelog_drive::{Ready, RunError, Settings, Stop};
 use super::ready::ReadyLine;
 use super::refusal::Refusal;
 use super::{control, directories, logging, panic_hook, remedy, run_settings, signals};
+use corelog_config::broker::Config;
 use corelog_config::load::Loaded;
 use corelog_config::notice::Notice;
+use corelog_config::origin::Origin;
+use corelog_config::table;
 use corelog_metrics::monitor::Monitor;
 
 /// Wrong flags or settings.
@@ -27,6 +30,7 @@ pub fn start(loaded: Loaded) -> ExitCode {
     for line in Notice::lines(&notices) {
         tracing::warn!("{line}");
     }
+    log_variables(&config);
     let settings = match run_settings::of(&config) {
         Ok(settings) => settings,
         Err(refusals) => return refuse(&refusals, MISCONFIGURED),
@@ -80,6 +84,18 @@ fn refuse(refusals: &[Refusal], code: u8) -> ExitCode {
         tracing::error!("{refusal}");
     }
     ExitCode::from(code)
+}
+
+/// Variables are inherited unseen, so the log names those that are in effect.
+fn log_variables(config: &Config) {
+    let from_variable = |name| match config.settings().origin(name) {
+        Origin::Environment(variable) => Some(format!("{name} ({variable})")),
+        _ => None,
+    };
+    let settings: Vec<String> = table::broker().filter_map(|row| from_variable(row.name)).collect();
+    if !settings.is_empty() {
+        tracing::info!("settings from the environment: {}", settings.join(", "));
+    }
 }
 
 fn log_recovery(ready: &Ready) {

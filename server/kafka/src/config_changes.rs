@@ -245,7 +245,7 @@ async fn alteration(
         // The controller reports a missing topic. Invalid settings are reported before that.
         let from = image.topic(&name).map(|topic| topic.configs.clone()).unwrap_or_default();
         let to = after(table::find_topic, &from, changes)?;
-        let counting = counting(&to, changes, |name, value| topic::accepts(config, name, value));
+        let counting = counting(&to, changes, topic::accepts);
         TopicConfig::validate(config, &counting).map_err(|error| refused(error.to_string()))?;
         (Configured::Topic(name), from, to)
     };

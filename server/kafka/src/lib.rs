@@ -26,6 +26,7 @@ mod leadership;
 mod live_config;
 mod logger_configs;
 mod offsets;
+mod oversized;
 mod portions;
 mod quotas;
 mod remedy;

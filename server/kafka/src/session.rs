@@ -22,6 +22,7 @@ use crate::client::Client;
 use crate::fetch_context;
 use crate::fetch_sessions::SessionCache;
 use crate::live_config::LiveConfig;
+use crate::oversized;
 use crate::quotas::buckets::Buckets;
 use crate::quotas::kind::QuotaKind;
 use crate::quotas::stopwatch::Stopwatch;
@@ -102,6 +103,10 @@ impl Session for ClientConnection {
 
     fn muted_ms(&self) -> Result<u64, Close> {
         self.client.throttle.muted_ms()
+    }
+
+    fn oversized(&mut self, head: Bytes, size: usize) -> Result<Response, Close> {
+        oversized::request(&self.broker, &self.client, head, size)
     }
 
     fn request(&mut self, frame: Bytes) -> impl Future<Output = Result<Option<Response>, Close>> {

@@ -313,7 +313,10 @@ fn min_size_of_len(version: Version) -> usize {
     if version.flexible { 1 } else { 4 }
 }
 
-fn read_len(reader: &mut Reader, version: Version) -> Result<Option<usize>, DecodeError> {
+pub(crate) fn read_len(
+    reader: &mut Reader,
+    version: Version,
+) -> Result<Option<usize>, DecodeError> {
     match version.flexible {
         true => reader.compact_len(),
         false => reader.long_len(),

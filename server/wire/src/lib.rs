@@ -40,6 +40,7 @@ pub mod uuid;
 pub mod frame;
 pub mod header;
 pub mod keys;
+pub mod produce_head;
 
 pub mod error;
 pub mod reader;

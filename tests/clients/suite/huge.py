@@ -26,9 +26,10 @@ def written_and_read(client, prefix):
 
 
 def lacks_memory(report, broker):
-    """Corelog's memory follows the machine's. If it has not started for that, all is skipped."""
-    last = broker.log.read_text(errors="replace").rstrip().rpartition("\n")[2]
-    if "more than memory.share.requests" not in last:
+    """Corelog's memory follows the machine's. If it warns that it has too little, all is skipped."""
+    lines = broker.log.read_text(errors="replace").splitlines()
+    last = next((line for line in lines if "message.max.bytes: this broker takes" in line), None)
+    if last is None:
         return False
     for name in filter(report.wants, NAMES):
         report.count("skipped", f"skipped {name}: the default memory is too small here: {last}")

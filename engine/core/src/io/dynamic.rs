@@ -12,6 +12,9 @@ use crate::metadata::record::BrokerId;
 /// Milliseconds that are waited at least before the next look for a log to compact.
 pub const LEAST_BACKOFF_MS: u64 = 100;
 
+/// Bytes of a log that are read at a time to compact it, at least.
+pub const LEAST_PIECE_BYTES: u32 = 4 << 10;
+
 /// The configs of a topic that its logs know, each with the broker's that is its default.
 const SYNONYMS: [(&str, &str); 11] = [
     ("cleanup.policy", "log.cleanup.policy"),
@@ -72,7 +75,8 @@ impl DynamicConfigs {
             limits.cleaner.map_bytes = part_of_keys(bytes, shards);
         }
         if let Some(bytes) = self.buffer("log.cleaner.io.buffer.size", at_start) {
-            limits.cleaner.piece_bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
+            limits.cleaner.piece_bytes =
+                u32::try_from(bytes).unwrap_or(u32::MAX).max(LEAST_PIECE_BYTES);
         }
         if let Some(rate) = rate("log.cleaner.io.max.bytes.per.second") {
             limits.cleaner.bytes_per_second = rate;

@@ -137,12 +137,14 @@ impl RequestReader<'_> {
             if self.frames.has_next() {
                 self.state.begin_receiving();
             }
-            while let Some(frame) = self.frames.next() {
+            while let Some((frame, size)) = self.frames.next_with_size() {
                 let execution = execution(&session, &frame);
                 self.wait_watching_peer(self.responses.wait_until_allowed(execution), sender).await;
                 self.wait_while_muted(&session, true).await?;
                 sender.tasks.yield_if_late().await;
-                if let Some(response) = session.request(frame).await? {
+                if frame.len() < size {
+                    self.responses.push(execution, session.oversized(frame, size)?);
+                } else if let Some(response) = session.request(frame).await? {
                     self.responses.push(execution, response);
                 }
             }

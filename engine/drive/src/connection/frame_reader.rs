@@ -32,8 +32,11 @@ pub(crate) enum FramePosition {
 #[derive(Debug)]
 struct PartialFrame {
     bytes: Vec<u8>,
-    /// Bytes of the whole frame.
+    /// Bytes of the whole frame, or of the head of one that is skipped.
     size: usize,
+    /// Bytes behind the head that are dropped, and how many of them have yet to arrive.
+    skipped: usize,
+    to_skip: usize,
     /// Bytes that are charged.
     granted: usize,
     charge: Charge,
@@ -99,7 +102,8 @@ pub(crate) struct FrameReader {
     /// Arrived when the budget had no room; charged all the same.
     held_back: Vec<u8>,
     held_charge: Charge,
-    frames: VecDeque<Bytes>,
+    /// Each with the size that its header told.
+    frames: VecDeque<(Bytes, usize)>,
     /// Position of the next frame behind those that were taken.
     position: FramePosition,
 }
@@ -128,9 +132,14 @@ impl FrameReader {
         if self.frames.is_empty() { self.position } else { FramePosition::Queued }
     }
 
-    /// The next whole frame.
-    pub(crate) fn next(&mut self) -> Option<Bytes> {
+    /// The next whole frame, or the head of a skipped one, and the size of the frame.
+    pub(crate) fn next_with_size(&mut self) -> Option<(Bytes, usize)> {
         self.frames.pop_front()
+    }
+
+    #[cfg(test)]
+    fn next(&mut self) -> Option<Bytes> {
+        self.next_with_size().map(|(frame, _)| frame)
     }
 
     /// Whether there is a whole frame.
@@ -186,9 +195,12 @@ impl FrameReader {
 
     /// Bytes have been received to where [`direct`](Self::direct) said.
     pub(crate) fn received(&mut self) {
-        let whole = |partial: &mut PartialFrame| partial.bytes.len() >= partial.size;
+        let whole = |partial: &mut PartialFrame| {
+            partial.bytes.len() >= partial.size && partial.to_skip == 0
+        };
         if let Some(frame) = self.partial.take_if(whole) {
-            self.frames.push_back(frame.finish());
+            let size = frame.size + frame.skipped;
+            self.frames.push_back((frame.finish(), size));
         }
     }
 
@@ -205,7 +217,10 @@ impl FrameReader {
             }
             let (now, later) = bytes.split_at(partial.room().min(bytes.len()));
             partial.bytes.extend_from_slice(now);
-            bytes = later;
+            let is_full = partial.bytes.len() == partial.size;
+            let dropped = if is_full { partial.to_skip.min(later.len()) } else { 0 };
+            partial.to_skip -= dropped;
+            bytes = &later[dropped..];
             self.received();
         }
         Ok(())
@@ -219,9 +234,18 @@ impl FrameReader {
         self.header_len += missing;
         if self.header_len == HEADER_BYTES {
             self.header_len = 0;
-            let size = self.framing.frame_bytes(self.header)?;
+            let whole = self.framing.frame_bytes(self.header)?;
+            let size = self.framing.kept_bytes(whole);
+            let (skipped, to_skip) = (whole - size, whole - size);
             let charge = self.budget.charge(size as u64);
-            self.partial = Some(PartialFrame { bytes: Vec::new(), size, granted: 0, charge });
+            self.partial = Some(PartialFrame {
+                bytes: Vec::new(),
+                size,
+                skipped,
+                to_skip,
+                granted: 0,
+                charge,
+            });
         }
         Ok(later)
     }
@@ -231,7 +255,7 @@ impl FrameReader {
 mod tests {
     use super::*;
 
-    const FRAMING: Framing = Framing::SizePrefix { max_bytes: 1 << 20 };
+    const FRAMING: Framing = Framing::SizePrefix { max_bytes: 1 << 20, max_skipped: 2 << 20 };
 
     fn frame(body: &[u8]) -> Vec<u8> {
         let mut bytes = (body.len() as u32).to_be_bytes().to_vec();
@@ -260,6 +284,20 @@ mod tests {
             }
             assert!(frames.iter().eq(bodies.iter()), "{step}");
             assert!(!reader.is_amid_frame());
+        }
+    }
+
+    #[test]
+    fn only_the_head_of_a_skipped_frame_is_kept() {
+        let (large, small) = (body((1 << 20) + 1, 1), body(10, 2));
+        let stream = [frame(&large), frame(&small)].concat();
+        for step in [7, 65_536, stream.len()] {
+            let mut reader = reader(1 << 30);
+            stream.chunks(step).for_each(|chunk| reader.push(chunk).expect("good sizes"));
+            assert_eq!(reader.budget.usage().0, (64 << 10) + 10, "{step}");
+            let head = Bytes::copy_from_slice(&large[..64 << 10]);
+            assert_eq!(reader.next_with_size(), Some((head, large.len())), "{step}");
+            assert_eq!(reader.next_with_size(), Some((small.clone().into(), 10)), "{step}");
         }
     }
 
@@ -352,7 +390,7 @@ mod tests {
     #[test]
     fn a_frame_is_not_moved_when_it_is_large() {
         let mut reader = reader(1 << 30);
-        reader.framing = Framing::SizePrefix { max_bytes: 8 << 20 };
+        reader.framing = Framing::SizePrefix { max_bytes: 8 << 20, max_skipped: 0 };
         let stream = frame(&body(8 << 20, 3));
         let mut moves = Vec::new();
         for chunk in stream.chunks(64 << 10) {

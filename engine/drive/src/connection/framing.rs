@@ -6,11 +6,15 @@ use std::fmt;
 /// Bytes in front of a frame that tell its size.
 pub(crate) const HEADER_BYTES: usize = 4;
 
+/// Bytes that are kept of a frame that is skipped.
+const HEAD_BYTES: u32 = 64 << 10;
+
 /// A protocol's way to say where a request ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Framing {
-    /// Kafka's: a size of four bytes, big-endian, then so many bytes, at most `max_bytes`.
-    SizePrefix { max_bytes: u32 },
+    /// Kafka's: a size of four bytes, big-endian, then so many bytes, at most `max_bytes`. Of a
+    /// larger frame of up to `max_skipped` bytes only the head is kept.
+    SizePrefix { max_bytes: u32, max_skipped: u32 },
 }
 
 /// A size that ends the connection.
@@ -24,8 +28,7 @@ impl fmt::Display for BadSize {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "a frame of {} bytes; 1 to {} are allowed, by socket.request.max.bytes and \
-             memory.share.requests of memory.per.core",
+            "a frame of {} bytes; 1 to {} are allowed, by socket.request.max.bytes",
             self.size, self.max_bytes
         )
     }
@@ -34,12 +37,19 @@ impl fmt::Display for BadSize {
 impl Framing {
     /// Bytes of the frame that follows this header.
     pub(crate) fn frame_bytes(self, header: [u8; HEADER_BYTES]) -> Result<usize, BadSize> {
-        let Framing::SizePrefix { max_bytes } = self;
+        let Framing::SizePrefix { max_bytes, max_skipped } = self;
+        let max_bytes = max_bytes.max(max_skipped);
         let size = i32::from_be_bytes(header);
         match u32::try_from(size) {
             Ok(bytes) if (1..=max_bytes).contains(&bytes) => Ok(bytes as usize),
             _ => Err(BadSize { size, max_bytes }),
         }
+    }
+
+    /// Bytes that are kept of a frame of this size.
+    pub(crate) fn kept_bytes(self, size: usize) -> usize {
+        let Framing::SizePrefix { max_bytes, .. } = self;
+        if size <= max_bytes as usize { size } else { HEAD_BYTES.min(max_bytes) as usize }
     }
 }
 
@@ -59,7 +69,8 @@ mod tests {
             (i32::MIN, false),
             (i32::MAX, false),
         ] {
-            let found = Framing::SizePrefix { max_bytes }.frame_bytes(size.to_be_bytes());
+            let found =
+                Framing::SizePrefix { max_bytes, max_skipped: 0 }.frame_bytes(size.to_be_bytes());
             let expected = if good { Ok(size as usize) } else { Err(BadSize { size, max_bytes }) };
             assert_eq!(found, expected);
         }

@@ -47,6 +47,15 @@ pub trait Session: 'static {
     /// [`Close`] closes the connection; responses that are not sent are dropped.
     fn request(&mut self, frame: Bytes) -> impl Future<Output = Result<Option<Response>, Close>>;
 
+    /// Takes the first bytes of a frame of `size` bytes, whose rest was dropped
+    /// ([`Settings::max_skipped_bytes`](crate::Settings::max_skipped_bytes)).
+    ///
+    /// # Errors
+    /// [`Close`] closes the connection.
+    fn oversized(&mut self, _head: Bytes, size: usize) -> Result<Response, Close> {
+        Err(Close::because(format!("a frame of {size} bytes is too large")))
+    }
+
     /// Milliseconds for which the connection is muted: nothing is received and no request begun,
     /// while responses still leave. It is asked again after them, until it says 0.
     ///

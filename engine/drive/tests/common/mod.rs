@@ -44,6 +44,7 @@ pub(crate) fn settings(dir: &Path, shards: usize) -> Settings {
         work_bytes: 8 << 20,
         answer_bytes: 8 << 20,
         max_frame_bytes: 8 << 20,
+        max_skipped_bytes: 0,
         max_connections: 1000,
         idle_connection_ms: 600_000,
         defaults: Arc::new(LogConfig::default()),

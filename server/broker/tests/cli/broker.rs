@@ -39,7 +39,7 @@ impl Drop for Directory {
 pub(crate) fn corelog() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_corelog"));
     for (name, _) in std::env::vars_os() {
-        if name.to_string_lossy().starts_with("CORELOG_") {
+        if ["CORELOG_", "KAFKA_"].iter().any(|prefix| name.to_string_lossy().starts_with(prefix)) {
             command.env_remove(name);
         }
     }
@@ -104,6 +104,11 @@ impl BrokerProcess {
     ) -> BrokerProcess {
         let mut command = start_command(directory, listen);
         command.args(settings.iter().flat_map(|setting| ["--set", setting]));
+        BrokerProcess::spawn(command)
+    }
+
+    /// Runs a `corelog start` command, and waits until the broker is ready.
+    pub(crate) fn spawn(mut command: Command) -> BrokerProcess {
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().expect("the binary starts");
         let mut stdout = BufReader::new(child.stdout.take().expect("piped"));

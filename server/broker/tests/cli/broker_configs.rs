@@ -281,17 +281,21 @@ fn logs_follow_the_dynamic_retention_also_after_a_crash() {
     change(&broker, TOPIC, "retention.ms=-1");
     change(&broker, CLUSTER, "log.retention.ms=-1");
     change(&broker, BROKER, "log.retention.ms=1");
-    change(&broker, BROKER, "message.max.bytes=20000000");
+    change(&broker, BROKER, "log.cleaner.io.buffer.size=2000000");
     create("new");
     eventually(|| log_start(&broker, "old") == 1 && log_start(&broker, "new") == 1);
     drop(broker);
 
-    let broker = BrokerProcess::start_with(&directory, &[often, "memory.share.requests=5"]);
+    let mut smaller = crate::broker::corelog();
+    let start = crate::broker::start_command(&directory, "127.0.0.1:0");
+    let halved = |word: &std::ffi::OsStr| word.to_string_lossy().replace("=128MiB", "=64MiB");
+    smaller.args(start.get_args().map(halved)).args(["--set", often]);
+    let broker = BrokerProcess::spawn(smaller);
     printed(broker.feed(&["produce", "old"], b"x\n"));
     eventually(|| log_start(&broker, "old") == 2);
     assert_eq!(log_start(&broker, "t"), 0);
     // What the memory of this start does not allow is left out, and is in nobody's way.
-    assert_eq!(described(&broker, BROKER, "message.max.bytes"), "1048588 5 [5]");
+    assert_eq!(described(&broker, BROKER, "log.cleaner.io.buffer.size"), "524288 5 [5]");
     change(&broker, BROKER, "log.retention.ms");
     assert_eq!(described(&broker, BROKER, "log.retention.ms"), "-1 3 [3, 5]");
     assert!(broker.terminate().1.contains("a dynamic config is not in effect"));

@@ -6,7 +6,7 @@ use super::super::table;
 use super::{loaded, properties, toml, value};
 
 fn file(name: &str) -> String {
-    fs::read_to_string(format!("src/config/tests/files/{name}.properties")).expect(name)
+    fs::read_to_string(format!("src/tests/files/{name}.properties")).expect(name)
 }
 
 #[test]
@@ -38,7 +38,7 @@ fn variables_of_providers_are_filled_in_or_refused() {
         ("broker.id=-1", "rack zone-a."),
         ("broker.rack=", "rack unset."),
         ("broker.rack=a${strimzienv:ZONE}-${strimzienv:ZONE}c", "rack ab-bc."),
-        ("broker.rack=${strimzifile:src/config/tests/files/bitnami.properties:node.id}", "rack 0."),
+        ("broker.rack=${strimzifile:src/tests/files/bitnami.properties:node.id}", "rack 0."),
         ("broker.rack=${strimzienv:OTHER}", "OTHER is not set; provide it"),
         ("broker.rack=${strimzidir:/nowhere:rack.id}", "No such file"),
         ("broker.rack=${strimzisecrets:a/b:c}", "SecretConfigProvider is not loaded"),

@@ -94,7 +94,7 @@ fn a_properties_file_with_one_mistake() {
         (
             "log.retention.hours=a week",
             "s.properties:1: log.retention.hours = a week: expected a number of hours, or a number \
-             with h or d; allowed is at least 1h, or -1, the default is `7d`",
+             with h or d; allowed is at least 1h, or negative, the default is `7d`",
         ),
         (
             "\nauthorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -270,37 +270,6 @@ fn listeners_that_do_not_go_together() {
 fn settings_that_do_not_go_together() {
     let table = [
         (
-            "message.max.bytes = \"16MiB\"\njournal.direct.bytes = '1GiB'",
-            "c.toml:1: message.max.bytes is 16MiB, more than a quarter of journal.file.bytes \
-             (8MiB); lower it, or raise journal.file.bytes to 64MiB",
-        ),
-        (
-            "message.max.bytes = 8388609\njournal.direct.bytes = '1GiB'",
-            "c.toml:1: message.max.bytes is 8388609B, more than a quarter of journal.file.bytes \
-             (8MiB); lower it, or raise journal.file.bytes to 32772KiB",
-        ),
-        (
-            "message.max.bytes = \"300MiB\"\njournal.direct.bytes = '1GiB'",
-            "c.toml:1: message.max.bytes is 300MiB, more than a quarter of journal.file.bytes \
-             (8MiB); lower it; journal.file.bytes is at most 1GiB",
-        ),
-        (
-            "journal.file.bytes = \"1MiB\"\njournal.direct.bytes = '1GiB'",
-            "c.toml:1: message.max.bytes is 1048588B, more than a quarter of journal.file.bytes \
-             (256KiB); lower it, or raise journal.file.bytes to 4100KiB",
-        ),
-        (
-            "message.max.bytes = '100MiB'\njournal.direct.bytes = '1GiB'\n\
-             journal.file.bytes = '1GiB'\nmemory.share.dirty = 10",
-            "c.toml:1: message.max.bytes is 100MiB, more than memory.share.dirty of \
-             memory.per.core (53687090B); lower it, or raise memory.per.core",
-        ),
-        (
-            "memory.per.core = '64MiB'\nmemory.share.requests = 1",
-            "c.toml:1: message.max.bytes is 1048588B, more than memory.share.requests of \
-             memory.per.core (671088B); lower it, or raise memory.per.core",
-        ),
-        (
             "memory.share.tail = 41",
             "c.toml:1: the memory.share settings add up to 96 percent; lower some until they add \
              up to at most 95",
@@ -314,8 +283,6 @@ fn settings_that_do_not_go_together() {
     for (text, expected) in table {
         assert_eq!(refused(loaded((Some(("c.toml", text)), &[], &[]))), expected, "{text}");
     }
-    toml("message.max.bytes = 8388608\njournal.direct.bytes = '1GiB'");
-    toml("message.max.bytes = '100MiB'");
     toml("memory.share.tail = 40");
 }
 
@@ -421,7 +388,6 @@ fn what_cannot_be_set_over_the_protocol() {
         ("retention.ms", "3", "set its default for all topics: `log.retention.ms`"),
         ("log.retention.ms", "7d", "log.retention.ms = 7d: not a number of type LONG"),
         ("log.segment.bytes", "3000000000", "3000000000: not a number of type INT"),
-        ("message.max.bytes", "200000000", "message.max.bytes is 200000000B, more than mem"),
     ];
     let config = toml("");
     for (name, text, expected) in table {

@@ -172,7 +172,7 @@ fn a_file_is_read_or_the_system_says_why_not() {
     assert!(missing.contains("c.toml: cannot be read: "), "{missing}");
     std::fs::write(&path, b"# \xe9").unwrap();
     let not_text = ConfigFile::read(&path).unwrap_err().to_string();
-    assert!(not_text.contains("c.toml: cannot be read: incomplete utf-8"), "{not_text}");
+    assert!(not_text.contains("c.toml:1: the line is not UTF-8; save it as UTF-8"), "{not_text}");
     std::fs::write(&path, "num.partitions = 9").unwrap();
     let file = ConfigFile::read(&path).unwrap();
     let latin = directory.join("s.properties");

@@ -1,10 +1,12 @@
 //! Tests of the whole path from sources to what is shown, by what they look at.
 
+mod bounds;
 mod describe;
 mod distributions;
 mod errors;
 mod facts;
 mod group;
+mod kafka_environment;
 mod load;
 mod show;
 mod topic;

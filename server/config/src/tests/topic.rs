@@ -175,7 +175,7 @@ fn kafkas_bounds() {
 
 #[test]
 fn reasons_are_given() {
-    let table: [(&[(&str, &str)], &str); 8] = [
+    let table: [(&[(&str, &str)], &str); 7] = [
         (&[("foo", "1")], "Unknown topic config: foo"),
         (&[("log.retention.ms", "1")], "Unknown topic config: log.retention.ms"),
         (&[("a.ms", "1"), ("retention.ms", "x")], "Unknown topic config: a.ms"),
@@ -186,11 +186,6 @@ fn reasons_are_given() {
         (
             &[("retention.ms", "x")],
             "Invalid value x for configuration retention.ms: not a number of type LONG",
-        ),
-        (
-            &[("max.message.bytes", "107374181")],
-            "Invalid value 107374181 for configuration max.message.bytes: must be at most \
-             107374180, memory.share.requests of memory.per.core of this broker",
         ),
         (
             &[("remote.storage.enable", "true")],
@@ -214,7 +209,7 @@ fn what_is_no_longer_allowed_is_left_out_when_it_is_read_back() {
     let overrides = map(&[
         ("foo", "1"),
         ("segment.bytes", "5"),
-        ("max.message.bytes", "200000000"),
+        ("max.message.bytes", "-1"),
         ("min.compaction.lag.ms", "2"),
         ("max.compaction.lag.ms", "1"),
         ("retention.ms", "7"),

@@ -22,6 +22,7 @@ use crate::broker::AT_ONCE;
 use crate::call::Call;
 use crate::check::{Checked, check, is_other, recompress};
 use crate::cost::Cost;
+use crate::oversized;
 use crate::topics::{self, KnownTopic};
 use crate::transactional_appends;
 use crate::translate::{self, ApiError};
@@ -199,11 +200,18 @@ async fn prepare(
     let partition = topic.partition(index).map_err(ApiError::from)?;
     let bytes = records.as_ref().filter(|bytes| !bytes.is_empty());
     let Some(bytes) = bytes else { return Err(RefusedBatch::from(&Invalid::NoBatch)) };
-    let (rules, now) = (topic.rules(call.header.version), call.broker.shard.now().wall);
+    let (mut rules, now) = (topic.rules(call.header.version), call.broker.shard.now().wall);
+    let of_topic = rules.max_batch_bytes;
+    rules.max_batch_bytes = of_topic.min(call.broker.config.batch_limit.bytes as usize);
     let checked = match topic.compression().filter(|to| is_other(bytes, *to)) {
         Some(to) => compress(call, bytes, rules, to).await?,
         None => check(&call.broker, bytes, rules, now).await,
     };
+    if let Err(Invalid::TooLarge { size, max }) = checked
+        && max < of_topic
+    {
+        return Err(oversized::batch(&call.broker, &call.client_id, size).into());
+    }
     let Checked { facts, header, batch, .. } =
         checked.map_err(|invalid| RefusedBatch::from(&invalid))?;
     let most = topic.config.segment.bytes;
@@ -227,12 +235,14 @@ async fn compress(
     if !call.may_grow() {
         return Err(translate::append(&AppendError::Busy));
     }
-    let most = rules.max_batch_bytes as u64;
+    let (most, before) = (rules.max_batch_bytes as u64, call.charge.bytes());
     call.grow(most).await;
     let now = call.broker.shard.now().wall;
     let checked = recompress(&call.broker, bytes, rules, to, now).await;
     let taken = checked.as_ref().map_or(0, |checked| checked.batch.len() as u64);
     call.shrink(most.saturating_sub(taken));
+    // Growth beyond the budget was exempt and not counted, so shrinking took off too much.
+    call.charge.settle(before + taken);
     Ok(checked)
 }
 

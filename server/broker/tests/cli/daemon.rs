@@ -1,0 +1,129 @@
+//! The broker as a process on a host: its environment, signals, sockets, log and system calls.
+
+use std::fs;
+use std::net::TcpStream;
+use std::process::Command;
+use std::thread;
+use std::time::Duration;
+
+use rustix::process::{Pid, Signal, kill_process};
+
+use crate::broker::{BrokerProcess, Directory, run, start_command};
+use crate::member::GroupMember;
+use crate::{printed, refused, text};
+
+#[test]
+fn kafka_variables_are_settings_or_are_ignored() {
+    let directory = Directory::new();
+    let mut command = start_command(&directory, "127.0.0.1:0");
+    command.arg("--strict").envs([
+        ("KAFKA_NUM_PARTITIONS", "3"),
+        ("CLUSTER_ID", "5L6g3nShT-eMCtK--X86sw"),
+        ("KAFKA_HEAP_OPTS", "-Xmx1G"),
+        ("KAFKA_PORT", "tcp://127.0.0.1:1"),
+        ("KAFKA_BOOTSTRAP_SERVERS", "127.0.0.1:1"),
+    ]);
+    let broker = BrokerProcess::spawn(command);
+    assert!(broker.line.ends_with("cluster 5L6g3nShT-eMCtK--X86sw"), "{}", broker.line);
+    assert!(printed(broker.ask(&["topic", "create", "t"])).contains("with 3 partitions"));
+    let (_, log) = broker.terminate();
+    for said in ["num.partitions (KAFKA_NUM_PARTITIONS)", "ignored: KAFKA_BOOTSTRAP_SERVERS;"] {
+        assert!(log.contains(said), "{said}: {log}");
+    }
+}
+
+#[test]
+fn sighup_neither_stops_the_broker_nor_counts_as_a_first_signal() {
+    let directory = Directory::new();
+    let mut broker = BrokerProcess::start(&directory);
+    let pid = Pid::from_raw(broker.pid().cast_signed()).expect("a process");
+    kill_process(pid, Signal::HUP).expect("it runs");
+    broker.logged_after("SIGHUP is ignored");
+    printed(broker.ask(&["topic", "list"]));
+    assert_eq!(broker.terminate().0.code(), Some(0));
+}
+
+/// Whether the kernel runs its keepalive timer for the broker's end of this connection.
+fn has_keepalive(client: &TcpStream) -> bool {
+    let ends = [client.peer_addr(), client.local_addr()];
+    let [local, remote] = ends.map(|end| format!(":{:04X}", end.expect("connected").port()));
+    fs::read_to_string("/proc/net/tcp").expect("Linux").lines().any(|line| {
+        let fields: Vec<&str> = line.split_whitespace().collect();
+        fields[1].ends_with(&local) && fields[2].ends_with(&remote) && fields[5].starts_with("02:")
+    })
+}
+
+#[test]
+fn accepted_sockets_have_keepalive() {
+    let directory = Directory::new();
+    let mut broker = BrokerProcess::start_with(&directory, &["http.listener=127.0.0.1:0"]);
+    let http = broker.logged_after("are at http://");
+    for address in [broker.address(), &http] {
+        let client = TcpStream::connect(address).expect("it listens");
+        // The table is no snapshot, and the handshake ends later on the broker's side.
+        let again = |_| {
+            thread::sleep(Duration::from_millis(10));
+            has_keepalive(&client)
+        };
+        assert!((0..200).any(again), "{address}");
+    }
+}
+
+#[test]
+fn a_group_id_cannot_forge_a_log_line() {
+    let directory = Directory::new();
+    let broker = BrokerProcess::start(&directory);
+    let id = "g\u{1b}[31m\n2026-01-01T00:00:00Z ERROR forged";
+    GroupMember::classic(broker.address(), id, b"").leave();
+    let (_, log) = broker.terminate();
+    assert!(log.contains("[31m\\n2026-01-01T00:00:00Z ERROR forged"), "{log}");
+    assert!(!log.contains("\n2026-01-01T00:00:00Z") && !log.contains('\u{1b}'), "{log}");
+}
+
+/// Runs a program under a seccomp filter that fails one system call: NUMBER ERRNO PROGRAM...
+const DENY: &str = r#"
+import ctypes, os, struct, sys
+LOAD, IF_EQUAL, RETURN, ERRNO, ALLOW = 0x20, 0x15, 0x06, 0x50000, 0x7FFF0000
+NO_NEW_PRIVS, SET_SECCOMP, FILTER = 38, 22, 2
+number, errno = map(int, sys.argv[1:3])
+steps = [(LOAD, 0, 0, 0), (IF_EQUAL, 0, 1, number), (RETURN, 0, 0, ERRNO | errno),
+         (RETURN, 0, 0, ALLOW)]
+code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
+program = ctypes.create_string_buffer(struct.pack("HP", len(steps), ctypes.addressof(code)))
+prctl = ctypes.CDLL(None).prctl
+prctl.argtypes = [ctypes.c_int] + [ctypes.c_ulong] * 4
+assert prctl(NO_NEW_PRIVS, 1, 0, 0, 0) == 0
+assert prctl(SET_SECCOMP, FILTER, ctypes.addressof(program), 0, 0) == 0
+os.execv(sys.argv[3], sys.argv[3:])
+"#;
+
+#[test]
+fn a_denied_system_call_is_named_with_its_remedy() {
+    const EPERM: u32 = 1;
+    const ENOSYS: u32 = 38;
+    let set_affinity = if cfg!(target_arch = "x86_64") { 203 } else { 122 };
+    for (number, errno, said) in [
+        (set_affinity, EPERM, "sched_setaffinity fails"),
+        (set_affinity + 1, EPERM, "allow sched_getaffinity"),
+        (425, EPERM, "io_uring is forbidden"),
+        (425, ENOSYS, "allows io_uring_setup"),
+        (426, EPERM, "io_uring_enter is denied"),
+        (426, ENOSYS, "io_uring_enter is denied"),
+        (427, EPERM, "io_uring_register is denied"),
+    ] {
+        let directory = Directory::new();
+        let start = start_command(&directory, "127.0.0.1:0");
+        let mut denied = Command::new("python3");
+        denied.args(["-c", DENY, &number.to_string(), &errno.to_string()]);
+        denied.arg(start.get_program()).args(start.get_args());
+        for (name, _) in start.get_envs() {
+            denied.env_remove(name);
+        }
+        let output = run(denied, b"");
+        let code = if number == set_affinity + 1 { 2 } else { 1 };
+        refused(&output, code, &[said, "seccomp"]);
+        let log = text(&output.stderr);
+        assert!(!log.contains("chown") && !log.contains("panicked"), "{log}");
+        assert_eq!(fs::read_dir(&directory.0).expect("a directory").count(), 0, "{said}");
+    }
+}

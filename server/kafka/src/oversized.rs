@@ -1,0 +1,70 @@
+//! Refuses batches and requests that the broker's memory or journal cannot take, whatever
+//! `max.message.bytes` allows.
+
+use std::rc::Rc;
+
+use bytes::Bytes;
+use corelog_drive::{Close, Response};
+use corelog_wire::api::ApiKey;
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::header::RequestHeader;
+use corelog_wire::messages::produce::{
+    PartitionProduceResponse, ProduceResponse, TopicProduceResponse,
+};
+use corelog_wire::produce_head::ProduceHead;
+use corelog_wire::reader::Reader;
+
+use crate::broker::Broker;
+use crate::client::Client;
+use crate::quotas::kind::QuotaKind;
+use crate::response::ResponseHeader;
+use crate::translate::ApiError;
+
+/// Logs that a batch of `size` bytes is beyond the broker's limit, and returns the client's error.
+pub(crate) fn batch(broker: &Broker, client_id: &str, size: usize) -> ApiError {
+    let why = format!("A batch of {size} bytes is refused: {}.", broker.config.batch_limit);
+    tracing::warn!(client = client_id, "{why}");
+    ApiError::new(ErrorCode::MessageTooLarge, why)
+}
+
+/// Answers a request of `size` bytes of which only the `head` was kept. A Produce request for one
+/// partition gets MESSAGE_TOO_LARGE, which clients do not retry. For any other request the head
+/// does not tell what the response has to list.
+pub(crate) fn request(
+    broker: &Broker,
+    client: &Rc<Client>,
+    head: Bytes,
+    size: usize,
+) -> Result<Response, Close> {
+    let close = || {
+        let most = broker.config.memory.requests;
+        Close::because(format!(
+            "a request of {size} bytes does not fit the {most} bytes of memory for requests; raise \
+             memory.per.core or memory.share.requests"
+        ))
+    };
+    let mut body = Reader::new(head);
+    let header = RequestHeader::decode(&mut body).ok();
+    let header = header.filter(|header| header.api == ApiKey::Produce).ok_or_else(close)?;
+    let head = ProduceHead::decode(&mut body, header.version).filter(|head| head.acks != 0);
+    let ProduceHead { name, topic_id, index, .. } = head.ok_or_else(close)?;
+    client.throttle.select(&header.client_id);
+    client.throttle.record(QuotaKind::Produce, || size as u64);
+    let error = batch(broker, &header.client_id, size);
+    let partition = PartitionProduceResponse {
+        index,
+        error_code: error.code,
+        error_message: error.message,
+        base_offset: -1,
+        ..PartitionProduceResponse::default()
+    };
+    let topic = TopicProduceResponse { name, topic_id, partition_responses: vec![partition] };
+    let response = ProduceResponse {
+        responses: vec![topic],
+        throttle_time_ms: client.throttle.time_ms(),
+        ..ProduceResponse::default()
+    };
+    let RequestHeader { version, correlation_id, .. } = header;
+    let pieces = ResponseHeader { version, correlation_id }.encode(&response)?;
+    Ok(Box::pin(async { Ok(pieces.into()) }))
+}
