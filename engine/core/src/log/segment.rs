@@ -106,10 +106,15 @@ impl Segment {
     }
 
     /// Batches that a start has found do not say when they were appended. Where their timestamps do
-    /// not tell their age either, it counts from `now`.
+    /// not tell their age either, it counts from `now`. So does `segment.ms` if the time of the
+    /// first batch is unknown.
     pub(crate) fn recovered_at(&mut self, now: Timestamp) {
         if self.appended == Timestamp::NONE && !self.has_timestamp_by(now) {
             self.appended = now;
+        }
+        if self.first_timestamp <= Timestamp::NONE {
+            self.first_timestamp =
+                if self.has_timestamp_by(now) { self.max_timestamp } else { now };
         }
     }
 

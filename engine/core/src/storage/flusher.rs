@@ -1,8 +1,8 @@
 //! The way from memory and journal into segments: what is flushed, and when.
 //!
-//! Partitions with a good deal of durable bytes; when the journal fills, those with entries in its
-//! oldest file, their unfinished blocks too; when a partition has been quiet for a while, or the
-//! broker stops, the rest. What has been flushed is released behind a barrier (`release`).
+//! Partitions with a good deal of durable bytes; closed segments; when the journal fills, those
+//! with entries in its oldest file, unfinished blocks too; when a partition has been quiet for a
+//! while, or the broker stops, the rest. What is flushed is released behind a barrier (`release`).
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Bound;
@@ -261,7 +261,7 @@ impl Storage {
             after = Bound::Excluded((seq, slot));
             looks -= 1;
             let presses = all || until.is_some_and(|until| self.is_older(slot, until));
-            if presses || self.is_quiet(cx.now, slot) {
+            if presses || self.is_quiet_or_closing(cx.now, slot) {
                 self.flush_log(slot, Finish::Pad, 1, cx);
             }
             if looks == 0 {
@@ -294,9 +294,9 @@ impl Storage {
         aged.is_some_and(|seq| seq <= until)
     }
 
-    fn is_quiet(&self, now: Now, slot: LogSlot) -> bool {
-        let log = self.logs.get(&slot).map(|partition| &partition.log);
-        log.is_some_and(|log| now.instant.ms_since(log.last_append()) >= QUIET_MS)
+    fn is_quiet_or_closing(&self, now: Now, slot: LogSlot) -> bool {
+        let is_quiet = |log: &Log| now.instant.ms_since(log.last_append()) >= QUIET_MS;
+        self.logs.get(&slot).is_some_and(|stored| is_quiet(&stored.log) || stored.log.is_closing())
     }
 
     /// Starts a log's next segment write or seal, if it has `worth` bytes for it.

@@ -80,6 +80,10 @@ pub(crate) fn kept_back(shards: u16) -> u64 {
     limits().dirty_bytes * u64::from(shards)
 }
 
+fn journal_bytes(directory: &Directory) -> u64 {
+    directory.journal_bytes.unwrap_or(JOURNAL_BYTES)
+}
+
 pub(crate) fn plan(directory: &Directory, shards: u16) -> BootPlan {
     let incarnation = |shard| {
         Incarnation([directory.starts as u8, shard as u8].repeat(8).try_into().expect("16"))
@@ -88,7 +92,7 @@ pub(crate) fn plan(directory: &Directory, shards: u16) -> BootPlan {
         start: directory.starts,
         settled: directory.settled,
         incarnations: (0..shards).map(incarnation).collect(),
-        limits: limits(),
+        limits: ShardLimits { journal_file_bytes: journal_bytes(directory), ..limits() },
         defaults: Arc::new(LogConfig { segment_bytes: 24 << 10, ..LogConfig::default() }),
         broker: Identity { id: BrokerId(1), directory: DirectoryId([3; 16]) },
         directories: [DirectoryId([3; 16])].into(),
@@ -196,6 +200,15 @@ impl Broker {
         self.now.instant.0 += ms * 1_000;
         self.now.wall.0 += ms as i64;
         self.settle((0..self.shards.len()).map(|at| (at, Event::Tick)).collect());
+    }
+
+    pub(crate) fn clock(&self) -> Timestamp {
+        self.now.wall
+    }
+
+    /// Sets the wall clock. No time passes.
+    pub(crate) fn set_clock(&mut self, wall: Timestamp) {
+        self.now.wall = wall;
     }
 
     /// So many bytes of the disk are free.
@@ -452,7 +465,7 @@ impl Broker {
             FileAction::FormatJournal(slot) => {
                 let name = Name::Journal(JournalFile { shard, slot });
                 // It may be killed when the file is half made.
-                let zeros = vec![0; JOURNAL_BYTES as usize];
+                let zeros = vec![0; journal_bytes(&self.directory) as usize];
                 self.change(|d| d.write(name, 0, &zeros[..zeros.len() / 2]))
                     && self.change(|d| drop(d.files.insert(name, zeros)))
             }

@@ -47,6 +47,8 @@ pub(crate) struct Directory {
     pub(crate) least_epoch: LeaderEpoch,
     /// Changes until the process is killed.
     pub(crate) fuse: Option<u32>,
+    /// The size of a journal file, if it is not the default.
+    pub(crate) journal_bytes: Option<u64>,
 }
 
 impl Directory {

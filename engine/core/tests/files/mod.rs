@@ -4,6 +4,7 @@
 #![allow(missing_docs, reason = "tests")]
 
 mod aborted;
+mod aging;
 mod broker;
 mod compacted;
 mod compaction;
