@@ -70,6 +70,39 @@ impl Instant {
     }
 }
 
+/// The time by which records age, for a wall clock that may have been set ahead by mistake.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AgingTime {
+    /// The wall clock without the forward jumps that are not trusted yet.
+    pub steady: Timestamp,
+    /// The wall clock.
+    pub wall: Timestamp,
+    /// Monotonic milliseconds since the wall clock last jumped forward, or since the start.
+    pub since_jump_ms: u64,
+}
+
+impl AgingTime {
+    /// A lower bound of the milliseconds since this broker's wall clock read `earlier`.
+    #[must_use]
+    pub fn elapsed_ms(self, earlier: Timestamp) -> u64 {
+        u64::try_from(self.wall.ms_since(earlier)).unwrap_or(0).min(self.since_jump_ms)
+    }
+
+    /// The time to compare with a deadline that this broker set `delay_ms` ahead of its wall clock.
+    /// Once the last jump is that long ago, it cannot have shortened the delay.
+    #[must_use]
+    pub fn for_delay(self, delay_ms: u64) -> Timestamp {
+        if self.since_jump_ms >= delay_ms { self.wall } else { self.steady }
+    }
+}
+
+/// A wall clock that is trusted.
+impl From<Timestamp> for AgingTime {
+    fn from(wall: Timestamp) -> AgingTime {
+        AgingTime { steady: wall, wall, since_jump_ms: u64::MAX }
+    }
+}
+
 /// Both clocks, read once per turn by the driver.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Now {

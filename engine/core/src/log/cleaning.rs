@@ -2,7 +2,7 @@
 //! `LogCleanerManager.cleanableOffsets` and `UnifiedLog.replaceSegments`).
 
 use crate::file::{SegmentGeneration, SegmentId};
-use crate::id::{Offset, Timestamp};
+use crate::id::{AgingTime, Offset, Timestamp};
 use crate::log::{FileLease, Index, Log, Segment};
 use crate::position::{Position, SegmentEnd};
 
@@ -74,7 +74,7 @@ impl Cleaning {
 impl Log {
     /// What is to be cleaned, if that is worth it or due.
     #[must_use]
-    pub fn dirt(&self, now: Timestamp) -> Option<Dirt> {
+    pub fn dirt(&self, now: AgingTime) -> Option<Dirt> {
         let config = self.config.compaction;
         let (dirt, is_overdue) = config.compacts.then(|| self.cleanable(now))??;
         let is_due = is_overdue || dirt.share > config.min_dirty;
@@ -83,13 +83,13 @@ impl Log {
 
     /// Of a million bytes that could be cleaned, so many have not been.
     #[must_use]
-    pub fn dirty_share(&self, now: Timestamp) -> u32 {
+    pub fn dirty_share(&self, now: AgingTime) -> u32 {
         self.cleanable(now).map_or(0, |(dirt, _)| dirt.share)
     }
 
     /// What could be cleaned, and whether any of it has waited for too long. Of what a manifest
     /// does not know as closed yet, nothing is.
-    fn cleanable(&self, now: Timestamp) -> Option<(Dirt, bool)> {
+    fn cleanable(&self, now: AgingTime) -> Option<(Dirt, bool)> {
         let (config, recorded) = (self.config.compaction, self.recorded.sync.position.segment);
         let from = self.cleaning.cleaned.max(self.watermarks.log_start());
         // What becomes of the records of an open transaction nobody knows.
@@ -107,7 +107,8 @@ impl Log {
             }
             let bytes = if is_clean { &mut clean } else { &mut dirty };
             *bytes += end.bytes;
-            let waited = u64::try_from(now.ms_since(segment.first_timestamp)).unwrap_or(0);
+            // A wrong clock does no harm here: it only starts a cleaning early.
+            let waited = u64::try_from(now.wall.ms_since(segment.first_timestamp)).unwrap_or(0);
             let is_known = segment.first_timestamp > Timestamp::NONE;
             is_overdue |= !is_clean && is_known && waited > config.max_lag_ms;
             until = Some(end.next_offset);

@@ -1,7 +1,7 @@
 //! What an operator asks of a log: how large it is, why its oldest records are still there, and
 //! what of it compaction has not seen.
 
-use crate::id::{Offset, Timestamp};
+use crate::id::{AgingTime, Offset, Timestamp};
 use crate::log::Log;
 
 /// A log as it is now.
@@ -48,7 +48,7 @@ impl Log {
 
     /// Describes it; `now` is the time by which records grow old.
     #[must_use]
-    pub fn describe(&self, now: Timestamp) -> LogDescription {
+    pub fn describe(&self, now: AgingTime) -> LogDescription {
         let size = self.size();
         LogDescription {
             bytes: size,
@@ -57,7 +57,7 @@ impl Log {
         }
     }
 
-    fn oldest_segment(&self, now: Timestamp, size: u64) -> OldestSegment {
+    fn oldest_segment(&self, now: AgingTime, size: u64) -> OldestSegment {
         let (segment, retention) = (&self.segments[0], self.config.retention);
         let bytes = segment.end.map_or(self.watermarks.end().position.at, |end| end.bytes);
         let (ms, most) = match retention.deletes {

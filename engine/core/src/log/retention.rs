@@ -1,13 +1,13 @@
 //! How long a log keeps its records: whole segments go, the oldest first, when they are too old or
 //! too many (Kafka's `UnifiedLog.deleteOldSegments`).
 
-use crate::id::{Offset, Timestamp};
+use crate::id::{AgingTime, Offset};
 use crate::log::{Log, Retention};
 
 impl Log {
     /// Where the log is to start for its retention, if anything is to go. An active segment that is
     /// to go with the others is closed: the log then has something to journal.
-    pub fn expire(&mut self, now: Timestamp) -> Option<Offset> {
+    pub fn expire(&mut self, now: impl Into<AgingTime>) -> Option<Offset> {
         let start = self.expired(self.config.retention, now);
         let closes = start == Some(self.watermarks.end().offset) && self.close_segment();
         // Records of it may have been deleted before.
@@ -25,11 +25,11 @@ impl Log {
 
     /// Where the segments end that are too old or too many for this retention, if any are.
     #[must_use]
-    pub fn expired(&self, retention: Retention, now: Timestamp) -> Option<Offset> {
+    pub fn expired(&self, retention: Retention, now: impl Into<AgingTime>) -> Option<Offset> {
         if !retention.deletes {
             return None;
         }
-        let end = self.watermarks.end();
+        let (now, end) = (now.into(), self.watermarks.end());
         // What a crash may take does not push out what is there.
         let durable = self.watermarks.durable();
         let size = self.size().saturating_sub(self.bytes_between(durable.position, end.position));
@@ -56,7 +56,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::id::{LeaderEpoch, TopicPartition};
+    use crate::id::{LeaderEpoch, Timestamp, TopicPartition};
     use crate::log::{LogConfig, LogImage, ManifestEntry, Retention, Segment};
     use crate::position::{Boundary, LogVersion, Position, SegmentEnd};
 

@@ -3,7 +3,7 @@
 use corelog_mem::SlabSlice;
 
 use crate::file::{SegmentGeneration, SegmentId};
-use crate::id::{Now, Offset, Timestamp, TopicPartition};
+use crate::id::{AgingTime, Now, Offset, Timestamp, TopicPartition};
 use crate::log::config::LogConfig;
 use crate::log::index::Index;
 use crate::log::read::FileLease;
@@ -122,10 +122,16 @@ impl Segment {
         self.max_timestamp > Timestamp::NONE && self.max_timestamp <= now
     }
 
+    /// Its age in milliseconds. A wall clock that is not trusted counts only up to the time that
+    /// has certainly passed since the last append.
+    #[must_use]
+    pub fn age(&self, now: AgingTime) -> u64 {
+        self.age_at(now.wall).min(now.elapsed_ms(self.appended)).max(self.age_at(now.steady))
+    }
+
     /// Milliseconds since its newest record was written, 0 where nobody can tell. A record that
     /// says that it is of a later time than now is as old as its append.
-    #[must_use]
-    pub fn age(&self, now: Timestamp) -> u64 {
+    fn age_at(&self, now: Timestamp) -> u64 {
         let newest = if self.has_timestamp_by(now) { self.max_timestamp } else { self.appended };
         let is_known = newest > Timestamp::NONE;
         if is_known { u64::try_from(now.ms_since(newest)).unwrap_or(0) } else { 0 }

@@ -6,7 +6,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use crate::cleaner::{OffsetMap, Uncleanable, Worked};
-use crate::id::{Instant, Timestamp};
+use crate::id::{AgingTime, Instant};
 use crate::io::context::Context;
 use crate::io::event::{Health, Outcome};
 use crate::io::setup::{CleanerLimits, ShardSetup};
@@ -213,7 +213,7 @@ impl Cleaner {
         &mut self,
         slot: LogSlot,
         dirt: Dirt,
-        now: Timestamp,
+        now: AgingTime,
         view: &mut CleanerView<'_>,
         cx: &mut Context<'_>,
     ) {

@@ -16,7 +16,7 @@ use crate::cleaner::{
     CleanedFile, Filter, Filtered, Gather, Gathered, LastOffsets, Left, OffsetMap, Rules,
     Uncleanable, Work, Worked,
 };
-use crate::id::{EffectId, Instant, Offset, ProducerId, Timestamp, TopicPartition};
+use crate::id::{AgingTime, EffectId, Instant, Offset, ProducerId, Timestamp, TopicPartition};
 use crate::io::context::Context;
 use crate::io::effect::{Durability, FileAction, Notice, ReadFile, WriteSegment};
 use crate::io::event::{Failure, Health, Outcome};
@@ -78,13 +78,13 @@ impl Cleaning {
         (slot, log): (LogSlot, &Log),
         dirt: Dirt,
         (map, piece_bytes): (OffsetMap, u32),
-        now: Timestamp,
+        time: AgingTime,
         cx: &Context<'_>,
     ) -> Cleaning {
         let retention = log.config().compaction.delete_retention_ms;
-        let retention = i64::try_from(retention).unwrap_or(i64::MAX);
-        // Whichever clock is ahead: a tombstone may stay too long, but not go too early.
-        let horizon = Timestamp(now.max(cx.now.wall).0.saturating_add(retention));
+        let horizon = Timestamp(time.wall.0.saturating_add_unsigned(retention));
+        // A tombstone may stay too long, but not go too early.
+        let now = time.for_delay(retention);
         Cleaning {
             slot,
             partition: log.partition(),

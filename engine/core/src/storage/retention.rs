@@ -55,6 +55,8 @@ impl Storage {
 
     /// Deletes what logs keep no longer, if it is time to look for that.
     pub(super) fn expire(&mut self, cx: &mut Context<'_>) {
+        // Read at every tick, so that a jump of the clock is seen when it happens.
+        let time = self.expiry.time.at(cx.now);
         if self.expiry.due > cx.now.instant {
             return;
         }
@@ -62,7 +64,6 @@ impl Storage {
         if !self.is_working() {
             return;
         }
-        let time = self.expiry.time.at(cx.now);
         let from = self.expiry.after.map_or(Bound::Unbounded, Bound::Excluded);
         let logs = self.logs.range_mut((from, Bound::Unbounded)).take(LOGS);
         let (mut asked, mut last, mut expired, mut late) =
@@ -71,7 +72,7 @@ impl Storage {
         for (slot, stored) in logs {
             if stored.is_open() && stored.log.has_producers_to_check(cx.now) {
                 producers += stored.log.producers().len();
-                stored.log.expire_producers(Now { wall: time, ..cx.now });
+                stored.log.expire_producers(Now { wall: time.steady, ..cx.now });
             }
             if producers >= PRODUCERS {
                 break;

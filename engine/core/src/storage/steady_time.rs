@@ -1,9 +1,10 @@
 //! The time of day by which records grow old. A clock that is put forward does not make them old at
 //! once: what it is ahead of the time that has passed counts when it has been ahead for an hour.
 //! The same holds for the time in which the broker did not run: a start goes on from the last
-//! append that a manifest tells of, by the clock of then, right or wrong.
+//! append that a manifest tells of, by the clock of then, right or wrong. Within that hour, records
+//! still age by the monotonic time since their append ([`AgingTime`]).
 
-use crate::id::{Instant, Now, Timestamp};
+use crate::id::{AgingTime, Instant, Now, Timestamp};
 
 /// Milliseconds for which a clock must have been ahead.
 const BELIEVED_AFTER_MS: u64 = 3_600_000;
@@ -16,31 +17,36 @@ const USUAL_MS: i64 = 60_000;
 pub(super) struct SteadyTime {
     /// When it was equal to the clock's.
     known: Option<Now>,
-    /// Since when the clock has been ahead of it.
-    ahead_since: Option<Instant>,
+    /// The previous reading of the clocks.
+    previous: Option<Now>,
+    /// When the wall clock last jumped forward, or was first read.
+    jumped: Instant,
+}
+
+/// The wall clock of `then`, advanced by the monotonic time until `now`.
+fn advanced(then: Now, now: Instant) -> Timestamp {
+    Timestamp(then.wall.0.saturating_add_unsigned(now.ms_since(then.instant)))
 }
 
 impl SteadyTime {
-    /// It has been this time before the shard started.
+    /// It has been this time before the shard started. Ignored for a log that arrives later.
     pub(super) fn was(&mut self, wall: Timestamp) {
-        if wall > self.known.map_or(Timestamp::NONE, |known| known.wall) {
+        let is_starting = self.previous.is_none();
+        if is_starting && wall > self.known.map_or(Timestamp::NONE, |known| known.wall) {
             self.known = Some(Now { instant: Instant(0), wall });
         }
     }
 
     /// The time that it is now.
-    pub(super) fn at(&mut self, now: Now) -> Timestamp {
-        let known = *self.known.get_or_insert(now);
-        let passed = i64::try_from(now.instant.ms_since(known.instant)).unwrap_or(i64::MAX);
-        let steady = Timestamp(known.wall.0.saturating_add(passed));
-        if now.wall.ms_since(steady) > USUAL_MS {
-            let since = *self.ahead_since.get_or_insert(now.instant);
-            if now.instant.ms_since(since) < BELIEVED_AFTER_MS {
-                return steady;
-            }
+    pub(super) fn at(&mut self, now: Now) -> AgingTime {
+        let is_ahead = |then: Now| now.wall.ms_since(advanced(then, now.instant)) > USUAL_MS;
+        if self.previous.replace(now).is_none_or(is_ahead) {
+            self.jumped = now.instant;
         }
-        (self.known, self.ahead_since) = (Some(now), None);
-        now.wall
+        let since_jump_ms = now.instant.ms_since(self.jumped);
+        let untrusted = |known: &Now| is_ahead(*known) && since_jump_ms < BELIEVED_AFTER_MS;
+        let known = *self.known.insert(self.known.filter(untrusted).unwrap_or(now));
+        AgingTime { steady: advanced(known, now.instant), wall: now.wall, since_jump_ms }
     }
 }
 
@@ -65,6 +71,10 @@ mod tests {
             ("for an hour", 102, 9 * HOUR, 9 * HOUR),
             ("from then on", 103, 9 * HOUR, 9 * HOUR),
             ("far back", 104, -HOUR, -HOUR),
+            ("a first jump", 105, 0, -HOUR),
+            ("a second one", 160, HOUR, -HOUR),
+            ("has its own hour", 219, HOUR, -HOUR),
+            ("and is then trusted", 220, HOUR, HOUR),
         ];
         let mut time = SteadyTime::default();
         time.was(Timestamp(start));
@@ -72,7 +82,7 @@ mod tests {
             let passed = minutes * MINUTE;
             let wall = Timestamp(start + passed as i64 + ahead);
             let now = Now { instant: Instant(passed * 1_000), wall };
-            assert_eq!(time.at(now).0 - start - passed as i64, believed, "{name}");
+            assert_eq!(time.at(now).steady.0 - start - passed as i64, believed, "{name}");
         }
     }
 }

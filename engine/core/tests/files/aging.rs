@@ -10,6 +10,7 @@ use super::broker::Broker;
 use super::directory::{Directory, Name};
 
 const MINUTE_MS: u64 = 60_000;
+const HOUR_MS: u64 = 60 * MINUTE_MS;
 
 /// Retention has checked every log after this time.
 const CHECKED_MS: u64 = 5 * MINUTE_MS + 5_000;
@@ -118,10 +119,11 @@ fn a_deleted_key_is_compacted_away_under_a_trickle() {
         &[COMPACT, SEGMENT_MS, ANY_DIRT],
         &[COMPACT, MAX_LAG, ("min.compaction.lag.ms", "2000")],
     ];
-    let events: [(&str, fn(Broker) -> Broker); 3] = [
+    let events: [(&str, fn(Broker) -> Broker); 4] = [
         ("no restart", |broker| broker),
         ("a crash", crash),
         ("a restart", |broker| restart(broker, 0)),
+        ("a long stop", |broker| restart(broker, HOUR_MS)),
     ];
     let mut wrong = Vec::new();
     for (configs, (name, event)) in policies.iter().flat_map(|one| events.map(|two| (one, two))) {
@@ -158,4 +160,58 @@ fn a_segment_without_a_first_timestamp_rolls_after_a_crash() {
     write(&mut broker, KEY, None);
     trickle(&mut broker, CLEANED_MS);
     assert_eq!(records_of_key(&mut broker), 0);
+}
+
+/// Events after which the clock is an hour ahead of the last append.
+const JUMPS: [(&str, fn(Broker) -> Broker); 2] = [
+    ("a stop", |broker| restart(broker, HOUR_MS)),
+    ("a jump", |mut broker| {
+        broker.set_clock(later(broker.clock(), HOUR_MS));
+        broker
+    }),
+];
+
+#[test]
+fn a_new_record_expires_on_time_while_the_clock_is_ahead() {
+    for (name, jump) in JUMPS {
+        let mut broker = broker(&[SHORT_RETENTION]);
+        trickle(&mut broker, 1_000);
+        let mut broker = jump(broker);
+        write(&mut broker, KEY, Some(VALUE));
+        broker.pass(CHECKED_MS);
+        assert_eq!(oldest_segment(&mut broker), Offset(2), "{name}");
+    }
+}
+
+#[test]
+fn a_wrong_clock_expires_no_record_early() {
+    for (name, jump) in JUMPS {
+        let mut broker = broker(&[("retention.ms", &(12 * MINUTE_MS).to_string())]);
+        trickle(&mut broker, 1_000);
+        let mut broker = jump(broker);
+        broker.pass(2 * CHECKED_MS);
+        assert_eq!(oldest_segment(&mut broker), Offset(0), "{name}: the old record");
+        // The producer's clock is right.
+        let timestamp = Timestamp(broker.clock().0 - HOUR_MS as i64);
+        assert_eq!(broker.produce(0, record(timestamp, KEY, Some(VALUE))), Some(Offset(1)));
+        broker.pass(CHECKED_MS);
+        assert_eq!(oldest_segment(&mut broker), Offset(0), "{name}: the new record");
+        broker.pass(2 * CHECKED_MS);
+        assert_eq!(oldest_segment(&mut broker), Offset(2), "{name}: both have expired");
+    }
+}
+
+#[test]
+fn a_wrong_clock_removes_no_tombstone_early() {
+    for (name, jump) in JUMPS {
+        let mut broker = broker(&[COMPACT, MAX_LAG, ("delete.retention.ms", "120000")]);
+        write_and_delete(&mut broker);
+        trickle(&mut broker, CLEANED_MS);
+        let mut broker = jump(broker);
+        trickle(&mut broker, CLEANED_MS);
+        assert_eq!(records_of_key(&mut broker), 1, "{name}");
+        trickle(&mut broker, CLEANED_MS);
+        trickle(&mut broker, CLEANED_MS);
+        assert_eq!(records_of_key(&mut broker), 0, "{name}");
+    }
 }
