@@ -147,6 +147,12 @@ impl Log {
         if !old.iter().zip(sources).all(is_same) {
             return None;
         }
+        self.check_cleanable(last.end.next_offset);
+        let file = cleaned.segment;
+        let is_new = old.iter().all(|one| one.generation.cleaning < file.generation.cleaning);
+        self.check(is_new && file.base == first.segment.base, || {
+            format!("cleaned segment {file} is not a new generation of {}", first.segment)
+        });
         let replaced = old.iter().map(|one| (one.id(self.partition), one.lease.clone()));
         let replaced: Vec<_> = replaced.collect();
         let segment = Segment {
@@ -171,8 +177,23 @@ impl Log {
         Some(freed)
     }
 
+    /// Ends the process unless the records before `until` are durable and in no open transaction.
+    fn check_cleanable(&self, until: Offset) {
+        let durable = self.watermarks.durable().offset;
+        let open = self.producers.oldest_open().map(|(first, _)| first);
+        self.check(until <= durable, || {
+            format!("cleaned offset {until} is above durable offset {durable}")
+        });
+        self.check(open.is_none_or(|first| until <= first), || {
+            format!("cleaned offset {until} is above an open transaction at {open:?}")
+        });
+    }
+
     /// All records before an offset have been cleaned; the manifest is to hear of it.
     pub fn set_cleaned(&mut self, until: Offset) {
+        self.check_cleanable(until);
+        let before = self.cleaning.cleaned;
+        self.check(before <= until, || format!("cleaned offset {before} goes back to {until}"));
         self.cleaning.cleaned = until;
         self.cleaning.replaced.get_or_insert_default();
         self.cleaning.is_told = false;

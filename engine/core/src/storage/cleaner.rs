@@ -200,7 +200,7 @@ impl Cleaner {
             return;
         }
         match self.dirtiest.take() {
-            Some((dirt, slot)) => self.begin_cleaning(slot, dirt, time, view, cx),
+            Some((_, slot)) => self.begin_cleaning(slot, time, view, cx),
             None if std::mem::take(&mut self.has_compacted) => {
                 self.due = Some(now.plus_ms(self.limits.backoff_ms));
             }
@@ -212,21 +212,31 @@ impl Cleaner {
     fn begin_cleaning(
         &mut self,
         slot: LogSlot,
-        dirt: Dirt,
         now: AgingTime,
         view: &mut CleanerView<'_>,
         cx: &mut Context<'_>,
     ) {
         let Some(stored) = view.logs.get(&slot) else { return self.wake() };
+        // The log may have been truncated since the step that chose it.
+        let Some(dirt) = stored.log.dirt(now) else { return self.wake() };
         let buffers = (OffsetMap::new(self.secret, self.limits.map_bytes), self.limits.piece_bytes);
         self.cleaning = Some(Cleaning::new((slot, &stored.log), dirt, buffers, now, cx));
         self.clean_on(view, cx);
     }
 
+    /// A cleaning outlives its effects and jobs.
+    fn cleaning(&mut self) -> &mut Cleaning {
+        self.cleaning.as_mut().expect("a step of a cleaning follows its end")
+    }
+
+    /// Ends the process if a cleaning is stuck, or has a step due while another is in flight.
+    pub(super) fn check(&self, is_stopping: bool) {
+        self.cleaning.iter().for_each(|one| one.check_progress(self.due.is_some(), is_stopping));
+    }
+
     /// The next step, after a pause or at once.
     fn clean_on(&mut self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) {
-        let Some(cleaning) = &mut self.cleaning else { return };
-        let step = cleaning.next_piece(view, cx);
+        let step = self.cleaning().next_piece(view, cx);
         self.settle_step(step, view, cx);
     }
 
@@ -242,8 +252,7 @@ impl Cleaner {
         view: &mut CleanerView<'_>,
         cx: &mut Context<'_>,
     ) {
-        let Some(cleaning) = &mut self.cleaning else { return };
-        let step = cleaning.on_cleaning(outcome, view, cx);
+        let step = self.cleaning().on_cleaning(outcome, view, cx);
         self.settle_step(step, view, cx);
     }
 
@@ -254,8 +263,7 @@ impl Cleaner {
         view: &mut CleanerView<'_>,
         cx: &mut Context<'_>,
     ) {
-        let Some(cleaning) = &mut self.cleaning else { return };
-        let step = cleaning.on_worked(worked, view, cx);
+        let step = self.cleaning().on_worked(worked, view, cx);
         self.settle_step(step, view, cx);
     }
 

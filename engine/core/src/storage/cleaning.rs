@@ -17,6 +17,7 @@ use crate::cleaner::{
     Uncleanable, Work, Worked,
 };
 use crate::id::{AgingTime, EffectId, Instant, Offset, ProducerId, Timestamp, TopicPartition};
+use crate::invariant;
 use crate::io::context::Context;
 use crate::io::effect::{Durability, FileAction, Notice, ReadFile, WriteSegment};
 use crate::io::event::{Failure, Health, Outcome};
@@ -72,6 +73,17 @@ enum Stage {
     Replaced,
 }
 
+impl Stage {
+    /// The file that is being written.
+    #[track_caller]
+    fn merge(&mut self, partition: TopicPartition) -> &mut Merge {
+        match self {
+            Stage::Writing(merge) => merge,
+            other => invariant::fail(partition, || format!("a cleaning writes in stage {other:?}")),
+        }
+    }
+}
+
 impl Cleaning {
     /// Begins to compact a log.
     pub(super) fn new(
@@ -121,6 +133,15 @@ impl Cleaning {
                 Lacks::Batches
             }
         }
+    }
+
+    /// Ends the process unless it waits either for effects and jobs or for the end of a pause.
+    pub(super) fn check_progress(&self, is_paused: bool, is_stopping: bool) {
+        let count = self.under_way;
+        let holds = if is_paused { count == 0 } else { count > 0 || is_stopping };
+        invariant::check(self.partition, holds, || {
+            format!("a cleaning has {count} effects in flight, and paused is {is_paused}")
+        });
     }
 
     /// Something of the cleaning begins.
@@ -237,7 +258,7 @@ impl Cleaning {
     /// Adds the next segment to the file if that has room; else ends it.
     fn next_source(&mut self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) -> Step {
         let stored = view.logs.get(&self.slot).ok_or(Stopped::Changed)?;
-        let Stage::Writing(merge) = &mut self.stage else { return Err(Stopped::Changed) };
+        let merge = self.stage.merge(self.partition);
         let next = self.rest.front().copied();
         let has_room = |next: &Source| view.disk.has_room_for(merge.file.len() + next.end.bytes);
         let next = next.filter(has_room);
@@ -307,6 +328,10 @@ impl Cleaning {
         self.map = map;
         self.goes_on(view)?;
         if is_full {
+            // A batch's checksum does not cover its base offset.
+            if !(self.from..=self.until).contains(&self.map.end()) {
+                return Err(Uncleanable::Damaged(taken.bytes).into());
+            }
             self.until = self.map.end();
             self.reading = Reading::default();
         } else {
@@ -350,7 +375,7 @@ impl Cleaning {
         let Filtered { file, blocks, taken } = filtered;
         self.reading.advance(taken).ok_or(Uncleanable::Damaged(taken.bytes))?;
         self.moved += taken.bytes;
-        let Stage::Writing(merge) = &mut self.stage else { return Err(Stopped::Changed) };
+        let merge = self.stage.merge(self.partition);
         merge.file = file;
         match blocks {
             Some(blocks) => self.write_cleaned(blocks, view, cx),
@@ -367,7 +392,7 @@ impl Cleaning {
     ) -> Step {
         let id = self.begin_effect(view, cx)?;
         self.moved += blocks.len() as u64;
-        let Stage::Writing(merge) = &mut self.stage else { return Err(Stopped::Changed) };
+        let merge = self.stage.merge(self.partition);
         let at = match merge.lacks {
             Lacks::Batches => merge.file.whole - blocks.len() as u64,
             Lacks::Ends(_) | Lacks::Barrier => merge.file.whole,
@@ -386,7 +411,7 @@ impl Cleaning {
         cx: &mut Context<'_>,
     ) -> Step {
         self.goes_on(view)?;
-        let Stage::Writing(merge) = &mut self.stage else { return Err(Stopped::Changed) };
+        let merge = self.stage.merge(self.partition);
         merge.lacks = Lacks::Ends(0);
         if merge.sources.len() == 1 && !merge.file.differs {
             // It would be the same.
@@ -406,7 +431,7 @@ impl Cleaning {
     /// Something has been written that the file lacked.
     fn written(&mut self, lacks: Lacks, view: &mut CleanerView<'_>, cx: &mut Context<'_>) -> Step {
         self.goes_on(view)?;
-        let Stage::Writing(merge) = &mut self.stage else { return Err(Stopped::Changed) };
+        let merge = self.stage.merge(self.partition);
         match lacks {
             Lacks::Batches => return self.pause_cleaning(view),
             Lacks::Ends(0) => {
@@ -435,7 +460,7 @@ impl Cleaning {
     /// The file is durable: it takes the place of what it was made of.
     fn replace_segments(&mut self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) -> Step {
         let stored = view.logs.get_mut(&self.slot).ok_or(Stopped::Changed)?;
-        let Stage::Writing(merge) = &mut self.stage else { return Err(Stopped::Changed) };
+        let merge = self.stage.merge(self.partition);
         let file = &merge.file;
         let cleaned = CleanedSegment {
             segment: merge.segment,

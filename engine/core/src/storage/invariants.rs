@@ -9,6 +9,7 @@ impl Storage {
     /// are: on the word of a storage that is wrong nothing is written, acknowledged or released.
     pub(super) fn check(&self) {
         self.commits.check(self.health);
+        self.cleaner.check(self.flusher.is_stopping());
         assert!(!self.logs.is_empty() || self.memory.is_empty(), "no log has {:?}", self.memory);
     }
 

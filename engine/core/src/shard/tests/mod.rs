@@ -2,6 +2,7 @@
 //! about, and that nothing is kept for those who are gone.
 
 mod cancelling;
+mod cleaning;
 mod deletion;
 mod disk;
 mod groups;

@@ -1,0 +1,63 @@
+//! Stored data and truncation do not break the cleaner's invariants.
+
+use super::*;
+use crate::io::request::{Delete, DeletedRange, Deletion};
+use crate::log::LogConfig;
+
+const BACKOFF_MS: u64 = 15_000;
+
+/// Partition 0 is compacted, and has ten keys in recorded, closed segments of one record each. The
+/// cleaner has not run on them, and has memory for seven keys.
+fn dirty(partitions: u32) -> World {
+    let mut plan = setup(1, partitions);
+    let mut config = LogConfig { segment_bytes: 1, ..LogConfig::default() };
+    config.compaction.compacts = true;
+    plan.partitions[0].config = Arc::new(config);
+    plan.limits.cleaner.map_bytes = 0;
+    plan.limits.cleaner.backoff_ms = BACKOFF_MS;
+    let mut world = World::new(plan);
+    world.pass(0);
+    for key in 0..=10 {
+        let mut builder = BatchBuilder::new(Codec::None);
+        builder.append(NewRecord { key: Some(&[key]), value: Some(b"v"), ..NewRecord::default() });
+        let batch = builder.build().expect("a batch");
+        let header = BatchHeader::parse(&batch).expect("a header");
+        assert_eq!(world.produce(Append::new(partition(0), header, batch)), Some(Ok(())));
+    }
+    world.pass(BACKOFF_MS - 1);
+    world
+}
+
+fn run_cleaner(world: &mut World) {
+    world.pass(1);
+    while !world.jobs.is_empty() {
+        world.run_job();
+    }
+}
+
+#[test]
+fn a_damaged_base_offset_makes_a_log_uncleanable() {
+    let mut world = dirty(1);
+    let eighth = world.stored.iter_mut().find(|(file, _)| file.base == Offset(7));
+    eighth.expect("a segment").1[..8].copy_from_slice(&1_000_i64.to_be_bytes());
+    run_cleaner(&mut world);
+    let is_damaged = |why: &str| why.contains("damaged");
+    let notices = &world.notices[..];
+    assert!(matches!(notices, [Notice::Uncleanable(_, why)] if is_damaged(why)), "{notices:?}");
+}
+
+#[test]
+fn a_log_that_is_truncated_after_it_was_chosen_is_cleaned_up_to_its_new_end() {
+    // Choosing among three logs takes two steps.
+    let mut world = dirty(3);
+    world.now.instant = world.now.instant.plus_ms(1);
+    world.step(Event::Tick);
+    let parts = vec![Deletion { partition: partition(0), range: DeletedRange::From(Offset(3)) }];
+    let deadline = world.now.instant.plus_ms(1_000);
+    let ticket = world.ask(Request::Delete(Delete { parts, deadline }));
+    assert!(world.replies.iter().any(|(of, _)| *of == ticket), "the log is truncated");
+    run_cleaner(&mut world);
+    let storage = world.shard.partitions.storage();
+    let log = storage.logs().next().expect("a log");
+    assert_eq!((log.image().cleaned, log.watermarks().end().offset), (Offset(3), Offset(3)));
+}
