@@ -8,7 +8,7 @@ use corelog_core::id::{DirectoryIndex, ShardId, TopicId, TopicPartition};
 use corelog_core::io::disk::{DiskFull, Evidence, Shortage};
 use corelog_core::io::effect::{LateTransaction, Notice, SnapshotFault};
 use corelog_core::io::event::{Failure, FileName};
-use corelog_core::log::Lack;
+use corelog_core::log::{Expired, Lack};
 use corelog_core::metadata::Image;
 use corelog_drive::{LogDirectory, ShardHandle};
 
@@ -81,6 +81,10 @@ fn words(names: &Names<'_>, notice: &Notice) -> (Severity, Refusal) {
             (Severity::Warn, names.index_rebuilt(*segment))
         }
         Notice::Damaged(segment, at) => (Severity::Error, names.damaged(*segment, *at)),
+        Notice::Expired(expired) => (Severity::Info, names.expired(expired)),
+        Notice::MoreExpired { deletions, bytes } => {
+            (Severity::Info, names.more_expired(*deletions, *bytes))
+        }
         Notice::Uncleanable(partition, why) => {
             let partition = names.partition(*partition);
             let found = format!("partition {partition} cannot be compacted: {why}");
@@ -234,6 +238,24 @@ impl Names<'_> {
             ),
             "consumers get CORRUPT_MESSAGE there; the disk has changed what was written: see \
              `dmesg` and `smartctl`, and copy the topic from a replica or mirror",
+        )
+    }
+
+    fn expired(&self, expired: &Expired) -> Refusal {
+        let Expired { partition, from, until, bytes, retention_ms, retention_bytes } = *expired;
+        let by_age = retention_ms.map(|ms| format!("they are older than retention.ms={ms}"));
+        let by_size = retention_bytes.map(|most| format!("the log exceeds retention.bytes={most}"));
+        let reasons: Vec<String> = by_age.into_iter().chain(by_size).collect();
+        let (partition, last, bytes) = (self.partition(partition), until.0 - 1, size(bytes));
+        let deleted = format!("retention deletes offsets {from} to {last} of {partition}, {bytes}");
+        Refusal::new(format!("{deleted}: {}", reasons.join(", and ")), "nothing to do")
+    }
+
+    fn more_expired(&self, deletions: u64, bytes: u64) -> Refusal {
+        let (shard, bytes) = (self.shard.0, size(bytes));
+        Refusal::new(
+            format!("retention has made {deletions} more deletions on shard {shard}, {bytes}"),
+            "they are too many to list; `corelog topic describe` shows the log start offsets",
         )
     }
 
@@ -421,6 +443,23 @@ mod tests {
         ] {
             check(&notice, severity, what, remedy);
         }
+    }
+
+    #[test]
+    fn retention_names_offsets_bytes_and_reason() {
+        let (partition, from, until) = (segment().partition, Offset(5), Offset(10));
+        for (retention_ms, retention_bytes, reason) in [
+            (Some(3_000), None, "they are older than retention.ms=3000"),
+            (None, Some(7), "the log exceeds retention.bytes=7"),
+            (Some(1), Some(7), "they are older than retention.ms=1, and the log exceeds"),
+        ] {
+            let expired =
+                Expired { partition, from, until, bytes: 90, retention_ms, retention_bytes };
+            let line = format!("offsets 5 to 9 of AAAAAAAAAAAAAAAAAAAAAA-3, 90 B: {reason}");
+            check(&Notice::Expired(expired.into()), Severity::Info, &line, "nothing");
+        }
+        let more = Notice::MoreExpired { deletions: 4, bytes: 90 };
+        check(&more, Severity::Info, "4 more deletions on shard 1, 90 B", "topic describe");
     }
 
     #[test]

@@ -235,7 +235,7 @@ impl World {
             Notice::DiskFreed { .. } => true,
             Notice::IndexRebuilt(..) => true,
             Notice::Damaged(..) => has_faults && self.model.excuses.lost,
-            Notice::Rebalanced(..) => true,
+            Notice::Rebalanced(..) | Notice::Expired(_) | Notice::MoreExpired { .. } => true,
             Notice::Moved(partition, _) => {
                 self.moves += 1;
                 self.model.was_moving(*partition, self.model.wall)

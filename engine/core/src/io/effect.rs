@@ -18,7 +18,7 @@ use crate::io::event::{Failure, FileName};
 use crate::io::job::RunJob;
 use crate::io::message::Message;
 use crate::io::request::Reply;
-use crate::log::{Allocation, Lack, Pages};
+use crate::log::{Allocation, Expired, Lack, Pages};
 use crate::metadata::Image;
 
 /// What one turn wants done. Reused between turns: the driver drains the vectors.
@@ -211,6 +211,15 @@ pub enum Notice {
     IndexRebuilt(SegmentId, Lack),
     /// A stored batch does not match its checksum; readers of its partition get an error there.
     Damaged(SegmentId, u64),
+    /// Retention deletes records.
+    Expired(Box<Expired>),
+    /// Retention has made more deletions than are reported one by one.
+    MoreExpired {
+        /// The number of deletions, each in one partition.
+        deletions: u64,
+        /// The bytes of their segments.
+        bytes: u64,
+    },
     /// A log could not be compacted, for this reason; it is tried again.
     Uncleanable(TopicPartition, String),
     /// A partition of `__consumer_offsets` or `__transaction_state` cannot be read: nothing that it

@@ -72,6 +72,7 @@ pub use moving::{Copies, Difference};
 pub use plan::{Found, Oversize, Plan, Want, Window};
 pub use points::{POINT_SPACING, Points};
 pub use read::{FileLease, Piece, ReadError};
+pub use retention::Expired;
 pub use segment::{Segment, SegmentWrite};
 pub use tail::Growth;
 pub use watermarks::Watermarks;

@@ -1,8 +1,25 @@
 //! How long a log keeps its records: whole segments go, the oldest first, when they are too old or
 //! too many (Kafka's `UnifiedLog.deleteOldSegments`).
 
-use crate::id::{AgingTime, Offset};
+use crate::id::{AgingTime, Offset, TopicPartition};
 use crate::log::{Log, Retention};
+
+/// Records that retention deletes from one log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Expired {
+    /// Their partition.
+    pub partition: TopicPartition,
+    /// The previous log start offset.
+    pub from: Offset,
+    /// The new log start offset.
+    pub until: Offset,
+    /// The bytes of their segments.
+    pub bytes: u64,
+    /// `retention.ms`, if one of the segments is older.
+    pub retention_ms: Option<u64>,
+    /// `retention.bytes`, if one of the segments is deleted for the log's size alone.
+    pub retention_bytes: Option<u64>,
+}
 
 impl Log {
     /// Where the log is to start for its retention, if anything is to go. An active segment that is
@@ -12,6 +29,30 @@ impl Log {
         let closes = start == Some(self.watermarks.end().offset) && self.close_segment();
         // Records of it may have been deleted before.
         start.filter(|start| closes || *start > self.watermarks.log_start())
+    }
+
+    /// Describes the deletion that [`expire`](Self::expire) has asked for; `None` if all its
+    /// records are being deleted already.
+    #[must_use]
+    pub fn describe_expired(&self, until: Offset, now: AgingTime) -> Option<Expired> {
+        let (from, retention) = (self.pending_start(), self.config.retention);
+        let mut expired = (from < until).then_some(Expired {
+            partition: self.partition,
+            from,
+            until,
+            bytes: 0,
+            retention_ms: None,
+            retention_bytes: None,
+        })?;
+        for segment in self.segments.iter().take_while(|segment| segment.base < until) {
+            let Some(end) = segment.end.filter(|end| end.next_offset > from) else { continue };
+            expired.bytes += end.bytes;
+            match retention.ms.filter(|most| segment.age(now) > *most) {
+                Some(ms) => expired.retention_ms = Some(ms),
+                None => expired.retention_bytes = retention.bytes,
+            }
+        }
+        Some(expired)
     }
 
     /// Begins a new segment unless the active one is empty; whether it has that to journal.
@@ -107,6 +148,28 @@ mod tests {
             let mut log = log(Retention { deletes, ms, bytes }, times, 0);
             assert_eq!(log.expire(Timestamp(NOW)), start.map(Offset), "{name}");
             assert_eq!(log.has_unjournaled(), start == Some(30), "{name}: a new segment begins");
+        }
+    }
+
+    #[test]
+    fn a_deletion_is_described_once_with_its_reason() {
+        let written = [NOW - 900, NOW - 500, NOW - 100].map(|at| (at, at));
+        // The limits and the log start offset; then the offsets, bytes and exceeded limits.
+        let rows = [
+            ((Some(899), Some(300)), 0, (0, 10, 100, Some(899), None)),
+            ((Some(900), Some(200)), 0, (0, 10, 100, None, Some(200))),
+            ((Some(899), Some(100)), 0, (0, 20, 200, Some(899), Some(100))),
+            ((Some(99), None), 15, (15, 30, 200, Some(99), None)),
+        ];
+        let now = AgingTime::from(Timestamp(NOW));
+        for ((ms, bytes), log_start, expected) in rows {
+            let mut log = log(Retention { deletes: true, ms, bytes }, written, log_start);
+            let start = log.expire(now).expect("a segment has expired");
+            let Expired { from, until, bytes, retention_ms, retention_bytes, .. } =
+                log.describe_expired(start, now).expect("it has records");
+            assert_eq!((from.0, until.0, bytes, retention_ms, retention_bytes), expected);
+            log.delete_before(start);
+            assert_eq!(log.describe_expired(start, now), None, "{expected:?}");
         }
     }
 

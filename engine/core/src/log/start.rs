@@ -22,6 +22,11 @@ impl Log {
         self.next_start.wanted = self.next_start.wanted.max(offset);
     }
 
+    /// The log start offset once the pending deletions are recorded.
+    pub(super) fn pending_start(&self) -> Offset {
+        self.next_start.wanted.max(self.watermarks.log_start())
+    }
+
     /// Nothing more of the log is deleted, but for what the manifest is being told of.
     pub fn keep_start(&mut self) {
         self.next_start.wanted = Offset::ZERO;

@@ -8,6 +8,7 @@
 //! - `index`: what index files have, for readers
 //! - `deletion`: records that go from the start of a log; `cut`: from its end
 //! - `retention`: records that are too old or too many; `steady_time`: how old they are
+//! - `retention_report`: the log lines for deleted records
 //! - `cleaner`: which log is compacted; `cleaning`: one that is; `reading`: its segments
 //! - `move_out`, `move_in`: logs that go to another directory, and come from one
 //! - `machines`, `cleaning_step`: the parts of the storage that the cleaner and the moves borrow
@@ -40,6 +41,7 @@ mod pauses;
 mod reading;
 mod release;
 mod retention;
+mod retention_report;
 mod steady_time;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

@@ -8,6 +8,7 @@ use crate::id::{Instant, Now};
 use crate::io::context::Context;
 use crate::io::event::Health;
 use crate::storage::late::OpenTransactions;
+use crate::storage::retention_report::RetentionReport;
 use crate::storage::steady_time::SteadyTime;
 use crate::storage::{LogSlot, Storage};
 
@@ -22,6 +23,7 @@ const PRODUCERS: usize = 1_000;
 pub(super) struct Expiry {
     pub(super) time: SteadyTime,
     pub(super) open: OpenTransactions,
+    report: RetentionReport,
     interval_ms: u64,
     due: Instant,
     /// The last that was asked, where there were too many for a step.
@@ -32,11 +34,12 @@ impl Expiry {
     pub(super) fn new(interval_ms: u64, longest_transaction_ms: u64) -> Expiry {
         let due = Instant::default().plus_ms(interval_ms);
         let open = OpenTransactions::new(longest_transaction_ms);
-        Expiry { time: SteadyTime::default(), open, interval_ms, due, after: None }
+        let (time, report) = (SteadyTime::default(), RetentionReport::default());
+        Expiry { time, open, report, interval_ms, due, after: None }
     }
 
     pub(super) fn next_deadline(&self) -> Option<Instant> {
-        Some(self.due)
+        self.report.next_deadline().into_iter().chain([self.due]).min()
     }
 }
 
@@ -57,6 +60,7 @@ impl Storage {
     pub(super) fn expire(&mut self, cx: &mut Context<'_>) {
         // Read at every tick, so that a jump of the clock is seen when it happens.
         let time = self.expiry.time.at(cx.now);
+        cx.fx.notices.extend(self.expiry.report.end_window(cx.now.instant));
         if self.expiry.due > cx.now.instant {
             return;
         }
@@ -95,6 +99,9 @@ impl Storage {
             self.expiry.due = cx.now.instant;
         }
         for (slot, start) in expired {
+            if let Some(records) = self.logs[&slot].log.describe_expired(start, time) {
+                cx.fx.notices.extend(self.expiry.report.add(records, cx.now.instant));
+            }
             // An active segment may have been closed.
             self.has_more(slot, cx.now);
             self.delete_before(slot, start);

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::io::request::{Delete, DeletedRange, Deletion};
-use crate::log::{LogConfig, ReadError};
+use crate::log::{Expired, LogConfig, ReadError};
 use crate::shard::holdings::Holdings;
 
 /// Milliseconds that files of deleted segments stay.
@@ -122,4 +122,31 @@ fn nothing_is_deleted_of_a_partition_that_goes_offline() {
     assert_eq!(deleted(&mut world, ticket), Some(Err(ReadError::Offline)));
     world.pass(20_000);
     assert_eq!(world.stored.len(), files);
+}
+
+#[test]
+fn retention_reports_its_first_deletions_and_sums_up_the_others() {
+    let mut plan = setup(1, 5);
+    let mut config = LogConfig::default();
+    config.retention.bytes = Some(0);
+    plan.partitions.iter_mut().for_each(|log| log.config = Arc::new(config.clone()));
+    let check_ms = plan.limits.retention_check_ms;
+    let mut world = World::new(plan);
+    let bytes = append(0, 10).batch.len() as u64;
+    for round in 0..2 {
+        (0..5).for_each(|index| assert_eq!(world.produce(append(index, 10)), Some(Ok(()))));
+        world.pass(check_ms + 10_000);
+        let detailed = |index| {
+            Notice::Expired(Box::new(Expired {
+                partition: partition(index),
+                from: Offset(round),
+                until: Offset(round + 1),
+                bytes,
+                retention_ms: None,
+                retention_bytes: Some(0),
+            }))
+        };
+        let others = Notice::MoreExpired { deletions: 3, bytes: 3 * bytes };
+        assert_eq!(std::mem::take(&mut world.notices), [detailed(0), detailed(1), others]);
+    }
 }
