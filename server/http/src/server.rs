@@ -15,6 +15,7 @@ use hyper_util::rt::TokioIo;
 use hyper_util::service::TowerToHyperService;
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::runtime;
+use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
@@ -40,6 +41,9 @@ const LIFETIME: Duration = Duration::from_secs(30);
 
 /// The pause after accepting has failed, as it does while descriptors are short.
 const PAUSE: Duration = Duration::from_millis(100);
+
+/// The pause between two warnings about connections that a limit has closed.
+const LOG_PAUSE: Duration = Duration::from_secs(60);
 
 /// Serves until the process ends. Returns the address, port 0 resolved.
 ///
@@ -82,16 +86,34 @@ async fn accept(listener: TcpListener, router: Router) {
         });
         let connection = http.serve_connection(TokioIo::new(socket), service);
         let task = tokio::spawn(async move {
-            if let Ok(Err(error)) = timeout(LIFETIME, connection).await {
-                tracing::debug!(%peer, %error, "an HTTP connection has failed");
+            match timeout(LIFETIME, connection).await {
+                Ok(Ok(())) => {}
+                Ok(Err(error)) if error.is_parse_too_large() => {
+                    log_closed(peer, "its request head is too large");
+                }
+                Ok(Err(error)) => tracing::debug!(%peer, %error, "an HTTP connection has failed"),
+                Err(_) => log_closed(peer, "it was open for too long"),
             }
         });
-        open.push(Open { task, grace: tokio::spawn(sleep(GRACE)), has_asked });
+        open.push(Open { peer, task, grace: tokio::spawn(sleep(GRACE)), has_asked });
+    }
+}
+
+/// Logs that a limit has closed a connection, unless that was logged recently.
+fn log_closed(peer: SocketAddr, why: &str) {
+    static LINES: Semaphore = Semaphore::const_new(1);
+    if let Ok(line) = LINES.try_acquire() {
+        tracing::warn!(%peer, why, "closed an HTTP connection");
+        tokio::spawn(async move {
+            sleep(LOG_PAUSE).await;
+            drop(line);
+        });
     }
 }
 
 /// A connection that is being served.
 struct Open {
+    peer: SocketAddr,
     task: JoinHandle<()>,
     grace: JoinHandle<()>,
     has_asked: Arc<AtomicBool>,
@@ -107,7 +129,9 @@ async fn make_room(open: &mut Vec<Open>) {
         let is_idle =
             |one: &Open| !one.has_asked.load(Ordering::Relaxed) && one.grace.is_finished();
         if let Some(oldest) = open.iter().position(is_idle) {
-            open.remove(oldest).task.abort();
+            let closed = open.remove(oldest);
+            closed.task.abort();
+            log_closed(closed.peer, "it sent no request while others waited");
         }
     }
 }
