@@ -46,11 +46,18 @@ impl UndecodedRequest {
             cost,
             max_memory: broker.config.memory.requests,
         };
-        let (request, charge) = admit(&broker, decoder, &meter).await?;
+        let (Decoded { request, elements }, charge) = admit(&broker, decoder, &meter).await?;
         let RequestHeader { version, correlation_id, .. } = header;
         let header = ResponseHeader { version, correlation_id };
-        Ok((request, Call { broker, client, client_id, header, charge, grown: 0, meter }))
+        let call = Call { broker, client, client_id, header, elements, charge, grown: 0, meter };
+        Ok((request, call))
     }
+}
+
+/// A request, and the number of elements in its arrays.
+struct Decoded<R> {
+    request: R,
+    elements: usize,
 }
 
 /// Decodes one request, on the shard's thread or on the work thread.
@@ -67,27 +74,26 @@ struct Decoder<R> {
 impl<R: Request> Decoder<R> {
     /// Decodes the request, if its arrays take no more than so much memory. Returns it with the
     /// memory that working on it takes, if that is allowed.
-    fn decode(&self, array_memory: u64) -> Result<(R, u64), NotDecoded> {
+    fn decode(&self, array_memory: u64) -> Result<(Decoded<R>, u64), NotDecoded> {
         let mut body = self.body.clone();
-        body.set_array_memory(
-            usize::try_from(array_memory).unwrap_or(usize::MAX).min(ARRAY_MEMORY),
-        );
-        let request = R::decode(&mut body, self.version).map_err(|error| NotDecoded {
-            is_wide: error.cause == Malformed::ArrayMemory,
-            close: self.refuse("malformed", error),
+        let array_memory = usize::try_from(array_memory).unwrap_or(usize::MAX).min(ARRAY_MEMORY);
+        body.set_array_memory(array_memory);
+        let request = R::decode(&mut body, self.version).map_err(|error| {
+            if error.cause != Malformed::ArrayMemory {
+                return NotDecoded { is_wide: false, close: self.refuse("malformed", error) };
+            }
+            let why = format!("its arrays take more than {array_memory} bytes of memory");
+            NotDecoded { is_wide: true, close: self.refuse("too large", why) }
         })?;
         let (spent, extra) = (body.spent(), (self.cost.extra)(&self.image, &request));
-        let own = self.cost.of_decoded(spent) + extra.request;
-        self.check(spent.elements, own).map_err(|close| NotDecoded { is_wide: false, close })?;
-        Ok((request, own + extra.state))
+        let bytes = self.cost.of_decoded(spent) + extra.request;
+        let own = bytes - self.cost.of_existing(spent, &self.image);
+        self.check(own).map_err(|close| NotDecoded { is_wide: false, close })?;
+        Ok((Decoded { request, elements: spent.elements }, bytes + extra.state))
     }
 
-    fn check(&self, elements: usize, own: u64) -> Result<(), Close> {
-        let (max_elements, max_memory) = (self.cost.max_elements, self.max_memory);
-        if elements > max_elements {
-            let why = format!("it has {elements} elements, and {max_elements} are allowed");
-            return Err(self.refuse("too wide", why));
-        }
+    fn check(&self, own: u64) -> Result<(), Close> {
+        let max_memory = self.max_memory;
         if own > max_memory {
             let why = format!(
                 "it takes {own} bytes of memory to answer, and {max_memory} are allowed \
@@ -115,7 +121,7 @@ async fn admit<R: Request>(
     broker: &Broker,
     decoder: Decoder<R>,
     meter: &RequestMeter,
-) -> Result<(R, Charge), Close> {
+) -> Result<(Decoded<R>, Charge), Close> {
     let quick = decoder.max_memory.min(QUICK_ARRAYS);
     let (request, bytes) = match decoder.decode(quick) {
         Ok(decoded) => decoded,
@@ -147,7 +153,7 @@ async fn admit<R: Request>(
 async fn admit_wide<R: Request>(
     broker: &Broker,
     decoder: Decoder<R>,
-) -> Result<(R, Charge), Close> {
+) -> Result<(Decoded<R>, Charge), Close> {
     let (decoder, shard) = (Arc::new(decoder), &broker.shard);
     loop {
         let (permit, decoder) = (shard.permit().await, decoder.clone());

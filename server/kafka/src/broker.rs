@@ -17,6 +17,7 @@ use corelog_drive::ShardHandle;
 use corelog_wire::text::Str;
 
 use crate::fetch_sessions::SessionCache;
+use crate::limits::LimitLog;
 use crate::live_config::LiveConfig;
 use crate::topics::{KnownTopic, TopicCache};
 use corelog_config::broker::Config;
@@ -50,6 +51,7 @@ pub(crate) struct Broker {
     pub(crate) fetch_sessions: RefCell<SessionCache>,
     /// What clients have pushed of their metrics, on all shards.
     pub(crate) telemetry: Arc<Telemetry>,
+    pub(crate) limits: LimitLog,
 }
 
 impl Broker {

@@ -1,14 +1,20 @@
 //! The context of a request that is being answered, and the ways to respond to it.
 
+use std::fmt::Display;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use corelog_core::io::request::{Reply, Request};
+use corelog_core::metadata::Command;
 use corelog_drive::{Answer, Charge, Close};
 use corelog_wire::api::Response;
+use corelog_wire::error_code::ErrorCode;
 
 use crate::broker::Broker;
 use crate::client::Client;
+use crate::limits::Limit;
 use crate::response::ResponseHeader;
+use crate::translate::ApiError;
 use corelog_metrics::shard::RequestMeter;
 
 /// Up to this charge a response is encoded on the shard's thread: some thousand elements, which
@@ -22,6 +28,8 @@ pub(crate) struct Call {
     /// The request's `client.id`.
     pub(crate) client_id: Arc<str>,
     pub(crate) header: ResponseHeader,
+    /// Elements in all arrays of the request.
+    pub(crate) elements: usize,
     /// Memory that working on the request takes, the response included.
     pub(crate) charge: Charge,
     /// The part of it that was added while the response was made.
@@ -38,7 +46,45 @@ impl Call {
     /// Whether the response may [grow](Self::grow) further. A request can name the same thing very
     /// often, so there has to be a limit.
     pub(crate) fn may_grow(&self) -> bool {
-        self.grown < self.broker.config.memory.requests
+        let max = self.broker.config.memory.requests;
+        if self.grown >= max {
+            let remedy = "ask for less at a time, or raise memory.share.requests";
+            let why = format_args!("a request needs more than {max} bytes of memory; {remedy}");
+            self.log_limit(Limit::ResponseMemory, why);
+        }
+        self.grown < max
+    }
+
+    /// Logs that a limit has refused all or part of the request.
+    pub(crate) fn log_limit(&self, limit: Limit, why: impl Display) {
+        let client = Some((&*self.client_id, self.client.peer));
+        self.broker.limits.log(self.broker.shard.instant(), limit, client, why);
+    }
+
+    /// Logs a refusal by a limit, and returns the error for the client.
+    pub(crate) fn refuse(&self, limit: Limit, code: ErrorCode, why: String) -> ApiError {
+        self.log_limit(limit, &why);
+        ApiError::new(code, why)
+    }
+
+    /// Sends a command to the controller, and logs a refusal by one of its limits.
+    pub(crate) async fn change_metadata(&self, command: Command) -> Reply {
+        let reply = self.broker.shard.submit(Request::Metadata(command)).await;
+        if let Some((limit, why)) = Limit::of_metadata(&reply) {
+            self.log_limit(limit, why);
+        }
+        reply
+    }
+
+    /// Runs a function on the work thread. The charge goes with it, since the function runs to its
+    /// end even if the client has gone.
+    pub(crate) async fn offload<T: Send + 'static>(
+        self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> (Call, T) {
+        let charge = self.charge;
+        let (result, charge) = self.broker.shard.offload(move || (work(), charge)).await;
+        (Call { charge, ..self }, result)
     }
 
     /// Charges for so many more bytes of the response, once there is memory.

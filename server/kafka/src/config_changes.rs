@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use corelog_core::io::request::{Reply, Request};
+use corelog_core::io::request::Reply;
 use corelog_core::metadata::command::{AlterConfigs, Alteration, Altered, Configured, Mode};
 use corelog_core::metadata::image::Configs;
 use corelog_core::metadata::record::BrokerId;
@@ -17,10 +17,12 @@ use corelog_wire::messages::alter_configs::AlterConfigsResourceResponse;
 use corelog_wire::text::Str;
 
 use crate::broker::Broker;
+use crate::call::Call;
 use crate::config_resource::{
     BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, check_broker, check_subscription,
     unknown_type,
 };
+use crate::limits::Limit;
 use crate::logger_configs;
 use crate::translate::{self, ApiError, invalid_request};
 use corelog_config::alteration::{self, AlterOp};
@@ -32,6 +34,9 @@ use corelog_config::{group, table};
 
 /// Groups that may have settings of their own. They need not exist, so nothing else limits them.
 const GROUPS: usize = 100_000;
+
+/// Configs of one resource in a request; fewer exist.
+pub(crate) const MOST_CONFIGS: usize = 1_000;
 
 /// Changes of a broker's settings that are checked in one step; fewer settings are dynamic.
 const BROKER_CHANGES: usize = 100;
@@ -54,10 +59,11 @@ pub(crate) enum Changes {
 
 /// Changes the settings of each resource for which that is possible; a response for each.
 pub(crate) async fn alter(
-    broker: &Broker,
+    call: &Call,
     resources: Vec<ResourceChanges>,
     mode: Mode,
 ) -> Vec<AlterConfigsResourceResponse> {
+    let broker = &call.broker;
     let twice = named_twice(broker, &resources).await;
     let mut results: Vec<Option<Result<(), ApiError>>> = Vec::with_capacity(resources.len());
     for resource in &resources {
@@ -66,14 +72,14 @@ pub(crate) async fn alter(
             match twice.contains(&(resource.resource_type, &resource.resource_name[..])) {
                 true => Some(Err(invalid_request("Each resource must appear at most once."))),
                 false if resource.resource_type == BROKER_LOGGER => {
-                    Some(alter_loggers(broker, resource, mode))
+                    Some(alter_loggers(call, resource, mode))
                 }
-                false => check(broker, resource).err().map(Err),
+                false => check(call, resource).err().map(Err),
             },
         );
     }
     while results.iter().any(Option::is_none) {
-        attempt(broker, &resources, mode, &mut results).await;
+        attempt(call, &resources, mode, &mut results).await;
     }
     for (resource, result) in resources.iter().zip(&results) {
         if let (BROKER, Mode::Apply, Ok(changes), Some(Ok(()))) =
@@ -82,8 +88,12 @@ pub(crate) async fn alter(
             warn_of_no_effect(changes);
         }
     }
-    let decided = resources.into_iter().zip(results.into_iter().flatten()).collect();
-    broker.shard.map(decided, |(resource, result)| response(resource, result)).await
+    let mut responses = Vec::with_capacity(resources.len());
+    for (resource, result) in resources.into_iter().zip(results.into_iter().flatten()) {
+        broker.shard.yield_if_needed().await;
+        responses.push(response(resource.resource_type, resource.resource_name, result.err()));
+    }
+    responses
 }
 
 /// The answer has no place for it, so the log says it, as of the settings of a start.
@@ -116,6 +126,15 @@ async fn named_twice<'a>(
     twice
 }
 
+/// Refuses a resource with more configs than are checked in one step.
+pub(crate) fn check_count(call: &Call, configs: usize, code: ErrorCode) -> Result<(), ApiError> {
+    if configs > MOST_CONFIGS {
+        let why = format!("A resource has no more than {MOST_CONFIGS} configs; send fewer.");
+        return Err(call.refuse(Limit::Configs, code, why));
+    }
+    Ok(())
+}
+
 /// Refuses settings without a value.
 pub(crate) fn refuse_nulls(names: &[&str]) -> Result<(), ApiError> {
     match names {
@@ -125,8 +144,8 @@ pub(crate) fn refuse_nulls(names: &[&str]) -> Result<(), ApiError> {
 }
 
 /// Levels of loggers are not in the metadata: they last until the broker stops, as in Kafka.
-fn alter_loggers(broker: &Broker, resource: &ResourceChanges, mode: Mode) -> Result<(), ApiError> {
-    check(broker, resource)?;
+fn alter_loggers(call: &Call, resource: &ResourceChanges, mode: Mode) -> Result<(), ApiError> {
+    check(call, resource)?;
     match &resource.changes {
         Ok(Changes::Some(changes)) => logger_configs::alter(changes, mode),
         _ => Err(invalid_request(
@@ -136,7 +155,7 @@ fn alter_loggers(broker: &Broker, resource: &ResourceChanges, mode: Mode) -> Res
 }
 
 /// Checks what does not depend on the current settings.
-fn check(broker: &Broker, resource: &ResourceChanges) -> Result<(), ApiError> {
+fn check(call: &Call, resource: &ResourceChanges) -> Result<(), ApiError> {
     let names: Vec<&str> = match resource.changes.as_ref().map_err(ApiError::clone)? {
         Changes::Some(changes) => changes.iter().map(|(name, _)| name.as_str()).collect(),
         Changes::All(configs) => configs.iter().map(|(name, _)| name.as_str()).collect(),
@@ -156,11 +175,12 @@ fn check(broker: &Broker, resource: &ResourceChanges) -> Result<(), ApiError> {
             Err(invalid_request("No group is named; defaults are configs of the broker."))
         }
         GROUP => Ok(()),
-        BROKER | BROKER_LOGGER if names.len() > BROKER_CHANGES => Err(invalid_request(format!(
-            "Change at most {BROKER_CHANGES} configs of a broker at once."
-        ))),
+        BROKER | BROKER_LOGGER if names.len() > BROKER_CHANGES => {
+            let why = format!("Change at most {BROKER_CHANGES} configs of a broker at once.");
+            Err(call.refuse(Limit::Configs, ErrorCode::InvalidRequest, why))
+        }
         BROKER if resource_name.is_empty() => Ok(()),
-        BROKER | BROKER_LOGGER => check_broker(broker.id(), resource_name),
+        BROKER | BROKER_LOGGER => check_broker(call.broker.id(), resource_name),
         CLIENT_METRICS => check_subscription(resource_name),
         other => Err(unknown_type(other)),
     }
@@ -169,19 +189,19 @@ fn check(broker: &Broker, resource: &ResourceChanges) -> Result<(), ApiError> {
 /// Tries to change the resources that have no result yet, from the current image on. Those that
 /// somebody else has changed meanwhile still have none after that.
 async fn attempt(
-    broker: &Broker,
+    call: &Call,
     resources: &[ResourceChanges],
     mode: Mode,
     results: &mut [Option<Result<(), ApiError>>],
 ) {
-    let image = broker.image();
+    let (broker, image) = (&call.broker, call.broker.image());
     let (mut places, mut alterations) = (Vec::new(), Vec::new());
     for (place, resource) in resources.iter().enumerate() {
         if results[place].is_some() {
             continue;
         }
         broker.shard.yield_if_needed().await;
-        match alteration(broker, &image, resource).await {
+        match alteration(call, &image, resource).await {
             Ok(alteration) => {
                 places.push(place);
                 alterations.push(alteration);
@@ -194,7 +214,7 @@ async fn attempt(
     }
     let command = AlterConfigs { alterations, mode, max_groups: GROUPS };
     let command = Command::AlterConfigs(command);
-    match broker.shard.submit(Request::Metadata(command)).await {
+    match call.change_metadata(command).await {
         Reply::Metadata(Ok(Outcome::Altered(altered))) => {
             for (place, altered) in places.into_iter().zip(altered) {
                 broker.shard.yield_if_needed().await;
@@ -217,13 +237,13 @@ async fn attempt(
 }
 
 async fn alteration(
-    broker: &Broker,
+    call: &Call,
     image: &Image,
     resource: &ResourceChanges,
 ) -> Result<Alteration, ApiError> {
     let name: Arc<str> = Arc::from(&resource.resource_name[..]);
     let changes = resource.changes.as_ref().map_err(ApiError::clone)?;
-    let config = &broker.live_config();
+    let config = &call.broker.live_config();
     if resource.resource_type == BROKER {
         let id = (!name.is_empty()).then_some(BrokerId(config.node_id));
         return broker_alteration(config, image, id, changes);
@@ -231,7 +251,9 @@ async fn alteration(
     if resource.resource_type == CLIENT_METRICS {
         let from = image.client_metrics().get(&*name).cloned().unwrap_or_default();
         let to = after(client_metrics::find, &from, changes)?;
-        let to = broker.shard.offload(move || checked_subscription(to)).await?;
+        let parse = move || Subscription::parse(&to).map(|_| Arc::new(to));
+        let parsed = call.broker.shard.offload(parse).await;
+        let to = parsed.map_err(|error| refuse_subscription(call, &error))?;
         return Ok(Alteration { of: Configured::ClientMetrics(name), from, to });
     }
     let refused = |why: String| ApiError::new(ErrorCode::InvalidConfig, why);
@@ -252,13 +274,17 @@ async fn alteration(
     Ok(Alteration { of, from, to: Arc::new(to) })
 }
 
-fn checked_subscription(configs: BTreeMap<String, String>) -> Result<Configs, ApiError> {
-    match Subscription::parse(&configs) {
-        Ok(_) => Ok(Arc::new(configs)),
-        Err(error @ (SubscriptionError::UnknownName(_) | SubscriptionError::OutOfBounds(_))) => {
-            Err(invalid_request(error.to_string()))
+fn refuse_subscription(call: &Call, error: &SubscriptionError) -> ApiError {
+    let why = error.to_string();
+    match error {
+        SubscriptionError::UnknownName(_) | SubscriptionError::OutOfBounds(_) => {
+            invalid_request(why)
         }
-        Err(error) => Err(ApiError::new(ErrorCode::InvalidConfig, error.to_string())),
+        SubscriptionError::TooLong(_)
+        | SubscriptionError::Pattern(regex::Error::CompiledTooBig(_)) => {
+            call.refuse(Limit::Configs, ErrorCode::InvalidConfig, why)
+        }
+        _ => ApiError::new(ErrorCode::InvalidConfig, why),
     }
 }
 
@@ -313,15 +339,12 @@ fn counting(
     pairs.map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 
-fn response(
-    resource: ResourceChanges,
-    result: Result<(), ApiError>,
+/// The part of a response that is about one resource.
+pub(crate) fn response(
+    resource_type: i8,
+    resource_name: Str,
+    error: Option<ApiError>,
 ) -> AlterConfigsResourceResponse {
-    let (error_code, error_message) = ApiError::fields(result.err());
-    AlterConfigsResourceResponse {
-        error_code,
-        error_message,
-        resource_type: resource.resource_type,
-        resource_name: resource.resource_name,
-    }
+    let (error_code, error_message) = ApiError::fields(error);
+    AlterConfigsResourceResponse { error_code, error_message, resource_type, resource_name }
 }

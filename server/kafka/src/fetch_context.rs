@@ -12,16 +12,13 @@ use corelog_wire::messages::fetch::{
 
 use crate::broker::{AT_ONCE, Broker};
 use crate::call::Call;
-use crate::cost::ONE_STEP;
 use crate::fetch_sessions::{SessionLimits, SharedSession, TooLarge, TopicNaming};
+use crate::limits::Limit;
 use corelog_config::broker::Config;
 
 /// Session epochs of full requests: they end the session that they name (Kafka's `FetchMetadata`).
 const ANOTHER_SESSION: i32 = 0;
 const NO_SESSION: i32 = -1;
-
-/// Partitions of one session: as many as a fetch can read.
-const MAX_PARTITIONS: usize = 4 * ONE_STEP;
 
 /// Bytes for reading a partition of a session, and for answering. Engine requests and replies exist
 /// twice: they are split by owner and joined again.
@@ -38,7 +35,7 @@ pub(crate) fn session_limits(config: &Config, shards: u16) -> SessionLimits {
     let slots = config.fetch_session_slots;
     SessionLimits {
         slots: if slots == 0 { 0 } else { (slots / usize::from(shards.max(1))).max(1) },
-        partitions: most.min(MAX_PARTITIONS),
+        partitions: most,
         bytes: config.memory.fetch_sessions(),
     }
 }
@@ -73,6 +70,7 @@ impl FetchContext {
         if change(&broker, &session, request).await.is_err() {
             drop(session);
             end(&broker, request.session_id).await;
+            log_no_room(call);
             // The client begins anew, with a session or without.
             return Err(ErrorCode::FetchSessionIdNotFound);
         }
@@ -112,6 +110,9 @@ impl FetchContext {
             FetchContext::Full(asked) => {
                 let naming = TopicNaming::of(call.header.version);
                 response.session_id = create(&call.broker, naming, &asked, response).await;
+                if response.session_id == 0 {
+                    log_no_room(call);
+                }
                 call.broker.shard.free(asked).await;
             }
             FetchContext::Incremental(session, epoch) => {
@@ -129,6 +130,12 @@ impl FetchContext {
             }
         }
     }
+}
+
+fn log_no_room(call: &Call) {
+    let why = "there is no room for a fetch session, so its consumer sends full fetches; raise \
+               max.incremental.fetch.session.cache.slots or memory.share.fetches";
+    call.log_limit(Limit::FetchSessions, why);
 }
 
 /// Changes a session as a request wants it.

@@ -16,14 +16,16 @@ use corelog_wire::reader::Reader;
 
 use crate::broker::Broker;
 use crate::client::Client;
+use crate::limits::Limit;
 use crate::quotas::kind::QuotaKind;
 use crate::response::ResponseHeader;
 use crate::translate::ApiError;
 
 /// Logs that a batch of `size` bytes is beyond the broker's limit, and returns the client's error.
-pub(crate) fn batch(broker: &Broker, client_id: &str, size: usize) -> ApiError {
+pub(crate) fn batch(broker: &Broker, client: &Client, client_id: &str, size: usize) -> ApiError {
     let why = format!("A batch of {size} bytes is refused: {}.", broker.config.batch_limit);
-    tracing::warn!(client = client_id, "{why}");
+    let client = Some((client_id, client.peer));
+    broker.limits.log(broker.shard.instant(), Limit::BatchMemory, client, &why);
     ApiError::new(ErrorCode::MessageTooLarge, why)
 }
 
@@ -50,7 +52,7 @@ pub(crate) fn request(
     let ProduceHead { name, topic_id, index, .. } = head.ok_or_else(close)?;
     client.throttle.select(&header.client_id);
     client.throttle.record(QuotaKind::Produce, || size as u64);
-    let error = batch(broker, &header.client_id, size);
+    let error = batch(broker, client, &header.client_id, size);
     let partition = PartitionProduceResponse {
         index,
         error_code: error.code,

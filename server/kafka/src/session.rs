@@ -21,6 +21,7 @@ use crate::broker::Broker;
 use crate::client::Client;
 use crate::fetch_context;
 use crate::fetch_sessions::SessionCache;
+use crate::limits::LimitLog;
 use crate::live_config::LiveConfig;
 use crate::oversized;
 use crate::quotas::buckets::Buckets;
@@ -60,8 +61,9 @@ impl BrokerService {
         let limits = fetch_context::session_limits(&config, shard.shards());
         let fetch_sessions = SessionCache::new(limits, shard.shard(), shard.shards()).into();
         let telemetry = monitor.telemetry.clone();
+        let limits = LimitLog::default();
         let broker =
-            Broker { config, live, shard, topics, producer_ids, fetch_sessions, telemetry };
+            Broker { config, live, shard, topics, producer_ids, fetch_sessions, telemetry, limits };
         BrokerService { broker: Rc::new(broker), buckets, counters, monitor, log }
     }
 }

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use corelog_core::io::request::{Reply, Request};
+use corelog_core::io::request::Reply;
 use corelog_core::metadata::command::{AlterQuotas, Mode, QuotaAlteration};
 use corelog_core::metadata::record::QuotaValue;
 use corelog_core::metadata::{Command, Outcome};
-use corelog_drive::{Answer, Close, ShardHandle};
+use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::alter_client_quotas::{
     AlterClientQuotasRequest, AlterClientQuotasResponse, EntryData, EntryResult,
@@ -14,7 +14,8 @@ use corelog_wire::messages::alter_client_quotas::{
 
 use crate::api::Handler;
 use crate::call::Call;
-use crate::cost::{Cost, ONE_STEP};
+use crate::cost::{ADMIN_ELEMENTS, Cost, ElementLimit};
+use crate::limits::Limit;
 use crate::quotas::entity;
 use crate::quotas::kind::QuotaKind;
 use crate::translate::{self, ApiError, invalid_request};
@@ -23,13 +24,26 @@ use crate::translate::{self, ApiError, invalid_request};
 const ENTITIES: usize = 10_000;
 
 impl Handler for AlterClientQuotasRequest {
-    const COST: Cost<Self> = Cost { max_elements: ONE_STEP, per_element: 1024, ..Cost::DEFAULT };
+    const COST: Cost<Self> = Cost { per_element: 1024, ..Cost::DEFAULT };
+    const ELEMENTS: Option<ElementLimit<Self>> = Some(ElementLimit {
+        max: |_| ADMIN_ELEMENTS,
+        code: ErrorCode::PolicyViolation,
+        refuse: |request, _, error| {
+            let refuse = |entry: EntryData| EntryResult {
+                error_code: error.code,
+                error_message: error.message.clone(),
+                entity: entry.entity,
+            };
+            let entries = request.entries.into_iter().map(refuse).collect();
+            AlterClientQuotasResponse { entries, ..Default::default() }
+        },
+    });
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let shard = &call.broker.shard;
         let (mut seen, mut alterations) = (BTreeSet::new(), Vec::new());
         let check = |entry: EntryData| {
-            let error = match alteration(&entry) {
+            let error = match alteration(&call, &entry) {
                 Ok(valid) if seen.insert(valid.entity.clone()) => {
                     alterations.push(valid);
                     None
@@ -43,7 +57,7 @@ impl Handler for AlterClientQuotasRequest {
         shard.free(Vec::from_iter(seen)).await;
         let mode = if self.validate_only { Mode::ValidateOnly } else { Mode::Apply };
         let command = AlterQuotas { alterations, mode, max_entities: ENTITIES };
-        let mut decided = alter(shard, command).await.into_iter();
+        let mut decided = alter(&call, command).await.into_iter();
         let entries = shard.map(checked, |(entity, error)| {
             let (error_code, error_message) = ApiError::fields(error.or_else(|| decided.next()?));
             EntryResult { error_code, error_message, entity }
@@ -54,9 +68,9 @@ impl Handler for AlterClientQuotasRequest {
 }
 
 /// Has the controller change quotas; for each entity, why it did not.
-async fn alter(shard: &ShardHandle, command: AlterQuotas) -> Vec<Option<ApiError>> {
-    let count = command.alterations.len();
-    match shard.submit(Request::Metadata(Command::AlterQuotas(command))).await {
+async fn alter(call: &Call, command: AlterQuotas) -> Vec<Option<ApiError>> {
+    let (shard, count) = (&call.broker.shard, command.alterations.len());
+    match call.change_metadata(Command::AlterQuotas(command)).await {
         Reply::Metadata(Ok(Outcome::Altered(results))) => {
             shard.map(results, |result| result.err().as_ref().map(translate::alter)).await
         }
@@ -65,7 +79,12 @@ async fn alter(shard: &ShardHandle, command: AlterQuotas) -> Vec<Option<ApiError
     }
 }
 
-fn alteration(entry: &EntryData) -> Result<QuotaAlteration, ApiError> {
+fn alteration(call: &Call, entry: &EntryData) -> Result<QuotaAlteration, ApiError> {
+    let mut names = entry.entity.iter().filter_map(|part| part.entity_name.as_ref());
+    if names.any(|name| name.len() > entity::MAX_NAME) {
+        let why = format_args!("a quota entity's name exceeds {} bytes", entity::MAX_NAME);
+        call.log_limit(Limit::QuotaName, why);
+    }
     let entity = entity::parse(&entry.entity)?;
     let kinds = match entity.contains_key(entity::IP) {
         true => &[QuotaKind::Connections][..],

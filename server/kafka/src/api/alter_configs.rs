@@ -2,29 +2,42 @@
 
 use corelog_core::metadata::command::Mode;
 use corelog_drive::{Answer, Close};
+use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::alter_configs::{
     AlterConfigsRequest, AlterConfigsResource, AlterConfigsResponse,
 };
 
 use crate::api::Handler;
 use crate::call::Call;
-use crate::config_changes::{Changes, ResourceChanges, alter, refuse_nulls};
-use crate::cost::{Cost, ONE_STEP};
+use crate::config_changes::{Changes, ResourceChanges, alter, check_count, refuse_nulls, response};
+use crate::cost::{ADMIN_ELEMENTS, ElementLimit};
 use crate::translate::ApiError;
 
 impl Handler for AlterConfigsRequest {
-    const COST: Cost<Self> = Cost { max_elements: ONE_STEP, ..Cost::DEFAULT };
+    const ELEMENTS: Option<ElementLimit<Self>> = Some(ElementLimit {
+        max: |_| ADMIN_ELEMENTS,
+        code: ErrorCode::PolicyViolation,
+        refuse: |request, _, error| {
+            let refuse = |resource: AlterConfigsResource| {
+                response(resource.resource_type, resource.resource_name, Some(error.clone()))
+            };
+            let responses = request.resources.into_iter().map(refuse).collect();
+            AlterConfigsResponse { responses, ..Default::default() }
+        },
+    });
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let mode = if self.validate_only { Mode::ValidateOnly } else { Mode::Apply };
-        let resources = call.broker.shard.map(self.resources, resource_changes).await;
-        let responses = alter(&call.broker, resources, mode).await;
+        let resources =
+            call.broker.shard.map(self.resources, |one| resource_changes(&call, one)).await;
+        let responses = alter(&call, resources, mode).await;
         call.respond(AlterConfigsResponse { responses, ..AlterConfigsResponse::default() }).await
     }
 }
 
-fn resource_changes(resource: AlterConfigsResource) -> ResourceChanges {
-    let changes = changes(&resource);
+fn resource_changes(call: &Call, resource: AlterConfigsResource) -> ResourceChanges {
+    let count = check_count(call, resource.configs.len(), ErrorCode::InvalidRequest);
+    let changes = count.and_then(|()| changes(&resource));
     let AlterConfigsResource { resource_type, resource_name, .. } = resource;
     ResourceChanges { resource_type, resource_name, changes }
 }

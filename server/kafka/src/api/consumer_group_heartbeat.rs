@@ -21,7 +21,7 @@ use corelog_wire::uuid::Uuid;
 use crate::api::Handler;
 use crate::broker::{AT_ONCE, Broker};
 use crate::call::Call;
-use crate::cost::{Cost, ONE_STEP};
+use crate::cost::{ElementLimit, ONE_STEP};
 use crate::{groups, translate};
 
 /// From this version on members choose their ids.
@@ -30,8 +30,16 @@ const NAMES_ITSELF_FROM: i16 = 1;
 const UNSAID: i32 = -1;
 
 impl Handler for ConsumerGroupHeartbeatRequest {
-    // A member may own very many partitions.
-    const COST: Cost<Self> = Cost { max_elements: 4 * ONE_STEP, ..Cost::DEFAULT };
+    // A member may subscribe to every topic, and own every partition.
+    const ELEMENTS: Option<ElementLimit<Self>> = Some(ElementLimit {
+        max: |image| 4 * ONE_STEP + 2 * image.topic_count() + image.partition_count() as usize,
+        code: ErrorCode::InvalidRequest,
+        refuse: |_, _, error| ConsumerGroupHeartbeatResponse {
+            error_code: error.code,
+            error_message: error.message,
+            ..Default::default()
+        },
+    });
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         if !groups::has_consumer_protocol(&call.broker.image()) {

@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use corelog_core::io::request::{Reply, Request};
+use corelog_core::io::request::Reply;
 use corelog_core::metadata::command::{CreatePartitions, Growth, Mode, TopicRef};
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::{Command, Outcome};
-use corelog_drive::ShardHandle;
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::create_partitions::{
@@ -18,13 +17,21 @@ use corelog_wire::text::Str;
 
 use crate::api::Handler;
 use crate::call::Call;
-use crate::cost::{Cost, ONE_STEP};
+use crate::cost::{ADMIN_ELEMENTS, ElementLimit};
 use crate::quotas::mutations::Mutations;
 use crate::topic_creation;
 use crate::translate::{self, ApiError};
 
 impl Handler for CreatePartitionsRequest {
-    const COST: Cost<Self> = Cost { max_elements: ONE_STEP, ..Cost::DEFAULT };
+    const ELEMENTS: Option<ElementLimit<Self>> = Some(ElementLimit {
+        max: |_| ADMIN_ELEMENTS,
+        code: ErrorCode::PolicyViolation,
+        refuse: |request, _, error| {
+            let topics = request.topics.into_iter();
+            let results = topics.map(|topic| result(topic.name, Some(error.clone()))).collect();
+            CreatePartitionsResponse { results, ..Default::default() }
+        },
+    });
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let shard = &call.broker.shard;
@@ -58,7 +65,7 @@ impl Handler for CreatePartitionsRequest {
             let mode = if self.validate_only { Mode::ValidateOnly } else { Mode::Apply };
             let command =
                 CreatePartitions { topics, mode, limits: topic_creation::limits(&call.broker) };
-            results.append(&mut grow(shard, names, command).await);
+            results.append(&mut grow(&call, names, command).await);
         }
         mutations.end().await;
         call.respond(CreatePartitionsResponse { results, ..Default::default() }).await
@@ -67,11 +74,12 @@ impl Handler for CreatePartitionsRequest {
 
 /// Has the controller add partitions; a result for each topic.
 async fn grow(
-    shard: &ShardHandle,
+    call: &Call,
     names: Vec<Arc<str>>,
     command: CreatePartitions,
 ) -> Vec<CreatePartitionsTopicResult> {
-    let errors = match shard.submit(Request::Metadata(Command::CreatePartitions(command))).await {
+    let shard = &call.broker.shard;
+    let errors = match call.change_metadata(Command::CreatePartitions(command)).await {
         Reply::Metadata(Ok(Outcome::Grown(grown))) => {
             shard.map(grown, |grown| grown.err().as_ref().map(translate::grow)).await
         }

@@ -1,10 +1,9 @@
 //! CreateTopics: checks the settings; the metadata controller checks the rest.
 
 use std::collections::BTreeMap;
-use std::rc::Rc;
 use std::sync::Arc;
 
-use corelog_core::io::request::{Reply, Request};
+use corelog_core::io::request::Reply;
 use corelog_core::metadata::command::{
     Assignment, CreateResult, Created, Mode, NewTopic, TopicRef,
 };
@@ -23,6 +22,7 @@ use corelog_wire::uuid::Uuid;
 use crate::api::Handler;
 use crate::broker::Broker;
 use crate::call::Call;
+use crate::config_changes::{MOST_CONFIGS, check_count};
 use crate::cost::{Cost, ExtraMemory};
 use crate::quotas::mutations::Mutations;
 use crate::topic_creation;
@@ -46,7 +46,7 @@ impl Handler for CreateTopicsRequest {
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let mut mutations = Mutations::begin(&call.client.throttle, call.header.version >= 6);
-        let (results, refused) = create(&call.broker, self, &mut mutations).await;
+        let (results, refused) = create(&call, self, &mut mutations).await;
         mutations.end().await;
         let config = call.broker.live_config();
         call.respond_offloaded(move || {
@@ -64,10 +64,11 @@ type Decision = Result<CreateResult, (Arc<str>, ApiError)>;
 /// Creates the topics whose settings are valid. Returns the controller's results, and the responses
 /// for the other topics.
 async fn create(
-    broker: &Rc<Broker>,
+    call: &Call,
     request: CreateTopicsRequest,
     mutations: &mut Mutations<'_>,
 ) -> (Vec<Decision>, Vec<CreatableTopicResult>) {
+    let broker = &call.broker;
     let mode = if request.validate_only { Mode::ValidateOnly } else { Mode::Apply };
     let mut refused = Vec::new();
     let mut topics = Vec::new();
@@ -77,7 +78,7 @@ async fn create(
         broker.shard.yield_if_needed().await;
         // An invalid name is reported before invalid settings, and by the controller.
         let named = names.get(&wanted.name) == Some(&1) && name::check(&wanted.name).is_ok();
-        match check_configs(broker, &wanted) {
+        match check_configs(call, &wanted) {
             // Kafka reports that a topic exists before it reports invalid settings. The controller
             // is not asked, since the topic could be deleted by then.
             Err(_) if named && broker.image().topic(&wanted.name).is_some() => {
@@ -97,7 +98,7 @@ async fn create(
     }
     let names: Vec<Arc<str>> = topics.iter().map(|topic| topic.name.clone()).collect();
     let command = topic_creation::command(broker, topics, mode);
-    let results = match broker.shard.submit(Request::Metadata(command)).await {
+    let results = match call.change_metadata(command).await {
         Reply::Metadata(Ok(Outcome::Topics(results))) => results.into_iter().map(Ok).collect(),
         Reply::Metadata(Err(error)) => {
             let error = translate::metadata(&error);
@@ -108,20 +109,14 @@ async fn create(
     (results, refused)
 }
 
-/// Settings that a new topic may have; fewer exist.
-const MOST_CONFIGS: usize = 1_000;
-
 /// Checks the settings of a new topic.
-fn check_configs(broker: &Rc<Broker>, wanted: &CreatableTopic) -> Result<(), ApiError> {
+fn check_configs(call: &Call, wanted: &CreatableTopic) -> Result<(), ApiError> {
     let invalid = |error: corelog_config::topic::TopicConfigError| {
         ApiError::new(ErrorCode::InvalidConfig, error.to_string())
     };
-    if wanted.configs.len() > MOST_CONFIGS {
-        let why = format!("A topic has no more than {MOST_CONFIGS} settings.");
-        return Err(ApiError::new(ErrorCode::InvalidConfig, why));
-    }
+    check_count(call, wanted.configs.len(), ErrorCode::InvalidConfig)?;
     let configs = without_nulls(&configs(wanted)).map_err(invalid)?;
-    TopicConfig::validate(&broker.live_config(), &configs).map(|_| ()).map_err(invalid)
+    TopicConfig::validate(&call.broker.live_config(), &configs).map(|_| ()).map_err(invalid)
 }
 
 fn configs(wanted: &CreatableTopic) -> BTreeMap<String, Option<String>> {

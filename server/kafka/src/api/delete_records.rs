@@ -16,6 +16,7 @@ use corelog_wire::uuid::Uuid;
 use crate::api::Handler;
 use crate::broker::Broker;
 use crate::call::Call;
+use crate::limits::Limit;
 use crate::topics;
 use crate::translate;
 use corelog_config::topic::Cleanup;
@@ -25,6 +26,10 @@ const HIGH_WATERMARK: i64 = -1;
 
 /// What stands for no offset, beside an error.
 const NONE: i64 = -1;
+
+/// The least time to wait for the disk. A request's timeout is for followers, so a short one must
+/// not fail a local deletion. By then a client with Kafka's defaults has given up.
+const DISK_WAIT_MS: i32 = 30_000;
 
 /// A response that waits for the engine's results.
 struct DeleteRecordsDraft {
@@ -37,9 +42,13 @@ impl Handler for DeleteRecordsRequest {
         let broker = &call.broker;
         let (mut draft, deletions) = draft(broker, &self).await;
         broker.shard.free(self.topics).await;
-        let timeout = self.timeout_ms.max(0) as u64;
+        let timeout = self.timeout_ms.max(DISK_WAIT_MS) as u64;
         let deadline = broker.shard.now().instant.plus_ms(timeout);
         let results = broker.delete(deletions, deadline).await;
+        if results.iter().any(Option::is_none) {
+            let why = format_args!("a deletion is not durable after {timeout} ms; check the disk");
+            call.log_limit(Limit::DeleteRecordsWait, why);
+        }
         draft.fill(broker, results).await;
         call.respond(draft.response).await
     }

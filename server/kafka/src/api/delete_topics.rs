@@ -1,11 +1,12 @@
 //! DeleteTopics, by name or by id.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use corelog_core::id::TopicId;
-use corelog_core::io::request::{Reply, Request};
+use corelog_core::io::request::Reply;
 use corelog_core::metadata::command::{DeleteResult, TopicRef};
-use corelog_core::metadata::{Command, Outcome};
+use corelog_core::metadata::{Command, Image, Outcome};
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_topics::{
@@ -15,16 +16,13 @@ use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
 use crate::api::Handler;
+use crate::broker::AT_ONCE;
 use crate::call::Call;
-use crate::cost::{Cost, ONE_STEP};
 use crate::quotas::mutations::Mutations;
 use crate::translate::{self, ApiError};
 
 impl Handler for DeleteTopicsRequest {
-    const COST: Cost<Self> = Cost { max_elements: ONE_STEP, ..Cost::DEFAULT };
-
     async fn handle(self, call: Call) -> Result<Answer, Close> {
-        let (topics, mut refused) = wanted(self);
         if !call.broker.config.topics.delete {
             let code = match call.header.version {
                 ..3 => ErrorCode::InvalidRequest,
@@ -32,34 +30,67 @@ impl Handler for DeleteTopicsRequest {
             };
             let why = "Deleting topics is switched off on this broker (delete.topic.enable).";
             let error = ApiError::new(code, why);
-            let failed = topics.iter().map(|topic| failed(topic, &error)).collect();
-            return call.respond(response(failed)).await;
+            let failed = move || wanted(self).0.iter().map(|topic| failed(topic, &error)).collect();
+            return call.respond_offloaded(move || response(failed())).await;
         }
-        if topics.is_empty() {
-            return call.respond(response(refused)).await;
-        }
+        let image = call.broker.image();
+        let split = move || {
+            let (topics, refused) = wanted(self);
+            (portions(&image, topics), refused)
+        };
+        let (call, (portions, mut refused)) = call.offload(split).await;
         let shard = &call.broker.shard;
         let mut mutations = Mutations::begin(&call.client.throttle, call.header.version >= 5);
-        let admit = |topic: TopicRef| {
-            if let Err(error) = mutations.admit(topic.clone(), |partitions| partitions) {
-                refused.push(failed(&topic, &error));
-                return None;
-            }
-            Some(topic)
-        };
-        let topics: Vec<_> = shard.map(topics, admit).await.into_iter().flatten().collect();
-        let command = Command::DeleteTopics(topics.clone());
-        let mut results = match shard.submit(Request::Metadata(command)).await {
-            Reply::Metadata(Ok(Outcome::Deleted(results))) => shard.map(results, answer).await,
-            Reply::Metadata(Err(error)) => {
-                let error = translate::metadata(&error);
-                shard.map(topics, |topic| failed(&topic, &error)).await
-            }
-            _ => Vec::new(),
-        };
+        let mut results = Vec::with_capacity(call.elements);
+        for topics in portions {
+            let admit = |topic: TopicRef| {
+                if let Err(error) = mutations.admit(topic.clone(), |partitions| partitions) {
+                    refused.push(failed(&topic, &error));
+                    return None;
+                }
+                Some(topic)
+            };
+            let topics = shard.map(topics, admit).await.into_iter().flatten().collect();
+            results.append(&mut delete(&call, topics).await);
+        }
         mutations.end().await;
-        results.append(&mut refused);
+        shard.map(refused, |result| results.push(result)).await;
         call.respond(response(results)).await
+    }
+}
+
+/// Splits references into commands of a thousand topics. All references to one topic are in
+/// the same command, because the controller refuses a topic that is named twice.
+fn portions(image: &Image, topics: Vec<TopicRef>) -> Vec<Vec<TopicRef>> {
+    let (mut portions, mut portion_of) = (Vec::new(), BTreeMap::new());
+    for topic in topics {
+        let known = match &topic {
+            TopicRef::ByName(name) => image.topic(name),
+            TopicRef::ById(_) => None,
+        };
+        let key = known.map_or_else(|| topic.clone(), |known| TopicRef::ById(known.id));
+        let next = portion_of.len() / AT_ONCE;
+        let index = *portion_of.entry(key).or_insert(next);
+        if index == portions.len() {
+            portions.push(Vec::new());
+        }
+        portions[index].push(topic);
+    }
+    portions
+}
+
+async fn delete(call: &Call, topics: Vec<TopicRef>) -> Vec<DeletableTopicResult> {
+    let shard = &call.broker.shard;
+    match call.change_metadata(Command::DeleteTopics(topics.clone())).await {
+        Reply::Metadata(Ok(Outcome::Deleted(results))) => {
+            shard.free(topics).await;
+            shard.map(results, answer).await
+        }
+        Reply::Metadata(Err(error)) => {
+            let error = translate::metadata(&error);
+            shard.map(topics, |topic| failed(&topic, &error)).await
+        }
+        _ => Vec::new(),
     }
 }
 

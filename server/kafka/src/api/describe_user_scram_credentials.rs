@@ -12,19 +12,18 @@ use corelog_wire::text::Str;
 
 use crate::api::Handler;
 use crate::call::Call;
-use crate::cost::{Cost, ONE_STEP};
 
 impl Handler for DescribeUserScramCredentialsRequest {
-    const COST: Cost<Self> = Cost { max_elements: ONE_STEP, ..Cost::DEFAULT };
-
     async fn handle(self, call: Call) -> Result<Answer, Close> {
-        let mut is_repeated = BTreeMap::new();
-        for user in self.users.into_iter().flatten() {
-            call.broker.shard.yield_if_needed().await;
-            is_repeated.entry(user.name).and_modify(|is| *is = true).or_insert(false);
-        }
-        let results = is_repeated.into_iter().map(refuse).collect();
-        call.respond(DescribeUserScramCredentialsResponse { results, ..Default::default() }).await
+        call.respond_offloaded(move || {
+            let mut is_repeated = BTreeMap::new();
+            for user in self.users.into_iter().flatten() {
+                is_repeated.entry(user.name).and_modify(|is| *is = true).or_insert(false);
+            }
+            let results = is_repeated.into_iter().map(refuse).collect();
+            DescribeUserScramCredentialsResponse { results, ..Default::default() }
+        })
+        .await
     }
 }
 

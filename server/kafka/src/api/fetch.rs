@@ -5,10 +5,10 @@ use std::mem;
 use std::sync::Arc;
 
 use corelog_core::id::{LeaderEpoch, Offset, PartitionIndex, TopicId};
-use corelog_core::io::request::{Fetch, FetchPart, Fetched, Reply, Request};
+use corelog_core::io::request::{Fetch, FetchPart, Fetched};
 use corelog_core::log::{EpochEnd, Isolation, Piece, ReadError};
 use corelog_core::metadata::{Image, Topic};
-use corelog_drive::{Answer, Close, ShardHandle};
+use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::fetch::{
     AbortedTransaction, EpochEndOffset, FetchPartition, FetchRequest, FetchResponse, FetchTopic,
@@ -23,6 +23,7 @@ use crate::api::Handler;
 use crate::call::Call;
 use crate::cost::{Cost, ONE_STEP};
 use crate::fetch_context::FetchContext;
+use crate::fetch_portions::FetchPortions;
 use crate::topics;
 use crate::translate;
 
@@ -34,11 +35,12 @@ struct FetchDraft {
     isolation: Isolation,
     /// Whether the client is to know at once of something that the engine is not asked about.
     is_urgent: bool,
+    /// Aborted transactions in the response.
+    aborted: usize,
 }
 
 impl Handler for FetchRequest {
-    // A consumer may read very many partitions.
-    const COST: Cost<Self> = Cost { max_elements: 4 * ONE_STEP, per_element: 640, ..Cost::DEFAULT };
+    const COST: Cost<Self> = Cost { per_element: 640, ..Cost::DEFAULT };
 
     /// Waits for records up to the client's deadline, but not while others wait for memory.
     async fn handle(mut self, mut call: Call) -> Result<Answer, Close> {
@@ -58,26 +60,27 @@ impl Handler for FetchRequest {
         };
         let (mut draft, parts) = draft(&call, &self).await;
         let shard = &call.broker.shard;
-        let fetch = engine_request(&call, &self, draft.is_urgent, allowed, parts);
+        let request = |parts: &_| engine_request(&call, &self, draft.is_urgent, allowed, parts);
+        let fetch = FetchPortions::new(shard, parts, request).await;
         context.take(shard, self.topics).await;
         let leader = leader(&call);
         let (results, mut records_charge) = loop {
-            let results = read(shard, &fetch).await;
+            let results = fetch.read(shard).await;
             let pieces = results.iter().flatten().flat_map(|fetched| &fetched.pieces);
             if let Some(charge) = shard.charge_answer(pieces) {
                 break (results, charge);
             }
-            drop(results);
-            shard.records_released().await;
+            let released = shard.records_released();
+            shard.free(results).await;
+            released.await;
         };
-        let aborted = results.iter().flatten().map(|fetched| fetched.aborted.len()).sum::<usize>();
-        let mut records = draft.fill(&call, &fetch.parts, results, &leader).await;
+        let mut records = draft.fill(&call, fetch.parts(), results, &leader).await;
         context.end(&call, &mut draft.response).await;
         let bytes = || records.iter().flatten().map(Piece::len).sum();
         call.client.throttle.fetched(bytes);
         draft.response.throttle_time_ms = call.throttle_time_ms();
         let (header, is_quick, charge) =
-            (call.header, call.is_quick() && aborted < ONE_STEP, call.charge);
+            (call.header, call.is_quick() && draft.aborted < ONE_STEP, call.charge);
         let finish = move || {
             let pieces = header.encode_with(&draft.response, &mut records)?;
             records_charge.settle_answer(&pieces);
@@ -111,7 +114,7 @@ fn engine_request(
     request: &FetchRequest,
     is_urgent: bool,
     allowed_bytes: u32,
-    parts: Vec<FetchPart>,
+    parts: &[FetchPart],
 ) -> Fetch {
     let waits = !is_urgent && !parts.is_empty();
     let wait = if waits { request.max_wait_ms.max(0) as u64 } else { 0 };
@@ -123,15 +126,6 @@ fn engine_request(
         deadline: call.broker.shard.now().instant.plus_ms(wait),
         isolation: translate::isolation(request.isolation_level),
         parts: parts.into(),
-    }
-}
-
-async fn read(shard: &ShardHandle, fetch: &Fetch) -> Vec<Result<Fetched, ReadError>> {
-    let at_once = Fetch { deadline: shard.now().instant, ..fetch.clone() };
-    let (patient, at_once) = (Request::Fetch(fetch.clone()), Request::Fetch(at_once));
-    match shard.submit_with_fallback(patient, at_once).await {
-        Reply::Fetch(results) => results,
-        _ => Vec::new(),
     }
 }
 
@@ -165,7 +159,8 @@ fn leader(call: &Call) -> Leader {
 async fn draft(call: &Call, request: &FetchRequest) -> (FetchDraft, Vec<FetchPart>) {
     let isolation = translate::isolation(request.isolation_level);
     let response = FetchResponse::default();
-    let mut draft = FetchDraft { response, places: Vec::new(), isolation, is_urgent: false };
+    let mut draft =
+        FetchDraft { response, places: Vec::new(), isolation, is_urgent: false, aborted: 0 };
     let mut parts = Vec::new();
     let image = call.broker.image();
     for wanted in &request.topics {
@@ -240,7 +235,7 @@ impl FetchDraft {
     async fn fill(
         &mut self,
         call: &Call,
-        parts: &[FetchPart],
+        parts: impl Iterator<Item = &FetchPart>,
         results: Vec<Result<Fetched, ReadError>>,
         leader: &Leader,
     ) -> Vec<Vec<Piece>> {
@@ -263,6 +258,7 @@ impl FetchDraft {
                             AbortedTransaction { producer_id: producer.0, first_offset: first.0 }
                         });
                         data.aborted_transactions = Some(aborted.collect());
+                        self.aborted += fetched.aborted.len();
                     }
                     let (id, len) = (bodies.len() as u32, fetched.len() as u32);
                     data.records = Some(Records::Hole { id, len });

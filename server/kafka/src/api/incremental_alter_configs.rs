@@ -2,6 +2,7 @@
 
 use corelog_core::metadata::command::Mode;
 use corelog_drive::{Answer, Close};
+use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
     IncrementalAlterConfigsResponse,
@@ -9,8 +10,8 @@ use corelog_wire::messages::incremental_alter_configs::{
 
 use crate::api::Handler;
 use crate::call::Call;
-use crate::config_changes::{Changes, ResourceChanges, alter, refuse_nulls};
-use crate::cost::{Cost, ONE_STEP};
+use crate::config_changes::{Changes, ResourceChanges, alter, check_count, refuse_nulls, response};
+use crate::cost::{ADMIN_ELEMENTS, ElementLimit};
 use crate::translate::{ApiError, invalid_request};
 use corelog_config::alteration::AlterOp;
 
@@ -21,12 +22,23 @@ const APPEND: i8 = 2;
 const SUBTRACT: i8 = 3;
 
 impl Handler for IncrementalAlterConfigsRequest {
-    const COST: Cost<Self> = Cost { max_elements: ONE_STEP, ..Cost::DEFAULT };
+    const ELEMENTS: Option<ElementLimit<Self>> = Some(ElementLimit {
+        max: |_| ADMIN_ELEMENTS,
+        code: ErrorCode::PolicyViolation,
+        refuse: |request, _, error| {
+            let refuse = |resource: AlterConfigsResource| {
+                response(resource.resource_type, resource.resource_name, Some(error.clone()))
+            };
+            let responses = request.resources.into_iter().map(refuse).collect();
+            IncrementalAlterConfigsResponse { responses, ..Default::default() }
+        },
+    });
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let mode = if self.validate_only { Mode::ValidateOnly } else { Mode::Apply };
-        let resources = call.broker.shard.map(self.resources, resource_changes).await;
-        let responses = alter(&call.broker, resources, mode).await;
+        let resources =
+            call.broker.shard.map(self.resources, |one| resource_changes(&call, one)).await;
+        let responses = alter(&call, resources, mode).await;
         call.respond(IncrementalAlterConfigsResponse {
             responses,
             ..IncrementalAlterConfigsResponse::default()
@@ -35,8 +47,9 @@ impl Handler for IncrementalAlterConfigsRequest {
     }
 }
 
-fn resource_changes(resource: AlterConfigsResource) -> ResourceChanges {
-    let changes = changes(&resource.configs);
+fn resource_changes(call: &Call, resource: AlterConfigsResource) -> ResourceChanges {
+    let count = check_count(call, resource.configs.len(), ErrorCode::InvalidRequest);
+    let changes = count.and_then(|()| changes(&resource.configs));
     let AlterConfigsResource { resource_type, resource_name, .. } = resource;
     ResourceChanges { resource_type, resource_name, changes }
 }

@@ -7,6 +7,7 @@ use corelog_core::group::request::{
     GroupError, JoinKnows, JoinRefused, JoinRequest, Joined, Protocol, Reply, Request,
 };
 use corelog_drive::{Answer, Close};
+use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::join_group::{
     JoinGroupRequest, JoinGroupResponse, JoinGroupResponseMember,
 };
@@ -14,7 +15,7 @@ use corelog_wire::text::Str;
 
 use crate::api::Handler;
 use crate::call::Call;
-use crate::cost::{Cost, ONE_STEP};
+use crate::cost::{ElementLimit, ONE_STEP};
 use crate::{groups, translate};
 
 /// From this version on a member is given an id before it may join (KIP-394).
@@ -25,7 +26,13 @@ const SKIP_FROM: i16 = 9;
 const NO_PROTOCOL_FROM: i16 = 7;
 
 impl Handler for JoinGroupRequest {
-    const COST: Cost<Self> = Cost { max_elements: ONE_STEP, ..Cost::DEFAULT };
+    const ELEMENTS: Option<ElementLimit<Self>> = Some(ElementLimit {
+        max: |_| ONE_STEP,
+        code: ErrorCode::InvalidRequest,
+        refuse: |request, version, _| {
+            refused(version, GroupError::InvalidRequest, request.member_id)
+        },
+    });
 
     async fn handle(self, mut call: Call) -> Result<Answer, Close> {
         let version = call.header.version;

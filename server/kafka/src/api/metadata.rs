@@ -1,11 +1,10 @@
 //! Metadata: brokers, topics, and the leaders of partitions. Creates missing topics, if allowed.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::rc::Rc;
 use std::sync::Arc;
 
 use corelog_core::id::{PartitionIndex, TopicId};
-use corelog_core::io::request::{Reply, Request};
+use corelog_core::io::request::Reply;
 use corelog_core::metadata::command::{Mode, NewTopic};
 use corelog_core::metadata::{Image, Outcome, Topic, name};
 use corelog_drive::{Answer, Close};
@@ -83,7 +82,7 @@ impl Handler for MetadataRequest {
         let call = Call { charge, ..call };
         let failures = match missing.is_empty() {
             true => BTreeMap::new(),
-            false => create(&broker, missing).await,
+            false => create(&call, missing).await,
         };
         let leaders = Leadership::of(&broker).await;
         match is_short && leaders.image.partition_count() <= QUICK {
@@ -113,13 +112,12 @@ fn partitions(image: &Image, request: &MetadataRequest) -> ExtraMemory {
 }
 
 /// Creates topics, and returns the errors of those that could not be created.
-async fn create(broker: &Rc<Broker>, names: Vec<Arc<str>>) -> BTreeMap<Arc<str>, ErrorCode> {
+async fn create(call: &Call, names: Vec<Arc<str>>) -> BTreeMap<Arc<str>, ErrorCode> {
+    let broker = &call.broker;
     let topics = broker.shard.map(names, |name| new_topic(broker, name)).await;
     let command = topic_creation::command(broker, topics, Mode::Apply);
     let mut failures = BTreeMap::new();
-    if let Reply::Metadata(Ok(Outcome::Topics(results))) =
-        broker.shard.submit(Request::Metadata(command)).await
-    {
+    if let Reply::Metadata(Ok(Outcome::Topics(results))) = call.change_metadata(command).await {
         for result in results {
             broker.shard.yield_if_needed().await;
             let Err(refusal) = result.result else { continue };

@@ -59,13 +59,17 @@ use corelog_wire::api::Request;
 
 use crate::admission::UndecodedRequest;
 use crate::call::Call;
-use crate::cost::Cost;
+use crate::cost::{Cost, ElementLimit};
+use crate::limits::Limit;
 
 /// Answers the requests of one API. The wire's table lists the APIs, and each has to have a
 /// handler, except for Produce, which implements [`Dispatch`] itself.
 pub(crate) trait Handler: Request {
-    /// What a request may have, and how much memory it takes.
+    /// How much memory a request takes.
     const COST: Cost<Self> = Cost::DEFAULT;
+
+    /// How many elements a request may have.
+    const ELEMENTS: Option<ElementLimit<Self>> = None;
 
     /// Answers a request. All earlier ones of the connection are answered by now.
     async fn handle(self, call: Call) -> Result<Answer, Close>;
@@ -80,6 +84,19 @@ impl<R: Handler> Dispatch for R {
     async fn dispatch(undecoded: UndecodedRequest) -> Result<Response, Close> {
         Ok(Box::pin(async move {
             let (request, call) = undecoded.admit(R::COST).await?;
+            if let Some(ElementLimit { max, code, refuse }) = R::ELEMENTS
+                && let max = max(&call.broker.image())
+                && call.elements > max
+            {
+                let (api, elements, version) = (R::API, call.elements, call.header.version);
+                let why = format!(
+                    "The {api} request has {elements} array elements, and {max} are allowed; \
+                     send fewer."
+                );
+                let error = call.refuse(Limit::RequestElements, code, why);
+                let response = move || refuse(request, version, error);
+                return Box::pin(call.respond_offloaded(response)).await;
+            }
             request.handle(call).await
         }))
     }

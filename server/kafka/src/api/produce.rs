@@ -22,6 +22,7 @@ use crate::broker::AT_ONCE;
 use crate::call::Call;
 use crate::check::{Checked, check, is_other, recompress};
 use crate::cost::Cost;
+use crate::limits::Limit;
 use crate::oversized;
 use crate::topics::{self, KnownTopic};
 use crate::transactional_appends;
@@ -210,13 +211,19 @@ async fn prepare(
     if let Err(Invalid::TooLarge { size, max }) = checked
         && max < of_topic
     {
-        return Err(oversized::batch(&call.broker, &call.client_id, size).into());
+        return Err(oversized::batch(&call.broker, &call.client, &call.client_id, size).into());
     }
-    let Checked { facts, header, batch, .. } =
-        checked.map_err(|invalid| RefusedBatch::from(&invalid))?;
+    let name = &topic.topic.name;
+    let Checked { facts, header, batch, .. } = checked.map_err(|invalid| {
+        if let Some(limit) = Limit::of_batch(&invalid) {
+            call.log_limit(limit, format_args!("partition {name}-{index}: {invalid}"));
+        }
+        RefusedBatch::from(&invalid)
+    })?;
     let most = topic.config.segment.bytes;
     if batch.len() > most as usize {
         let why = format!("The batch is larger than a segment: segment.bytes is {most}.");
+        call.log_limit(Limit::BatchSize, format_args!("partition {name}-{index}: {why}"));
         return Err(ApiError::new(ErrorCode::RecordListTooLarge, why).into());
     }
     let log_append = facts.timestamps == TimestampType::LogAppend;
@@ -297,7 +304,13 @@ impl ProduceDraft {
                         let log = partition_of(batch.topic, answer.index);
                         self.starts.push((*at, *partition, log));
                     }
-                    RefusedBatch::from(translate::append(&error)).write_to(answer);
+                    let refusal = translate::append(&error);
+                    if let Some((limit, why)) =
+                        Limit::of_append(&error).zip(refusal.message.as_ref())
+                    {
+                        call.log_limit(limit, why);
+                    }
+                    RefusedBatch::from(refusal).write_to(answer);
                 }
             }
             match answer.error_code {

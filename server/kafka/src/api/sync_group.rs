@@ -6,19 +6,24 @@ use bytes::Bytes;
 use corelog_core::group::name::Generation;
 use corelog_core::group::request::{GroupError, Reply, Request, SyncRequest, Synced};
 use corelog_drive::{Answer, Close};
+use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use corelog_wire::text::Str;
 
 use crate::api::Handler;
 use crate::call::Call;
-use crate::cost::{Cost, ONE_STEP};
+use crate::cost::{ElementLimit, ONE_STEP};
 use crate::{groups, translate};
 
 /// From this version on members have to name the group's protocol.
 const PROTOCOL_FROM: i16 = 5;
 
 impl Handler for SyncGroupRequest {
-    const COST: Cost<Self> = Cost { max_elements: ONE_STEP, ..Cost::DEFAULT };
+    const ELEMENTS: Option<ElementLimit<Self>> = Some(ElementLimit {
+        max: |_| ONE_STEP,
+        code: ErrorCode::InvalidRequest,
+        refuse: |_, _, _| refused(GroupError::InvalidRequest),
+    });
 
     async fn handle(self, mut call: Call) -> Result<Answer, Close> {
         let silent = self.protocol_type.is_none() || self.protocol_name.is_none();

@@ -13,7 +13,7 @@ use corelog_wire::messages::update_features::{
 
 use crate::api::Handler;
 use crate::call::Call;
-use crate::cost::{Cost, ONE_STEP};
+use crate::cost::{ElementLimit, ONE_STEP};
 use crate::translate::{self, ApiError};
 
 /// Kafka's `FeatureUpdate.UpgradeType`.
@@ -22,7 +22,15 @@ const SAFE_DOWNGRADE: i8 = 2;
 const UNSAFE_DOWNGRADE: i8 = 3;
 
 impl Handler for UpdateFeaturesRequest {
-    const COST: Cost<Self> = Cost { max_elements: ONE_STEP, ..Cost::DEFAULT };
+    const ELEMENTS: Option<ElementLimit<Self>> = Some(ElementLimit {
+        max: |_| ONE_STEP,
+        code: ErrorCode::PolicyViolation,
+        refuse: |_, _, error| UpdateFeaturesResponse {
+            error_code: error.code,
+            error_message: error.message,
+            ..Default::default()
+        },
+    });
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let error = update(&call, &self).await.err();

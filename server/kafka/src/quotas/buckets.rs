@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use corelog_core::id::Instant;
 
+use crate::limits::{Limit, LimitLog};
 use crate::quotas::bucket::Bucket;
 use crate::quotas::connections::OpenConnections;
 use crate::quotas::kind::QuotaKind;
@@ -34,6 +35,7 @@ pub(crate) struct Buckets {
 struct Table {
     buckets: HashMap<u64, Arc<Bucket>>,
     swept: Instant,
+    limits: LimitLog,
 }
 
 impl Buckets {
@@ -48,13 +50,16 @@ impl Buckets {
         let quota = (kind, value.to_bits());
         let mut key = self.hasher.hash_one((quota, owner));
         let mut table = self.table.lock().unwrap_or_else(PoisonError::into_inner);
-        let Table { buckets, swept } = &mut *table;
+        let Table { buckets, swept, limits } = &mut *table;
         if buckets.len() >= MAX_BUCKETS && now >= swept.plus_ms(SWEEP_MS) {
             buckets.retain(|_, bucket| Arc::strong_count(bucket) > 1 || !bucket.is_full(now));
             *swept = now;
         }
         if buckets.len() >= MAX_BUCKETS && !buckets.contains_key(&key) {
             key = self.hasher.hash_one(quota);
+            let remedy = "further ones share a quota; use fewer client ids";
+            let why = format_args!("{MAX_BUCKETS} clients have quotas of their own, and {remedy}");
+            limits.log(now, Limit::QuotaBuckets, None, why);
         }
         let new = || Arc::new(Bucket::new(kind, value));
         if buckets.len() >= MAX_ALL && !buckets.contains_key(&key) {

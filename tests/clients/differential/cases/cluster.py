@@ -75,6 +75,7 @@ def update_features(b):
         return dict(FeatureUpdates=updates, ValidateOnly=True)
 
     b.vary(update("group.version", 1))
+    b.ask("timeout 0", update("group.version", 1), timeoutMs=0)
     for level in (1, 29, 30, 99):
         b.ask(f"metadata.version {level}", update("metadata.version", level))
     if b.version >= 1:
@@ -91,6 +92,7 @@ def alter_partition_reassignments(b):
 @cases("ListPartitionReassignments")
 def list_partition_reassignments(b):
     b.vary(dict(Topics=[dict(Name="read", PartitionIndexes=[0])]))
+    b.ask("timeout 0", dict(Topics=None), TimeoutMs=0)
 
 
 @cases("AlterReplicaLogDirs")

@@ -4,6 +4,9 @@ from batches import APPEND_TIME, CONTROL, GZIP, NOW, batch
 from cases.steps import LONG_MS, append, produce, producer, topic, transactional_batch
 from interview import cases
 
+# With one broker and no remote storage, these requests never wait for their timeout.
+SHORT_MS = (-1, 0, 1)
+
 BATCHES = {
     "gzip": batch(attributes=GZIP),
     "null value": batch([None]),
@@ -48,6 +51,8 @@ def produce_records(b):
     b.ask("no transactional id", stranger)
     for case, records in BATCHES.items():
         b.ask(case, produce(b, name, records))
+    for ms in SHORT_MS:
+        b.ask(f"timeout {ms}", produce(b, stamped, batch()), TimeoutMs=ms)
     b.ask("no key", produce(b, compacted, batch(key=None)))
     b.ask("append time", produce(b, stamped, batch()))
     b.ask("internal", request, TopicData=[
@@ -85,6 +90,8 @@ def list_offsets(b):
         return dict(ReplicaId=-1, TimeoutMs=LONG_MS, Topics=topics)
 
     b.vary(of(0, -1))
+    for ms in SHORT_MS:
+        b.ask(f"timeout {ms}", of(0, NOW + 10), TimeoutMs=ms)
     b.ask("last stable", of(1, -1), IsolationLevel=1)
     for time in range(-7, 1):
         b.ask(f"time {time}", of(0, time))
@@ -112,5 +119,10 @@ def delete_records(b):
     name = topic(b)
     append(b, name, batch())
     b.vary(of(name, 1))
+    for ms in SHORT_MS:
+        name = topic(b)
+        append(b, name, batch())
+        for offset in (1, 99, -1):
+            b.ask(f"offset {offset}, timeout {ms}", of(name, offset), TimeoutMs=ms)
     b.ask("compacted", of(topic(b, "compacted", configs={"cleanup.policy": "compact"}), 0))
     b.ask("internal", of("__consumer_offsets", 0))

@@ -1,0 +1,145 @@
+//! Logs refusals by the limits of `docs/limits.md`, each limit at a bounded rate.
+
+use std::fmt::Display;
+use std::net::SocketAddr;
+
+use corelog_core::id::Instant;
+use corelog_core::io::request::{AppendError, MetadataError, Reply};
+use corelog_core::metadata::refusal::{AlterRefusal, CreateRefusal, GrowRefusal};
+use corelog_core::metadata::{Outcome, Refusal};
+use corelog_core::record::compress::DecompressError;
+use corelog_core::record::{Invalid, RecordsError};
+use corelog_drive::LogRate;
+
+/// A limit, or several that have one remedy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Limit {
+    BatchExpansion,
+    BatchMemory,
+    BatchSize,
+    Configs,
+    ConfiguredResources,
+    DeleteRecordsWait,
+    DirtyMemory,
+    FetchSessions,
+    MetadataChange,
+    Partitions,
+    QuotaBuckets,
+    QuotaName,
+    RequestElements,
+    ResponseMemory,
+    TelemetrySize,
+}
+
+impl Limit {
+    const COUNT: usize = Limit::TelemetrySize as usize + 1;
+
+    /// Its name in the log and in `docs/limits.md`.
+    fn name(self) -> &'static str {
+        match self {
+            Limit::BatchExpansion => "batch-expansion",
+            Limit::BatchMemory => "batch-memory",
+            Limit::BatchSize => "batch-size",
+            Limit::Configs => "configs",
+            Limit::ConfiguredResources => "configured-resources",
+            Limit::DeleteRecordsWait => "delete-records-wait",
+            Limit::DirtyMemory => "dirty-memory",
+            Limit::FetchSessions => "fetch-sessions",
+            Limit::MetadataChange => "metadata-change",
+            Limit::Partitions => "partitions",
+            Limit::QuotaBuckets => "quota-buckets",
+            Limit::QuotaName => "quota-name",
+            Limit::RequestElements => "request-elements",
+            Limit::ResponseMemory => "response-memory",
+            Limit::TelemetrySize => "telemetry-size",
+        }
+    }
+
+    /// The limit that made a batch invalid, if one did.
+    pub(crate) fn of_batch(invalid: &Invalid) -> Option<Limit> {
+        match invalid {
+            Invalid::TooLarge { .. } => Some(Limit::BatchSize),
+            Invalid::Records(RecordsError::Decompress(DecompressError::TooLarge { .. })) => {
+                Some(Limit::BatchExpansion)
+            }
+            _ => None,
+        }
+    }
+
+    /// The limit that made an append fail, if one did.
+    pub(crate) fn of_append(error: &AppendError) -> Option<Limit> {
+        match error {
+            AppendError::TooLarge { .. } => Some(Limit::BatchSize),
+            AppendError::Busy => Some(Limit::DirtyMemory),
+            _ => None,
+        }
+    }
+
+    /// The first refusal by a limit in the controller's reply, with its message.
+    pub(crate) fn of_metadata(reply: &Reply) -> Option<(Limit, String)> {
+        let Reply::Metadata(result) = reply else { return None };
+        match result {
+            Err(MetadataError::Refused(
+                refusal @ (Refusal::PartitionsPerRequest(_) | Refusal::RecordsPerCommand(_)),
+            )) => Some((Limit::MetadataChange, refusal.to_string())),
+            Err(MetadataError::Unwritten(AppendError::TooLarge { max })) => {
+                let why = format!(
+                    "a metadata change exceeds {max} bytes; split the request, or raise \
+                     journal.file.bytes"
+                );
+                Some((Limit::MetadataChange, why))
+            }
+            Ok(Outcome::Topics(results)) => {
+                first(results.iter().map(|topic| &topic.result), |refusal| match refusal {
+                    CreateRefusal::NoRoom { .. } => Some(Limit::Partitions),
+                    CreateRefusal::ConfigTooLong { .. } => Some(Limit::Configs),
+                    _ => None,
+                })
+            }
+            Ok(Outcome::Grown(results)) => first(results, |refusal| match refusal {
+                GrowRefusal::NoRoom { .. } => Some(Limit::Partitions),
+                GrowRefusal::TooMany(_) => Some(Limit::MetadataChange),
+                _ => None,
+            }),
+            Ok(Outcome::Altered(results)) => first(results, |refusal| match refusal {
+                AlterRefusal::UnknownTopic(_) => None,
+                AlterRefusal::TooLong { .. } => Some(Limit::Configs),
+                AlterRefusal::TooManyGroups(_)
+                | AlterRefusal::TooManySubscriptions(_)
+                | AlterRefusal::TooManyEntities(_) => Some(Limit::ConfiguredResources),
+            }),
+            _ => None,
+        }
+    }
+}
+
+/// The first error that is due to a limit, with its message.
+fn first<'a, T: 'a, E: Display + 'a>(
+    results: impl IntoIterator<Item = &'a Result<T, E>>,
+    limit: fn(&E) -> Option<Limit>,
+) -> Option<(Limit, String)> {
+    let mut errors = results.into_iter().filter_map(|result| result.as_ref().err());
+    errors.find_map(|error| Some((limit(error)?, error.to_string())))
+}
+
+/// Logs each limit at most once a minute.
+#[derive(Default)]
+pub(crate) struct LimitLog([LogRate; Limit::COUNT]);
+
+impl LimitLog {
+    /// Logs a refusal. `client` is a client id and its address; `why` must not have unescaped text
+    /// from a client.
+    pub(crate) fn log(
+        &self,
+        now: Instant,
+        limit: Limit,
+        client: Option<(&str, SocketAddr)>,
+        why: impl Display,
+    ) {
+        if let Some(suppressed) = self.0[limit as usize].admit(now) {
+            let (client, peer) = client.unzip();
+            let peer = peer.map(tracing::field::display);
+            tracing::warn!(limit = limit.name(), client, peer, suppressed, "limit reached: {why}");
+        }
+    }
+}
