@@ -101,7 +101,7 @@ os.execv(sys.argv[3], sys.argv[3:])
 fn a_denied_system_call_is_named_with_its_remedy() {
     const EPERM: u32 = 1;
     const ENOSYS: u32 = 38;
-    let set_affinity = if cfg!(target_arch = "x86_64") { 203 } else { 122 };
+    let (set_affinity, fsync) = if cfg!(target_arch = "x86_64") { (203, 74) } else { (122, 82) };
     for (number, errno, said) in [
         (set_affinity, EPERM, "sched_setaffinity fails"),
         (set_affinity + 1, EPERM, "allow sched_getaffinity"),
@@ -110,6 +110,7 @@ fn a_denied_system_call_is_named_with_its_remedy() {
         (426, EPERM, "io_uring_enter is denied"),
         (426, ENOSYS, "io_uring_enter is denied"),
         (427, EPERM, "io_uring_register is denied"),
+        (fsync, EPERM, "syncing "),
     ] {
         let directory = Directory::new();
         let start = start_command(&directory, "127.0.0.1:0");
@@ -124,6 +125,7 @@ fn a_denied_system_call_is_named_with_its_remedy() {
         refused(&output, code, &[said, "seccomp"]);
         let log = text(&output.stderr);
         assert!(!log.contains("chown") && !log.contains("panicked"), "{log}");
-        assert_eq!(fs::read_dir(&directory.0).expect("a directory").count(), 0, "{said}");
+        let is_untouched = fs::read_dir(&directory.0).expect("a directory").next().is_none();
+        assert_eq!(is_untouched, number != fsync, "{said}");
     }
 }

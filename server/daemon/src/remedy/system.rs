@@ -34,8 +34,8 @@ pub(super) fn of_bind(address: SocketAddr, error: &io::Error) -> Refusal {
 /// `doing` something to `path` failed.
 pub(super) fn of_file(path: &Path, doing: &str, error: &io::Error) -> Refusal {
     let remedy = match error.kind() {
-        // A file's owner and mode give EACCES.
-        _ if Errno::from_io_error(error) == Some(Errno::PERM) => {
+        // A file's owner and mode give EACCES. A failed sync keeps only the kind of its error.
+        ErrorKind::PermissionDenied if Errno::from_io_error(error) != Some(Errno::ACCESS) => {
             "the kernel forbids this process the operation: see the seccomp profile of its \
              container or systemd unit, the audit log, and `lsattr` for immutable files"
         }
