@@ -59,19 +59,27 @@ impl Bystander {
 
     /// How it was served since the last call, at least once from now on.
     pub(crate) fn take(&self) -> Served {
+        let failure = self.await_round().err();
+        Served { failure, ..std::mem::take(&mut *lock(&self.served)) }
+    }
+
+    /// Waits for a produce and a fetch that begin after this call.
+    pub(crate) fn await_round(&self) -> Result<(), String> {
         let before = lock(&self.served).times;
         let asked = Instant::now();
         while asked.elapsed() < PATIENCE {
-            let mut served = lock(&self.served);
+            let served = lock(&self.served);
+            if let Some(failure) = &served.failure {
+                return Err(failure.clone());
+            }
             // One that began before and one that began after now.
-            if served.failure.is_some() || served.times > before + 1 {
-                return std::mem::take(&mut *served);
+            if served.times > before + 1 {
+                return Ok(());
             }
             drop(served);
             sleep(PAUSE);
         }
-        let failure = Some(format!("not served for {PATIENCE:?}"));
-        Served { failure, ..std::mem::take(&mut *lock(&self.served)) }
+        Err(format!("not served for {PATIENCE:?}"))
     }
 }
 

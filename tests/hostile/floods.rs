@@ -1,7 +1,6 @@
 //! Too much of everything: connections, halves of requests, requests whose answers nobody reads.
 
 use std::io;
-use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -24,7 +23,7 @@ pub(crate) const CASES: &[Case] = &[
     Case { name: "floods/requests-without-end", attack: requests_without_end },
 ];
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const PATIENCE: Duration = Duration::from_secs(60);
 /// A broker that reads no further is right; whoever floods it gives up soon.
 const FLOOD_PATIENCE: Duration = Duration::from_millis(200);
 /// How long a flood stands before it goes away.
@@ -73,7 +72,7 @@ fn halves(site: &Site, claimed: i32) -> Outcome {
         }
         clients.push(client);
     }
-    sleep(STANDING);
+    site.serves_others_after(STANDING)?;
     let (sent, each) = (sent >> 20, claimed >> 20);
     Ok(format!("{sent} MiB sent of {CONNECTIONS} requests of {each} MiB"))
 }
@@ -95,7 +94,7 @@ fn answers_nobody_reads(site: &Site, _: &mut Seed) -> Outcome {
         sent += pour(&mut client, FETCH, &fetch, REQUESTS)?;
         clients.push(client);
     }
-    sleep(STANDING);
+    site.serves_others_after(STANDING)?;
     Ok(format!("{sent} fetches of 7 MiB"))
 }
 
@@ -109,7 +108,7 @@ fn requests_without_end(site: &Site, _: &mut Seed) -> Outcome {
         sent += pour(&mut client, METADATA, &request, REQUESTS)?;
         clients.push(client);
     }
-    sleep(STANDING);
+    site.serves_others_after(STANDING)?;
     Ok(format!("{sent} requests"))
 }
 

@@ -1,7 +1,6 @@
 //! Requests that are honest, and at their limits: much work for little. Each must be answered, and
 //! no step of a shard may take long meanwhile, which the site looks at.
 
-use std::path::Path;
 use std::thread::scope;
 use std::time::{Duration, Instant};
 
@@ -23,7 +22,7 @@ use corelog_wire::populate::Seed;
 use corelog_wire::uuid::Uuid;
 
 use crate::site::{BYSTANDER, Case, ORDINARY, Site, Size};
-use crate::wide;
+use crate::{Options, wide};
 
 pub(crate) const CASES: &[Case] = &[
     Case { name: "heavy/searches-in-a-bomb", attack: searches_in_a_bomb },
@@ -144,13 +143,14 @@ fn wide_fetches(site: &Site, _: &mut Seed) -> Outcome {
 }
 
 /// Tests every API with the widest requests that a broker with its usual memory answers.
-pub(crate) fn test_wide(report: &mut Report, program: &Path, dir: &Path, only: &str) {
+pub(crate) fn test_wide(report: &mut Report, options: &Options) {
+    let only = options.only.as_str();
     if !"heavy/wide/".contains(only) && !only.starts_with("heavy/wide") {
         return;
     }
     let mut started = None;
     report.test("heavy/wide/start", || {
-        started = Some(Site::start(program, &dir.join("wide"), USUAL)?);
+        started = Some(Site::start(options, "wide", USUAL)?);
         Ok(String::new())
     });
     if let Some(mut site) = started {

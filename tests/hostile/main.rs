@@ -6,6 +6,7 @@
 
 mod answer;
 mod bystander;
+mod heap;
 mod site;
 
 mod batches;
@@ -42,6 +43,9 @@ struct Options {
     /// Where random choices come from [default: the time]
     #[arg(long, value_name = "S", default_value_t = seed_of_now())]
     seed: u64,
+    /// Also fail on latency, on resident size and on a single stall; needs an idle machine
+    #[arg(long)]
+    timings: bool,
 }
 
 fn seed_of_now() -> u64 {
@@ -54,7 +58,7 @@ fn main() -> ExitCode {
     let mut report = Report::default();
     let mut site = None;
     report.test("start", || {
-        site = Some(Site::start(&options.broker, &options.dir, ORDINARY)?);
+        site = Some(Site::start(&options, "ordinary", ORDINARY)?);
         Ok(String::new())
     });
     if let Some(site) = &mut site {
@@ -73,7 +77,7 @@ fn main() -> ExitCode {
         }
     }
     drop(site);
-    memory::test(&mut report, &options.broker, &options.dir, &options.only);
-    heavy::test_wide(&mut report, &options.broker, &options.dir, &options.only);
+    memory::test(&mut report, &options);
+    heavy::test_wide(&mut report, &options);
     report.close()
 }

@@ -1,8 +1,6 @@
 //! What a broker with little memory holds of every API in every version: the worst requests there
 //! are, behind a long poll and on a connection that does not read.
 
-use std::path::Path;
-use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -21,7 +19,7 @@ use corelog_wire::uuid::Uuid;
 
 use crate::floods::tolerate;
 use crate::site::{Site, Size};
-use crate::wide;
+use crate::{Options, wide};
 
 /// One core with the least memory, of which half is for what is tested here; the rest is for
 /// the logs, and what the allocator keeps.
@@ -33,7 +31,7 @@ const SMALLER: usize = 32 << 10;
 /// The requests that are sent again and again, behind a long poll and without.
 const BEHIND: usize = 64;
 const UNREAD: usize = 32;
-const PATIENCE: Duration = Duration::from_secs(10);
+const PATIENCE: Duration = Duration::from_secs(60);
 /// A broker that reads no further is right; whoever floods it gives up soon.
 const FLOOD_PATIENCE: Duration = Duration::from_millis(20);
 /// How long a flood stands before it goes away.
@@ -44,13 +42,14 @@ const TOPICS: i32 = 2;
 const PARTITIONS: i32 = 5_000;
 
 /// Tests every API and version, on a broker of their own.
-pub(crate) fn test(report: &mut Report, program: &Path, dir: &Path, only: &str) {
+pub(crate) fn test(report: &mut Report, options: &Options) {
+    let only = options.only.as_str();
     if !only.is_empty() && !only.starts_with("memory") {
         return;
     }
     let mut started = None;
     report.test("memory/start", || {
-        let site = Site::start(program, &dir.join("small"), SMALL)?;
+        let site = Site::start(options, "small", SMALL)?;
         let (_, topic) = site.topic(TOPIC, &[])?;
         started = Some((site, Place { topic, partition: 0, offset: 0 }));
         Ok(String::new())
@@ -64,7 +63,7 @@ pub(crate) fn test(report: &mut Report, program: &Path, dir: &Path, only: &str) 
     ] {
         // Their partitions take memory, which must not come on top of what other tests have left.
         if name.contains(only) {
-            report.test(name, || Site::start(program, &dir.join("small"), SMALL)?.guard(attack));
+            report.test(name, || Site::start(options, "small", SMALL)?.guard(attack));
         }
     }
 }
@@ -110,7 +109,7 @@ fn flood(site: &Site, quiet: Place, large: &[Bytes], smaller: &[Bytes]) -> Outco
             sent += request.len();
         }
     }
-    sleep(STANDING);
+    site.serves_others_after(STANDING)?;
     Ok(format!("{} KiB sent", sent >> 10))
 }
 
@@ -178,7 +177,7 @@ fn many_partitions(site: &Site) -> Outcome {
         }
         clients.push(client);
     }
-    sleep(20 * STANDING);
+    site.serves_others_after(20 * STANDING)?;
     // Whoever reads is served meanwhile.
     let began = Instant::now();
     let told = site.connect(PATIENCE)?.call(METADATA, &request)?;

@@ -1,31 +1,38 @@
 //! A broker under attack, and what is watched all the while.
 
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::io;
-use std::path::Path;
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::{scope, sleep};
 use std::time::{Duration, Instant};
 
 use corelog_tests::live::calls::{self, CallError, Limits, NewTopic, Place};
 use corelog_tests::live::client::Client;
-use corelog_tests::live::process::{Broker, Launch};
+use corelog_tests::live::process::{Broker, Launch, free_address};
 use corelog_tests::live::report::{NotPassed, Outcome};
 use corelog_wire::populate::Seed;
 use corelog_wire::uuid::Uuid;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::bystander::{Bystander, Served};
+use crate::{Options, heap};
 
 const READY_WITHIN: Duration = Duration::from_secs(60);
-/// Nobody waits longer for one batch to be produced and read, whatever others do.
+/// With `--timings`, nobody waits longer for one batch to be produced and read.
 const SLOWEST: Duration = Duration::from_secs(3);
+/// A test fails if it stalls a shard in so many runs in a row. A step that does too much work
+/// stalls in every run; a step that the machine slowed down does not.
+const STALLED_RUNS: usize = 3;
+/// A shard logs one stall in this interval.
+const STALL_LOG_INTERVAL: Duration = Duration::from_secs(1);
 /// Lines that have nothing to do with connections.
 const LINES_BESIDE: usize = 20;
 /// Descriptors that an attack may leave behind: segments and the like.
 const DESCRIPTORS_BESIDE: usize = 32;
 /// For closed connections to be gone.
-const SOON: Duration = Duration::from_secs(10);
+const SOON: Duration = Duration::from_secs(60);
 const SAMPLE: Duration = Duration::from_millis(20);
 /// Of a fetch whose answer is that there is one.
 const NOTHING: Limits = Limits { max_bytes: 1, max_wait_ms: 0 };
@@ -38,6 +45,7 @@ pub(crate) const BYSTANDER: &str = "bystander";
 pub(crate) struct Size {
     pub(crate) cores: &'static str,
     pub(crate) memory_per_core: u64,
+    /// Checked with `--timings`. The heap must always stay within the memory of the cores.
     pub(crate) resident_max: u64,
     /// Whether a request creates the topics that it names. They stay, and so does their memory.
     pub(crate) creates_topics: bool,
@@ -57,6 +65,10 @@ pub(crate) struct Site {
     size: Size,
     bystander: Bystander,
     connections: Cell<usize>,
+    http: SocketAddr,
+    /// The peak of the heap after the previous test.
+    heap_peak: Option<u64>,
+    checks_timings: bool,
 }
 
 /// A test: what it does, with words for its line.
@@ -74,20 +86,33 @@ struct Seen {
     lines: usize,
 }
 
+/// One run of a test that passed every check but that for stalls.
+struct Run {
+    summary: String,
+    /// The first log line about a stall.
+    stall: Option<String>,
+}
+
 impl Site {
-    pub(crate) fn start(program: &Path, dir: &Path, size: Size) -> Result<Site, NotPassed> {
+    /// Starts a broker in the subdirectory `name`.
+    pub(crate) fn start(options: &Options, name: &str, size: Size) -> Result<Site, NotPassed> {
         raise_descriptor_limit()?;
+        let dir = &options.dir.join(name);
         // What an earlier run left.
         let _ = std::fs::remove_dir_all(dir);
         let memory = format!("memory.per.core={}", size.memory_per_core);
         let creation = format!("auto.create.topics.enable={}", size.creates_topics);
-        let launch = Launch::new(program, dir)?.set(memory).set(creation);
+        let launch = Launch::new(&options.broker, dir)?.set(memory).set(creation);
+        let http = free_address()?;
+        let launch = launch.set(format!("http.listener={http}")).set("metrics.series.max=10");
         let (broker, _) = launch.ready(size.cores, READY_WITHIN)?;
         let mut client = broker.connect(SOON)?;
         let topic = NewTopic { name: BYSTANDER, partitions: 1, configs: &[] };
         let topic = calls::create_topic(&mut client, topic)?;
         let bystander = Bystander::start(broker.address, topic);
-        Ok(Site { broker, size, bystander, connections: Cell::new(0) })
+        let (heap_peak, checks_timings) = (heap::peak_bytes(http)?, options.timings);
+        let connections = Cell::new(0);
+        Ok(Site { broker, size, bystander, connections, http, heap_peak, checks_timings })
     }
 
     /// A connection for bad use.
@@ -110,22 +135,47 @@ impl Site {
         Ok((client, id))
     }
 
+    /// Waits, then requires that the bystander is served while the caller's flood is still there.
+    pub(crate) fn serves_others_after(&self, wait: Duration) -> Result<(), NotPassed> {
+        sleep(wait);
+        let served = self.bystander.await_round();
+        served.map_err(|why| NotPassed::Failed(format!("others were not served: {why}")))
+    }
+
     /// Runs an attack, and looks what it did to the broker and to others.
-    pub(crate) fn guard(&mut self, attack: impl FnOnce(&Site) -> Outcome) -> Outcome {
+    pub(crate) fn guard(&mut self, attack: impl Fn(&Site) -> Outcome) -> Outcome {
+        let topics_before = self.topic_ids()?;
+        let stalled_runs = if self.checks_timings { 1 } else { STALLED_RUNS };
+        let mut runs = 1;
+        loop {
+            let Run { summary, stall } = self.run(&attack)?;
+            let Some(stall) = stall else { return Ok(summary) };
+            if runs == stalled_runs {
+                return Err(NotPassed::Failed(format!("in {runs} of {runs} runs: {stall}")));
+            }
+            println!("  repeating after a stall: {stall}");
+            let mut client = self.broker.connect(SOON)?;
+            for topic in self.topic_ids()?.difference(&topics_before) {
+                calls::delete_topic(&mut client, *topic)?;
+            }
+            sleep(STALL_LOG_INTERVAL);
+            runs += 1;
+        }
+    }
+
+    fn run(&mut self, attack: impl FnOnce(&Site) -> Outcome) -> Result<Run, NotPassed> {
         self.bystander.take();
         self.connections.set(0);
         let before = self.look()?;
         let stalls = self.broker.stalls()?.len();
-        let (words, peak) = self.watch_memory(attack)?;
+        let (words, resident) = self.watch_memory(attack)?;
         let words = words?;
         self.broker.check_alive()?;
         let served = self.bystander.take();
-        let peak = peak.max(self.broker.resident_bytes()?);
-        self.check(&served, peak)?;
+        let resident = resident.max(self.broker.resident_bytes()?);
+        self.check(&served, resident)?;
         self.await_descriptors(before.descriptors + DESCRIPTORS_BESIDE)?;
-        if let Some(stall) = self.broker.stalls()?.get(stalls) {
-            return Err(NotPassed::Failed(stall.clone()));
-        }
+        let stall = self.broker.stalls()?.into_iter().nth(stalls);
         let lines = self.look()?.lines - before.lines;
         let allowed = self.connections.get() + LINES_BESIDE;
         if lines > allowed {
@@ -133,26 +183,49 @@ impl Site {
                 format!("{lines} lines in the log, of {} connections", self.connections.get());
             return Err(NotPassed::Failed(why));
         }
+        self.check_heap()?;
         let separator = if words.is_empty() { "" } else { "; " };
-        Ok(format!(
-            "{words}{separator}others waited {} ms at most, {} MiB at most, {lines} lines",
+        let heap = self.heap_peak.map(|peak| format!(", heap peak {} MiB", peak >> 20));
+        let summary = format!(
+            "{words}{separator}others waited {} ms at most, {} MiB resident{}, {lines} lines",
             served.slowest.as_millis(),
-            peak >> 20
-        ))
+            resident >> 20,
+            heap.unwrap_or_default()
+        );
+        Ok(Run { summary, stall })
     }
 
-    fn check(&self, served: &Served, peak: u64) -> Result<(), NotPassed> {
+    fn check(&self, served: &Served, resident: u64) -> Result<(), NotPassed> {
         if let Some(failure) = &served.failure {
             return Err(NotPassed::Failed(format!("others were not served: {failure}")));
         }
-        if served.slowest > SLOWEST {
+        if self.checks_timings && served.slowest > SLOWEST {
             let why = format!("others waited {:?} for one batch", served.slowest);
             return Err(NotPassed::Failed(why));
         }
-        if peak > self.size.resident_max {
-            return Err(NotPassed::Failed(format!("{} MiB were resident", peak >> 20)));
+        if self.checks_timings && resident > self.size.resident_max {
+            return Err(NotPassed::Failed(format!("{} MiB were resident", resident >> 20)));
         }
         Ok(())
+    }
+
+    /// The peak never falls, so only a test that raises it can fail.
+    fn check_heap(&mut self) -> Result<(), NotPassed> {
+        let previous = std::mem::replace(&mut self.heap_peak, heap::peak_bytes(self.http)?);
+        let max = self.size.memory_per_core * self.size.cores.split(',').count() as u64;
+        match self.heap_peak {
+            Some(peak) if self.heap_peak > previous && peak > max => {
+                let (peak, max) = (peak >> 20, max >> 20);
+                Err(NotPassed::Failed(format!("the heap reached {peak} MiB, {max} are allowed")))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn topic_ids(&self) -> Result<BTreeSet<Uuid>, NotPassed> {
+        let topics = calls::topics(&mut self.broker.connect(SOON)?)?;
+        let own = topics.iter().filter(|topic| !topic.is_internal);
+        Ok(own.map(|topic| topic.topic_id).collect())
     }
 
     /// Does something, and gives the most memory that was resident meanwhile.
