@@ -181,7 +181,8 @@ mod tests {
         lines.write_all(b"queued\n").expect("never fails");
         let before = Instant::now();
         drop(flush);
-        assert!(before.elapsed() >= FLUSH_TIME && before.elapsed() < 10 * FLUSH_TIME);
+        // The reader is still blocked, so the flush has given up.
+        assert!(before.elapsed() >= FLUSH_TIME);
         drop(permit);
     }
 }

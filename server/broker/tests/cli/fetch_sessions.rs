@@ -15,7 +15,7 @@ use crate::wire::RawConnection;
 
 const PARTITIONS: i32 = 1_000;
 /// Longer than a test waits for an answer that comes at once.
-const LONG: Duration = Duration::from_secs(10);
+const LONG: Duration = Duration::from_secs(60);
 const NEW_SESSION: (i32, i32) = (0, 0);
 
 fn create(address: &str) -> Uuid {

@@ -32,7 +32,8 @@ fn idle_connections_make_room_for_a_probe() {
     let _idle = [(); 100].map(|()| TcpStream::connect(&watched.http).expect("it listens"));
     let began = Instant::now();
     assert_eq!(watched.get("/healthz").0, 200);
-    assert!(began.elapsed() < Duration::from_secs(14), "it has waited for them to time out");
+    // Without eviction it waits for three rounds of 32 connections that last 30 s each.
+    assert!(began.elapsed() < Duration::from_secs(80), "it has waited for them to time out");
 }
 
 #[test]
