@@ -20,9 +20,17 @@ func newKafkaGo(bootstrap string) (adapter, error) {
 	return &kafkaGo{bootstrap: bootstrap}, nil
 }
 
-func (k *kafkaGo) client() *kafkago.Client {
+// transport lasts as long as the request. Until it is closed it keeps fetching the metadata of all
+// topics.
+func transport(ctx context.Context) *kafkago.Transport {
+	opened := &kafkago.Transport{IdleTimeout: time.Second}
+	context.AfterFunc(ctx, opened.CloseIdleConnections)
+	return opened
+}
+
+func (k *kafkaGo) client(ctx context.Context) *kafkago.Client {
 	return &kafkago.Client{Addr: kafkago.TCP(k.bootstrap), Timeout: requestTimeout,
-		Transport: &kafkago.Transport{IdleTimeout: time.Second}}
+		Transport: transport(ctx)}
 }
 
 func (k *kafkaGo) create(ctx context.Context, r request) error {
@@ -32,7 +40,7 @@ func (k *kafkaGo) create(ctx context.Context, r request) error {
 		topic.ConfigEntries = append(topic.ConfigEntries,
 			kafkago.ConfigEntry{ConfigName: name, ConfigValue: value})
 	}
-	done, err := k.client().CreateTopics(ctx,
+	done, err := k.client(ctx).CreateTopics(ctx,
 		&kafkago.CreateTopicsRequest{Topics: []kafkago.TopicConfig{topic}})
 	if err != nil {
 		return err
@@ -41,7 +49,7 @@ func (k *kafkaGo) create(ctx context.Context, r request) error {
 }
 
 func (k *kafkaGo) delete(ctx context.Context, r request) error {
-	done, err := k.client().DeleteTopics(ctx, &kafkago.DeleteTopicsRequest{Topics: []string{r.Topic}})
+	done, err := k.client(ctx).DeleteTopics(ctx, &kafkago.DeleteTopicsRequest{Topics: []string{r.Topic}})
 	if err != nil {
 		return err
 	}
@@ -49,7 +57,7 @@ func (k *kafkaGo) delete(ctx context.Context, r request) error {
 }
 
 func (k *kafkaGo) partitions(ctx context.Context, r request) (int, error) {
-	found, err := k.client().Metadata(ctx, &kafkago.MetadataRequest{Topics: []string{r.Topic}})
+	found, err := k.client(ctx).Metadata(ctx, &kafkago.MetadataRequest{Topics: []string{r.Topic}})
 	if err != nil {
 		return 0, err
 	}
@@ -57,7 +65,7 @@ func (k *kafkaGo) partitions(ctx context.Context, r request) (int, error) {
 }
 
 func (k *kafkaGo) configs(ctx context.Context, r request) (map[string]string, error) {
-	found, err := k.client().DescribeConfigs(ctx, &kafkago.DescribeConfigsRequest{
+	found, err := k.client(ctx).DescribeConfigs(ctx, &kafkago.DescribeConfigsRequest{
 		Resources: []kafkago.DescribeConfigRequestResource{
 			{ResourceType: kafkago.ResourceTypeTopic, ResourceName: r.Topic}}})
 	if err != nil {
@@ -84,7 +92,7 @@ func (k *kafkaGo) alter(ctx context.Context, r request) error {
 		}
 		resource.Configs = append(resource.Configs, config)
 	}
-	done, err := k.client().IncrementalAlterConfigs(ctx, &kafkago.IncrementalAlterConfigsRequest{
+	done, err := k.client(ctx).IncrementalAlterConfigs(ctx, &kafkago.IncrementalAlterConfigsRequest{
 		Resources: []kafkago.IncrementalAlterConfigsRequestResource{resource}})
 	if err != nil {
 		return err
@@ -99,7 +107,7 @@ func (k *kafkaGo) replace(ctx context.Context, r request) error {
 		resource.Configs = append(resource.Configs,
 			kafkago.AlterConfigRequestConfig{Name: name, Value: *value})
 	}
-	done, err := k.client().AlterConfigs(ctx, &kafkago.AlterConfigsRequest{
+	done, err := k.client(ctx).AlterConfigs(ctx, &kafkago.AlterConfigsRequest{
 		Resources: []kafkago.AlterConfigRequestResource{resource}})
 	if err != nil {
 		return err
@@ -111,7 +119,7 @@ func (k *kafkaGo) replace(ctx context.Context, r request) error {
 }
 
 func (k *kafkaGo) grow(ctx context.Context, r request) error {
-	done, err := k.client().CreatePartitions(ctx, &kafkago.CreatePartitionsRequest{
+	done, err := k.client(ctx).CreatePartitions(ctx, &kafkago.CreatePartitionsRequest{
 		Topics: []kafkago.TopicPartitionsConfig{{Name: r.Topic, Count: r.Partitions}}})
 	if err != nil {
 		return err
@@ -125,7 +133,7 @@ func (k *kafkaGo) trim(context.Context, request) (*int64, error) {
 
 func (k *kafkaGo) offset(ctx context.Context, r request) (int64, error) {
 	at := kafkago.OffsetRequest{Partition: int(r.Partition), Timestamp: r.timestamp()}
-	found, err := k.client().ListOffsets(ctx, &kafkago.ListOffsetsRequest{
+	found, err := k.client(ctx).ListOffsets(ctx, &kafkago.ListOffsetsRequest{
 		Topics: map[string][]kafkago.OffsetRequest{r.Topic: {at}}})
 	if err != nil {
 		return 0, err
@@ -149,7 +157,7 @@ func (k *kafkaGo) produce(ctx context.Context, r request) ([]int64, error) {
 	if r.Idempotent {
 		return nil, unsupported("kafka-go has no idempotent producer")
 	}
-	writer := k.writer(r)
+	writer := k.writer(ctx, r)
 	offsets, messages := make([]int64, len(r.Records)), make([]kafkago.Message, len(r.Records))
 	writer.Completion = func(done []kafkago.Message, _ error) {
 		for _, message := range done {
@@ -176,13 +184,13 @@ func (k *kafkaGo) produce(ctx context.Context, r request) ([]int64, error) {
 }
 
 // writer gives each message to the partition that its record names.
-func (k *kafkaGo) writer(r request) *kafkago.Writer {
+func (k *kafkaGo) writer(ctx context.Context, r request) *kafkago.Writer {
 	codec := map[string]kafkago.Compression{
 		"gzip": kafkago.Gzip, "snappy": kafkago.Snappy, "lz4": kafkago.Lz4, "zstd": kafkago.Zstd}
 	acks := map[string]kafkago.RequiredAcks{
 		"0": kafkago.RequireNone, "1": kafkago.RequireOne, "all": kafkago.RequireAll}
 	writer := &kafkago.Writer{Addr: kafkago.TCP(k.bootstrap), Topic: r.Topic,
-		Transport:   &kafkago.Transport{IdleTimeout: time.Second},
+		Transport:   transport(ctx),
 		Compression: codec[r.Codec], RequiredAcks: acks[r.Acks], BatchBytes: int64(r.MaxBytes),
 		BatchTimeout: 5 * time.Millisecond, MaxAttempts: 3, Balancer: kafkago.Murmur2Balancer{}}
 	if r.Records[0].Partition != nil {
