@@ -23,7 +23,8 @@ fetch_jars() {
     need mvn
     current "$1" "$2/pom.xml" && return
     rm -rf "${cache:?}/$1"
-    mvn --quiet --batch-mode --file "$2/pom.xml" dependency:copy-dependencies \
+    MAVEN_OPTS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC ${MAVEN_OPTS:-}" \
+        mvn --quiet --batch-mode --file "$2/pom.xml" dependency:copy-dependencies \
         -DincludeScope=runtime -DoutputDirectory="$cache/$1" >&2
     stamped
 }
@@ -33,7 +34,8 @@ compile() {
     install_jars
     need javac
     current "$1" "$2"/*.java "$clients/java/pom.xml" && return
-    javac -Xlint:all,-processing,-classfile -cp "$cache/jars/*" -d "$cache/$1" "$2"/*.java >&2
+    javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC -Xlint:all,-processing,-classfile \
+        -cp "$cache/jars/*" -d "$cache/$1" "$2"/*.java >&2
     stamped
 }
 

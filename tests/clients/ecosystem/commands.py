@@ -108,7 +108,7 @@ def output(command, host, cluster):
         status, text = done.returncode, done.stdout + done.stderr
     else:
         broker = ["--bootstrap-server", cluster.bootstrap] if tool in TOOLS else []
-        status, text = host.call(
+        status, text, _ = host.call(
             "run", main=(TOOLS | OTHERS)[tool], arguments=broker + arguments, input=command.input)
     with open(LOGS / "commands.log", "a") as log:
         log.write(f"{cluster.broker.name}$ {command.line}\n{text}\n")

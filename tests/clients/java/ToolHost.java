@@ -1,9 +1,12 @@
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.BufferedReader;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.InputStreamReader;
+import java.io.OutputStream;
 import java.io.PrintStream;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
@@ -16,23 +19,33 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Runs Kafka's tools one after the other in one JVM, whose start costs more than most of them.
- * Reads lines of {"main", "arguments", "input"} and answers {"ok": [exit status, output]}.
+ * Reads lines of {"main", "arguments", "input"} and answers
+ * {"ok": [exit status, standard output and error, standard output]}.
  */
 public final class ToolHost {
     private static final ObjectMapper JSON = new ObjectMapper();
 
     public static void main(String[] none) throws Exception {
         BufferedReader requests = new BufferedReader(new InputStreamReader(System.in));
-        PrintStream replies = System.out;
+        PrintStream replies = new PrintStream(System.out, true, UTF_8);
         System.setProperty("org.slf4j.simpleLogger.cacheOutputStream", "true");
         LoggerFactory.getLogger(ToolHost.class); // the log stays on the real standard error
         ByteArrayOutputStream output = new ByteArrayOutputStream();
-        System.setOut(new PrintStream(output, true));
-        System.setErr(System.out);
+        ByteArrayOutputStream standard = new ByteArrayOutputStream();
+        System.setOut(new PrintStream(new OutputStream() {
+            @Override
+            public void write(int oneByte) {
+                output.write(oneByte);
+                standard.write(oneByte);
+            }
+        }, true, UTF_8));
+        System.setErr(new PrintStream(output, true, UTF_8));
         for (String line = requests.readLine(); line != null; line = requests.readLine()) {
             output.reset();
+            standard.reset();
             int status = run(JSON.readTree(line));
-            Object reply = Map.of("ok", List.of(status, output.toString()));
+            Object reply = Map.of(
+                "ok", List.of(status, output.toString(UTF_8), standard.toString(UTF_8)));
             replies.println(JSON.writeValueAsString(reply));
         }
         Runtime.getRuntime().halt(0);
@@ -41,7 +54,7 @@ public final class ToolHost {
     private static int run(JsonNode request) throws Exception {
         Method main = Class.forName(request.get("main").asText()).getMethod("main", String[].class);
         Object arguments = JSON.treeToValue(request.get("arguments"), String[].class);
-        System.setIn(new ByteArrayInputStream(request.get("input").asText().getBytes()));
+        System.setIn(new ByteArrayInputStream(request.get("input").asText().getBytes(UTF_8)));
         CompletableFuture<Integer> status = new CompletableFuture<>();
         Exit.setExitProcedure((code, message) -> {
             status.complete(code);

@@ -7,6 +7,7 @@ import base64
 import pathlib
 import subprocess
 
+from producers import Producer
 from protocol import Record
 from report import eventually, expect
 from scenarios import make, noise
@@ -135,6 +136,30 @@ def fetch(asker, version, topic, topic_id, limits, **fields):
 
 def partitions(fetched):
     return [p for topic in fetched["Topics"] or [] for p in topic["Partitions"]]
+
+
+@answer_test
+def waiting_fetch(asker, topic):
+    """Its maximum wait outlasts every timeout of the suite, so the broker has to wake it: by an
+    append, or by the commit of a transaction."""
+    asker.made(topic)
+
+    def woken(offset, by):
+        partition = {"Partition": 0, "FetchOffset": offset, "PartitionMaxBytes": 1 << 20}
+        asker.wire.send("ask", key=FETCH, version=12, body={
+            "MaxWaitMillis": 600_000, "MinBytes": 1, "IsolationLevel": 1,
+            "Topics": [{"Topic": topic, "Partitions": [partition]}]})
+        expect(asker.wire.answers_within(0.5), False, "answered with nothing to read")
+        by()
+        [found] = partitions(asker.wire.receive())
+        expect((found["ErrorCode"], bool(found["RecordBatches"])), (0, True), "code and records")
+
+    woken(0, lambda: asker.helper.produce(topic, [Record(b"plain", partition=0)]))
+    producer = Producer(asker.helper, topic)
+    producer.begin()
+    producer.send(topic, [Record(b"open", partition=0)])
+    woken(1, producer.end)
+    producer.close()
 
 
 @answer_test

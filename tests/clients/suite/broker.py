@@ -1,7 +1,9 @@
 """Brokers that the suite starts itself, on loopback."""
 
 import contextlib
+import itertools
 import pathlib
+import random
 import shutil
 import socket
 import subprocess
@@ -11,6 +13,9 @@ import time
 HERE = pathlib.Path(__file__).resolve().parent.parent
 START_S = 60
 READY = "corelog ready on"
+# Below the ephemeral range, so that no connection takes the port of a broker that is down, and
+# below the ports of tests/live.
+PORTS = itertools.cycle(random.sample(range(10_000, 20_000, 2), 1_000))
 SMALL = ("memory.per.core=128MiB", "journal.file.bytes=8MiB", "journal.files=2",
          "group.initial.rebalance.delay.ms=0")
 
@@ -57,11 +62,12 @@ class Broker:
         return Broker("Corelog", command, port, data, log)
 
     @staticmethod
-    def plain_corelog(binary, data, log, setting):
-        """Corelog with all its defaults but one."""
+    def plain_corelog(binary, data, log, *settings):
+        """Corelog with its defaults, but for `settings`."""
         port = free_port()
         command = [binary, "start", "--listen", f"127.0.0.1:{port}", "--data-dir", data]
-        return Broker("Corelog", [*command, "--set", setting], port, data, log)
+        command += [part for setting in settings for part in ("--set", setting)]
+        return Broker("Corelog", command, port, data, log)
 
     def start(self):
         with open(self.log, "ab") as log:
@@ -128,7 +134,7 @@ def last_lines(log):
 def free_port():
     """A port that is free, and the next one, too: Kafka's controller takes it."""
     while True:
-        with socket.create_server(("127.0.0.1", 0)) as probe, contextlib.suppress(OSError):
-            port = probe.getsockname()[1]
+        port = next(PORTS)
+        with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)):
             with socket.create_server(("127.0.0.1", port + 1)):
                 return port

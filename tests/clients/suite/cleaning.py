@@ -1,13 +1,14 @@
 """What leaves a log by itself, and what must not: compacted topics hold the latest value of every
 key for every client, and a disk does not fill up under a writer that never stops."""
 
+import functools
 import os
 import random
 import re
 import time
 
 from protocol import Record
-from report import eventually, expect
+from report import BUSY_AT_ONCE, eventually, expect, say, side_by_side
 from tools import DUMP_LOG, checked
 
 MIB = 1 << 20
@@ -32,6 +33,7 @@ POLICIES = {
 # last of one.
 NOT_IF_IDEMPOTENT = ("kafka-go",)
 WRITE_S = int(os.environ.get("CLEANING_SECONDS", "30"))
+ROUND_S = 0.4  # between two requests to a topic: time-based retention keeps more of a faster writer
 PART = 200  # records of a request
 
 
@@ -56,16 +58,21 @@ def latest(clients, helper, topic, idempotent):
     wanted = {key: value for key, value in wanted.items() if value is not None}
     written = helper.offset(topic, "latest")
     deadline = time.monotonic() + PATIENCE_S
-    while (left := len(read(helper, topic))) > written / 2:
+    while (left := len(read(helper, topic, written))) > written / 2:
         if time.monotonic() > deadline:
             raise AssertionError(f"{left} of {written} records are left after {PATIENCE_S} s")
-    for client in clients:
-        found = read(client, topic)
-        offsets = [record.offset for record in found]
-        expect(offsets, sorted(set(offsets)), f"offsets that {client.name} reads")
-        values = {record.key: record.value for record in found}
-        values = {key: value for key, value in values.items() if value is not None}
-        expect(values == wanted, True, f"{client.name} reads the latest values")
+    side_by_side([
+        functools.partial(reads_latest, client, topic, written, wanted) for client in clients],
+        BUSY_AT_ONCE)
+
+
+def reads_latest(client, topic, end, wanted):
+    found = read(client, topic, end)
+    offsets = [record.offset for record in found]
+    expect(offsets, sorted(set(offsets)), f"offsets that {client.name} reads")
+    values = {record.key: record.value for record in found}
+    values = {key: value for key, value in values.items() if value is not None}
+    expect(values == wanted, True, f"{client.name} reads the latest values")
 
 
 def dumped(broker, helper, tools, topic):
@@ -77,7 +84,7 @@ def dumped(broker, helper, tools, topic):
     helper.create(topic, **COMPACTED)
     helper.produce(topic, keyed(random.Random(1), deletes=False))
     deadline = time.monotonic() + PATIENCE_S
-    while len(left := read(helper, topic)) == WRITTEN:
+    while len(left := read(helper, topic, WRITTEN)) == WRITTEN:
         expect(time.monotonic() < deadline, True, "the log is compacted in time")
     files = [path for path in first_segments()
              if path.parent not in others and left[0].value in path.read_bytes()]
@@ -97,32 +104,38 @@ def keyed(chance, deletes):
     return [record(index) for index in range(WRITTEN)]
 
 
-def read(client, topic):
-    """All there is: a client that is told to read more than that reads on for a while."""
-    return client.consume(topic, -2, 1_000_000, fetch_bytes=64 * MIB, wait_ms=3_000)
+def read(client, topic, end):
+    """All records before the offset `end`. Their number is unknown, so the client reads for a
+    while, and for longer if it has not reached the last one."""
+    for wait_ms in (1_500, 6_000, 40_000):
+        found = client.consume(topic, -2, 1_000_000, fetch_bytes=64 * MIB, wait_ms=wait_ms)
+        if found and found[-1].offset == end - 1:
+            return found
+    raise AssertionError(f"{client.name} does not reach offset {end - 1} of {topic}")
 
 
 def flat(broker, helper, prefix):
-    """Topics of all policies are written to without a pause; the disk holds what they keep."""
+    """Topics of all policies are written to steadily; the disk holds what they keep."""
     topics = [f"{prefix}-{name}" for name in POLICIES]
     for topic, configs in zip(topics, POLICIES.values()):
         helper.create(topic, **({"segment_bytes": str(MIB)} | configs))
     chance, written, used = random.Random(1), 0, []
-    started = time.monotonic()
-    while (passed := time.monotonic() - started) < WRITE_S:
+    rounds = int(WRITE_S / ROUND_S)
+    for _ in range(rounds):
+        due = time.monotonic() + ROUND_S
         records = [
             Record(chance.randbytes(VALUE_BYTES), b"key-%d" % chance.randrange(KEYS), 0)
             for _ in range(PART)]
         for topic in topics:
             helper.produce(topic, records)
             written += PART * VALUE_BYTES
-        used.append((passed, stored(broker.data)))
-    warm = max(bytes for passed, bytes in used if WRITE_S / 3 <= passed < 2 * WRITE_S / 3)
-    last = max(bytes for passed, bytes in used if passed >= 2 * WRITE_S / 3)
-    say = f"{written >> 20} MiB written, {warm >> 20} and then {last >> 20} MiB on the disk"
-    print(say, flush=True)
+        used.append(stored(broker.data))
+        time.sleep(max(0, due - time.monotonic()))
+    warm, last = max(used[rounds // 3:2 * rounds // 3]), max(used[2 * rounds // 3:])
+    sizes = f"{written >> 20} MiB written, {warm >> 20} and then {last >> 20} MiB on the disk"
+    say(sizes)
     if last > 1.5 * warm or last > written / 2:
-        raise AssertionError(say)
+        raise AssertionError(sizes)
     for topic, configs in zip(topics, POLICIES.values()):
         # Whole segments go, and the active one is not compacted.
         most = int(configs.get("retention_bytes", 0)) + int(configs.get("segment_bytes", MIB)) + MIB
@@ -134,7 +147,7 @@ def flat(broker, helper, prefix):
 def kept(helper, topic, configs):
     """Bytes of the values that a topic has."""
     if configs.get("cleanup_policy") == "compact":
-        return len(read(helper, topic)) * VALUE_BYTES
+        return len(read(helper, topic, helper.offset(topic, "latest"))) * VALUE_BYTES
     return (helper.offset(topic, "latest") - helper.offset(topic, "earliest")) * VALUE_BYTES
 
 

@@ -108,7 +108,7 @@ def copy(client, helper, name, protocol):
         turns += count > 0
         copied += count if is_commit else 0
     copier.close()
-    work.await_offsets(wait_s=15)
+    work.await_offsets(wait_s=PATIENCE_S)
     work.check()
 
 

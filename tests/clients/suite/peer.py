@@ -30,7 +30,7 @@ class Peer:
         self.transactions = transactions  # the tests of its transactions, by how they begin
         self.helper = None  # a second client, for what this one does not have or must not know
         self.process = None
-        self.busy = threading.Lock()  # one that several threads use, they use by call() alone
+        self.busy = threading.Lock()  # one that several threads use, they use by call() or consume()
         self.owed = False  # an answer that nobody has read yet
 
     def create(self, topic, partitions=1, replication=1, **configs):
@@ -80,8 +80,9 @@ class Peer:
 
     def consume(self, topic, start, count, **settings):
         """Reads from offset `start` of partition 0, or from {partition: offset}."""
-        self.begin_consume(topic, start, count, **settings)
-        return self.end_consume()
+        with self.busy:
+            self.begin_consume(topic, start, count, **settings)
+            return self.end_consume()
 
     def begin_consume(self, topic, start, count, reset="error", fetch_bytes=MIB, wait_ms=20_000,
                       isolation=None):
@@ -123,6 +124,12 @@ class Peer:
         if "error" in answer:
             raise RuntimeError(answer["error"])
         return answer["ok"]
+
+    def answers_within(self, seconds):
+        """Whether the answer to the last request has begun to arrive."""
+        with selectors.DefaultSelector() as ready:
+            ready.register(self.process.stdout, selectors.EVENT_READ)
+            return bool(ready.select(seconds))
 
     def line(self, deadline):
         pieces, output = [], self.process.stdout.fileno()

@@ -1,5 +1,7 @@
 """One line per test, and what decides whether a test passed."""
 
+import collections
+import copy
 import socket
 import threading
 import time
@@ -12,16 +14,25 @@ class BrokerGone(Exception):
 
 
 AT_ONCE = 10
+BUSY_AT_ONCE = 4  # of tests that compute more than they wait
+
+checks_timings = False  # set by `run --timings`
 
 
 class Report:
     """Runs tests whose name contains `only`; counts what came of them. Threads may share it."""
 
-    def __init__(self, only, bootstrap):
+    def __init__(self, only, bootstrap=None):
         self.only = only
-        self.address = bootstrap.rsplit(":", 1)
+        self.address = bootstrap and bootstrap.rsplit(":", 1)
         self.counting = threading.Lock()
-        self.passed = self.failed = self.skipped = 0
+        self.counts = collections.Counter()
+
+    def about(self, broker):
+        """A report with the same totals, for the tests of another broker."""
+        other = copy.copy(self)
+        other.address = broker.address
+        return other
 
     def wants(self, name):
         return self.only in name
@@ -43,10 +54,12 @@ class Report:
 
     def count(self, outcome, line):
         with self.counting:
-            setattr(self, outcome, getattr(self, outcome) + 1)
+            self.counts[outcome] += 1
             say(line)
 
     def need_broker(self):
+        if self.address is None:
+            return
         try:
             socket.create_connection(self.address, timeout=5).close()
         except OSError as error:
@@ -54,13 +67,14 @@ class Report:
 
     def close(self):
         """Prints the totals; the exit status of the suite."""
-        say(f"{self.passed} passed, {self.failed} failed, {self.skipped} skipped")
-        return 1 if self.failed or not self.passed else 0
+        passed, failed, skipped = (self.counts[name] for name in ("passed", "failed", "skipped"))
+        say(f"{passed} passed, {failed} failed, {skipped} skipped")
+        return 1 if failed or not passed else 0
 
 
-def side_by_side(bodies):
+def side_by_side(bodies, at_once=AT_ONCE):
     """Runs them in threads, which do not keep the suite from ending; raises what one raised."""
-    free, failures = threading.Semaphore(AT_ONCE), []
+    free, failures = threading.Semaphore(at_once), []
 
     def run(body):
         with free:
@@ -79,12 +93,18 @@ def side_by_side(bodies):
 
 
 def say(line):
-    print(line, flush=True)
+    print(f"{line}\n", end="", flush=True)  # one write, so that threads do not mix their lines
 
 
 def expect(found, wanted, what):
     if found != wanted:
         raise AssertionError(f"{what}: expected {short(wanted)}, found {short(found)}")
+
+
+def expect_in_time(started, limit_s, what):
+    """Checked only with `--timings`: a busy machine must not fail a test."""
+    if checks_timings and (took := time.monotonic() - started) > limit_s:
+        raise AssertionError(f"{what} took {took:.1f} s, at most {limit_s} s are allowed")
 
 
 def expect_code(code, call):
@@ -109,7 +129,7 @@ def expect_records(found, sent, first=0):
     expect(len(found), len(sent), "records read")
 
 
-def eventually(call, wanted, what, wait_s=15):
+def eventually(call, wanted, what, wait_s=60):
     """Metadata may trail an admin request: asks until the answer is `wanted`."""
     deadline = time.monotonic() + wait_s
     while (found := call()) != wanted:

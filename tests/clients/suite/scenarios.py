@@ -2,13 +2,14 @@
 
 import dataclasses
 import functools
-import itertools
 import random
 import time
 from typing import Callable
 
+from peer import ANSWER_S
 from protocol import Record, Unsupported
-from report import eventually, expect, expect_code, expect_records
+from report import (
+    BUSY_AT_ONCE, eventually, expect, expect_code, expect_in_time, expect_records, side_by_side)
 
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 START_MS = (int(time.time()) - 3_600) * 1_000  # recent, so that retention keeps it
@@ -344,8 +345,7 @@ def waiting_consumer(client, topic):
     client.helper.produce(topic, [Record(b"late", b"k", 0)])
     written = time.monotonic()
     expect([record.value for record in client.end_consume()], [b"late"], "record at the end")
-    if (waited := time.monotonic() - written) > 5:
-        raise AssertionError(f"the record took {waited:.1f} s to arrive")
+    expect_in_time(written, 5, "the arrival of the record")
 
 
 @scenario(partitions=120)
@@ -444,13 +444,20 @@ def out_of_range_resets_to_earliest(client, topic):
 def out_of_range_resets_to_latest(client, topic):
     write(client, topic, assorted(5))
     client.begin_consume(topic, 1_000, 1, reset="latest")
-    time.sleep(1.5)
-    client.helper.produce(topic, [Record(b"new", b"k", 0)])
-    expect([(r.offset, r.value) for r in client.end_consume()], [(5, b"new")], "after the reset")
+    # The consumer does not tell when it has reset: write until it has a record.
+    deadline = time.monotonic() + ANSWER_S
+    while not client.answers_within(0.5) and time.monotonic() < deadline:
+        client.helper.produce(topic, [Record(b"new", b"k", 0)])
+    expect([record.value for record in client.end_consume()[:1]], [b"new"], "after the reset")
 
 
 def run_all(report, clients, prefix):
-    for client, one in itertools.product(clients, SCENARIOS):
+    side_by_side(
+        [functools.partial(run_client, report, client, prefix) for client in clients], BUSY_AT_ONCE)
+
+
+def run_client(report, client, prefix):
+    for one in SCENARIOS:
         if one.client in (None, client.name) and one.name.startswith(client.scenarios):
             topic = f"{prefix}-{client.name}-{one.name.replace('/', '-')}"
             report.test(f"{client.name}/{one.name}", lambda: run_one(one, client, topic))

@@ -1,4 +1,4 @@
-"""Kafka's own command line tools, each in a JVM of its own, as their scripts start them."""
+"""Kafka's own command line tools. They share a JVM, which costs more to start than they do."""
 
 import functools
 import json
@@ -8,6 +8,8 @@ import subprocess
 import tempfile
 import time
 
+from broker import logged
+from peer import Peer
 from protocol import Record, Unsupported
 from report import eventually, expect
 from scenarios import START_MS, make
@@ -31,6 +33,8 @@ class Tools:
         self.bootstrap, self.log_dir = bootstrap, log_dir
         self.java = [*JVM, "-cp", f"{cache}/java:{cache}/jars/*"]
         self.log = open(cache / "tools.log", "ab")
+        # Started by the first tool; it ends with its standard input.
+        self.host = Peer("tools", [*self.java, "ToolHost"], cache / "tool-host.log", None)
 
     def command(self, tool, *arguments):
         return [*self.java, tool, "--bootstrap-server", self.bootstrap, *arguments]
@@ -38,8 +42,16 @@ class Tools:
     def kcat(self, *arguments):
         return ["kcat", "-b", self.bootstrap, *arguments]
 
-    def run(self, tool, *arguments, **streams):
-        return checked(self.command(tool, *arguments), **streams)
+    def run(self, tool, *arguments, input=""):
+        """The standard output of a tool that must succeed."""
+        self.host.log.touch()
+        begun = self.host.log.stat().st_size
+        status, everything, output = self.host.call(
+            "run", main=tool, arguments=["--bootstrap-server", self.bootstrap, *arguments],
+            input=input)
+        if status:
+            raise RuntimeError(f"exit status {status}: {everything}{logged(self.host.log, begun)}")
+        return output
 
 
 def checked(command, timeout=TOOL_S, **streams):

@@ -8,7 +8,7 @@ import copying
 from members import Group
 from producers import Producer
 from protocol import KafkaFailure, Record
-from report import eventually, expect
+from report import eventually, expect, expect_in_time
 from scenarios import make
 
 COMMITTED, UNCOMMITTED = "read_committed", "read_uncommitted"
@@ -56,7 +56,7 @@ class Stage:
         """The end for readers of committed records, and that of the log."""
         return [self.client.offset(self.name, at) for at in ("stable", "latest")]
 
-    def await_ends(self, stable, latest, what, wait_s=15):
+    def await_ends(self, stable, latest, what, wait_s=60):
         """A broker may answer the end of a transaction before the log has it."""
         eventually(self.ends, [stable, latest], f"stable and latest offset {what}", wait_s)
 
@@ -67,6 +67,11 @@ def records(*values, partition=0):
 
 def values(found):
     return [record.value.decode() for record in found]
+
+
+def until_any(read, tries=20):
+    """Repeats a read with a short timeout that found nothing: the client may be slow to start."""
+    return next(filter(None, (read() for _ in range(tries))), [])
 
 
 def expect_fenced(call, *also):
@@ -135,14 +140,15 @@ def open_holds_back(stage):
             stage.await_ends(first + 1, first + 3, "while it is open")
             everything = [f"before {name}", name, "behind"]
             expect(stage.read(UNCOMMITTED, 3, first=first), everything, UNCOMMITTED)
-            expect(stage.read(COMMITTED, 3, first=first, wait_ms=2_000), everything[:1], COMMITTED)
+            held_back = functools.partial(stage.read, COMMITTED, 3, first=first, wait_ms=2_000)
+            expect(until_any(held_back), everything[:1], COMMITTED)
             wanted = everything if is_commit else everything[::2]
             stage.begin_read(COMMITTED, len(wanted), first=first, client=reader)
             time.sleep(2)
             producer.end(is_commit)
             ended = time.monotonic()
             expect(values(reader.end_consume()), wanted, f"{COMMITTED} after the end")
-            expect(time.monotonic() - ended < QUICK_S, True, "read soon after the end")
+            expect_in_time(ended, QUICK_S, "reading after the end")
             stage.await_ends(first + 4, first + 4, "after the end")
             producer.close()
     finally:
@@ -208,8 +214,7 @@ def many_small(stage):
     producer, started = stage.producer(), time.monotonic()
     for number in range(MANY):
         producer.write(stage.name, records(str(number)))
-    if (took := time.monotonic() - started) > MANY_S:
-        raise AssertionError(f"{MANY} transactions took {took:.0f} s")
+    expect_in_time(started, MANY_S, f"{MANY} transactions")
     stage.await_ends(2 * MANY, 2 * MANY, "after all")
     expect(stage.read(COMMITTED, MANY), [str(number) for number in range(MANY)], COMMITTED)
 
