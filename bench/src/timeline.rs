@@ -160,8 +160,9 @@ mod tests {
                 at(1500 * MS);
                 recorders[1].answer(2 * MS, 25);
                 recorders[1].error();
-                at(2970 * MS);
+                at(2500 * MS);
                 recorders[0].answer(MS, 1);
+                at(2970 * MS);
             });
             watch(&recorders, start, &over, Progress::Quiet, || {})
         });
