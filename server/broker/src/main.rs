@@ -3,5 +3,5 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    corelog_cli::run()
+    corelog_cli::run(option_env!("BUILD_COMMIT"))
 }

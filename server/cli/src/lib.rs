@@ -37,12 +37,13 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use clap_complete::Shell;
+use corelog_metrics::version;
 
 use failure::Failure;
 
 /// A Kafka-compatible broker in one binary: durable, a thread per core.
 #[derive(Debug, Parser)]
-#[command(name = "corelog", version, max_term_width = 100)]
+#[command(name = "corelog", version = version::with_commit(), max_term_width = 100)]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -105,8 +106,11 @@ impl Command {
 }
 
 /// Does what the command line says. Ends the process itself for wrong flags, `--help` and
-/// `--version`.
-pub fn run() -> ExitCode {
+/// `--version`. `commit` is the one that the binary was built from.
+pub fn run(commit: Option<&'static str>) -> ExitCode {
+    if let Some(commit) = commit {
+        version::set_commit(commit);
+    }
     let command =
         Cli::parse_from(consume::short_flag::resolve(std::env::args_os().collect())).command;
     if command.shows_progress() {

@@ -15,6 +15,7 @@ use corelog_config::notice::Notice;
 use corelog_config::origin::Origin;
 use corelog_config::table;
 use corelog_metrics::monitor::Monitor;
+use corelog_metrics::version;
 
 /// Wrong flags or settings.
 pub const MISCONFIGURED: u8 = 2;
@@ -101,7 +102,8 @@ fn log_variables(config: &Config) {
 fn log_recovery(ready: &Ready) {
     let report = &ready.report;
     tracing::info!(
-        version = env!("CARGO_PKG_VERSION"),
+        version = version::VERSION,
+        commit = version::commit(),
         start = ready.identity.start,
         node = ready.identity.node_id,
         partitions = report.partitions,

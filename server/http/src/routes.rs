@@ -13,6 +13,7 @@ use serde::Serialize;
 use corelog_metrics::collect::{Collector, Scrape};
 use corelog_metrics::prometheus;
 use corelog_metrics::report::{Check, Health, Problem, Status};
+use corelog_metrics::version::{VERSION, commit};
 
 const PATHS: &str = "Corelog serves /metrics, /healthz, /readyz, /version, /status and /traffic.\n";
 
@@ -51,7 +52,7 @@ async fn ready(State(collector): Shared, RawQuery(query): RawQuery) -> Result<Re
 }
 
 async fn version() -> Response {
-    let body = serde_json::json!({"name": "corelog", "version": env!("CARGO_PKG_VERSION")});
+    let body = serde_json::json!({"name": "corelog", "version": VERSION, "commit": commit()});
     json(StatusCode::OK, &body)
 }
 

@@ -17,3 +17,4 @@ pub mod report;
 pub mod shard;
 pub mod telemetry;
 pub mod traffic;
+pub mod version;

@@ -90,6 +90,8 @@ fn the_ready_line_names_everything_and_a_signal_ends_it_soon() {
         assert!(log.contains(words), "{words} is not in: {log}");
     }
 
+    assert!(option_env!("BUILD_COMMIT").is_none_or(|commit| log.contains(commit)), "{log}");
+
     let again = BrokerProcess::start(&directory);
     assert!(again.line.ends_with(cluster), "the cluster stays: {}", again.line);
 }
@@ -282,7 +284,9 @@ fn settings_are_listed_and_checked() {
     assert!(settings.as_array().expect("an array").iter().any(|row| row["name"] == "data.dir"));
     let mut version = corelog();
     version.arg("--version");
-    assert_eq!(printed(run(version, b"")), format!("corelog {}\n", env!("CARGO_PKG_VERSION")));
+    let commit = option_env!("BUILD_COMMIT").map(|commit| format!(" ({commit})"));
+    let expected = format!("corelog {}{}\n", env!("CARGO_PKG_VERSION"), commit.unwrap_or_default());
+    assert_eq!(printed(run(version, b"")), expected);
 }
 
 #[test]

@@ -21,6 +21,7 @@ fn a_broker_that_has_said_ready_is_whatever_others_send() {
         assert_eq!(watched.get(path), (200, "{\"healthy\":true,\"problems\":[]}\n".to_owned()));
     }
     assert!(watched.get("/version").1.contains(env!("CARGO_PKG_VERSION")));
+    assert!(watched.get("/version").1.contains(option_env!("BUILD_COMMIT").unwrap_or("null")));
     assert_eq!(watched.get("/").0, 404);
     assert!(watched.broker.terminate().0.success());
 }
