@@ -335,7 +335,7 @@ fn machines_keep_their_fields_to_themselves() {
         let lines = text.lines().skip_while(|line| !line.contains(&format!("struct {name} {{")));
         let fields: Vec<&str> = lines.skip(1).take_while(|line| *line != "}").collect();
         assert!(!fields.is_empty(), "{path} has no struct {name}");
-        let open = fields.into_iter().filter(|field| field.trim_start().starts_with("pub"));
+        let open = fields.into_iter().filter(|field| source::has_word(field, "pub"));
         wrong.extend(open.map(|field| format!("{path}: {name} has {}", field.trim())));
     }
     report(&wrong);

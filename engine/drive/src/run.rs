@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
 use std::time::Duration;
 
-use corelog_core::boot::{BootPlan, BootReport, Recovered, Role};
+use corelog_core::boot::{BootPlan, BootReport, Recovered, RegistrationPlan, Role};
 use corelog_core::id::{LeaderEpoch, ShardId};
 use corelog_core::io::setup::{ShardLimits, ShardSetup, quorum_epoch};
 use corelog_core::journal::commit::Incarnation;
@@ -37,6 +37,7 @@ use crate::shard::stop::Stop;
 use crate::storage::directories::DataDirectories;
 use crate::storage::directory::DataDirectory;
 use crate::storage::identity::{Identity, random};
+use crate::storage::journal_size;
 use crate::storage::layout::Layouts;
 use crate::storage::spares::SpareLimits;
 use crate::threads::{HelperSetup, HelperThreads};
@@ -53,7 +54,7 @@ const OF_CONNECTION: u64 = 2;
 /// A host that has not even so many connections to give is no host for a broker.
 const FEWEST_CONNECTIONS: u64 = 64;
 
-/// Recovery is done and every shard accepts connections.
+/// Recovery is done, the broker is registered, and every shard accepts connections.
 #[derive(Clone, Debug)]
 pub struct Ready {
     /// Facts about the directory and the run.
@@ -83,9 +84,8 @@ pub fn run<S: Service>(
     let connections = check_host(&settings, cores.len().max(settings.data_dirs.len()))?;
     let mut directories = DataDirectories::open(&settings)?;
     accept::check_free(&settings.listen)?;
-    let recovered = directories.recover(|all, at, role| plan(&settings, all, at, role, clock))?;
+    let recovered = recover(&settings, &mut directories, clock)?;
     let (Recovered { shards, image, report }, identity) = (recovered, directories.identity());
-    give_back_freed_memory();
 
     let mut addresses = settings.listen.clone();
     let (max_bytes, max_skipped) = (settings.max_frame_bytes, settings.max_skipped_bytes);
@@ -117,7 +117,12 @@ pub fn run<S: Service>(
         let (HelperSetup { layouts, lock, .. }, context) = (helper_setup, context.clone());
         parts.push(ShardParts { context, layouts, lock, setup, helpers, listeners });
     }
-    let ready = || ready(&Ready { identity, addresses, report, took: clock.running() });
+    let ready = || {
+        directories.usable[0].note_registered()?;
+        give_back_freed_memory();
+        ready(&Ready { identity, addresses, report, took: clock.running() });
+        Ok(())
+    };
     run_shards(parts, &settings.cores, &stop, ready, service)
 }
 
@@ -182,6 +187,26 @@ fn check_host(settings: &Settings, shards: usize) -> Result<usize, RunError> {
     })
 }
 
+/// Recovers all directories, and plans the registration that follows.
+fn recover(
+    settings: &Settings,
+    directories: &mut DataDirectories,
+    clock: Clock,
+) -> Result<Recovered, RunError> {
+    let mut recovered =
+        directories.recover(|all, at, role| plan(settings, all, at, role, clock))?;
+    let meta = directories.usable[0].meta;
+    recovered.plan_registration(RegistrationPlan {
+        registration: settings.registration.clone(),
+        least_epoch: match meta.told_epoch {
+            0 => LeaderEpoch(0),
+            told => quorum_epoch(told.saturating_add(1)),
+        },
+        features: settings.features.clone(),
+    });
+    Ok(recovered)
+}
+
 /// How the directory at this place among all is recovered.
 fn plan(
     settings: &Settings,
@@ -195,26 +220,21 @@ fn plan(
         start: meta.start,
         settled: meta.settled,
         incarnations: (0..shards).map(|_| Incarnation(random())).collect(),
-        limits: limits(settings, &all[at]),
+        limits: limits(settings, &all[at], shards.div_ceil(all.len())),
         defaults: settings.defaults.clone(),
         directories: all.iter().map(|one| DirectoryId(one.meta.directory_id)).collect(),
         role,
         lost: settings.lost_dirs.iter().copied().map(DirectoryId).collect(),
         broker: Broker { id: BrokerId(meta.node_id), directory: DirectoryId(meta.metadata_id) },
-        registration: settings.registration.clone(),
-        least_epoch: match meta.told_epoch {
-            0 => LeaderEpoch(0),
-            told => quorum_epoch(told.saturating_add(1)),
-        },
         now: clock.now().wall,
-        features: settings.features.clone(),
     }
 }
 
 /// Nothing goes past the journal where the file system promises files no room: such a write would
 /// find out that the disk is full when it is too late.
-fn limits(settings: &Settings, directory: &DataDirectory) -> ShardLimits {
-    let limits = settings.limits.clone();
+fn limits(settings: &Settings, directory: &DataDirectory, shards: usize) -> ShardLimits {
+    let journal_file_bytes = journal_size::file_bytes(directory, &settings.limits, shards);
+    let limits = ShardLimits { journal_file_bytes, ..settings.limits.clone() };
     match file::allocate(&directory.lock, 1) {
         Err(error) if error.kind() == ErrorKind::Unsupported => {
             tracing::info!(%error, "no room ahead for files here: all is written twice");
@@ -229,7 +249,7 @@ fn run_shards<S: Service>(
     parts: Vec<ShardParts>,
     cores: &[usize],
     stop: &Stop,
-    ready: impl FnOnce(),
+    ready: impl FnOnce() -> Result<(), RunError>,
     service: impl Fn(ShardHandle) -> S + Clone + Send + 'static,
 ) -> Result<(), RunError> {
     let (sender, started) = channel();
@@ -242,11 +262,15 @@ fn run_shards<S: Service>(
         }
     }
     drop(sender);
-    // Ends when every shard has reported or ended.
-    result = started.into_iter().fold(result, Result::and);
-    match &result {
-        Ok(()) => ready(),
-        Err(_) => stop.now(),
+    if result.is_ok() {
+        // Ends when every shard has reported or ended.
+        result = match started.into_iter().collect::<Result<Vec<()>, _>>() {
+            Ok(accepting) if accepting.len() == executors.len() => ready(),
+            stopped => stopped.map(drop),
+        };
+    }
+    if result.is_err() {
+        stop.now();
     }
     for executor in executors {
         let ended = executor.join().map_err(executor_error).and_then(|ended| ended);

@@ -18,7 +18,7 @@ use crate::common::{Broker, eventually, settings};
 use corelog_core::id::{TopicId, TopicPartition};
 use corelog_core::limits::DirectLimits;
 use corelog_core::log::{LogConfig, Retention};
-use corelog_drive::{Stop, run};
+use corelog_drive::{Settings, Stop, run};
 
 const DIR: &str = "CORELOG_DRIVE_TEST_DIR";
 const SHARDS: &str = "CORELOG_DRIVE_TEST_SHARDS";
@@ -110,6 +110,38 @@ fn everything_is_there_after_a_graceful_stop_and_after_a_crash() {
         }
         end_run(broker);
     }
+}
+
+#[test]
+fn a_node_id_that_is_edited_in_the_directory_keeps_its_partitions() {
+    let dir = TestDir::new();
+    let broker = Broker::start(settings(dir.path(), 2));
+    let mut client = Client::connect(broker.address());
+    let topic = client.create("numbers", 3);
+    append_some(&mut client, topic, 0..3, 100);
+    broker.crash();
+    let meta = dir.path().join("meta.properties");
+    let text = fs::read_to_string(&meta).expect("readable");
+    fs::write(&meta, text.replace("node.id=1", "node.id=5")).expect("writable");
+    for end in [3, 4] {
+        let broker = Broker::start(Settings { node_id: 5, ..settings(dir.path(), 2) });
+        assert_eq!(broker.ready.report.orphaned_partitions, 0);
+        append_some(&mut Client::connect(broker.address()), topic, end..end + 1, 100);
+        check(broker.address(), &expected(topic, 0..end + 1), 100);
+        broker.stop();
+    }
+}
+
+#[test]
+fn epochs_of_an_earlier_format_are_forgotten_once_the_broker_is_registered() {
+    let dir = TestDir::new();
+    Broker::start(settings(dir.path(), 1)).stop();
+    let meta = dir.path().join("meta.properties");
+    let text = fs::read_to_string(&meta).expect("readable");
+    assert!(text.contains("told.epoch=0"));
+    fs::write(&meta, text.replace("told.epoch=0", "told.epoch=1")).expect("writable");
+    Broker::start(settings(dir.path(), 1)).crash();
+    assert!(fs::read_to_string(&meta).expect("readable").contains("told.epoch=0"));
 }
 
 #[test]

@@ -17,14 +17,23 @@ impl Model {
         epoch.copied().unwrap_or(0)
     }
 
-    /// A start has given partitions these epochs.
+    /// Recovery has found these epochs: none that was served is lost.
     pub(super) fn take_epochs(&mut self, image: &Image) -> Check {
+        self.raise_epochs(image, 0)
+    }
+
+    /// The broker is registered: every partition has a new epoch.
+    pub fn registered(&mut self) -> Check {
+        self.raise_epochs(&self.image(), 1)
+    }
+
+    fn raise_epochs(&mut self, image: &Image, at_least: i32) -> Check {
         for (id, topic) in &mut self.topics {
             let Some(found) = image.topic_by_id(*id) else { continue };
             let partitions = found.partitions_from(0);
             let new: Vec<i32> = partitions.map(|one| found.epochs(one.index).leader.0).collect();
             let old = topic.epochs.iter().copied().chain(std::iter::repeat(0));
-            if new.iter().zip(old).any(|(new, old)| *new <= old) {
+            if new.iter().zip(old).any(|(new, old)| *new < old + at_least) {
                 return Err(format!("{} gets epochs {new:?} after {:?}", topic.name, topic.epochs));
             }
             topic.epochs = new;

@@ -63,6 +63,11 @@ impl Model {
         }
     }
 
+    /// The newest metadata that a shard has applied.
+    pub(super) fn image(&self) -> Arc<Image> {
+        self.places.image.clone()
+    }
+
     /// Where the metadata says that a partition is.
     #[must_use]
     pub fn directory(&self, partition: TopicPartition) -> Option<DirectoryId> {

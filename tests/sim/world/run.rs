@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use corelog_core::boot::Recovered;
 use corelog_core::id::{ShardId, Ticket};
 use corelog_core::io::event::Event;
+use corelog_core::io::request::{AppendError, MetadataError};
 use corelog_core::shard::holdings::Holdings;
+use corelog_core::shard::registration::Standing;
 
 use super::node::{End, NodeDue};
 use super::replies::DIRECT;
@@ -153,7 +155,34 @@ impl World {
     fn start(&mut self) -> Step<bool> {
         let Some(recovered) = self.node.boot(&mut self.env)? else { return Ok(false) };
         self.model.start = self.node.start;
+        let has_journal = !recovered.shards[0].formatted.is_empty();
         self.run_shards(recovered)?;
+        self.register(has_journal)
+    }
+
+    /// Waits until every shard serves; `false` if a fault ends the start. A full disk may do so
+    /// only if shard 0 has no journal file.
+    fn register(&mut self, has_journal: bool) -> Step<bool> {
+        let until = self.env.now + PATIENCE;
+        while self.node.hosts.iter().any(|host| *host.shard.standing() != Standing::Registered) {
+            if let Standing::Failed(error) = self.node.hosts[0].shard.standing() {
+                let is_excused = match error {
+                    MetadataError::Unwritten(AppendError::DiskFull) => {
+                        !has_journal && self.node.directories[FIRST].disk.capacity.is_some()
+                    }
+                    MetadataError::Unwritten(AppendError::Offline) => {
+                        self.node.directories[FIRST].has_faults && self.env.faults.errors.any()
+                    }
+                    _ => false,
+                };
+                return if is_excused { Ok(false) } else { broken(format!("no start: {error:?}")) };
+            }
+            if self.env.now > until {
+                return broken("the broker does not register");
+            }
+            self.advance()?;
+        }
+        check(self.model.registered())?;
         Ok(true)
     }
 

@@ -2,21 +2,19 @@
 
 use std::sync::Arc;
 
-use corelog_mem::SlabSlice;
-
 use crate::boot::effect::{BootAnswer, BootEffect};
 use crate::boot::inventory::Inventory;
 use crate::boot::partitions::{LogState, Replayed};
 use crate::boot::snapshots::FindSnapshot;
-use crate::boot::{BootPlan, BootRefusal, Phase, Progress};
-use crate::file::{PADDING, SegmentId};
-use crate::id::{Offset, TopicPartition};
+use crate::boot::{BootRefusal, Phase, Progress};
+use crate::file::SegmentId;
+use crate::id::TopicPartition;
 use crate::io::setup::SnapshotFiles;
 use crate::log::LogImage;
-use crate::metadata::{Controller, Image, batch};
+use crate::metadata::{Image, batch};
 use crate::position::{Boundary, Position, SegmentEnd};
 use crate::record::BatchHeader;
-use crate::record::batch::{HEADER_LEN, stamp};
+use crate::record::batch::HEADER_LEN;
 
 /// Bytes of the log that are read in one go, unless a batch is larger.
 const READ_AT_ONCE: u32 = 1 << 20;
@@ -59,52 +57,25 @@ pub(super) fn find_snapshot(
     Ok((phase, vec![BootEffect::ListSnapshots]))
 }
 
-/// Starts to read the log behind a snapshot, or writes the first records of a fresh directory.
+/// Starts to read the log behind a snapshot.
 pub(super) fn start(
     log: LogImage,
     (image, snapshots): (Image, SnapshotFiles),
     inventory: Inventory,
-    plan: &BootPlan,
-) -> Result<(Phase, Vec<BootEffect>), BootRefusal> {
+) -> Phase {
     let mut bases = log.segments.iter().map(|segment| segment.base);
     let first = bases.rfind(|base| base.0.unsigned_abs() <= image.version()).unwrap_or_default();
-    let mut load = LoadMetadata {
+    let load = LoadMetadata {
         log,
         image,
         snapshots,
         next: Boundary { offset: first, position: Position::start_of(first) },
         asked: READ_AT_ONCE,
     };
-    let wanted = if load.log.end == Boundary::default() {
-        load.bootstrap(plan).map_err(BootRefusal::Metadata)?
-    } else {
-        Vec::new()
-    };
-    Ok((Phase::Metadata(Box::new(load), inventory), wanted))
+    Phase::Metadata(Box::new(load), inventory)
 }
 
 impl LoadMetadata {
-    fn bootstrap(&mut self, plan: &BootPlan) -> Result<Vec<BootEffect>, String> {
-        let (mut records, mut image) = (Controller::bootstrap(&plan.features), Image::default());
-        records.iter().try_for_each(|one| image.replay(one)).map_err(|error| error.to_string())?;
-        // Not with the epochs: their rescue file would tell the next start that shards have run.
-        records.extend(plan.register(&image));
-        let Some((_, batch)) = batch::encode(&records, plan.now) else {
-            return Err("its first records do not fit into a batch".to_owned());
-        };
-        let mut bytes = batch.to_vec();
-        let epoch = crate::io::setup::quorum_epoch(plan.start);
-        stamp(&mut bytes, Offset::ZERO, epoch);
-        let header = BatchHeader::parse(&bytes).map_err(|error| error.to_string())?;
-        batch::load(&mut self.image, &header, &bytes)?;
-        self.log.take_batch(&header, &bytes, Position::default());
-        let position = Position { segment: Offset::ZERO, at: bytes.len() as u64 };
-        self.log.end = Boundary { offset: header.next_offset(), position };
-        self.log.synced = position;
-        self.next = self.log.end;
-        Ok(vec![BootEffect::WriteSegment(self.segment(), 0, SlabSlice::padded(&bytes, PADDING))])
-    }
-
     pub(super) fn step(
         &mut self,
         answers: Vec<BootAnswer>,

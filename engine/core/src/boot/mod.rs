@@ -10,14 +10,13 @@
 //! - `snapshots`: which snapshot the metadata are read from
 //! - `metadata`: the metadata partition, which tells which topics there are
 //! - `rescan`: partitions whose manifest is lost, from their segments
-//! - `epochs`: the leader epochs of this start
 //! - `settle`: what replaces all that, and what is removed
 //! - `strays`: topics and partitions that do not belong into the directory
+//! - `register`: the commands that follow recovery, which itself appends no metadata
 //!
 //! [`BootEffect`]: effect::BootEffect
 
 pub mod effect;
-mod epochs;
 mod inventory;
 mod journals;
 pub mod manifest;
@@ -25,6 +24,7 @@ mod metadata;
 mod missing;
 mod partitions;
 mod references;
+mod register;
 mod replay;
 mod report;
 mod rescan;
@@ -43,15 +43,15 @@ use crate::boot::partitions::Partitions;
 use crate::boot::rescan::Rescan;
 use crate::boot::settle::Settle;
 use crate::boot::snapshots::FindSnapshot;
-use crate::id::{DirectoryIndex, LeaderEpoch, Timestamp};
+use crate::id::{DirectoryIndex, Timestamp};
 use crate::io::setup::{ShardLimits, ShardSetup, SnapshotFiles};
 use crate::journal::commit::Incarnation;
 use crate::log::{LogConfig, LogImage};
 use crate::metadata::Image;
-use crate::metadata::record::{Broker, DirectoryId, Record};
-use crate::metadata::registration::Registration;
+use crate::metadata::record::{Broker, DirectoryId};
 use crate::placement::Placement;
 
+pub use register::RegistrationPlan;
 pub use replay::{Offline, Verdict};
 pub use report::{BootRefusal, BootReport};
 
@@ -77,14 +77,8 @@ pub struct BootPlan {
     pub lost: Vec<DirectoryId>,
     /// This broker, as metadata records name it.
     pub broker: Broker,
-    /// What it says of itself there.
-    pub registration: Registration,
-    /// No partition may have a lower leader epoch: clients were told of all below it.
-    pub least_epoch: LeaderEpoch,
-    /// The time, for the first records of a fresh directory.
+    /// The time of day.
     pub now: Timestamp,
-    /// Features, besides `metadata.version`, that a fresh directory finalizes.
-    pub features: Vec<(&'static str, i16)>,
 }
 
 /// What a directory has.
@@ -106,18 +100,13 @@ impl BootPlan {
         }
     }
 
-    /// The record that registers the broker, as the next of `image`, unless this start has.
-    fn register(&self, image: &Image) -> Option<Record> {
-        self.registration.record(image, self.broker.id, self.incarnations[0].0, &self.directories)
-    }
-
     fn placement(&self, image: &Arc<Image>) -> Placement {
         let shards = self.incarnations.len() as u16;
         Placement::new(self.broker.id, shards, self.directories.clone(), image.clone())
     }
 }
 
-/// All is durable and known.
+/// All is durable and known. The shards are fenced: see [`Recovered::plan_registration`].
 #[derive(Debug)]
 pub struct Recovered {
     /// The shards of the directory, in order of their ids.
@@ -207,7 +196,7 @@ impl Boot {
             Phase::Snapshot(mut find, log, inventory) => {
                 match find.step(answers, &mut self.report)? {
                     Progress::More(wanted) => (Phase::Snapshot(find, log, inventory), wanted),
-                    Progress::Over(found) => metadata::start(*log, found, inventory, &self.plan)?,
+                    Progress::Over(found) => (metadata::start(*log, found, inventory), Vec::new()),
                 }
             }
             Phase::Metadata(mut load, inventory) => match load.step(answers)? {

@@ -27,18 +27,12 @@ use crate::journal::scan::FoundEntry;
 use crate::log::{Acknowledge, Compaction, LogConfig, LogImage, ManifestEntry, Retention};
 use crate::manifest::parts::Part;
 use crate::manifest::record::{Header, Record};
-use crate::metadata::{self, Controller, Image};
+use crate::metadata::{Controller, Image};
 use crate::placement::Placement;
 use crate::position::LogVersion;
 
 #[derive(Debug)]
-pub(super) enum Stage {
-    /// What comes first: new leader epochs.
-    Epochs,
-    /// The block that they begin in is being read.
-    AppendEpochs(Vec<metadata::Record>),
-    /// They are in a rescue file, and to be put into their segment.
-    WriteEpochs(BootEffect),
+enum Stage {
     Rescuing,
     /// Logs from this one on are in no manifest yet.
     Manifests(Bound<TopicPartition>),
@@ -48,7 +42,7 @@ pub(super) enum Stage {
 }
 
 #[derive(Debug)]
-pub(super) enum Recovered {
+enum Recovered {
     Online(LogImage),
     /// `None` when nothing tells how far it is.
     Offline(Offline, Option<LogImage>),
@@ -90,7 +84,7 @@ pub(super) struct Settle {
     rescues: Vec<RescueFile>,
     damaged: BTreeMap<RescueFile, String>,
     /// What becomes of files that logs do not need any more.
-    pub(super) leftovers: Vec<BootEffect>,
+    leftovers: Vec<BootEffect>,
     /// Rescue files that the new manifests name, with their lengths.
     named: BTreeMap<RescueFile, u64>,
     /// Entries of topics that the metadata has never heard of.
@@ -102,7 +96,7 @@ pub(super) struct Settle {
     reading: Option<Unplaced>,
     /// Bytes of each shard's manifest.
     manifest_bytes: Vec<u64>,
-    pub(super) stage: Stage,
+    stage: Stage,
 }
 
 impl Settle {
@@ -134,7 +128,7 @@ impl Settle {
             unplaced: Vec::new(),
             reading: None,
             manifest_bytes: Vec::new(),
-            stage: Stage::Epochs,
+            stage: Stage::Rescuing,
         }
     }
 
@@ -177,41 +171,12 @@ impl Settle {
         self.rescanned = partitions;
     }
 
-    /// The topics there are.
-    pub(super) fn image(&self) -> &Arc<Image> {
-        &self.image
-    }
-
-    /// All logs.
-    pub(super) fn logs(&self) -> &BTreeMap<TopicPartition, Recovered> {
-        &self.logs
-    }
-
-    /// The log of the metadata.
-    pub(super) fn metadata_log(&self) -> Option<&LogImage> {
-        match self.logs.get(&TopicPartition::METADATA)? {
-            Recovered::Online(log) => Some(log),
-            Recovered::Offline(..) => None,
-        }
-    }
-
-    /// The metadata, and its log, to append to it.
-    pub(super) fn metadata_mut(&mut self) -> Option<(&mut Image, &mut LogImage)> {
-        match self.logs.get_mut(&TopicPartition::METADATA)? {
-            Recovered::Online(log) => Some((Arc::make_mut(&mut self.image), log)),
-            Recovered::Offline(..) => None,
-        }
-    }
-
     pub(super) fn step(
         &mut self,
         plan: &BootPlan,
         answers: &[BootAnswer],
     ) -> Result<Progress<()>, BootRefusal> {
         let wanted = match std::mem::replace(&mut self.stage, Stage::Rescuing) {
-            Stage::Epochs => self.give_epochs(plan)?,
-            Stage::AppendEpochs(records) => vec![self.append_epochs(plan, &records, answers)?],
-            Stage::WriteEpochs(write) => vec![write],
             Stage::Rescuing => self.rescue(plan, answers)?,
             Stage::Manifests(from) => self.new_manifests(plan, from),
             Stage::Listing => {
@@ -232,7 +197,7 @@ impl Settle {
 
     /// Copies the entries of partitions that are offline, one partition after the other, before the
     /// journals that hold them are used again.
-    pub(super) fn rescue(
+    fn rescue(
         &mut self,
         plan: &BootPlan,
         answers: &[BootAnswer],
@@ -427,6 +392,8 @@ impl Settle {
             image: self.image.clone(),
             controller,
             snapshots: self.snapshots.clone(),
+            is_fenced: true,
+            registration: Vec::new(),
         }
     }
 }

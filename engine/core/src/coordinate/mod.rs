@@ -133,7 +133,12 @@ impl<C: Coordinator> Coordinators<C> {
     pub(crate) fn begin_all(&mut self, topic: &str, partitions: &Partitions, cx: &Context<'_>) {
         let topic = self.image.topic(topic).cloned();
         let all = topic.into_iter().flat_map(|topic| topic.partitions_from(0));
-        all.for_each(|partition| self.begin_one(partition, partitions, cx));
+        for partition in all {
+            // A client of another shard may have asked already.
+            if !partitions.slot(partition).is_some_and(|slot| self.has(slot)) {
+                self.begin_one(partition, partitions, cx);
+            }
+        }
     }
 
     /// The same for one partition, if it is this shard's.

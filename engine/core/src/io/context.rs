@@ -18,6 +18,8 @@ pub(crate) struct Context<'a> {
     pub(crate) shard: ShardId,
     /// Where partitions are, as far as this shard knows.
     pub(crate) placement: Arc<Placement>,
+    /// Whether the broker has yet to register this start.
+    pub(crate) is_fenced: bool,
     /// Both clocks.
     pub(crate) now: Now,
     /// What is wanted so far.

@@ -39,6 +39,8 @@ pub enum Message {
     Publish(Arc<metadata::Delta>),
     /// That change is applied here (to shard 0); carries the delta's version.
     Applied(u64),
+    /// The broker is registered, and every shard has its new leader epochs (from shard 0).
+    Registered,
     /// The directory of the shard that says so is offline after an I/O error.
     DirectoryOffline,
     /// The shard that says so is, after an error of its journal; or the metadata that it has are.

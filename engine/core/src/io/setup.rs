@@ -11,9 +11,8 @@ use crate::journal::commit::{Incarnation, largest_batch};
 use crate::journal::ring::FileSlot;
 use crate::limits::{COPY_SLAB_BYTES, DirectLimits, ManifestLimits};
 use crate::log::{LogConfig, Retention};
-use crate::metadata::Controller;
-use crate::metadata::Image;
 use crate::metadata::record::{BrokerId, DirectoryId};
+use crate::metadata::{Command, Controller, Image};
 use crate::placement::Placement;
 use crate::transaction::TransactionSettings;
 
@@ -133,6 +132,10 @@ pub struct ShardSetup {
     pub controller: Option<Controller>,
     /// Their snapshots.
     pub snapshots: SnapshotFiles,
+    /// Whether it must wait for the broker's registration before it serves.
+    pub is_fenced: bool,
+    /// On shard 0: the commands that register the broker, in order.
+    pub registration: Vec<Command>,
 }
 
 impl ShardLimits {
@@ -220,6 +223,8 @@ impl ShardSetup {
             image: Arc::default(),
             controller: None,
             snapshots: SnapshotFiles::default(),
+            is_fenced: false,
+            registration: Vec::new(),
         }
     }
 }

@@ -3,6 +3,7 @@
 //! `LeaderEpochFileCache`).
 
 use crate::id::{LeaderEpoch, Offset};
+use crate::invariant;
 use crate::log::Log;
 
 /// How far a log goes in an epoch and those before it.
@@ -107,6 +108,15 @@ impl Epochs {
 }
 
 impl Log {
+    /// Starts a leader epoch at the log end offset; later appends are stamped with it.
+    pub fn start_epoch(&mut self, epoch: LeaderEpoch) {
+        invariant::check(self.partition, epoch >= self.epoch, || {
+            format!("leader epoch {} follows leader epoch {}", epoch.0, self.epoch.0)
+        });
+        self.epoch = epoch;
+        self.epochs.note(epoch, self.watermarks.end().offset);
+    }
+
     /// The leader epoch of the batch that holds `offset`.
     #[must_use]
     pub fn epoch_of(&self, offset: Offset) -> LeaderEpoch {

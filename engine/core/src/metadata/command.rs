@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
-use crate::id::{ProducerId, TopicId, TopicPartition};
+use crate::id::{LeaderEpoch, ProducerId, TopicId, TopicPartition};
 use crate::metadata::image::Configs;
 use crate::metadata::record::{BrokerId, DirectoryId, QuotaEntity, QuotaValue};
 use crate::metadata::refusal::{
     AlterRefusal, CreateRefusal, DeleteRefusal, FeatureRefusal, GrowRefusal,
 };
+use crate::metadata::registration::RegisterBroker;
 
 /// The most records of one command. Kafka (`MAX_RECORDS_PER_USER_OP`) takes 10,000, with which it
 /// can make a topic of 9,998 partitions.
@@ -43,6 +44,11 @@ pub enum Command {
         /// How many.
         count: NonZeroU32,
     },
+    /// Register a start of the broker. The first one also bootstraps the metadata.
+    RegisterBroker(Box<RegisterBroker>),
+    /// Make the broker the leader of these partitions in their next leader epoch, or in the given
+    /// one if that is higher. Deleted partitions are skipped.
+    ElectLeaders(Vec<(TopicPartition, LeaderEpoch)>),
 }
 
 impl Command {
@@ -69,7 +75,8 @@ impl Command {
             }
             Command::UpdateFeatures(all, _) => all.len().saturating_mul(RECORD_BYTES),
             Command::AssignDirectories(all) => all.len().saturating_mul(RECORD_BYTES),
-            Command::AllocateProducerIds { .. } => RECORD_BYTES,
+            Command::ElectLeaders(all) => all.len().saturating_mul(RECORD_BYTES),
+            Command::AllocateProducerIds { .. } | Command::RegisterBroker(_) => RECORD_BYTES,
         }
     }
 
@@ -84,13 +91,15 @@ impl Command {
             Command::UpdateFeatures(_, mode) => *mode,
             Command::DeleteTopics(_)
             | Command::AssignDirectories(_)
+            | Command::RegisterBroker(_)
+            | Command::ElectLeaders(_)
             | Command::AllocateProducerIds { .. } => Mode::Apply,
         }
     }
 }
 
 /// About how many bytes a record has that says nothing long.
-const RECORD_BYTES: usize = 100;
+pub(crate) const RECORD_BYTES: usize = 100;
 
 /// The sum of weights, as far as it matters.
 fn weigh<T>(items: &[T], weight: impl Fn(&T) -> usize, most: usize) -> usize {
@@ -352,6 +361,10 @@ pub enum Outcome {
     Features(Result<(), FeatureRefusal>),
     /// To `AssignDirectories`.
     Assigned,
+    /// To `RegisterBroker`.
+    Registered,
+    /// To `ElectLeaders`.
+    Elected,
     /// To `AllocateProducerIds`.
     ProducerIds(ProducerIdBlock),
 }

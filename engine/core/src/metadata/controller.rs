@@ -13,7 +13,8 @@ use crate::metadata::image::{
 };
 use crate::metadata::record::{Broker, DirectoryId, Record};
 use crate::metadata::refusal::Refusal;
-use crate::metadata::{alter, create, delete, features, grow, quotas};
+use crate::metadata::registration::RegisterBroker;
+use crate::metadata::{alter, create, delete, elect, features, grow, quotas};
 
 /// What shall become of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -168,6 +169,11 @@ fn try_decide(
         Command::AssignDirectories(wanted) => {
             (directories.assign(image, wanted), Outcome::Assigned)
         }
+        Command::RegisterBroker(command) => (register(broker, image, command), Outcome::Registered),
+        // No partition is created, so none gets a directory below.
+        Command::ElectLeaders(wanted) => {
+            return Ok((elect::decide(broker, image, wanted), Outcome::Elected));
+        }
         Command::AllocateProducerIds { count } => allocate(broker, image, *count)?,
     };
     if records.len() > MAX_RECORDS {
@@ -178,6 +184,18 @@ fn try_decide(
     }
     directories.spread(&mut records);
     Ok((records, outcome))
+}
+
+fn register(broker: Broker, image: &Image, command: &RegisterBroker) -> Vec<Record> {
+    let RegisterBroker { registration, incarnation, directories, features } = command;
+    let mut records = match image.version() {
+        0 => Controller::bootstrap(features),
+        // Those that an earlier Corelog did not have.
+        _ => Controller::missing_features(features, image),
+    };
+    let offset = image.version() + records.len() as u64;
+    records.extend(registration.record(image, offset, broker.id, *incarnation, directories));
+    records
 }
 
 fn allocate(

@@ -41,6 +41,8 @@ pub enum Fate {
     Configured(Configs),
     /// Their replicas, or the directories of those, have changed; their topic has these configs.
     Moved(Configs),
+    /// They have a new leader epoch.
+    Elected,
 }
 
 impl Change {
@@ -106,10 +108,25 @@ impl Delta {
                 self.add(new.id, index.0..index.0 + 1, Fate::Moved(new.configs.clone()));
             }
         }
+        if let Some(old) = old {
+            self.add_elected(old, new);
+        }
         if has_new_defaults || old.is_some_and(|old| old.configs != new.configs) {
             self.add(new.id, 0..before, Fate::Configured(new.configs.clone()));
         }
         self.add(new.id, before..new.partitions, Fate::Created(new.configs.clone()));
+    }
+
+    /// Neighbours share one change: a start elects the leaders of all partitions.
+    fn add_elected(&mut self, old: &Topic, new: &Topic) {
+        let mut first = 0;
+        for index in (0..old.partitions).map(PartitionIndex) {
+            if old.epochs(index).leader == new.epochs(index).leader {
+                self.add(new.id, first..index.0, Fate::Elected);
+                first = index.0 + 1;
+            }
+        }
+        self.add(new.id, first..old.partitions, Fate::Elected);
     }
 
     fn add(&mut self, topic: TopicId, partitions: Range<u32>, fate: Fate) {

@@ -4,19 +4,10 @@
 use std::ops::RangeInclusive;
 
 use crate::metadata::command::FeatureUpdate;
-use crate::metadata::image::{
-    GROUP_VERSION, GROUP_VERSIONS, Image, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSIONS,
-    TRANSACTION_VERSION, TRANSACTION_VERSIONS,
-};
+use crate::metadata::image::{Image, KRAFT_VERSION, METADATA_VERSION};
 use crate::metadata::record::Record;
 use crate::metadata::refusal::{FeatureFault, FeatureRefusal};
-
-/// The features that can be on, with their levels.
-pub(super) const SUPPORTED: [(&str, RangeInclusive<i16>); 3] = [
-    (GROUP_VERSION, GROUP_VERSIONS),
-    (METADATA_VERSION, METADATA_VERSIONS),
-    (TRANSACTION_VERSION, TRANSACTION_VERSIONS),
-];
+use crate::metadata::registration::SUPPORTED;
 
 /// Kafka's features that can only be off here.
 const ALWAYS_OFF: [&str; 4] =

@@ -20,7 +20,7 @@
 //! - `create`, `delete`, `grow`: what becomes of a request to create topics, to delete them, or to
 //!   give them more partitions; `alter`, `quotas`, `features`: of one to change configs, quotas of
 //!   clients, or levels of features
-//! - [`registration`]: what the broker says of itself
+//! - [`registration`]: what the broker says of itself; `elect`: the leader epochs of its start
 //! - `directories`: which directory a partition gets
 //! - [`delta`]: what a replay has changed
 //! - [`controller`]: decides and replays; [`job`]: the same apart from it, for a helper thread
@@ -33,6 +33,7 @@ mod create;
 mod delete;
 pub mod delta;
 mod directories;
+mod elect;
 mod features;
 mod grow;
 pub mod image;
@@ -50,6 +51,7 @@ mod tests;
 
 pub use command::{Command, Outcome};
 pub use controller::{Controller, Decision};
+#[cfg(test)]
 pub(crate) use create::first_state;
 pub use delta::Delta;
 pub use image::{Image, Topic};

@@ -1,12 +1,37 @@
 //! What the broker says of itself at each start: Kafka's `RegisterBrokerRecord`.
 
-use crate::metadata::features::SUPPORTED;
-use crate::metadata::image::Image;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use crate::metadata::image::{
+    GROUP_VERSION, GROUP_VERSIONS, Image, METADATA_VERSION, METADATA_VERSIONS, TRANSACTION_VERSION,
+    TRANSACTION_VERSIONS,
+};
 use crate::metadata::record::table::REGISTER_BROKER;
 use crate::metadata::record::{AnyRecord, BrokerId, DirectoryId, Record, Value};
 
+/// The features that can be on, with their levels.
+pub(super) const SUPPORTED: [(&str, RangeInclusive<i16>); 3] = [
+    (GROUP_VERSION, GROUP_VERSIONS),
+    (METADATA_VERSION, METADATA_VERSIONS),
+    (TRANSACTION_VERSION, TRANSACTION_VERSIONS),
+];
+
 /// Kafka's number of the only security protocol here.
 const PLAINTEXT: i64 = 0;
+
+/// A request to register a start of the broker.
+#[derive(Clone, Debug)]
+pub struct RegisterBroker {
+    /// Its listeners and rack.
+    pub registration: Registration,
+    /// The random id of this start.
+    pub incarnation: [u8; 16],
+    /// The directories in use.
+    pub directories: Arc<[DirectoryId]>,
+    /// Features, besides `metadata.version`, to finalize unless the metadata have a level for them.
+    pub features: Vec<(&'static str, i16)>,
+}
 
 /// Where the broker is.
 #[derive(Clone, Debug, Default)]
@@ -29,11 +54,12 @@ pub struct Endpoint {
 }
 
 impl Registration {
-    /// The record that is to be the next of `image`, since its offset is the broker's epoch; `None`
-    /// if this incarnation has registered.
+    /// The record to append at `offset`, which is the broker's epoch; `None` if this incarnation
+    /// has registered.
     pub(crate) fn record(
         &self,
         image: &Image,
+        offset: u64,
         broker: BrokerId,
         incarnation: [u8; 16],
         directories: &[DirectoryId],
@@ -53,7 +79,7 @@ impl Registration {
             ("broker_id", Value::Int(broker.0.into())),
             ("is_migrating_zk_broker", Value::Bool(false)),
             ("incarnation_id", incarnation),
-            ("broker_epoch", Value::Int(image.version().cast_signed())),
+            ("broker_epoch", Value::Int(offset.cast_signed())),
             ("end_points", Value::List(self.endpoints.iter().map(Endpoint::value).collect())),
             ("features", Value::List(features.into())),
             ("rack", self.rack.clone().map_or(Value::Null, Value::Text)),

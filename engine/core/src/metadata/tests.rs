@@ -4,5 +4,6 @@ mod alter;
 mod decide;
 mod grow;
 mod record;
+mod register;
 mod replay;
 mod snapshot;

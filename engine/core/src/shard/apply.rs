@@ -56,6 +56,8 @@ pub(super) enum Change {
     Arrived(TopicPartition, Arc<LogConfig>),
     /// It has gone to one.
     Departed(TopicPartition),
+    /// It has a new leader epoch.
+    Elected(TopicPartition),
 }
 
 impl Applying {
@@ -142,6 +144,7 @@ impl Applying {
         let is_here = || after.owner(partition) == shard;
         match fate {
             Fate::Removed => was_here().then_some(Change::Removed(partition)),
+            Fate::Elected => is_here().then_some(Change::Elected(partition)),
             Fate::Created(configs) => {
                 let is_here = is_here() && after.location(partition) != Location::NotHosted;
                 is_here.then(|| Change::Created(partition, config(configs)))
@@ -153,7 +156,7 @@ impl Applying {
                 match (self.before.directory(partition), after.directory(partition)) {
                     // Only replicas of other brokers have changed.
                     (from, to) if from == to => None,
-                    // Nothing comes along from a directory that was given up, or from another broker.
+                    // Nothing comes along from a directory that was given up, or another broker.
                     (None, _) => is_here().then(|| Change::Created(partition, config(configs))),
                     (Some(_), None) => {
                         let location = after.location(partition);

@@ -58,6 +58,13 @@ impl Shard {
             }
             Change::Departed(partition) => self.partitions.depart(partition, cx),
             Change::Configured(partition, config) => self.partitions.set_config(partition, config),
+            Change::Elected(partition) => {
+                let topic = cx.placement.image().topic_by_id(partition.topic);
+                let epoch = topic.expect("its leader is elected").epochs(partition.index).leader;
+                if let Some(slot) = self.partitions.slot(partition) {
+                    self.partitions.storage_mut().start_epoch(slot, epoch);
+                }
+            }
             Change::Removed(partition) => {
                 let removed = self.partitions.remove(partition, cx);
                 removed.into_iter().for_each(|slot| self.unload(slot, cx));

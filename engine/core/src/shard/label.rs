@@ -141,6 +141,7 @@ impl Message {
             Message::Cancel(_) => Label::of("a call that nobody waits for"),
             Message::Publish(_) => Label::of("changed metadata"),
             Message::Applied(_) => Label::of("metadata taken in"),
+            Message::Registered => Label::of("the broker's registration"),
             Message::DirectoryOffline => Label::of("a directory that is offline"),
             Message::ShardOffline => Label::of("a shard that is offline"),
             Message::Pressure(_) => Label::of("another shard's pressure"),

@@ -13,6 +13,7 @@ pub mod holdings;
 pub mod label;
 mod news;
 mod pressure;
+pub mod registration;
 #[cfg(test)]
 mod tests;
 
@@ -29,12 +30,12 @@ use crate::io::effect::Effects;
 use crate::io::event::Event;
 use crate::io::message::{Message, OwnerCall, Pressure};
 use crate::io::setup::ShardSetup;
-use crate::metadata::name::TRANSACTION_STATE;
 use crate::partition::Partitions;
 use crate::publisher::Publisher;
 use crate::shard::apply::Applying;
 use crate::shard::disk_reports::DiskReports;
 use crate::shard::pressure::FullShards;
+use crate::shard::registration::Registering;
 use crate::transaction::TransactionCoordinator;
 
 /// One core's share of the broker.
@@ -51,6 +52,7 @@ pub struct Shard {
     /// On shard 0.
     publisher: Option<Publisher>,
     applying: Applying,
+    registering: Registering,
     disk_reports: DiskReports,
     full_shards: FullShards,
     names: Names,
@@ -78,6 +80,7 @@ impl Shard {
             controller,
             publisher,
             applying,
+            registering: Registering::new(setup.is_fenced, setup.registration),
             disk_reports,
             full_shards: FullShards::new(shards),
             names: Names::default(),
@@ -85,12 +88,13 @@ impl Shard {
         }
     }
 
-    /// Wants what must happen before and beside the first request: journal files formatted.
+    /// Wants what must happen before and beside the first request: journal files formatted, the
+    /// broker registered. Requests must wait until [`standing`](Self::standing) allows them.
     pub fn start(&mut self, effects: &mut Effects) {
         self.within(Now::default(), effects, |shard, cx| {
             shard.apply_limits(cx);
             shard.partitions.storage_mut().make_journal(cx);
-            shard.transactions.begin_all(TRANSACTION_STATE, &shard.partitions, cx);
+            shard.start_registration(cx);
             shard.controller.iter_mut().for_each(|controller| controller.start(cx));
         });
     }
@@ -105,6 +109,7 @@ impl Shard {
     pub fn step(&mut self, now: Now, event: Event, effects: &mut Effects) {
         self.within(now, effects, |shard, cx| match event {
             Event::Request(ticket, request) => {
+                assert!(!cx.is_fenced, "a request has come before the broker is registered");
                 shard.home.on_request(ticket, request, shard.partitions.storage(), cx);
             }
             Event::Cancel(ticket) => shard.home.cancel(ticket, cx),
@@ -139,7 +144,8 @@ impl Shard {
     ) {
         let (own, names) = (mem::take(&mut self.own), self.names);
         let placement = self.partitions.placement().clone();
-        let cx = &mut Context { shard: self.id, placement, now, fx: effects, own, names };
+        let (shard, is_fenced) = (self.id, self.registering.is_fenced());
+        let cx = &mut Context { shard, placement, is_fenced, now, fx: effects, own, names };
         act(self, cx);
         while self.route_next(cx) {}
         (self.own, self.names) = (mem::take(&mut cx.own), cx.names);
@@ -166,6 +172,7 @@ impl Shard {
             self.transactions.next_deadline(),
             self.partitions.next_deadline(),
             self.applying.next_deadline(),
+            self.registering.next_deadline(),
             self.controller.as_ref().and_then(ActiveController::next_deadline),
             self.disk_reports.next_deadline(),
         ];
@@ -187,6 +194,9 @@ impl Shard {
                     self.take_over(stays, cx);
                 }
             }
+            Message::Answer(id, answer) if self.registering.awaits(id) => {
+                self.registering.on_answer(answer, cx);
+            }
             Message::Answer(id, answer) => self.home.on_answer(from, id, answer, cx),
             Message::Wake(id) => self.home.on_wake(id, cx),
             Message::Cancel(id) => self.on_cancel(OwnerCall { from, id }, cx),
@@ -196,6 +206,7 @@ impl Shard {
                 }
             }
             Message::Applied(version) => self.on_applied(from, version, cx),
+            Message::Registered => self.on_registered(cx),
             Message::DirectoryOffline => self.on_directory_offline(from, cx),
             Message::ShardOffline => self.on_shard_offline(from, cx),
             Message::Move(partition, step) => storage.on_move_step((from, partition), step, cx),
@@ -241,6 +252,7 @@ impl Shard {
         self.groups.on_tick(&mut self.partitions, cx);
         self.transactions.on_tick(&mut self.partitions, cx);
         self.apply_piece(cx);
+        self.registering.on_tick(self.partitions.storage().lacks_disk(), cx);
         if let Some(controller) = &mut self.controller
             && controller.next_deadline().is_some_and(|due| due <= cx.now.instant)
         {

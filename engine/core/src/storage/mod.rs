@@ -50,7 +50,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::file::SegmentId;
-use crate::id::{DirectoryIndex, EffectId, ShardId, Ticket, TopicPartition};
+use crate::id::{DirectoryIndex, EffectId, LeaderEpoch, ShardId, Ticket, TopicPartition};
 use crate::io::context::Context;
 use crate::io::event::{Adopted, Failure, Health, Outcome};
 use crate::io::message::CallPart;
@@ -304,6 +304,13 @@ impl Storage {
                 self.cleaner.wake();
             }
             stored.log.set_config(config);
+        }
+    }
+
+    /// Starts a leader epoch of a log.
+    pub(crate) fn start_epoch(&mut self, slot: LogSlot, epoch: LeaderEpoch) {
+        if let Some(stored) = self.logs.get_mut(&slot) {
+            stored.log.start_epoch(epoch);
         }
     }
 

@@ -65,7 +65,8 @@ impl Storage {
             return;
         }
         self.expiry.due = cx.now.instant.plus_ms(self.expiry.interval_ms);
-        if !self.is_working() {
+        // The configs of a fenced broker may be out of date.
+        if !self.is_working() || cx.is_fenced {
             return;
         }
         let from = self.expiry.after.map_or(Bound::Unbounded, Bound::Excluded);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use corelog_core::boot::effect::BootStep;
-use corelog_core::boot::{Boot, BootPlan, BootRefusal, BootReport, Role};
+use corelog_core::boot::{Boot, BootPlan, BootRefusal, BootReport, RegistrationPlan, Role};
 use corelog_core::file::{JournalFile, ManifestName, SegmentId};
 use corelog_core::group::request as group;
 use corelog_core::id::{
@@ -24,10 +24,10 @@ use corelog_core::log::{LogConfig, Offsets, Piece, ReadError};
 use corelog_core::metadata::command::{Clamp, CreateTopics, Defaults, Limits, Mode, NewTopic};
 use corelog_core::metadata::record::Broker as Identity;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
-use corelog_core::metadata::registration::Registration;
 use corelog_core::metadata::{Command, Image};
 use corelog_core::record::{BatchBuilder, BatchHeader, Codec, NewRecord, batch};
 use corelog_core::shard::Shard;
+use corelog_core::shard::registration::Standing;
 
 use super::directory::{Directory, Name};
 
@@ -97,11 +97,8 @@ pub(crate) fn plan(directory: &Directory, shards: u16) -> BootPlan {
         broker: Identity { id: BrokerId(1), directory: DirectoryId([3; 16]) },
         directories: [DirectoryId([3; 16])].into(),
         role: Role::Metadata,
-        registration: Registration::default(),
         lost: Vec::new(),
-        least_epoch: directory.least_epoch,
         now: Timestamp(1),
-        features: Vec::new(),
     }
 }
 
@@ -120,11 +117,14 @@ impl Broker {
                         answers.push(answer.ok_or(NotStarted::Killed)?);
                     }
                 }
-                BootStep::Ready(recovered) => {
+                BootStep::Ready(mut recovered) => {
                     if !directory.lives() {
                         return Err(NotStarted::Killed);
                     }
                     directory.settled = directory.starts;
+                    let least_epoch = directory.least_epoch;
+                    recovered
+                        .plan_registration(RegistrationPlan { least_epoch, ..Default::default() });
                     let shards = recovered.shards.into_iter().map(Shard::new).collect();
                     let mut broker = Broker {
                         directory: directory.clone(),
@@ -138,6 +138,11 @@ impl Broker {
                         dead: false,
                     };
                     broker.begin();
+                    if broker.shards.iter().any(|one| *one.standing() != Standing::Registered) {
+                        assert!(broker.dead, "it registers");
+                        *directory = broker.directory;
+                        return Err(NotStarted::Killed);
+                    }
                     return Ok(broker);
                 }
                 BootStep::Refuse(refusal) => {
@@ -398,6 +403,9 @@ impl Broker {
     fn perform(&mut self, at: usize, effects: Effects) -> Vec<(usize, Event)> {
         let mut events = Vec::new();
         let shard = ShardId(at as u16);
+        if let Some(image) = &effects.published {
+            self.image = image.clone();
+        }
         let Effects { journal, segments, files, reads, indexes, jobs, messages, replies, .. } =
             effects;
         for write in journal {

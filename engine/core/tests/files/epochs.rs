@@ -1,9 +1,11 @@
 //! Leader epochs are above all that a partition's batches bear, and all that clients were told of.
 
+use corelog_core::boot::Boot;
+use corelog_core::boot::effect::BootStep;
 use corelog_core::file::ManifestName;
 use corelog_core::id::{LeaderEpoch, ShardId};
 
-use super::broker::Broker;
+use super::broker::{Broker, plan};
 use super::directory::{Directory, Name};
 use super::earlier::format_2;
 use super::{PARTITIONS, SHARDS, left};
@@ -26,6 +28,29 @@ fn each_start_gives_the_next() {
         assert!(!broker.directory.files.keys().any(|name| matches!(name, Name::Rescue(_))));
     }
     assert_eq!(broker.read(0), Ok(1));
+}
+
+#[test]
+fn recovery_appends_no_metadata() {
+    let mut broker = Broker::start(&mut Directory::default(), SHARDS).expect("fresh");
+    broker.create(PARTITIONS as i32);
+    for (version, mut directory) in
+        [(0, Directory::default()), (broker.image.version(), broker.stop())]
+    {
+        directory.starts += 1;
+        let (mut boot, mut answers) = (Boot::new(plan(&directory, SHARDS)), Vec::new());
+        let recovered = loop {
+            match boot.step(std::mem::take(&mut answers)) {
+                BootStep::Perform(effects) => {
+                    answers.extend(effects.iter().filter_map(|effect| directory.carry_out(effect)));
+                }
+                BootStep::Ready(recovered) => break recovered,
+                BootStep::Refuse(refusal) => panic!("{refusal}"),
+            }
+        };
+        assert_eq!(recovered.image.version(), version);
+        assert!(recovered.shards.iter().all(|shard| shard.is_fenced));
+    }
 }
 
 #[test]

@@ -16,6 +16,7 @@ use corelog_core::id::{Instant, Now};
 use corelog_core::io::effect::Effects;
 use corelog_core::io::event::{Event, Outcome};
 use corelog_core::shard::Shard;
+use corelog_core::shard::registration::Standing;
 
 use crate::clock::Clock;
 use crate::connection::accept::Acceptor;
@@ -29,7 +30,7 @@ use crate::runtime::timers::Timers;
 use crate::shard::effects::EffectHandler;
 use crate::shard::shutdown::{ShutdownPhase, ShutdownProgress, ShutdownStep, ShutdownView};
 use crate::shard::state::ShardState;
-use crate::shard::stop::Stop;
+use crate::shard::stop::{Stop, Urgency};
 use crate::threads::abort::note_event;
 
 /// Mailbox messages taken by one turn.
@@ -85,18 +86,30 @@ impl Turn {
 }
 
 impl<S: Service> ShardLoop<S> {
-    /// Runs until the shard may leave.
+    /// Starts the shard, and runs until it is no longer fenced or may leave.
     ///
     /// # Errors
-    /// When the kernel takes no disk operations any more, here or on a helper thread.
-    pub(crate) async fn run(mut self) -> io::Result<()> {
+    /// As [`run`](Self::run).
+    pub(crate) async fn register(&mut self) -> io::Result<()> {
         self.effect_handler.helpers.files.measure();
         self.shard.start(&mut self.turn.effects);
         if let Some(recorder) = &mut self.recorder {
             recorder.add(RecordedCall::Start(Digest::of(&self.turn.effects)));
         }
         self.perform()?;
-        while self.turn.phase != ShutdownPhase::Over {
+        self.run_while(|shard| *shard.standing() == Standing::Fenced).await
+    }
+
+    /// Runs until the shard may leave.
+    ///
+    /// # Errors
+    /// When the kernel takes no disk operations any more, here or on a helper thread.
+    pub(crate) async fn run(mut self) -> io::Result<()> {
+        self.run_while(|_| true).await
+    }
+
+    async fn run_while(&mut self, goes_on: fn(&Shard) -> bool) -> io::Result<()> {
+        while self.turn.phase != ShutdownPhase::Over && goes_on(&self.shard) {
             let now = self.clock.now();
             self.advance_phase(now.instant);
             self.collect_events(now)?;
@@ -106,7 +119,7 @@ impl<S: Service> ShardLoop<S> {
                 self.measure(now.instant);
             }
             let ran = self.tasks.run_ready().await;
-            if !ran {
+            if !ran && goes_on(&self.shard) {
                 self.sleep()?;
             } else if self.turn.waiting.is_empty() && !self.state.has_events() {
                 // If there are events, the next turn does it.
@@ -200,9 +213,14 @@ impl<S: Service> ShardLoop<S> {
             ShutdownPhase::Stopping(ticket) => self.state.is_answered(ticket),
             _ => false,
         };
+        let urgency = match self.stop.urgency() {
+            // A graceful stop waits for the registration, as it does for recovery.
+            Urgency::Graceful if *self.shard.standing() != Standing::Registered => Urgency::None,
+            urgency => urgency,
+        };
         ShutdownView {
             now,
-            urgency: self.stop.urgency(),
+            urgency,
             shards: usize::from(self.state.shards()),
             has_connections: !self.acceptor.connections.is_empty(),
             core_stopped,

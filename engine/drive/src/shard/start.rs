@@ -1,14 +1,18 @@
 //! Starts a shard on its thread, runs its event loop and ends its tasks.
 
 use std::cell::RefCell;
+use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
+use corelog_core::boot::BootRefusal;
 use corelog_core::file::JournalFile;
+use corelog_core::io::request::{AppendError, MetadataError};
 use corelog_core::io::setup::ShardSetup;
 use corelog_core::metadata::Image;
 use corelog_core::shard::Shard;
+use corelog_core::shard::registration::Standing;
 use corelog_os::SharedFd;
 use corelog_os::cpu::CoreId;
 
@@ -85,7 +89,8 @@ pub(crate) struct ShardParts {
     pub(crate) listeners: Vec<ListeningSocket>,
 }
 
-/// Runs a shard to its end. `started` gets a result once it accepts, or why it does not.
+/// Runs a shard to its end. `started` gets a result once it accepts, or why it does not; nothing if
+/// the run is ended before the broker is registered.
 pub(crate) async fn run_shard<S: Service>(
     parts: ShardParts,
     service: impl Fn(ShardHandle) -> S,
@@ -93,17 +98,28 @@ pub(crate) async fn run_shard<S: Service>(
 ) -> Result<(), RunError> {
     let _abort = AbortOnPanic;
     let (stop, layout) = (parts.context.stop.clone(), parts.layouts.own().clone());
-    let event_loop = match prepare(parts, service) {
-        Ok(event_loop) => event_loop,
+    let registered = async {
+        let mut event_loop = prepare(parts, service)?;
+        // Making the shard was no step: nobody could be waiting yet.
+        event_loop.stall_detector.start_step();
+        event_loop.register().await.context("driving the disk of", layout.root())?;
+        match event_loop.shard.standing() {
+            Standing::Registered => Ok(Some(event_loop)),
+            Standing::Fenced => Ok(None),
+            Standing::Failed(error) => Err(not_registered(error, layout.root())),
+        }
+    };
+    let event_loop = match registered.await {
+        Ok(Some(event_loop)) => event_loop,
+        Ok(None) => return Ok(()),
         Err(error) => {
-            // Who starts the shards waits for this, and then stops the others.
             let _ = started.send(Err(error));
+            // The others wait for this shard.
+            stop.now();
             return Ok(());
         }
     };
     let connections = event_loop.acceptor.connections.clone();
-    // Making the shard was no step: nobody could be waiting yet.
-    event_loop.stall_detector.start_step();
     let tasks = event_loop.acceptor.start();
     let _ = started.send(Ok(()));
     drop(started);
@@ -122,6 +138,20 @@ pub(crate) async fn run_shard<S: Service>(
         glommio::executor().yield_now().await;
     }
     result.context("driving the disk of", layout.root())
+}
+
+fn not_registered(error: &MetadataError, directory: &Path) -> RunError {
+    let because =
+        |why: &str| format!("cannot register the broker in {}: {why}", directory.display());
+    RunError::Refused(match error {
+        MetadataError::Unwritten(AppendError::DiskFull) => {
+            BootRefusal::Io(because("no space left on the device for its journal"))
+        }
+        MetadataError::Unwritten(AppendError::Offline) => {
+            BootRefusal::Io(because("the metadata log is offline after an I/O error"))
+        }
+        other => BootRefusal::Metadata(because(&format!("{other:?}"))),
+    })
 }
 
 /// Makes everything that a shard consists of.

@@ -76,10 +76,18 @@ impl DataDirectory {
         replace_file(&path, self.meta.encode().as_bytes()).context("writing", path)
     }
 
-    /// Notes that all manifests of this start are durable, and the leader epochs that it has given.
+    /// Notes that all manifests of this start are durable.
     pub(crate) fn settle(&mut self) -> Result<(), RunError> {
-        (self.meta.settled, self.meta.told_epoch, self.is_fresh) = (self.meta.start, 0, false);
+        (self.meta.settled, self.is_fresh) = (self.meta.start, false);
         self.begin()
+    }
+
+    /// Notes that the registration of this start is durable, with its leader epochs.
+    pub(crate) fn note_registered(&mut self) -> Result<(), RunError> {
+        match std::mem::take(&mut self.meta.told_epoch) {
+            0 => Ok(()),
+            _ => self.begin(),
+        }
     }
 }
 

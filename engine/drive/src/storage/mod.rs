@@ -6,6 +6,7 @@ pub(crate) mod directory;
 pub(crate) mod failure;
 pub(crate) mod fd_cache;
 pub(crate) mod identity;
+pub(crate) mod journal_size;
 pub(crate) mod layout;
 pub(crate) mod meta_properties;
 mod orphans;

@@ -3,12 +3,11 @@
 
 use bytes::Bytes;
 use corelog_core::boot::effect::{BootAnswer, BootEffect, BootStep};
-use corelog_core::boot::{Boot, BootPlan, BootRefusal, Recovered, Role};
+use corelog_core::boot::{Boot, BootPlan, BootRefusal, Recovered, RegistrationPlan, Role};
 use corelog_core::file::EntryFile;
-use corelog_core::id::{DirectoryIndex, LeaderEpoch};
+use corelog_core::id::DirectoryIndex;
 use corelog_core::journal::commit::Incarnation;
 use corelog_core::metadata::record::Broker;
-use corelog_core::metadata::registration::Registration;
 
 use super::Node;
 use crate::sim::disk::{Disk, Landing, Name, Op};
@@ -39,6 +38,7 @@ impl Node {
             all.report.add(more.report);
         }
         all.shards.sort_by_key(|setup| setup.id);
+        all.plan_registration(RegistrationPlan::default());
         Ok(Some(all))
     }
 
@@ -54,11 +54,8 @@ impl Node {
             broker: Broker { id: self.id, directory: self.directories[FIRST].id },
             directories: self.directories.ids(),
             role: Role::Metadata,
-            registration: Registration::default(),
             lost: Vec::new(),
-            least_epoch: LeaderEpoch(0),
             now: self.time(env).wall,
-            features: Vec::new(),
         }
     }
 

@@ -274,6 +274,7 @@ fn a_delta_names_the_partitions_that_came_went_or_changed() {
             let (what, configs) = match &change.fate {
                 Fate::Created(configs) => ("created", configs.clone()),
                 Fate::Moved(configs) => ("moved", configs.clone()),
+                Fate::Elected => ("elected", Configs::default()),
                 Fate::Removed => ("removed", Configs::default()),
                 Fate::Configured(configs) => ("configured", configs.clone()),
             };
@@ -421,6 +422,7 @@ impl Shard {
         for change in &delta.changes {
             for partition in change.partitions.clone().map(|index| change.partition(index)) {
                 let before = match &change.fate {
+                    Fate::Elected => self.partitions.get(&partition).cloned(),
                     Fate::Removed => self.partitions.remove(&partition),
                     Fate::Created(configs) | Fate::Configured(configs) | Fate::Moved(configs) => {
                         self.partitions.insert(partition, configs.clone())
@@ -428,7 +430,7 @@ impl Shard {
                 };
                 match &change.fate {
                     Fate::Created(_) => assert_eq!(before, None),
-                    Fate::Removed | Fate::Moved(_) => assert!(before.is_some()),
+                    Fate::Removed | Fate::Moved(_) | Fate::Elected => assert!(before.is_some()),
                     Fate::Configured(configs) => {
                         assert!(before.is_some_and(|before| before != *configs));
                     }

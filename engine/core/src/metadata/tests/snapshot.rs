@@ -21,7 +21,7 @@ fn file(image: &Image) -> (Option<SnapshotId>, Bytes) {
 fn log() -> Vec<Record> {
     let (entity, value) = ([("ip".to_owned(), None)].into(), Some(QuotaValue(2.0)));
     vec![
-        Registration::default().record(&Image::default(), BrokerId(1), [1; 16], &[]).unwrap(),
+        Registration::default().record(&Image::default(), 0, BrokerId(1), [1; 16], &[]).unwrap(),
         feature(METADATA_VERSION, 30),
         feature("group.version", 0),
         feature("group.version", 1),

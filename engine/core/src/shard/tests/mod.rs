@@ -9,6 +9,7 @@ mod groups;
 mod leaks;
 mod memory;
 mod new_partitions;
+mod registration;
 mod replicas;
 mod transactions;
 mod watching;

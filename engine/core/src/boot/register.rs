@@ -1,0 +1,60 @@
+//! The commands that a broker sends to the controller after recovery: its registration, then a new
+//! leader epoch for every partition.
+
+use std::collections::BTreeMap;
+use std::iter::once;
+
+use crate::boot::Recovered;
+use crate::id::{LeaderEpoch, TopicPartition};
+use crate::io::message::METADATA_SHARD;
+use crate::journal::commit::largest_batch;
+use crate::metadata::Command;
+use crate::metadata::command::RECORD_BYTES;
+use crate::metadata::registration::{RegisterBroker, Registration};
+
+/// Records of one batch.
+const AT_ONCE: usize = 10_000;
+
+/// The part of a registration that recovery does not know.
+#[derive(Clone, Debug)]
+pub struct RegistrationPlan {
+    /// The broker's listeners and rack.
+    pub registration: Registration,
+    /// No partition may have a lower leader epoch: clients were told of all below it.
+    pub least_epoch: LeaderEpoch,
+    /// Features, besides `metadata.version`, that a fresh directory finalizes.
+    pub features: Vec<(&'static str, i16)>,
+}
+
+impl Default for RegistrationPlan {
+    fn default() -> RegistrationPlan {
+        let (registration, features) = Default::default();
+        RegistrationPlan { registration, least_epoch: LeaderEpoch(0), features }
+    }
+}
+
+impl Recovered {
+    /// Gives shard 0 the commands that register this start. Call it with the shards of all
+    /// directories, before they start.
+    pub fn plan_registration(&mut self, plan: RegistrationPlan) {
+        let RegistrationPlan { registration, least_epoch, features } = plan;
+        let elections = self.elections(least_epoch);
+        let shard = &mut self.shards[usize::from(METADATA_SHARD.0)];
+        let (incarnation, directories) = (shard.incarnation.0, shard.directories.clone());
+        let register = RegisterBroker { registration, incarnation, directories, features };
+        // A batch of the controller must fit into the journal.
+        let fitting = largest_batch(shard.limits.journal_file_bytes) as usize / RECORD_BYTES;
+        let batches = elections.chunks(fitting.min(AT_ONCE));
+        let elect = batches.map(|partitions| Command::ElectLeaders(partitions.to_vec()));
+        shard.registration = once(Command::RegisterBroker(register.into())).chain(elect).collect();
+    }
+
+    /// Every partition with the lowest epoch that it may get: above all that its log has.
+    fn elections(&self, least: LeaderEpoch) -> Vec<(TopicPartition, LeaderEpoch)> {
+        let logs = self.shards.iter().flat_map(|shard| &shard.partitions);
+        let above_log: BTreeMap<_, _> =
+            logs.map(|one| (one.partition, one.log.epochs.latest().next())).collect();
+        let all = self.image.topics().flat_map(|topic| topic.partitions_from(0));
+        all.map(|one| (one, above_log.get(&one).map_or(least, |next| least.max(*next)))).collect()
+    }
+}

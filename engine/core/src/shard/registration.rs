@@ -1,0 +1,129 @@
+//! The broker's registration, after recovery. Shard 0 sends its commands to the controller, one at
+//! a time. When the last is answered, every shard has applied the new leader epochs, and all are
+//! told to serve. Until then they are fenced: no requests, no coordinators, no retention.
+
+use std::collections::VecDeque;
+
+use crate::id::{CallId, Instant};
+use crate::io::context::Context;
+use crate::io::message::{Answer, METADATA_SHARD, Message};
+use crate::io::request::{AppendError, MetadataError};
+use crate::metadata::Command;
+use crate::metadata::name::TRANSACTION_STATE;
+use crate::shard::Shard;
+
+/// Milliseconds between two checks of a command that has not succeeded.
+const CHECK_MS: u64 = 500;
+
+/// Checks after which a command that waits for a full disk fails: ten seconds. Files that recovery
+/// has removed free their space meanwhile.
+const FULL_DISK_CHECKS: u32 = 20;
+
+/// Whether a shard may be given requests.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Standing {
+    /// Not yet.
+    Fenced,
+    /// It may.
+    Registered,
+    /// Never: the start has failed. Only shard 0 reports this; the others stay fenced.
+    Failed(MetadataError),
+}
+
+/// The progress of the registration.
+#[derive(Debug)]
+pub(super) struct Registering {
+    standing: Standing,
+    /// The commands that have not succeeded.
+    commands: VecDeque<Command>,
+    /// The call of the first, unless that waits to be retried.
+    call: Option<CallId>,
+    check: Option<Instant>,
+    /// Checks of the first that have found the disk full.
+    full_checks: u32,
+}
+
+impl Registering {
+    pub(super) fn new(is_fenced: bool, commands: Vec<Command>) -> Registering {
+        let standing = if is_fenced { Standing::Fenced } else { Standing::Registered };
+        Registering { standing, commands: commands.into(), call: None, check: None, full_checks: 0 }
+    }
+
+    pub(super) fn is_fenced(&self) -> bool {
+        self.standing != Standing::Registered
+    }
+
+    pub(super) fn next_deadline(&self) -> Option<Instant> {
+        self.check
+    }
+
+    pub(super) fn awaits(&self, call: CallId) -> bool {
+        self.call == Some(call)
+    }
+
+    /// Sends the next command, or after the last unfences all shards.
+    fn send_next(&mut self, cx: &mut Context<'_>) {
+        let Some(command) = self.commands.front() else {
+            self.check = None;
+            return cx.placement.shards().for_each(|shard| cx.send(shard, Message::Registered));
+        };
+        let call = cx.next_call();
+        (self.call, self.check) = (Some(call), Some(cx.now.instant.plus_ms(CHECK_MS)));
+        cx.send_command(call, command.clone());
+    }
+
+    pub(super) fn on_answer(&mut self, answer: Answer, cx: &mut Context<'_>) {
+        self.call = None;
+        match answer {
+            Answer::Metadata(Ok(_)) => {
+                self.commands.pop_front();
+                self.full_checks = 0;
+                self.send_next(cx);
+            }
+            // Nothing was appended, so the next check sends it again.
+            Answer::Metadata(Err(MetadataError::Unwritten(AppendError::DiskFull))) => {}
+            Answer::Metadata(Err(error)) => self.fail(error),
+            other => panic!("the controller answers {other:?}"),
+        }
+    }
+
+    pub(super) fn on_tick(&mut self, is_disk_full: bool, cx: &mut Context<'_>) {
+        if self.check.is_none_or(|check| cx.now.instant < check) {
+            return;
+        }
+        self.check = Some(cx.now.instant.plus_ms(CHECK_MS));
+        self.full_checks += u32::from(is_disk_full);
+        if self.full_checks > FULL_DISK_CHECKS {
+            self.fail(MetadataError::Unwritten(AppendError::DiskFull));
+        } else if self.call.is_none() {
+            self.send_next(cx);
+        }
+    }
+
+    fn fail(&mut self, error: MetadataError) {
+        (self.standing, self.call, self.check) = (Standing::Failed(error), None, None);
+    }
+}
+
+impl Shard {
+    /// Whether it may be given requests.
+    #[must_use]
+    pub fn standing(&self) -> &Standing {
+        &self.registering.standing
+    }
+
+    pub(super) fn start_registration(&mut self, cx: &mut Context<'_>) {
+        if !self.registering.is_fenced() {
+            self.on_registered(cx);
+        } else if self.id == METADATA_SHARD {
+            assert!(!self.registering.commands.is_empty(), "the start has no registration");
+            self.registering.send_next(cx);
+        }
+    }
+
+    pub(super) fn on_registered(&mut self, cx: &mut Context<'_>) {
+        self.registering.standing = Standing::Registered;
+        cx.is_fenced = false;
+        self.transactions.begin_all(TRANSACTION_STATE, &self.partitions, cx);
+    }
+}
