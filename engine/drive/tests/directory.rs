@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::Write;
 use std::net::TcpListener;
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread;
@@ -155,7 +156,10 @@ fn only_redundant_copies_are_removed_from_orphans() {
     let rows = [
         ("behind", vec![(name(0), stored[0].to_vec())], false),
         ("recycled", vec![(name(0), [&whole[..], &stored[0]].concat())], false),
+        ("padded with zeros", vec![(name(0), [&whole[..], &[0; 100]].concat())], false),
         ("an empty last segment", and(name(3), &[]), false),
+        ("a batch after damage", vec![(name(0), [&whole[..], &[9; 100], &fourth].concat())], true),
+        ("a batch after a hole", vec![(name(0), [&whole[..], &[0; 100], &fourth].concat())], true),
         ("one more batch", vec![(name(0), [&whole[..], &fourth].concat())], true),
         ("one more segment", and(name(3), &fourth), true),
         ("a damaged last segment", and(name(3), &[9; 100]), true),
@@ -183,13 +187,51 @@ fn only_redundant_copies_are_removed_from_orphans() {
     broker.stop();
 
     let broker = Broker::start(both);
-    for (row, (case, _, stays)) in rows.iter().enumerate() {
-        assert_eq!(orphan(row).exists(), *stays, "{case}");
-    }
+    let wrong =
+        rows.iter().enumerate().filter(|(row, (.., stays))| orphan(*row).exists() != *stays);
+    assert_eq!(wrong.map(|(_, (case, ..))| *case).collect::<Vec<_>>(), [""; 0]);
     assert!(!original.exists() && !first.path().join(format!("orphans/{topic}-1")).exists());
     let kept = rows.iter().filter(|(.., stays)| *stays).count();
     assert_eq!(broker.ready.report.orphaned_partitions, kept);
     assert_eq!(Client::connect(broker.address()).fetch_all(partition(topic, 1), 0), stored);
+}
+
+/// Stores a batch on two shards, and copies its segment to `orphans/`. Returns both files.
+fn segment_and_orphan(dir: &TestDir) -> (PathBuf, PathBuf) {
+    let broker = Broker::start(settings(dir.path(), 2));
+    let mut client = Client::connect(broker.address());
+    let topic = client.create("copied", 3);
+    client.append(partition(topic, 1), &batch(1, 100)).expect("appended");
+    broker.stop();
+    let name = format!("{:020}.log", 0);
+    let segment = dir.path().join(format!("topics/{topic}/1/{name}"));
+    let orphan = dir.path().join(format!("orphans/{topic}-1"));
+    fs::create_dir(&orphan).and_then(|()| fs::copy(&segment, orphan.join(&name))).expect("copied");
+    (segment, orphan.join(name))
+}
+
+#[test]
+fn an_orphan_stays_at_every_start_after_a_lost_manifest() {
+    let dir = TestDir::new();
+    let (_, orphan) = segment_and_orphan(&dir);
+    fs::remove_file(dir.path().join("manifest/1-s1.manifest")).expect("removed");
+    for is_first in [true, false] {
+        let broker = Broker::start(settings(dir.path(), 2));
+        let report = &broker.ready.report;
+        let found = (report.rescanned > 0, report.orphaned_partitions, orphan.exists());
+        assert_eq!(found, (is_first, 1, true));
+        broker.stop();
+    }
+}
+
+#[test]
+fn an_orphan_that_the_served_log_links_to_stays() {
+    let dir = TestDir::new();
+    let (segment, orphan) = segment_and_orphan(&dir);
+    fs::remove_file(&segment).and_then(|()| symlink(&orphan, &segment)).expect("linked");
+    let broker = Broker::start(settings(dir.path(), 2));
+    assert_eq!(broker.ready.report.offline, []);
+    assert!(segment.exists(), "the only file with the records is gone");
 }
 
 /// Every file of a directory with its bytes, but for the lock.

@@ -5,12 +5,12 @@
 //! log too, with the same offsets, leader epochs and checksums. Any other may be the only copy of
 //! its records, as that of a directory that was given up is, and stays.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, BufReader, ErrorKind, Read};
 use std::path::Path;
 
 use corelog_core::boot::Recovered;
-use corelog_core::file::SegmentId;
+use corelog_core::file::{PADDING, SegmentId};
 use corelog_core::id::{Offset, TopicPartition};
 use corelog_core::io::event::Health;
 use corelog_core::record::BatchHeader;
@@ -19,6 +19,9 @@ use corelog_os::file;
 
 use crate::storage::directory::DataDirectory;
 use crate::storage::layout::{Layout, parse_orphan, parse_segment};
+
+/// An empty file that keeps its orphan, as any unknown file does.
+const KEEP_MARKER: &str = "keep";
 
 /// A partition that is online.
 struct ServedLog<'a> {
@@ -39,6 +42,9 @@ pub(super) fn remove_copies(directories: &[DataDirectory], recovered: &Recovered
             let Some(partition) = name.to_str().and_then(parse_orphan) else { continue };
             let path = layout.orphans().join(name);
             let removed = match served_log(directories, recovered, partition) {
+                // A log that was rebuilt without its manifest may have lost segments unnoticed.
+                // Later starts do not know that it was rebuilt.
+                _ if recovered.report.rescanned > 0 => mark_to_keep(&path).map(|()| false),
                 Some(served) => is_prefix(&path, &served).and_then(|is_prefix| match is_prefix {
                     true => sweeper.discard(&path).map(|()| true),
                     false => Ok(false),
@@ -57,15 +63,15 @@ pub(super) fn remove_copies(directories: &[DataDirectory], recovered: &Recovered
     kept
 }
 
+fn mark_to_keep(orphan: &Path) -> io::Result<()> {
+    File::create(orphan.join(KEEP_MARKER)).and_then(|_| file::sync_directory(orphan))
+}
+
 fn served_log<'a>(
     directories: &'a [DataDirectory],
     recovered: &Recovered,
     partition: TopicPartition,
 ) -> Option<ServedLog<'a>> {
-    // A log that was rebuilt without its manifest may have lost its oldest segments unnoticed.
-    if recovered.report.rescanned > 0 {
-        return None;
-    }
     recovered.shards.iter().find_map(|shard| {
         let found = shard.partitions.iter().find(|one| one.partition == partition)?;
         let layout = &directories[usize::from(shard.directory().0)].layout;
@@ -81,9 +87,12 @@ fn is_prefix(orphan: &Path, served: &ServedLog<'_>) -> io::Result<bool> {
     for name in file::names(orphan)? {
         let path = orphan.join(&name);
         match name.to_str().and_then(|name| parse_segment(served.partition, name)) {
+            Some(segment) if is_same_file(&served.layout.segment(segment), &path) => {
+                return Ok(false);
+            }
             Some(segment) => segments.push((segment, path)),
             None if path.extension().is_some_and(|extension| extension == "index") => {}
-            // The broker has not put it there.
+            // The marker, or an operator's file.
             None => return Ok(false),
         }
     }
@@ -107,16 +116,21 @@ fn is_prefix(orphan: &Path, served: &ServedLog<'_>) -> io::Result<bool> {
             }
             header = batches.next_header()?;
         }
-        return Ok(others.next_offset <= served.end);
+        return Ok(!batches.is_unreadable && others.next_offset <= served.end);
     }
     Ok(true)
+}
+
+/// Whether symbolic links lead both paths to one file.
+fn is_same_file(one: &Path, other: &Path) -> bool {
+    matches!([one, other].map(fs::canonicalize), [Ok(one), Ok(other)] if one == other)
 }
 
 /// The batch headers of a segment's file.
 struct Batches {
     file: BufReader<File>,
     next_offset: Offset,
-    /// Whether reading has stopped at bytes that are not a batch header.
+    /// Whether reading has stopped at damage, which may hide more batches.
     is_unreadable: bool,
 }
 
@@ -133,8 +147,14 @@ impl Batches {
             Err(error) if error.kind() == ErrorKind::UnexpectedEof => return Ok(None),
             read => read?,
         }
+        if bytes[0] == PADDING {
+            return Ok(None);
+        }
         let Ok(header) = BatchHeader::parse(&bytes) else {
-            self.is_unreadable = true;
+            // Earlier releases padded with zeros.
+            let rest = bytes.as_slice().chain(&mut self.file);
+            let other = rest.bytes().find(|byte| !matches!(byte, Ok(0)));
+            self.is_unreadable = other.transpose()?.is_some();
             return Ok(None);
         };
         if header.base_offset < self.next_offset {
