@@ -60,10 +60,17 @@ impl Handler for DeleteTopicsRequest {
 }
 
 /// Splits references into commands of a thousand topics. All references to one topic are in
-/// the same command, because the controller refuses a topic that is named twice.
+/// the same command, because the controller refuses a topic that is named twice. Further
+/// repetitions change no result and are dropped.
 fn portions(image: &Image, topics: Vec<TopicRef>) -> Vec<Vec<TopicRef>> {
     let (mut portions, mut portion_of) = (Vec::new(), BTreeMap::new());
+    let mut counts = BTreeMap::<TopicRef, usize>::new();
     for topic in topics {
+        let count = counts.entry(topic.clone()).or_default();
+        *count += 1;
+        if *count > 2 {
+            continue;
+        }
         let known = match &topic {
             TopicRef::ByName(name) => image.topic(name),
             TopicRef::ById(_) => None,
@@ -142,4 +149,25 @@ fn failed(topic: &TopicRef, error: &ApiError) -> DeletableTopicResult {
     };
     let (error_code, error_message) = (error.code, error.message.clone());
     DeletableTopicResult { name, topic_id, error_code, error_message }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_command_is_bounded_however_often_a_topic_is_named() {
+        // Distinct topics, how often each is named, and the lengths of the commands.
+        for (topics, times, expected) in [
+            (0, 1, &[][..]),
+            (AT_ONCE + 1, 1, &[AT_ONCE, 1]),
+            (AT_ONCE + 1, 2, &[2 * AT_ONCE, 2]),
+            (1, 5 * AT_ONCE, &[2]),
+        ] {
+            let names = (0..topics).map(|number| TopicRef::ByName(number.to_string().into()));
+            let all = names.cycle().take(topics * times).collect();
+            let lengths: Vec<_> = portions(&Image::default(), all).iter().map(Vec::len).collect();
+            assert_eq!(lengths, expected, "{topics} topics, {times} times");
+        }
+    }
 }
