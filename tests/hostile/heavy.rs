@@ -39,6 +39,17 @@ const NARROW: usize = 32 << 10;
 const BY_NAME: i16 = 12;
 /// The same where each element is a question of its own to the engine.
 const WIDEST_OF_QUESTIONS: usize = 64 << 10;
+/// APIs that answer a request of too many elements with an error, without handling it.
+const ELEMENT_LIMITED: [ApiKey; 8] = [
+    ApiKey::AlterClientQuotas,
+    ApiKey::AlterConfigs,
+    ApiKey::ConsumerGroupHeartbeat,
+    ApiKey::CreatePartitions,
+    ApiKey::IncrementalAlterConfigs,
+    ApiKey::JoinGroup,
+    ApiKey::SyncGroup,
+    ApiKey::UpdateFeatures,
+];
 /// What a core has when nothing is said.
 const USUAL: Size = Size { memory_per_core: 512 << 20, resident_max: 2 << 30, ..ORDINARY };
 /// At the same time.
@@ -195,6 +206,8 @@ fn widest<R: Request>(site: &Site) -> Outcome {
         loop {
             let request = &shape.request(size)?;
             match done(&mut site.connect(PATIENCE)?, request) {
+                // The answer may be a refusal, so the widest handled request is still to come.
+                Ok(()) if ELEMENT_LIMITED.contains(&R::API) && size > NARROW => size /= 2,
                 Ok(()) => break sizes.push(request.len() >> 10),
                 Err(error) if error.is_disconnect() && size > NARROW => size /= 2,
                 Err(error) => return Err(error.into()),
