@@ -17,6 +17,7 @@ pub(crate) enum Limit {
     BatchExpansion,
     BatchMemory,
     BatchSize,
+    BatchStream,
     Configs,
     ConfiguredResources,
     DeleteRecordsWait,
@@ -40,6 +41,7 @@ impl Limit {
             Limit::BatchExpansion => "batch-expansion",
             Limit::BatchMemory => "batch-memory",
             Limit::BatchSize => "batch-size",
+            Limit::BatchStream => "batch-stream",
             Limit::Configs => "configs",
             Limit::ConfiguredResources => "configured-resources",
             Limit::DeleteRecordsWait => "delete-records-wait",
@@ -59,9 +61,13 @@ impl Limit {
     pub(crate) fn of_batch(invalid: &Invalid) -> Option<Limit> {
         match invalid {
             Invalid::TooLarge { .. } => Some(Limit::BatchSize),
-            Invalid::Records(RecordsError::Decompress(DecompressError::TooLarge { .. })) => {
-                Some(Limit::BatchExpansion)
-            }
+            Invalid::Records(RecordsError::Decompress(error)) => match error {
+                DecompressError::TooLarge { .. } => Some(Limit::BatchExpansion),
+                DecompressError::WindowTooLarge | DecompressError::TooManyEmptyStreams => {
+                    Some(Limit::BatchStream)
+                }
+                DecompressError::Corrupt { .. } => None,
+            },
             _ => None,
         }
     }

@@ -7,8 +7,9 @@ use crate::metadata::image::{Configs, Image};
 use crate::metadata::record::{ConfigRecord, ConfigResource, MAX_STRING, Record};
 use crate::metadata::refusal::AlterRefusal;
 
-/// Subscriptions to metrics of clients: each push is matched with all of them.
-const MAX_SUBSCRIPTIONS: usize = 64;
+/// Subscriptions to metrics of clients: each push is matched with all of them, and their compiled
+/// patterns are not charged to a memory budget.
+const MAX_SUBSCRIPTIONS: usize = 256;
 
 /// Records that change the configs which can be, and what became of each resource.
 pub(super) fn decide(

@@ -203,7 +203,7 @@ fn clients_hear_of_telemetry_only_while_there_is_a_subscription() {
     let directory = Directory::new();
     let broker = BrokerProcess::start(&directory);
     assert!(!is_told(&broker));
-    let all: Vec<Resource> = (0..64).map(|number| (16, &*format!("s{number}").leak())).collect();
+    let all: Vec<Resource> = (0..256).map(|number| (16, &*format!("s{number}").leak())).collect();
     all.iter().for_each(|one| change(&broker, *one, "metrics=a, b"));
     assert_eq!(alter(&broker, (16, "more"), "metrics=*", false).0, ErrorCode::PolicyViolation);
     drop(broker);

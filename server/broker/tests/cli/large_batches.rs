@@ -66,7 +66,7 @@ fn the_largest_limits_are_accepted_and_a_batch_beyond_the_memory_is_refused() {
 
     let (status, log) = broker.terminate();
     assert!(status.success(), "{log}");
-    for said in ["message.max.bytes: this broker takes", "bytes is refused", "does not fit"] {
+    for said in ["message.max.bytes: this broker takes", "limit=\"batch-memory\"", "does not fit"] {
         assert!(log.lines().any(|line| line.contains(said) && line.contains(REMEDY)), "{log}");
     }
 }

@@ -7,9 +7,11 @@ use std::ops::Range;
 use std::thread;
 use std::time::Duration;
 
+use bytes::Bytes;
+use corelog_core::record::batch::HEADER_LEN;
 use corelog_core::record::{BatchBuilder, Codec, NewRecord};
 use corelog_wire::error_code::ErrorCode;
-use corelog_wire::messages::alter_client_quotas::{AlterClientQuotasRequest, EntryData};
+use corelog_wire::messages::alter_client_quotas::{AlterClientQuotasRequest, EntryData, OpData};
 use corelog_wire::messages::alter_configs::{self, AlterConfigsRequest};
 use corelog_wire::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
 use corelog_wire::messages::create_partitions::{CreatePartitionsRequest, CreatePartitionsTopic};
@@ -17,12 +19,19 @@ use corelog_wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest}
 use corelog_wire::messages::delete_topics::DeleteTopicsRequest;
 use corelog_wire::messages::describe_client_quotas::EntityData;
 use corelog_wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
+use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
+use corelog_wire::messages::get_telemetry_subscriptions::GetTelemetrySubscriptionsRequest;
 use corelog_wire::messages::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
 use corelog_wire::messages::join_group::JoinGroupRequest;
 use corelog_wire::messages::metadata::{MetadataRequest, MetadataRequestTopic};
+use corelog_wire::messages::offset_commit::{
+    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
+use corelog_wire::messages::offset_fetch::{OffsetFetchRequest, OffsetFetchRequestGroup};
 use corelog_wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use corelog_wire::messages::push_telemetry::PushTelemetryRequest;
 use corelog_wire::messages::sync_group::SyncGroupRequest;
 use corelog_wire::messages::update_features::UpdateFeaturesRequest;
 use corelog_wire::text::Str;
@@ -36,6 +45,11 @@ const WIDE: i32 = 70_000;
 
 /// Elements that exceed the limit of every API that has one.
 const TOO_MANY: usize = 66_000;
+
+const TOPIC: i8 = 2;
+const CLIENT_METRICS: i8 = 16;
+
+type Sender = fn(&mut RawConnection) -> ErrorCode;
 
 fn default<T: Default>() -> T {
     T::default()
@@ -102,6 +116,32 @@ fn one_fetch_reads_all_partitions_of_a_large_topic() {
 }
 
 #[test]
+fn a_session_of_several_portions_starves_no_partition() {
+    const LAST: i32 = 16_384;
+    let directory = Directory::new();
+    let settings = ["memory.share.fetches=45", "memory.share.tail=5", "memory.share.dirty=5"];
+    let broker = BrokerProcess::start_with(&directory, &settings);
+    let mut connection = RawConnection::open(broker.address());
+    assert_eq!(create(&mut connection, "t", 10_000), ErrorCode::None);
+    assert_eq!(grow(&mut connection, LAST + 1, 1), ErrorCode::None);
+    let topics = vec![fetch_topic("t".into(), 0..LAST + 1)];
+    let full = FetchRequest { topics, session_epoch: 0, ..default() };
+    let session_id = connection.call(12, &full).session_id;
+    assert_ne!(session_id, 0);
+    for index in [0, LAST] {
+        assert_eq!(produce(&mut connection, index, Codec::None, 100), ErrorCode::None);
+    }
+    // The offsets stay, so both partitions always have a batch, and one of the two fits.
+    for (session_epoch, expected) in (1..).zip([0, LAST, 0, LAST]) {
+        let request = FetchRequest { session_id, session_epoch, max_bytes: 1, ..default() };
+        let response = connection.call(12, &request);
+        let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+        let read = partitions.filter(|one| one.records.as_ref().is_some_and(|r| !r.is_empty()));
+        assert_eq!(Vec::from_iter(read.map(|one| one.partition_index)), [expected]);
+    }
+}
+
+#[test]
 fn one_request_fetches_or_deletes_all_of_many_topics() {
     let directory = Directory::new();
     let broker = BrokerProcess::start(&directory);
@@ -126,11 +166,28 @@ fn one_request_fetches_or_deletes_all_of_many_topics() {
     assert_eq!(Vec::from_iter(left.iter().map(|topic| topic.name.as_deref())), [Some("t0")]);
 }
 
-fn produce(connection: &mut RawConnection, index: i32, codec: Codec, bytes: usize) -> ErrorCode {
+fn batch(codec: Codec, bytes: usize) -> Bytes {
     let mut batch = BatchBuilder::new(codec);
     batch.append(NewRecord { value: Some(&vec![0; bytes]), ..default() });
-    let records = Some(batch.build().expect("a batch"));
-    let partition_data = vec![PartitionProduceData { index, records }];
+    batch.build().expect("a batch")
+}
+
+fn produce(connection: &mut RawConnection, index: i32, codec: Codec, bytes: usize) -> ErrorCode {
+    produce_batch(connection, index, batch(codec, bytes))
+}
+
+/// Produces a batch whose compressed stream is `payload`.
+fn produce_stream(connection: &mut RawConnection, codec: Codec, payload: &[u8]) -> ErrorCode {
+    let mut batch = [&batch(codec, 1)[..HEADER_LEN], payload].concat();
+    let length = batch.len() as u32 - 12;
+    batch[8..12].copy_from_slice(&length.to_be_bytes());
+    let crc = crc32c::crc32c(&batch[21..]);
+    batch[17..21].copy_from_slice(&crc.to_be_bytes());
+    produce_batch(connection, 0, batch.into())
+}
+
+fn produce_batch(connection: &mut RawConnection, index: i32, batch: Bytes) -> ErrorCode {
+    let partition_data = vec![PartitionProduceData { index, records: Some(batch) }];
     let topic_data = vec![TopicProduceData { name: "t".into(), partition_data, ..default() }];
     let response = connection.call(9, &ProduceRequest { acks: -1, topic_data, ..default() });
     response.responses[0].partition_responses[0].error_code
@@ -165,6 +222,41 @@ fn alter_quotas(connection: &mut RawConnection, name_bytes: usize, parts: usize)
     connection.call(1, &AlterClientQuotasRequest { entries, ..default() }).entries[0].error_code
 }
 
+/// Gives a quota to each of so many users; the result of the last one.
+fn set_quotas(connection: &mut RawConnection, users: Range<i32>) -> ErrorCode {
+    let entry = |name| EntryData {
+        entity: vec![EntityData { entity_type: "user".into(), entity_name: Some(name) }],
+        ops: vec![OpData { key: "producer_byte_rate".into(), value: 1e6, remove: false }],
+    };
+    let request =
+        AlterClientQuotasRequest { entries: names(users).map(entry).collect(), ..default() };
+    connection.call(1, &request).entries.last().expect("a result").error_code
+}
+
+fn push_metrics(connection: &mut RawConnection, bytes: usize) -> ErrorCode {
+    let subscribed = connection.call(0, &GetTelemetrySubscriptionsRequest::default());
+    let request = PushTelemetryRequest {
+        client_instance_id: subscribed.client_instance_id,
+        subscription_id: subscribed.subscription_id,
+        metrics: vec![0; bytes].into(),
+        ..default()
+    };
+    connection.call(0, &request).error_code
+}
+
+/// Commits 4,000 bytes of metadata and fetches them so many times; the result of the last time.
+fn fetch_offsets(connection: &mut RawConnection, times: usize) -> ErrorCode {
+    connection.call(3, &FindCoordinatorRequest { key: "g".into(), ..default() });
+    let committed_metadata = Some("x".repeat(4_000).into());
+    let partitions = vec![OffsetCommitRequestPartition { committed_metadata, ..default() }];
+    let topics = vec![OffsetCommitRequestTopic { name: "t".into(), partitions, ..default() }];
+    let commit = OffsetCommitRequest { group_id: "g".into(), topics, ..default() };
+    assert_eq!(connection.call(8, &commit).topics[0].partitions[0].error_code, ErrorCode::None);
+    let group = OffsetFetchRequestGroup { group_id: "g".into(), topics: None, ..default() };
+    let request = OffsetFetchRequest { groups: vec![group; times], ..default() };
+    connection.call(8, &request).groups.last().expect("a result").error_code
+}
+
 fn update_features(connection: &mut RawConnection) -> ErrorCode {
     let request = UpdateFeaturesRequest { feature_updates: vec![default(); TOO_MANY], ..default() };
     connection.call(1, &request).error_code
@@ -194,9 +286,6 @@ fn begin_session(connection: &mut RawConnection) -> ErrorCode {
 #[test]
 fn a_refusal_has_an_error_code_and_one_log_line() {
     use ErrorCode::{InvalidRecord, InvalidRequest, MessageTooLarge, PolicyViolation};
-    type Sender = fn(&mut RawConnection) -> ErrorCode;
-    const TOPIC: i8 = 2;
-    const CLIENT_METRICS: i8 = 16;
     let cases: [(&str, Sender, ErrorCode); 17] = [
         ("request-elements", |to| grow(to, 2, TOO_MANY), PolicyViolation),
         ("request-elements", |to| alter(to, TOPIC, 1, TOO_MANY), PolicyViolation),
@@ -209,7 +298,7 @@ fn a_refusal_has_an_error_code_and_one_log_line() {
         ("metadata-change", |to| create(to, "large", 10_001), PolicyViolation),
         ("metadata-change", |to| grow(to, 20_002, 1), PolicyViolation),
         ("configs", |to| alter(to, TOPIC, 1, 1_001), InvalidRequest),
-        ("configured-resources", |to| alter(to, CLIENT_METRICS, 65, 1), PolicyViolation),
+        ("configured-resources", |to| alter(to, CLIENT_METRICS, 257, 1), PolicyViolation),
         ("quota-name", |to| alter_quotas(to, 513, 1), InvalidRequest),
         ("batch-size", |to| produce(to, 0, Codec::None, 2 << 20), MessageTooLarge),
         ("batch-expansion", |to| produce(to, 0, Codec::Zstd, 17 << 20), InvalidRecord),
@@ -238,6 +327,56 @@ fn a_refusal_has_an_error_code_and_one_log_line() {
         assert!(matches!(lines.len(), 1 | 2), "{limit}: {log}");
         assert!(lines[0].contains(" WARN ") && lines[0].contains("client=\"test\""), "{log}");
     }
+}
+
+/// A broker for each row, since one log line a minute may hide a second limit of the same name.
+#[test]
+fn a_limit_names_its_cause_in_the_log() {
+    use ErrorCode::{CoordinatorLoadInProgress, InvalidRecord, TelemetryTooLarge};
+    /// A frame with a window of 256 MiB and one stored block.
+    const ZSTD_FRAME: &[u8] = b"\x28\xb5\x2f\xfd\0\x90\x29\0\0hello";
+    const EMPTY_GZIP: &[u8] = b"\x1f\x8b\x08\0\0\0\0\0\0\x03\x03\0\0\0\0\0\0\0\0\0";
+    let cases: [(&str, &str, Sender, ErrorCode); 4] = [
+        (
+            "batch-stream",
+            "128 MiB",
+            |to| produce_stream(to, Codec::Zstd, ZSTD_FRAME),
+            InvalidRecord,
+        ),
+        (
+            "batch-stream",
+            "empty",
+            |to| produce_stream(to, Codec::Gzip, &EMPTY_GZIP.repeat(102)),
+            InvalidRecord,
+        ),
+        ("telemetry-size", "telemetry.max.bytes", |to| push_metrics(to, 1_001), TelemetryTooLarge),
+        (
+            "response-memory",
+            "memory.share.requests",
+            |to| fetch_offsets(to, 1_000),
+            CoordinatorLoadInProgress,
+        ),
+    ];
+    for (limit, cause, send, expected) in cases {
+        let directory = Directory::new();
+        let settings = ["memory.share.requests=2", "telemetry.max.bytes=1000"];
+        let broker = BrokerProcess::start_with(&directory, &settings);
+        let mut connection = RawConnection::open(broker.address());
+        assert_eq!(create(&mut connection, "t", 1), ErrorCode::None);
+        assert_eq!(send(&mut connection), expected, "{limit}, {cause}");
+        let ((_, log), field) = (broker.terminate(), format!("limit=\"{limit}\""));
+        assert!(log.lines().any(|line| line.contains(&field) && line.contains(cause)), "{log}");
+    }
+}
+
+#[test]
+fn many_quotas_and_subscriptions_are_accepted() {
+    let directory = Directory::new();
+    let broker = BrokerProcess::start(&directory);
+    let mut connection = RawConnection::open(broker.address());
+    let quotas = [0..6_000, 6_000..12_000].map(|users| set_quotas(&mut connection, users));
+    let subscriptions = alter(&mut connection, CLIENT_METRICS, 256, 1);
+    assert_eq!((quotas, subscriptions), ([ErrorCode::None; 2], ErrorCode::None));
 }
 
 #[test]

@@ -21,7 +21,7 @@ use crate::quotas::kind::QuotaKind;
 use crate::translate::{self, ApiError, invalid_request};
 
 /// Entities that may have quotas. They need not exist, so nothing else limits them.
-const ENTITIES: usize = 10_000;
+const ENTITIES: usize = 100_000;
 
 impl Handler for AlterClientQuotasRequest {
     const COST: Cost<Self> = Cost { per_element: 1024, ..Cost::DEFAULT };

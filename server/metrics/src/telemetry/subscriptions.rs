@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::mem;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -46,14 +47,26 @@ impl Wanted {
 #[derive(Default)]
 pub(super) struct Subscriptions {
     configs: Arc<BTreeMap<String, Configs>>,
-    parsed: Vec<Subscription>,
+    parsed: BTreeMap<String, Subscription>,
 }
 
 impl Subscriptions {
+    /// Parses only new and changed subscriptions: each may take milliseconds.
+    fn update(&mut self, configs: Arc<BTreeMap<String, Configs>>) {
+        let old = mem::replace(&mut self.configs, configs);
+        self.parsed.retain(|name, _| old.get(name) == self.configs.get(name));
+        for (name, configs) in self.configs.iter() {
+            if !self.parsed.contains_key(name)
+                && let Ok(subscription) = Subscription::parse(configs)
+            {
+                self.parsed.insert(name.clone(), subscription);
+            }
+        }
+    }
+
     pub(super) fn wanted_of(&mut self, caller: &Caller) -> Wanted {
         if self.configs != caller.configs {
-            self.configs = caller.configs.clone();
-            self.parsed = self.configs.values().flat_map(|one| Subscription::parse(one)).collect();
+            self.update(caller.configs.clone());
         }
         let (name, version) = caller.software.split_once(' ').unwrap_or(("unknown", "unknown"));
         let client: [&str; _] = [
@@ -65,7 +78,7 @@ impl Subscriptions {
             &caller.peer.port().to_string(),
         ];
         let (mut metrics, mut interval_ms) = (BTreeSet::new(), DEFAULT_INTERVAL_MS);
-        for subscription in self.parsed.iter().filter(|one| one.matches(&client)) {
+        for subscription in self.parsed.values().filter(|one| one.matches(&client)) {
             metrics.extend(subscription.metrics.iter().cloned());
             interval_ms = interval_ms.min(subscription.interval_ms);
         }

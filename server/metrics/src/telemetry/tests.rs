@@ -114,3 +114,20 @@ fn series_and_clients_are_bounded_and_forgotten() {
     }
     assert!(all.pushed(caller(1, 183).now).is_empty());
 }
+
+#[test]
+fn subscriptions_can_be_added_changed_and_removed() {
+    let mut subscriptions = Subscriptions::default();
+    for (all, expected) in [
+        (&[("s", "a")][..], &["a"][..]),
+        (&[("s", "a"), ("t", "b")], &["a", "b"]),
+        (&[("s", "c"), ("t", "b")], &["b", "c"]),
+        (&[("t", "b")], &["b"]),
+    ] {
+        let configs = all.iter().map(|&(name, metrics)| {
+            (name.to_owned(), Arc::new([("metrics".to_owned(), metrics.to_owned())].into()))
+        });
+        let caller = Caller { configs: Arc::new(configs.collect()), ..caller(1, 0) };
+        assert_eq!(Vec::from_iter(subscriptions.wanted_of(&caller).metrics), expected);
+    }
+}

@@ -4,7 +4,7 @@ use std::io::{self, Read};
 
 use flate2::bufread::GzDecoder;
 
-use super::{MAX_EMPTY_STREAMS, Strictness};
+use super::{EMPTY_STREAMS_ERROR, MAX_EMPTY_STREAMS, Strictness};
 
 pub(super) struct Reader<'a> {
     member: GzDecoder<&'a [u8]>,
@@ -27,8 +27,7 @@ impl Read for Reader<'_> {
                 return Ok(len);
             }
             members += 1;
-            self.strictness
-                .refuse_if(members > MAX_EMPTY_STREAMS, "too many empty gzip members")?;
+            self.strictness.refuse_if(members > MAX_EMPTY_STREAMS, EMPTY_STREAMS_ERROR)?;
             self.member.reset(rest);
         }
     }

@@ -83,6 +83,8 @@ const ZSTD_LEVEL: i32 = 3;
 /// The largest window a zstd frame may ask for, as a power of two: zstd's own limit, and what the
 /// highest level of a Java producer asks for.
 const ZSTD_WINDOW_LOG_MAX: u32 = 27;
+/// zstd's error for a larger window. Its Rust crate passes on the text and not the code.
+const ZSTD_WINDOW_ERROR: &str = "Frame requires too much memory for decoding";
 
 /// How records are to be compressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -134,6 +136,8 @@ const CHUNK_LEN: usize = 32 << 10;
 /// Consecutive gzip members or snappy stream headers without data that a producer may send. Java's
 /// readers recurse for each one, and overflow their stack on some thousands.
 const MAX_EMPTY_STREAMS: usize = 100;
+/// The readers' error for more of them.
+const EMPTY_STREAMS_ERROR: &str = "too many empty streams";
 
 /// How to treat a stream that can be decompressed here but makes Kafka's Java reader throw.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -186,8 +190,8 @@ impl<'a> Decoder<'a> {
         limit: u64,
         strictness: Strictness,
     ) -> Result<Decoder<'a>, DecompressError> {
-        let stream = Stream::open(codec, payload, strictness)
-            .map_err(|e| DecompressError::corrupt(codec, &e))?;
+        let stream =
+            Stream::open(codec, payload, strictness).map_err(|e| DecompressError::of(codec, &e))?;
         Ok(Decoder { codec, stream, limit, left: limit })
     }
 
@@ -204,7 +208,7 @@ impl<'a> Decoder<'a> {
             Stream::Lz4(stream) => stream.read(out),
             Stream::Zstd(stream) => stream.read(out),
         };
-        let len = read.map_err(|e| DecompressError::corrupt(self.codec, &e))?;
+        let len = read.map_err(|e| DecompressError::of(self.codec, &e))?;
         match self.left.checked_sub(len as u64) {
             Some(left) => self.left = left,
             None => return Err(DecompressError::TooLarge { limit: self.limit }),
@@ -261,11 +265,20 @@ pub enum DecompressError {
         /// The most bytes that may come out.
         limit: u64,
     },
+    /// A zstd frame asks for a larger window than is allowed.
+    WindowTooLarge,
+    /// Too many consecutive gzip members or snappy streams have no data.
+    TooManyEmptyStreams,
 }
 
 impl DecompressError {
-    fn corrupt(codec: Codec, reason: &io::Error) -> DecompressError {
-        DecompressError::Corrupt { codec, reason: reason.to_string() }
+    fn of(codec: Codec, reason: &io::Error) -> DecompressError {
+        let reason = reason.to_string();
+        match reason.as_str() {
+            ZSTD_WINDOW_ERROR => DecompressError::WindowTooLarge,
+            EMPTY_STREAMS_ERROR => DecompressError::TooManyEmptyStreams,
+            _ => DecompressError::Corrupt { codec, reason },
+        }
     }
 }
 
@@ -277,6 +290,13 @@ impl fmt::Display for DecompressError {
             }
             DecompressError::TooLarge { limit } => {
                 write!(f, "records decompress to more than {limit} bytes")
+            }
+            DecompressError::WindowTooLarge => {
+                let mib = 1 << (ZSTD_WINDOW_LOG_MAX - 20);
+                write!(f, "a zstd frame's window exceeds {mib} MiB; compress with a smaller one")
+            }
+            DecompressError::TooManyEmptyStreams => {
+                write!(f, "{EMPTY_STREAMS_ERROR} in a row; {MAX_EMPTY_STREAMS} are allowed")
             }
         }
     }

@@ -3,7 +3,7 @@
 
 use std::io::{self, Read};
 
-use super::{MAX_EMPTY_STREAMS, Strictness, cut, cut_array, invalid};
+use super::{EMPTY_STREAMS_ERROR, MAX_EMPTY_STREAMS, Strictness, cut, cut_array, invalid};
 
 const MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
 /// The stream's version, and the oldest version whose readers understand it.
@@ -78,8 +78,7 @@ impl<'a> Reader<'a> {
             let version = i32::from_be_bytes([a, b, c, d]);
             self.strictness.refuse_if(version < 1, "snappy stream has a version below 1")?;
             headers += 1;
-            self.strictness
-                .refuse_if(headers > MAX_EMPTY_STREAMS, "too many empty snappy streams")?;
+            self.strictness.refuse_if(headers > MAX_EMPTY_STREAMS, EMPTY_STREAMS_ERROR)?;
         }
         Ok(())
     }

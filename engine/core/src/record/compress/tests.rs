@@ -187,7 +187,7 @@ fn zstd_windows_up_to_128_mib() {
     // Magic, no content size, window 2^(10 + n), one last block stored as it is.
     let frame = |n: u8| [b"\x28\xb5\x2f\xfd\0", &[n << 3][..], b"\x29\0\0hello"].concat();
     assert_eq!(read(Codec::Zstd, &frame(17)), Ok(b"hello".to_vec()));
-    assert!(refusal(Codec::Zstd, &frame(18)).contains("memory"));
+    assert_eq!(read(Codec::Zstd, &frame(18)), Err(DecompressError::WindowTooLarge));
 }
 
 proptest! {
