@@ -37,7 +37,10 @@ like lines of a `server.properties`, and `corelog config check` shows which ones
 the JVM (`KAFKA_HEAP_OPTS`), for clients and from Kubernetes are ignored, also with `--strict`.
 Beside a `KAFKA_*` setting of a broker, `CLUSTER_ID` is `cluster.id` and `KAFKA_LOG4J_ROOT_LOGLEVEL`
 is `log.level`. If no source sets `listeners`, those in `KAFKA_ADVERTISED_LISTENERS` are opened on
-every address.
+every address. Three kinds of variables are ignored with a warning: an empty one whose setting needs
+a value; a setting that clients have too (`KAFKA_COMPRESSION_TYPE`), if `KAFKA_BOOTSTRAP_SERVERS` or
+`KAFKA_BROKERS` is set and no setting of brokers alone; and `KAFKA_LOG_DIRS` without Corelog's data,
+if the directory that it would replace has some.
 
 A `server.properties` may have `config.providers`: variables of Kafka's providers for the
 environment, for files and for directories are filled in. One that cannot be is refused, unless its

@@ -102,13 +102,15 @@ fn format(path: &Arc<str>, text: &str) -> FileFormat {
     }
     let (entries, _) = properties::parse(path, text);
     let ours = || entries.iter().filter(|entry| table::find_broker(&entry.name).is_some());
-    let has_quotes = ours().any(|entry| is_quoted_or_array(&entry.raw.to_string()));
+    let quoted = || ours().filter(|entry| is_quoted_or_array(&entry.raw.to_string()));
+    // A rack is any text, so Kafka accepts it with quotes too.
+    let has_toml_value = quoted().any(|entry| entry.name != "broker.rack");
     let has_table = lines.iter().any(|line| line.trim_start().starts_with('['));
     let has_setting = ours().next().is_some()
         || entries.iter().any(|entry| kafka_only::unsupported(&entry.name, "").is_some());
     match extension {
-        "yaml" | "yml" if has_quotes || !has_setting => FileFormat::Other("is YAML"),
-        _ if has_quotes || has_table => FileFormat::Toml,
+        "yaml" | "yml" if quoted().next().is_some() || !has_setting => FileFormat::Other("is YAML"),
+        _ if has_toml_value || has_table => FileFormat::Toml,
         _ if has_setting || entries.is_empty() => FileFormat::Properties,
         _ => FileFormat::Other("has no setting of a broker"),
     }

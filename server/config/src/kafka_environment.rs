@@ -7,10 +7,11 @@ use super::entry::Entry;
 use super::kafka_only;
 use super::notice::{Detail, Notice};
 use super::origin::Origin;
-use super::table;
 use super::value::{Dialect, Raw};
+use super::{paths, table};
 
 const PREFIX: &str = "KAFKA_";
+const ADVERTISED: &str = "KAFKA_ADVERTISED_LISTENERS";
 const CLUSTER_ID: &str = "CLUSTER_ID";
 const LOG_LEVEL: &str = "KAFKA_LOG4J_ROOT_LOGLEVEL";
 
@@ -57,7 +58,7 @@ pub(super) fn read(environment: &[(String, String)]) -> (Vec<Entry>, Vec<Notice>
         match variable.strip_prefix(PREFIX) {
             _ if variable == CLUSTER_ID => for_image.push(entry("cluster.id", text)),
             _ if variable == LOG_LEVEL => for_image.push(entry("log.level", &text.to_lowercase())),
-            Some("LISTENERS") if text.is_empty() => {}
+            Some("LISTENERS" | "PROCESS_ROLES") if text.is_empty() => {}
             Some(rest) if !EXCLUDED.contains(&variable.as_str()) && !is_service_link(rest) => {
                 let entry = entry(&setting_name(rest), text);
                 match ignored(&entry) {
@@ -76,8 +77,40 @@ pub(super) fn read(environment: &[(String, String)]) -> (Vec<Entry>, Vec<Notice>
                 None => entries.push(entry),
             }
         }
+    } else if let Some((client, _)) = environment.iter().find(|(name, _)| is_of_client(name)) {
+        let why = format!("ignored: beside {client} it is a client's; use the prefix CORELOG_");
+        let shared = entries.extract_if(.., |entry| ALSO_OF_CLIENTS.contains(&&*entry.name));
+        notices.extend(shared.map(|entry| Notice::warning(entry.origin, &entry.name, why.clone())));
     }
     (entries, notices)
+}
+
+/// The warning for `listeners` that come from `default_listeners`.
+pub(super) fn opened_everywhere(listeners: Origin) -> Option<Notice> {
+    let why = "opened on every address, as by Kafka's image; set `listeners` to restrict them";
+    let is_default = matches!(&listeners, Origin::Environment(variable) if variable == ADVERTISED);
+    is_default.then(|| Notice::warning(listeners, "listeners", why.to_owned()))
+}
+
+/// The warning for an entry that would start the broker empty while the directories of `current`
+/// have its data. Earlier releases ignored the variables, and `KAFKA_LOG_DIR` often names the
+/// directory of Kafka's log4j files.
+pub(super) fn hides_data(entry: &Entry, current: &str) -> Option<Notice> {
+    table::find_broker(&entry.name).filter(|setting| setting.name == "data.dir")?;
+    let used = paths::with_data(current)?;
+    let why = format!(
+        "ignored: {} has this broker's data, and `{}` has none; use --data-dir to start there",
+        used.display(),
+        entry.raw
+    );
+    let is_empty = paths::with_data(&entry.raw.to_string()).is_none();
+    is_empty.then(|| Notice::warning(entry.origin.clone(), &entry.name, why))
+}
+
+/// Whether a variable tells a client where to connect.
+fn is_of_client(variable: &str) -> bool {
+    variable.starts_with(PREFIX)
+        && (variable.contains("_BOOTSTRAP_SERVER") || variable == "KAFKA_BROKERS")
 }
 
 /// The image's default of `listeners`: the advertised ones, on every address.
@@ -105,8 +138,10 @@ fn is_only_of_brokers(name: &str) -> bool {
 
 /// The notice for an entry that is probably not meant for a broker.
 fn ignored(entry: &Entry) -> Option<Notice> {
-    let Entry { name, origin, .. } = entry;
-    if ALSO_OF_CLIENTS.contains(&name.as_str()) {
+    let Entry { name, raw, origin } = entry;
+    // Templates leave a variable empty when they have no value for it.
+    let is_empty = raw.to_string().is_empty() && table::find_broker(name).is_some();
+    if ALSO_OF_CLIENTS.contains(&name.as_str()) || (is_empty && !NOT_KAFKAS.contains(&&**name)) {
         return invalid(entry);
     }
     let why = if NOT_KAFKAS.contains(&name.as_str()) {
@@ -130,7 +165,7 @@ fn ignored(entry: &Entry) -> Option<Notice> {
 fn invalid(entry: &Entry) -> Option<Notice> {
     let setting = table::find_broker(&entry.name).expect("the name is in the table");
     let invalid = setting.parse(&entry.raw, Dialect::Suffixes).err()?;
-    let why = format!("`{}` is ignored: {invalid}", entry.raw);
+    let why = format!("the value `{}` is ignored: {invalid}", entry.raw);
     Some(Notice::warning(entry.origin.clone(), &entry.name, why))
 }
 

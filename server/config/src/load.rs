@@ -92,7 +92,9 @@ pub struct Loaded {
 pub fn load(sources: &Sources) -> Result<Loaded, Rejected> {
     let settings = Settings::defaults();
     let home = sources.environment.iter().find(|(name, _)| name == "HOME");
-    let home = home.map(|(_, path)| path.clone()).filter(|path| path.starts_with('/'));
+    // A comma would split the path into two directories.
+    let is_usable = |path: &String| path.starts_with('/') && !path.contains(',');
+    let home = home.map(|(_, path)| path.clone()).filter(is_usable);
     let mut loader = Loader { settings, home, notices: Vec::new(), problems: Vec::new() };
     if sources.mode == Mode::Dev {
         loader.level(vec![dev_entry()], Names::Ours);
@@ -105,6 +107,8 @@ pub fn load(sources: &Sources) -> Result<Loaded, Rejected> {
     loader.level(entries, Names::Ours);
     let entries = loader.flags(&sources.flags);
     loader.level(entries, Names::Ours);
+    let listeners = loader.settings.origin("listeners");
+    loader.notices.extend(kafka_environment::opened_everywhere(listeners));
     let directories = loader.settings.text("data.dir").split(',').count();
     loader.settings.assign_default("memory.per.core", (sources.memory_per_core)(directories));
     loader.finish(sources)
@@ -162,8 +166,9 @@ impl Loader {
         self.level(entries, names);
     }
 
-    /// The image appends these to the file, so they replace its values, with two exceptions: its
-    /// `log.dirs` outranks `log.dir`, and its listeners are not opened on more addresses.
+    /// The image appends these to the file, so they replace its values, with exceptions: its
+    /// `log.dirs` outranks `log.dir`, a directory with data is not left for one without, and its
+    /// listeners are not opened on more addresses.
     fn kafka_environment(&mut self, environment: &[(String, String)]) {
         let (mut entries, notices) = kafka_environment::read(environment);
         self.notices.extend(notices);
@@ -171,6 +176,10 @@ impl Loader {
         if self.settings.origin("data.dir") != Origin::Default {
             entries.retain(|entry| !self.is_outranked(entry));
         }
+        entries.retain(|entry| {
+            let notice = kafka_environment::hides_data(entry, self.settings.text("data.dir"));
+            notice.map(|notice| self.notices.push(notice)).is_none()
+        });
         if self.settings.origin("listeners") == Origin::Default
             && entries.iter().all(|entry| entry.name != "listeners")
         {

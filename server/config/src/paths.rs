@@ -1,16 +1,26 @@
-//! `~` and `$NAME` at the start of a path. A shell expands them, but not in a file, in quotes or
-//! after a comma, and no directory of that name is to be created.
+//! Checks the paths in settings against the file system.
 
-use std::path::Path;
+use std::fs;
+use std::path::{Path, PathBuf};
 
 use super::entry::Entry;
+use super::form;
 use super::notice::Notice;
 use super::problem::Wrong;
 use super::setting::{Form, Kind, Setting};
 use super::value::Raw;
 
-/// Replaces `~` with `home` in the paths of `entry`. A path that exists as it is written stays,
-/// with a warning: an earlier release may have put data there.
+/// The first of these comma-separated directories that Corelog has used.
+pub(super) fn with_data(directories: &str) -> Option<PathBuf> {
+    form::directories(directories)?.into_iter().find(|directory| {
+        let meta = fs::read_to_string(directory.join("meta.properties"));
+        meta.is_ok_and(|meta| meta.contains("corelog.format="))
+    })
+}
+
+/// Replaces a leading `~` with `home` in the paths of `entry`: a shell does not expand it in a
+/// file, in quotes or after a comma. A path that exists as it is written stays, with a warning: an
+/// earlier release may have put data there.
 ///
 /// # Errors
 /// A path starts with `~USER` or a variable, or with `~` when there is no `home`.

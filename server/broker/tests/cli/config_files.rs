@@ -110,3 +110,25 @@ fn a_misspelt_name_is_refused_with_strict() {
         refused(&run(strict, b""), 2, &["did you mean `log.retention.hours`?"]);
     }
 }
+
+#[test]
+fn a_kafka_variable_does_not_hide_the_data_of_an_earlier_start() {
+    for (file, variable, value, warning) in [
+        ("", "KAFKA_LOG_DIR", "new", "corelog-data has this broker's data"),
+        ("data.dir = 'old'", "KAFKA_LOG_DIRS", "new", "old has this broker's data"),
+        ("data.dir = 'old'", "KAFKA_LOG_DIRS", "new,old", ""),
+    ] {
+        let directory = Directory::new();
+        fs::write(directory.0.join("c.toml"), file).expect("writable");
+        let broker = BrokerProcess::spawn(start(&directory, "c.toml"));
+        printed(broker.ask(&["topic", "create", "kept"]));
+        broker.terminate();
+
+        let mut again = start(&directory, "c.toml");
+        again.env(variable, value);
+        let broker = BrokerProcess::spawn(again);
+        assert!(printed(broker.ask(&["topic", "list"])).contains("kept"), "{variable}={value}");
+        assert_eq!(directory.0.join("new").exists(), warning.is_empty(), "{variable}={value}");
+        assert!(broker.terminate().1.contains(warning), "{variable}={value}");
+    }
+}

@@ -18,6 +18,8 @@ const REPORTS: &[(&str, &str, &str)] = &[
     ("", "KAFKA_NUM_PARTITIONS=x", "error: environment KAFKA_NUM_PARTITIONS: num.partitions = x"),
     ("", "KAFKA_AUTHORIZER_CLASS_NAME=a.B", "`authorizer.class.name` cannot be honoured"),
     ("", "KAFKA_COMPRESSION_TYPE=zstd", "compression.type = zstd  (environment"),
+    ("", "KAFKA_BROKERS=k:1 KAFKA_NODE_ID=1 KAFKA_COMPRESSION_TYPE=lz4", "type = lz4  (env"),
+    ("", "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://k:7", "listeners: opened on every address"),
     ("", "KAFKA_NODE_ID=1 CLUSTER_ID=abc", "cluster.id = abc  (environment CLUSTER_ID)"),
     ("", "KAFKA_NODE_ID=1 KAFKA_LOG4J_ROOT_LOGLEVEL=WARN", "log.level = warn  (environment"),
     ("log.dirs=/a", "KAFKA_LOG_DIR=/b", "data.dir = /a  (s.properties:1)"),
@@ -61,7 +63,10 @@ fn variables_of_other_programs_change_nothing() {
     let named = "KAFKA_BOOTSTRAP_SERVERS=k:9092 KAFKA_TOPIC=t KAFKA_SASL_PASSWORD=hunter2 \
                  KAFKA_LOG_LEVEL=INFO KAFKA_DATA_DIR=/kafka KAFKA_CLUSTER_ID=lkc-1 KAFKA_=1";
     let warned = "KAFKA_COMPRESSION_TYPE=none KAFKA_FETCH_MAX_BYTES=1";
-    for (environment, lines) in [(silent, 0), (named, 1), (warned, 2)] {
+    let client =
+        "KAFKA_BOOTSTRAP_SERVERS=k:1 KAFKA_COMPRESSION_TYPE=gzip KAFKA_MESSAGE_MAX_BYTES=9";
+    let empty = "KAFKA_NUM_PARTITIONS= KAFKA_LOG_DIRS= KAFKA_LISTENERS= KAFKA_PROCESS_ROLES=";
+    for (environment, lines) in [(silent, 0), (named, 1), (warned, 2), (client, 3), (empty, 2)] {
         let mut from = sources((None, &variables(environment), &[]));
         from.unknown = UnknownNames::Refused;
         let found = accepted(load(&from));

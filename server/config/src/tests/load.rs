@@ -311,3 +311,16 @@ fn several_directories_share_the_memory() {
         assert_eq!(config.move_bytes_per_second, None);
     }
 }
+
+#[test]
+fn a_quoted_rack_does_not_make_properties_toml() {
+    let file = "log.dirs=/a\nbroker.rack=\"eu\"\nssl.key.password=\"b\"\n";
+    let config = accepted(loaded((Some(("server.conf", file)), &[], &[]))).config;
+    assert_eq!(value(&config, "broker.rack").as_deref(), Some("\"eu\""));
+}
+
+#[test]
+fn a_home_with_a_comma_does_not_become_two_directories() {
+    let said = refused(loaded((None, &[("HOME", "/a,b")], &["data.dir=~/data"])));
+    assert!(said.contains("`~/data` cannot be expanded"), "{said}");
+}
