@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::broker::{BrokerProcess, Directory};
-use crate::{printed, refused};
+use crate::{printed, refused, text};
 
 fn words(line: &str) -> Vec<&str> {
     line.split_whitespace().collect()
@@ -115,4 +115,32 @@ fn consume_takes_f_for_follow_and_for_a_format() {
         assert_eq!(printed(broker.ask(&words(&format!("consume {flags}")))), expected, "{flags}");
     }
     refused(&broker.ask(&words("consume -f t --to 1")), 2, &["--follow"]);
+}
+
+#[test]
+fn input_that_is_probably_misread_gets_one_warning() {
+    let directory = Directory::new();
+    let broker = BrokerProcess::start(&directory);
+    printed(broker.ask(&words("topic create t")));
+    let cases: [(_, &[u8], _, _); 8] = [
+        ("", b"a\0\r\0\n\0b\0\r\0\n\0", "3 records", "line 1 has a NUL byte, as UTF-16"),
+        ("", b"\0a\0\n\0b\0\n", "2 records", "line 1 has a NUL byte, as UTF-16"),
+        ("", b"\x2d\x4e\n\0\x87\x65", "2 records", "line 2 has a NUL byte, as UTF-16"),
+        ("-K :", b"a:1\rb:2\r", "1 record", "line 1 has a CR"),
+        ("", b"a\r\nb\r", "2 records", ""),
+        ("--raw", b"a\0\rb\n", "1 record", ""),
+        (r"-f %k\r%v", b"a\rb\n", "1 record", ""),
+        ("-f json", b"a\0\n\0", "", "line 1 has a NUL byte, as UTF-16"),
+    ];
+    for (flags, input, written, warning) in cases {
+        let output = broker.feed(&words(&format!("produce t {flags}")), input);
+        let (stdout, stderr) = (text(&output.stdout), text(&output.stderr));
+        assert_eq!(output.status.success(), !written.is_empty(), "{stderr}");
+        assert!(stdout.starts_with(written) && stderr.contains(warning), "{stdout}{stderr}");
+        assert_eq!(
+            stderr.matches("warning:").count(),
+            usize::from(!warning.is_empty()),
+            "{stderr}"
+        );
+    }
 }

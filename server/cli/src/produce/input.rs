@@ -62,9 +62,9 @@ impl InputFormat {
         InputFormat::Text(Format(pieces))
     }
 
-    /// Whether the format spells out a carriage return, which must then stay in the line.
-    pub(super) fn has_carriage_return(&self) -> bool {
-        let has = |piece: &Piece| matches!(piece, Piece::Text(text) if text.contains(&b'\r'));
+    /// Whether the format spells out this byte, so that lines are expected to have it.
+    pub(super) fn has_byte(&self, byte: u8) -> bool {
+        let has = |piece: &Piece| matches!(piece, Piece::Text(text) if text.contains(&byte));
         matches!(self, InputFormat::Text(Format(pieces)) if pieces.iter().any(has))
     }
 

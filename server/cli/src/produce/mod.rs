@@ -22,7 +22,7 @@ use corelog_core::record::{Codec, NewRecord};
 use super::client::{ClientArguments, Cluster};
 use super::clock::now;
 use super::failure::Failure;
-use super::output::{counted, print};
+use super::output::{counted, print, print_error};
 use super::place::Place;
 use super::{format, progress, separator};
 use batches::{Batches, record_len};
@@ -31,6 +31,12 @@ use lines::{LineRules, Lines};
 use partitioner::Partitioner;
 use send::{Acks, Sender};
 use summary::Summary;
+
+/// Bytes that text does not have inside a line. Binary values do, so they are only warned of.
+const SIGNS_OF_MISREADING: [(u8, &str); 2] = [
+    (0, "has a NUL byte, as UTF-16 does: convert that with `iconv -f UTF-16LE` (or UTF-16BE)"),
+    (b'\r', r"has a CR, and only LF ends a line: convert CR line endings with `tr '\r' '\n'`"),
+];
 
 #[derive(Debug, Args)]
 #[command(after_long_help = format::HELP)]
@@ -66,7 +72,8 @@ pub(super) struct ProduceArguments {
     /// Who must have the records before they count as written
     #[arg(long, value_enum, default_value_t = Acks::All)]
     acks: Acks,
-    /// Keep a CR at the end of a line and a byte order mark at the start of the input
+    /// Keep a CR at the end of a line and a byte order mark at the start of the input, and do not
+    /// warn of binary input
     #[arg(long)]
     raw: bool,
     /// The longest line of input; a longer one ends the command
@@ -115,7 +122,7 @@ pub(super) fn run(arguments: &ProduceArguments) -> Result<(), Failure> {
     }
     let rules = LineRules {
         max_bytes: arguments.max_line_bytes,
-        drop_cr: !arguments.raw && !producer.format.has_carriage_return(),
+        drop_cr: !arguments.raw && !producer.format.has_byte(b'\r'),
         check_bom: !arguments.raw,
     };
     let read = producer.read_all(Lines::new(io::stdin().lock(), rules));
@@ -138,7 +145,13 @@ struct Producer<'a> {
 
 impl Producer<'_> {
     fn read_all(&mut self, mut lines: Lines<impl Read>) -> Result<(), Failure> {
+        let mut signs = Vec::from(SIGNS_OF_MISREADING);
+        signs.retain(|(byte, _)| !self.arguments.raw && !self.format.has_byte(*byte));
         while let Some((number, line)) = lines.next()? {
+            if let Some((_, why)) = signs.iter().find(|(byte, _)| line.contains(byte)) {
+                print_error(format_args!("warning: line {number} {why}; --raw omits this warning"));
+                signs.clear();
+            }
             if !self.format.skips(line) {
                 let record =
                     self.read(line).map_err(|why| Failure::BadLine { line: number, why })?;
