@@ -5,15 +5,8 @@
 
 use std::fmt::{self, Display, Write};
 
-/// Control characters, line separators, and invisible characters that hide or reorder text.
-fn needs_escape(character: char) -> bool {
-    character.is_control()
-        || matches!(
-            character,
-            '\u{61c}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}'
-                | '\u{2066}'..='\u{2069}' | '\u{feff}'
-        )
-}
+pub(super) use corelog_daemon::escape::json;
+use corelog_daemon::escape::needs_escape;
 
 /// Displays a value on one line, with escapes such as `\n` and `\u{1b}`.
 pub(super) struct Escaped<T>(pub(super) T);
@@ -30,19 +23,6 @@ impl<T: Display> Display for Escaped<T> {
 /// Escapes everything but the newlines.
 pub(super) fn lines(text: &str) -> String {
     text.split('\n').map(|line| Escaped(line).to_string()).collect::<Vec<_>>().join("\n")
-}
-
-/// Escapes a line whose strings are JSON, in JSON's notation. JSON itself requires only the
-/// characters below U+0020 to be escaped.
-pub(super) fn json(line: &str) -> String {
-    let mut escaped = String::with_capacity(line.len());
-    for character in line.chars() {
-        match needs_escape(character) {
-            true => escaped.push_str(&format!("\\u{:04x}", u32::from(character))),
-            false => escaped.push(character),
-        }
-    }
-    escaped
 }
 
 #[cfg(test)]

@@ -28,7 +28,8 @@ impl Write for Escaping<'_> {
 }
 
 /// Compact JSON with those characters escaped, too, that JSON allows in a string.
-pub(super) fn json(text: &str) -> String {
+#[must_use]
+pub fn json(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {
         match needs_escape(c) {
@@ -39,7 +40,13 @@ pub(super) fn json(text: &str) -> String {
     escaped
 }
 
-/// Control characters, Unicode's line separators, and its overrides of the writing direction.
-fn needs_escape(c: char) -> bool {
-    c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+/// Control characters, line separators, and invisible characters that hide or reorder text.
+#[must_use]
+pub fn needs_escape(c: char) -> bool {
+    c.is_control()
+        || matches!(
+            c,
+            '\u{61c}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}'
+                | '\u{2066}'..='\u{2069}' | '\u{feff}'
+        )
 }

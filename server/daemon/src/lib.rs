@@ -18,7 +18,7 @@ mod ready;
 mod run_settings;
 mod storage;
 
-mod escape;
+pub mod escape;
 mod json_lines;
 mod lines;
 mod logging;
