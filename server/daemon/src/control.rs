@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::refusal::Refusal;
+use super::remedy::listen_remedy;
 use corelog_config::broker::Config;
 use corelog_config::origin::Origin;
 use corelog_kafka::OFFSETS_TOPIC;
@@ -20,7 +21,8 @@ pub(super) fn start(config: &Config, monitor: Arc<Monitor>) -> Result<(), Refusa
         Ok(address) => tracing::info!("metrics and health are at http://{address}"),
         Err(error) => {
             let what = format!("metrics and health cannot be served on {address}: {error}");
-            let refusal = Refusal::new(what, "set http.listener to another address, or to off");
+            let remedy = listen_remedy(address, &error, "http.listener");
+            let refusal = Refusal::new(what, format!("{remedy}; or set http.listener to off"));
             if config.settings().origin("http.listener") != Origin::Default {
                 return Err(refusal);
             }

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::net::TcpStream;
-use std::process::Command;
+use std::process::{Command, Output};
 use std::thread;
 use std::time::Duration;
 
@@ -97,10 +97,21 @@ assert prctl(SET_SECCOMP, FILTER, ctypes.addressof(program), 0, 0) == 0
 os.execv(sys.argv[3], sys.argv[3:])
 "#;
 
+const EPERM: u32 = 1;
+const ENOSYS: u32 = 38;
+
+fn run_denied(start: &Command, number: u32, errno: u32) -> Output {
+    let mut denied = Command::new("python3");
+    denied.args(["-c", DENY, &number.to_string(), &errno.to_string()]);
+    denied.arg(start.get_program()).args(start.get_args());
+    for (name, _) in start.get_envs() {
+        denied.env_remove(name);
+    }
+    run(denied, b"")
+}
+
 #[test]
 fn a_denied_system_call_is_named_with_its_remedy() {
-    const EPERM: u32 = 1;
-    const ENOSYS: u32 = 38;
     let (set_affinity, fsync) = if cfg!(target_arch = "x86_64") { (203, 74) } else { (122, 82) };
     for (number, errno, said) in [
         (set_affinity, EPERM, "sched_setaffinity fails"),
@@ -113,19 +124,29 @@ fn a_denied_system_call_is_named_with_its_remedy() {
         (fsync, EPERM, "syncing "),
     ] {
         let directory = Directory::new();
-        let start = start_command(&directory, "127.0.0.1:0");
-        let mut denied = Command::new("python3");
-        denied.args(["-c", DENY, &number.to_string(), &errno.to_string()]);
-        denied.arg(start.get_program()).args(start.get_args());
-        for (name, _) in start.get_envs() {
-            denied.env_remove(name);
-        }
-        let output = run(denied, b"");
+        let output = run_denied(&start_command(&directory, "127.0.0.1:0"), number, errno);
         let code = if number == set_affinity + 1 { 2 } else { 1 };
         refused(&output, code, &[said, "seccomp"]);
         let log = text(&output.stderr);
         assert!(!log.contains("chown") && !log.contains("panicked"), "{log}");
         let is_untouched = fs::read_dir(&directory.0).expect("a directory").next().is_none();
         assert_eq!(is_untouched, number != fsync, "{said}");
+    }
+}
+
+#[test]
+fn a_denied_listener_is_not_blamed_on_its_address() {
+    let (bind, listen) = if cfg!(target_arch = "x86_64") { (49, 50) } else { (200, 201) };
+    for (number, errno, http, said) in [
+        (bind, EPERM, "127.0.0.1:0", "cannot be served"),
+        (listen, ENOSYS, "127.0.0.1:0", "cannot be served"),
+        (bind, EPERM, "off", "cannot listen"),
+    ] {
+        let directory = Directory::new();
+        let mut start = start_command(&directory, "127.0.0.1:0");
+        start.args(["--set", &format!("http.listener={http}")]);
+        let output = run_denied(&start, number, errno);
+        refused(&output, 1, &[said, "seccomp"]);
+        assert!(!text(&output.stderr).contains("another address"), "{output:?}");
     }
 }

@@ -12,23 +12,34 @@ use crate::refusal::Refusal;
 const FIRST_UNPRIVILEGED_PORT: u16 = 1024;
 
 pub(super) fn of_bind(address: SocketAddr, error: &io::Error) -> Refusal {
+    let remedy = listen_remedy(address, error, "--listen");
+    Refusal::new(format!("cannot listen on {address}: {error}"), remedy)
+}
+
+/// The remedy for a listener that cannot be opened. `option` sets its address.
+pub(crate) fn listen_remedy(address: SocketAddr, error: &io::Error, option: &str) -> String {
     let port = address.port();
-    let remedy = match error.kind() {
+    let is_privileged = (1..FIRST_UNPRIVILEGED_PORT).contains(&port)
+        && Errno::from_io_error(error) == Some(Errno::ACCESS);
+    match error.kind() {
         ErrorKind::AddrInUse => format!(
             "another process has the port: `ss -ltnp 'sport = :{port}'` shows which; stop it, or \
-             choose another port with --listen"
+             choose another port with {option}"
         ),
-        ErrorKind::AddrNotAvailable => {
+        ErrorKind::AddrNotAvailable => format!(
             "this machine has no such address: `ip address` shows those it has; choose one with \
-             --listen"
+             {option}"
+        ),
+        ErrorKind::PermissionDenied if is_privileged => format!(
+            "ports below {FIRST_UNPRIVILEGED_PORT} are for root: choose another one with {option}"
+        ),
+        ErrorKind::PermissionDenied | ErrorKind::Unsupported => {
+            "the kernel denies this process a system call: see the seccomp profile of its \
+             container or systemd unit, and the audit log for SELinux or AppArmor"
                 .to_owned()
         }
-        ErrorKind::PermissionDenied if port < FIRST_UNPRIVILEGED_PORT => format!(
-            "ports below {FIRST_UNPRIVILEGED_PORT} are for root: choose another one with --listen"
-        ),
-        _ => "choose another address with --listen".to_owned(),
-    };
-    Refusal::new(format!("cannot listen on {address}: {error}"), remedy)
+        _ => format!("choose another address with {option}"),
+    }
 }
 
 /// `doing` something to `path` failed.

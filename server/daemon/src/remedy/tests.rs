@@ -120,7 +120,8 @@ fn addresses() {
         ("127.0.0.1:9092", EADDRINUSE, "cannot listen on 127.0.0.1:9092", "`ss -ltnp 'sport = :90"),
         ("192.0.2.1:9092", EADDRNOTAVAIL, "192.0.2.1:9092", "`ip address`"),
         ("[::1]:80", EACCES, "[::1]:80", "below 1024"),
-        ("[::1]:9092", EACCES, "[::1]:9092", "another address"),
+        ("[::1]:9092", EACCES, "[::1]:9092", "audit log"),
+        ("[::1]:9092", EIO, "[::1]:9092", "another address"),
     ] {
         let address = address.parse().expect("an address");
         check(&RunError::Bind { address, error: os(code) }, what, remedy);
