@@ -90,8 +90,10 @@ impl Partitions {
         let Appending { end, answer } = appending;
         let marker = Marker::of(&append.header, &append.batch);
         let ends = marker.map(|marker| (append.header.producer_id, marker.end));
-        let is_transactional = append.header.is_transactional();
-        partition.wait(Ack { end, waiter, answer, is_transactional, ends });
+        // A coordinator acts on its records: it must never write markers for a decision, or confirm
+        // an offset, that a crash can take back.
+        let needs_disk = append.header.is_transactional() || waiter.source() != Source::Producer;
+        partition.wait(Ack { end, waiter, answer, needs_disk, ends });
         self.acknowledge(slot, cx);
     }
 
@@ -102,7 +104,7 @@ impl Partitions {
         let (high, durable) = (log.high_watermark().offset, log.watermarks().durable().offset);
         // A commit is for good, and a coordinator forgets what has ended: not even a topic that
         // caches loses a record of a transaction, or its marker.
-        let is_ready = |ack: &&Ack| ack.end <= if ack.is_transactional { durable } else { high };
+        let is_ready = |ack: &&Ack| ack.end <= if ack.needs_disk { durable } else { high };
         let ready = partition.acks.iter().take_while(is_ready).count();
         if ready == 0 {
             return;

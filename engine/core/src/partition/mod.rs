@@ -137,7 +137,7 @@ struct Ack {
     waiter: Waiter,
     answer: Appended,
     /// Whether it waits for the disk even if its topic caches.
-    is_transactional: bool,
+    needs_disk: bool,
     /// The transaction that ends then.
     ends: Option<(ProducerId, TransactionEnd)>,
 }

@@ -4,6 +4,7 @@ use super::*;
 use crate::group::name::{Generation, GroupId, MemberId};
 use crate::group::request::{self as group, CommitOffset, CommitRequest, GroupError};
 use crate::io::request::GroupCall;
+use crate::log::{Acknowledge, LogConfig};
 use crate::metadata::Image;
 
 fn ask(request: group::Request) -> Request {
@@ -70,4 +71,19 @@ fn what_comes_behind_a_refused_batch_does_not_go_with_it() {
     let again = world.ask(delete());
     world.pass(0);
     assert_eq!(answer(&mut world, again), group::Reply::Delete(Err(GroupError::NotFound)));
+}
+
+#[test]
+fn a_coordinator_waits_for_the_disk_although_its_topic_caches() {
+    let mut plan = setup(1, 1);
+    let cached = LogConfig { acknowledge: Acknowledge::Cached, ..LogConfig::default() };
+    plan.partitions[0].config = Arc::new(cached);
+    let mut world = World::new(plan);
+    world.disk = Disk::Hangs;
+    world.ask(commit("g", 10));
+    assert!(world.replies.is_empty(), "{:?}", world.replies);
+    world.disk = Disk::Works;
+    world.settle();
+    let [(_, Reply::Group(Ok(reply)))] = &world.replies[..] else { panic!("{:?}", world.replies) };
+    assert_eq!(*reply, group::Reply::Commit(Ok(vec![Ok(())])));
 }
