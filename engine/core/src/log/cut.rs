@@ -16,8 +16,9 @@ use crate::record::batch::HEADER_LEN;
 const WINDOW: u32 = 64 << 10;
 
 /// Bytes before the new end in which batches of producers are looked for. Those that a client may
-/// send again are remembered, or near: it has five in flight at most.
-const MOST_BACK: u64 = 64 << 20;
+/// send again are remembered, or near: it has five in flight at most. The search for a transaction
+/// that may be open has no bound.
+const MOST_BACK: u64 = if cfg!(test) { 15_000 } else { 64 << 20 };
 
 /// The search for what a log was when it ended before an offset.
 #[derive(Debug)]
@@ -39,6 +40,8 @@ enum Stage {
 #[derive(Debug)]
 struct Back {
     ending: Ending,
+    /// The next truncated batch to be searched for markers, until all have been.
+    truncated: Option<Position>,
     /// Batches between here and the end have been asked.
     from: Boundary,
     /// Those before that are being read.
@@ -143,6 +146,12 @@ impl CutSearch {
     /// [`ReadError::Damaged`]: they are no batches.
     pub fn take(&mut self, log: &Log, window: Window, bytes: &[u8]) -> Result<(), ReadError> {
         let Some(bytes) = log.complete(window, bytes) else { return Ok(()) };
+        if let Stage::Back(back) = &mut self.stage
+            && let Some(position) = back.truncated
+        {
+            back.take_truncated(log, position, &headers(&bytes).unwrap_or_default());
+            return Ok(());
+        }
         let batches = headers(&bytes)?;
         match &mut self.stage {
             Stage::Begin => Ok(()),
@@ -176,13 +185,29 @@ impl Back {
     fn new(log: &Log, ending: Ending) -> Back {
         let (from, rewind) = (ending.at, log.producers.rewind(ending.at.offset));
         let part = Part { from: from.position, to: from.position, batches: Vec::new() };
-        Back { ending, from, part, rewind, left: MOST_BACK }
+        let truncated = log.first_batch_from(from.position);
+        Back { ending, truncated, from, part, rewind, left: MOST_BACK }
+    }
+
+    /// Takes in the truncated batches at `position`. None means damage, which must not prevent the
+    /// truncation that removes it.
+    fn take_truncated(&mut self, log: &Log, position: Position, batches: &[BatchHeader]) {
+        self.rewind.take_truncated(batches);
+        let mut next = position.plus(batches.iter().map(|batch| batch.total_len() as u64).sum());
+        if batches.is_empty() {
+            self.rewind.truncated_unreadable();
+            next = log.end_of_segment(position);
+        }
+        self.truncated = log.first_batch_from(next);
     }
 
     /// What is to be read next, if anything is.
     fn next(&mut self, log: &Log) -> Result<Option<Window>, SegmentId> {
+        if let Some(position) = self.truncated {
+            return Ok(Some(log.window(position, WINDOW)));
+        }
         if self.part.to >= self.from.position {
-            if self.left == 0 && !self.rewind.seeks_transaction() {
+            if self.left == 0 && !self.rewind.seeks_transaction(self.from.offset) {
                 return Ok(None);
             }
             let before = log.batches_before(&mut self.from, &self.rewind)?;
@@ -224,6 +249,13 @@ fn headers(bytes: &[u8]) -> Result<Vec<BatchHeader>, ReadError> {
 }
 
 impl Log {
+    /// `position` if its segment has a batch there, else the start of the next segment with one.
+    fn first_batch_from(&self, position: Position) -> Option<Position> {
+        let later = self.segments.partition_point(|one| one.base <= position.segment);
+        let starts = self.segments[later..].iter().map(|one| Position::start_of(one.base));
+        std::iter::once(position).chain(starts).find(|at| *at < self.end_of_segment(*at))
+    }
+
     /// Where the last batches before `from` start that may tell more of the producers that are
     /// sought: at the last point of the index. An error names a segment whose index must be in
     /// memory first.
@@ -335,14 +367,17 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::id::{Instant, LeaderEpoch, Now, TopicPartition};
+    use crate::id::{Instant, LeaderEpoch, Now, ProducerEpoch, ProducerId, TopicPartition};
     use crate::journal::commit::Seq;
     use crate::limits::DirectLimits;
     use crate::log::{
         Finish, Found, Isolation, LogConfig, ManifestUpdate, Offsets, Oversize, Piece, Plan,
         Points, PreparedAppend, Want,
     };
-    use crate::record::{BatchBuilder, Codec, NewRecord};
+    use crate::record::{BatchBuilder, Codec, Marker, NewRecord, Sequence, TransactionEnd};
+
+    const PRODUCER: ProducerId = ProducerId(7);
+    const EPOCH: ProducerEpoch = ProducerEpoch(0);
 
     /// A log, and what its segments have.
     struct Stored {
@@ -364,13 +399,9 @@ mod tests {
         fn append(&mut self, batches: usize, value: &[u8]) {
             for _ in 0..batches {
                 let timestamp = Timestamp(self.log.watermarks().end().offset.0);
-                let now = Now { instant: Instant(0), wall: timestamp };
                 let mut batch = BatchBuilder::new(Codec::None);
                 batch.append(NewRecord { timestamp, key: None, value: Some(value), headers: &[] });
-                let bytes = batch.build().expect("small");
-                let header = BatchHeader::parse(&bytes).expect("a batch");
-                let offsets = Offsets::Assigned;
-                self.log.append(now, &PreparedAppend { bytes: &bytes, header, offsets });
+                self.push(&batch.build().expect("small"));
             }
             while let Some(entry) = self.log.next_entry(1 << 20, DirectLimits::default()) {
                 self.commits += 1;
@@ -402,6 +433,30 @@ mod tests {
                 let until = self.log.indexed(segment).unwrap_or_default();
                 assert!(self.log.load_index(segment, Points::default(), until));
             }
+        }
+
+        fn push(&mut self, bytes: &[u8]) {
+            let header = BatchHeader::parse(bytes).expect("a batch");
+            let now = Now { instant: Instant(0), wall: header.max_timestamp };
+            if self.log.needs_tail() {
+                let (position, len) = self.log.missing_tail();
+                let block = self.read(self.log.window(position, len)).to_vec();
+                assert!(self.log.restore_tail(now, &block));
+            }
+            self.log.append(now, &PreparedAppend { bytes, header, offsets: Offsets::Assigned });
+        }
+
+        fn push_transactional(&mut self, sequence: i32) {
+            let batch =
+                BatchBuilder::new(Codec::None).producer(PRODUCER, EPOCH, Sequence(sequence));
+            let mut batch = batch.transactional();
+            batch.append(NewRecord::default());
+            self.push(&batch.build().expect("small"));
+        }
+
+        fn push_marker(&mut self, end: TransactionEnd) {
+            let marker = Marker { end, coordinator_epoch: 0 };
+            self.push(&marker.batch(PRODUCER, EPOCH, Timestamp(1)).1);
         }
 
         fn read(&self, window: Window) -> &[u8] {
@@ -452,6 +507,36 @@ mod tests {
             let header = BatchHeader::parse(&stored.files[&segment][at as usize..]);
             let found = header.expect("a batch starts there");
             assert_eq!((found.base_offset, found.total_len() < 500), (offset, true), "{to}");
+        }
+    }
+
+    #[test]
+    fn truncation_keeps_a_transaction_that_began_far_back() {
+        // The truncated part holds so many batches of the transaction, and its marker or none.
+        for (batches, has_marker, expires) in
+            [(0, true, false), (1, true, false), (6, false, false), (0, true, true)]
+        {
+            let case = format!("{batches} batches, marker: {has_marker}, expired: {expires}");
+            let mut stored = Stored::new();
+            stored.append(2, &[1; 1_000]);
+            stored.push_transactional(0);
+            stored.append(60, &[1; 1_000]);
+            (1..=batches).for_each(|sequence| stored.push_transactional(sequence));
+            if has_marker {
+                stored.push_marker(TransactionEnd::Committed);
+            }
+            stored.append(1, &[1; 1_000]);
+            if expires {
+                stored.log.producers.expire(Timestamp(i64::MAX), 0);
+            }
+            stored.cut(50);
+            assert_eq!(stored.log.last_stable().offset, Offset(2), "{case}");
+            stored.push_marker(TransactionEnd::Aborted);
+            assert_eq!(
+                stored.log.aborted(Offset(0), Offset(51)),
+                [(PRODUCER, Offset(2))],
+                "{case}"
+            );
         }
     }
 

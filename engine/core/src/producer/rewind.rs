@@ -1,14 +1,15 @@
 //! Producers as a log remembered them when it ended earlier. Of those that have written since, what
 //! is still remembered of before is kept, and older batches are found again in the log, the last
-//! ones first; so is where a transaction began that was open then.
+//! ones first; so is where a transaction began that was open then. Such a transaction is either
+//! still open, or its marker is among the truncated batches, which are read first.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::Producers;
 use super::entry::{AppendedBatch, BATCHES, Entry, Latest};
 use crate::id::{Offset, ProducerEpoch, ProducerId};
 use crate::position::{Boundary, Position};
-use crate::record::BatchHeader;
+use crate::record::{BatchHeader, Sequence};
 
 /// The search for those batches.
 #[derive(Debug)]
@@ -16,6 +17,9 @@ pub struct Rewind {
     /// Where the log ends then.
     end: Offset,
     sought: BTreeMap<ProducerId, Sought>,
+    /// Unknown producers whose first truncated batch begins an epoch: no transaction of theirs is
+    /// open at the end.
+    began_later: BTreeSet<ProducerId>,
 }
 
 /// A producer whose last batches before the end are sought.
@@ -30,6 +34,8 @@ struct Sought {
     /// Whether earlier ones would not be remembered.
     is_whole: bool,
     transaction: Transaction,
+    /// Whether one of its markers is truncated.
+    lost_marker: bool,
 }
 
 /// What is known of a producer's transaction at the end.
@@ -43,6 +49,27 @@ enum Transaction {
 }
 
 impl Sought {
+    /// A producer that has expired or was evicted since it wrote before the end, if it did.
+    fn forgotten() -> Sought {
+        Sought {
+            since: Offset::ZERO,
+            latest: None,
+            batches: Vec::new(),
+            is_whole: false,
+            transaction: Transaction::Unknown,
+            lost_marker: false,
+        }
+    }
+
+    /// Whether to stop the search now could forget a transaction that is open at the end.
+    fn seeks_transaction(&self) -> bool {
+        match self.transaction {
+            Transaction::Unknown => self.lost_marker,
+            Transaction::Open(_) => true,
+            Transaction::Known(first) => first.is_some() && self.latest.is_none(),
+        }
+    }
+
     fn take(
         &mut self,
         batch: &BatchHeader,
@@ -87,6 +114,23 @@ impl Sought {
 }
 
 impl Rewind {
+    /// Takes in batches that are truncated, in order, before any call of [`take`](Self::take).
+    pub fn take_truncated(&mut self, batches: &[BatchHeader]) {
+        for batch in batches.iter().filter(|batch| batch.is_transactional()) {
+            let id = batch.producer_id;
+            if batch.is_control() && !self.began_later.contains(&id) {
+                self.sought.entry(id).or_insert_with(Sought::forgotten).lost_marker = true;
+            } else if batch.base_sequence == Sequence(0) && !self.sought.contains_key(&id) {
+                self.began_later.insert(id);
+            }
+        }
+    }
+
+    /// Some truncated batches cannot be read: any known producer may have a marker among them.
+    pub fn truncated_unreadable(&mut self) {
+        self.sought.values_mut().for_each(|sought| sought.lost_marker = true);
+    }
+
     /// Takes in the batches of a part of the log that starts at `from`, in order: parts come from
     /// the new end backwards.
     pub fn take(&mut self, from: Position, batches: &[BatchHeader]) {
@@ -106,10 +150,10 @@ impl Rewind {
         self.sought.values().all(|sought| sought.is_found() || sought.since >= before)
     }
 
-    /// Whether it must go on, however far that is: the start of an open transaction is sought.
+    /// Whether it must go on before this offset, however far that is: a transaction may be open.
     #[must_use]
-    pub fn seeks_transaction(&self) -> bool {
-        self.sought.values().any(|one| matches!(one.transaction, Transaction::Open(_)))
+    pub fn seeks_transaction(&self, before: Offset) -> bool {
+        self.sought.values().any(|one| one.since < before && one.seeks_transaction())
     }
 }
 
@@ -121,7 +165,7 @@ impl Producers {
         let known = later.filter_map(|id| Some((id, self.entries.get(&id)?)));
         let known = known.filter(|(_, entry)| entry.since() < end);
         let sought = known.map(|(id, entry)| (id, self.sought(entry, end)));
-        Rewind { end, sought: sought.collect() }
+        Rewind { end, sought: sought.collect(), began_later: BTreeSet::new() }
     }
 
     fn sought(&self, entry: &Entry, end: Offset) -> Sought {
@@ -135,7 +179,7 @@ impl Producers {
         let open = open.map(|first| self.transactions.first_of(first));
         let transaction =
             open.map_or(Transaction::Unknown, |first| Transaction::Known(Some(first)));
-        Sought { since: entry.since(), latest, batches, is_whole: false, transaction }
+        Sought { since: entry.since(), latest, batches, transaction, ..Sought::forgotten() }
     }
 
     /// What was remembered then, but for producers that have had to make room since, and those of
