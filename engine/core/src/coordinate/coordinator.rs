@@ -17,7 +17,7 @@ use crate::metadata::Image;
 use crate::metadata::command::ProducerIdBlock;
 use crate::producer::Decision;
 use crate::record::{BatchBuilder, BatchHeader, Codec, NewRecord, Sequence, TransactionEnd};
-use crate::transaction::coordinator::{Marked, Markers};
+use crate::transaction::coordinator::{EndingNumber, Marked, Markers};
 use crate::transaction::state::TransactionalId;
 
 /// A coordinator, as its shard sees it (Kafka: `CoordinatorShard`).
@@ -67,7 +67,12 @@ pub(crate) trait Coordinator: fmt::Debug {
         Output::default()
     }
     /// Markers of a transaction are durable on these partitions, or could not be written.
-    fn marked(&mut self, _: Now, _: &TransactionalId, _: Vec<(TopicPartition, Marked)>) -> Output {
+    fn marked(
+        &mut self,
+        _: Now,
+        _: (&TransactionalId, EndingNumber),
+        _: Vec<(TopicPartition, Marked)>,
+    ) -> Output {
         Output::default()
     }
     /// Here are producer ids, or there are none at the moment.
@@ -78,6 +83,8 @@ pub(crate) trait Coordinator: fmt::Debug {
     fn tick(&mut self, now: Now) -> Output;
     /// When [`tick`](Self::tick) has something to do, if nothing else happens before.
     fn next_deadline(&self) -> Option<Instant>;
+    /// Panics unless the invariants of a loaded coordinator hold. For tests: it visits all state.
+    fn check_all(&self);
 }
 
 /// Where a coordinator is.

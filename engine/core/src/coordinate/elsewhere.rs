@@ -12,7 +12,7 @@ use crate::metadata::command::PRODUCER_ID_BLOCK;
 use crate::metadata::{Command, Outcome};
 use crate::partition::Partitions;
 use crate::storage::LogSlot;
-use crate::transaction::coordinator::{Marked, Markers};
+use crate::transaction::coordinator::{EndingNumber, Marked, Markers};
 use crate::transaction::state::TransactionalId;
 
 /// Markers that an owner appends in one step.
@@ -22,8 +22,10 @@ const MARKERS: usize = 500;
 #[derive(Debug)]
 pub(super) enum Asked {
     /// Markers of a transaction on these partitions.
-    Markers(LogSlot, TransactionalId, Vec<TopicPartition>),
+    Markers(LogSlot, TransactionalId, EndingNumber, Vec<TopicPartition>),
     Ids(LogSlot),
+    /// By a coordinator that has been unloaded since: the answer is dropped.
+    Abandoned,
 }
 
 impl<C: Coordinator> Coordinators<C> {
@@ -33,7 +35,7 @@ impl<C: Coordinator> Coordinators<C> {
         if self.is_over {
             return;
         }
-        let Markers { id, header, batch, decided, partitions } = markers;
+        let Markers { id, number, header, batch, decided, partitions } = markers;
         let mut owners: BTreeMap<ShardId, Vec<TopicPartition>> = BTreeMap::new();
         for partition in partitions.iter() {
             owners.entry(cx.placement.owner(*partition)).or_default().push(*partition);
@@ -46,7 +48,7 @@ impl<C: Coordinator> Coordinators<C> {
                 };
                 let appends = some.iter().map(append).collect();
                 let call = cx.next_call();
-                self.asked.insert(call, Asked::Markers(slot, id.clone(), some.to_vec()));
+                self.asked.insert(call, Asked::Markers(slot, id.clone(), *number, some.to_vec()));
                 cx.send(to, Message::Call(call, Call::Append(appends)));
             }
         }
@@ -72,10 +74,10 @@ impl<C: Coordinator> Coordinators<C> {
     ) {
         let Some(asked) = self.asked.remove(&id).filter(|_| !self.is_over) else { return };
         let (slot, output) = match (asked, answer) {
-            (Asked::Markers(slot, id, marked), Answer::Append(results)) => {
+            (Asked::Markers(slot, id, number, marked), Answer::Append(results)) => {
                 let results = results.iter().map(|result| what_became(result.as_ref().err()));
                 let results = marked.into_iter().zip(results).collect();
-                (slot, self.with(slot, |one| one.marked(cx.now, &id, results)))
+                (slot, self.with(slot, |one| one.marked(cx.now, (&id, number), results)))
             }
             (Asked::Ids(slot), Answer::Metadata(result)) => {
                 let ids = match result {
@@ -87,6 +89,16 @@ impl<C: Coordinator> Coordinators<C> {
             _ => return,
         };
         self.follow(slot, output, partitions, cx);
+    }
+
+    /// Keeps the answers to an unloaded coordinator's calls from its successor, whose ending
+    /// numbers start over.
+    pub(super) fn abandon_calls(&mut self, slot: LogSlot) {
+        for asked in self.asked.values_mut() {
+            if matches!(asked, Asked::Markers(of, ..) | Asked::Ids(of) if *of == slot) {
+                *asked = Asked::Abandoned;
+            }
+        }
     }
 
     fn with(&mut self, slot: LogSlot, act: impl FnOnce(&mut C) -> Output) -> Output {

@@ -93,6 +93,10 @@ impl Coordinator for GroupCoordinator {
     fn next_deadline(&self) -> Option<Instant> {
         self.next_deadline()
     }
+
+    fn check_all(&self) {
+        self.check_all();
+    }
 }
 
 impl From<group::Output> for Output {

@@ -356,6 +356,7 @@ impl<C: Coordinator> Coordinators<C> {
     pub(crate) fn unload(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
         let Some(host) = self.hosts.remove(&slot) else { return };
         self.deadlines.retain(|(_, other)| *other != slot);
+        self.abandon_calls(slot);
         let waiting = self.backlog.take(slot);
         for call in host.askers.into_values().chain(waiting) {
             refuse::<C>(call, Refusal::NotHere, cx);
@@ -457,6 +458,12 @@ impl<C: Coordinator> Coordinators<C> {
             Pending::Load(slot) => ("a coordinator's partition that is loaded", *slot),
             Pending::Job(slot) => ("a job of a coordinator", *slot),
         })
+    }
+
+    /// Panics unless the invariants of every loaded coordinator hold. For tests.
+    pub(crate) fn check_all(&self) {
+        let loaded = self.hosts.values().filter(|host| matches!(host.stage, Stage::Active));
+        loaded.for_each(|host| host.coordinator.check_all());
     }
 
     /// What they hold for others now.

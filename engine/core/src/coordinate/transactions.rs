@@ -11,7 +11,7 @@ use crate::io::request::AppendError;
 use crate::metadata::Image;
 use crate::metadata::command::ProducerIdBlock;
 use crate::record::BatchHeader;
-use crate::transaction::coordinator::{self as transaction, Marked};
+use crate::transaction::coordinator::{self as transaction, EndingNumber, Marked};
 use crate::transaction::record::Record;
 use crate::transaction::request::{Request, TransactionError};
 use crate::transaction::state::TransactionalId;
@@ -73,10 +73,10 @@ impl Coordinator for TransactionCoordinator {
     fn marked(
         &mut self,
         now: Now,
-        id: &TransactionalId,
+        ending: (&TransactionalId, EndingNumber),
         results: Vec<(TopicPartition, Marked)>,
     ) -> Output {
-        self.marked(now, id, results).into()
+        self.marked(now, ending, results).into()
     }
 
     fn take_ids(&mut self, now: Now, ids: Option<ProducerIdBlock>) -> Output {
@@ -89,6 +89,10 @@ impl Coordinator for TransactionCoordinator {
 
     fn next_deadline(&self) -> Option<Instant> {
         self.next_deadline()
+    }
+
+    fn check_all(&self) {
+        self.check_all();
     }
 }
 

@@ -3,6 +3,7 @@
 mod ask;
 mod commit;
 mod ends;
+mod invariants;
 mod look;
 mod outcome;
 
@@ -313,15 +314,6 @@ impl GroupCoordinator {
         })
     }
 
-    /// Whether what is said in several places is the same everywhere.
-    #[cfg(test)]
-    pub(crate) fn is_consistent(&self) -> bool {
-        self.groups.values().all(|group| match &group.kind {
-            Kind::Classic(_) => true,
-            Kind::Consumer(group) => group.is_consistent(),
-        })
-    }
-
     /// Runs a step, and puts what it leaves behind on its way.
     fn turn(&mut self, now: Now, step: impl FnOnce(&mut Groups, &mut Turn<'_>)) -> Output {
         let mut turn = Turn {
@@ -395,12 +387,14 @@ impl GroupCoordinator {
         match self.in_flight.back_mut() {
             Some(last) => last.then.extend(then),
             // Whatever is not an answer comes with records.
-            None => replies.extend(then.into_iter().filter_map(|then| match then {
-                Then::Answer(asker, reply) => Some((asker, reply)),
+            None => replies.extend(then.into_iter().map(|then| match then {
+                Then::Answer(asker, reply) => (asker, reply),
                 Then::Fetch(asker, request) => {
-                    Some((asker, look::fetch(&self.groups, &self.pending, &request)))
+                    (asker, look::fetch(&self.groups, &self.pending, &request))
                 }
-                Then::Assigned(..) | Then::Replaced(..) | Then::Created(_) => None,
+                Then::Assigned(..) | Then::Replaced(..) | Then::Created(_) => {
+                    panic!("{then:?} comes without a record")
+                }
             })),
         }
         Output { replies, ..Output::default() }

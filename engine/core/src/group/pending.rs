@@ -84,6 +84,15 @@ impl PendingOffsets {
         }
     }
 
+    /// Panics unless both indexes hold the same pairs of offset and producer.
+    pub(crate) fn check_all(&self) {
+        let by_key = self.keys.iter().flat_map(|(key, all)| all.keys().map(move |id| (id, key)));
+        let by_producer =
+            self.producers.iter().flat_map(|(id, keys)| keys.iter().map(move |key| (id, key)));
+        assert_eq!(by_key.collect::<BTreeSet<_>>(), by_producer.collect(), "transactional offsets");
+        assert!(self.keys.values().all(|all| !all.is_empty()), "an offset is pending for nobody");
+    }
+
     /// Whether a transaction is open that may change the offset.
     pub(crate) fn has(&self, key: &OffsetKey) -> bool {
         self.keys.contains_key(key)

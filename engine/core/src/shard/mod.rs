@@ -265,6 +265,8 @@ impl Shard {
     /// included. For tests: it looks at every partition.
     pub fn check(&self) {
         self.partitions.check_all();
+        self.groups.check_all();
+        self.transactions.check_all();
     }
 
     /// Whether requests that bring bytes are welcome, whichever shard they are for.

@@ -3,6 +3,7 @@
 
 mod begin;
 mod end;
+mod invariants;
 mod timers;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -76,6 +77,8 @@ pub struct Output {
 pub struct Markers {
     /// Whose transaction has ended.
     pub id: TransactionalId,
+    /// Which of its transactions.
+    pub number: EndingNumber,
     /// The marker's header.
     pub header: BatchHeader,
     /// The marker.
@@ -85,6 +88,11 @@ pub struct Markers {
     /// The partitions that are to know.
     pub partitions: Vec<TopicPartition>,
 }
+
+/// Numbers the transactions that a coordinator ends, so that an answer to a marker counts only for
+/// the transaction of that marker.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct EndingNumber(u64);
 
 /// What became of a marker on a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -108,11 +116,30 @@ struct Held {
 /// What a transaction waits for that is to end, and who waits for it.
 #[derive(Debug, Default)]
 struct Ending {
-    /// Partitions without a marker.
-    left: BTreeSet<TopicPartition>,
+    progress: Progress,
     /// When the end was decided.
     decided: Moment,
     waiting: Vec<(Asker, Request)>,
+}
+
+/// How far the markers of a transaction are.
+#[derive(Debug, Default)]
+enum Progress {
+    /// No marker has been sent: the prepare record must be durable first.
+    #[default]
+    Unsent,
+    Sent(Box<Sent>),
+    /// Every partition has its marker, and the complete record could not be written.
+    Marked,
+}
+
+/// The partitions that have not confirmed their marker.
+#[derive(Debug)]
+struct Sent {
+    number: EndingNumber,
+    in_flight: BTreeSet<TopicPartition>,
+    /// These refused it, and get it again.
+    failed: BTreeSet<TopicPartition>,
 }
 
 #[derive(Debug)]
@@ -154,6 +181,7 @@ pub struct TransactionCoordinator {
     unfinished: BTreeSet<TransactionalId>,
     in_flight: VecDeque<InFlight>,
     next: u64,
+    last_ending: EndingNumber,
     /// When it decided last.
     latest: Moment,
     timers: Timers,
@@ -182,6 +210,7 @@ impl TransactionCoordinator {
             unfinished: BTreeSet::new(),
             in_flight: VecDeque::new(),
             next: 0,
+            last_ending: EndingNumber::default(),
             latest,
             timers: Timers::default(),
             expire_from: TransactionalId::default(),
@@ -360,6 +389,7 @@ impl TransactionCoordinator {
 
     /// An id is this from now on; `None` if it is gone.
     fn change(&mut self, id: &TransactionalId, to: Option<Transaction>, turn: &mut Turn) {
+        self.check_change(id, to.as_ref());
         let changed = BatchNumber(self.next + 1);
         turn.records.push(Record { id: id.clone(), transaction: to.clone() });
         let before = match (self.held.get_mut(id), to) {
@@ -417,6 +447,7 @@ impl TransactionCoordinator {
         output: &mut Output,
     ) {
         let held = self.held.remove(id);
+        self.timers.cancel(&Timer::Markers(id.clone()));
         let waiting = held.map(|held| held.ending.waiting).unwrap_or_default();
         let refuse = |(asker, request): (Asker, Request)| (asker, request.refused(error));
         output.replies.extend(waiting.into_iter().map(refuse));
@@ -431,7 +462,10 @@ impl TransactionCoordinator {
             Stage::Ending(_) => self.timers.set(Timer::Markers(id.clone()), soon),
             Stage::Empty | Stage::Ended(_) => {}
         }
-        let ending = Ending::default();
+        // Only the complete record replaces a prepare record, and only after the last marker.
+        let is_marked = matches!(transaction.stage, Stage::Ending(_));
+        let progress = if is_marked { Progress::Marked } else { Progress::Unsent };
+        let ending = Ending { progress, ..Ending::default() };
         self.held.insert(id.clone(), Held { transaction, changed, ending });
     }
 
@@ -440,6 +474,7 @@ impl TransactionCoordinator {
         let mut turn = Turn::default();
         step(self, &mut turn);
         let Turn { records, before, then, mut output } = turn;
+        assert!(then.is_empty() || !records.is_empty(), "{then:?} waits for no record");
         if !records.is_empty() {
             self.next += 1;
             let number = BatchNumber(self.next);

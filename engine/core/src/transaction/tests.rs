@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::group::coordinator::BatchNumber;
 use crate::id::{
     Instant, LeaderEpoch, Moment, Now, PartitionIndex, ProducerEpoch, ProducerId, Timestamp,
-    TopicId,
+    TopicId, TopicPartition,
 };
 use crate::metadata::command::ProducerIdBlock;
 use crate::metadata::record::{Broker, BrokerId, DirectoryId, Record as Metadata};
@@ -106,6 +106,7 @@ impl World {
     }
 
     fn take(&mut self, output: Output) {
+        self.coordinator.check_all();
         self.batches.extend(output.batch);
         self.replies.extend(output.replies);
         self.markers.extend(output.markers);
@@ -137,13 +138,19 @@ impl World {
 
     /// The same of the first markers that wait.
     fn mark(&mut self, marked: Marked) -> Option<(TransactionEnd, Identity)> {
-        let Markers { id, header, batch, partitions, .. } = self.markers.pop_front()?;
-        let results = partitions.into_iter().map(|partition| (partition, marked)).collect();
-        let output = self.coordinator.marked(self.now, &id, results);
-        self.take(output);
+        let markers = self.markers.pop_front()?;
+        self.answer_markers(&markers, &markers.partitions, marked);
+        let Markers { header, batch, .. } = markers;
         let marker = Marker::of(&header, &batch).expect("a marker");
         assert_eq!(marker.coordinator_epoch, 4);
         Some((marker.end, (header.producer_id.0, header.producer_epoch.0)))
+    }
+
+    /// Some of the partitions answer their markers.
+    fn answer_markers(&mut self, markers: &Markers, from: &[TopicPartition], marked: Marked) {
+        let results = from.iter().map(|partition| (*partition, marked)).collect();
+        let output = self.coordinator.marked(self.now, (&markers.id, markers.number), results);
+        self.take(output);
     }
 
     fn ask(&mut self, request: Request) -> Asker {
@@ -519,4 +526,46 @@ fn without_producer_ids_a_producer_is_asked_to_come_again() {
     let reply = world.reply(asker);
     assert!(matches!(reply, Some(Reply::Producer(Err(TransactionError::LoadInProgress)))));
     assert!(world.identity(init(None)).is_ok());
+}
+
+#[test]
+fn a_late_marker_answer_does_not_complete_the_next_transaction() {
+    for is_prepare_durable in [false, true] {
+        let mut world = World::new();
+        let who = world.begin_producer();
+        world.answer(add(who, &[0], ADDED));
+        world.ask(end(who, Aborted, true));
+        world.write(Ok(()));
+        let late = world.markers[0].clone();
+        world.settle();
+        world.answer(add((100, 1), &[0], ADDED));
+        world.ask(end((100, 1), Committed, true));
+        if is_prepare_durable {
+            world.write(Ok(()));
+        }
+        world.answer_markers(&late, &late.partitions, Marked::Over);
+        while world.write(Ok(())) {}
+        let stage = world.log.last().and_then(|last| Some(last.transaction.as_ref()?.stage));
+        assert_eq!(stage, Some(Stage::Ending(Committed)), "durable: {is_prepare_durable}");
+        assert_eq!(world.mark(Marked::Over), Some((Committed, (100, 2))));
+    }
+}
+
+/// Without an epoch per transaction, a second copy could end the producer's next transaction.
+#[test]
+fn a_marker_is_not_resent_while_it_is_in_flight() {
+    let mut world = World::new();
+    let who = world.begin_producer();
+    world.answer(add(who, &[0, 1], Missing::Added { raises_epoch: false }));
+    world.ask(end(who, Committed, false));
+    world.write(Ok(()));
+    let first = world.markers.pop_front().expect("markers");
+    let (failed, slow) = first.partitions.split_at(1);
+    world.answer_markers(&first, failed, Marked::Not);
+    world.pass(1_000);
+    assert_eq!(world.markers[0].partitions, failed);
+    world.mark(Marked::Over);
+    assert!(world.batches.is_empty(), "one partition has not answered");
+    world.answer_markers(&first, slow, Marked::Over);
+    assert_eq!(world.batches.len(), 1, "the transaction is complete");
 }

@@ -185,7 +185,7 @@ impl Chaos {
 
     /// No partition is two members'; no member is ahead of its group.
     fn check(&mut self) {
-        assert!(self.world.coordinator.is_consistent());
+        self.world.coordinator.check_all();
         let Some(described) = self.described() else { return };
         let mut owners: BTreeMap<(TopicId, i32), MemberId> = BTreeMap::new();
         let mut targets = owners.clone();

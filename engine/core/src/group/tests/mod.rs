@@ -86,6 +86,10 @@ impl World {
     }
 
     fn take(&mut self, output: Output) {
+        // The check visits every member: too slow for the tests with thousands.
+        if self.askers < 200 {
+            self.coordinator.check_all();
+        }
         for (asker, reply) in output.replies {
             let twice = self.replies.insert(asker, reply);
             assert_eq!(twice, None, "{asker:?} is answered twice");

@@ -1,12 +1,15 @@
 //! How a transaction ends: first that is durable, and its producer is answered; then its partitions
 //! get their markers, and then whoever waits for it goes on.
 
+use std::collections::BTreeSet;
+
 use crate::id::{Instant, Now, ProducerId, Timestamp, TopicPartition};
 use crate::producer::Decision;
 use crate::record::{Marker, TransactionEnd};
 use crate::transaction::coordinator::timers::Timer;
 use crate::transaction::coordinator::{
-    Held, Marked, Markers, Output, RETRY_MS, Then, TransactionCoordinator, Turn,
+    Ending, EndingNumber, Held, Marked, Markers, Output, Progress, RETRY_MS, Sent, Then,
+    TransactionCoordinator, Turn,
 };
 use crate::transaction::request::{Asker, EndRequest, Reply, Request, TransactionError};
 use crate::transaction::state::{NO_PRODUCER, Stage, Transaction, TransactionalId};
@@ -96,65 +99,85 @@ impl TransactionCoordinator {
 
     /// That a transaction ends is durable: its partitions are to know.
     pub(super) fn mark(&mut self, id: &TransactionalId, now: Now, turn: &mut Turn) {
-        let Some(held) = self.held.get_mut(id) else { return };
+        let held = self.held.get_mut(id).expect("an ending transaction keeps its id");
+        assert!(matches!(held.ending.progress, Progress::Unsent), "{id:?} is marked twice");
         let known = held.transaction.partitions.iter().filter_map(|(name, index)| {
             // Of topics that are gone nothing is left to end.
             let (topic, index) = (self.image.topic(name)?, u32::try_from(*index).ok()?);
             topic.partitions_from(index).next()
         });
-        held.ending.left = known.collect();
+        let partitions: BTreeSet<TopicPartition> = known.collect();
         // A new producer id is unknown here until the transaction has ended.
         if held.transaction.next_producer == NO_PRODUCER {
             held.answer_end(now.wall, turn);
         }
+        if partitions.is_empty() {
+            held.ending.progress = Progress::Marked;
+        } else {
+            self.last_ending.0 += 1;
+            let sent =
+                Sent { number: self.last_ending, in_flight: BTreeSet::new(), failed: partitions };
+            held.ending.progress = Progress::Sent(Box::new(sent));
+        }
         self.write_markers(id, now, turn);
     }
 
+    /// Sends the marker to the partitions that lack it, except where one is in flight: a second
+    /// copy could arrive after the producer's next transaction has begun, and end that.
     fn write_markers(&mut self, id: &TransactionalId, now: Now, turn: &mut Turn) {
-        let Some(held) = self.held.get(id) else { return };
-        let Stage::Ending(end) = held.transaction.stage else { return };
-        if held.ending.left.is_empty() {
+        let held = self.held.get_mut(id).expect("an ending transaction keeps its id");
+        let Stage::Ending(end) = held.transaction.stage else {
+            panic!("markers are due for {id:?}, which is {:?}", held.transaction.stage);
+        };
+        let Progress::Sent(sent) = &mut held.ending.progress else {
             return self.complete(id, end, now, turn);
-        }
+        };
         let marker = Marker { end, coordinator_epoch: self.epoch.0 };
         let Transaction { producer, epoch, raises_epoch, .. } = held.transaction;
         let (header, batch) = marker.batch(producer, epoch, now.wall);
         let decided = Decision { at: held.ending.decided, raises_epoch, ..Decision::default() };
-        let (id, partitions) = (id.clone(), held.ending.left.iter().copied().collect());
-        turn.output.markers.push(Markers { id, header, batch, decided, partitions });
+        let (id, number) = (id.clone(), sent.number);
+        let partitions = sent.failed.iter().copied().collect();
+        sent.in_flight.append(&mut sent.failed);
+        turn.output.markers.push(Markers { id, number, header, batch, decided, partitions });
     }
 
-    /// Markers are durable, or could not be written.
+    /// Markers are durable, or could not be written. An answer for an earlier transaction of the id
+    /// is dropped.
     pub fn marked(
         &mut self,
         now: Now,
-        id: &TransactionalId,
+        (id, number): (&TransactionalId, EndingNumber),
         results: Vec<(TopicPartition, Marked)>,
     ) -> Output {
         self.turn(|this, turn| {
             let Some(held) = this.held.get_mut(id) else { return };
-            let Stage::Ending(end) = held.transaction.stage else { return };
+            let Progress::Sent(sent) = &mut held.ending.progress else { return };
+            if sent.number != number {
+                return;
+            }
             let mut is_failing = false;
             for (partition, result) in results {
-                match result {
-                    Marked::Over => _ = held.ending.left.remove(&partition),
-                    Marked::Not => is_failing = true,
+                if sent.in_flight.remove(&partition) && result == Marked::Not {
+                    sent.failed.insert(partition);
+                    is_failing = true;
                 }
-            }
-            if held.ending.left.is_empty() {
-                return this.complete(id, end, now, turn);
             }
             if is_failing {
                 this.timers.set(Timer::Markers(id.clone()), now.instant.plus_ms(RETRY_MS));
                 held.let_go(now.wall, turn);
+            } else if sent.in_flight.is_empty() && sent.failed.is_empty() {
+                held.ending.progress = Progress::Marked;
+                this.write_markers(id, now, turn);
             }
         })
     }
 
     /// All partitions know how a transaction has ended: whoever waits for that goes on.
     fn complete(&mut self, id: &TransactionalId, end: TransactionEnd, now: Now, turn: &mut Turn) {
-        let Some(held) = self.held.get_mut(id) else { return };
-        let waiting = std::mem::take(&mut held.ending).waiting;
+        let held = self.held.get_mut(id).expect("an ending transaction keeps its id");
+        let Ending { progress, waiting, .. } = std::mem::take(&mut held.ending);
+        assert!(matches!(progress, Progress::Marked), "{id:?} completes with markers {progress:?}");
         let ended = held.transaction.ended(end, now.wall);
         self.timers.cancel(&Timer::Markers(id.clone()));
         self.change(id, Some(ended), turn);

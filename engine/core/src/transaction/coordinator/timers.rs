@@ -46,6 +46,10 @@ impl Timers {
         }
     }
 
+    pub(super) fn is_set(&self, timer: &Timer) -> bool {
+        self.times.contains_key(timer)
+    }
+
     pub(super) fn next(&self) -> Option<Instant> {
         self.order.first().map(|(at, _)| *at)
     }

@@ -206,6 +206,13 @@ impl ClassicGroup {
     }
 
     fn enter(&mut self, state: State, now: Timestamp) {
+        let is_allowed = match state {
+            State::Empty => self.members.is_empty(),
+            State::PreparingRebalance => true,
+            State::CompletingRebalance => !self.members.is_empty(),
+            State::Stable => self.state == State::CompletingRebalance,
+        };
+        assert!(is_allowed, "group {:?} goes from {:?} to {state:?}", self.id, self.state);
         self.previous = self.state;
         self.state = state;
         self.since = Some(now);
@@ -240,6 +247,22 @@ impl ClassicGroup {
         if let Some(known) = self.members.get(member) {
             turn.set_session(&self.id, member, known.session_ms);
         }
+    }
+
+    /// Whether the indexes name only members, and requests wait only in the state that answers
+    /// them.
+    pub(crate) fn is_consistent(&self) -> bool {
+        let is_member = |id: &MemberId| self.members.contains_key(id);
+        let is_indexed = |(instance, id): (&InstanceId, &MemberId)| {
+            self.members.get(id).is_some_and(|member| member.instance.as_ref() == Some(instance))
+        };
+        let is_answered =
+            |member: &Member| member.syncing.is_none() || self.state == State::CompletingRebalance;
+        self.instances.iter().all(is_indexed)
+            && self.leader.iter().all(is_member)
+            && !self.pending.iter().any(is_member)
+            && self.members.values().all(is_answered)
+            && (!self.is_empty() || self.members.is_empty())
     }
 
     pub(crate) fn describe(&self) -> Description {

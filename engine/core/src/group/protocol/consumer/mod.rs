@@ -34,7 +34,7 @@ use crate::group::record::{
     Current, GroupEpoch, MemberMetadata, MemberState, Record, ResolvedRegex, TargetEpoch,
 };
 use crate::group::request::{GroupError, GroupState};
-use crate::group::timers::{Reconciliation, Timer};
+use crate::group::timers::{Reconciliation, Timer, Timers};
 use crate::id::Timestamp;
 
 /// What the group knows of a member.
@@ -306,8 +306,12 @@ impl ConsumerGroup {
         }
     }
 
+    /// Whether every member has a session timer.
+    pub(crate) fn has_sessions(&self, timers: &Timers) -> bool {
+        self.members.keys().all(|id| timers.is_set(&Timer::Session(self.id.clone(), id.clone())))
+    }
+
     /// Names of those whom `instances` knows; what a test compares with what the members say.
-    #[cfg(test)]
     pub(crate) fn is_consistent(&self) -> bool {
         let named: BTreeMap<_, _> = self
             .members
