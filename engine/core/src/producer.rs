@@ -21,6 +21,7 @@
 mod ages;
 mod awaited;
 mod entry;
+mod invariants;
 mod rewind;
 mod transactions;
 
@@ -35,7 +36,7 @@ pub use self::rewind::Rewind;
 pub use self::transactions::{AbortedTransaction, OpenTransaction};
 use self::transactions::{Before, Transactions};
 use crate::file::Newer;
-use crate::id::{Moment, Offset, ProducerEpoch, ProducerId, Timestamp};
+use crate::id::{LeaderEpoch, Moment, Now, Offset, ProducerEpoch, ProducerId, Timestamp};
 use crate::position::{Boundary, Position};
 use crate::record::{BatchHeader, Marker, ProducerFields, Sequence, TransactionEnd};
 
@@ -236,6 +237,30 @@ impl Producers {
         }
     }
 
+    /// Whether a client's batch must be refused with a retriable error, because an earlier batch of
+    /// its producer may have been refused before this log took over. Call it before
+    /// [`check`](Self::check).
+    pub fn needs_retry(
+        &mut self,
+        header: &BatchHeader,
+        decided: Decision,
+        leader: LeaderEpoch,
+        now: Now,
+    ) -> bool {
+        let Some(batch) = header.producer() else { return false };
+        self.awaited.arrived(leader, now.instant);
+        // With an epoch per transaction `check` accepts only sequence 0.
+        let may_overtake = batch.first.0 > 0 && batch.epoch.0 >= 0 && !decided.raises_epoch;
+        may_overtake
+            && !self.entries.contains_key(&batch.id)
+            && self.awaited.needs_retry(&batch, now)
+    }
+
+    /// A log takes over these producers. Batches may have been refused since the last log had them.
+    pub fn take_over(&mut self) {
+        self.awaited = Awaited::default();
+    }
+
     /// A batch was refused for the moment. No later one of its producer overtakes it.
     pub fn put_off(&mut self, header: &BatchHeader, now: Timestamp) {
         let Some(batch) = header.producer() else { return };
@@ -310,6 +335,7 @@ impl Producers {
         self.ages.remove(wrote, id);
         self.ages.insert(last, id, entry.open().is_some());
         self.dirty.insert(id);
+        self.check_counts();
         let (first, end) = (open?, marker?.end);
         self.transactions.end(first);
         Some(EndedTransaction { producer: id, first, last, end })

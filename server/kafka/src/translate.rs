@@ -177,6 +177,11 @@ pub(crate) fn append(error: &AppendError) -> ApiError {
             ErrorCode::NotEnoughReplicas,
             "The transaction's coordinator cannot be asked now; retry after a pause.",
         ),
+        AppendError::Unconfirmed => ApiError::new(
+            ErrorCode::NotEnoughReplicas,
+            "The partition does not know this producer; retry, starting with the lowest \
+             unacknowledged sequence.",
+        ),
         // No client's: the offsets of its batches are not kept.
         AppendError::Misplaced { .. } => ApiError::from(ErrorCode::UnknownServerError),
         AppendError::Busy => ApiError::new(

@@ -100,17 +100,19 @@ impl Model {
         let gone = matches!(self.state(partition), TopicState::Deleting | TopicState::Gone);
         let (copied, was_cut) = (self.is_copied(partition), self.was_cut(partition));
         let batch = self.batch(uid);
-        let base = batch.header.base_offset.0;
+        let after = batch.after;
         let idempotent = batch.header.producer().is_some();
         let excused = match error {
             AppendError::UnknownPartition => gone,
-            AppendError::OutOfOrder { .. } | AppendError::Fenced { .. } => idempotent,
+            AppendError::OutOfOrder { .. }
+            | AppendError::Fenced { .. }
+            | AppendError::Unconfirmed => idempotent,
             AppendError::NotInTransaction
             | AppendError::Undecided
             | AppendError::CoordinatorFenced => false,
             AppendError::Busy => true,
             // After a cut the log may have gone on in a later epoch than the batch's.
-            AppendError::Misplaced { end } => copied && (end.0 > base || was_cut),
+            AppendError::Misplaced { end } => copied && (*end != after || was_cut),
             AppendError::TooLarge { max } => batch.bytes.len() > *max as usize,
             AppendError::DiskFull => self.excuses.full(partition),
             AppendError::Moved => self.was_moving(partition, known.wall),

@@ -55,6 +55,8 @@ pub struct Batch {
     sent: i64,
     /// Its header.
     pub header: BatchHeader,
+    /// Of a copy's batch: the log end offset that it must follow.
+    pub after: Offset,
     /// Those of its records.
     pub timestamps: Vec<i64>,
     /// The leader epochs in which it was sent.
@@ -225,10 +227,11 @@ impl Model {
         self.topics.get(&partition.topic).is_some_and(|topic| topic.copied)
     }
 
-    /// Who gives the batches of a partition their offsets.
+    /// Who gives a batch its offsets.
     #[must_use]
-    pub fn offsets(&self, partition: TopicPartition) -> Offsets {
-        if self.is_copied(partition) { Offsets::Kept } else { Offsets::Assigned }
+    pub fn offsets(&self, uid: Uid) -> Offsets {
+        let Batch { partition, after, .. } = self.batches[&uid];
+        if self.is_copied(partition) { Offsets::Kept { after } } else { Offsets::Assigned }
     }
 
     fn caches(&self, partition: TopicPartition) -> bool {
@@ -263,6 +266,7 @@ impl Model {
             bytes,
             sent: self.wall,
             header,
+            after: Offset::ZERO,
             timestamps: times,
             epochs,
             stored,

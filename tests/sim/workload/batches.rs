@@ -92,10 +92,12 @@ impl Workload {
             times.push(timestamp.0);
         }
         let mut batch = builder.build().expect("far below the limits of the format");
+        let after = Offset(self.copies.get(&partition).map_or(0, |(next, _)| *next));
         if model.is_copied(partition) {
             batch = self.place(model, partition, &batch).into();
         }
         model.make(uid, partition, Bytes::clone(&batch), times);
+        model.batches.entry(uid).and_modify(|batch| batch.after = after);
         uid
     }
 

@@ -50,7 +50,7 @@ impl Workload {
         let deletion = Deletion { partition, range };
         model.cut(&deletion);
         if let DeletedRange::All(next) = range {
-            self.goes_on(partition, next.0, i64::max);
+            self.goes_on(partition, next.0);
         }
         let delete = Delete { parts: vec![deletion], deadline: deadline(setting.now, PATIENCE_MS) };
         Some(self.ask(setting, Request::Delete(delete), Wish::Cut(deletion)))
@@ -65,15 +65,15 @@ impl Workload {
     ) -> Check {
         model.was_cut_to(deletion, result)?;
         if let Some(Ok(end)) = result {
-            self.goes_on(deletion.partition, end.0, |_, end| end);
+            self.goes_on(deletion.partition, end.0);
         }
         Ok(())
     }
 
     /// Where the next batch of a copy is.
-    pub fn goes_on(&mut self, partition: TopicPartition, at: i64, choose: fn(i64, i64) -> i64) {
+    pub fn goes_on(&mut self, partition: TopicPartition, at: i64) {
         if let Some((next, _)) = self.copies.get_mut(&partition) {
-            *next = choose(*next, at);
+            *next = at;
         }
     }
 }

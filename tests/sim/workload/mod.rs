@@ -406,7 +406,7 @@ fn append(model: &mut Model, uid: Uid) -> Append {
     model.send(uid);
     let batch = &model.batches[&uid];
     let append = Append::new(batch.partition, batch.header, batch.bytes.clone());
-    Append { offsets: model.offsets(batch.partition), ..append }
+    Append { offsets: model.offsets(uid), ..append }
 }
 
 fn deadline(now: u64, ms: u64) -> Instant {

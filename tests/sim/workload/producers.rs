@@ -140,15 +140,17 @@ impl Workload {
         });
         if let Some(at) = lane.to_send() {
             let sending = lane.waiting.iter().skip(at).any(|other| other.way != Way::ToSend);
-            if sending {
+            // Like Kafka's client, a producer that the log may not know retries one at a time.
+            if sending || (at > 0 && lane.last_acknowledged.is_none()) {
                 return None;
             }
             let way = if at == 0 { Way::SentFirst } else { Way::Sent };
             lane.waiting[at].way = way;
             return Some(lane.waiting[at].uid);
         }
-        // The first one goes alone: after a crash or a move, any sequence of its producer is taken.
-        let first = lane.last_acknowledged.is_none() && !lane.waiting.is_empty();
+        // A batch that wraps to sequence 0 would pass for the producer's first.
+        let wraps = lane.next == Sequence(0) && !lane.waiting.is_empty();
+        let first = lane.last_acknowledged.is_none() && wraps;
         if first || lane.echo.is_some() || lane.is_full() {
             return None;
         }
@@ -192,7 +194,7 @@ impl Workload {
         let partition = model.batches[&uid].partition;
         match result {
             Ok(appended) => self.wake_readers(partition, appended.base.0 + 1, now),
-            Err(AppendError::Misplaced { end }) => self.goes_on(partition, end.0, i64::max),
+            Err(AppendError::Misplaced { end }) => self.goes_on(partition, end.0),
             Err(_) => {}
         }
         let Some(producer) = producer else { return Ok(()) };

@@ -173,7 +173,7 @@ impl World {
         self.model.send(uid);
         let batch = &self.model.batches[&uid];
         let (partition, header, bytes) = (batch.partition, batch.header, batch.bytes.clone());
-        let offsets = self.model.offsets(partition);
+        let offsets = self.model.offsets(uid);
         let part = Append { offsets, ..Append::new(partition, header, bytes) };
         match self.ask(Request::Produce(vec![part]))? {
             Answer::Produce(results) if results.len() == 1 => {
@@ -228,9 +228,9 @@ impl World {
                 match self.append_again(uid)? {
                     Ok(_) => break,
                     Err(AppendError::Busy) if self.env.now < until => self.pass(50_000)?,
-                    // Something that nobody waited for has come after the last cut.
-                    Err(AppendError::Misplaced { end }) if self.model.was_cut(partition) => {
-                        self.workload.goes_on(partition, end.0, i64::max);
+                    // An earlier batch was refused or lost, or came after the last truncation.
+                    Err(AppendError::Misplaced { end }) if self.env.now < until => {
+                        self.workload.goes_on(partition, end.0);
                         uid = self.workload.plain_batch(&mut self.model, partition, wall);
                     }
                     Err(error) => return broken(format!("{partition:?} still says {error:?}")),

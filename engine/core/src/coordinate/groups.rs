@@ -126,9 +126,10 @@ fn why(error: &AppendError) -> GroupError {
         AppendError::UnknownPartition | AppendError::Moved | AppendError::Offline => {
             GroupError::NotCoordinator
         }
-        AppendError::Busy | AppendError::DiskFull | AppendError::Undecided => {
-            GroupError::CoordinatorNotAvailable
-        }
+        AppendError::Busy
+        | AppendError::DiskFull
+        | AppendError::Undecided
+        | AppendError::Unconfirmed => GroupError::CoordinatorNotAvailable,
         AppendError::TooLarge { .. }
         | AppendError::CoordinatorFenced
         | AppendError::Misplaced { .. }

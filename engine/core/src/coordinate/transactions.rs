@@ -123,9 +123,10 @@ fn why(error: &AppendError) -> TransactionError {
         AppendError::UnknownPartition | AppendError::Moved | AppendError::Offline => {
             TransactionError::NotCoordinator
         }
-        AppendError::Busy | AppendError::DiskFull | AppendError::Undecided => {
-            TransactionError::NotAvailable
-        }
+        AppendError::Busy
+        | AppendError::DiskFull
+        | AppendError::Undecided
+        | AppendError::Unconfirmed => TransactionError::NotAvailable,
         AppendError::TooLarge { .. }
         | AppendError::CoordinatorFenced
         | AppendError::Misplaced { .. }

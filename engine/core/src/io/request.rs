@@ -182,6 +182,9 @@ pub enum AppendError {
     NotInTransaction,
     /// The coordinator of its transaction could not be asked; try again.
     Undecided,
+    /// Its producer is unknown, and an earlier batch may have been refused before the log was
+    /// here; try again, in order of sequence.
+    Unconfirmed,
     /// A batch whose offsets are [kept](Offsets::Kept) is damaged, or does not follow the log's
     /// end, or is of an earlier leader epoch than what it would follow.
     Misplaced {

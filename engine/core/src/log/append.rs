@@ -5,6 +5,7 @@ use crate::limits::EXPIRE_PRODUCERS_MS;
 use crate::log::segment::Incoming;
 use crate::log::{CopiedBatch, Growth, Log};
 use crate::position::{Boundary, Position, SegmentEnd};
+use crate::producer::Decision;
 use crate::record::batch::{HEADER_LEN, stamp};
 use crate::record::{BatchHeader, Marker};
 
@@ -15,7 +16,11 @@ pub enum Offsets {
     Assigned,
     /// They stay as they are: the batch is of another replica's log, or of a copy. Offsets before
     /// it that no record has stay without one.
-    Kept,
+    Kept {
+        /// The log end offset that the batch must follow: the end of the batch before it. This
+        /// tells a gap in the leader's log from a batch that was refused here.
+        after: Offset,
+    },
 }
 
 /// A batch that has passed every check.
@@ -93,7 +98,7 @@ impl Log {
         self.check(delta >= 0, || format!("a batch's last offset is its first and {delta}"));
         let (base, epoch) = match batch.offsets {
             Offsets::Assigned => (end, self.epoch.max(self.epochs.latest())),
-            Offsets::Kept => (batch.header.base_offset, batch.header.leader_epoch),
+            Offsets::Kept { .. } => (batch.header.base_offset, batch.header.leader_epoch),
         };
         self.check(base >= end, || format!("a batch of offset {base} follows offset {end}"));
         let last_offset = base.plus(i64::from(delta));
@@ -121,6 +126,11 @@ impl Log {
     /// A marker that was appended ended a transaction, which was decided then.
     pub fn ended(&mut self, producer: ProducerId, at: Moment) {
         self.producers.ended(producer, at);
+    }
+
+    /// Whether a client's batch must be refused once, so that it cannot overtake an earlier one.
+    pub fn needs_retry(&mut self, header: &BatchHeader, decided: Decision, now: Now) -> bool {
+        self.producers.needs_retry(header, decided, self.epoch, now)
     }
 
     /// A batch was refused for the moment, and will come again.
@@ -170,14 +180,15 @@ impl Log {
         }
     }
 
-    /// Whether a batch that keeps its offsets and leader epoch can follow what is here: gaps are
-    /// allowed, and nothing else (Kafka's `UnifiedLog.appendAsFollower`).
+    /// Whether a batch that keeps its offsets and leader epoch can follow what is here: the log
+    /// ends at `after`, and a gap from there is allowed (Kafka's `UnifiedLog.appendAsFollower`).
     #[must_use]
-    pub fn follows(&self, header: &BatchHeader) -> bool {
+    pub fn follows(&self, header: &BatchHeader, after: Offset) -> bool {
         let end = self.watermarks.end().offset;
         let last_epoch = self.epochs.at(Offset(end.0 - 1));
         let ascends = header.base_offset >= end && Some(header.leader_epoch) >= last_epoch;
-        ascends && header.leader_epoch >= LeaderEpoch(0) && header.last_offset_delta >= 0
+        let is_valid = header.leader_epoch >= LeaderEpoch(0) && header.last_offset_delta >= 0;
+        end == after && ascends && is_valid
     }
 
     fn roll_if_due(&mut self, now: Now, batch: Incoming) {

@@ -222,6 +222,7 @@ impl Log {
         let mut epochs = image.epochs;
         epochs.note(epoch, image.end.offset);
         producers.set_limit(config.producers.most);
+        producers.take_over();
         let sync = SyncPoint { position, boundary, max_timestamp: newest, indexed };
         let recorded = Recorded { entry, sync };
         Log {

@@ -7,6 +7,9 @@ impl Partitions {
     /// it looks at every partition.
     pub(crate) fn check_all(&self) {
         self.storage.check_all();
+        for log in self.all.keys().filter_map(|slot| self.storage.log(*slot).ok()) {
+            log.producers().check_all(log.partition(), log.watermarks().end().offset);
+        }
         for (slot, partition) in &self.all {
             let ascend = partition.acks.iter().is_sorted_by_key(|ack| ack.end);
             assert!(ascend, "acknowledgements of {slot:?} are out of order: {:?}", partition.acks);

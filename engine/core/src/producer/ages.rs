@@ -37,8 +37,12 @@ impl Ages {
         self.all.range((end, ProducerId(i64::MIN))..).map(|(_, id)| *id)
     }
 
-    #[cfg(test)]
     pub(super) fn len(&self) -> usize {
         self.all.len()
+    }
+
+    /// Whether a producer that wrote last at `last` may be forgotten; `None` if it is not listed.
+    pub(super) fn is_free(&self, last: Offset, id: ProducerId) -> Option<bool> {
+        self.all.contains(&(last, id)).then(|| self.free.contains(&(last, id)))
     }
 }

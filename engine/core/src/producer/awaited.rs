@@ -1,56 +1,112 @@
-//! Batches of unknown producers that were refused for the moment, and will come again. An unknown
-//! producer may begin with any sequence, so without these the batch behind one would take its place
-//! for good (Kafka's `VerificationStateEntry`). They are in memory only: a restart, or a move of
-//! the partition to another directory, forgets them.
+//! Keeps the batches of unknown producers in order. An unknown producer may begin with any
+//! sequence, because its state may have expired. So if its first batch is refused with a retriable
+//! error, the next one in flight must not be accepted in its place.
+//!
+//! A refusal by this log is recorded here (Kafka's `VerificationStateEntry`). A refusal before this
+//! log took over is not: by the previous leader, before a restart, during a move, or before the
+//! topic was known. So for [`TAKEOVER_MS`] a batch that does not begin with sequence 0 is refused
+//! once, with a retriable error. Clients retry in order of sequence: when that batch comes again,
+//! every earlier one has come before it. Nothing needs to be stored or replicated.
 
 use std::collections::BTreeMap;
 
-use crate::id::{ProducerEpoch, ProducerId, Timestamp};
+use crate::id::{Instant, LeaderEpoch, Now, ProducerEpoch, ProducerId, Timestamp};
 use crate::record::{ProducerFields, Sequence};
 
-/// Producers of one partition that are waited for. Beyond it the lowest id, the oldest, makes room.
+/// Producers of one partition that are waited for. Beyond it the earliest refusal is forgotten.
 pub(super) const MOST: usize = 1_000;
 
-/// The first such batch of each producer.
+/// How long after a takeover a client may still retry a batch that was refused before it: the
+/// longest default delivery timeout, librdkafka's.
+pub(super) const TAKEOVER_MS: u64 = 300_000;
+
+/// The first refused batch of each unknown producer.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Awaited(BTreeMap<ProducerId, Batch>);
+pub(super) struct Awaited {
+    batches: BTreeMap<ProducerId, Batch>,
+    /// The same producers, by the number of their refusal.
+    order: BTreeMap<u64, ProducerId>,
+    /// This log's leader epoch, and when it got the first batch of a producer in that epoch.
+    takeover: Option<(LeaderEpoch, Instant)>,
+}
 
 #[derive(Clone, Copy, Debug)]
 struct Batch {
     epoch: ProducerEpoch,
     first: Sequence,
     refused: Timestamp,
+    number: u64,
+    /// Whether it was refused only to see it again.
+    is_unconfirmed: bool,
 }
 
 impl Awaited {
     pub(super) fn note(&mut self, batch: &ProducerFields, now: Timestamp) {
+        self.insert(batch, now, false);
+    }
+
+    fn insert(&mut self, batch: &ProducerFields, refused: Timestamp, is_unconfirmed: bool) {
         let is_behind = |known: &Batch| {
             batch.epoch < known.epoch
                 || (batch.epoch == known.epoch && known.first.precedes(batch.first))
         };
-        if !self.0.get(&batch.id).is_some_and(is_behind) {
-            self.0.insert(batch.id, Batch { epoch: batch.epoch, first: batch.first, refused: now });
+        if self.batches.get(&batch.id).is_some_and(is_behind) {
+            return;
         }
-        if self.0.len() > MOST {
-            self.0.pop_first();
+        self.forget(batch.id);
+        let number = self.order.last_key_value().map_or(0, |(number, _)| number + 1);
+        let (epoch, first) = (batch.epoch, batch.first);
+        self.batches.insert(batch.id, Batch { epoch, first, refused, number, is_unconfirmed });
+        self.order.insert(number, batch.id);
+        if self.order.len() > MOST
+            && let Some((_, oldest)) = self.order.pop_first()
+        {
+            self.batches.remove(&oldest);
         }
+    }
+
+    /// A producer's batch arrives in this leader epoch. Refusals of an earlier epoch are forgotten:
+    /// another leader may have refused earlier batches since.
+    pub(super) fn arrived(&mut self, leader: LeaderEpoch, now: Instant) {
+        if self.takeover.is_some_and(|(epoch, _)| epoch != leader) {
+            *self = Awaited::default();
+        }
+        self.takeover.get_or_insert((leader, now));
+    }
+
+    /// Whether an unknown producer must send this batch again before it is accepted.
+    pub(super) fn needs_retry(&mut self, batch: &ProducerFields, now: Now) -> bool {
+        match self.batches.get(&batch.id).filter(|known| known.epoch == batch.epoch) {
+            Some(known) if known.first == batch.first => return false,
+            // Not OUT_OF_ORDER_SEQUENCE_NUMBER, for which librdkafka aborts its transaction.
+            Some(known) if known.first.precedes(batch.first) => return known.is_unconfirmed,
+            _ => {}
+        }
+        let is_recent = self.takeover.is_some_and(|(_, at)| now.instant.ms_since(at) < TAKEOVER_MS);
+        if is_recent {
+            self.insert(batch, now.wall, true);
+        }
+        is_recent
     }
 
     /// The sequence that must come before this batch, if there is one.
     pub(super) fn before(&self, batch: &ProducerFields) -> Option<Sequence> {
-        let known = self.0.get(&batch.id)?;
+        let known = self.batches.get(&batch.id)?;
         (known.epoch == batch.epoch && known.first.precedes(batch.first)).then_some(known.first)
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.batches.is_empty()
     }
 
     pub(super) fn forget(&mut self, id: ProducerId) {
-        self.0.remove(&id);
+        if let Some(batch) = self.batches.remove(&id) {
+            self.order.remove(&batch.number);
+        }
     }
 
     pub(super) fn expire(&mut self, now: Timestamp, max_age_ms: i64) {
-        self.0.retain(|_, batch| now.ms_since(batch.refused) < max_age_ms);
+        self.batches.retain(|_, batch| now.ms_since(batch.refused) < max_age_ms);
+        self.order.retain(|_, id| self.batches.contains_key(id));
     }
 }

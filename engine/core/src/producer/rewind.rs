@@ -204,6 +204,7 @@ impl Producers {
             self.ages.insert(entry.latest().offset, id, entry.open().is_some());
             self.entries.insert(id, entry);
         }
+        self.check_counts();
         self
     }
 }

@@ -5,7 +5,7 @@ use std::fmt::Debug;
 use proptest::prelude::*;
 
 use super::*;
-use crate::id::LeaderEpoch;
+use crate::id::Instant;
 use crate::record::batch::Attributes;
 
 const ID: ProducerId = ProducerId(7);
@@ -190,6 +190,52 @@ fn a_first_batch_is_not_overtaken_outside_of_transactions_either() {
     producers.put_off(&batch(ID.0, 0, 0, 5, 0), NOW);
     let verdict = |first| producers.check(&batch(ID.0, 0, first, 5, 0), Decision::default());
     assert_eq!([verdict(5), verdict(0)], [out_of_order(0, 5), Verdict::Accept]);
+}
+
+/// Whether a batch of `ID` must be retried, so many milliseconds after the start.
+fn needs_retry(producers: &mut Producers, first: i32, leader: i32, ms: u64) -> bool {
+    let now = Now { instant: Instant(0).plus_ms(ms), wall: NOW };
+    producers.needs_retry(
+        &batch(ID.0, 0, first, 5, 0),
+        Decision::default(),
+        LeaderEpoch(leader),
+        now,
+    )
+}
+
+#[test]
+fn after_a_takeover_an_unknown_producer_retries_once() {
+    const LATE: u64 = awaited::TAKEOVER_MS;
+    // Sequence, leader epoch, time, and whether the batch must be retried.
+    type Row<'a> = (&'a str, &'a [(i32, i32, u64, bool)]);
+    let table: [Row<'_>; 6] = [
+        ("a new producer", &[(5, 1, 0, true), (10, 1, 0, true), (0, 1, 0, false)]),
+        ("a forgotten one", &[(5, 1, 0, true), (10, 1, 0, true), (5, 1, 0, false)]),
+        ("an earlier batch", &[(10, 1, 0, true), (5, 1, 0, true), (10, 1, 0, true)]),
+        ("another leader in between", &[(5, 1, 0, true), (5, 3, LATE, true), (5, 3, LATE, false)]),
+        ("long after the takeover", &[(0, 1, 0, false), (5, 1, LATE, false)]),
+        ("across the end of that time", &[(5, 1, 0, true), (10, 1, LATE, true)]),
+    ];
+    for (name, arrivals) in table {
+        let mut producers = Producers::new(10);
+        for (first, leader, ms, expected) in arrivals {
+            assert_eq!(needs_retry(&mut producers, *first, *leader, *ms), *expected, "{name}");
+        }
+    }
+    let mut moved = Producers::new(10);
+    assert!(needs_retry(&mut moved, 5, 1, 0));
+    moved.take_over();
+    assert!(needs_retry(&mut moved, 5, 1, 0), "sequence 0 may have been refused during the move");
+    assert!(!needs_retry(&mut after(&[(0, 0, 5)]), 5, 1, 0), "a known producer");
+}
+
+#[test]
+fn abandoned_batches_of_other_producers_do_not_starve_a_retry() {
+    let mut producers = Producers::new(10);
+    for other in 1..=awaited::MOST as i64 {
+        producers.put_off(&batch(ID.0 + other, 1, 0, 5, 0), NOW);
+    }
+    assert_eq!([(); 2].map(|()| needs_retry(&mut producers, 5, 1, 0)), [true, false]);
 }
 
 #[test]
@@ -676,7 +722,13 @@ proptest! {
 
         let kept = log.len().saturating_sub(back);
         let mut rewind = producers.rewind(Offset(kept as i64));
+        rewind.take_truncated(&Vec::from_iter(log[kept..].iter().map(|(header, _)| *header)));
         for (at, (header, _)) in log[..kept].iter().enumerate().rev() {
+            if !rewind.seeks_transaction(header.next_offset()) && back % 2 == 0 {
+                let oldest = producers.rewound(rewind).oldest_open();
+                prop_assert_eq!(oldest, scan(kept).oldest_open(), "a search that stops early");
+                return Ok(());
+            }
             let position = Position { segment: Offset::ZERO, at: at as u64 * 10 };
             rewind.take(position, std::slice::from_ref(header));
         }

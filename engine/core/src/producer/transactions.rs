@@ -69,6 +69,11 @@ impl Transactions {
         Boundary { offset: first, position: position.unwrap_or_default() }
     }
 
+    /// The first offset and the producer of each open transaction.
+    pub(super) fn all_open(&self) -> impl Iterator<Item = (Offset, ProducerId)> {
+        self.open.iter().map(|(first, open)| (*first, open.producer))
+    }
+
     pub(super) fn oldest(&self) -> Option<(Offset, OpenTransaction)> {
         self.open.first_key_value().map(|(first, open)| (*first, *open))
     }

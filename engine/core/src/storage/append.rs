@@ -53,7 +53,10 @@ impl Storage {
 
     /// Notes a batch that will come again, so that none overtakes it.
     fn refused(&mut self, slot: LogSlot, append: &Append, error: &AppendError, now: Now) {
-        if let AppendError::Undecided | AppendError::Busy | AppendError::DiskFull = error
+        if let AppendError::Undecided
+        | AppendError::Busy
+        | AppendError::DiskFull
+        | AppendError::Moved = error
             && let Some(stored) = self.logs.get_mut(&slot)
         {
             stored.log.put_off(&append.header, now);
@@ -185,11 +188,14 @@ impl Storage {
         let log = &mut stored.log;
         let log_start = log.watermarks().log_start();
         let append_time = append.append_time;
-        if append.offsets == Offsets::Kept {
-            if !log.follows(&append.header) || !crc_matches(&append.header, &append.batch) {
+        if let Offsets::Kept { after } = append.offsets {
+            if !log.follows(&append.header, after) || !crc_matches(&append.header, &append.batch) {
                 return Err(AppendError::Misplaced { end: log.watermarks().end().offset });
             }
         } else {
+            if log.needs_retry(&append.header, append.decided, cx.now) {
+                return Err(AppendError::Unconfirmed);
+            }
             match log.producers().check(&append.header, append.decided) {
                 Verdict::Accept => {}
                 Verdict::Duplicate(known) => {

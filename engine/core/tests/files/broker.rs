@@ -270,7 +270,8 @@ impl Broker {
     pub(crate) fn copy(&mut self, index: u32, batch: Bytes) -> Result<Offset, AppendError> {
         let header = BatchHeader::parse(&batch).expect("a batch");
         let append = Append::new(partition(index), header, batch);
-        let append = Append { offsets: Offsets::Kept, ..append };
+        let after = Offset(self.look_up(index, Target::Latest).expect("a log end offset").0);
+        let append = Append { offsets: Offsets::Kept { after }, ..append };
         let Some(Reply::Produce(mut parts)) = self.ask(Request::Produce(vec![append])) else {
             panic!("an append is not answered");
         };

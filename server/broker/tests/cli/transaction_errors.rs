@@ -251,7 +251,11 @@ fn nobody_is_the_coordinator_before_one_is_looked_for() {
 #[test]
 fn only_in_the_older_protocol_an_unknown_producer_begins_with_any_sequence() {
     let mut producer = Producer::start();
-    for (version, expected) in [(12, ErrorCode::OutOfOrderSequenceNumber), (11, ErrorCode::None)] {
+    for (version, expected) in [
+        (12, ErrorCode::OutOfOrderSequenceNumber),
+        (11, ErrorCode::NotEnoughReplicas),
+        (11, ErrorCode::None),
+    ] {
         let batch = numbered(&producer.identity, 5).transactional();
         assert_eq!(send(&mut producer.connection, version, batch), expected, "version {version}");
     }

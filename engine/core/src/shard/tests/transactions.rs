@@ -1,8 +1,10 @@
 //! Batches of transactions and of coordinators, and markers, which nobody sends again.
 
 use super::*;
+use crate::id::LeaderEpoch;
 use crate::id::{Moment, ProducerEpoch, ProducerId};
-use crate::log::{Acknowledge, LogConfig};
+use crate::log::{Acknowledge, LogConfig, Offsets};
+use crate::record::batch::stamp;
 use crate::record::{Marker, Sequence, TransactionEnd};
 
 const PRODUCER: ProducerId = ProducerId(5);
@@ -103,5 +105,50 @@ fn a_marker_of_an_earlier_coordinator_is_refused_unless_that_is_ours() {
         let mut append = Append::new(partition(0), header, batch);
         append.decided.is_foreign = is_foreign;
         assert_eq!(world.produce(append), Some(expected), "{coordinator_epoch}, {is_foreign}");
+    }
+}
+
+/// A follower's batch at offset `base`, fetched when its log ended at `after`.
+fn replicated(after: i64, base: i64, value: usize) -> Append {
+    let mut batch = append(0, value).batch.to_vec();
+    stamp(&mut batch, Offset(base), LeaderEpoch(0));
+    let header = BatchHeader::parse(&batch).expect("a header");
+    let offsets = Offsets::Kept { after: Offset(after) };
+    Append { offsets, ..Append::new(partition(0), header, batch.into()) }
+}
+
+#[test]
+fn a_refused_replica_batch_leaves_no_hole() {
+    let mut world = World::new(setup(1, 1));
+    assert_eq!(world.produce(replicated(0, 0, 10)), Some(Ok(())));
+    let too_large = replicated(1, 1, 4 << 20);
+    let ticket = world.ask(Request::Produce(vec![too_large, replicated(2, 2, 10)]));
+    world.pass(0);
+    assert_eq!(world.answer(ticket), Some(Err(AppendError::Misplaced { end: Offset(1) })));
+    assert_eq!(world.produce(replicated(1, 7, 10)), Some(Ok(())), "a gap left by compaction");
+}
+
+fn idempotent(first: i32) -> Append {
+    let mut builder = BatchBuilder::new(Codec::None).producer(PRODUCER, EPOCH, Sequence(first));
+    builder.append(NewRecord::default());
+    let batch = builder.build().expect("a batch");
+    Append::new(partition(0), BatchHeader::parse(&batch).expect("a header"), batch)
+}
+
+/// The first batch was refused before this shard had the log: by the previous owner or leader.
+#[test]
+fn a_batch_refused_elsewhere_is_not_overtaken() {
+    // A new producer, and one that this log has forgotten.
+    for first in [0, 20] {
+        let mut world = World::new(setup(1, 1));
+        for later in [first + 1, first + 2] {
+            assert_eq!(world.produce(idempotent(later)), Some(Err(AppendError::Unconfirmed)));
+        }
+        if first > 0 {
+            assert_eq!(world.produce(idempotent(first)), Some(Err(AppendError::Unconfirmed)));
+        }
+        for sequence in first..first + 3 {
+            assert_eq!(world.produce(idempotent(sequence)), Some(Ok(())), "{sequence}");
+        }
     }
 }
