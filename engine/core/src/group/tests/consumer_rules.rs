@@ -25,12 +25,12 @@ fn what_cannot_be_asked_is_refused_with_reasons() {
         (with(&|b| b.instance = Some("".into())), invalid),
         (with(&|b| b.rack = Some("".into())), invalid),
         (with(&|b| b.rebalance_ms = None), invalid),
-        (with(&|b| b.owned = None), invalid),
         (
             with(&|b| b.owned = Some([(crate::id::TopicId([1; 16]), 0)].into_iter().collect())),
             invalid,
         ),
         (with(&|b| b.topics = None), invalid),
+        (a.beat.clone(), GroupError::FencedMemberEpoch),
         (with(&|b| b.epoch = Epoch(-3)), invalid),
         (with(&|b| b.epoch = Epoch::AWAY), invalid),
         (with(&|b| b.assignor = Some("sticky".into())), GroupError::UnsupportedAssignor),
@@ -207,4 +207,39 @@ fn a_group_says_why_it_has_rebalanced() {
             (by("a", "was silent for its session timeout"), Some(6), 0, 0),
         ]
     );
+}
+
+/// librdkafka sends this when it subscribes again in the middle of a rebalance.
+#[test]
+fn a_join_with_null_owned_partitions_owns_none() {
+    for leaves_first in [true, false] {
+        let told = [None, Some(Default::default())].map(|owned| {
+            let mut world = World::prompt();
+            world.topics.create("t", 4);
+            let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
+            world.enters(&mut a, &["t"]);
+            world.enters(&mut b, &["t"]);
+            world.stays(&mut a);
+            if leaves_first {
+                world.parts(&a, Epoch::LEFT).expect("it leaves");
+            }
+            let rebalance_ms = owned.as_ref().map(|_| REBALANCE_MS);
+            let join = ConsumerHeartbeat { owned, rebalance_ms, ..a.joining(&["t"]) };
+            world.beat(join).expect("it joins")
+        });
+        assert_eq!(told[0], told[1], "leaves first: {leaves_first}");
+    }
+}
+
+#[test]
+fn a_member_that_joined_without_a_rebalance_timeout_has_time_to_revoke() {
+    let mut world = World::prompt();
+    world.topics.create("t", 4);
+    let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
+    let join = ConsumerHeartbeat { owned: None, rebalance_ms: None, ..a.joining(&["t"]) };
+    world.hear(&mut a, join).expect("it joins");
+    world.enters(&mut b, &["t"]);
+    world.stays(&mut a);
+    world.pass(SESSION - 1);
+    assert_eq!(world.described().expect("a group").members.len(), 2);
 }

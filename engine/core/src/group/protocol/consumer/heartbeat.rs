@@ -12,6 +12,10 @@ use crate::group::request::{ConsumerHeartbeat, ConsumerStanding, GroupError, Ref
 use crate::group::timers::{Reconciliation, Timer};
 use crate::id::TopicId;
 
+/// The rebalance timeout of a member that joins without one: clients' default
+/// `max.poll.interval.ms`.
+const DEFAULT_REBALANCE_MS: i32 = 300_000;
+
 impl ConsumerGroup {
     /// Decides about a heartbeat that was checked and is no farewell.
     ///
@@ -32,7 +36,9 @@ impl ConsumerGroup {
         let before = self.members.get(&id).map(|member| member.current.assigned.clone());
         let changed = self.update(&id, request, turn)?;
         self.retarget(turn);
-        self.settle(&id, request.owned.as_ref(), changed, turn)?;
+        // A joining member owns nothing, whether it says so or not.
+        let nothing = (request.epoch == Epoch::JOINING).then(Partitions::default);
+        self.settle(&id, request.owned.as_ref().or(nothing.as_ref()), changed, turn)?;
         let times = turn.times(&self.id);
         turn.set_session(&self.id, &id, times.session_ms);
 
@@ -133,7 +139,8 @@ impl ConsumerGroup {
     ) -> Result<bool, Refused> {
         let known = self.members.get(id).map(|member| member.metadata.clone());
         let is_new = known.is_none();
-        let metadata = said(known.clone().unwrap_or_default(), request);
+        let new = || MemberMetadata { rebalance_ms: DEFAULT_REBALANCE_MS, ..Default::default() };
+        let metadata = said(known.clone().unwrap_or_else(new), request);
         if known.as_ref() == Some(&metadata) {
             self.hear_software(id, &request.client_software);
             self.refresh(None, turn);
