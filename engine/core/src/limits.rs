@@ -1,7 +1,10 @@
 //! Every bound that is no setting, and how bounds relate.
 
+mod reached;
+
 use corelog_mem::BLOCK;
 
+pub use self::reached::Limit;
 use crate::id::Offset;
 
 /// Where a log may end at most: as many offsets are left as any disk has room for.

@@ -21,6 +21,7 @@
 mod ages;
 mod awaited;
 mod entry;
+mod eviction;
 mod invariants;
 mod rewind;
 mod transactions;

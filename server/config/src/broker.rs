@@ -404,19 +404,15 @@ fn groups(s: &Settings) -> Groups {
     }
 }
 
-/// Transactional ids of a broker: some hundred bytes each.
-const MAX_IDS: usize = 1_000_000;
-
 fn transactions(s: &Settings) -> Transactions {
     let whole = |name| i32::try_from(s.number(name)).unwrap_or(i32::MAX);
-    let partitions = s.count32("transaction.state.log.num.partitions") as usize;
     let expiry = "transaction.remove.expired.transaction.cleanup.interval.ms";
     Transactions {
         coordinator: TransactionSettings {
             max_timeout_ms: whole("transaction.max.timeout.ms"),
             expiration_ms: s.count("transactional.id.expiration.ms"),
             expiry_interval_ms: s.count(expiry),
-            max_ids: (MAX_IDS / partitions).max(1),
+            memory_bytes: s.count("transactional.id.memory.bytes"),
         },
         topic: CoordinatorTopic {
             partitions: whole("transaction.state.log.num.partitions"),

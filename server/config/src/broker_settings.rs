@@ -239,6 +239,11 @@ const CLIENTS: &[Setting] = &[
     row("transactional.id.expiration.ms", int(1, INT_MAX).of(Unit::Millis))
         .default("7d")
         .doc("How long a transactional id without a transaction is remembered."),
+    row("transactional.id.memory.bytes", long(MIB, LONG_MAX).of(Unit::Bytes)).default("4GiB").doc(
+        "The memory for transactional ids, of all cores together and beside `memory.per.core`: \
+         about 400 bytes for each. It is a limit, not a reservation. Beyond it new ids are refused \
+         until others expire; known ids keep working.",
+    ),
     row("transaction.max.timeout.ms", int(1, INT_MAX).of(Unit::Millis))
         .default("15m")
         .doc("The longest transaction timeout a producer may ask for."),
@@ -297,7 +302,8 @@ const GROUPS: &[Setting] = &[
              so a small group settles in a second. Up to 10 members of a coordinator are that \
              quick, classic ones not counted; more get 25 ms for each, and from 50 on \
              `group.consumer.heartbeat.interval.ms` counts. A member whose part is changing is \
-             counted only among such members.",
+             counted only among such members. A librdkafka member is quick only while its part \
+             is changing: an early revocation can make it lose its subscription.",
         ),
     row("group.consumer.min.session.timeout.ms", int(1, INT_MAX).of(Unit::Millis))
         .default("45s")

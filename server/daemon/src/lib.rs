@@ -25,6 +25,7 @@ mod logging;
 mod panic_hook;
 mod signals;
 
+mod limit_log;
 mod notice;
 mod refusal;
 mod remedy;

@@ -12,6 +12,7 @@ use corelog_core::log::{Expired, Lack};
 use corelog_core::metadata::Image;
 use corelog_drive::{LogDirectory, ShardHandle};
 
+use super::limit_log;
 use super::refusal::Refusal;
 
 /// The level of a line.
@@ -34,6 +35,13 @@ static INDEX_COMPLETED: AtomicBool = AtomicBool::new(false);
 pub(crate) fn log(shard: &ShardHandle, notice: &Notice) {
     let (image, directories) = (&shard.image(), &shard.identity().directories);
     let names = Names { shard: shard.shard(), directory: shard.directory(), directories, image };
+    if let Notice::LimitReached(_, limit) = notice {
+        if let Some(suppressed) = limit_log::admit(limit, shard.now().instant) {
+            let (_, words) = words(&names, notice);
+            tracing::warn!(limit = limit_log::name(limit), suppressed, "{words}");
+        }
+        return;
+    }
     let (severity, words) = words(&names, notice);
     match severity {
         Severity::Once if INDEX_COMPLETED.swap(true, Ordering::Relaxed) => {
@@ -93,6 +101,9 @@ fn words(names: &Names<'_>, notice: &Notice) -> (Severity, Refusal) {
         }
         Notice::CoordinatorUnreadable(partition, why) => {
             (Severity::Error, names.coordinator_unreadable(*partition, why))
+        }
+        Notice::LimitReached(partition, limit) => {
+            (Severity::Warn, limit_log::words(limit, &names.partition(*partition)))
         }
         Notice::NoSnapshot(fault) => (Severity::Warn, no_snapshot(fault)),
         Notice::LateTransaction(late) => (Severity::Warn, names.late_transaction(late)),

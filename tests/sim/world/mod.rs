@@ -236,6 +236,7 @@ impl World {
             Notice::IndexRebuilt(..) => true,
             Notice::Damaged(..) => has_faults && self.model.excuses.lost,
             Notice::Rebalanced(..) | Notice::Expired(_) | Notice::MoreExpired { .. } => true,
+            Notice::LimitReached(..) => true,
             Notice::Moved(partition, _) => {
                 self.moves += 1;
                 self.model.was_moving(*partition, self.model.wall)

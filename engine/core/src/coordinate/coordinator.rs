@@ -13,6 +13,7 @@ use crate::io::effect::Notice;
 use crate::io::job::{Finished, Job};
 use crate::io::message::Answer;
 use crate::io::request::{Append, AppendError};
+use crate::limits::Limit;
 use crate::metadata::Image;
 use crate::metadata::command::ProducerIdBlock;
 use crate::producer::Decision;
@@ -116,6 +117,8 @@ pub(crate) struct Output {
     pub(crate) jobs: Vec<Job>,
     /// What an operator should know.
     pub(crate) notices: Vec<Notice>,
+    /// Limits that have refused a request.
+    pub(crate) limits: Vec<Limit>,
     /// Markers of transactions, for [`Coordinator::marked`].
     pub(crate) markers: Vec<Markers>,
     /// Whether producer ids are wanted, for [`Coordinator::take_ids`].

@@ -101,7 +101,7 @@ impl Coordinator for GroupCoordinator {
 
 impl From<group::Output> for Output {
     fn from(output: group::Output) -> Output {
-        let group::Output { batch, replies, rebalances, lookups, within } = output;
+        let group::Output { batch, replies, rebalances, lookups, within, limits } = output;
         let answer = |(asker, reply)| (asker, Answer::Group(Ok(reply)));
         let rebalanced = |(group, rebalance)| Notice::Rebalanced(group, Box::new(rebalance));
         let stored = |records: Vec<Record>| records.iter().map(Record::encode).collect();
@@ -113,6 +113,7 @@ impl From<group::Output> for Output {
                 within,
             }),
             jobs: lookups.into_iter().map(Job::Match).collect(),
+            limits,
             notices: rebalances.into_iter().map(rebalanced).collect(),
             ..Output::default()
         }

@@ -22,9 +22,11 @@ use crate::group::coordinator::BatchNumber;
 use crate::group::request::Asker;
 use crate::id::{CallId, EffectId, Instant, LeaderEpoch, Moment, Now, ProducerId, TopicPartition};
 use crate::io::context::Context;
+use crate::io::effect::Notice;
 use crate::io::job::{Finished, RunJob};
 use crate::io::message::{Message, OwnerCall};
 use crate::io::request::AppendError;
+use crate::limits::Limit;
 use crate::log::Log;
 use crate::map::Map;
 use crate::metadata::Image;
@@ -207,10 +209,12 @@ impl<C: Coordinator> Coordinators<C> {
                 self.ask(slot, call, request, partitions, cx);
             }
             Stage::Failed(_) => refuse::<C>(call, Refusal::NotHere, cx),
-            Stage::Active | Stage::Loading(_) => self.postpone(slot, call, request, cx),
+            Stage::Active | Stage::Loading(_) => {
+                self.postpone((slot, partition), call, request, cx)
+            }
             Stage::Fresh => {
                 host.stage = Stage::Loading(Loading::default());
-                self.postpone(slot, call, request, cx);
+                self.postpone((slot, partition), call, request, cx);
                 self.load(slot, partitions, cx);
             }
         }
@@ -219,13 +223,14 @@ impl<C: Coordinator> Coordinators<C> {
     /// Has a request wait for its partition, if there is room for it.
     fn postpone(
         &mut self,
-        slot: LogSlot,
+        (slot, partition): (LogSlot, TopicPartition),
         call: OwnerCall,
         request: C::Request,
         cx: &mut Context<'_>,
     ) {
         let bytes = C::weight(&request);
         if !self.backlog.push(slot, call, request, bytes) {
+            cx.notice(Notice::LimitReached(partition, Limit::Backlog));
             refuse::<C>(call, Refusal::Loading, cx);
         }
     }
@@ -285,7 +290,8 @@ impl<C: Coordinator> Coordinators<C> {
             self.note_deadline(slot);
         }
         let host = self.hosts.get_mut(&slot)?;
-        output.notices.into_iter().for_each(|notice| cx.notice(notice));
+        let limits = output.limits.into_iter().map(|one| Notice::LimitReached(host.partition, one));
+        output.notices.into_iter().chain(limits).for_each(|notice| cx.notice(notice));
         for (asker, answer) in output.answers {
             if let Some(call) = host.askers.remove(&asker) {
                 cx.send(call.from, Message::Answer(call.id, answer));

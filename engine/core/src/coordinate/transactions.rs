@@ -98,7 +98,7 @@ impl Coordinator for TransactionCoordinator {
 
 impl From<transaction::Output> for Output {
     fn from(output: transaction::Output) -> Output {
-        let transaction::Output { batch, replies, markers, wants_ids } = output;
+        let transaction::Output { batch, replies, markers, wants_ids, limits } = output;
         let batch = batch.map(|(number, records)| {
             let records = records.iter().map(Record::encode).collect();
             NewBatch { number, records, within: None }
@@ -111,6 +111,7 @@ impl From<transaction::Output> for Output {
             batch,
             markers,
             wants_ids,
+            limits,
             ..Output::default()
         }
     }

@@ -23,6 +23,7 @@ use crate::group::request::{Asker, GroupError, Reply, Within};
 use crate::group::settings::GroupSettings;
 use crate::group::timers::{Timer, Timers};
 use crate::id::{Instant, Now, ProducerId};
+use crate::limits::Limit;
 use crate::metadata::Image;
 use crate::record::TransactionEnd;
 
@@ -41,6 +42,8 @@ pub struct Output {
     pub rebalances: Vec<(GroupId, Rebalance)>,
     /// Patterns to be looked up, for [`GroupCoordinator::matched`].
     pub lookups: Vec<Lookup>,
+    /// Limits that have refused a request.
+    pub limits: Vec<Limit>,
     /// The transaction that the batch is part of.
     pub within: Option<Within>,
 }
@@ -328,16 +331,17 @@ impl GroupCoordinator {
             before: Vec::new(),
             lookups: Vec::new(),
             events: Vec::new(),
+            limits: Vec::new(),
             within: None,
         };
         step(&mut self.groups, &mut turn);
-        let Turn { records, then, replies, before, lookups, events, within, .. } = turn;
+        let Turn { records, then, replies, before, lookups, events, limits, within, .. } = turn;
         let rebalances = self.note(now, events, &before);
         let output = self.submit(records, then, replies, Undo { before, forgotten: Vec::new() });
         if let Some(last) = self.in_flight.back_mut().filter(|_| output.batch.is_some()) {
             last.producer = within.map(|within| within.producer);
         }
-        Output { rebalances, lookups, within, ..output }
+        Output { rebalances, lookups, limits, within, ..output }
     }
 
     /// Takes note of what has happened to groups; the rebalances that have ended with that.

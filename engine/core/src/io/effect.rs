@@ -18,6 +18,7 @@ use crate::io::event::{Failure, FileName};
 use crate::io::job::RunJob;
 use crate::io::message::Message;
 use crate::io::request::Reply;
+use crate::limits::Limit;
 use crate::log::{Allocation, Expired, Lack, Pages};
 use crate::metadata::Image;
 
@@ -233,6 +234,8 @@ pub enum Notice {
     NotMoved(TopicPartition, DirectoryIndex, String),
     /// The metadata log stays as long as it is; a snapshot is tried again.
     NoSnapshot(SnapshotFault),
+    /// A limit was reached on this partition. Sent each time: the receiver bounds the rate.
+    LimitReached(TopicPartition, Limit),
     /// A group has rebalanced.
     Rebalanced(GroupId, Box<Rebalance>),
 }

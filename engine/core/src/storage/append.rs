@@ -8,7 +8,8 @@ use crate::io::event::{Failure, FileName, Health, Outcome};
 use crate::io::job::{Job, RunJob};
 use crate::io::request::{Append, AppendError, Appended};
 use crate::journal::commit::largest_batch;
-use crate::log::{CopiedBatch, CopyBatch, Offsets, PreparedAppend};
+use crate::limits::Limit;
+use crate::log::{CopiedBatch, CopyBatch, Log, Offsets, PreparedAppend};
 use crate::producer::Verdict;
 use crate::record::batch::crc_matches;
 use crate::storage::{LogSlot, Operation, Queued, Storage, StorageNews};
@@ -31,6 +32,13 @@ pub(crate) struct Appending {
     pub(crate) end: Offset,
     /// What to answer then.
     pub(crate) answer: Appended,
+}
+
+/// Tells the operator if this batch evicts a producer that may still retry.
+fn report_eviction(log: &Log, append: &Append, cx: &mut Context<'_>) {
+    if log.producers().evicts_active(&append.header, cx.now.wall) {
+        cx.notice(Notice::LimitReached(log.partition(), Limit::Producers(log.producers().len())));
+    }
 }
 
 impl Storage {
@@ -215,6 +223,7 @@ impl Storage {
                 return Err(AppendError::CoordinatorFenced);
             }
         }
+        report_eviction(log, append, cx);
         log.set_growth(growth);
         let before = log.tail_memory();
         let Append { header, batch: bytes, offsets, .. } = append;

@@ -4,6 +4,7 @@
 mod begin;
 mod end;
 mod invariants;
+mod memory;
 mod timers;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -14,6 +15,7 @@ use bytes::Bytes;
 
 use crate::group::coordinator::BatchNumber;
 use crate::id::{Instant, LeaderEpoch, Moment, Now, ProducerId, TopicPartition};
+use crate::limits::Limit;
 use crate::metadata::Image;
 use crate::metadata::command::ProducerIdBlock;
 use crate::producer::Decision;
@@ -23,7 +25,7 @@ use crate::transaction::request::{
     AddRequest, Added, Asker, Listing, Missing, PartitionName, Reply, Request, TransactionError,
 };
 use crate::transaction::state::{Stage, Transaction, TransactionalId};
-use end::timeout;
+use end::{Progress, timeout};
 use timers::{Timer, Timers};
 
 /// Producer ids below which more are asked for.
@@ -43,8 +45,8 @@ pub struct TransactionSettings {
     /// How often that is looked after
     /// (`transaction.remove.expired.transaction.cleanup.interval.ms`).
     pub expiry_interval_ms: u64,
-    /// The most ids of one partition of `__transaction_state`; ours.
-    pub max_ids: usize,
+    /// Bytes of memory for the ids of all coordinators (`transactional.id.memory.bytes`; ours).
+    pub memory_bytes: u64,
 }
 
 impl Default for TransactionSettings {
@@ -54,7 +56,7 @@ impl Default for TransactionSettings {
             max_timeout_ms: 900_000,
             expiration_ms: 7 * 24 * 3_600_000,
             expiry_interval_ms: 3_600_000,
-            max_ids: 1_000_000,
+            memory_bytes: 4 << 30,
         }
     }
 }
@@ -70,6 +72,8 @@ pub struct Output {
     pub markers: Vec<Markers>,
     /// Whether more producer ids are wanted, for [`TransactionCoordinator::take_ids`].
     pub wants_ids: bool,
+    /// Limits that have refused a request.
+    pub limits: Vec<Limit>,
 }
 
 /// The marker of a transaction, and where it goes.
@@ -122,26 +126,6 @@ struct Ending {
     waiting: Vec<(Asker, Request)>,
 }
 
-/// How far the markers of a transaction are.
-#[derive(Debug, Default)]
-enum Progress {
-    /// No marker has been sent: the prepare record must be durable first.
-    #[default]
-    Unsent,
-    Sent(Box<Sent>),
-    /// Every partition has its marker, and the complete record could not be written.
-    Marked,
-}
-
-/// The partitions that have not confirmed their marker.
-#[derive(Debug)]
-struct Sent {
-    number: EndingNumber,
-    in_flight: BTreeSet<TopicPartition>,
-    /// These refused it, and get it again.
-    failed: BTreeSet<TopicPartition>,
-}
-
 #[derive(Debug)]
 struct InFlight {
     number: BatchNumber,
@@ -177,6 +161,8 @@ pub struct TransactionCoordinator {
     epoch: LeaderEpoch,
     image: Arc<Image>,
     held: BTreeMap<TransactionalId, Held>,
+    /// Bytes of memory charged for `held`.
+    charged: u64,
     /// Those that were open or ending when they were read.
     unfinished: BTreeSet<TransactionalId>,
     in_flight: VecDeque<InFlight>,
@@ -207,6 +193,7 @@ impl TransactionCoordinator {
             epoch,
             image: Arc::default(),
             held: BTreeMap::new(),
+            charged: 0,
             unfinished: BTreeSet::new(),
             in_flight: VecDeque::new(),
             next: 0,
@@ -229,6 +216,7 @@ impl TransactionCoordinator {
 
     /// Takes in a record that is durable, while the partition is read.
     pub fn replay(&mut self, Record { id, transaction }: Record) {
+        self.charge(&id, transaction.as_ref());
         match transaction {
             Some(transaction) => {
                 match transaction.stage {
@@ -390,6 +378,7 @@ impl TransactionCoordinator {
     /// An id is this from now on; `None` if it is gone.
     fn change(&mut self, id: &TransactionalId, to: Option<Transaction>, turn: &mut Turn) {
         self.check_change(id, to.as_ref());
+        self.charge(id, to.as_ref());
         let changed = BatchNumber(self.next + 1);
         turn.records.push(Record { id: id.clone(), transaction: to.clone() });
         let before = match (self.held.get_mut(id), to) {
@@ -446,6 +435,7 @@ impl TransactionCoordinator {
         error: TransactionError,
         output: &mut Output,
     ) {
+        self.charge(id, before.as_ref().map(|(transaction, _)| transaction));
         let held = self.held.remove(id);
         self.timers.cancel(&Timer::Markers(id.clone()));
         let waiting = held.map(|held| held.ending.waiting).unwrap_or_default();

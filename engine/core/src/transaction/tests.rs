@@ -9,6 +9,7 @@ use crate::id::{
     Instant, LeaderEpoch, Moment, Now, PartitionIndex, ProducerEpoch, ProducerId, Timestamp,
     TopicId, TopicPartition,
 };
+use crate::limits::Limit;
 use crate::metadata::command::ProducerIdBlock;
 use crate::metadata::record::{Broker, BrokerId, DirectoryId, Record as Metadata};
 use crate::metadata::{Image, first_state};
@@ -36,6 +37,7 @@ struct World {
     replies: Vec<(Asker, Reply)>,
     batches: VecDeque<(BatchNumber, Vec<Record>)>,
     markers: VecDeque<Markers>,
+    limits: Vec<Limit>,
     log: Vec<Record>,
     next_id: i64,
     image: Arc<Image>,
@@ -59,6 +61,7 @@ impl World {
             replies: Vec::new(),
             batches: VecDeque::new(),
             markers: VecDeque::new(),
+            limits: Vec::new(),
             log: Vec::new(),
             next_id: 100,
             image: Arc::new(image),
@@ -110,6 +113,7 @@ impl World {
         self.batches.extend(output.batch);
         self.replies.extend(output.replies);
         self.markers.extend(output.markers);
+        self.limits.extend(output.limits);
         if output.wants_ids {
             let ids =
                 ProducerIdBlock::new(ProducerId(self.next_id), ProducerId(self.next_id + 1000));
@@ -568,4 +572,27 @@ fn a_marker_is_not_resent_while_it_is_in_flight() {
     assert!(world.batches.is_empty(), "one partition has not answered");
     world.answer_markers(&first, slow, Marked::Over);
     assert_eq!(world.batches.len(), 1, "the transaction is complete");
+}
+
+#[test]
+fn new_ids_are_refused_and_reported_while_their_memory_is_full() {
+    const MEMORY: u64 = 10_000;
+    let named = |number: usize, length: usize| {
+        let id = TransactionalId(format!("{number:length$}").into());
+        Request::Init(InitRequest { id, timeout_ms: 60_000, had: None })
+    };
+    for (length, fit) in [(10, 20..40), (5_000, 2..3)] {
+        let mut world = World::new();
+        let settings = TransactionSettings { memory_bytes: MEMORY, ..Default::default() };
+        world.coordinator = TransactionCoordinator::new(settings, LeaderEpoch(4), Moment(0));
+        world.begin();
+        let ids = (0..100).take_while(|id| world.identity(named(*id, length)).is_ok()).count();
+        assert!(fit.contains(&ids), "{ids} ids of {length} bytes");
+        assert_eq!(world.limits, [Limit::TransactionalIds(MEMORY)]);
+        assert_eq!(world.identity(named(ids, length)), Err(TransactionError::NotAvailable));
+        assert!(world.identity(named(0, length)).is_ok(), "a known id");
+        world.pass(8 * 24 * 3_600_000);
+        world.settle();
+        assert!(world.identity(named(ids, length)).is_ok(), "after others have expired");
+    }
 }

@@ -59,14 +59,19 @@ impl GroupCoordinator {
             () if request.group.is_empty() => Some(GroupError::InvalidGroupId),
             () if !session.contains(&request.session_ms) => Some(GroupError::InvalidSessionTimeout),
             () if !exists && !request.member.is_empty() => Some(GroupError::UnknownMember),
-            () if full => Some(GroupError::CoordinatorNotAvailable),
             () => None,
         };
         if let Some(error) = error {
             let member: MemberId = request.member.clone();
             return Output::reply(asker, Reply::Join(Err(JoinRefused { error, member })));
         }
-        self.turn(now, |groups, turn| join(groups, request, asker, turn))
+        self.turn(now, |groups, turn| {
+            if full {
+                let refused = JoinRefused { error: turn.too_many_groups(), member: id_of(request) };
+                return turn.reply(asker, Reply::Join(Err(refused)));
+            }
+            join(groups, request, asker, turn);
+        })
     }
 
     fn consumer_heartbeat(
@@ -175,7 +180,7 @@ fn beat(
             return Err(not_found("not found"));
         }
         if full {
-            return Err(GroupError::CoordinatorNotAvailable.into());
+            return Err(turn.too_many_groups().into());
         }
         turn.remember(id, None);
         let kind = Kind::Consumer(ConsumerGroup::new(id.clone()));

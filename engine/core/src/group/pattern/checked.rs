@@ -7,9 +7,9 @@ use regex::{Regex, RegexBuilder};
 use crate::group::pattern::translate;
 
 /// Bytes of a pattern.
-pub const MAX_PATTERN: usize = 1_000;
+pub const MAX_PATTERN: usize = 16 << 10;
 /// Bytes that a compiled pattern may take.
-const COMPILED_BYTES: usize = 1 << 20;
+const COMPILED_BYTES: usize = 4 << 20;
 /// Expressions within each other in a compiled pattern; a group or an operator are up to three.
 const MAX_NESTED: u32 = 200;
 
@@ -57,6 +57,15 @@ pub fn compile(pattern: &str) -> Result<Regex, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_longest_pattern_may_list_topics() {
+        let topics: Vec<String> =
+            (0..MAX_PATTERN / 20).map(|at| format!("^orders-{at:09}.*")).collect();
+        let pattern = topics.join("|");
+        assert!(pattern.len() <= MAX_PATTERN);
+        assert!(compile(&pattern).expect("a pattern").is_match("orders-000000800.eu"));
+    }
 
     #[test]
     fn a_pattern_matches_whole_names() {

@@ -16,10 +16,11 @@ use crate::group::pending::PendingOffsets;
 use crate::group::protocol::classic::{Assignments, ClassicGroup, Replacement};
 use crate::group::protocol::consumer::ConsumerGroup;
 use crate::group::record::Record;
-use crate::group::request::{Asker, FetchRequest, Reply, Within};
+use crate::group::request::{Asker, FetchRequest, GroupError, Reply, Within};
 use crate::group::settings::{ASSIGNMENT_INTERVAL_CONFIG, ConsumerTimes, GroupSettings};
 use crate::group::timers::{Reconciliation, Timer, Timers};
 use crate::id::Now;
+use crate::limits::Limit;
 use crate::metadata::Image;
 
 /// A group of one protocol or the other.
@@ -70,6 +71,8 @@ pub(crate) struct Turn<'a> {
     pub(crate) lookups: Vec<Lookup>,
     /// What happens to groups, for those who ask later.
     pub(crate) events: Vec<(GroupId, Event)>,
+    /// Limits that have refused the request.
+    pub(crate) limits: Vec<Limit>,
     /// The transaction that the records are part of.
     pub(crate) within: Option<Within>,
 }
@@ -92,6 +95,12 @@ pub(crate) enum Then {
 impl Turn<'_> {
     pub(crate) fn reply(&mut self, asker: Asker, reply: Reply) {
         self.replies.push((asker, reply));
+    }
+
+    /// Refuses a new group because the coordinator has too many.
+    pub(crate) fn too_many_groups(&mut self) -> GroupError {
+        self.limits.push(Limit::Groups(self.settings.max_groups));
+        GroupError::CoordinatorNotAvailable
     }
 
     /// Answers when everything so far is durable.

@@ -4,6 +4,7 @@ mod classic;
 mod consumer;
 mod consumer_chaos;
 mod consumer_rules;
+mod limits;
 mod migration;
 mod offsets;
 mod own_times;
@@ -27,6 +28,7 @@ use crate::group::request::{
 };
 use crate::group::settings::GroupSettings;
 use crate::id::{Instant, Now, Offset, Timestamp};
+use crate::limits::Limit;
 
 const GROUP: &str = "g";
 const SESSION_MS: i32 = 10_000;
@@ -45,6 +47,7 @@ struct World {
     /// Whether batches are durable at once.
     quick: bool,
     replies: BTreeMap<Asker, Reply>,
+    limits: Vec<Limit>,
     askers: u64,
 }
 
@@ -63,6 +66,7 @@ impl World {
             waiting: VecDeque::new(),
             quick: true,
             replies: BTreeMap::new(),
+            limits: Vec::new(),
             askers: 0,
         };
         let loaded = world.coordinator.loaded(world.now);
@@ -95,6 +99,7 @@ impl World {
             assert_eq!(twice, None, "{asker:?} is answered twice");
         }
         self.waiting.extend(output.batch);
+        self.limits.extend(output.limits);
         for lookup in output.lookups {
             let output = self.coordinator.matched(self.now, lookup.run());
             self.take(output);

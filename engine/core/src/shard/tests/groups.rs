@@ -4,6 +4,7 @@ use super::*;
 use crate::group::name::{Generation, GroupId, MemberId};
 use crate::group::request::{self as group, CommitOffset, CommitRequest, GroupError};
 use crate::io::request::GroupCall;
+use crate::limits::Limit;
 use crate::log::{Acknowledge, LogConfig};
 use crate::metadata::Image;
 
@@ -86,4 +87,18 @@ fn a_coordinator_waits_for_the_disk_although_its_topic_caches() {
     world.settle();
     let [(_, Reply::Group(Ok(reply)))] = &world.replies[..] else { panic!("{:?}", world.replies) };
     assert_eq!(*reply, group::Reply::Commit(Ok(vec![Ok(())])));
+}
+
+#[test]
+fn a_full_backlog_is_reported() {
+    let mut plan = setup(1, 1);
+    plan.limits.tail_bytes = 0;
+    let mut world = World::new(plan);
+    world.ask(commit("g", 10));
+    forget(&mut world);
+    world.disk = Disk::Hangs;
+    for _ in 0..3 {
+        world.ask(commit("g", 4_000));
+    }
+    assert!(world.notices.contains(&Notice::LimitReached(partition(0), Limit::Backlog)));
 }

@@ -3,6 +3,7 @@
 use super::*;
 use crate::id::LeaderEpoch;
 use crate::id::{Moment, ProducerEpoch, ProducerId};
+use crate::limits::Limit;
 use crate::log::{Acknowledge, LogConfig, Offsets};
 use crate::record::batch::stamp;
 use crate::record::{Marker, Sequence, TransactionEnd};
@@ -150,5 +151,21 @@ fn a_batch_refused_elsewhere_is_not_overtaken() {
         for sequence in first..first + 3 {
             assert_eq!(world.produce(idempotent(sequence)), Some(Ok(())), "{sequence}");
         }
+    }
+}
+
+#[test]
+fn the_eviction_of_an_active_producer_is_reported() {
+    for (silent_ms, is_reported) in [(0, true), (3_600_000, false)] {
+        let mut plan = setup(1, 1);
+        Arc::make_mut(&mut plan.partitions[0].config).producers.most = 1;
+        let mut world = World::new(plan);
+        assert_eq!(world.produce(idempotent(0)), Some(Ok(())));
+        world.now.wall = Timestamp(silent_ms);
+        let mut other = idempotent(0);
+        other.header.producer_id = ProducerId(6);
+        assert_eq!(world.produce(other), Some(Ok(())));
+        let notice = Notice::LimitReached(partition(0), Limit::Producers(1));
+        assert_eq!(world.notices.contains(&notice), is_reported, "after {silent_ms} ms");
     }
 }

@@ -1,6 +1,7 @@
 //! How a producer begins: it gets an identity that fences whoever had the id before.
 
 use crate::id::{Now, ProducerId};
+use crate::limits::Limit;
 use crate::transaction::coordinator::{FEW_IDS, Then, TransactionCoordinator, Turn};
 use crate::transaction::request::{Asker, InitRequest, Reply, Request, TransactionError};
 use crate::transaction::state::{Stage, Transaction};
@@ -17,10 +18,12 @@ impl TransactionCoordinator {
             return Err(TransactionError::InvalidTimeout);
         }
         let request = || Request::Init(init.clone());
-        let is_full = self.held.len() >= self.settings.max_ids;
         let had = init.had.map(|(_, epoch)| epoch);
         let next = match self.held.get(&init.id).map(|held| &held.transaction) {
-            None if is_full => return Err(TransactionError::NotAvailable),
+            None if self.charged >= self.memory_share() => {
+                turn.output.limits.push(Limit::TransactionalIds(self.memory_share()));
+                return Err(TransactionError::NotAvailable);
+            }
             None => {
                 let Some(id) = self.take_id(asker, request(), turn) else { return Ok(None) };
                 Transaction::new(id, init.timeout_ms, now.wall)

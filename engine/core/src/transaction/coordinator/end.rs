@@ -8,11 +8,31 @@ use crate::producer::Decision;
 use crate::record::{Marker, TransactionEnd};
 use crate::transaction::coordinator::timers::Timer;
 use crate::transaction::coordinator::{
-    Ending, EndingNumber, Held, Marked, Markers, Output, Progress, RETRY_MS, Sent, Then,
-    TransactionCoordinator, Turn,
+    Ending, EndingNumber, Held, Marked, Markers, Output, RETRY_MS, Then, TransactionCoordinator,
+    Turn,
 };
 use crate::transaction::request::{Asker, EndRequest, Reply, Request, TransactionError};
 use crate::transaction::state::{NO_PRODUCER, Stage, Transaction, TransactionalId};
+
+/// How far the markers of a transaction are.
+#[derive(Debug, Default)]
+pub(super) enum Progress {
+    /// No marker has been sent: the prepare record must be durable first.
+    #[default]
+    Unsent,
+    Sent(Box<Sent>),
+    /// Every partition has its marker, and the complete record could not be written.
+    Marked,
+}
+
+/// The partitions that have not confirmed their marker.
+#[derive(Debug)]
+pub(super) struct Sent {
+    number: EndingNumber,
+    pub(super) in_flight: BTreeSet<TopicPartition>,
+    /// These refused it, and get it again.
+    pub(super) failed: BTreeSet<TopicPartition>,
+}
 
 /// What a request to end a transaction comes to.
 enum Verdict {

@@ -1,7 +1,9 @@
 //! The invariants of a transaction coordinator.
 
+use crate::transaction::coordinator::end::Progress;
+use crate::transaction::coordinator::memory::weight;
 use crate::transaction::coordinator::timers::Timer;
-use crate::transaction::coordinator::{Held, Progress, Then, TransactionCoordinator};
+use crate::transaction::coordinator::{Held, Then, TransactionCoordinator};
 use crate::transaction::state::{Stage, Transaction, TransactionalId};
 
 impl TransactionCoordinator {
@@ -24,6 +26,8 @@ impl TransactionCoordinator {
     /// it visits every id of a loaded coordinator.
     pub(crate) fn check_all(&self) {
         assert!(self.in_flight.iter().is_sorted_by_key(|batch| batch.number));
+        let weights = self.held.iter().map(|(id, held)| weight(id, &held.transaction));
+        assert_eq!(self.charged, weights.sum::<u64>(), "memory charged for transactional ids");
         for (id, held) in &self.held {
             assert!(self.is_consistent(id, held), "{id:?} is stuck: {held:?}");
         }

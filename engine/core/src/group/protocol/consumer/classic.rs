@@ -16,6 +16,7 @@ use crate::group::request::{
     GroupError, HeartbeatRequest, JoinRefused, JoinRequest, Joined, SyncRequest, Synced,
 };
 use crate::group::timers::Timer;
+use crate::limits::Limit;
 
 /// Bytes of what a member says of itself that are looked into.
 const MAX_SUBSCRIPTION: usize = 1 << 20;
@@ -84,6 +85,7 @@ impl ConsumerGroup {
         }
         let metadata = &request.protocols[0].metadata;
         if metadata.len() > MAX_SUBSCRIPTION {
+            turn.limits.push(Limit::Subscription(self.id.0.clone(), MAX_SUBSCRIPTION));
             return Err(GroupError::InconsistentProtocol);
         }
         let said = Subscription::read(metadata).map_err(|_| GroupError::InconsistentProtocol)?;

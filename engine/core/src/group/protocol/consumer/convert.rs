@@ -93,7 +93,7 @@ fn may_upgrade(classic: &ClassicGroup, turn: &Turn<'_>) -> Result<(), Refused> {
 fn may_join(
     classic: &ClassicGroup,
     newcomer: &ConsumerHeartbeat,
-    turn: &Turn<'_>,
+    turn: &mut Turn<'_>,
 ) -> Result<(), Refused> {
     let instance = newcomer.instance.as_ref();
     let replaces = |(id, member): (&MemberId, &classic::Member)| {
@@ -105,7 +105,7 @@ fn may_join(
     }
     // Looks at the pattern alone: nobody uses any yet.
     let nobody = ConsumerGroup::new(classic.id().clone());
-    newcomer.regex.as_ref().map_or(Ok(()), |pattern| nobody.check_regex(pattern))
+    newcomer.regex.as_ref().map_or(Ok(()), |pattern| nobody.check_regex(pattern, turn))
 }
 
 fn upgraded(

@@ -146,7 +146,7 @@ impl ConsumerGroup {
             self.refresh(None, turn);
             return Ok(false);
         }
-        request.regex.as_ref().map_or(Ok(()), |pattern| self.check_regex(pattern))?;
+        request.regex.as_ref().map_or(Ok(()), |pattern| self.check_regex(pattern, turn))?;
         let preferred = self.assignor(&turn.settings.consumer);
         let changed = self.set(id, known, metadata, turn);
         self.hear_software(id, &request.client_software);

@@ -13,6 +13,7 @@ use crate::group::protocol::consumer::ConsumerGroup;
 use crate::group::record::{GroupEpoch, MemberMetadata, Record, ResolvedRegex};
 use crate::group::request::{GroupError, Refused};
 use crate::id::TopicId;
+use crate::limits::Limit;
 use crate::metadata::Image;
 
 /// Patterns that one group may use.
@@ -85,7 +86,11 @@ impl ConsumerGroup {
     }
 
     /// Refuses a pattern that is none. One that is in use already was looked at.
-    pub(super) fn check_regex(&self, pattern: &Pattern) -> Result<(), Refused> {
+    pub(super) fn check_regex(
+        &self,
+        pattern: &Pattern,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refused> {
         let regex = pattern.text();
         if regex.is_empty() || self.is_used(regex) {
             return Ok(());
@@ -93,6 +98,7 @@ impl ConsumerGroup {
         let patterns: BTreeSet<&Arc<str>> =
             self.members.values().map(|member| &member.metadata.regex).collect();
         if regex.len() > MAX_PATTERN || patterns.len() > MAX_REGEXES {
+            turn.limits.push(Limit::Patterns(self.id.0.clone()));
             let why = format!(
                 "SubscribedTopicRegex is longer than {MAX_PATTERN} bytes, or the group uses more \
                  than {MAX_REGEXES} patterns already; subscribe with fewer and shorter ones."
@@ -101,7 +107,7 @@ impl ConsumerGroup {
         }
         pattern.fault().map_or(Ok(()), |fault| {
             let why = format!(
-                "SubscribedTopicRegex `{regex}` is not a valid regular expression: {fault}."
+                "SubscribedTopicRegex `{regex:.1000}` is not a valid regular expression: {fault}."
             );
             Err(Refused::new(GroupError::InvalidRegex, why))
         })

@@ -1,0 +1,20 @@
+//! The limits of coordinators and producers that the log reports (`docs/limits.md`).
+
+use std::sync::Arc;
+
+/// A limit that has refused a request, or dropped state that a client may still need.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Limit {
+    /// A coordinator's transactional ids take its share of memory, so many bytes.
+    TransactionalIds(u64),
+    /// A coordinator has so many groups.
+    Groups(usize),
+    /// A member of this group has a pattern that is too long, or one too many for the group.
+    Patterns(Arc<str>),
+    /// A classic member of this consumer group has a subscription of more than so many bytes.
+    Subscription(Arc<str>, usize),
+    /// Too many requests wait for a coordinator to load.
+    Backlog,
+    /// A partition has so many producers, and has evicted one that may still retry a batch.
+    Producers(usize),
+}
