@@ -63,6 +63,13 @@ class Groups:
         given = {} if offsets is None else {"offsets": partitions_of(offsets)}
         checked(self.members[id].consumer.commit(asynchronous=False, **given))
 
+    def group_subscribe(self, id: str, topics: list[str]) -> None:
+        consumer = self.members[id].consumer
+        if topics:
+            consumer.subscribe(topics)
+        else:
+            consumer.unsubscribe()
+
     def group_close(self, id):
         self.members.pop(id).consumer.close()
 

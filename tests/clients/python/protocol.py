@@ -44,6 +44,7 @@ A place is [topic, partition], an offset [topic, partition, offset, metadata, le
                                         "held": places, "events": [[what, places]]}; what:
                                         assigned, revoked or lost since the last poll
   group_commit    id, offsets           null for all that was polled
+  group_subscribe id, topics            librdkafka only; no topics: unsubscribes
   group_close     id
   group_list                            {group: state}, a state null when the client hides it
   group_describe  group                 {"state", "members": [[instance, client id, places]]}

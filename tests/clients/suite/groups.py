@@ -124,6 +124,22 @@ def rebalance_on_join_and_leave(stage):
     group.read(span(topic, 4, 4, 6))
 
 
+@scenario(protocols=("consumer",))
+def resubscribe_after_a_join(stage):
+    """librdkafka loses the subscription if it was told to revoke sooner than Kafka would."""
+    client = stage.client
+    if client.name != "librdkafka":
+        raise Unsupported("only librdkafka rejoins like this")
+    topic, group = stage.topic(4), stage.group
+    first = stage.open([topic])
+    group.settle(places(topic, 4))
+    second = stage.open([topic])
+    client.call("group_poll", ids=[second.name], ms=1_000)  # `first` does not poll meanwhile
+    client.call("group_subscribe", id=first.name, topics=[])
+    client.call("group_subscribe", id=first.name, topics=[topic])
+    group.settle(places(topic, 4))
+
+
 @scenario(protocols=("classic",))  # with the new one the broker sets the session, of 45 s
 def killed_member(stage):
     topic, group = stage.topic(4), stage.group

@@ -243,3 +243,22 @@ fn a_member_that_joined_without_a_rebalance_timeout_has_time_to_revoke() {
     world.pass(SESSION - 1);
     assert_eq!(world.described().expect("a group").members.len(), 2);
 }
+
+#[test]
+fn a_settled_librdkafka_member_gets_kafkas_heartbeat_interval() {
+    for (software, settled_ms) in [
+        ("librdkafka 2.16.0", 5_000),
+        ("confluent-kafka-python 2.16.1-rdkafka-2.16.0", 5_000),
+        ("confluent-kafka-go 2.11.0", 5_000),
+        ("apache-kafka-java 4.3.1", 250),
+    ] {
+        let mut world = World::prompt();
+        world.settings.consumer.quick_heartbeat_ms = 250;
+        world.topics.create("t", 4);
+        world.restart();
+        let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
+        (a.beat.client_software, b.beat.client_software) = (software.into(), software.into());
+        assert_eq!(world.enters(&mut a, &["t"]).interval_ms, settled_ms, "{software}");
+        assert_eq!(world.enters(&mut b, &["t"]).interval_ms, 250, "{software} awaits partitions");
+    }
+}

@@ -52,10 +52,16 @@ impl ConsumerGroup {
         let current = &member.current;
         let asks = request.epoch == Epoch::JOINING || request.is_full();
         let tells = asks || before.unwrap_or_default() != current.assigned;
+        let interval_ms = match state {
+            Reconciliation::Settled if is_librdkafka(&request.client_software) => {
+                times.heartbeat_ms
+            }
+            _ => turn.heartbeat_ms(&self.id, state),
+        };
         Ok(ConsumerStanding {
             member: id.clone(),
             epoch: current.epoch,
-            interval_ms: turn.heartbeat_ms(&self.id, state),
+            interval_ms,
             assignment: tells.then(|| current.assigned.partitions()),
         })
     }
@@ -243,6 +249,12 @@ impl From<GroupError> for Refused {
     fn from(error: GroupError) -> Refused {
         Refused { error, why: None }
     }
+}
+
+/// Whether a client is built on librdkafka. If it unsubscribes and subscribes while a revocation
+/// waits for its poll, it leaves and never rejoins. So it must not revoke sooner than with Kafka.
+fn is_librdkafka(software: &str) -> bool {
+    software.contains("rdkafka") || software.starts_with("confluent-kafka")
 }
 
 pub(super) fn full(most: usize) -> Refused {
