@@ -40,6 +40,7 @@ use crate::storage::identity::{Identity, random};
 use crate::storage::journal_size;
 use crate::storage::layout::Layouts;
 use crate::storage::spares::SpareLimits;
+use crate::storage::upgrade;
 use crate::threads::{HelperSetup, HelperThreads};
 
 /// Bytes of locked memory for each shard: what the executor registers, and the rings.
@@ -204,6 +205,9 @@ fn recover(
         },
         features: settings.features.clone(),
     });
+    if meta.predates_retention {
+        upgrade::keep_old_records(&mut recovered, settings.has_retention_time);
+    }
     Ok(recovered)
 }
 

@@ -55,6 +55,8 @@ pub struct Settings {
     pub idle_connection_ms: u64,
     /// How logs are kept unless their topic says otherwise.
     pub defaults: Arc<LogConfig>,
+    /// Whether the operator has set the retention time in `defaults`.
+    pub has_retention_time: bool,
     /// Features, besides `metadata.version`, that a fresh directory finalizes.
     pub features: Vec<(&'static str, i16)>,
     /// Where everything that the shards are given and want is noted, if anywhere.

@@ -23,6 +23,7 @@ use rustix::thread::{CpuSet, sched_getaffinity};
 use super::refusal::Refusal;
 use corelog_config::broker::{Cleaner, Config, Cores};
 use corelog_config::listener::{Address, Listener};
+use corelog_config::origin::Source;
 use corelog_config::topic::{self, Cleanup, TopicConfig};
 
 /// Journal writes of a core that can be in flight together. The next commit gathers meanwhile.
@@ -83,6 +84,9 @@ fn assemble(config: &Config, allowed: &[usize], any: IpAddr) -> Result<Settings,
         max_connections: usize::MAX,
         idle_connection_ms: config.connections.idle_ms.unwrap_or(u64::MAX),
         defaults: Arc::new(log_defaults(config)),
+        has_retention_time: ["log.retention.ms", "log.retention.minutes", "log.retention.hours"]
+            .iter()
+            .any(|name| config.settings().at(name, Source::Static).is_some()),
         features: vec![
             (GROUP_VERSION, *GROUP_VERSIONS.end()),
             (TRANSACTION_VERSION, *TRANSACTION_VERSIONS.end()),

@@ -12,6 +12,7 @@
 //! - `rescan`: partitions whose manifest is lost, from their segments
 //! - `settle`: what replaces all that, and what is removed
 //! - `strays`: topics and partitions that do not belong into the directory
+//! - `upgrade`: the commands that keep the records of a format without retention
 //! - `register`: the commands that follow recovery, which itself appends no metadata
 //!
 //! [`BootEffect`]: effect::BootEffect
@@ -33,6 +34,7 @@ mod snapshots;
 mod strays;
 #[cfg(test)]
 mod tests;
+mod upgrade;
 
 use std::sync::Arc;
 

@@ -82,10 +82,11 @@ impl DataDirectory {
         self.begin()
     }
 
-    /// Notes that the registration of this start is durable, with its leader epochs.
+    /// Notes that the registration of this start is durable, with its leader epochs and upgrade.
     pub(crate) fn note_registered(&mut self) -> Result<(), RunError> {
-        match std::mem::take(&mut self.meta.told_epoch) {
-            0 => Ok(()),
+        let MetaProperties { told_epoch, predates_retention, .. } = &mut self.meta;
+        match (std::mem::take(told_epoch), std::mem::take(predates_retention)) {
+            (0, false) => Ok(()),
             _ => self.begin(),
         }
     }
@@ -197,6 +198,7 @@ fn fresh_meta(layout: &Layout, settings: &Settings) -> Result<MetaProperties, Ru
         start: 0,
         settled: 0,
         told_epoch: 0,
+        predates_retention: false,
     })
 }
 

@@ -14,6 +14,12 @@ use corelog_core::id::TopicId;
 /// besides, does not tell which start was settled; manifests of that time name no other files.
 pub(crate) const FORMAT: u32 = 5;
 
+/// The first format that a program with retention has written.
+const FIRST_WITH_RETENTION: u32 = 3;
+
+/// Present from the first change of an older directory until its upgrade is durable.
+const PREDATES_RETENTION: &str = "predates.retention";
+
 /// The contents of `meta.properties`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct MetaProperties {
@@ -30,6 +36,8 @@ pub(crate) struct MetaProperties {
     /// Clients may know leader epochs up to this one of partitions whose own are lower. 0 once all
     /// have higher ones.
     pub(crate) told_epoch: u32,
+    /// The topics are from a program without retention, and no start has upgraded them yet.
+    pub(crate) predates_retention: bool,
 }
 
 /// Why a `meta.properties` is not ours to go on from.
@@ -59,7 +67,8 @@ impl MetaProperties {
             ("start", self.start.to_string()),
             ("told.epoch", self.told_epoch.to_string()),
         ];
-        for (key, value) in lines {
+        let upgrade = self.predates_retention.then(|| (PREDATES_RETENTION, true.to_string()));
+        for (key, value) in lines.into_iter().chain(upgrade) {
             // Writing to a String cannot fail.
             let _ = writeln!(text, "{key}={value}");
         }
@@ -92,6 +101,8 @@ impl MetaProperties {
             start: number("start").ok_or(BadMeta::Foreign("no readable start"))?,
             settled: settled.ok_or(BadMeta::Foreign("no readable settled"))?,
             told_epoch: told.ok_or(BadMeta::Foreign("no readable told.epoch"))?,
+            predates_retention: format < Some(FIRST_WITH_RETENTION)
+                || value(PREDATES_RETENTION) == Some("true"),
         })
     }
 }
@@ -108,6 +119,7 @@ mod tests {
         start: 41,
         settled: 40,
         told_epoch: 0,
+        predates_retention: false,
     };
 
     #[test]
@@ -120,7 +132,8 @@ mod tests {
         let second = third.replace("format=3", "format=2").replace("told.epoch=0\n", "");
         let first = second.replace("format=2", "format=1").replace("settled=40\n", "");
         for (earlier, settled) in [(second, 40), (first, 0)] {
-            let read = MetaProperties { settled, told_epoch: 41, ..META };
+            let read = MetaProperties { settled, told_epoch: 41, predates_retention: true, ..META };
+            assert_eq!(MetaProperties::decode(&read.encode()), Ok(read), "an interrupted upgrade");
             assert_eq!(MetaProperties::decode(&earlier), Ok(read), "{earlier}");
         }
     }

@@ -18,3 +18,4 @@ pub(crate) mod spares;
 pub(crate) mod spliced;
 pub(crate) mod sweep;
 pub(crate) mod unsynced;
+pub(crate) mod upgrade;

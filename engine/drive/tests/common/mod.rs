@@ -48,6 +48,7 @@ pub(crate) fn settings(dir: &Path, shards: usize) -> Settings {
         max_connections: 1000,
         idle_connection_ms: 600_000,
         defaults: Arc::new(LogConfig::default()),
+        has_retention_time: false,
         features: Vec::new(),
         record: None,
     }
