@@ -25,6 +25,7 @@ mod metadata;
 mod monitoring;
 mod produce_errors;
 mod quotas;
+mod releases;
 mod requests;
 mod timeouts;
 mod transaction_errors;

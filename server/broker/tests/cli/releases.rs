@@ -1,0 +1,196 @@
+//! The data directory of each release opens whole. `tests/releases/make.py` writes the fixtures.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use corelog_wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData};
+use serde_json::{Map, Value, json};
+
+use crate::broker::{BrokerProcess, Directory, corelog, run, start_command};
+use crate::wire::RawConnection;
+use crate::{json, printed, refused};
+
+const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/releases");
+const FIRST_RELEASE: &str = "41fb149.tar.gz";
+const MARK: &str = "predates.retention=true\n";
+const UPGRADED: &str = "upgrading a data directory from a release without retention";
+
+/// Retention runs at once, and offsets and transactional ids outlast the age of the fixtures.
+const SETTINGS: [&str; 3] = [
+    "log.retention.check.interval.ms=50",
+    "offsets.retention.minutes=2147483647",
+    "transactional.id.expiration.ms=2147483647",
+];
+
+struct Fixture {
+    _root: Directory,
+    data: Directory,
+    expected: Value,
+}
+
+impl Fixture {
+    fn unpack(archive: &Path) -> Fixture {
+        let root = Directory::new();
+        let mut tar = Command::new("tar");
+        tar.arg("-xzf").arg(Path::new(FIXTURES).join(archive)).arg("-C").arg(&root.0);
+        printed(run(tar, b""));
+        let expected = fs::read(root.0.join("expected.json")).expect("readable");
+        let expected = serde_json::from_slice(&expected).expect("JSON");
+        Fixture { data: Directory(root.0.join("data")), _root: root, expected }
+    }
+
+    fn start(&self, more: &[&str]) -> BrokerProcess {
+        BrokerProcess::start_with(&self.data, &[&SETTINGS, more].concat())
+    }
+
+    fn each(&self, kind: &str) -> &Map<String, Value> {
+        self.expected[kind].as_object().expect("an object")
+    }
+}
+
+fn wait_until(condition: &str, mut holds: impl FnMut() -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while !holds() {
+        assert!(Instant::now() < deadline, "timed out: {condition}");
+        thread::sleep(Duration::from_millis(50));
+    }
+}
+
+/// Returns once retention has deleted an old record of a new topic.
+fn wait_for_retention(broker: &BrokerProcess) {
+    printed(broker.ask(&["topic", "create", "expiring"]));
+    printed(broker.feed(&["produce", "expiring", "--timestamp", "@1000"], b"old\n"));
+    wait_until("retention runs", || records(broker, "expiring", 0).is_empty());
+    printed(broker.ask(&["topic", "delete", "expiring"]));
+}
+
+fn records(broker: &BrokerProcess, topic: &str, partition: usize) -> Vec<String> {
+    let flags = ["consume", topic, "-p", &partition.to_string(), "--format", r"%o %T %k %h %v\n"];
+    printed(broker.ask(&flags)).lines().map(str::to_owned).collect()
+}
+
+/// The configs that are set on the topic itself.
+fn configs(broker: &BrokerProcess, topic: &str) -> Value {
+    let found = json(broker.ask(&["config", "get", "topic", topic, "-o", "json"]));
+    let own = found["configs"]
+        .as_array()
+        .expect("an array")
+        .iter()
+        .filter(|one| one["source"] == "topic");
+    own.map(|one| (one["name"].as_str().expect("a name"), one["value"].clone())).collect()
+}
+
+fn check_topics(fixture: &Fixture, broker: &BrokerProcess) {
+    for (name, topic) in fixture.each("topics") {
+        let mut expected = topic["configs"].clone();
+        if expected["retention.ms"].is_null() && expected["cleanup.policy"] != "compact" {
+            expected["retention.ms"] = "-1".into();
+        }
+        assert_eq!(configs(broker, name), expected, "{name}");
+        for (partition, lines) in topic["records"].as_array().expect("an array").iter().enumerate()
+        {
+            let found = records(broker, name, partition);
+            assert!(json!(found) == *lines, "{name}-{partition} has {} records", found.len());
+        }
+    }
+}
+
+fn fetch_committed(broker: &BrokerProcess, fetch_offset: i64) -> PartitionData {
+    let partitions =
+        vec![FetchPartition { fetch_offset, partition_max_bytes: 1 << 20, ..Default::default() }];
+    let topics = vec![FetchTopic { topic: "events".into(), partitions, ..Default::default() }];
+    let request = FetchRequest { isolation_level: 1, topics, ..Default::default() };
+    let mut response = RawConnection::open(broker.address()).call(12, &request);
+    response.responses.remove(0).partitions.remove(0)
+}
+
+fn check_transactions_and_groups(fixture: &Fixture, broker: &BrokerProcess) {
+    for (id, state) in fixture.each("transactions") {
+        wait_until(&format!("transaction {id} is {state}"), || {
+            let found = json(broker.ask(&["transaction", "describe", id, "-o", "json"]));
+            found["transactions"][0]["state"] == *state
+        });
+    }
+    let fetched = fetch_committed(broker, 0);
+    assert_eq!(fetched.last_stable_offset, fetched.high_watermark);
+    // A response lists the aborted transactions of its own records only.
+    let fetches = (0..fetched.high_watermark).map(|offset| fetch_committed(broker, offset));
+    let aborted = fetches.filter_map(|fetched| fetched.aborted_transactions).flatten();
+    let aborted: BTreeSet<_> = aborted.map(|one| one.first_offset).collect();
+    assert_eq!(json!(aborted), fixture.expected["aborted"]);
+    for (group, offsets) in fixture.each("groups") {
+        let found = json(broker.ask(&["group", "describe", group, "-o", "json"]));
+        let partitions = found["partitions"].as_array().expect("an array").iter();
+        assert_eq!(partitions.map(|one| one["committed"].clone()).collect::<Value>(), *offsets);
+    }
+}
+
+#[test]
+fn the_directory_of_each_release_opens_whole() {
+    let paths = fs::read_dir(FIXTURES).expect("readable").map(|one| one.expect("listed").path());
+    let archives: Vec<PathBuf> =
+        paths.filter(|path| path.extension() == Some("gz".as_ref())).collect();
+    assert!(archives.len() >= 2, "{archives:?}");
+    for archive in archives {
+        println!("{}", archive.display());
+        let fixture = Fixture::unpack(&archive);
+        for is_upgrade in [true, false] {
+            let mut dump = corelog();
+            dump.args(["log", "dump"]).arg(&fixture.data.0);
+            printed(run(dump, b""));
+            let broker = fixture.start(&[]);
+            assert!(broker.line.ends_with(fixture.expected["cluster"].as_str().expect("an id")));
+            wait_for_retention(&broker);
+            check_topics(&fixture, &broker);
+            check_transactions_and_groups(&fixture, &broker);
+            let (status, log) = broker.terminate();
+            assert!(status.success() && !log.contains(" ERROR "), "{log}");
+            let says_so = is_upgrade && fixture.expected["format"] == 1;
+            assert_eq!(log.contains(UPGRADED), says_so, "{log}");
+        }
+    }
+}
+
+#[test]
+fn a_retention_time_of_the_broker_applies_to_upgraded_topics() {
+    let fixture = Fixture::unpack(FIRST_RELEASE.as_ref());
+    let broker = fixture.start(&["log.retention.hours=24"]);
+    assert_eq!(configs(&broker, "events"), json!({}));
+    wait_until("old records are deleted", || records(&broker, "events", 0).is_empty());
+}
+
+#[test]
+fn an_interrupted_upgrade_is_completed_once() {
+    const UNKNOWN_TOPIC: &str = "BwcHBwcHBwcHBwcHBwcHBw";
+    let fixture = Fixture::unpack(FIRST_RELEASE.as_ref());
+    let data = &fixture.data.0;
+    let meta = data.join("meta.properties");
+
+    // A dangling link in `orphans/` fails the last step of recovery, before any config is written.
+    let obstacle = data.join("orphans").join(UNKNOWN_TOPIC);
+    fs::create_dir(data.join("topics").join(UNKNOWN_TOPIC)).expect("writable");
+    symlink("missing", &obstacle).expect("writable");
+    refused(&run(start_command(&fixture.data, "127.0.0.1:0"), b""), 1, &[]);
+    fs::remove_file(obstacle).expect("writable");
+    let interrupted = fs::read_to_string(&meta).expect("readable");
+    assert!(!interrupted.contains("corelog.format=1"), "the upgrade has not begun: {interrupted}");
+
+    // A crash after the configs are durable leaves the mark as well.
+    drop(fixture.start(&[]));
+    let upgraded = fs::read_to_string(&meta).expect("readable");
+    assert!(interrupted.contains(MARK) && !upgraded.contains(MARK), "{interrupted} {upgraded}");
+    fs::write(&meta, upgraded + MARK).expect("writable");
+
+    let broker = fixture.start(&[]);
+    wait_for_retention(&broker);
+    check_topics(&fixture, &broker);
+    printed(broker.ask(&["topic", "alter", "empty", "--unset", "retention.ms"]));
+    let (_, log) = broker.terminate();
+    assert!(log.contains(UPGRADED), "{log}");
+    assert_eq!(configs(&fixture.start(&[]), "empty"), json!({}));
+}

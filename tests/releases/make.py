@@ -1,0 +1,184 @@
+#!/usr/bin/env python3
+"""Writes the fixture of a release: a small data directory, made by that release's own binary.
+
+    tests/clients/.cache/venv/bin/python tests/releases/make.py BINARY NAME
+
+NAME is the release's version, and the fixture is tests/releases/NAME.tar.gz. It holds `data/`, as
+SIGKILL left it, and `expected.json`, which lists what the clients sent and had acknowledged.
+server/broker/tests/cli/releases.rs opens every fixture. Never regenerate an existing one with a
+later binary.
+"""
+
+import json
+import subprocess
+import sys
+import tarfile
+import tempfile
+from pathlib import Path
+
+from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient, NewTopic
+
+# Far older than the default retention of seven days.
+TIMESTAMP = 1_600_000_000_000
+CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
+SETTINGS = [
+    "memory.per.core=128MiB",
+    "journal.file.bytes=1MiB",
+    "journal.files=4",
+    "message.max.bytes=200000",
+    "offsets.topic.num.partitions=2",
+]
+TEN_CENTURIES_MS = str(1000 * 365 * 24 * 3600 * 1000)
+
+
+class Broker:
+    def __init__(self, binary, data, settings):
+        command = [binary, "start", "--listen", "127.0.0.1:0", "--data-dir", data]
+        # The first release has neither an HTTP listener nor `corelog status`.
+        if subprocess.run([binary, "help", "status"], capture_output=True).returncode == 0:
+            settings = [*settings, "http.listener=off"]
+        command += [word for setting in settings for word in ("--set", setting)]
+        self.process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
+        address = self.process.stdout.readline().split()[3].rstrip(",")
+        self.config = {"bootstrap.servers": address}
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.process.kill()
+        self.process.wait()
+
+    def stop(self):
+        self.process.terminate()
+        assert self.process.wait() == 0
+
+
+def create_topics(broker, expected, has_retention):
+    keep = {"retention.ms": "-1"} if has_retention else {}
+    topics = {
+        "events": (2, keep),
+        "segments": (1, keep | {"segment.bytes": str(2 << 20)}),
+        "timed": (1, {"retention.ms": TEN_CENTURIES_MS}),
+        "sized": (1, keep | {"retention.bytes": str(1 << 30)}),
+        "compacted": (1, {"cleanup.policy": "compact"}),
+        "empty": (1, keep),
+    }
+    admin = AdminClient(broker.config)
+    for name, (partitions, configs) in topics.items():
+        admin.create_topics([NewTopic(name, partitions, 1, config=configs)])[name].result()
+        expected["topics"][name] = {"configs": configs, "records": [[] for _ in range(partitions)]}
+
+
+def send(producer, expected, topic, partition, value):
+    """Sends one record, notes it in the format of `corelog consume`, and returns its offset."""
+    lines = expected["topics"][topic]["records"][partition]
+    key, timestamp, results = f"key-{len(lines)}", TIMESTAMP + len(lines), []
+    producer.produce(
+        topic,
+        value,
+        key,
+        partition,
+        timestamp=timestamp,
+        headers={"h": "1"},
+        on_delivery=lambda error, message: results.append((error, message.offset())),
+    )
+    producer.flush()
+    [(error, offset)] = results
+    assert error is None, error
+    lines.append(f"{offset} {timestamp} {key} h=1 {value}")
+    return offset
+
+
+def write_records(broker, expected):
+    for codec in CODECS:
+        config = {"compression.type": codec, "enable.idempotence": True}
+        producer = Producer(broker.config | config)
+        for topic, partition in [("events", 0), ("events", 1), ("timed", 0), ("sized", 0)]:
+            send(producer, expected, topic, partition, f"{codec} " * 50)
+        send(producer, expected, "compacted", 0, codec)
+
+
+def write_closed_segment(broker, expected):
+    producer = Producer(broker.config)
+    for number in range(35):
+        send(producer, expected, "segments", 0, str(number % 10) * 70_000)
+
+
+def commit_offsets(broker, expected):
+    consumer = Consumer(broker.config | {"group.id": "readers"})
+    offsets = [TopicPartition("events", 0, 3), TopicPartition("events", 1, 7)]
+    assert not any(one.error for one in consumer.commit(offsets=offsets, asynchronous=False))
+    consumer.close()
+    expected["groups"]["readers"] = [one.offset for one in offsets]
+
+
+def write_transactions(broker, expected):
+    """Commits one, aborts one, and leaves one to time out. Returns the last one's producer."""
+    consumer = Consumer(broker.config | {"group.id": "processors"})
+    for position, name in enumerate(["committed", "aborted", "open"], start=1):
+        config = {"transactional.id": name, "transaction.timeout.ms": 10_000}
+        producer = Producer(broker.config | config)
+        producer.init_transactions()
+        producer.begin_transaction()
+        offset = send(producer, expected, "events", 0, name)
+        offsets = [TopicPartition("events", partition, position) for partition in (0, 1)]
+        producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata())
+        if name == "committed":
+            producer.commit_transaction()
+            expected["groups"]["processors"] = [position, position]
+            expected["transactions"][name] = "CompleteCommit"
+            continue
+        if name == "aborted":
+            producer.abort_transaction()
+        expected["transactions"][name] = "CompleteAbort"
+        expected["aborted"].append(offset)
+    consumer.close()
+    return producer
+
+
+def write_directory(binary, data):
+    expected = {"topics": {}, "groups": {}, "transactions": {}, "aborted": []}
+    with Broker(binary, data, SETTINGS) as broker:
+        lines = (data / "meta.properties").read_text().splitlines()
+        meta = dict(line.split("=") for line in lines)
+        expected |= {"format": int(meta["corelog.format"]), "cluster": meta["cluster.id"]}
+        # Format 1 had neither retention nor transactions.
+        is_first = expected["format"] == 1
+        create_topics(broker, expected, has_retention=not is_first)
+        write_records(broker, expected)
+        write_closed_segment(broker, expected)
+        broker.stop()
+    # The second run's writes are only in the journal when it is killed.
+    more = [] if is_first else ["transaction.state.log.num.partitions=2"]
+    with Broker(binary, data, SETTINGS + more) as broker:
+        write_records(broker, expected)
+        commit_offsets(broker, expected)
+        _open = None if is_first else write_transactions(broker, expected)
+    return expected
+
+
+def anonymous(entry):
+    entry.uid = entry.gid = 0
+    entry.uname = entry.gname = ""
+    return entry
+
+
+def main():
+    if len(sys.argv) != 3:
+        sys.exit(__doc__)
+    binary, name = sys.argv[1:]
+    here = Path(__file__).resolve().parent
+    # Not in /tmp, which may be a tmpfs.
+    with tempfile.TemporaryDirectory(dir=here) as directory:
+        root = Path(directory)
+        expected = write_directory(binary, root / "data")
+        (root / "expected.json").write_text(json.dumps(expected, indent=1))
+        with tarfile.open(here / f"{name}.tar.gz", "x:gz") as archive:
+            for path in sorted(root.iterdir()):
+                archive.add(path, path.name, filter=anonymous)
+
+
+if __name__ == "__main__":
+    main()
