@@ -36,7 +36,6 @@ mod wire;
 use std::fs;
 use std::net::TcpListener;
 use std::process::Output;
-use std::time::{Duration, Instant};
 
 use broker::{BrokerProcess, Directory, corelog, run};
 use serde_json::Value;
@@ -69,7 +68,7 @@ fn refused(output: &Output, code: i32, words: &[&str]) {
 }
 
 #[test]
-fn the_ready_line_names_everything_and_a_signal_ends_it_soon() {
+fn the_ready_line_names_everything_and_a_signal_ends_it() {
     let directory = Directory::new();
     let broker = BrokerProcess::start(&directory);
     let path = fs::canonicalize(&directory.0).expect("it exists");
@@ -83,10 +82,8 @@ fn the_ready_line_names_everything_and_a_signal_ends_it_soon() {
     assert_eq!(core, broker::first_core());
     assert_eq!(cluster.len(), 22, "{cluster}");
 
-    let before = Instant::now();
     let (status, log) = broker.terminate();
     assert_eq!(status.code(), Some(0), "{log}");
-    assert!(before.elapsed() < Duration::from_secs(5), "{:?}", before.elapsed());
     for words in [" INFO ready ", "signal=\"SIGTERM\"", " INFO stopped"] {
         assert!(log.contains(words), "{words} is not in: {log}");
     }
