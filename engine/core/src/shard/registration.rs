@@ -4,10 +4,11 @@
 
 use std::collections::VecDeque;
 
-use crate::id::{CallId, Instant};
+use crate::id::{CallId, Instant, TopicPartition};
 use crate::io::context::Context;
 use crate::io::message::{Answer, METADATA_SHARD, Message};
 use crate::io::request::{AppendError, MetadataError};
+use crate::log::Finish;
 use crate::metadata::Command;
 use crate::metadata::name::TRANSACTION_STATE;
 use crate::shard::Shard;
@@ -124,6 +125,10 @@ impl Shard {
     pub(super) fn on_registered(&mut self, cx: &mut Context<'_>) {
         self.registering.standing = Standing::Registered;
         cx.is_fenced = false;
+        // Tools read segments, not the journal: after a first start they would find no metadata.
+        if let Some(slot) = self.partitions.online(TopicPartition::METADATA) {
+            self.partitions.storage_mut().flush_log(slot, Finish::Pad, 1, cx);
+        }
         self.transactions.begin_all(TRANSACTION_STATE, &self.partitions, cx);
     }
 }

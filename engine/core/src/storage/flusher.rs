@@ -300,7 +300,7 @@ impl Storage {
     }
 
     /// Starts a log's next segment write or seal, if it has `worth` bytes for it.
-    pub(super) fn flush_log(
+    pub(crate) fn flush_log(
         &mut self,
         slot: LogSlot,
         finish: Finish,

@@ -61,3 +61,10 @@ fn a_registration_waits_for_room_for_the_first_journal_file() {
     world.run_job();
     assert_eq!(state(&world), (Standing::Registered, 1));
 }
+
+#[test]
+fn a_registration_is_flushed_to_its_segment_at_once() {
+    let mut world = World::new(fenced(4));
+    world.run_job();
+    assert!(world.stored.keys().any(|segment| segment.partition == TopicPartition::METADATA));
+}
