@@ -128,6 +128,41 @@ fn records_in_another_directory_than_the_metadata_say_are_kept() {
     assert!(second.path().join(format!("orphans/{topic}-1/{:020}.log", 0)).exists());
 }
 
+/// The file name of a segment.
+fn name(base: u64) -> String {
+    format!("{base:020}.log")
+}
+
+/// A case's name, the files of its orphan, and whether the orphan must stay.
+type Orphan = (&'static str, Vec<(String, Vec<u8>)>, bool);
+
+/// Orphans of a partition whose served log has these three batches.
+fn orphans_of(stored: &[bytes::Bytes]) -> Vec<Orphan> {
+    let whole = stored.concat();
+    let fourth = [&3i64.to_be_bytes()[..], &stored[2][8..]].concat();
+    let changed = |at: usize| {
+        let mut bytes = whole.clone();
+        bytes[at] ^= 1;
+        vec![(name(0), bytes)]
+    };
+    let last = whole.len() - fourth.len();
+    let and = |other: String, bytes: &[u8]| vec![(name(0), whole.clone()), (other, bytes.to_vec())];
+    vec![
+        ("behind", vec![(name(0), stored[0].to_vec())], false),
+        ("recycled", vec![(name(0), [&whole[..], &stored[0]].concat())], false),
+        ("padded with zeros", vec![(name(0), [&whole[..], &[0; 100]].concat())], false),
+        ("an empty last segment", and(name(3), &[]), false),
+        ("a batch after damage", vec![(name(0), [&whole[..], &[9; 100], &fourth].concat())], true),
+        ("a batch after a hole", vec![(name(0), [&whole[..], &[0; 100], &fourth].concat())], true),
+        ("one more batch", vec![(name(0), [&whole[..], &fourth].concat())], true),
+        ("one more segment", and(name(3), &fourth), true),
+        ("a damaged last segment", and(name(3), &[9; 100]), true),
+        ("another leader epoch", changed(last + 15), true),
+        ("another checksum", changed(last + 17), true),
+        ("an operator's file", and("notes.txt".to_owned(), b"keep"), true),
+    ]
+}
+
 #[test]
 fn only_redundant_copies_are_removed_from_orphans() {
     let (first, second) = (TestDir::new(), TestDir::new());
@@ -142,31 +177,9 @@ fn only_redundant_copies_are_removed_from_orphans() {
     let stored = client.fetch_all(partition(topic, 1), 0);
     broker.stop();
 
-    let name = |base: u64| format!("{base:020}.log");
     let padded = fs::read(second.path().join(format!("topics/{topic}/1")).join(name(0)));
-    let (padded, whole) = (padded.expect("readable"), stored.concat());
-    let fourth = [&3i64.to_be_bytes()[..], &stored[2][8..]].concat();
-    let changed = |at: usize| {
-        let mut bytes = whole.clone();
-        bytes[at] ^= 1;
-        vec![(name(0), bytes)]
-    };
-    let last = whole.len() - fourth.len();
-    let and = |other: String, bytes: &[u8]| vec![(name(0), whole.clone()), (other, bytes.to_vec())];
-    let rows = [
-        ("behind", vec![(name(0), stored[0].to_vec())], false),
-        ("recycled", vec![(name(0), [&whole[..], &stored[0]].concat())], false),
-        ("padded with zeros", vec![(name(0), [&whole[..], &[0; 100]].concat())], false),
-        ("an empty last segment", and(name(3), &[]), false),
-        ("a batch after damage", vec![(name(0), [&whole[..], &[9; 100], &fourth].concat())], true),
-        ("a batch after a hole", vec![(name(0), [&whole[..], &[0; 100], &fourth].concat())], true),
-        ("one more batch", vec![(name(0), [&whole[..], &fourth].concat())], true),
-        ("one more segment", and(name(3), &fourth), true),
-        ("a damaged last segment", and(name(3), &[9; 100]), true),
-        ("another leader epoch", changed(last + 15), true),
-        ("another checksum", changed(last + 17), true),
-        ("an operator's file", and("notes.txt".to_owned(), b"keep"), true),
-    ];
+    let padded = padded.expect("readable");
+    let rows = orphans_of(&stored);
     let orphan = |row: usize| first.path().join(format!("orphans/{topic}-1.{}", row + 1));
     for (row, (_, files, _)) in rows.iter().enumerate() {
         fs::create_dir(orphan(row)).expect("made");

@@ -31,6 +31,8 @@ fn a_request_that_memory_does_not_take_is_told_of_in_one_line() {
     let broker = BrokerProcess::start(&directory);
     let mut stream = TcpStream::connect(broker.address()).expect("it listens");
     stream.write_all(&50_000_000_u32.to_be_bytes()).expect("a reader");
+    // The broker skips the frame before it answers or closes, so that a producer can be told why.
+    stream.write_all(&vec![0xff; 50_000_000]).expect("a reader");
     assert_eq!(stream.read(&mut [0]).expect("closed"), 0);
     let (_, log) = broker.terminate();
     let lines: Vec<_> = log.lines().filter(|line| line.contains("50000000 bytes")).collect();
