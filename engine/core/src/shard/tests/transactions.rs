@@ -3,10 +3,16 @@
 use super::*;
 use crate::id::LeaderEpoch;
 use crate::id::{Moment, ProducerEpoch, ProducerId};
+use crate::io::request::TransactionCall;
 use crate::limits::Limit;
 use crate::log::{Acknowledge, LogConfig, Offsets};
+use crate::metadata::record::{Broker, BrokerId, DirectoryId, Record as Metadata};
+use crate::metadata::{Image, first_state};
 use crate::record::batch::stamp;
 use crate::record::{Marker, Sequence, TransactionEnd};
+use crate::transaction::record::Record;
+use crate::transaction::request::{self as transaction, EndRequest};
+use crate::transaction::state::{Transaction, TransactionalId};
 
 const PRODUCER: ProducerId = ProducerId(5);
 const EPOCH: ProducerEpoch = ProducerEpoch(0);
@@ -168,4 +174,48 @@ fn the_eviction_of_an_active_producer_is_reported() {
         let notice = Notice::LimitReached(partition(0), Limit::Producers(1));
         assert_eq!(world.notices.contains(&notice), is_reported, "after {silent_ms} ms");
     }
+}
+
+/// Partition 0 is the coordinator's. A marker before the decision is durable tears the transaction
+/// in a crash.
+#[test]
+fn no_marker_precedes_the_durable_decision_although_the_transaction_log_caches() {
+    let mut plan = setup(1, 2);
+    let cached = LogConfig { acknowledge: Acknowledge::Cached, ..LogConfig::default() };
+    plan.partitions.iter_mut().for_each(|one| one.config = Arc::new(cached.clone()));
+    let mut world = World::new(plan);
+    let (mut image, topic) = (Image::default(), partition(0).topic);
+    let broker = Broker { id: BrokerId(0), directory: DirectoryId([1; 16]) };
+    let state = |index| Metadata::Partition(first_state(broker, topic, PartitionIndex(index)));
+    for record in [Metadata::Topic { name: "t".into(), id: topic }, state(0), state(1)] {
+        image.replay(&record).expect("a record that fits");
+    }
+    let (id, now) = (TransactionalId("x".into()), world.now.wall);
+    let open = Transaction::new(PRODUCER, 60_000, now).with(&[("t".into(), 1)], false, now);
+    let stored = Record { id: id.clone(), transaction: Some(open) }.encode();
+    let mut builder = BatchBuilder::new(Codec::None);
+    let (key, value) = (Some(&stored.key[..]), stored.value.as_deref());
+    builder.append(NewRecord { key, value, ..NewRecord::default() });
+    let batch = builder.build().expect("a batch");
+    let header = BatchHeader::parse(&batch).expect("a header");
+    world.append_for_group(Append::new(partition(0), header, batch));
+    world.pass(0);
+
+    world.disk = Disk::Hangs;
+    let end = TransactionEnd::Committed;
+    let request = EndRequest { id, producer: PRODUCER, epoch: EPOCH, end, raises_epoch: false };
+    let request = transaction::Request::End(request);
+    let call = TransactionCall { partition: partition(0), image: Arc::new(image), request };
+    world.ask(Request::Transaction(Box::new(call)));
+    world.pass(0);
+    let end = |world: &World, index| world.shard.high_watermark(partition(index)).map(|end| end.0);
+    assert_eq!([end(&world, 0), end(&world, 1)], [Some(2), Some(0)], "a decision, and no marker");
+    assert!(world.replies.is_empty(), "{:?}", world.replies);
+    world.disk = Disk::Works;
+    world.settle();
+    assert_eq!(end(&world, 1), Some(1), "the marker");
+    assert!(matches!(
+        world.replies[..],
+        [(_, Reply::Transaction(Ok(transaction::Reply::Producer(Ok(_)))))]
+    ));
 }
