@@ -20,6 +20,10 @@ pub(super) const MOST: usize = 1_000;
 /// longest default delivery timeout, librdkafka's.
 pub(super) const TAKEOVER_MS: u64 = 300_000;
 
+/// How long an unconfirmed batch keeps its place among [`MOST`]: well above clients' longest
+/// default retry backoff of one second.
+const RETRY_MS: i64 = 5_000;
+
 /// The first refused batch of each unknown producer.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Awaited {
@@ -83,10 +87,22 @@ impl Awaited {
             _ => {}
         }
         let is_recent = self.takeover.is_some_and(|(_, at)| now.instant.ms_since(at) < TAKEOVER_MS);
-        if is_recent {
+        if is_recent && self.has_room_for(batch.id, now.wall) {
             self.insert(batch, now.wall, true);
         }
         is_recent
+    }
+
+    /// Whether a producer can be recorded without evicting one whose retry is due. Otherwise more
+    /// than [`MOST`] producers would evict each other in turn, and none would be accepted.
+    fn has_room_for(&self, id: ProducerId, now: Timestamp) -> bool {
+        let is_due = |(_, oldest): (_, &ProducerId)| {
+            let batch = &self.batches[oldest];
+            batch.is_unconfirmed && (0..RETRY_MS).contains(&now.ms_since(batch.refused))
+        };
+        self.batches.len() < MOST
+            || self.batches.contains_key(&id)
+            || !self.order.first_key_value().is_some_and(is_due)
     }
 
     /// The sequence that must come before this batch, if there is one.

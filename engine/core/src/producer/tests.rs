@@ -238,6 +238,37 @@ fn abandoned_batches_of_other_producers_do_not_starve_a_retry() {
     assert_eq!([(); 2].map(|()| needs_retry(&mut producers, 5, 1, 0)), [true, false]);
 }
 
+/// A topic was recreated under more producers than a partition waits for, and they retry in turn.
+#[test]
+fn unknown_producers_do_not_evict_each_other_before_their_retries() {
+    let mut producers = Producers::new(10_000);
+    let mut waiting: Vec<i64> = (0..2 * awaited::MOST as i64).collect();
+    for second in 0..4 {
+        let now = Now { instant: Instant(second * 1_000), wall: NOW };
+        waiting.retain(|id| {
+            let header = batch(*id, 0, 5, 5, second as i64 * 100_000 + id * 5);
+            let is_refused =
+                producers.needs_retry(&header, Decision::default(), LeaderEpoch(1), now);
+            if !is_refused {
+                producers.append(&header, None, Position::default());
+            }
+            is_refused
+        });
+    }
+    assert_eq!(waiting.len(), 0);
+}
+
+#[test]
+fn producers_that_never_retry_make_room_after_a_while() {
+    let mut producers = Producers::new(10);
+    let mut needs_retry = |id: i64, ms: i64| {
+        let now = Now { instant: Instant(0), wall: Timestamp(NOW.0 + ms) };
+        producers.needs_retry(&batch(id, 0, 5, 5, 0), Decision::default(), LeaderEpoch(1), now)
+    };
+    assert!((1..=awaited::MOST as i64).all(|id| needs_retry(id, 0)));
+    assert_eq!([(); 2].map(|()| needs_retry(0, 60_000)), [true, false]);
+}
+
 #[test]
 fn what_is_waited_for_may_be_where_sequences_wrap() {
     let mut producers = Producers::new(10);
