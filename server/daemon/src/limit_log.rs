@@ -39,7 +39,10 @@ pub(crate) fn name(limit: &Limit) -> &'static str {
 pub(crate) fn words(limit: &Limit, partition: &str) -> Refusal {
     let (found, remedy) = match limit {
         Limit::TransactionalIds(bytes) => (
-            format!("a new transactional id is refused: those of {partition} take {bytes} bytes"),
+            format!(
+                "a new transactional id, or a new partition of a transaction, is refused: the \
+                 transactional ids of {partition} have used their share of {bytes} bytes"
+            ),
             "raise transactional.id.memory.bytes, or lower transactional.id.expiration.ms",
         ),
         Limit::Groups(most) => (

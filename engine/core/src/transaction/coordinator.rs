@@ -56,7 +56,7 @@ impl Default for TransactionSettings {
             max_timeout_ms: 900_000,
             expiration_ms: 7 * 24 * 3_600_000,
             expiry_interval_ms: 3_600_000,
-            memory_bytes: 4 << 30,
+            memory_bytes: 512 << 20,
         }
     }
 }
@@ -163,6 +163,8 @@ pub struct TransactionCoordinator {
     held: BTreeMap<TransactionalId, Held>,
     /// Bytes of memory charged for `held`.
     charged: u64,
+    /// The part of `charged` for the partitions of unfinished transactions.
+    partition_bytes: u64,
     /// Those that were open or ending when they were read.
     unfinished: BTreeSet<TransactionalId>,
     in_flight: VecDeque<InFlight>,
@@ -194,6 +196,7 @@ impl TransactionCoordinator {
             image: Arc::default(),
             held: BTreeMap::new(),
             charged: 0,
+            partition_bytes: 0,
             unfinished: BTreeSet::new(),
             in_flight: VecDeque::new(),
             next: 0,
@@ -320,6 +323,7 @@ impl TransactionCoordinator {
         let at = self.latest;
         let reply = match add.missing {
             Missing::Added { raises_epoch } if !missing.is_empty() || !is_open => {
+                self.check_growth(transaction, turn)?;
                 let next = transaction.with(&add.partitions, raises_epoch, now.wall);
                 self.change(&add.id, Some(next), turn);
                 if !is_open {

@@ -596,3 +596,45 @@ fn new_ids_are_refused_and_reported_while_their_memory_is_full() {
         assert!(world.identity(named(ids, length)).is_ok(), "after others have expired");
     }
 }
+
+#[test]
+fn open_transactions_do_not_grow_without_bound() {
+    const MEMORY: u64 = 10_000;
+    let mut world = World::new();
+    let settings = TransactionSettings { memory_bytes: MEMORY, ..Default::default() };
+    world.coordinator = TransactionCoordinator::new(settings, LeaderEpoch(4), Moment(0));
+    world.begin();
+    let who = world.begin_producer();
+    let other = TransactionalId("other".into());
+    let init = InitRequest { id: other.clone(), timeout_ms: 1_000, had: None };
+    let (producer, epoch) = had(world.identity(Request::Init(init)).expect("a producer"));
+    assert!(matches!(world.answer(add(who, &[0], ADDED)), Reply::Added(Ok(_))));
+    // A transaction is never refused for its own size.
+    for indexes in [0..500, 500..1_000] {
+        let partitions = indexes.map(|index| ("t".into(), index)).collect();
+        let large = AddRequest { id: other.clone(), producer, epoch, partitions, missing: ADDED };
+        assert!(matches!(world.answer(Request::Add(large)), Reply::Added(Ok(_))));
+    }
+    let refused = world.answer(add(who, &[1], ADDED));
+    assert!(matches!(refused, Reply::Added(Err(TransactionError::NotAvailable))), "{refused:?}");
+    assert_eq!(world.limits, [Limit::TransactionalIds(MEMORY)]);
+    assert!(matches!(world.answer(add(who, &[0], ADDED)), Reply::Added(Ok(_))), "added before");
+    world.pass(1_000);
+    world.settle();
+    assert!(matches!(world.answer(add(who, &[1], ADDED)), Reply::Added(Ok(_))), "after a timeout");
+}
+
+/// The share of one of 50 coordinators by default, on a machine with 4 GiB.
+#[test]
+fn twenty_thousand_ids_fit_a_coordinator_of_a_small_server() {
+    let mut world = World::new();
+    let settings = TransactionSettings { memory_bytes: (512 << 20) / 50, ..Default::default() };
+    world.coordinator = TransactionCoordinator::new(settings, LeaderEpoch(4), Moment(0));
+    let transaction = Some(Transaction::new(ProducerId(1), 60_000, world.now.wall));
+    for number in 0..20_000 {
+        let id = TransactionalId(format!("{number:100}").into());
+        world.coordinator.replay(Record { id, transaction: transaction.clone() });
+    }
+    world.begin();
+    assert!(world.identity(init(None)).is_ok());
+}

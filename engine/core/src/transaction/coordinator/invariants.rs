@@ -1,7 +1,7 @@
 //! The invariants of a transaction coordinator.
 
 use crate::transaction::coordinator::end::Progress;
-use crate::transaction::coordinator::memory::weight;
+use crate::transaction::coordinator::memory::{partition_weight, weight};
 use crate::transaction::coordinator::timers::Timer;
 use crate::transaction::coordinator::{Held, Then, TransactionCoordinator};
 use crate::transaction::state::{Stage, Transaction, TransactionalId};
@@ -28,6 +28,8 @@ impl TransactionCoordinator {
         assert!(self.in_flight.iter().is_sorted_by_key(|batch| batch.number));
         let weights = self.held.iter().map(|(id, held)| weight(id, &held.transaction));
         assert_eq!(self.charged, weights.sum::<u64>(), "memory charged for transactional ids");
+        let weights = self.held.values().map(|held| partition_weight(&held.transaction));
+        assert_eq!(self.partition_bytes, weights.sum::<u64>(), "memory charged for partitions");
         for (id, held) in &self.held {
             assert!(self.is_consistent(id, held), "{id:?} is stuck: {held:?}");
         }
