@@ -67,6 +67,7 @@ fn sources(arguments: StartArguments) -> Result<Sources, Rejected> {
         flags: Flags { set, data_dir, listen, advertise, cores },
         host_name: host_name(),
         memory_per_core,
+        memory_total: memory_total(),
     })
 }
 
@@ -97,6 +98,10 @@ pub(super) fn environment() -> Vec<(String, String)> {
 /// What the machine calls itself.
 pub(super) fn host_name() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()
+}
+
+pub(super) fn memory_total() -> Option<u64> {
+    MachineMemory::now().ok().map(|memory| memory.total)
 }
 
 /// Half of the memory that this process may use, divided by its cores, or by the directories if

@@ -239,11 +239,15 @@ const CLIENTS: &[Setting] = &[
     row("transactional.id.expiration.ms", int(1, INT_MAX).of(Unit::Millis))
         .default("7d")
         .doc("How long a transactional id without a transaction is remembered."),
-    row("transactional.id.memory.bytes", long(MIB, LONG_MAX).of(Unit::Bytes)).default("4GiB").doc(
-        "The memory for transactional ids, of all cores together and beside `memory.per.core`: \
-         about 400 bytes for each. It is a limit, not a reservation. Beyond it new ids are refused \
-         until others expire; known ids keep working.",
-    ),
+    row("transactional.id.memory.bytes", long(MIB, LONG_MAX).of(Unit::Bytes))
+        .default("512MiB")
+        .doc(
+            "The memory for transactional ids, of all cores together and beside `memory.per.core`: \
+         about 400 bytes for each. It is a limit, not a reservation. By default it is an eighth of \
+         the memory of the machine, or of the process's cgroup; `512MiB` if that is unknown. \
+         Beyond it new ids are refused until others expire; known ids keep working. The \
+         partitions of open transactions may take as much again.",
+        ),
     row("transaction.max.timeout.ms", int(1, INT_MAX).of(Unit::Millis))
         .default("15m")
         .doc("The longest transaction timeout a producer may ask for."),

@@ -40,6 +40,8 @@ pub struct Sources {
     pub host_name: String,
     /// The memory of each core, in bytes, with so many directories, unless a source says otherwise.
     pub memory_per_core: fn(usize) -> u64,
+    /// The bytes of memory of the machine, or of the process's cgroup if less; `None` if unknown.
+    pub memory_total: Option<u64>,
 }
 
 /// What the broker is started for.
@@ -111,6 +113,10 @@ pub fn load(sources: &Sources) -> Result<Loaded, Rejected> {
     loader.notices.extend(kafka_environment::opened_everywhere(listeners));
     let directories = loader.settings.text("data.dir").split(',').count();
     loader.settings.assign_default("memory.per.core", (sources.memory_per_core)(directories));
+    if let Some(total) = sources.memory_total {
+        let whole_mib = ((total / 8) >> 20).max(1) << 20;
+        loader.settings.assign_default("transactional.id.memory.bytes", whole_mib);
+    }
     loader.finish(sources)
 }
 

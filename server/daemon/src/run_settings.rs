@@ -249,6 +249,7 @@ mod tests {
             flags: Flags::default(),
             host_name: "host".to_owned(),
             memory_per_core: |_| 512 << 20,
+            memory_total: None,
             unknown: UnknownNames::Ignored,
         };
         load(&sources).expect("a valid configuration").config

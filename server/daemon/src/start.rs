@@ -216,6 +216,7 @@ mod tests {
             flags,
             host_name: "machine".to_owned(),
             memory_per_core: |_| 512 << 20,
+            memory_total: None,
             unknown: UnknownNames::Refused,
         });
         let config = loaded.expect("a configuration").config;

@@ -304,6 +304,23 @@ fn what_is_set_over_the_protocol_is_stronger_than_the_file() {
 }
 
 #[test]
+fn transactional_ids_get_an_eighth_of_the_memory_by_default() {
+    let table: [(Option<u64>, &[&str], u64); 5] = [
+        (Some(256 << 20), &[], 32 << 20),
+        (Some((16 << 30) + 4_096), &[], 2 << 30),
+        (Some(0), &[], 1 << 20),
+        (None, &[], 512 << 20),
+        (Some(256 << 20), &["transactional.id.memory.bytes=1GiB"], 1 << 30),
+    ];
+    for (memory_total, set, expected) in table {
+        let mut sources = sources((None, &[], set));
+        sources.memory_total = memory_total;
+        let config = accepted(load(&sources)).config;
+        assert_eq!(config.transactions.coordinator.memory_bytes, expected, "{memory_total:?}");
+    }
+}
+
+#[test]
 fn several_directories_share_the_memory() {
     for config in [properties("log.dirs=/b/, /a").config, toml(r#"data.dir = ["/b", "/a"]"#)] {
         assert_eq!(config.data_dirs, ["/b", "/a"].map(PathBuf::from));

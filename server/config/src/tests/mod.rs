@@ -29,6 +29,7 @@ fn sources((file, environment, set): Written<'_>) -> Sources {
         flags: Flags { set: set.iter().map(|s| (*s).to_owned()).collect(), ..Flags::default() },
         host_name: "machine".to_owned(),
         memory_per_core: |directories| (512 << 20) / directories as u64,
+        memory_total: None,
         unknown: UnknownNames::Ignored,
     }
 }
