@@ -252,7 +252,7 @@ impl Shard {
         self.groups.on_tick(&mut self.partitions, cx);
         self.transactions.on_tick(&mut self.partitions, cx);
         self.apply_piece(cx);
-        self.registering.on_tick(self.partitions.storage().lacks_disk(), cx);
+        self.registering.on_tick(self.partitions.storage().is_out_of_space(), cx);
         if let Some(controller) = &mut self.controller
             && controller.next_deadline().is_some_and(|due| due <= cx.now.instant)
         {

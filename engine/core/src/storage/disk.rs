@@ -125,6 +125,11 @@ impl Storage {
         !self.disk.is_open()
     }
 
+    /// Whether a write has failed for lack of space, as opposed to the reserve being in use.
+    pub(crate) fn is_out_of_space(&self) -> bool {
+        self.disk.is_full() || self.commits.lacks_files()
+    }
+
     /// Whether a file of this size leaves all that is kept back.
     pub(crate) fn has_disk_for(&self, bytes: u64) -> bool {
         self.disk.is_open() && self.disk.free.saturating_sub(self.disk.kept_back) >= bytes

@@ -68,3 +68,17 @@ fn a_registration_is_flushed_to_its_segment_at_once() {
     world.run_job();
     assert!(world.stored.keys().any(|segment| segment.partition == TopicPartition::METADATA));
 }
+
+#[test]
+fn a_slow_disk_below_its_reserve_does_not_fail_the_registration() {
+    for journal_files in [0, 4] {
+        let mut world = World::on(Disk::Hangs, fenced(journal_files));
+        world.step(Event::DiskFree(1));
+        world.run_job();
+        world.pass(11_000);
+        assert_eq!(state(&world), (Standing::Fenced, 0), "{journal_files} journal files");
+        world.disk = Disk::Works;
+        world.settle();
+        assert_eq!(state(&world), (Standing::Registered, 1), "{journal_files} journal files");
+    }
+}
