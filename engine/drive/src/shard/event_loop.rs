@@ -158,7 +158,10 @@ impl<S: Service> ShardLoop<S> {
                 MailboxMessage::ThreadFailed(error) => return Err(error),
             });
         }
-        self.state.take_events(events);
+        // Requests wait while the shard is fenced.
+        if *self.shard.standing() == Standing::Registered {
+            self.state.take_events(events);
+        }
         self.timers.wake(now.instant);
         let due = self.shard.next_deadline().is_some_and(|deadline| deadline <= now.instant);
         if due && !*ticks {
@@ -280,7 +283,7 @@ impl<S: Service> ShardLoop<S> {
 
     fn has_work(&self, now: Instant) -> bool {
         !self.turn.waiting.is_empty()
-            || self.state.has_events()
+            || (self.state.has_events() && *self.shard.standing() == Standing::Registered)
             || !self.state.mailbox().is_empty()
             || self.ring.borrow_mut().has_completed()
             || self.turn.phase == ShutdownPhase::Over
