@@ -1,8 +1,9 @@
-//! The size of a start's journal files. The broker registers through its journal, so a start on a
-//! full disk must not replace journal files with larger ones for which there is no room.
+//! The size of a start's journal files. The broker registers through the journal of shard 0, so a
+//! start on a full disk must choose files for which there is room.
 
 use std::fs;
 
+use corelog_core::id::ShardId;
 use corelog_core::io::setup::ShardLimits;
 use corelog_mem::BLOCK;
 use corelog_os::file;
@@ -13,25 +14,46 @@ use crate::storage::layout::parse_journal;
 /// The lowest value of `journal.file.bytes`.
 const SMALLEST: u64 = 1 << 20;
 
-/// `journal.file.bytes`, or the size of the existing files while larger ones do not fit.
+/// `journal.file.bytes`, or a smaller size while files of that size do not fit.
 pub(crate) fn file_bytes(directory: &DataDirectory, limits: &ShardLimits, shards: usize) -> u64 {
     // Recovery reports a directory that cannot be read.
     let entries = fs::read_dir(directory.layout.journals()).into_iter().flatten().flatten();
-    let journals = entries.filter(|one| one.file_name().to_str().and_then(parse_journal).is_some());
-    let existing: Vec<u64> = journals.filter_map(|one| Some(one.metadata().ok()?.len())).collect();
+    let journals: Vec<_> = entries
+        .filter_map(|one| {
+            Some((parse_journal(one.file_name().to_str()?)?.shard, one.metadata().ok()?.len()))
+        })
+        .collect();
+    let existing: Vec<u64> = journals.iter().map(|(_, len)| *len).collect();
     let free = file::free_bytes(&directory.lock).unwrap_or(u64::MAX);
-    let (wanted, files) = (limits.journal_file_bytes, u64::from(limits.journal_files));
-    let bytes = choose(wanted, files * shards as u64, &existing, free);
+    let (wanted, shards) = (limits.journal_file_bytes, shards as u64);
+    let files = u64::from(limits.journal_files) * shards;
+    let mut bytes = choose(wanted, files, &existing, free);
+    let has_metadata = directory.meta.metadata_id == directory.meta.directory_id;
+    if has_metadata && !journals.contains(&(ShardId(0), bytes)) {
+        bytes = shrink_to_fit(bytes, (shards, files), &existing, free);
+    }
     if bytes != wanted {
         tracing::warn!(
             directory = %directory.path().display(),
-            "no room for journal files of journal.file.bytes={wanted}, keeping those of {bytes} \
+            "no room for journal files of journal.file.bytes={wanted}, using files of {bytes} \
              bytes: free some space and restart"
         );
     }
     bytes
 }
 
+/// The size for a start at which shard 0 has to create its first file while the other shards create
+/// theirs: `bytes` if two files fit for each shard, or else a size that leaves half of the room.
+fn shrink_to_fit(bytes: u64, (shards, files): (u64, u64), existing: &[u64], free: u64) -> u64 {
+    let replaced: u64 = existing.iter().filter(|len| **len != bytes).sum();
+    if free.saturating_add(replaced) >= 2 * shards * bytes {
+        return bytes;
+    }
+    let room = free + existing.iter().sum::<u64>();
+    (room / 2 / files / SMALLEST * SMALLEST).max(SMALLEST).min(bytes)
+}
+
+/// `wanted`, or the size of the existing files while larger ones do not fit.
 fn choose(wanted: u64, files: u64, existing: &[u64], free: u64) -> u64 {
     let room = free.saturating_add(existing.iter().sum());
     // A crash may have left a file half made. Complete ones come in pairs at least.
@@ -64,6 +86,26 @@ mod tests {
         for (existing, free, chosen) in rows {
             let lengths: Vec<_> = existing.iter().map(|len| len << 20).collect();
             assert_eq!(choose(8 << 20, 2, &lengths, free << 20), chosen << 20, "{existing:?}");
+        }
+    }
+
+    #[test]
+    fn journal_files_shrink_if_shard_0_might_get_none() {
+        // Two shards want four files of 32 MiB each. In MiB: existing files, free space, the size.
+        let rows: &[(&[u64], u64, u64)] = &[
+            (&[], 128, 32),
+            (&[], 127, 7),
+            (&[], 20, 1),
+            (&[], 0, 1),
+            (&[64, 64], 0, 32),
+            (&[48], 0, 3),
+            // Those of the other shard free their space only if the size changes.
+            (&[32, 32, 32, 32], 0, 8),
+        ];
+        for (existing, free, chosen) in rows {
+            let lengths: Vec<_> = existing.iter().map(|len| len << 20).collect();
+            let bytes = shrink_to_fit(32 << 20, (2, 8), &lengths, free << 20);
+            assert_eq!(bytes, chosen << 20, "{existing:?} and {free} free");
         }
     }
 }
