@@ -18,6 +18,8 @@ const CHECKED_MS: u64 = 5 * MINUTE_MS + 5_000;
 /// The cleaner has run twice after this time.
 const CLEANED_MS: u64 = 45_000;
 
+type Interruption = fn(Broker) -> Broker;
+
 const KEY: &[u8] = b"deleted";
 const VALUE: &[u8] = b"a value that must go";
 
@@ -119,7 +121,7 @@ fn a_deleted_key_is_compacted_away_under_a_trickle() {
         &[COMPACT, SEGMENT_MS, ANY_DIRT],
         &[COMPACT, MAX_LAG, ("min.compaction.lag.ms", "2000")],
     ];
-    let events: [(&str, fn(Broker) -> Broker); 4] = [
+    let events: [(&str, Interruption); 4] = [
         ("no restart", |broker| broker),
         ("a crash", crash),
         ("a restart", |broker| restart(broker, 0)),
@@ -163,7 +165,7 @@ fn a_segment_without_a_first_timestamp_rolls_after_a_crash() {
 }
 
 /// Events after which the clock is an hour ahead of the last append.
-const JUMPS: [(&str, fn(Broker) -> Broker); 2] = [
+const JUMPS: [(&str, Interruption); 2] = [
     ("a stop", |broker| restart(broker, HOUR_MS)),
     ("a jump", |mut broker| {
         broker.set_clock(later(broker.clock(), HOUR_MS));
