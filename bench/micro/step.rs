@@ -63,7 +63,7 @@ impl Turns {
             now: Now::default(),
             tickets: 0,
         };
-        turns.shard.start(&mut turns.effects);
+        turns.shard.start(turns.now, &mut turns.effects);
         turns
     }
 

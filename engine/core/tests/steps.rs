@@ -63,7 +63,7 @@ impl World {
     fn new(partitions: u32) -> World {
         let mut shard = Shard::new(setup(partitions));
         let mut fx = Effects::default();
-        shard.start(&mut fx);
+        shard.start(Now::default(), &mut fx);
         World {
             shard,
             fx,

@@ -15,7 +15,7 @@ use corelog_core::io::setup::ShardSetup;
 #[derive(Clone, Debug)]
 pub enum RecordedCall {
     /// `Shard::start`, and what was wanted then.
-    Start(Digest),
+    Start(Now, Digest),
     /// `Shard::call`.
     Event(Now, Event),
     /// `Shard::end_of_turn`, and what was wanted in the whole turn.

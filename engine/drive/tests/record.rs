@@ -79,8 +79,8 @@ fn replay(recording: ShardRecording) -> Result<(), String> {
                 shard.step(now, event, &mut effects);
                 continue;
             }
-            RecordedCall::Start(wanted) => {
-                shard.start(&mut effects);
+            RecordedCall::Start(now, wanted) => {
+                shard.start(now, &mut effects);
                 (wanted, "start")
             }
             RecordedCall::EndOfTurn(now, wanted) => {

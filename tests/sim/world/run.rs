@@ -198,7 +198,7 @@ impl World {
         self.model.excuses.rescued = offline.collect();
         for setup in shards {
             let id = setup.id;
-            let effects = self.node.start_shard(setup);
+            let effects = self.node.start_shard(setup, &self.env);
             self.perform(id, effects)?;
         }
         self.node.tell_space(&mut self.env);

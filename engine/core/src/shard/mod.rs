@@ -90,8 +90,8 @@ impl Shard {
 
     /// Wants what must happen before and beside the first request: journal files formatted, the
     /// broker registered. Requests must wait until [`standing`](Self::standing) allows them.
-    pub fn start(&mut self, effects: &mut Effects) {
-        self.within(Now::default(), effects, |shard, cx| {
+    pub fn start(&mut self, now: Now, effects: &mut Effects) {
+        self.within(now, effects, |shard, cx| {
             shard.apply_limits(cx);
             shard.partitions.storage_mut().make_journal(cx);
             shard.start_registration(cx);

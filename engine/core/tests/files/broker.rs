@@ -159,7 +159,7 @@ impl Broker {
         let mut events = VecDeque::new();
         for at in 0..self.shards.len() {
             let mut effects = Effects::default();
-            self.shards[at].start(&mut effects);
+            self.shards[at].start(self.now, &mut effects);
             events.extend(self.perform(at, effects));
         }
         self.settle(events);

@@ -140,7 +140,7 @@ impl World {
             judge: Box::new(|_| None),
             at_part: None,
         };
-        world.shard.start(&mut world.fx);
+        world.shard.start(world.now, &mut world.fx);
         world.settle();
         world
     }

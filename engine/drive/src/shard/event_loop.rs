@@ -92,9 +92,10 @@ impl<S: Service> ShardLoop<S> {
     /// As [`run`](Self::run).
     pub(crate) async fn register(&mut self) -> io::Result<()> {
         self.effect_handler.helpers.files.measure();
-        self.shard.start(&mut self.turn.effects);
+        let now = self.clock.now();
+        self.shard.start(now, &mut self.turn.effects);
         if let Some(recorder) = &mut self.recorder {
-            recorder.add(RecordedCall::Start(Digest::of(&self.turn.effects)));
+            recorder.add(RecordedCall::Start(now, Digest::of(&self.turn.effects)));
         }
         self.perform()?;
         self.run_while(|shard| *shard.standing() == Standing::Fenced).await

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use serde_json::Value;
 
@@ -27,6 +27,26 @@ fn dump(path: &Path) -> Output {
 fn newest_snapshot(log: &Path) -> PathBuf {
     let paths = fs::read_dir(log).expect("it is there").map(|entry| entry.expect("a file").path());
     paths.filter(|path| path.extension() == Some("checkpoint".as_ref())).max().expect("one")
+}
+
+/// Records from 1970 would make a snapshot due at once, and their segment would expire.
+#[test]
+fn the_records_of_a_start_have_its_time() {
+    let directory = Directory::new();
+    let before = UNIX_EPOCH.elapsed().expect("after 1970").as_millis();
+    for topic in ["first", "second"] {
+        let broker = BrokerProcess::start(&directory);
+        printed(broker.ask(&["topic", "create", topic]));
+        broker.terminate();
+    }
+    let segment = directory.0.join("topics/AAAAAAAAAAAAAAAAAAAAAQ/0/00000000000000000000.log");
+    let mut command = corelog();
+    command.args(["log", "dump", "-o", "json"]).arg(segment);
+    let all = printed(run(command, b""));
+    let lines = all.lines().map(|line| line.parse::<Value>().expect("JSON"));
+    let times: Vec<u64> = lines.filter_map(|line| line["max_timestamp"].as_u64()).collect();
+    assert_eq!(all.matches(r#""type":"register_broker""#).count(), 2, "{all}");
+    assert!(times.len() >= 4 && times.iter().all(|time| u128::from(*time) >= before), "{all}");
 }
 
 #[test]

@@ -189,12 +189,12 @@ impl Node {
     }
 
     /// Starts the next shard; its effects are the caller's to perform.
-    pub(super) fn start_shard(&mut self, setup: ShardSetup) -> Effects {
+    pub(super) fn start_shard(&mut self, setup: ShardSetup, env: &Env) -> Effects {
         let (id, start) = (setup.id, self.start);
         let manifest_end = setup.manifest_bytes;
         let mut shard = Shard::new(setup);
         let mut effects = Effects::default();
-        shard.start(&mut effects);
+        shard.start(self.time(env), &mut effects);
         self.hosts.push(Host {
             shard,
             manifest: ManifestName { start, shard: id },

@@ -7,7 +7,7 @@ use crate::sim::trace::Detail;
 
 fn start(node: &mut Node, env: &mut Env) -> Step<()> {
     for setup in node.boot(env)?.expect("no faults").shards {
-        let (id, effects) = (setup.id, node.start_shard(setup));
+        let (id, effects) = (setup.id, node.start_shard(setup, env));
         node.perform(env, id, effects)?;
     }
     node.tell_space(env);

@@ -123,7 +123,7 @@ impl World {
             replies: Vec::new(),
             notices: Vec::new(),
         };
-        world.shard.start(&mut world.fx);
+        world.shard.start(world.now, &mut world.fx);
         world.settle();
         world
     }

@@ -122,7 +122,7 @@ fn what_is_quiet_is_flushed_however_late_its_commit_comes() {
         // Journal files take this long to make.
         shard.shard = Shard::new(plan);
         shard.disk = Disk::Hangs;
-        shard.shard.start(&mut shard.fx);
+        shard.shard.start(shard.now, &mut shard.fx);
         let ticket = shard.ask(Request::Produce(vec![append(0, 500)]));
         shard.pass(ready_ms);
         shard.disk = Disk::Works;
