@@ -42,7 +42,6 @@ impl Handler for DescribeLogDirsRequest {
             let all = if request.topics.is_none() { image.partition_count() } else { 0 };
             ExtraMemory { request: 0, state: all * PARTITION }
         },
-        ..Cost::DEFAULT
     };
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {

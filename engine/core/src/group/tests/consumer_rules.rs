@@ -30,7 +30,7 @@ fn what_cannot_be_asked_is_refused_with_reasons() {
             invalid,
         ),
         (with(&|b| b.topics = None), invalid),
-        (a.beat.clone(), GroupError::FencedMemberEpoch),
+        (a.beat, GroupError::FencedMemberEpoch),
         (with(&|b| b.epoch = Epoch(-3)), invalid),
         (with(&|b| b.epoch = Epoch::AWAY), invalid),
         (with(&|b| b.assignor = Some("sticky".into())), GroupError::UnsupportedAssignor),
