@@ -37,6 +37,7 @@ impl Handler for AddPartitionsToTxnRequest {
             return call.respond(response).await;
         }
         for transaction in self.transactions {
+            broker.shard.yield_if_needed().await;
             let producer = Producer {
                 transactional_id: &transaction.transactional_id,
                 id: transaction.producer_id,
@@ -92,6 +93,7 @@ async fn check(
     let image = broker.image();
     let (mut names, mut codes) = (Vec::new(), Vec::new());
     for topic in topics {
+        broker.shard.yield_if_needed().await;
         for index in &topic.partitions {
             broker.shard.yield_if_needed().await;
             match find(&image, topic, *index) {

@@ -21,6 +21,7 @@ impl Handler for DescribeTransactionsRequest {
     async fn handle(self, mut call: Call) -> Result<Answer, Close> {
         let mut transaction_states = Vec::with_capacity(self.transactional_ids.len());
         for id in self.transactional_ids {
+            call.broker.shard.yield_if_needed().await;
             let found = match call.may_grow() {
                 true => describe(&call.broker, &id).await,
                 false => Err(ErrorCode::CoordinatorLoadInProgress),

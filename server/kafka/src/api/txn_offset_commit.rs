@@ -27,7 +27,8 @@ const ADDS_FROM: i16 = 5;
 
 impl Handler for TxnOffsetCommitRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
-        let response = commit(&call.broker, call.header.version, self).await;
+        let response = commit(&call.broker, call.header.version, &self).await;
+        call.broker.shard.free(self.topics).await;
         call.respond(response).await
     }
 }
@@ -35,11 +36,12 @@ impl Handler for TxnOffsetCommitRequest {
 async fn commit(
     broker: &Broker,
     version: i16,
-    request: TxnOffsetCommitRequest,
+    request: &TxnOffsetCommitRequest,
 ) -> TxnOffsetCommitResponse {
     let (image, mut wanted, mut places) = (broker.image(), Vec::new(), Vec::new());
     let mut topics = Vec::with_capacity(request.topics.len());
     for topic in &request.topics {
+        broker.shard.yield_if_needed().await;
         let found = image.topic(&topic.name).ok_or(ErrorCode::UnknownTopicOrPartition);
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for partition in &topic.partitions {
@@ -60,9 +62,9 @@ async fn commit(
     if wanted.is_empty() {
         return TxnOffsetCommitResponse { topics, ..TxnOffsetCommitResponse::default() };
     }
-    let codes = match within(broker, version, &request).await {
+    let codes = match within(broker, version, request).await {
         Ok(within) => {
-            let commit = commit_request(&request, within);
+            let commit = commit_request(request, within);
             let results = offsets::commit(broker, &request.group_id, &commit, wanted).await;
             results.into_iter().map(translate::group_result).collect()
         }
