@@ -24,9 +24,13 @@ fn dump(path: &Path) -> Output {
     run(command, b"")
 }
 
-fn newest_snapshot(log: &Path) -> PathBuf {
+fn snapshots(log: &Path) -> Vec<PathBuf> {
     let paths = fs::read_dir(log).expect("it is there").map(|entry| entry.expect("a file").path());
-    paths.filter(|path| path.extension() == Some("checkpoint".as_ref())).max().expect("one")
+    paths.filter(|path| path.extension() == Some("checkpoint".as_ref())).collect()
+}
+
+fn newest_snapshot(log: &Path) -> PathBuf {
+    snapshots(log).into_iter().max().expect("one")
 }
 
 /// Records from 1970 would make a snapshot due at once, and their segment would expire.
@@ -69,7 +73,8 @@ fn topics_outlive_their_records_in_the_log_and_a_damaged_or_missing_snapshot() {
     refused(&dump(&damaged), 1, &[".checkpoint", "ends within a batch"]);
 
     let broker = BrokerProcess::start_with(&two, &EAGER);
-    while damaged.exists() {
+    // A snapshot that precedes the registration has the name of the damaged one.
+    while damaged.exists() && !dump(&damaged).status.success() {
         assert!(begun.elapsed() < Duration::from_secs(240), "it is not replaced");
         sleep(Duration::from_millis(10));
     }
@@ -86,7 +91,12 @@ fn topics_outlive_their_records_in_the_log_and_a_damaged_or_missing_snapshot() {
     assert_eq!(of("image")[0]["next_offset"], offset + 1 + of("partition").len() as u64);
 
     fs::remove_file(newest_snapshot(&log)).expect("writable");
-    let (only, _broker) = (newest_snapshot(&log), BrokerProcess::start(&two));
+    let only = newest_snapshot(&log);
+    // A stop between the write of a snapshot and the removal of the oldest leaves three.
+    for older in snapshots(&log).into_iter().filter(|path| *path != only) {
+        fs::remove_file(older).expect("writable");
+    }
+    let _broker = BrokerProcess::start(&two);
     while newest_snapshot(&log) == only {
         assert!(begun.elapsed() < Duration::from_secs(300), "one snapshot is all there is");
         sleep(Duration::from_millis(10));

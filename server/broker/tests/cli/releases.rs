@@ -65,8 +65,14 @@ fn wait_until(condition: &str, mut holds: impl FnMut() -> bool) {
 fn wait_for_retention(broker: &BrokerProcess) {
     printed(broker.ask(&["topic", "create", "expiring"]));
     printed(broker.feed(&["produce", "expiring", "--timestamp", "@1000"], b"old\n"));
-    wait_until("retention runs", || records(broker, "expiring", 0).is_empty());
+    wait_until("retention runs", || is_empty(broker, "expiring"));
     printed(broker.ask(&["topic", "delete", "expiring"]));
+}
+
+/// Whether partition 0 has no records. `consume` fails if retention deletes them under it.
+fn is_empty(broker: &BrokerProcess, topic: &str) -> bool {
+    let output = broker.ask(&["consume", topic, "-p", "0"]);
+    output.status.success() && output.stdout.is_empty()
 }
 
 fn records(broker: &BrokerProcess, topic: &str, partition: usize) -> Vec<String> {
@@ -161,7 +167,7 @@ fn a_retention_time_of_the_broker_applies_to_upgraded_topics() {
     let fixture = Fixture::unpack(FIRST_RELEASE.as_ref());
     let broker = fixture.start(&["log.retention.hours=24"]);
     assert_eq!(configs(&broker, "events"), json!({}));
-    wait_until("old records are deleted", || records(&broker, "events", 0).is_empty());
+    wait_until("old records are deleted", || is_empty(&broker, "events"));
 }
 
 #[test]
