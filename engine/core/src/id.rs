@@ -36,6 +36,15 @@ impl LeaderEpoch {
     }
 }
 
+/// The number of a broker's registration; a later registration has a higher one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct BrokerEpoch(pub i64);
+
+impl BrokerEpoch {
+    /// Unknown, or not registered.
+    pub const NONE: BrokerEpoch = BrokerEpoch(-1);
+}
+
 /// Milliseconds since 1970-01-01 UTC: record timestamps and everything that is compared to them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Timestamp(pub i64);

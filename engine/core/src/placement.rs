@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::id::{DirectoryIndex, ShardId, TopicPartition};
+use crate::id::{BrokerEpoch, DirectoryIndex, ShardId, TopicPartition};
 use crate::metadata::Image;
 use crate::metadata::record::{BrokerId, DirectoryId};
 
@@ -59,6 +59,18 @@ impl Placement {
     #[must_use]
     pub fn image(&self) -> &Arc<Image> {
         &self.image
+    }
+
+    /// This broker.
+    #[must_use]
+    pub fn broker(&self) -> BrokerId {
+        self.broker
+    }
+
+    /// The epoch of the registration that the metadata have for this broker's id.
+    #[must_use]
+    pub fn broker_epoch(&self) -> BrokerEpoch {
+        BrokerEpoch(self.image.broker_epoch(self.broker))
     }
 
     /// The directories in use, by their indexes.

@@ -25,7 +25,9 @@ mod logging;
 mod panic_hook;
 mod signals;
 
+mod cluster_notice;
 mod limit_log;
 mod notice;
 mod refusal;
 mod remedy;
+mod severity;

@@ -12,21 +12,9 @@ use corelog_core::log::{Expired, Lack};
 use corelog_core::metadata::Image;
 use corelog_drive::{LogDirectory, ShardHandle};
 
-use super::limit_log;
 use super::refusal::Refusal;
-
-/// The level of a line.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Severity {
-    /// Something is not available.
-    Error,
-    /// Something will not be available if this continues.
-    Warn,
-    /// For information.
-    Info,
-    /// For information, and usual after a crash: only the first one is at level info.
-    Once,
-}
+use super::severity::Severity;
+use super::{cluster_notice, limit_log};
 
 /// Whether a completed index has been logged at level info.
 static INDEX_COMPLETED: AtomicBool = AtomicBool::new(false);
@@ -107,6 +95,7 @@ fn words(names: &Names<'_>, notice: &Notice) -> (Severity, Refusal) {
         }
         Notice::NoSnapshot(fault) => (Severity::Warn, no_snapshot(fault)),
         Notice::LateTransaction(late) => (Severity::Warn, names.late_transaction(late)),
+        Notice::Cluster(notice) => cluster_notice::words(names.image, notice),
         Notice::Rebalanced(group, rebalance) => {
             let found = format!("group {group} has rebalanced: {rebalance}");
             (Severity::Info, Refusal::new(found, "nothing to do, unless it happens all the time"))

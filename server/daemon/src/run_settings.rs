@@ -177,6 +177,7 @@ fn limits(config: &Config, shards: usize) -> ShardLimits {
         disk_reserve: config.disk_reserve_bytes,
         groups: config.groups.coordinator.clone(),
         transactions: config.transactions.coordinator.clone(),
+        cluster: None,
     }
 }
 

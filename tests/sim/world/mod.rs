@@ -235,6 +235,7 @@ impl World {
             Notice::DiskFreed { .. } => true,
             Notice::IndexRebuilt(..) => true,
             Notice::Damaged(..) => has_faults && self.model.excuses.lost,
+            Notice::Cluster(_) => false,
             Notice::Rebalanced(..) | Notice::Expired(_) | Notice::MoreExpired { .. } => true,
             Notice::LimitReached(..) => true,
             Notice::Moved(partition, _) => {

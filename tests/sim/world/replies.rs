@@ -53,6 +53,7 @@ impl World {
             Reply::Describe(_)
             | Reply::Survey(..)
             | Reply::Producers(_)
+            | Reply::Forward(_)
             | Reply::Directories(_) => {
                 return broken("nobody has asked for a description");
             }

@@ -83,6 +83,11 @@ impl Home {
             Request::Producers(partition) => self.list_producers(ticket, partition, cx),
             Request::Delete(delete) => self.delete(ticket, &delete, cx),
             Request::Metadata(command) => self.command(ticket, command, cx),
+            Request::Forward(envelope) => {
+                let id = self.calls.open(ticket, Vec::new(), cx);
+                self.joins.insert(ticket, Join::Metadata(id));
+                cx.send(METADATA_SHARD, Message::Forward(id, envelope));
+            }
             Request::Group(call) => {
                 let to = call.partition;
                 self.ask_coordinator(ticket, to, |id| Message::Group(id, call), cx);
@@ -192,7 +197,11 @@ impl Home {
     ) {
         let free = matches!(
             answer,
-            Answer::Metadata(_) | Answer::Group(_) | Answer::Transaction(_) | Answer::Delete(_)
+            Answer::Metadata(_)
+                | Answer::Forward(_)
+                | Answer::Group(_)
+                | Answer::Transaction(_)
+                | Answer::Delete(_)
         );
         if from != cx.shard && !free {
             self.calls.return_credit(from, cx);
@@ -205,6 +214,7 @@ impl Home {
             Answer::Read(results) => self.join_fetch(id, results, cx),
             Answer::Delete(results) => self.join_delete(id, results, cx),
             Answer::Metadata(result) => self.join_one(id, Reply::Metadata(result), cx),
+            Answer::Forward(result) => self.join_one(id, Reply::Forward(result), cx),
             Answer::Group(result) => self.join_one(id, Reply::Group(result), cx),
             Answer::Transaction(result) => self.join_one(id, Reply::Transaction(result), cx),
         }

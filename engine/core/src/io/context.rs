@@ -4,11 +4,13 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use crate::id::{CallId, EffectId, Now, ShardId, Ticket};
+use crate::id::{BrokerEpoch, CallId, EffectId, Now, ShardId, Ticket};
 use crate::io::effect::{Effects, FileAction, FileEffect, Notice};
 use crate::io::message::{METADATA_SHARD, Message};
+use crate::io::peer::{Channel, PeerRequest, SendToPeer};
 use crate::io::request::Reply;
 use crate::metadata::Command;
+use crate::metadata::image::Address;
 use crate::placement::Placement;
 
 /// One step's surroundings.
@@ -20,6 +22,8 @@ pub(crate) struct Context<'a> {
     pub(crate) placement: Arc<Placement>,
     /// Whether the broker has yet to register this start.
     pub(crate) is_fenced: bool,
+    /// The epoch of this start's registration, once it is not fenced.
+    pub(crate) broker_epoch: BrokerEpoch,
     /// Both clocks.
     pub(crate) now: Now,
     /// What is wanted so far.
@@ -63,6 +67,21 @@ impl Context<'_> {
     /// [`Answer::Metadata`]: crate::io::message::Answer::Metadata
     pub(crate) fn send_command(&mut self, call: CallId, command: Command) {
         self.send(METADATA_SHARD, Message::Command(call, command));
+    }
+
+    /// Sends a request to a broker or controller. Returns the id of its [`Event::Peer`].
+    ///
+    /// [`Event::Peer`]: crate::io::event::Event::Peer
+    pub(crate) fn send_to_peer(
+        &mut self,
+        channel: Channel,
+        address: Address,
+        timeout_ms: u64,
+        request: PeerRequest,
+    ) -> EffectId {
+        let id = self.next_effect();
+        self.fx.peers.push(SendToPeer { id, channel, address, timeout_ms, request });
+        id
     }
 
     pub(crate) fn file(&mut self, id: EffectId, action: FileAction) {

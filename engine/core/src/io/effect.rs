@@ -17,6 +17,8 @@ use crate::io::disk::DiskFull;
 use crate::io::event::{Failure, FileName};
 use crate::io::job::RunJob;
 use crate::io::message::Message;
+use crate::io::notice::ClusterNotice;
+use crate::io::peer::SendToPeer;
 use crate::io::request::Reply;
 use crate::limits::Limit;
 use crate::log::{Allocation, Expired, Lack, Pages};
@@ -24,7 +26,7 @@ use crate::metadata::Image;
 
 /// What one turn wants done. Reused between turns: the driver drains the vectors.
 ///
-/// Order of carrying out: `journal`, `segments`, `files`, `reads`, `indexes`, `jobs`,
+/// Order of carrying out: `journal`, `segments`, `files`, `reads`, `indexes`, `jobs`, `peers`,
 /// `messages`, `replies`, `notices`. No effect of one turn depends on another of the same turn;
 /// whatever must come after a completion is only wanted once that completion has been reported.
 #[derive(Debug, Default)]
@@ -43,6 +45,8 @@ pub struct Effects {
     pub indexes: Vec<ReadIndex>,
     /// What is to be worked out elsewhere.
     pub jobs: Vec<RunJob>,
+    /// Requests to other brokers and to controllers.
+    pub peers: Vec<SendToPeer>,
     /// To other shards; first in, first out for each target.
     pub messages: Vec<(ShardId, Message)>,
     /// To connections of this shard. Not reported done.
@@ -238,4 +242,6 @@ pub enum Notice {
     LimitReached(TopicPartition, Limit),
     /// A group has rebalanced.
     Rebalanced(GroupId, Box<Rebalance>),
+    /// Something has happened to a broker in a cluster.
+    Cluster(ClusterNotice),
 }

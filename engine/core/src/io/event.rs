@@ -10,6 +10,7 @@ use crate::id::{EffectId, LeaderEpoch, ShardId, Ticket, TopicPartition};
 pub use crate::io::disk::Health;
 use crate::io::job::Finished;
 use crate::io::message::Message;
+use crate::io::peer::{PeerFailure, PeerResponse};
 use crate::io::request::Request;
 use crate::log::{LogConfig, LogImage, ManifestEntry};
 use crate::position::LogVersion;
@@ -27,6 +28,8 @@ pub enum Event {
     Done(EffectId, Outcome),
     /// A job has come to this.
     Finished(EffectId, Finished),
+    /// A request to another broker or to a controller has ended.
+    Peer(EffectId, Result<PeerResponse, PeerFailure>),
     /// Bytes that ordinary users of the file system may still take. At boot and about every second.
     DiskFree(u64),
     /// Bytes of memory that the shard may take for slabs beside those that it has; if negative, it
@@ -34,6 +37,8 @@ pub enum Event {
     MemoryFree(i64),
     /// Time has passed; sent when `Shard::next_deadline` is reached.
     Tick,
+    /// To shard 0, before [`Event::Stop`]: hand over all leaderships, then reply to the ticket.
+    Leave(Ticket),
     /// The broker wants to stop: write what is unfinished, then reply to the ticket.
     Stop(Ticket),
 }

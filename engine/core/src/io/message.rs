@@ -5,11 +5,15 @@
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use bytes::Bytes;
+
 use crate::group::request as group;
 use crate::group::request::GroupError;
-use crate::id::{CallId, Offset, ShardId, TopicId, TopicPartition};
+use crate::id::{BrokerEpoch, CallId, Offset, ShardId, TopicId, TopicPartition};
 use crate::io::disk::Intake;
+use crate::io::lifecycle::LifecycleMessage;
 use crate::io::moving::MoveStep;
+use crate::io::peer::{CommittedIsr, Envelope, IsrChange, PeerError, PeerFailure};
 use crate::io::request::{
     Append, AppendError, Appended, Deletion, Described, FetchPart, Fetched, FoundOffset, GroupCall,
     Lookup, MetadataError, Move, TransactionCall,
@@ -40,7 +44,7 @@ pub enum Message {
     /// That change is applied here (to shard 0); carries the delta's version.
     Applied(u64),
     /// The broker is registered, and every shard has its new leader epochs (from shard 0).
-    Registered,
+    Registered(BrokerEpoch),
     /// The directory of the shard that says so is offline after an I/O error.
     DirectoryOffline,
     /// The shard that says so is, after an error of its journal; or the metadata that it has are.
@@ -59,6 +63,14 @@ pub enum Message {
     Weighed(Vec<(TopicId, u64)>),
     /// A command for the metadata, from a connection on another shard than 0.
     Command(CallId, metadata::Command),
+    /// A client's request for the active controller (to shard 0).
+    Forward(CallId, Box<Envelope>),
+    /// Leaders propose ISR changes (to shard 0). A later one replaces an unsent one.
+    AlterIsr(Vec<IsrChange>),
+    /// The controller's decisions (from shard 0). Errors of whole requests are retried there.
+    IsrAltered(Vec<(IsrChange, Result<CommittedIsr, PeerError>)>),
+    /// About the broker's membership in its cluster.
+    Lifecycle(LifecycleMessage),
     /// Asks the coordinator of a partition; needs no credit, as it may be answered late.
     Group(CallId, Box<GroupCall>),
     /// The same of transactions.
@@ -112,6 +124,8 @@ pub enum Answer {
     Producers(Result<Vec<ActiveProducer>, ReadError>),
     /// To a `Command`.
     Metadata(Result<metadata::Outcome, MetadataError>),
+    /// To a `Forward`.
+    Forward(Result<Bytes, PeerFailure>),
     /// To a request of a group.
     Group(Result<group::Reply, GroupError>),
     /// To a request of a transaction.

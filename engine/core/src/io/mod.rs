@@ -1,13 +1,17 @@
 //! What goes into a shard and what comes out: events and effects, what connections ask for, what
 //! shards say to each other, and the work that others do for them. Data alone.
 
+pub mod cluster;
 pub(crate) mod context;
 pub mod disk;
 pub mod dynamic;
 pub mod effect;
 pub mod event;
 pub mod job;
+pub mod lifecycle;
 pub mod message;
 pub mod moving;
+pub mod notice;
+pub mod peer;
 pub mod request;
 pub mod setup;

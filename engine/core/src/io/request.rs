@@ -12,6 +12,7 @@ use crate::id::{
     TopicPartition,
 };
 use crate::io::disk::Health;
+use crate::io::peer::{Envelope, PeerFailure};
 use crate::log::{EpochEnd, Isolation, LogDescription, Offsets, Piece, ReadError};
 use crate::metadata;
 use crate::producer::{ActiveProducer, Decision};
@@ -44,6 +45,8 @@ pub enum Request {
     /// Change or allocate metadata; answered [`Reply::Metadata`] when it is durable and every shard
     /// knows of it.
     Metadata(metadata::Command),
+    /// In a cluster, forward a request to the active controller; answered [`Reply::Forward`].
+    Forward(Box<Envelope>),
     /// Ask a coordinator of groups; answered [`Reply::Group`].
     Group(Box<GroupCall>),
     /// Ask a coordinator of transactions; answered [`Reply::Transaction`].
@@ -96,6 +99,8 @@ pub enum Reply {
     Producers(Result<Vec<ActiveProducer>, ReadError>),
     /// To [`Request::Metadata`].
     Metadata(Result<metadata::Outcome, MetadataError>),
+    /// To [`Request::Forward`]: the controller's response, with its header.
+    Forward(Result<Bytes, PeerFailure>),
     /// To [`Request::Group`].
     Group(Result<group::Reply, GroupError>),
     /// To [`Request::Transaction`].

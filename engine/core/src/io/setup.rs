@@ -6,6 +6,7 @@ use std::sync::Arc;
 use crate::file::{RescueFile, SnapshotId};
 use crate::group::GroupSettings;
 use crate::id::{DirectoryIndex, LeaderEpoch, ShardId, TopicPartition};
+use crate::io::cluster::ClusterSettings;
 use crate::io::event::Adopted;
 use crate::journal::commit::{Incarnation, largest_batch};
 use crate::journal::ring::FileSlot;
@@ -95,6 +96,8 @@ pub struct ShardLimits {
     pub groups: GroupSettings,
     /// Bounds and times of transactions.
     pub transactions: TransactionSettings,
+    /// `None` on a single node, which is its own controller.
+    pub cluster: Option<Arc<ClusterSettings>>,
 }
 
 /// Everything that a shard starts with.
@@ -181,6 +184,7 @@ impl ShardLimits {
             disk_reserve: 1 << 20,
             groups: GroupSettings::default(),
             transactions: TransactionSettings::default(),
+            cluster: None,
         }
     }
 }

@@ -1,6 +1,7 @@
 //! What the metadata records so far add up to. A value: cloning it is cheap and shares almost
 //! everything, replaying a record is the only way to change it.
 
+mod brokers;
 mod error;
 mod kept;
 mod other;
@@ -16,15 +17,16 @@ use crate::id::{Offset, ProducerId, TopicId, TopicPartition};
 use crate::metadata::name;
 use crate::metadata::record::{
     AnyRecord, BrokerId, ConfigRecord, ConfigResource, DirectoryId, NO_BROKER_EPOCH,
-    PartitionChange, PartitionRecord, Record, Value,
+    PartitionChange, PartitionRecord, Record,
 };
 use crate::metadata::sorted::Sorted;
 
+pub use brokers::{Address, RegisteredBroker};
 pub use error::{LoadError, LoadFault, ReplayError};
 use kept::Kept;
 pub use quotas::{ClientQuotas, Quotas};
 pub(super) use records::History;
-pub use topic::{Configs, PartitionEpochs, Topic};
+pub use topic::{Configs, PartitionEpochs, PartitionState, Topic};
 
 /// The feature that says which records the log may hold.
 pub const METADATA_VERSION: &str = "metadata.version";
@@ -217,10 +219,24 @@ impl Image {
     /// The offset at which a broker has registered last; -1 if it has not.
     #[must_use]
     pub fn broker_epoch(&self, broker: BrokerId) -> i64 {
-        match self.registration(broker).map(|record| record.get("broker_epoch")) {
-            Some(Value::Int(epoch)) => *epoch,
-            _ => NO_BROKER_EPOCH,
-        }
+        self.broker(broker).map_or(NO_BROKER_EPOCH, |broker| broker.epoch.0)
+    }
+
+    /// A registered broker, fenced or not.
+    #[must_use]
+    pub fn broker(&self, id: BrokerId) -> Option<&RegisteredBroker> {
+        self.kept.brokers().get(&id).map(Arc::as_ref)
+    }
+
+    /// All registered brokers, by ascending id.
+    pub fn brokers(&self) -> impl Iterator<Item = &RegisteredBroker> {
+        self.kept.brokers().values().map(Arc::as_ref)
+    }
+
+    /// The leader and replicas of a partition.
+    #[must_use]
+    pub fn partition(&self, partition: TopicPartition) -> Option<PartitionState<'_>> {
+        self.topic_by_id(partition.topic)?.partition(partition.index)
     }
 
     /// The image without a transaction that has not ended. Only Kafka's controller writes those.

@@ -13,6 +13,7 @@ mod cut;
 mod delete;
 mod describe;
 mod holdings;
+mod isr;
 mod lookup;
 mod moving;
 mod pieces;
@@ -126,6 +127,9 @@ pub(crate) enum PartitionNews {
     Ended(LogSlot, ProducerId, TransactionEnd),
     /// What is known of a partition's records counts no more: it is offline, cut or moved.
     Reset(LogSlot),
+    /// A partition has another role, leader epoch or ISR, or is gone or offline.
+    #[allow(dead_code)]
+    Role(TopicPartition),
     /// Everything is written, as was asked for.
     Stopped(Ticket),
 }

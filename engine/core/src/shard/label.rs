@@ -46,11 +46,12 @@ impl Shard {
             Event::Request(_, request) => request.label(),
             Event::Message(_, message) => message.label(),
             Event::Done(id, _) | Event::Finished(id, _) => self.label_of_effect(*id),
+            Event::Peer(..) => Label::of("a peer's response"),
             Event::Cancel(_) => Label::of("a cancelled request"),
             Event::DiskFree(_) => Label::of("the disk's free space"),
             Event::MemoryFree(_) => Label::of("the machine's free memory"),
             Event::Tick => Label::of(self.due()),
-            Event::Stop(_) => Label::of("a stop"),
+            Event::Leave(_) | Event::Stop(_) => Label::of("a stop"),
         }
     }
 
@@ -96,6 +97,7 @@ impl Request {
             Request::Survey(_) => Label::of("a survey of logs"),
             Request::Directories => Label::of("a list of directories"),
             Request::Metadata(_) => Label::of("a command to the metadata"),
+            Request::Forward(_) => Label::of("a forwarded request"),
             Request::Group(call) => Label::at(call.request.kind(), Some(call.partition)),
             Request::Transaction(call) => Label::at(call.request.kind(), Some(call.partition)),
         }
@@ -134,14 +136,14 @@ impl Message {
                 Answer::Describe(_) => "a description's answer",
                 Answer::Move(_) => "a move's answer",
                 Answer::Producers(_) => "the producers of a partition",
-                Answer::Metadata(_) => "a command's answer",
+                Answer::Metadata(_) | Answer::Forward(_) => "a command's answer",
                 Answer::Group(_) | Answer::Transaction(_) => "a coordinator's answer",
             }),
             Message::Wake(_) => Label::of("a fetch that is woken"),
             Message::Cancel(_) => Label::of("a call that nobody waits for"),
             Message::Publish(_) => Label::of("changed metadata"),
             Message::Applied(_) => Label::of("metadata taken in"),
-            Message::Registered => Label::of("the broker's registration"),
+            Message::Registered(_) => Label::of("the broker's registration"),
             Message::DirectoryOffline => Label::of("a directory that is offline"),
             Message::ShardOffline => Label::of("a shard that is offline"),
             Message::Pressure(_) => Label::of("another shard's pressure"),
@@ -149,6 +151,9 @@ impl Message {
             Message::Weigh => Label::of("the largest topics"),
             Message::Weighed(_) => Label::of("another shard's largest topics"),
             Message::Command(..) => Label::of("a command to the metadata"),
+            Message::Forward(..) => Label::of("a forwarded request"),
+            Message::AlterIsr(_) | Message::IsrAltered(_) => Label::of("ISR changes"),
+            Message::Lifecycle(_) => Label::of("the broker's membership"),
             Message::Group(_, call) => Label::at(call.request.kind(), Some(call.partition)),
             Message::Transaction(_, call) => Label::at(call.request.kind(), Some(call.partition)),
         }

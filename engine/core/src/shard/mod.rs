@@ -11,7 +11,11 @@ mod changes;
 mod disk_reports;
 pub mod holdings;
 pub mod label;
+mod leadership;
+mod lifecycle;
+mod messages;
 mod news;
+mod peers;
 mod pressure;
 pub mod registration;
 #[cfg(test)]
@@ -20,6 +24,7 @@ mod tests;
 use std::collections::VecDeque;
 use std::mem;
 
+use crate::channel::ControllerChannel;
 use crate::controller::ActiveController;
 use crate::coordinate::Coordinators;
 use crate::group::GroupCoordinator;
@@ -28,8 +33,11 @@ use crate::id::{Instant, Now, Offset, ShardId, TopicPartition};
 use crate::io::context::{Context, Names};
 use crate::io::effect::Effects;
 use crate::io::event::Event;
-use crate::io::message::{Message, OwnerCall, Pressure};
+use crate::io::message::{Message, Pressure};
 use crate::io::setup::ShardSetup;
+use crate::lanes::Lanes;
+use crate::lifecycle::Lifecycle;
+use crate::observer::Observer;
 use crate::partition::Partitions;
 use crate::publisher::Publisher;
 use crate::shard::apply::Applying;
@@ -51,6 +59,12 @@ pub struct Shard {
     controller: Option<ActiveController>,
     /// On shard 0.
     publisher: Option<Publisher>,
+    lanes: Lanes,
+    /// On shard 0 of a broker in a cluster, as is the next.
+    observer: Option<Observer>,
+    channel: Option<ControllerChannel>,
+    /// In a cluster.
+    lifecycle: Option<Lifecycle>,
     applying: Applying,
     registering: Registering,
     disk_reports: DiskReports,
@@ -68,6 +82,8 @@ impl Shard {
         let (placement, controller) = (setup.placement(), ActiveController::new(&setup));
         let disk_reports = DiskReports::new(placement.shards_of(setup.directory()).collect());
         let (publisher, applying) = (Publisher::new(&setup), Applying::new(&setup));
+        let (lanes, observer) = (Lanes::new(&setup), Observer::new(&setup));
+        let (channel, lifecycle) = (ControllerChannel::new(&setup), Lifecycle::new(&setup));
         setup.partitions.into_iter().for_each(|adopted| partitions.adopt(adopted));
         let shards = setup.shards;
         Shard {
@@ -79,6 +95,10 @@ impl Shard {
             transactions: Coordinators::new(setup.limits.transactions, &setup.image),
             controller,
             publisher,
+            lanes,
+            observer,
+            channel,
+            lifecycle,
             applying,
             registering: Registering::new(setup.is_fenced, setup.registration),
             disk_reports,
@@ -96,6 +116,7 @@ impl Shard {
             shard.partitions.storage_mut().make_journal(cx);
             shard.start_registration(cx);
             shard.controller.iter_mut().for_each(|controller| controller.start(cx));
+            shard.observer.iter_mut().for_each(|one| one.start(&mut shard.partitions, cx));
         });
     }
 
@@ -116,10 +137,15 @@ impl Shard {
             Event::Message(from, message) => shard.on_message(from, message, cx),
             Event::Done(id, outcome) => shard.on_done(id, outcome, cx),
             Event::Finished(id, finished) => shard.on_finished(id, finished, cx),
+            Event::Peer(id, result) => shard.on_peer(id, result, cx),
             Event::DiskFree(bytes) => shard.partitions.storage_mut().on_disk_free(bytes, cx),
             Event::MemoryFree(bytes) => shard.partitions.storage_mut().on_memory_free(bytes),
             Event::Tick => shard.on_tick(cx),
+            Event::Leave(ticket) => shard.on_leave(ticket, cx),
             Event::Stop(ticket) => {
+                shard.lanes.stop();
+                shard.observer.iter_mut().for_each(Observer::stop);
+                shard.channel.iter_mut().for_each(ControllerChannel::stop);
                 shard.transactions.end_timers();
                 shard.partitions.storage_mut().stop(ticket);
             }
@@ -133,6 +159,16 @@ impl Shard {
             shard.full_shards.end_of_turn(shard.partitions.storage(), cx);
             shard.disk_reports.end_of_turn(shard.partitions.storage(), cx);
         });
+        if self.lifecycle.is_some() {
+            // Apart, so that these see the messages that the partitions have just sent.
+            self.within(now, effects, |shard, cx| {
+                shard.lanes.end_of_turn(&mut shard.partitions, cx);
+                shard.advance_lifecycle(cx);
+                if let (Some(channel), Some(observer)) = (&mut shard.channel, &shard.observer) {
+                    channel.end_of_turn(observer.active_controller(), cx);
+                }
+            });
+        }
     }
 
     /// Acts, and then takes in what the shard has said to itself, in order.
@@ -145,7 +181,8 @@ impl Shard {
         let (own, names) = (mem::take(&mut self.own), self.names);
         let placement = self.partitions.placement().clone();
         let (shard, is_fenced) = (self.id, self.registering.is_fenced());
-        let cx = &mut Context { shard, placement, is_fenced, now, fx: effects, own, names };
+        let (broker_epoch, fx) = (self.registering.broker_epoch(), effects);
+        let cx = &mut Context { shard, placement, is_fenced, broker_epoch, now, fx, own, names };
         act(self, cx);
         while self.route_next(cx) {}
         (self.own, self.names) = (mem::take(&mut cx.own), cx.names);
@@ -175,75 +212,12 @@ impl Shard {
             self.registering.next_deadline(),
             self.controller.as_ref().and_then(ActiveController::next_deadline),
             self.disk_reports.next_deadline(),
+            self.lanes.next_deadline(),
+            self.observer.as_ref().and_then(Observer::next_deadline),
+            self.channel.as_ref().and_then(ControllerChannel::next_deadline),
+            self.lifecycle.as_ref().and_then(Lifecycle::next_deadline),
         ];
         parts.into_iter().flatten().min()
-    }
-
-    fn on_message(&mut self, from: ShardId, message: Message, cx: &mut Context<'_>) {
-        let storage = self.partitions.storage_mut();
-        match message {
-            Message::Call(id, call) => self.partitions.on_call(OwnerCall { from, id }, call, cx),
-            Message::Answer(id, answer) if self.groups.awaits(id) => {
-                self.groups.on_answer(id, answer, &mut self.partitions, cx);
-            }
-            Message::Answer(id, answer) if self.transactions.awaits(id) => {
-                self.transactions.on_answer(id, answer, &mut self.partitions, cx);
-            }
-            Message::Answer(id, answer) if storage.awaits(id) => {
-                if let Some(stays) = storage.on_assigned(&answer, cx) {
-                    self.take_over(stays, cx);
-                }
-            }
-            Message::Answer(id, answer) if self.registering.awaits(id) => {
-                self.registering.on_answer(answer, cx);
-            }
-            Message::Answer(id, answer) => self.home.on_answer(from, id, answer, cx),
-            Message::Wake(id) => self.home.on_wake(id, cx),
-            Message::Cancel(id) => self.on_cancel(OwnerCall { from, id }, cx),
-            Message::Publish(delta) => {
-                if self.applying.push(delta) {
-                    self.apply_piece(cx);
-                }
-            }
-            Message::Applied(version) => self.on_applied(from, version, cx),
-            Message::Registered => self.on_registered(cx),
-            Message::DirectoryOffline => self.on_directory_offline(from, cx),
-            Message::ShardOffline => self.on_shard_offline(from, cx),
-            Message::Move(partition, step) => storage.on_move_step((from, partition), step, cx),
-            Message::MoveDone(result) => storage.on_move_done(result, cx),
-            Message::Pressure(pressure) => self.full_shards.on_pressure(from, pressure),
-            Message::Disk(intake) => self.on_intake(from, intake, cx),
-            Message::Weigh => disk_reports::weigh(from, storage, cx),
-            Message::Weighed(topics) => self.disk_reports.on_weighed(topics, storage, cx),
-            Message::Command(id, command) => {
-                let (controller, call) = (self.controller.as_mut(), OwnerCall { from, id });
-                if let Some(controller) = controller {
-                    controller.on_command(call, command, cx);
-                }
-            }
-            Message::Group(id, call) => {
-                let (partition, image, request) = (call.partition, call.image, call.request);
-                let call = OwnerCall { from, id };
-                let to = (partition, image);
-                self.groups.on_request(call, to, request, &mut self.partitions, cx);
-            }
-            Message::Transaction(id, call) => {
-                let (to, request) = ((call.partition, call.image), call.request);
-                let call = OwnerCall { from, id };
-                self.transactions.on_request(call, to, request, &mut self.partitions, cx);
-            }
-        }
-    }
-
-    /// Nobody waits for a call any more. What it appends is appended all the same, and what has
-    /// begun to change the metadata, or groups, does.
-    fn on_cancel(&mut self, call: OwnerCall, cx: &mut Context<'_>) {
-        self.partitions.on_cancel(call, cx);
-        if let Some(controller) = &mut self.controller {
-            controller.on_cancel(call, cx);
-        }
-        self.groups.on_cancel(call, cx);
-        self.transactions.on_cancel(call, cx);
     }
 
     fn on_tick(&mut self, cx: &mut Context<'_>) {
@@ -251,6 +225,8 @@ impl Shard {
         self.partitions.on_tick(cx);
         self.groups.on_tick(&mut self.partitions, cx);
         self.transactions.on_tick(&mut self.partitions, cx);
+        self.lanes.on_tick(&mut self.partitions, cx);
+        self.observer.iter_mut().for_each(|observer| observer.on_tick(&mut self.partitions, cx));
         self.apply_piece(cx);
         self.registering.on_tick(self.partitions.storage().is_out_of_space(), cx);
         if let Some(controller) = &mut self.controller

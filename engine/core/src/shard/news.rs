@@ -35,6 +35,10 @@ impl Shard {
             }
             PartitionNews::Decided(Waiter::Call { .. }, _) => {}
             PartitionNews::Reset(slot) => self.unload(slot, cx),
+            PartitionNews::Role(partition) => {
+                self.lanes.on_role(partition, &mut self.partitions, cx);
+                self.follow_leadership(partition, cx);
+            }
             PartitionNews::Stopped(ticket) => {
                 // Other shards may take longer; what a timer appended meanwhile would be flushed
                 // by nobody.

@@ -4,7 +4,7 @@
 
 use std::collections::VecDeque;
 
-use crate::id::{CallId, Instant, TopicPartition};
+use crate::id::{BrokerEpoch, CallId, Instant, TopicPartition};
 use crate::io::context::Context;
 use crate::io::message::{Answer, METADATA_SHARD, Message};
 use crate::io::request::{AppendError, MetadataError};
@@ -35,6 +35,7 @@ pub enum Standing {
 #[derive(Debug)]
 pub(super) struct Registering {
     standing: Standing,
+    broker_epoch: BrokerEpoch,
     /// The commands that have not succeeded.
     commands: VecDeque<Command>,
     /// The call of the first, unless that waits to be retried.
@@ -47,7 +48,12 @@ pub(super) struct Registering {
 impl Registering {
     pub(super) fn new(is_fenced: bool, commands: Vec<Command>) -> Registering {
         let standing = if is_fenced { Standing::Fenced } else { Standing::Registered };
-        Registering { standing, commands: commands.into(), call: None, check: None, full_checks: 0 }
+        let (broker_epoch, commands) = (BrokerEpoch::NONE, commands.into());
+        Registering { standing, broker_epoch, commands, call: None, check: None, full_checks: 0 }
+    }
+
+    pub(super) fn broker_epoch(&self) -> BrokerEpoch {
+        self.broker_epoch
     }
 
     pub(super) fn is_fenced(&self) -> bool {
@@ -66,7 +72,8 @@ impl Registering {
     fn send_next(&mut self, cx: &mut Context<'_>) {
         let Some(command) = self.commands.front() else {
             self.check = None;
-            return cx.placement.shards().for_each(|shard| cx.send(shard, Message::Registered));
+            let registered = Message::Registered(cx.placement.broker_epoch());
+            return cx.placement.shards().for_each(|shard| cx.send(shard, registered.clone()));
         };
         let call = cx.next_call();
         (self.call, self.check) = (Some(call), Some(cx.now.instant.plus_ms(CHECK_MS)));
@@ -115,16 +122,17 @@ impl Shard {
 
     pub(super) fn start_registration(&mut self, cx: &mut Context<'_>) {
         if !self.registering.is_fenced() {
-            self.on_registered(cx);
+            self.on_registered(cx.placement.broker_epoch(), cx);
         } else if self.id == METADATA_SHARD {
             assert!(!self.registering.commands.is_empty(), "the start has no registration");
             self.registering.send_next(cx);
         }
     }
 
-    pub(super) fn on_registered(&mut self, cx: &mut Context<'_>) {
+    pub(super) fn on_registered(&mut self, epoch: BrokerEpoch, cx: &mut Context<'_>) {
         self.registering.standing = Standing::Registered;
-        cx.is_fenced = false;
+        self.registering.broker_epoch = epoch;
+        (cx.is_fenced, cx.broker_epoch) = (false, epoch);
         // Tools read segments, not the journal: after a first start they would find no metadata.
         if let Some(slot) = self.partitions.online(TopicPartition::METADATA) {
             self.partitions.storage_mut().flush_log(slot, Finish::Pad, 1, cx);

@@ -316,9 +316,11 @@ impl Node {
             Event::Done(id, Outcome::Failed(_)) => ("failed", [shard, id.0]),
             Event::Done(id, _) => ("done", [shard, id.0]),
             Event::Finished(id, _) => ("finished", [shard, id.0]),
+            Event::Peer(id, _) => ("peer", [shard, id.0]),
             Event::DiskFree(bytes) => ("free", [shard, *bytes]),
             Event::MemoryFree(bytes) => ("memory", [shard, bytes.unsigned_abs()]),
             Event::Tick => ("tick", [shard, 0]),
+            Event::Leave(ticket) => ("leave", [shard, ticket.0]),
             Event::Stop(ticket) => ("stop", [shard, ticket.0]),
         };
         env.trace.note(env.now, what, &facts, event);

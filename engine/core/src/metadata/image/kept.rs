@@ -2,8 +2,10 @@
 //! configs of whatever is no topic.
 
 use std::cmp::Ordering;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::metadata::image::brokers::{RegisteredBroker, broker_id};
 use crate::metadata::image::error::ReplayError;
 use crate::metadata::record::table::REGISTER_BROKER;
 use crate::metadata::record::{AnyRecord, BrokerId, ConfigRecord, ConfigResource, Record, Value};
@@ -16,6 +18,8 @@ pub(super) struct Kept {
     records: Sorted<Arc<AnyRecord>>,
     /// Those that the image looks up elsewhere too, so that a snapshot knows no kind of resource.
     configs: Sorted<Arc<ConfigRecord>>,
+    /// The registrations among `records`, parsed.
+    brokers: Arc<BTreeMap<BrokerId, Arc<RegisteredBroker>>>,
 }
 
 impl Kept {
@@ -32,10 +36,27 @@ impl Kept {
     pub(super) fn keep(&mut self, record: &AnyRecord) {
         self.forget(record.of.key, record);
         self.records.insert(Arc::new(record.clone()), place(record.of.key, record));
+        if record.of.key == REGISTER_BROKER.key {
+            self.parse_broker(broker_id(record));
+        }
     }
 
     pub(super) fn forget(&mut self, key: u16, about: &AnyRecord) {
         self.records.remove(place(key, about));
+        if key == REGISTER_BROKER.key {
+            self.parse_broker(broker_id(about));
+        }
+    }
+
+    pub(super) fn brokers(&self) -> &BTreeMap<BrokerId, Arc<RegisteredBroker>> {
+        &self.brokers
+    }
+
+    fn parse_broker(&mut self, id: BrokerId) {
+        match self.registration(id).map(|record| RegisteredBroker::of(record)) {
+            Some(broker) => Arc::make_mut(&mut self.brokers).insert(id, Arc::new(broker)),
+            None => Arc::make_mut(&mut self.brokers).remove(&id),
+        };
     }
 
     pub(super) fn set_config(&mut self, record: &ConfigRecord) {
@@ -51,6 +72,7 @@ impl Kept {
 
     pub(super) fn fence(&mut self, record: &AnyRecord, is_fenced: bool) -> Result<(), ReplayError> {
         self.registered(record, "epoch")?.set("fenced", Value::Bool(is_fenced));
+        self.parse_broker(broker_id(record));
         Ok(())
     }
 
@@ -66,6 +88,7 @@ impl Kept {
                 _ => {}
             }
         }
+        self.parse_broker(broker_id(change));
         Ok(())
     }
 

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use crate::id::{LeaderEpoch, PartitionIndex, TopicId, TopicPartition};
 use crate::metadata::name;
 use crate::metadata::record::{
-    BrokerId, ConfigRecord, ConfigResource, DirectoryId, PartitionChange, PartitionRecord, Record,
+    BrokerId, ConfigRecord, ConfigResource, DirectoryId, LeaderRecovery, PartitionChange,
+    PartitionRecord, Record,
 };
 
 /// Configs by name.
@@ -43,7 +44,47 @@ pub struct PartitionEpochs {
     pub partition: i32,
 }
 
+/// The leader and replicas of a partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PartitionState<'a> {
+    /// The leader, or [`BrokerId::NONE`].
+    pub leader: BrokerId,
+    /// The leader epoch and the partition epoch.
+    pub epochs: PartitionEpochs,
+    /// The replicas, the preferred leader first.
+    pub replicas: &'a [BrokerId],
+    /// The in-sync replicas.
+    pub isr: &'a [BrokerId],
+    /// Replicas that a reassignment adds.
+    pub adding: &'a [BrokerId],
+    /// Replicas that a reassignment removes.
+    pub removing: &'a [BrokerId],
+    /// The eligible leader replicas (KIP-966).
+    pub eligible_leaders: &'a [BrokerId],
+    /// The last known eligible leader replicas.
+    pub last_eligible_leaders: &'a [BrokerId],
+    /// Whether the leader was elected uncleanly and has not reported its recovery.
+    pub recovery: LeaderRecovery,
+}
+
 impl Topic {
+    /// The leader and replicas of a partition.
+    #[must_use]
+    pub fn partition(&self, index: PartitionIndex) -> Option<PartitionState<'_>> {
+        let state = self.states.get(index.0 as usize)?;
+        Some(PartitionState {
+            leader: state.leader,
+            epochs: self.epochs(index),
+            replicas: &state.replicas,
+            isr: &state.isr,
+            adding: &state.adding,
+            removing: &state.removing,
+            eligible_leaders: state.eligible_leaders.as_deref().unwrap_or_default(),
+            last_eligible_leaders: state.last_eligible_leaders.as_deref().unwrap_or_default(),
+            recovery: state.recovery,
+        })
+    }
+
     /// Whether coordinators write it, not clients.
     #[must_use]
     pub fn is_internal(&self) -> bool {

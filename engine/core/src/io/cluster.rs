@@ -1,0 +1,98 @@
+//! The settings of a broker whose controllers are other processes.
+
+use std::sync::Arc;
+
+use crate::metadata::image::Address;
+use crate::metadata::record::BrokerId;
+
+/// How a broker finds its controllers and its peers, and how long it waits for them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClusterSettings {
+    /// `controller.quorum.bootstrap.servers`, or else the addresses of `voters`. Not empty.
+    pub controllers: Vec<Address>,
+    /// `controller.quorum.voters`
+    pub voters: Vec<(BrokerId, Address)>,
+    /// The first of `controller.listener.names`.
+    pub controller_listener: Arc<str>,
+    /// `inter.broker.listener.name`
+    pub inter_broker_listener: Arc<str>,
+    /// `broker.heartbeat.interval.ms`
+    pub heartbeat_interval_ms: u64,
+    /// `broker.session.timeout.ms`
+    pub session_timeout_ms: u64,
+    /// `initial.broker.registration.timeout.ms`
+    pub registration_timeout_ms: u64,
+    /// `controller.quorum.fetch.timeout.ms`
+    pub quorum_fetch_timeout_ms: u64,
+    /// `controller.quorum.retry.backoff.ms`
+    pub quorum_backoff_ms: u64,
+    /// `request.timeout.ms`
+    pub request_timeout_ms: u64,
+    /// `controlled.shutdown.enable`
+    pub has_controlled_shutdown: bool,
+    /// `log.dir.failure.timeout.ms`
+    pub directory_failure_timeout_ms: u64,
+    /// `disk.hang.timeout.ms`: a write that takes longer makes the broker ask to be fenced.
+    pub disk_hang_timeout_ms: u64,
+    /// Leaders and followers.
+    pub replication: ReplicationSettings,
+}
+
+/// The settings of leaders and followers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReplicationSettings {
+    /// `replica.lag.time.max.ms`
+    pub lag_time_ms: u64,
+    /// `replica.fetch.wait.max.ms`
+    pub fetch_wait_ms: u32,
+    /// `replica.fetch.min.bytes`
+    pub fetch_min_bytes: u32,
+    /// `replica.fetch.max.bytes`
+    pub fetch_partition_bytes: u32,
+    /// `replica.fetch.response.max.bytes`
+    pub fetch_response_bytes: u32,
+    /// `replica.fetch.backoff.ms`
+    pub fetch_backoff_ms: u64,
+    /// `replica.socket.timeout.ms`
+    pub socket_timeout_ms: u64,
+    /// Whether `replica.selector.class` is Kafka's `RackAwareReplicaSelector`.
+    pub selects_by_rack: bool,
+}
+
+impl ClusterSettings {
+    /// Kafka's defaults, with these controllers.
+    #[must_use]
+    pub fn new(controllers: Vec<Address>) -> ClusterSettings {
+        ClusterSettings {
+            controllers,
+            voters: Vec::new(),
+            controller_listener: "CONTROLLER".into(),
+            inter_broker_listener: "PLAINTEXT".into(),
+            heartbeat_interval_ms: 2_000,
+            session_timeout_ms: 9_000,
+            registration_timeout_ms: 60_000,
+            quorum_fetch_timeout_ms: 2_000,
+            quorum_backoff_ms: 20,
+            request_timeout_ms: 30_000,
+            has_controlled_shutdown: true,
+            directory_failure_timeout_ms: 30_000,
+            disk_hang_timeout_ms: 10_000,
+            replication: ReplicationSettings::default(),
+        }
+    }
+}
+
+impl Default for ReplicationSettings {
+    fn default() -> ReplicationSettings {
+        ReplicationSettings {
+            lag_time_ms: 30_000,
+            fetch_wait_ms: 500,
+            fetch_min_bytes: 1,
+            fetch_partition_bytes: 1 << 20,
+            fetch_response_bytes: 10 << 20,
+            fetch_backoff_ms: 1_000,
+            socket_timeout_ms: 30_000,
+            selects_by_rack: false,
+        }
+    }
+}

@@ -1,0 +1,5 @@
+//! Notices about followers.
+
+/// A notice about followers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LaneNotice {}

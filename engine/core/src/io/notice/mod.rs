@@ -1,0 +1,19 @@
+//! Notices for the operator of a cluster, by their source.
+
+pub mod lane;
+pub mod lifecycle;
+pub mod observer;
+pub mod replica;
+
+/// A notice of a broker in a cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ClusterNotice {
+    /// About leaders.
+    Replica(replica::ReplicaNotice),
+    /// About followers.
+    Lane(lane::LaneNotice),
+    /// About the metadata observer.
+    Observer(observer::ObserverNotice),
+    /// About the broker's registration.
+    Lifecycle(lifecycle::LifecycleNotice),
+}

@@ -1,0 +1,97 @@
+//! Routes the messages of other shards, and of this one, to its machines.
+
+use crate::id::{CallId, ShardId};
+use crate::io::context::Context;
+use crate::io::message::{Answer, Message, OwnerCall};
+use crate::shard::{Shard, disk_reports};
+
+impl Shard {
+    pub(super) fn on_message(&mut self, from: ShardId, message: Message, cx: &mut Context<'_>) {
+        let storage = self.partitions.storage_mut();
+        match message {
+            Message::Call(id, call) => self.partitions.on_call(OwnerCall { from, id }, call, cx),
+            Message::Answer(id, answer) => self.on_answer(from, id, answer, cx),
+            Message::Wake(id) => self.home.on_wake(id, cx),
+            Message::Cancel(id) => self.on_cancel(OwnerCall { from, id }, cx),
+            Message::Publish(delta) => {
+                if self.applying.push(delta) {
+                    self.apply_piece(cx);
+                }
+            }
+            Message::Applied(version) => self.on_applied(from, version, cx),
+            Message::Registered(epoch) => self.on_registered(epoch, cx),
+            Message::DirectoryOffline => self.on_directory_offline(from, cx),
+            Message::ShardOffline => self.on_shard_offline(from, cx),
+            Message::Move(partition, step) => storage.on_move_step((from, partition), step, cx),
+            Message::MoveDone(result) => storage.on_move_done(result, cx),
+            Message::Pressure(pressure) => self.full_shards.on_pressure(from, pressure),
+            Message::Disk(intake) => self.on_intake(from, intake, cx),
+            Message::Weigh => disk_reports::weigh(from, storage, cx),
+            Message::Weighed(topics) => self.disk_reports.on_weighed(topics, storage, cx),
+            Message::Command(id, command) => {
+                let (controller, call) = (self.controller.as_mut(), OwnerCall { from, id });
+                if let Some(controller) = controller {
+                    controller.on_command(call, command, cx);
+                } else if let Some(channel) = &mut self.channel {
+                    channel.on_command(call, command, cx);
+                }
+            }
+            Message::Forward(id, envelope) => {
+                let channel = self.channel.as_mut().expect("a single node forwards nothing");
+                channel.on_forward(OwnerCall { from, id }, *envelope, cx);
+            }
+            Message::AlterIsr(changes) => {
+                let channel = self.channel.as_mut().expect("a single node has no followers");
+                channel.on_alter_isr(from, changes);
+            }
+            Message::IsrAltered(decided) => self.partitions.on_isr_altered(decided, cx),
+            Message::Lifecycle(message) => self.on_lifecycle_message(from, message, cx),
+            Message::Group(id, call) => {
+                let (partition, image, request) = (call.partition, call.image, call.request);
+                let call = OwnerCall { from, id };
+                let to = (partition, image);
+                self.groups.on_request(call, to, request, &mut self.partitions, cx);
+            }
+            Message::Transaction(id, call) => {
+                let (to, request) = ((call.partition, call.image), call.request);
+                let call = OwnerCall { from, id };
+                self.transactions.on_request(call, to, request, &mut self.partitions, cx);
+            }
+        }
+    }
+
+    fn on_answer(&mut self, from: ShardId, id: CallId, answer: Answer, cx: &mut Context<'_>) {
+        let partitions = &mut self.partitions;
+        if self.groups.awaits(id) {
+            self.groups.on_answer(id, answer, partitions, cx);
+        } else if self.transactions.awaits(id) {
+            self.transactions.on_answer(id, answer, partitions, cx);
+        } else if self.lanes.awaits(id) {
+            self.lanes.on_answer(id, answer, partitions, cx);
+        } else if let Some(observer) = self.observer.as_mut().filter(|one| one.awaits(id)) {
+            observer.on_answer(id, answer, partitions, cx);
+        } else if partitions.storage().awaits(id) {
+            if let Some(stays) = partitions.storage_mut().on_assigned(&answer, cx) {
+                self.take_over(stays, cx);
+            }
+        } else if self.registering.awaits(id) {
+            self.registering.on_answer(answer, cx);
+        } else {
+            self.home.on_answer(from, id, answer, cx);
+        }
+    }
+
+    /// Nobody waits for a call any more. What it appends is appended all the same, and what has
+    /// begun to change the metadata, or groups, does.
+    fn on_cancel(&mut self, call: OwnerCall, cx: &mut Context<'_>) {
+        self.partitions.on_cancel(call, cx);
+        if let Some(controller) = &mut self.controller {
+            controller.on_cancel(call, cx);
+        }
+        if let Some(channel) = &mut self.channel {
+            channel.on_cancel(call, cx);
+        }
+        self.groups.on_cancel(call, cx);
+        self.transactions.on_cancel(call, cx);
+    }
+}

@@ -1,0 +1,27 @@
+//! Routes the responses of other brokers and controllers to the machines that wait for them.
+
+use crate::id::EffectId;
+use crate::io::context::Context;
+use crate::io::peer::{PeerFailure, PeerResponse};
+use crate::shard::Shard;
+
+impl Shard {
+    pub(super) fn on_peer(
+        &mut self,
+        id: EffectId,
+        result: Result<PeerResponse, PeerFailure>,
+        cx: &mut Context<'_>,
+    ) {
+        if self.lanes.awaits_peer(id) {
+            self.lanes.on_peer(id, result, &mut self.partitions, cx);
+        } else if let Some(observer) = self.observer.as_mut().filter(|one| one.awaits_peer(id)) {
+            observer.on_peer(id, result, &mut self.partitions, cx);
+        } else if let Some(channel) = self.channel.as_mut().filter(|one| one.awaits_peer(id)) {
+            channel.on_peer(id, result, cx);
+        } else if self.lifecycle.as_ref().is_some_and(|one| one.awaits_peer(id)) {
+            self.on_lifecycle_peer(id, result, cx);
+        } else {
+            self.on_coordinator_peer(id, result, cx);
+        }
+    }
+}
