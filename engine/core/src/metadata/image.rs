@@ -233,6 +233,12 @@ impl Image {
         self.kept.brokers().values().map(Arc::as_ref)
     }
 
+    /// Whether the cluster has any ACL.
+    #[must_use]
+    pub fn has_acls(&self) -> bool {
+        self.kept.has_acls()
+    }
+
     /// The leader and replicas of a partition.
     #[must_use]
     pub fn partition(&self, partition: TopicPartition) -> Option<PartitionState<'_>> {

@@ -2,9 +2,10 @@
 
 #![allow(unused_variables, dead_code)]
 
-use crate::id::{CallId, EffectId, Instant};
+use crate::id::{CallId, EffectId, Instant, Offset};
 use crate::io::context::Context;
 use crate::io::message::Answer;
+use crate::io::notice::observer::ObserverFailure;
 use crate::io::peer::{PeerFailure, PeerResponse};
 use crate::io::setup::ShardSetup;
 use crate::metadata::image::Address;
@@ -28,6 +29,24 @@ impl Observer {
     }
 
     pub(crate) fn active_controller(&self) -> Option<Address> {
+        None
+    }
+
+    /// Another channel has lost its connection to this controller, or got NOT_CONTROLLER.
+    pub(crate) fn suspect(&mut self, controller: &Address) {}
+
+    /// Whether this start has reached the quorum's high watermark once.
+    pub(crate) fn is_caught_up(&self) -> bool {
+        false
+    }
+
+    /// The offset of the last record that every shard has applied; -1 if there is none.
+    pub(crate) fn metadata_offset(&self) -> Offset {
+        Offset(-1)
+    }
+
+    /// The error that has stopped the observer.
+    pub(crate) fn failure(&self) -> Option<&ObserverFailure> {
         None
     }
 

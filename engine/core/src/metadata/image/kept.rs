@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use crate::metadata::image::brokers::{RegisteredBroker, broker_id};
 use crate::metadata::image::error::ReplayError;
-use crate::metadata::record::table::REGISTER_BROKER;
+use crate::metadata::record::table::{ACCESS_CONTROL_ENTRY, REGISTER_BROKER};
 use crate::metadata::record::{AnyRecord, BrokerId, ConfigRecord, ConfigResource, Record, Value};
 use crate::metadata::sorted::Sorted;
 
@@ -31,6 +31,10 @@ impl Kept {
     pub(super) fn registration(&self, broker: BrokerId) -> Option<&Arc<AnyRecord>> {
         let (key, id) = (REGISTER_BROKER.key, Value::Int(broker.0.into()));
         self.records.get(|other| other.of.key.cmp(&key).then_with(|| other.identity().cmp([&id])))
+    }
+
+    pub(super) fn has_acls(&self) -> bool {
+        self.records.get(|other| other.of.key.cmp(&ACCESS_CONTROL_ENTRY)).is_some()
     }
 
     pub(super) fn keep(&mut self, record: &AnyRecord) {

@@ -109,6 +109,7 @@ const FEATURES: Kind = List(&Struct(&[
 const ENTITY: Kind = List(&Struct(&[field("entity_type", Text), nullable("entity_name", Text)]));
 const FENCING: &[Field] = &[identity("id", Int32), field("epoch", Int64)];
 
+pub(in crate::metadata) const ACCESS_CONTROL_ENTRY: u16 = 18;
 pub(in crate::metadata) static REGISTER_BROKER: &RecordType = &TYPES[0];
 
 #[rustfmt::skip]
@@ -208,7 +209,7 @@ pub(super) static TYPES: &[RecordType] = &[
         tagged(2, "log_dirs", DIRECTORIES).since(2),
         tagged(3, "cordoned_log_dirs", DIRECTORIES).since(3),
     ]),
-    row(18, "access_control_entry", 0, Action::Keep, &[
+    row(ACCESS_CONTROL_ENTRY, "access_control_entry", 0, Action::Keep, &[
         identity("id", Uuid),
         field("resource_type", Int8),
         field("resource_name", Text),
