@@ -30,6 +30,7 @@ pub mod producer;
 mod publisher;
 mod queue;
 pub mod record;
+pub mod replica;
 pub mod shard;
 mod storage;
 pub mod transaction;

@@ -266,7 +266,13 @@ fn batch(codec: Codec, records: usize, value: &[u8]) -> (BatchHeader, Bytes) {
 fn look_up(partitions: impl Iterator<Item = u32>, time: i64) -> Request {
     let lookup = |index| {
         let target = Target::At(Timestamp(time));
-        Lookup { partition: partition(index), epoch: None, target, isolation: Default::default() }
+        Lookup {
+            partition: partition(index),
+            epoch: None,
+            target,
+            isolation: Default::default(),
+            reader: Default::default(),
+        }
     };
     Request::Lookup(partitions.map(lookup).collect())
 }
@@ -329,6 +335,7 @@ fn a_search_ends_with_its_partition() {
             epoch: None,
             target,
             isolation: Default::default(),
+            reader: Default::default(),
         }]));
     }
     let topics = vec![TopicRef::ById(topic_id(1, 0))];
@@ -403,6 +410,7 @@ fn a_fetch_of_many_partitions_takes_many_steps() {
         max_bytes: 1000,
         epoch: None,
         last_epoch: None,
+        log_start: Default::default(),
     };
     let fetch = Fetch {
         isolation: Default::default(),
@@ -410,6 +418,7 @@ fn a_fetch_of_many_partitions_takes_many_steps() {
         min_bytes: 1,
         deadline: Instant(1_000_000),
         parts: (0..PARTS).map(part).collect(),
+        reader: Default::default(),
     };
     w.steps = 0;
     w.ask(Request::Fetch(fetch));

@@ -193,6 +193,15 @@ pub(crate) fn append(error: &AppendError) -> ApiError {
             ErrorCode::NotLeaderOrFollower,
             "The partition is moving to another directory of this broker; retry.",
         ),
+        AppendError::NotLeader => ApiError::from(ErrorCode::NotLeaderOrFollower),
+        AppendError::NotEnoughReplicas => ApiError::new(
+            ErrorCode::NotEnoughReplicas,
+            "The partition has fewer in-sync replicas than min.insync.replicas.",
+        ),
+        AppendError::NotEnoughReplicasAfterAppend => ApiError::new(
+            ErrorCode::NotEnoughReplicasAfterAppend,
+            "The batch was written, but to fewer in-sync replicas than min.insync.replicas.",
+        ),
         AppendError::DiskFull => ApiError::new(
             ErrorCode::KafkaStorageError,
             "The disk is full; records are accepted again once there is room.",
@@ -216,7 +225,8 @@ pub(crate) fn read(error: ReadError) -> ErrorCode {
         ReadError::FencedEpoch => ErrorCode::FencedLeaderEpoch,
         ReadError::UnknownEpoch => ErrorCode::UnknownLeaderEpoch,
         ReadError::Offline => ErrorCode::KafkaStorageError,
-        ReadError::Moved => ErrorCode::NotLeaderOrFollower,
+        ReadError::Moved | ReadError::NotLeader => ErrorCode::NotLeaderOrFollower,
+        ReadError::OffsetNotAvailable => ErrorCode::OffsetNotAvailable,
         ReadError::Damaged => ErrorCode::CorruptMessage,
     }
 }

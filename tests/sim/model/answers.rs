@@ -109,6 +109,9 @@ impl Model {
             | AppendError::Unconfirmed => idempotent,
             AppendError::NotInTransaction
             | AppendError::Undecided
+            | AppendError::NotLeader
+            | AppendError::NotEnoughReplicas
+            | AppendError::NotEnoughReplicasAfterAppend
             | AppendError::CoordinatorFenced => false,
             AppendError::Busy => true,
             // After a cut the log may have gone on in a later epoch than the batch's.
@@ -227,6 +230,7 @@ impl Model {
             // The files of a topic go while the last answers are on their way.
             ReadError::Offline => self.excuses.offline(part.partition) || gone,
             ReadError::Damaged => self.excuses.lost,
+            ReadError::NotLeader | ReadError::OffsetNotAvailable => false,
             ReadError::Moved => self.was_moving(part.partition, known.wall),
         };
         if excused { Ok(()) } else { Err(format!("{error:?}, {known:?}")) }
@@ -250,6 +254,7 @@ impl Model {
                     max_bytes: 0,
                     epoch: lookup.epoch,
                     last_epoch: None,
+                    log_start: Default::default(),
                 };
                 return self
                     .unread(&part, known, *error)

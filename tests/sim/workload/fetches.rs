@@ -42,7 +42,14 @@ impl Workload {
         self.consumers[which] =
             Consumer { position: Some((partition, at)), last_epoch, waits: true };
         let (offset, epoch) = (Offset(at), None);
-        let part = FetchPart { partition, offset, max_bytes: 1 << 20, epoch, last_epoch };
+        let part = FetchPart {
+            partition,
+            offset,
+            max_bytes: 1 << 20,
+            epoch,
+            last_epoch,
+            log_start: Default::default(),
+        };
         let max_bytes = self.rng.pick(&[1, 5000, 1 << 20]);
         let min_bytes = self.rng.pick(&[0, 1, 1, 1, 3000]);
         let ms = self.rng.pick(&[0, 5, 500, 2000]);
@@ -53,6 +60,7 @@ impl Workload {
             min_bytes,
             deadline: deadline(setting.now, ms),
             parts,
+            reader: Default::default(),
         };
         Some(self.fetch(model, setting, fetch, Some(which)))
     }
@@ -74,7 +82,14 @@ impl Workload {
             let last_epoch = self.rng.one_in(6).then_some(LeaderEpoch(last));
             let max_bytes = self.rng.spread(1..=1 << 20) as u32;
             let offset = Offset(offset as i64);
-            parts.push(FetchPart { partition, offset, max_bytes, epoch, last_epoch });
+            parts.push(FetchPart {
+                partition,
+                offset,
+                max_bytes,
+                epoch,
+                last_epoch,
+                log_start: Default::default(),
+            });
         }
         let fetch = Fetch {
             isolation: Default::default(),
@@ -82,6 +97,7 @@ impl Workload {
             min_bytes: self.rng.pick(&[0, 1, 10_000]),
             deadline: deadline(setting.now, self.rng.pick(&[0, 50, 1000])),
             parts: parts.into(),
+            reader: Default::default(),
         };
         Some(self.fetch(model, setting, fetch, None))
     }

@@ -228,7 +228,13 @@ impl Workload {
                     _ => Target::At(self.sizes.time(setting.wall, &mut self.rng)),
                 };
                 let epoch = self.rng.one_in(8).then_some(LeaderEpoch(asked));
-                let lookup = Lookup { partition, epoch, target, isolation: Default::default() };
+                let lookup = Lookup {
+                    partition,
+                    epoch,
+                    target,
+                    isolation: Default::default(),
+                    reader: Default::default(),
+                };
                 Some((lookup, model.known(partition)))
             })
             .collect();

@@ -68,7 +68,15 @@ impl World {
             max_bytes,
             min_bytes: 0,
             deadline: self.node.time(&self.env).instant,
-            parts: Arc::new([FetchPart { partition, offset, max_bytes, epoch, last_epoch }]),
+            parts: Arc::new([FetchPart {
+                partition,
+                offset,
+                max_bytes,
+                epoch,
+                last_epoch,
+                log_start: Default::default(),
+            }]),
+            reader: Default::default(),
         };
         match self.ask(Request::Fetch(fetch))? {
             Answer::Fetch(mut results) if results.len() == 1 => match results.remove(0) {

@@ -70,7 +70,14 @@ impl World {
             let max_bytes = self.env.rng.verify.spread(1..=1 << 20) as u32;
             let offset = Offset(next);
             let (epoch, last_epoch) = (None, None);
-            let part = FetchPart { partition, offset, max_bytes, epoch, last_epoch };
+            let part = FetchPart {
+                partition,
+                offset,
+                max_bytes,
+                epoch,
+                last_epoch,
+                log_start: Default::default(),
+            };
             let known = self.model.known(partition);
             let result = self.fetch_one(part)?;
             let further = check_next(self.model.read(&part, known, &result))?;
@@ -95,6 +102,7 @@ impl World {
             min_bytes: 0,
             deadline,
             parts,
+            reader: Default::default(),
         };
         match self.ask(Request::Fetch(fetch))? {
             Answer::Fetch(mut results) if results.len() == 1 => Ok(results.remove(0)),
@@ -128,7 +136,13 @@ impl World {
         target: Target,
         knowledge: Knowledge,
     ) -> Step<bool> {
-        let lookup = Lookup { partition, epoch: None, target, isolation: Default::default() };
+        let lookup = Lookup {
+            partition,
+            epoch: None,
+            target,
+            isolation: Default::default(),
+            reader: Default::default(),
+        };
         let known = self.model.known(partition);
         match self.ask(Request::Lookup(vec![lookup]))? {
             Answer::Lookup(results) if results.len() == 1 => {

@@ -124,11 +124,14 @@ impl From<group::Output> for Output {
 /// (`CoordinatorOperationExceptionHelper`).
 fn why(error: &AppendError) -> GroupError {
     match error {
-        AppendError::UnknownPartition | AppendError::Moved | AppendError::Offline => {
-            GroupError::NotCoordinator
-        }
+        AppendError::UnknownPartition
+        | AppendError::Moved
+        | AppendError::NotLeader
+        | AppendError::Offline => GroupError::NotCoordinator,
         AppendError::Busy
         | AppendError::DiskFull
+        | AppendError::NotEnoughReplicas
+        | AppendError::NotEnoughReplicasAfterAppend
         | AppendError::Undecided
         | AppendError::Unconfirmed => GroupError::CoordinatorNotAvailable,
         AppendError::TooLarge { .. }

@@ -107,13 +107,20 @@ impl<C: Coordinator> Coordinators<C> {
         let (partition, offset) = (host.partition, loading.next);
         let id = cx.next_call();
         self.reads.insert(id, slot);
-        let part =
-            FetchPart { partition, offset, max_bytes: LOAD_BYTES, epoch: None, last_epoch: None };
+        let part = FetchPart {
+            partition,
+            offset,
+            max_bytes: LOAD_BYTES,
+            epoch: None,
+            last_epoch: None,
+            log_start: Default::default(),
+        };
         let call = Call::Read {
             parts: vec![part],
             max_bytes: LOAD_BYTES,
             enough: 0,
             isolation: Isolation::ReadUncommitted,
+            reader: Default::default(),
         };
         cx.send(cx.shard, Message::Call(id, call));
         Step::Wait

@@ -121,11 +121,14 @@ impl From<transaction::Output> for Output {
 /// (`TransactionStateManager.appendTransactionToLog`).
 fn why(error: &AppendError) -> TransactionError {
     match error {
-        AppendError::UnknownPartition | AppendError::Moved | AppendError::Offline => {
-            TransactionError::NotCoordinator
-        }
+        AppendError::UnknownPartition
+        | AppendError::Moved
+        | AppendError::NotLeader
+        | AppendError::Offline => TransactionError::NotCoordinator,
         AppendError::Busy
         | AppendError::DiskFull
+        | AppendError::NotEnoughReplicas
+        | AppendError::NotEnoughReplicasAfterAppend
         | AppendError::Undecided
         | AppendError::Unconfirmed => TransactionError::NotAvailable,
         AppendError::TooLarge { .. }

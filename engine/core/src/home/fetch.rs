@@ -83,7 +83,7 @@ impl Home {
         let watch = if enough > 0 { Watch::Perhaps } else { Watch::No };
         join.owners.iter_mut().for_each(|asked| asked.watch = watch);
         let (max_bytes, wanted) = (join.fetch.max_bytes, join.fetch.parts.clone());
-        let isolation = join.fetch.isolation;
+        let (isolation, reader) = (join.fetch.isolation, join.fetch.reader.clone());
         let owners = join.owners.clone();
         let parts = Answers::new(wanted.len());
         join.round = if owners.is_empty() {
@@ -95,7 +95,7 @@ impl Home {
         for Asked { owner, id, .. } in owners {
             let Some(call) = self.calls.get(id) else { continue };
             let parts = call.indexes.iter().map(|index| wanted[*index as usize]).collect();
-            let call = Call::Read { parts, max_bytes, enough, isolation };
+            let call = Call::Read { parts, max_bytes, enough, isolation, reader: reader.clone() };
             own += usize::from(owner == cx.shard);
             match owner == cx.shard && own > 1 {
                 true => self.calls.send_later(id, call, cx),
@@ -231,14 +231,29 @@ mod tests {
 
     fn part(index: u32, max_bytes: u32) -> FetchPart {
         let partition = TopicPartition { topic: TopicId([1; 16]), index: PartitionIndex(index) };
-        FetchPart { partition, offset: Offset(0), max_bytes, epoch: None, last_epoch: None }
+        FetchPart {
+            partition,
+            offset: Offset(0),
+            max_bytes,
+            epoch: None,
+            last_epoch: None,
+            log_start: Default::default(),
+        }
     }
 
     fn found(len: usize) -> Result<Fetched, ReadError> {
         let pieces = vec![Piece::Memory(Bytes::from(vec![0; len]))];
         let (high_watermark, log_start) = (Offset(9), Offset(0));
         let (last_stable, aborted) = (high_watermark, Vec::new());
-        Ok(Fetched { high_watermark, last_stable, log_start, diverging: None, pieces, aborted })
+        Ok(Fetched {
+            high_watermark,
+            last_stable,
+            log_start,
+            diverging: None,
+            pieces,
+            aborted,
+            preferred_replica: None,
+        })
     }
 
     #[test]
@@ -257,6 +272,7 @@ mod tests {
                 min_bytes: 0,
                 deadline: Instant(0),
                 parts: (0..).zip(parts).map(|(index, part_)| part(index, part_.0)).collect(),
+                reader: Default::default(),
             };
             let results = parts.iter().map(|(_, len, _)| found(*len)).collect();
             let kept: Vec<u64> = trim(results, &fetch).iter().flatten().map(Fetched::len).collect();

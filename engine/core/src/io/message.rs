@@ -16,7 +16,7 @@ use crate::io::moving::MoveStep;
 use crate::io::peer::{CommittedIsr, Envelope, IsrChange, PeerError, PeerFailure};
 use crate::io::request::{
     Append, AppendError, Appended, Deletion, Described, FetchPart, Fetched, FoundOffset, GroupCall,
-    Lookup, MetadataError, Move, TransactionCall,
+    Lookup, MetadataError, Move, Reader, TransactionCall,
 };
 use crate::log::{Isolation, ReadError};
 use crate::metadata;
@@ -92,6 +92,8 @@ pub enum Call {
         enough: u32,
         /// Which records are wanted.
         isolation: Isolation,
+        /// Who reads.
+        reader: Reader,
     },
     /// Find offsets.
     Lookup(Vec<Lookup>),

@@ -8,13 +8,14 @@ use bytes::Bytes;
 use crate::group::request as group;
 use crate::group::request::GroupError;
 use crate::id::{
-    DirectoryIndex, Instant, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp,
-    TopicPartition,
+    BrokerEpoch, DirectoryIndex, Instant, LeaderEpoch, Offset, ProducerEpoch, ProducerId,
+    Timestamp, TopicPartition,
 };
 use crate::io::disk::Health;
 use crate::io::peer::{Envelope, PeerFailure};
 use crate::log::{EpochEnd, Isolation, LogDescription, Offsets, Piece, ReadError};
 use crate::metadata;
+use crate::metadata::record::BrokerId;
 use crate::producer::{ActiveProducer, Decision};
 use crate::record::{BatchHeader, Sequence};
 use crate::transaction::request as transaction;
@@ -139,6 +140,18 @@ pub struct Append {
     pub offsets: Offsets,
     /// What a coordinator has decided of it, if it is part of a transaction, or ends one.
     pub decided: Decision,
+    /// When it is acknowledged. Transactional batches and markers wait for the high watermark in
+    /// any case, and a batch with [kept](Offsets::Kept) offsets only until it is durable.
+    pub acks: Acks,
+}
+
+/// The `acks` of a producer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Acks {
+    /// 0 and 1: the batch is durable on the leader.
+    Leader,
+    /// -1: the batch is below the high watermark.
+    All,
 }
 
 impl Append {
@@ -147,7 +160,7 @@ impl Append {
     pub fn new(partition: TopicPartition, header: BatchHeader, batch: Bytes) -> Append {
         let (append_time, offsets) = (Timestamp::NONE, Offsets::Assigned);
         let decided = Decision::default();
-        Append { partition, header, batch, append_time, offsets, decided }
+        Append { partition, header, batch, append_time, offsets, decided, acks: Acks::All }
     }
 }
 
@@ -169,6 +182,13 @@ pub enum AppendError {
     UnknownPartition,
     /// It is just going over to another directory; try again.
     Moved,
+    /// This broker does not lead the partition, or has lost the leadership before the batch was
+    /// acknowledged.
+    NotLeader,
+    /// The ISR is smaller than `min.insync.replicas`. Nothing was appended.
+    NotEnoughReplicas,
+    /// The batch was replicated, but to fewer replicas than `min.insync.replicas`.
+    NotEnoughReplicasAfterAppend,
     /// Batches of this idempotent producer are missing before this one.
     OutOfOrder {
         /// The sequence that must come next.
@@ -222,6 +242,28 @@ pub struct Fetch {
     pub isolation: Isolation,
     /// What to read, most wanted first.
     pub parts: Arc<[FetchPart]>,
+    /// Who reads.
+    pub reader: Reader,
+}
+
+/// The sender of a fetch.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Reader {
+    /// A consumer that only the leader serves.
+    #[default]
+    Consumer,
+    /// A consumer that a follower serves too (KIP-392).
+    AnyReplica {
+        /// Its `client.rack`.
+        rack: Option<Arc<str>>,
+    },
+    /// A follower. It reads up to the log end, and its fetch offsets report its progress.
+    Follower {
+        /// Its broker.
+        id: BrokerId,
+        /// The epoch of that broker's registration, or [`BrokerEpoch::NONE`].
+        epoch: BrokerEpoch,
+    },
 }
 
 /// A read of one partition.
@@ -237,6 +279,8 @@ pub struct FetchPart {
     pub epoch: Option<LeaderEpoch>,
     /// The epoch of the last record before `offset` that the client has; checked when it gives one.
     pub last_epoch: Option<LeaderEpoch>,
+    /// A follower's log start offset; ignored for consumers.
+    pub log_start: Offset,
 }
 
 /// What a read of one partition found.
@@ -255,6 +299,8 @@ pub struct Fetched {
     /// Producers with the first offsets of their aborted transactions, whose records a reader of
     /// committed ones has to skip.
     pub aborted: Vec<(ProducerId, Offset)>,
+    /// The replica that the consumer should fetch from (KIP-392); nothing is read then.
+    pub preferred_replica: Option<BrokerId>,
 }
 
 impl Fetched {
@@ -282,6 +328,20 @@ pub struct Lookup {
     pub target: Target,
     /// Whose: records that are not wanted are not found, nor what is behind them.
     pub isolation: Isolation,
+    /// Who asks.
+    pub reader: LookupReader,
+}
+
+/// The sender of a lookup.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum LookupReader {
+    /// The leader answers, up to the high watermark.
+    #[default]
+    Consumer,
+    /// The leader answers, up to the log end.
+    Follower,
+    /// Any replica answers, up to its log end.
+    Debugging,
 }
 
 /// Which offset a lookup wants.

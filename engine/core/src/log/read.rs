@@ -83,6 +83,10 @@ pub enum ReadError {
     UnknownPartition,
     /// It is just going over to another directory; try again.
     Moved,
+    /// This broker has no replica, or one that may not serve this reader.
+    NotLeader,
+    /// The high watermark has not reached the start of the leader's epoch (KIP-207).
+    OffsetNotAvailable,
     /// The offset is before the first or behind the last.
     OutOfRange {
         /// The first offset that can be read.

@@ -18,6 +18,7 @@ mod lookup;
 mod moving;
 mod pieces;
 mod read;
+mod roles;
 mod search;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -272,7 +273,7 @@ impl Partitions {
     pub(crate) fn on_call(&mut self, call: OwnerCall, asked: Call, cx: &mut Context<'_>) {
         match asked {
             Call::Append(parts) => self.append_call(call, parts, cx),
-            Call::Read { parts, max_bytes, enough, isolation } => {
+            Call::Read { parts, max_bytes, enough, isolation, .. } => {
                 let limits = Limits { max_bytes, enough, isolation };
                 self.read_call(call, &parts, limits, cx);
             }

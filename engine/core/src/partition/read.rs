@@ -333,6 +333,7 @@ fn fetched(
         diverging,
         pieces,
         aborted,
+        preferred_replica: None,
     })
 }
 

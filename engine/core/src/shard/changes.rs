@@ -37,6 +37,9 @@ impl Shard {
         }
     }
 
+    /// The broker is registered: its replicas take the roles that the metadata give them.
+    pub(super) fn assume_roles(&mut self, _cx: &mut Context<'_>) {}
+
     /// Gives the storage the limits that dynamic configs can change.
     pub(super) fn apply_limits(&mut self, cx: &Context<'_>) {
         let (limits, storage) = (self.applying.limits(), self.partitions.storage_mut());

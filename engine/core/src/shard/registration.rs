@@ -137,6 +137,7 @@ impl Shard {
         if let Some(slot) = self.partitions.online(TopicPartition::METADATA) {
             self.partitions.storage_mut().flush_log(slot, Finish::Pad, 1, cx);
         }
+        self.assume_roles(cx);
         self.transactions.begin_all(TRANSACTION_STATE, &self.partitions, cx);
     }
 }

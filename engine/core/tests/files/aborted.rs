@@ -165,10 +165,23 @@ impl World {
 
     fn fetch(&mut self, isolation: Isolation, from: i64, max_bytes: u32) -> (Fetched, Bytes) {
         let (offset, epoch, last_epoch) = (Offset(from), None, None);
-        let part =
-            FetchPart { partition: partition(index()), offset, max_bytes, epoch, last_epoch };
+        let part = FetchPart {
+            partition: partition(index()),
+            offset,
+            max_bytes,
+            epoch,
+            last_epoch,
+            log_start: Default::default(),
+        };
         let (deadline, parts) = (Instant(0), Arc::new([part]));
-        let fetch = Fetch { isolation, max_bytes, min_bytes: 0, deadline, parts };
+        let fetch = Fetch {
+            isolation,
+            max_bytes,
+            min_bytes: 0,
+            deadline,
+            parts,
+            reader: Default::default(),
+        };
         let Some(Reply::Fetch(mut parts)) = self.broker.ask(Request::Fetch(fetch)) else {
             panic!("a fetch is not answered");
         };

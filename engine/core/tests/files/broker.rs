@@ -290,6 +290,7 @@ impl Broker {
             epoch: None,
             target,
             isolation: Default::default(),
+            reader: Default::default(),
         };
         let Some(Reply::Lookup(mut parts)) = self.ask(Request::Lookup(vec![lookup])) else {
             panic!("a lookup is not answered");
@@ -329,10 +330,17 @@ impl Broker {
             max_bytes,
             epoch: None,
             last_epoch: None,
+            log_start: Default::default(),
         };
         let (deadline, parts) = (self.now.instant, wanted.iter().map(part).collect());
-        let fetch =
-            Fetch { isolation: Default::default(), max_bytes, min_bytes: 0, deadline, parts };
+        let fetch = Fetch {
+            isolation: Default::default(),
+            max_bytes,
+            min_bytes: 0,
+            deadline,
+            parts,
+            reader: Default::default(),
+        };
         let Some(Reply::Fetch(parts)) = self.ask(Request::Fetch(fetch)) else {
             return wanted.iter().map(|_| Err("no answer".to_owned())).collect();
         };

@@ -310,11 +310,24 @@ impl World {
     /// The base offsets of the batches that a fetch gives.
     pub(crate) fn fetch(&mut self, index: u32, offset: i64, max_bytes: u32) -> Vec<i64> {
         let (partition, offset) = (partition(index), Offset(offset));
-        let part = FetchPart { partition, offset, max_bytes, epoch: None, last_epoch: None };
+        let part = FetchPart {
+            partition,
+            offset,
+            max_bytes,
+            epoch: None,
+            last_epoch: None,
+            log_start: Default::default(),
+        };
         let parts = Arc::from([part]);
         let deadline = self.now.instant;
-        let fetch =
-            Fetch { isolation: Default::default(), max_bytes, min_bytes: 0, deadline, parts };
+        let fetch = Fetch {
+            isolation: Default::default(),
+            max_bytes,
+            min_bytes: 0,
+            deadline,
+            parts,
+            reader: Default::default(),
+        };
         let Reply::Fetch(parts) = self.ask(Request::Fetch(fetch)) else { panic!("no fetch") };
         let fetched = parts.into_iter().next().expect("one").expect("read");
         let mut bytes = Vec::new();
@@ -344,6 +357,7 @@ impl World {
             epoch: None,
             target,
             isolation: Default::default(),
+            reader: Default::default(),
         };
         match self.ask(Request::Lookup(vec![lookup])) {
             Reply::Lookup(parts) => {

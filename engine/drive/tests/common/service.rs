@@ -102,6 +102,7 @@ impl Session for TinySession {
                     epoch: None,
                     target: Target::Latest,
                     isolation: Default::default(),
+                    reader: Default::default(),
                 };
                 Box::pin(answer_found(handle.submit(Request::Lookup(vec![lookup]))))
             }
@@ -170,13 +171,21 @@ fn fetch(handle: &ShardHandle, mut frame: Bytes) -> PendingReply {
     let offset = Offset(frame.get_i64_le());
     let (max_bytes, wait_ms) = (frame.get_u32_le(), frame.get_u32_le());
     let (epoch, last_epoch) = (None, None);
-    let part = FetchPart { partition, offset, max_bytes, epoch, last_epoch };
+    let part = FetchPart {
+        partition,
+        offset,
+        max_bytes,
+        epoch,
+        last_epoch,
+        log_start: Default::default(),
+    };
     handle.submit(Request::Fetch(Fetch {
         isolation: Default::default(),
         max_bytes,
         min_bytes: 1,
         deadline: handle.now().instant.plus_ms(wait_ms.into()),
         parts: Arc::new([part]),
+        reader: Default::default(),
     }))
 }
 

@@ -69,6 +69,7 @@ async fn described(call: &Call) -> PartitionResponse {
         epoch: None,
         target: Target::Latest,
         isolation: Isolation::ReadUncommitted,
+        reader: Default::default(),
     };
     let found = call.broker.look_up(vec![lookup]).await.pop();
     let end = found.and_then(Result::ok).and_then(|found| found.record);

@@ -126,6 +126,7 @@ fn engine_request(
         deadline: call.broker.shard.now().instant.plus_ms(wait),
         isolation: translate::isolation(request.isolation_level),
         parts: parts.into(),
+        reader: Default::default(),
     }
 }
 
@@ -217,6 +218,7 @@ fn part(partition: corelog_core::id::TopicPartition, wanted: &FetchPartition) ->
         max_bytes: wanted.partition_max_bytes.max(0) as u32,
         epoch: known(wanted.current_leader_epoch),
         last_epoch: known(wanted.last_fetched_epoch),
+        log_start: Default::default(),
     }
 }
 

@@ -108,7 +108,7 @@ fn lookup(
 ) -> Result<Lookup, ErrorCode> {
     let target = target(version, wanted.timestamp)?;
     let epoch = translate::leader_epoch(wanted.current_leader_epoch);
-    Ok(Lookup { partition, epoch, target, isolation })
+    Ok(Lookup { partition, epoch, target, isolation, reader: Default::default() })
 }
 
 /// Negative timestamps have a meaning from some version on (Kafka's `OffsetSpec`).

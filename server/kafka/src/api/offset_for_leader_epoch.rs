@@ -75,6 +75,7 @@ fn lookup(partition: TopicPartition, requested: &OffsetForLeaderPartition) -> Lo
         epoch: translate::leader_epoch(requested.current_leader_epoch),
         target: Target::EpochEnd(LeaderEpoch(requested.leader_epoch)),
         isolation: Isolation::ReadUncommitted,
+        reader: Default::default(),
     }
 }
 

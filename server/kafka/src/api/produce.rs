@@ -323,7 +323,13 @@ impl ProduceDraft {
     async fn tell_starts(&mut self, call: &Call) {
         let (target, isolation) = (Target::Earliest, Isolation::ReadUncommitted);
         for some in self.starts.chunks(AT_ONCE) {
-            let lookup = |&(_, _, partition)| Lookup { partition, epoch: None, target, isolation };
+            let lookup = |&(_, _, partition)| Lookup {
+                partition,
+                epoch: None,
+                target,
+                isolation,
+                reader: Default::default(),
+            };
             let results = call.broker.look_up(some.iter().map(lookup).collect()).await;
             for ((topic, partition, _), result) in some.iter().zip(results) {
                 let answer = &mut self.response.responses[*topic].partition_responses[*partition];

@@ -169,13 +169,21 @@ fn age(written: Timestamp, now: Timestamp) -> Option<f64> {
 fn request(search: &Search<'_>) -> Request {
     let Search { at: offset, max_bytes, isolation, .. } = *search;
     let partition = search.lag.partition;
-    let part = FetchPart { partition, offset, max_bytes, epoch: None, last_epoch: None };
+    let part = FetchPart {
+        partition,
+        offset,
+        max_bytes,
+        epoch: None,
+        last_epoch: None,
+        log_start: Default::default(),
+    };
     Request::Fetch(Fetch {
         max_bytes,
         min_bytes: 0,
         deadline: Instant::default(),
         isolation,
         parts: [part].into(),
+        reader: Default::default(),
     })
 }
 

@@ -162,13 +162,21 @@ impl Workload {
         let partition = part(self.transactions.data?, index as u32);
         let max_bytes = self.rng.pick(&[1, 300, 1 << 20]);
         let (offset, epoch, last_epoch) = (Offset(*next), None, None);
-        let parts = [FetchPart { partition, offset, max_bytes, epoch, last_epoch }];
+        let parts = [FetchPart {
+            partition,
+            offset,
+            max_bytes,
+            epoch,
+            last_epoch,
+            log_start: Default::default(),
+        }];
         let fetch = Fetch {
             isolation: Isolation::ReadCommitted,
             max_bytes: 1 << 20,
             min_bytes: self.rng.pick(&[0, 1]),
             deadline: deadline(setting.now, self.rng.pick(&[0, 500])),
             parts: Arc::new(parts),
+            reader: Default::default(),
         };
         Some(self.ask(setting, Request::Fetch(fetch), Wish::Committed(index)))
     }

@@ -20,6 +20,7 @@ fn lookup(index: u32) -> Lookup {
         epoch: None,
         target: Target::At(Timestamp(0)),
         isolation: Default::default(),
+        reader: Default::default(),
     }
 }
 
@@ -121,6 +122,7 @@ fn a_call_that_is_cancelled_is_answered_once() {
             parts: fetch.parts.to_vec(),
             max_bytes: 1000,
             enough: 1 << 20,
+            reader: Default::default(),
         }
     };
     let look = |_: &World| Call::Lookup(vec![lookup(0); 100]);

@@ -39,6 +39,7 @@ fn nothing_is_left_when_all_is_answered_or_cancelled_and_flushed() {
                 epoch: None,
                 target,
                 isolation: Default::default(),
+                reader: Default::default(),
             };
             tickets.push(world.ask(Request::Lookup(vec![lookup])));
             tickets.push(world.ask(Request::Produce(vec![append(0, 300), append(1, 300)])));

@@ -281,6 +281,7 @@ impl World {
             max_bytes: 1000,
             epoch: None,
             last_epoch: None,
+            log_start: Default::default(),
         };
         let deadline = self.now.instant.plus_ms(wait_ms);
         let parts = vec![part].into();
@@ -290,6 +291,7 @@ impl World {
             min_bytes: 1 << 20,
             deadline,
             parts,
+            reader: Default::default(),
         })
     }
 }

@@ -62,6 +62,7 @@ fn a_reader_of_what_is_deleted_meanwhile_is_woken() {
         max_bytes: 1000,
         epoch: None,
         last_epoch: None,
+        log_start: Default::default(),
     };
     // The first part is answered at once, the second looks at the disk meanwhile.
     let parts = vec![part(1, 0), part(0, 1)].into();
@@ -71,6 +72,7 @@ fn a_reader_of_what_is_deleted_meanwhile_is_woken() {
         min_bytes: 1 << 20,
         deadline,
         parts,
+        reader: Default::default(),
     };
     let ticket = world.ask(Request::Fetch(fetch));
     world.act(|shard, cx| shard.apply(Change::Removed(partition(1)), cx));
@@ -93,6 +95,7 @@ fn a_cancelled_fetch_takes_back_what_waits_for_a_credit() {
             epoch: None,
             target,
             isolation: Default::default(),
+            reader: Default::default(),
         }])
     };
     for _ in 0..crate::limits::CREDITS {
