@@ -60,8 +60,12 @@ pub enum Channel {
 pub enum LaneClass {
     /// Replicas that are in the ISR, or close to the leader's log end.
     InSync,
-    /// Replicas that are far behind.
+    /// The same, until the long poll of the in-sync lane returns.
+    Joining,
+    /// Replicas that are outside the ISR and below the leader's high watermark.
     CatchUp,
+    /// The same, if `follower.replication.throttled.replicas` names them.
+    Throttled,
 }
 
 /// One request. [`PeerResponse`] has a variant of the same name for each.
