@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use corelog_core::group::GroupSettings;
 use corelog_core::group::assignor::Assignor;
 use corelog_core::group::settings::{ConsumerSettings, ConsumerTimes, Migration, TimeBounds};
+use corelog_core::io::cluster::ClusterSettings;
 use corelog_core::io::dynamic::LEAST_PIECE_BYTES;
 use corelog_core::io::setup::MetadataLimits;
 use corelog_core::log::Retention;
@@ -14,6 +16,7 @@ use corelog_core::metadata::record::BrokerId;
 use corelog_core::transaction::TransactionSettings;
 
 use super::batch_limit::BatchLimit;
+use super::cluster;
 use super::conflict;
 use super::cordon;
 use super::form;
@@ -36,6 +39,8 @@ pub struct Config {
     pub node_id: i32,
     /// The cluster's id; `None` for the one on the disk, or a new one.
     pub cluster_id: Option<String>,
+    /// `None` for a single node.
+    pub cluster: Option<Arc<ClusterSettings>>,
     /// `broker.rack`
     pub rack: Option<String>,
     /// Where to listen; at least one.
@@ -209,6 +214,10 @@ pub struct CoordinatorTopic {
     pub partitions: i32,
     /// Bytes of its segments.
     pub segment_bytes: u32,
+    /// Its replicas.
+    pub replication_factor: i16,
+    /// Its own `min.insync.replicas`, if it gets one.
+    pub min_isr: Option<i32>,
 }
 
 /// The log level.
@@ -256,6 +265,7 @@ impl Config {
         Config {
             node_id: i32::try_from(s.number("node.id")).unwrap_or(i32::MAX),
             cluster_id: s.optional_text("cluster.id"),
+            cluster: cluster::parse(s).map(Arc::new),
             rack: s.optional_text("broker.rack"),
             listeners,
             connections: connections(s, memory),
@@ -400,6 +410,8 @@ fn groups(s: &Settings) -> Groups {
         topic: CoordinatorTopic {
             partitions: whole("offsets.topic.num.partitions"),
             segment_bytes: s.count32("offsets.topic.segment.bytes").max(LEAST_SEGMENT_BYTES),
+            replication_factor: whole("offsets.topic.replication.factor") as i16,
+            min_isr: None,
         },
     }
 }
@@ -419,6 +431,8 @@ fn transactions(s: &Settings) -> Transactions {
             segment_bytes: s
                 .count32("transaction.state.log.segment.bytes")
                 .max(LEAST_SEGMENT_BYTES),
+            replication_factor: whole("transaction.state.log.replication.factor") as i16,
+            min_isr: Some(whole("transaction.state.log.min.isr")),
         },
     }
 }

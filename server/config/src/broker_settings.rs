@@ -1,6 +1,7 @@
 //! The rows for the broker, in the groups of the documentation: Kafka's names that Corelog honours
 //! or that tools read, and Corelog's own.
 
+use super::cluster_settings::CLUSTER;
 use super::metadata_settings::METADATA;
 use super::network_settings::NETWORK;
 use super::setting::{
@@ -10,7 +11,6 @@ use super::setting::{
 use super::thread_settings::THREADS;
 use super::topic_settings::TOPIC;
 
-const ONE_REPLICA: Effect = Effect::Partly("a partition has one replica, more are refused");
 const LEVEL_30: Effect = Effect::Later("it is always 30");
 
 /// On the port that the JMX exporter usually has beside Kafka.
@@ -19,6 +19,7 @@ pub const DEFAULT_HTTP_LISTENER: &str = "127.0.0.1:9404";
 /// Everything that the broker may set.
 pub(super) const BROKER: &[SettingGroup] = &[
     SettingGroup { title: "Identity and network", rows: NETWORK },
+    SettingGroup { title: "A broker in a cluster", rows: CLUSTER },
     SettingGroup { title: "Cores, memory and disk", rows: MACHINE },
     SettingGroup { title: "Topics", rows: TOPICS },
     SettingGroup { title: "Defaults of topic settings", rows: TOPIC_DEFAULTS },
@@ -125,7 +126,6 @@ const TOPICS: &[Setting] = &[
         .doc("How many partitions a topic gets whose creator does not say."),
     row("default.replication.factor", int(1, i16::MAX as i64).of(Unit::Count))
         .default("1")
-        .effect(ONE_REPLICA)
         .doc("How many replicas a topic gets whose creator does not say."),
     row("clamp.replication.factor", Kind::Bool).default("false").doc(
         "Create a topic with as many replicas as there are brokers when more are asked for, \
@@ -427,9 +427,7 @@ const fn share(name: &'static str) -> Setting {
 
 /// A rate that `kafka-reassign-partitions --throttle` sets.
 const fn replication_rate(name: &'static str) -> Setting {
-    row(name, long(0, LONG_MAX).of(Unit::Bytes))
-        .effect(Effect::Later("there is no other broker"))
-        .live()
+    row(name, long(0, LONG_MAX).of(Unit::Bytes)).live()
 }
 
 /// The broker-wide default of a topic setting: live, and the same in all but its name.

@@ -29,6 +29,7 @@ impl Kind {
         match self {
             Kind::Bool => ConfigType::Boolean,
             Kind::Number(number) if number.width == Width::Int => ConfigType::Int,
+            Kind::Number(number) if number.width == Width::Short => ConfigType::Short,
             Kind::Number(_) => ConfigType::Long,
             Kind::Double(..) => ConfigType::Double,
             Kind::Choice(_) | Kind::Text(_) => ConfigType::String,

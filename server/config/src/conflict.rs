@@ -1,5 +1,6 @@
 //! Conflicts between settings that are valid by themselves.
 
+use super::cluster::{self, ClusterFault};
 use super::cordon;
 use super::form;
 use super::memory::{MEMORY_RESERVE_PERCENT, Memory};
@@ -83,6 +84,9 @@ pub enum Conflict {
     /// What is cordoned is no data directory.
     #[error("cordoned.log.dirs names `{0}`, which is not in log.dirs")]
     UnknownCordon(String),
+    /// The broker cannot join its cluster.
+    #[error(transparent)]
+    Cluster(ClusterFault),
 }
 
 impl Conflict {
@@ -100,6 +104,7 @@ impl Conflict {
                 "raise it, or name addresses in max.connections.per.ip.overrides".to_owned()
             }
             Conflict::UnknownCordon(_) => "name some of those, or `*` alone".to_owned(),
+            Conflict::Cluster(fault) => fault.remedy(),
             Conflict::NoAssignor => "name at least one of uniform and range".to_owned(),
         }
     }
@@ -122,7 +127,9 @@ pub(super) fn check(settings: &Settings) -> Vec<(Origin, Conflict)> {
     let placed = |(conflict, names): (Option<Conflict>, &[&str])| {
         conflict.map(|conflict| (blame(settings, names), conflict))
     };
-    found.into_iter().chain(bounded).filter_map(placed).collect()
+    let of_cluster = cluster::check(settings).into_iter();
+    let of_cluster = of_cluster.map(|(origin, fault)| (origin, Conflict::Cluster(fault)));
+    found.into_iter().chain(bounded).filter_map(placed).chain(of_cluster).collect()
 }
 
 fn no_connection(settings: &Settings) -> Option<Conflict> {

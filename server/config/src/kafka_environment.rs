@@ -35,7 +35,7 @@ const NOT_KAFKAS: [&str; 6] =
     ["cluster.id", "cores", "data.dir", "http.listener", "log.format", "log.level"];
 
 /// Settings that clients have too, with other values: `none` is a producer's `compression.type`.
-const ALSO_OF_CLIENTS: [&str; 7] = [
+const ALSO_OF_CLIENTS: [&str; 8] = [
     "compression.gzip.level",
     "compression.lz4.level",
     "compression.type",
@@ -43,6 +43,7 @@ const ALSO_OF_CLIENTS: [&str; 7] = [
     "connections.max.idle.ms",
     "fetch.max.bytes",
     "message.max.bytes",
+    "request.timeout.ms",
 ];
 
 /// The entries of an environment, and notices of the variables that are ignored.
@@ -132,8 +133,7 @@ fn setting_name(rest: &str) -> String {
 }
 
 fn is_only_of_brokers(name: &str) -> bool {
-    name == "process.roles"
-        || (table::find_broker(name).is_some() && !ALSO_OF_CLIENTS.contains(&name))
+    table::find_broker(name).is_some() && !ALSO_OF_CLIENTS.contains(&name)
 }
 
 /// The notice for an entry that is probably not meant for a broker.

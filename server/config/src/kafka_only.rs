@@ -34,18 +34,16 @@ impl Ignored {
 /// All that are ignored.
 pub(super) const IGNORED: &[Ignored] = &[
     Ignored {
-        why: "there are no separate controllers",
-        names: "process.roles initial.broker.registration.timeout.ms \
-                broker.heartbeat.interval.ms broker.session.timeout.ms \
-                sasl.mechanism.controller.protocol controller.quorum.voters \
-                controller.quorum.bootstrap.servers controller.quorum.election.timeout.ms \
-                controller.quorum.fetch.timeout.ms controller.quorum.election.backoff.max.ms \
-                controller.quorum.append.linger.ms controller.quorum.request.timeout.ms \
-                controller.quorum.retry.backoff.ms controller.quorum.auto.join.enable \
+        why: "it is for Kafka's controllers",
+        names: "sasl.mechanism.controller.protocol controller.quorum.election.timeout.ms \
+                controller.quorum.election.backoff.max.ms controller.quorum.append.linger.ms \
+                controller.quorum.request.timeout.ms controller.quorum.auto.join.enable \
                 controller.quorum.fetch.snapshot.max.bytes controller.quorum.fetch.max.bytes \
                 controller.socket.timeout.ms controller.performance.sample.period.ms \
                 controller.performance.always.log.threshold.ms server.max.startup.time.ms \
-                early.start.listeners",
+                early.start.listeners auto.leader.rebalance.enable \
+                leader.imbalance.check.interval.seconds unclean.leader.election.interval.ms \
+                eligible.leader.replicas.enable",
     },
     Ignored {
         why: "the metadata log is in the first data directory, and is written only for a change",
@@ -76,30 +74,22 @@ pub(super) const IGNORED: &[Ignored] = &[
         names: "log.flush.offset.checkpoint.interval.ms \
                 log.flush.start.offset.checkpoint.interval.ms \
                 replica.high.watermark.checkpoint.interval.ms log.initial.task.delay.ms \
-                log.dir.failure.timeout.ms controlled.shutdown.",
+                controlled.shutdown.",
     },
     Ignored {
         why: "the memory for the keys of a log that is being compacted is used as far as it goes",
         names: "log.cleaner.io.buffer.load.factor",
     },
     Ignored {
-        why: "a partition has one replica, and brokers do not talk to each other",
-        names: "security.inter.broker.protocol \
-                auto.leader.rebalance.enable leader.imbalance.check.interval.seconds \
-                unclean.leader.election.interval.ms replica.lag.time.max.ms \
-                replica.socket.timeout.ms replica.fetch.max.bytes replica.fetch.wait.max.ms \
-                replica.fetch.backoff.ms replica.fetch.min.bytes \
-                replica.fetch.response.max.bytes replica.selector.class \
-                replica.lag.max.messages eligible.leader.replicas.enable \
-                follower.fetch.last.tiered.offset.enable request.timeout.ms \
-                socket.connection.setup.timeout.ms socket.connection.setup.timeout.max.ms",
+        why: "`replica.lag.time.max.ms` and `replica.socket.timeout.ms` bound a follower's waits",
+        names: "replica.lag.max.messages socket.connection.setup.timeout.ms \
+                socket.connection.setup.timeout.max.ms",
     },
     Ignored {
-        why: "a partition has one replica, and what groups decide is durable when it is answered",
-        names: "offsets.topic.replication.factor offsets.topic.compression.codec \
-                offsets.commit.required.acks \
-                offsets.commit.timeout.ms offsets.load.buffer.size \
-                group.coordinator.append.linger.ms group.coordinator.cached.buffer.max.bytes",
+        why: "a coordinator writes its records at once and uncompressed, with acks=all",
+        names: "offsets.topic.compression.codec offsets.commit.required.acks \
+                offsets.load.buffer.size group.coordinator.append.linger.ms \
+                group.coordinator.cached.buffer.max.bytes",
     },
     Ignored {
         why: "patterns are looked up as soon as there are other topics",
@@ -130,9 +120,8 @@ pub(super) const IGNORED: &[Ignored] = &[
                 share.coordinator.cold.partition.snapshot.interval.ms",
     },
     Ignored {
-        why: "a partition has one replica, and an append is always checked with the coordinator",
-        names: "transaction.state.log.replication.factor transaction.state.log.min.isr \
-                transaction.state.log.load.buffer.size transaction.partition.verification.enable \
+        why: "a transaction's partitions are always checked with the coordinator",
+        names: "transaction.state.log.load.buffer.size transaction.partition.verification.enable \
                 add.partitions.to.txn.retry.backoff.ms \
                 add.partitions.to.txn.retry.backoff.max.ms",
     },
@@ -169,7 +158,8 @@ pub(super) const IGNORED: &[Ignored] = &[
                 remote.log.manager.fetch.max.bytes.per.second \
                 remote.log.manager.fetch.quota.window.num \
                 remote.log.manager.fetch.quota.window.size.seconds remote.fetch.max.wait.ms \
-                remote.list.offsets.request.timeout.ms rsm.config. rlmm.config.",
+                remote.list.offsets.request.timeout.ms rsm.config. rlmm.config. \
+                follower.fetch.last.tiered.offset.enable",
     },
     Ignored {
         why: "only PLAINTEXT listeners are served, and any other is refused",
@@ -187,7 +177,7 @@ pub(super) const IGNORED: &[Ignored] = &[
                 controller.quota.window.size.seconds",
     },
     Ignored {
-        why: "nothing is copied between brokers, and evenly between directories",
+        why: "throttled replicas and moved partitions are copied at an even rate",
         names: "replication.quota.window.num replication.quota.window.size.seconds \
                 alter.log.dirs.replication.quota.window.num \
                 alter.log.dirs.replication.quota.window.size.seconds",
@@ -264,9 +254,6 @@ pub(super) fn unsupported(name: &str, value: &str) -> Option<Unsupported> {
             false => Unsupported::Refused(why),
         });
     }
-    if name == "process.roles" && !value.split(',').any(|role| role.trim() == "broker") {
-        return Some(Unsupported::Refused("this file is of a controller, not of a broker"));
-    }
     if let Some((_, instead)) = REPLACED.iter().find(|(replaced, _)| *replaced == name) {
         return Some(Unsupported::Replaced(instead));
     }
@@ -304,8 +291,6 @@ mod tests {
     fn verdicts() {
         let table = [
             ("queued.max.requests", "8", Some(true)),
-            ("process.roles", "broker,controller", Some(true)),
-            ("process.roles", "controller", Some(false)),
             ("ssl.keystore.password", "x", Some(true)),
             ("ssl.", "x", None),
             ("listener.name.internal.ssl.keystore.location", "x", Some(true)),

@@ -17,6 +17,7 @@ pub mod setting;
 
 mod broker_settings;
 pub use broker_settings::DEFAULT_HTTP_LISTENER;
+mod cluster_settings;
 mod fixed;
 mod group_settings;
 mod metadata_settings;
@@ -44,6 +45,7 @@ mod providers;
 mod toml_file;
 
 pub mod batch_limit;
+mod cluster;
 pub(crate) mod conflict;
 mod cordon;
 pub mod listener;

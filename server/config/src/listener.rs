@@ -141,6 +141,7 @@ pub(super) fn resolve(
     };
     let closed = settings.optional_text("inter.broker.listener.name").map(|name| upper(&name));
     let closed = closed.filter(|name| is_secured(name) && opened.len() > 1);
+    let closed = closed.filter(|_| !is_cluster_broker(settings));
     let is_closed = |spec: &ListenerSpec| closed.as_ref() == Some(&spec.name);
     let for_brokers: Vec<_> = opened.extract_if(.., |spec| is_closed(spec)).collect();
     let advertised: Vec<ListenerSpec> = specs(settings, "advertised.listeners")
@@ -166,6 +167,17 @@ pub(super) fn resolve(
         Notice::new(settings.origin("listeners"), "listeners", why)
     };
     Ok((listeners, for_controllers.into_iter().chain(for_brokers).map(notice).collect()))
+}
+
+/// Whether `process.roles` is `broker` alone.
+pub(super) fn is_cluster_broker(settings: &Settings) -> bool {
+    settings.list("process.roles") == ["broker"]
+}
+
+/// The security protocol of a listener, if the map has it.
+pub(super) fn protocol(settings: &Settings, listener: &str) -> Option<String> {
+    let protocols = protocol_map(settings.text("listener.security.protocol.map"));
+    protocols.into_iter().find(|(name, _)| name == listener).map(|(_, protocol)| protocol)
 }
 
 /// The listener names and protocols in `text`, upper case.

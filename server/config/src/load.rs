@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::broker::Config;
+use super::cluster;
 use super::entry::Entry;
 pub use super::file::ConfigFile;
 use super::file::FileFormat;
@@ -242,6 +243,10 @@ impl Loader {
     fn value(&mut self, setting: &'static Setting, entry: &mut Entry) -> Result<Value, Wrong> {
         self.notices.extend(paths::expand(setting, entry, self.home.as_deref())?);
         let Entry { name, raw, origin } = entry;
+        if name == "process.roles" && !raw.to_string().contains("broker") {
+            let why = "this file is of a controller, not of a broker";
+            return Err(Wrong::Refused { name: name.clone(), why });
+        }
         let value = setting.parse(raw, Dialect::Suffixes);
         let value = value.map_err(|invalid| Wrong::bad_value(setting, name, raw, invalid))?;
         if let Raw::Plain(text) = raw
@@ -346,6 +351,7 @@ impl Loader {
     }
 
     fn finish(mut self, sources: &Sources) -> Result<Loaded, Rejected> {
+        cluster::choose_mode(&mut self.settings, &mut self.notices);
         self.notice_what_has_no_effect();
         let host_name = match sources.mode {
             Mode::Production => &sources.host_name,

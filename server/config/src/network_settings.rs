@@ -8,8 +8,8 @@ pub(super) const NETWORK: &[Setting] = &[
         .default("1")
         .doc("This broker's number in its cluster. It must not change once data has been written."),
     row("cluster.id", Kind::Text(Form::ClusterId)).doc(
-        "The cluster's identity. Unset, the first start makes one up and every later start keeps \
-         it.",
+        "The cluster's identity. Unset, the first start takes that of its controllers, or on a \
+         single node a random one, and every later start keeps it.",
     ),
     row("broker.rack", Kind::Text(Form::Any))
         .doc("Where this broker stands; consumers that know their own rack prefer brokers in it."),
@@ -27,12 +27,12 @@ pub(super) const NETWORK: &[Setting] = &[
         .effect(Effect::Partly("a listener of any protocol but PLAINTEXT is refused"))
         .doc("The security protocol of each listener name."),
     row("controller.listener.names", Kind::List(Form::Any)).default("CONTROLLER").doc(
-        "Listeners of these names are for the controllers of a Kafka cluster; Corelog has none \
-         and does not open them.",
+        "Listeners of these names are for controllers, and are not opened. A broker in a cluster \
+         reaches its controllers by the first.",
     ),
     row("inter.broker.listener.name", Kind::Text(Form::Any)).doc(
-        "The listener for other brokers. There are none, so if it is not PLAINTEXT and clients \
-         have another, it is left closed instead of being refused.",
+        "The listener for other brokers. A single node leaves it closed if it is not PLAINTEXT \
+         and clients have another.",
     ),
     row("socket.request.max.bytes", int(1, INT_MAX).of(Unit::Bytes)).default("100MiB").doc(
         "The largest request. Unless it is set, it is at least 1 MiB more than `message.max.bytes` \

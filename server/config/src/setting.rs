@@ -84,6 +84,8 @@ pub struct Number {
 /// Kafka's types of whole numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Width {
+    /// 16 bits, signed.
+    Short,
     /// 32 bits, signed.
     Int,
     /// 64 bits, signed.
@@ -275,6 +277,10 @@ impl Setting {
 
 pub(super) const fn int(min: i64, max: i64) -> Number {
     Number { width: Width::Int, min, max, also: None, negative: false, step: 1, unit: Unit::Count }
+}
+
+pub(super) const fn short(min: i64) -> Number {
+    Number { width: Width::Short, ..int(min, i16::MAX as i64) }
 }
 
 pub(super) const fn long(min: i64, max: i64) -> Number {

@@ -57,6 +57,11 @@ impl Settings {
         self.assigned.entry(name).or_default().insert(assigned.origin.source(), assigned);
     }
 
+    /// Removes the value that a file, a variable or a flag has given `name`.
+    pub(super) fn unassign(&mut self, name: &str) -> Option<Assigned> {
+        self.assigned.get_mut(name)?.remove(&Source::Static)
+    }
+
     /// The effective value of `name`.
     #[must_use]
     pub(crate) fn effective(&self, name: &str) -> Option<&Assigned> {

@@ -6,11 +6,7 @@ use super::setting::{
     topic_row,
 };
 
-const ONE_COPY: Effect = Effect::Later("a partition has one replica");
 const NO_TIERS: Effect = Effect::Later("there is no tiered storage, all data is local");
-const ONE_IN_SYNC: Effect = Effect::Later(
-    "a partition has one replica, which is in sync, and as in Kafka no more are asked for",
-);
 const ALWAYS_FLUSHED: Effect =
     Effect::Never("every batch goes to the disk at once, whether the producer waits for it or not");
 
@@ -87,7 +83,6 @@ pub(super) const TOPIC: &[Setting] = &[
     .doc("Force data to the disk after this time."),
     topic_row("follower.replication.throttled.replicas", Kind::List(Form::ThrottledReplica), &[])
         .default("")
-        .effect(ONE_COPY)
         .doc(
             "Replicas whose catching up is slowed down, as `partition:broker` pairs, or `*` for \
              all.",
@@ -102,7 +97,6 @@ pub(super) const TOPIC: &[Setting] = &[
     .doc("At most so many bytes of log lie between two entries of its index."),
     topic_row("leader.replication.throttled.replicas", Kind::List(Form::ThrottledReplica), &[])
         .default("")
-        .effect(ONE_COPY)
         .doc(
             "Replicas to which a leader sends more slowly, as `partition:broker` pairs, or `*` \
              for all.",
@@ -178,7 +172,6 @@ pub(super) const TOPIC: &[Setting] = &[
         &[same("min.insync.replicas")],
     )
     .default("1")
-    .effect(ONE_IN_SYNC)
     .doc(
         "With `acks=all` a batch is refused while fewer replicas are in sync, or fewer than there \
          are.",
@@ -251,7 +244,6 @@ pub(super) const TOPIC: &[Setting] = &[
         &[same("unclean.leader.election.enable")],
     )
     .default("false")
-    .effect(ONE_COPY)
     .doc("Let a replica that is behind become leader when no other is left, and lose records."),
     topic_row("write.caching", Kind::Bool, &[]).default("false").doc(
         "Acknowledge before the batch is on the disk, as Kafka does. The write follows at once; a \

@@ -319,6 +319,7 @@ impl Number {
     /// The bounds, in words.
     fn allowed(self) -> String {
         let top = match self.width {
+            Width::Short => i64::from(i16::MAX),
             Width::Int => i64::from(i32::MAX),
             Width::Long => i64::MAX,
         };
@@ -347,6 +348,7 @@ impl Width {
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
+            Width::Short => "SHORT",
             Width::Int => "INT",
             Width::Long => "LONG",
         }

@@ -28,6 +28,8 @@ pub struct ClusterSettings {
     pub quorum_backoff_ms: u64,
     /// `request.timeout.ms`
     pub request_timeout_ms: u64,
+    /// `offsets.commit.timeout.ms`
+    pub commit_timeout_ms: u64,
     /// `controlled.shutdown.enable`
     pub has_controlled_shutdown: bool,
     /// `log.dir.failure.timeout.ms`
@@ -74,6 +76,7 @@ impl ClusterSettings {
             quorum_fetch_timeout_ms: 2_000,
             quorum_backoff_ms: 20,
             request_timeout_ms: 30_000,
+            commit_timeout_ms: 5_000,
             has_controlled_shutdown: true,
             directory_failure_timeout_ms: 30_000,
             disk_hang_timeout_ms: 10_000,

@@ -41,7 +41,10 @@ fn names_are_unique_and_can_be_tables() {
             // `[a]` cannot be a table and a value at once. Kafka has such names: they need quotes.
             let nested = format!("{name}.");
             let is_table = names.iter().any(|other| other.starts_with(&nested));
-            assert!(!is_table || name.starts_with("max.connections"), "{name}");
+            assert!(
+                !is_table || name.starts_with("max.connections") || *name == "log.dir",
+                "{name}"
+            );
             assert!(
                 name.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'.')
             );

@@ -1,6 +1,7 @@
 //! Tests of the whole path from sources to what is shown, by what they look at.
 
 mod bounds;
+mod cluster;
 mod describe;
 mod distributions;
 mod errors;

@@ -41,7 +41,8 @@ node.id  [broker, int, at start]
     also called broker.id
 
 cluster.id  [broker, string, at start]
-    The cluster's identity. Unset, the first start makes one up and every later start keeps it.
+    The cluster's identity. Unset, the first start takes that of its controllers, or on a single \
+node a random one, and every later start keeps it.
     default (unset); allowed: at most 64 letters, digits, - and _
 
 ";

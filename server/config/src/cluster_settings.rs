@@ -1,0 +1,97 @@
+//! The rows for a broker in a cluster. A single node ignores them.
+
+use super::setting::{Form, INT_MAX, Kind, LONG_MAX, Setting, Unit, int, long, row, short};
+
+pub(super) const CLUSTER: &[Setting] = &[
+    row("process.roles", Kind::List(Form::Any)).default("broker,controller").doc(
+        "With `broker` and the controllers' addresses, this is a broker of their cluster. \
+         Otherwise it is a single node, which ignores the settings of this section.",
+    ),
+    row("controller.quorum.bootstrap.servers", Kind::List(Form::Any))
+        .default("")
+        .doc("Controllers to ask for the quorum's leader, as `host:port`."),
+    row("controller.quorum.voters", Kind::List(Form::Any))
+        .default("")
+        .doc("The controllers of a static quorum, as `id@host:port`."),
+    row("security.inter.broker.protocol", Kind::Text(Form::Any)).default("PLAINTEXT").doc(
+        "The name of the listener for other brokers, unless `inter.broker.listener.name` is set.",
+    ),
+    millis("initial.broker.registration.timeout.ms")
+        .default("1m")
+        .doc("A start fails if no controller has accepted the broker within this time."),
+    millis("broker.heartbeat.interval.ms")
+        .default("2s")
+        .doc("The time between two heartbeats to the active controller."),
+    millis("broker.session.timeout.ms").default("9s").doc(
+        "The time without a heartbeat after which the controllers fence a broker. Their own \
+         setting decides; give the broker the same value.",
+    ),
+    millis("controller.quorum.fetch.timeout.ms")
+        .default("2s")
+        .doc("After this time without a response the broker asks another controller."),
+    row("controller.quorum.retry.backoff.ms", int(0, INT_MAX).of(Unit::Millis))
+        .default("20")
+        .doc("The pause after a failed fetch of the metadata log."),
+    millis("request.timeout.ms")
+        .default("30s")
+        .doc("The longest wait for the response of a controller or a transaction's participant."),
+    row("controlled.shutdown.enable", Kind::Bool)
+        .default("true")
+        .doc("Hand over all leaderships before a stop."),
+    row("disk.hang.timeout.ms", long(1, LONG_MAX).of(Unit::Millis))
+        .default("10s")
+        .doc("A broker asks to be fenced while a write to its disk takes longer than this."),
+    row("log.dir.failure.timeout.ms", long(1, LONG_MAX).of(Unit::Millis))
+        .default("30s")
+        .doc("The broker stops if it cannot report a failed directory within this time."),
+    row("replica.lag.time.max.ms", long(1, LONG_MAX).of(Unit::Millis)).default("30s").doc(
+        "A follower leaves the ISR if it has not had the leader's whole log on its disk for this \
+         time.",
+    ),
+    row("replica.fetch.wait.max.ms", int(0, INT_MAX).of(Unit::Millis))
+        .default("500")
+        .doc("The longest time for which a leader holds a follower's fetch that finds no records."),
+    row("replica.fetch.min.bytes", int(0, INT_MAX).of(Unit::Bytes))
+        .default("1")
+        .doc("A leader holds a follower's fetch until it has so many bytes."),
+    row("replica.fetch.max.bytes", int(0, INT_MAX).of(Unit::Bytes))
+        .default("1MiB")
+        .doc("Bytes of one partition in a follower's fetch. A larger batch comes whole."),
+    row("replica.fetch.response.max.bytes", int(0, INT_MAX).of(Unit::Bytes))
+        .default("10MiB")
+        .doc("Bytes of all partitions in a follower's fetch. A larger batch comes whole."),
+    row("replica.fetch.backoff.ms", int(0, INT_MAX).of(Unit::Millis))
+        .default("1s")
+        .doc("The longest pause of a follower after an error."),
+    millis("replica.socket.timeout.ms")
+        .default("30s")
+        .doc("A follower reconnects to a leader that has not responded within this time."),
+    row("replica.selector.class", Kind::Text(Form::Any)).doc(
+        "With `org.apache.kafka.common.replica.RackAwareReplicaSelector`, a consumer with a \
+         `client.rack` reads from an in-sync replica in that rack. No other class is known.",
+    ),
+    row("offsets.topic.replication.factor", short(1).of(Unit::Count))
+        .default("1")
+        .doc("Replicas of `__consumer_offsets` when it is created. The default in a cluster is 3."),
+    millis("offsets.commit.timeout.ms")
+        .default("5s")
+        .doc("The longest wait of a coordinator's response for the in-sync replicas."),
+    row("transaction.state.log.replication.factor", short(1).of(Unit::Count)).default("1").doc(
+        "Replicas of `__transaction_state` when it is created. The default in a cluster is 3.",
+    ),
+    row("transaction.state.log.min.isr", int(1, INT_MAX).of(Unit::Count)).default("1").doc(
+        "The `min.insync.replicas` of `__transaction_state` when it is created. The default in a \
+         cluster is 2.",
+    ),
+];
+
+/// Kafka's defaults of the rows whose table default is a single node's.
+pub(super) const CLUSTER_DEFAULTS: [(&str, u64); 3] = [
+    ("offsets.topic.replication.factor", 3),
+    ("transaction.state.log.replication.factor", 3),
+    ("transaction.state.log.min.isr", 2),
+];
+
+const fn millis(name: &'static str) -> Setting {
+    row(name, int(1, INT_MAX).of(Unit::Millis))
+}
