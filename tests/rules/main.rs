@@ -51,6 +51,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     (
         "server/daemon",
         &[
+            "corelog-client",
             "corelog-config",
             "corelog-core",
             "corelog-drive",

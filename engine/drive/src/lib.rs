@@ -41,5 +41,6 @@ pub use settings::Settings;
 pub use shard::handle::{PendingReply, ShardHandle};
 pub use shard::stop::Stop;
 pub use shard::usage::{MemoryUsage, Usage};
+pub use storage::format::{Formatted, format};
 pub use storage::identity::{Identity, LogDirectory};
 pub use threads::abort::current_event;

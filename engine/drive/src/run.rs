@@ -196,7 +196,7 @@ fn recover(
 ) -> Result<Recovered, RunError> {
     let mut recovered =
         directories.recover(|all, at, role| plan(settings, all, at, role, clock))?;
-    let meta = directories.usable[0].meta;
+    let meta = &directories.usable[0].meta;
     recovered.plan_registration(RegistrationPlan {
         registration: settings.registration.clone(),
         least_epoch: match meta.told_epoch {
@@ -219,7 +219,7 @@ fn plan(
     role: Role,
     clock: Clock,
 ) -> BootPlan {
-    let (meta, shards) = (all[at].meta, settings.cores.len().max(all.len()));
+    let (meta, shards) = (&all[at].meta, settings.cores.len().max(all.len()));
     BootPlan {
         start: meta.start,
         settled: meta.settled,

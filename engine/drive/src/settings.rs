@@ -26,7 +26,7 @@ pub struct Settings {
     pub listen: Vec<SocketAddr>,
     /// The cluster that this directory must belong to. `None`: whichever it belongs to, and a
     /// random one for a fresh directory.
-    pub cluster_id: Option<[u8; 16]>,
+    pub cluster_id: Option<String>,
     /// This broker's number; a directory belongs to one number for life.
     pub node_id: i32,
     /// What it says of itself in the metadata.

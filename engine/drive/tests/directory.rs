@@ -48,14 +48,14 @@ fn a_second_broker_is_refused_and_told_who_has_it() {
 fn a_directory_belongs_to_one_cluster_and_one_node() {
     let dir = TestDir::new();
     let mut ours = settings(dir.path(), 1);
-    ours.cluster_id = Some([3; 16]);
+    ours.cluster_id = Some("three".to_owned());
     let broker = Broker::start(ours.clone());
-    assert_eq!(broker.ready.identity.cluster_id, [3; 16]);
+    assert_eq!(broker.ready.identity.cluster_id, "three");
     assert_eq!(broker.ready.identity.start, 1);
     broker.stop();
 
     let mut other = ours.clone();
-    other.cluster_id = Some([4; 16]);
+    other.cluster_id = Some("four".to_owned());
     assert!(matches!(refused(other), RunError::ForeignCluster { .. }));
     let mut other = ours.clone();
     other.node_id = 2;
@@ -65,7 +65,7 @@ fn a_directory_belongs_to_one_cluster_and_one_node() {
     let mut any = ours;
     any.cluster_id = None;
     let broker = Broker::start(any);
-    assert_eq!(broker.ready.identity.cluster_id, [3; 16]);
+    assert_eq!(broker.ready.identity.cluster_id, "three");
     assert_eq!(broker.ready.identity.start, 2, "refusals are no starts");
     broker.stop();
 }
@@ -76,7 +76,7 @@ fn what_is_newer_or_not_ours_is_left_alone() {
     Broker::start(settings(dir.path(), 1)).stop();
     let meta = dir.path().join("meta.properties");
     let original = fs::read_to_string(&meta).expect("readable");
-    edit(&meta, "corelog.format=5", "corelog.format=9");
+    edit(&meta, "corelog.format=6", "corelog.format=9");
     let error = refused(settings(dir.path(), 1));
     assert!(matches!(error, RunError::NewerFormat { found: 9, known: 5, .. }), "{error}");
     edit(&meta, "corelog.format=9\n", "version=1\n");

@@ -105,7 +105,7 @@ fn everything_is_there_after_a_graceful_stop_and_after_a_crash() {
         let before = identity.replace(now.clone());
         if let Some(before) = before {
             assert_eq!(before.start + 1, now.start);
-            assert_eq!((before.cluster_id, before.node_id), (now.cluster_id, now.node_id));
+            assert_eq!((&before.cluster_id, before.node_id), (&now.cluster_id, now.node_id));
             assert_eq!(before.directory_id, now.directory_id);
         }
         end_run(broker);

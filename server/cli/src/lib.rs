@@ -5,6 +5,7 @@
 //! command found is printed to standard output: one value of one type, as text or as JSON.
 
 mod config;
+mod format_storage;
 mod start;
 
 mod client;
@@ -53,6 +54,8 @@ struct Cli {
 enum Command {
     /// Run the broker.
     Start(start::StartArguments),
+    /// Give data directories their cluster id before the first start, as kafka-storage does.
+    Format(format_storage::FormatArguments),
     /// Show how a broker is, and what to do; exit code 10 if it is unhealthy.
     Status(http_client::WatchArguments),
     /// Show a broker's busiest clients, topics and cores.
@@ -118,6 +121,7 @@ pub fn run(commit: Option<&'static str>) -> ExitCode {
     }
     let done = match command {
         Command::Start(arguments) => return start::run(arguments),
+        Command::Format(arguments) => return format_storage::run(arguments).unwrap_or_else(report),
         Command::Status(arguments) => return status::run(&arguments).unwrap_or_else(report),
         Command::Top(arguments) => top::run(&arguments),
         Command::Generate(command) => generate::run(&command),

@@ -1,6 +1,6 @@
 //! `corelog start`: reads the settings from all their sources, and runs the broker.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
@@ -59,12 +59,20 @@ pub(super) fn run(arguments: StartArguments) -> ExitCode {
 
 fn sources(arguments: StartArguments) -> Result<Sources, Rejected> {
     let StartArguments { config, data_dir, listen, advertise, cores, dev, strict, set } = arguments;
+    let sources =
+        read_sources(config.as_deref(), Flags { set, data_dir, listen, advertise, cores })?;
+    let mode = if dev { Mode::Dev } else { Mode::Production };
+    Ok(Sources { mode, unknown: unknown_names(strict), ..sources })
+}
+
+/// The sources of a start without `--dev` and `--strict`.
+pub(super) fn read_sources(config: Option<&Path>, flags: Flags) -> Result<Sources, Rejected> {
     Ok(Sources {
-        mode: if dev { Mode::Dev } else { Mode::Production },
-        file: config.as_deref().map(ConfigFile::read).transpose()?,
+        mode: Mode::Production,
+        file: config.map(ConfigFile::read).transpose()?,
         environment: environment(),
-        unknown: unknown_names(strict),
-        flags: Flags { set, data_dir, listen, advertise, cores },
+        unknown: UnknownNames::Ignored,
+        flags,
         host_name: host_name(),
         memory_per_core,
         memory_total: memory_total(),
@@ -80,7 +88,7 @@ pub(super) fn unknown_names(strict: bool) -> UnknownNames {
 }
 
 /// Printed, not logged: the log level is one of the settings.
-fn refuse(rejected: &Rejected) -> ExitCode {
+pub(super) fn refuse(rejected: &Rejected) -> ExitCode {
     for problem in &rejected.problems {
         print_error(problem);
     }

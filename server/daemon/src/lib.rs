@@ -9,11 +9,14 @@
 //! once by a second signal. 2: wrong flags or settings. SIGABRT: a panic, for example since an
 //! invariant is broken.
 
+mod format;
 mod start;
+pub use format::format;
 pub use start::{MISCONFIGURED, start};
 
 mod control;
 mod directories;
+mod join;
 mod ready;
 mod run_settings;
 mod storage;

@@ -3,7 +3,6 @@
 use std::fmt;
 
 use corelog_drive::Ready;
-use corelog_wire::uuid::Uuid;
 
 use super::run_settings::{comma_separated, resolved};
 
@@ -26,7 +25,7 @@ impl fmt::Display for ReadyLine<'_> {
             addresses.join(","),
             paths.join(","),
             comma_separated(self.cores),
-            Uuid(self.ready.identity.cluster_id)
+            self.ready.identity.cluster_id
         )
     }
 }
@@ -43,7 +42,7 @@ mod tests {
     fn the_line_names_addresses_directories_cores_and_cluster() {
         let directory = |path: &str, id| LogDirectory { path: path.into(), id: [id; 16] };
         let identity = Identity {
-            cluster_id: [1; 16],
+            cluster_id: "AQEBAQEBAQEBAQEBAQEBAQ".to_owned(),
             node_id: 1,
             start: 3,
             directory_id: [2; 16],

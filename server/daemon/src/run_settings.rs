@@ -64,14 +64,23 @@ fn assemble(config: &Config, allowed: &[usize], any: IpAddr) -> Result<Settings,
     if !refusals.is_empty() {
         return Err(refusals);
     }
+    Ok(with(config, cores, listen))
+}
+
+/// Settings that suffice to open the data directories.
+pub(super) fn for_storage(config: &Config) -> Settings {
+    with(config, vec![0], Vec::new())
+}
+
+fn with(config: &Config, cores: Vec<usize>, listen: Vec<SocketAddr>) -> Settings {
     let limits = limits(config, cores.len().max(config.data_dirs.len()));
-    Ok(Settings {
+    Settings {
         data_dirs: config.data_dirs.clone(),
         recycles_segments: config.recycles_segments,
         lost_dirs: config.lost_dirs.clone(),
         cores,
         listen,
-        cluster_id: config.cluster_id.as_deref().and_then(cluster_id),
+        cluster_id: config.cluster_id.clone().filter(|id| config.cluster.is_some() || is_uuid(id)),
         node_id: config.node_id,
         registration: registration(config),
         limits,
@@ -92,7 +101,7 @@ fn assemble(config: &Config, allowed: &[usize], any: IpAddr) -> Result<Settings,
             (TRANSACTION_VERSION, *TRANSACTION_VERSIONS.end()),
         ],
         record: None,
-    })
+    }
 }
 
 fn registration(config: &Config) -> Registration {
@@ -103,8 +112,8 @@ fn registration(config: &Config) -> Registration {
     Registration { endpoints: endpoints.collect(), rack: config.rack.clone() }
 }
 
-/// Only an id in the form of topic ids can be kept; Kafka takes any text.
-fn cluster_id(text: &str) -> Option<[u8; 16]> {
+/// A single node keeps only an id in the form of topic ids; Kafka takes any text.
+fn is_uuid(text: &str) -> bool {
     let id = TopicId::parse(text);
     if id.is_none() {
         tracing::warn!(
@@ -112,7 +121,7 @@ fn cluster_id(text: &str) -> Option<[u8; 16]> {
              one as `kafka-storage random-uuid` prints it"
         );
     }
-    id.map(|id| id.0)
+    id.is_some()
 }
 
 fn cores(wanted: &Cores, allowed: &[usize]) -> Result<Vec<usize>, Refusal> {
@@ -177,7 +186,7 @@ fn limits(config: &Config, shards: usize) -> ShardLimits {
         disk_reserve: config.disk_reserve_bytes,
         groups: config.groups.coordinator.clone(),
         transactions: config.transactions.coordinator.clone(),
-        cluster: None,
+        cluster: config.cluster.clone(),
     }
 }
 
@@ -277,7 +286,7 @@ mod tests {
         assert_eq!(settings.cores, [1]);
         let listen: Vec<String> = settings.listen.iter().map(SocketAddr::to_string).collect();
         assert_eq!(listen, ["127.0.0.1:0", "[::]:9093"]);
-        assert_eq!(settings.cluster_id, Some([1; 16]));
+        assert_eq!(settings.cluster_id.as_deref(), Some("AQEBAQEBAQEBAQEBAQEBAQ"));
         assert_eq!(settings.node_id, 7);
         assert_eq!((limits.journal_file_bytes, limits.journal_files), (8 << 20, 5));
         assert_eq!(limits.commits_in_flight, 3);

@@ -8,7 +8,7 @@ use corelog_drive::{Ready, RunError, Settings, Stop};
 
 use super::ready::ReadyLine;
 use super::refusal::Refusal;
-use super::{control, directories, logging, panic_hook, remedy, run_settings, signals};
+use super::{control, directories, join, logging, panic_hook, remedy, run_settings, signals};
 use corelog_config::broker::Config;
 use corelog_config::load::Loaded;
 use corelog_config::notice::Notice;
@@ -32,7 +32,7 @@ pub fn start(loaded: Loaded) -> ExitCode {
         tracing::warn!("{line}");
     }
     log_variables(&config);
-    let settings = match run_settings::of(&config) {
+    let mut settings = match run_settings::of(&config) {
         Ok(settings) => settings,
         Err(refusals) => return refuse(&refusals, MISCONFIGURED),
     };
@@ -48,6 +48,13 @@ pub fn start(loaded: Loaded) -> ExitCode {
     let monitor = Monitor::new(stop.clone());
     if let Err(refusal) = control::start(&config, monitor.clone()) {
         return refuse(&[refusal], FAILED);
+    }
+    if let Err(refusal) = join::prepare(&mut settings, &stop) {
+        return refuse(&[refusal], FAILED);
+    }
+    if settings.limits.cluster.is_some() && stop.is_requested() {
+        tracing::info!("stopped");
+        return ExitCode::SUCCESS;
     }
     let service = corelog_kafka::service(Arc::new(config), monitor.clone(), super::notice::log);
     let ended = run(settings, stop, &monitor, service);

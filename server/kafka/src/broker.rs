@@ -77,8 +77,7 @@ impl Broker {
 
     /// The cluster's id as Kafka prints it.
     pub(crate) fn cluster_id(&self) -> Str {
-        let id = corelog_core::id::TopicId(self.shard.identity().cluster_id);
-        Str::from(id.to_string())
+        Str::from(self.shard.identity().cluster_id.clone())
     }
 
     /// Looks up offsets; a result for each.

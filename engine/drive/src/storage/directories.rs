@@ -34,6 +34,18 @@ type Failures = Vec<(usize, String)>;
 impl DataDirectories {
     /// Locks them all, and sees that they belong together.
     pub(crate) fn open(settings: &Settings) -> Result<DataDirectories, RunError> {
+        DataDirectories::open_but(settings, is_of_disk)
+    }
+
+    /// As [`open`](Self::open), but leaves none out.
+    pub(crate) fn open_all(settings: &Settings) -> Result<DataDirectories, RunError> {
+        DataDirectories::open_but(settings, |_| false)
+    }
+
+    fn open_but(
+        settings: &Settings,
+        is_left_out: fn(&RunError) -> bool,
+    ) -> Result<DataDirectories, RunError> {
         let (mut usable, mut failed) = (Vec::<DataDirectory>::new(), Vec::new());
         for path in &settings.data_dirs {
             let real = fs::canonicalize(path).ok();
@@ -43,7 +55,7 @@ impl DataDirectories {
             }
             match DataDirectory::open(path, settings) {
                 Ok(directory) => usable.push(directory),
-                Err(error) if is_of_disk(&error) => failed.push((path.clone(), error)),
+                Err(error) if is_left_out(&error) => failed.push((path.clone(), error)),
                 Err(error) => return Err(error),
             }
         }
@@ -61,7 +73,7 @@ impl DataDirectories {
 
     /// Has all go by the metadata of the first.
     fn join(&mut self) -> Result<(), RunError> {
-        let first = self.usable[0].meta;
+        let first = self.usable[0].meta.clone();
         if !has_metadata(&self.usable[0]) {
             let (path, wanted) = (self.usable[0].path(), spelled(first.metadata_id));
             return Err(RunError::NoMetadataDirectory { path, wanted });
@@ -74,7 +86,8 @@ impl DataDirectories {
             {
                 return Err(RunError::SameDirectory { path, other: other.path() });
             } else if *is_fresh {
-                (meta.cluster_id, meta.metadata_id) = (first.cluster_id, first.metadata_id);
+                (meta.cluster_id, meta.metadata_id) = (first.cluster_id.clone(), first.metadata_id);
+                meta.roles = first.roles;
             } else if meta.metadata_id != first.metadata_id {
                 return Err(RunError::UnrelatedDirectory { path, other: before[0].path() });
             } else if meta.start > first.start {
@@ -143,11 +156,11 @@ impl DataDirectories {
     }
 
     pub(crate) fn identity(&self) -> Identity {
-        let meta = self.usable[0].meta;
+        let meta = &self.usable[0].meta;
         let named =
             |one: &DataDirectory| LogDirectory { path: one.path(), id: one.meta.directory_id };
         Identity {
-            cluster_id: meta.cluster_id,
+            cluster_id: meta.cluster_id.clone(),
             node_id: meta.node_id,
             start: meta.start,
             directory_id: meta.directory_id,

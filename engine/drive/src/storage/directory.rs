@@ -18,7 +18,7 @@ use crate::error::{IoContext, RunError};
 use crate::settings::Settings;
 use crate::storage::identity::random;
 use crate::storage::layout::{Layout, parse_manifest};
-use crate::storage::meta_properties::{BadMeta, FORMAT, MetaProperties, spelled};
+use crate::storage::meta_properties::{BadMeta, FORMAT, MetaProperties, Roles, spelled};
 use crate::storage::replace::replace_file;
 use crate::storage::sweep::{Sweeper, scarce_bytes};
 
@@ -138,9 +138,11 @@ fn next_meta(layout: &Layout, settings: &Settings) -> Result<MetaProperties, Run
         Err(error) if error.kind() == ErrorKind::NotFound => fresh_meta(layout, settings)?,
         Err(error) => return Err(error).context("reading", path),
     };
-    if let Some(configured) = settings.cluster_id.filter(|id| *id != old.cluster_id) {
-        let (configured, found) = (spelled(configured), spelled(old.cluster_id));
-        return Err(RunError::ForeignCluster { path, configured, found });
+    if let Some(configured) = settings.cluster_id.clone().filter(|id| *id != old.cluster_id) {
+        return Err(RunError::ForeignCluster { path, configured, found: old.cluster_id });
+    }
+    if old.roles.unwrap_or(Roles::SingleNode) != roles(settings) {
+        return Err(RunError::NotOurs { path, why: "its process.roles are not the settings'" });
     }
     if old.node_id != settings.node_id {
         let (configured, found) = (settings.node_id, old.node_id);
@@ -152,6 +154,10 @@ fn next_meta(layout: &Layout, settings: &Settings) -> Result<MetaProperties, Run
     let start = start.ok_or(RunError::NotOurs { path, why: "there are no more start numbers" })?;
     let told_epoch = if old.told_epoch > 0 { last } else { 0 };
     Ok(MetaProperties { start, told_epoch, ..old })
+}
+
+fn roles(settings: &Settings) -> Roles {
+    if settings.limits.cluster.is_some() { Roles::Broker } else { Roles::SingleNode }
 }
 
 /// The newest start that has written a manifest, 0 when none has.
@@ -191,7 +197,8 @@ fn fresh_meta(layout: &Layout, settings: &Settings) -> Result<MetaProperties, Ru
     }
     let directory_id = random();
     Ok(MetaProperties {
-        cluster_id: settings.cluster_id.unwrap_or_else(random),
+        cluster_id: settings.cluster_id.clone().unwrap_or_else(|| spelled(random())),
+        roles: Some(roles(settings)),
         node_id: settings.node_id,
         directory_id,
         metadata_id: directory_id,

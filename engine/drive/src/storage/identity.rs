@@ -6,7 +6,7 @@ use std::path::PathBuf;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
     /// The cluster that the directory belongs to.
-    pub cluster_id: [u8; 16],
+    pub cluster_id: String,
     /// This broker's number.
     pub node_id: i32,
     /// How many starts the directory has seen, this one included.

@@ -8,11 +8,12 @@ use corelog_core::id::TopicId;
 
 /// The newest layout and formats that this program reads and writes.
 ///
+/// Up to format 5 there were no clusters, and no stored high watermarks.
 /// Up to format 4 the metadata log had all records since the first.
 /// Up to format 3 a broker had one directory.
 /// Up to format 2 every partition had the number of the start for its leader epoch. Format 1,
 /// besides, does not tell which start was settled; manifests of that time name no other files.
-pub(crate) const FORMAT: u32 = 5;
+pub(crate) const FORMAT: u32 = 6;
 
 /// The first format that a program with retention has written.
 const FIRST_WITH_RETENTION: u32 = 3;
@@ -21,9 +22,11 @@ const FIRST_WITH_RETENTION: u32 = 3;
 const PREDATES_RETENTION: &str = "predates.retention";
 
 /// The contents of `meta.properties`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct MetaProperties {
-    pub(crate) cluster_id: [u8; 16],
+    pub(crate) cluster_id: String,
+    /// `None` in a single node's directory that a release without clusters has created.
+    pub(crate) roles: Option<Roles>,
     pub(crate) node_id: i32,
     pub(crate) directory_id: [u8; 16],
     /// The directory whose metadata say what is in this one; may be this one.
@@ -38,6 +41,29 @@ pub(crate) struct MetaProperties {
     pub(crate) told_epoch: u32,
     /// The topics are from a program without retention, and no start has upgraded them yet.
     pub(crate) predates_retention: bool,
+}
+
+/// The `process.roles` for which a directory was created.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Roles {
+    /// Its metadata log is its own.
+    SingleNode,
+    /// Its metadata log is a copy of the controllers'.
+    Broker,
+}
+
+impl Roles {
+    fn name(self) -> &'static str {
+        match self {
+            Roles::SingleNode => "broker,controller",
+            Roles::Broker => "broker",
+        }
+    }
+
+    fn parse(text: &str) -> Result<Roles, BadMeta> {
+        let roles = [Roles::SingleNode, Roles::Broker].into_iter().find(|one| one.name() == text);
+        roles.ok_or(BadMeta::Foreign("no readable process.roles"))
+    }
 }
 
 /// Why a `meta.properties` is not ours to go on from.
@@ -59,7 +85,7 @@ impl MetaProperties {
         let mut text = String::new();
         let lines = [
             ("corelog.format", FORMAT.to_string()),
-            ("cluster.id", spelled(self.cluster_id)),
+            ("cluster.id", self.cluster_id.clone()),
             ("node.id", self.node_id.to_string()),
             ("directory.id", spelled(self.directory_id)),
             ("metadata.directory.id", spelled(self.metadata_id)),
@@ -68,7 +94,8 @@ impl MetaProperties {
             ("told.epoch", self.told_epoch.to_string()),
         ];
         let upgrade = self.predates_retention.then(|| (PREDATES_RETENTION, true.to_string()));
-        for (key, value) in lines.into_iter().chain(upgrade) {
+        let roles = self.roles.map(|roles| ("process.roles", roles.name().to_owned()));
+        for (key, value) in lines.into_iter().chain(roles).chain(upgrade) {
             // Writing to a String cannot fail.
             let _ = writeln!(text, "{key}={value}");
         }
@@ -91,7 +118,11 @@ impl MetaProperties {
         let id = |key: &str| value(key).and_then(TopicId::parse).map(|id| id.0);
         let metadata = if format < Some(4) { "directory.id" } else { "metadata.directory.id" };
         Ok(MetaProperties {
-            cluster_id: id("cluster.id").ok_or(BadMeta::Foreign("no readable cluster.id"))?,
+            cluster_id: value("cluster.id")
+                .filter(|id| !id.is_empty())
+                .map(str::to_owned)
+                .ok_or(BadMeta::Foreign("no readable cluster.id"))?,
+            roles: value("process.roles").map(Roles::parse).transpose()?,
             node_id: value("node.id")
                 .and_then(|node| node.parse().ok())
                 .ok_or(BadMeta::Foreign("no readable node.id"))?,
@@ -111,39 +142,56 @@ impl MetaProperties {
 mod tests {
     use super::*;
 
-    const META: MetaProperties = MetaProperties {
-        cluster_id: [1; 16],
-        node_id: 7,
-        directory_id: [2; 16],
-        metadata_id: [2; 16],
-        start: 41,
-        settled: 40,
-        told_epoch: 0,
-        predates_retention: false,
-    };
+    fn meta() -> MetaProperties {
+        MetaProperties {
+            cluster_id: spelled([1; 16]),
+            roles: None,
+            node_id: 7,
+            directory_id: [2; 16],
+            metadata_id: [2; 16],
+            start: 41,
+            settled: 40,
+            told_epoch: 0,
+            predates_retention: false,
+        }
+    }
 
     #[test]
     fn what_is_written_is_read() {
-        assert_eq!(MetaProperties::decode(&META.encode()), Ok(META));
-        let commented = format!("# a remark\n{}", META.encode());
-        assert_eq!(MetaProperties::decode(&commented), Ok(META));
-        let third = META.encode().replace("format=5", "format=3").replace("metadata.", "#");
-        assert_eq!(MetaProperties::decode(&third), Ok(META));
+        assert_eq!(MetaProperties::decode(&meta().encode()), Ok(meta()));
+        let commented = format!("# a remark\n{}", meta().encode());
+        assert_eq!(MetaProperties::decode(&commented), Ok(meta()));
+        let third = meta().encode().replace("format=6", "format=3").replace("metadata.", "#");
+        assert_eq!(MetaProperties::decode(&third), Ok(meta()));
         let second = third.replace("format=3", "format=2").replace("told.epoch=0\n", "");
         let first = second.replace("format=2", "format=1").replace("settled=40\n", "");
         for (earlier, settled) in [(second, 40), (first, 0)] {
-            let read = MetaProperties { settled, told_epoch: 41, predates_retention: true, ..META };
-            assert_eq!(MetaProperties::decode(&read.encode()), Ok(read), "an interrupted upgrade");
+            let read =
+                MetaProperties { settled, told_epoch: 41, predates_retention: true, ..meta() };
+            assert_eq!(
+                MetaProperties::decode(&read.encode()),
+                Ok(read.clone()),
+                "an interrupted upgrade"
+            );
             assert_eq!(MetaProperties::decode(&earlier), Ok(read), "{earlier}");
+        }
+    }
+
+    #[test]
+    fn roles_and_any_cluster_id_are_read_back() {
+        for (roles, id) in [(Roles::SingleNode, "a"), (Roles::Broker, "MkU3OEVBNTcwNTJENDM2Qk=")] {
+            let written = MetaProperties { cluster_id: id.into(), roles: Some(roles), ..meta() };
+            assert_eq!(MetaProperties::decode(&written.encode()), Ok(written));
         }
     }
 
     #[test]
     fn other_files_are_told_apart() {
         let kafka = "version=1\ncluster.id=AAAAAAAAAAAAAAAAAAAAAQ\nnode.id=1\n";
-        let newer = META.encode().replace("corelog.format=5", "corelog.format=6");
+        let newer = meta().encode().replace("corelog.format=6", "corelog.format=7");
         let without = |key: &str| -> String {
-            META.encode()
+            meta()
+                .encode()
                 .lines()
                 .filter(|l| !l.starts_with(key))
                 .map(|l| format!("{l}\n"))
@@ -151,7 +199,7 @@ mod tests {
         };
         let rows = [
             (kafka.to_owned(), BadMeta::Foreign("no corelog.format: not Corelog's")),
-            (newer, BadMeta::Newer(6)),
+            (newer, BadMeta::Newer(7)),
             (without("cluster.id"), BadMeta::Foreign("no readable cluster.id")),
             (without("node.id"), BadMeta::Foreign("no readable node.id")),
             (without("directory.id"), BadMeta::Foreign("no readable directory.id")),

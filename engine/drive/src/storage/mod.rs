@@ -5,6 +5,7 @@ pub(crate) mod directories;
 pub(crate) mod directory;
 pub(crate) mod failure;
 pub(crate) mod fd_cache;
+pub(crate) mod format;
 pub(crate) mod identity;
 pub(crate) mod journal_size;
 pub(crate) mod layout;

@@ -15,6 +15,7 @@ mod fetch_sessions;
 mod formats;
 mod groups;
 mod input;
+mod joining;
 mod large_batches;
 mod limits;
 mod listeners;

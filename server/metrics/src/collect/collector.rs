@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use corelog_wire::uuid::Uuid;
 use tokio::sync::Mutex;
 
 use super::ages::Ages;
@@ -98,7 +97,7 @@ impl Collector {
         let problems = health::problems(&snapshots, &directories, &logs);
         let summary = Summary {
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            cluster_id: Uuid(shards.identity.cluster_id).to_string(),
+            cluster_id: shards.identity.cluster_id.clone(),
             node_id: shards.identity.node_id,
             addresses: shards.addresses.iter().map(ToString::to_string).collect(),
             uptime_seconds: traffic.seconds,

@@ -1,0 +1,86 @@
+//! `corelog format`: gives data directories their cluster id and node id before the first start.
+
+use std::fmt;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::Args;
+use corelog_config::load::{CONFIG_FILE_VARIABLE, Flags, load};
+use serde::Serialize;
+
+use super::escape::Escaped;
+use super::failure::Failure;
+use super::output::{self, OutputFormat, print_error};
+use super::start;
+
+#[derive(Debug, Args)]
+pub(super) struct FormatArguments {
+    /// The id with which the controllers were formatted
+    #[arg(short = 't', long, value_name = "ID", allow_hyphen_values = true)]
+    cluster_id: String,
+    /// Settings: TOML, or a Kafka server.properties as it is
+    #[arg(short, long, value_name = "FILE", env = CONFIG_FILE_VARIABLE)]
+    config: Option<PathBuf>,
+    /// Skip directories that are formatted for this cluster
+    #[arg(short = 'g', long)]
+    ignore_formatted: bool,
+    /// The directory that holds everything, or one for each disk [default: ./corelog-data]
+    #[arg(long, value_name = "DIR[,DIR...]")]
+    data_dir: Option<String>,
+    /// Any setting of `corelog config list`; may be repeated
+    #[arg(long, value_name = "KEY=VALUE")]
+    set: Vec<String>,
+    /// How to print
+    #[arg(short, long, value_enum, default_value_t = OutputFormat::Text)]
+    output: OutputFormat,
+}
+
+#[derive(Debug, Serialize)]
+struct Report {
+    cluster_id: String,
+    node_id: i32,
+    formatted: Vec<Directory>,
+}
+
+#[derive(Debug, Serialize)]
+struct Directory {
+    path: String,
+    directory_id: String,
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (node, cluster) = (self.node_id, Escaped(&self.cluster_id));
+        if self.formatted.is_empty() {
+            return writeln!(f, "All directories are formatted for cluster {cluster}.");
+        }
+        self.formatted.iter().try_for_each(|directory| {
+            let path = Escaped(&directory.path);
+            writeln!(f, "Formatted {path} for node {node} of cluster {cluster}.")
+        })
+    }
+}
+
+pub(super) fn run(arguments: FormatArguments) -> Result<ExitCode, Failure> {
+    let FormatArguments { cluster_id, config, ignore_formatted, data_dir, set, output } = arguments;
+    let flags = Flags { set, data_dir, ..Flags::default() };
+    let sources = start::read_sources(config.as_deref(), flags);
+    let config = match sources.and_then(|sources| load(&sources)) {
+        Ok(loaded) => loaded.config,
+        Err(rejected) => return Ok(start::refuse(&rejected)),
+    };
+    let formatted = match corelog_daemon::format(&config, &cluster_id, ignore_formatted) {
+        Ok(formatted) => formatted,
+        Err(messages) => {
+            messages.iter().for_each(print_error);
+            return Ok(ExitCode::FAILURE);
+        }
+    };
+    let formatted = formatted.into_iter().map(|one| Directory {
+        path: one.path.display().to_string(),
+        directory_id: one.directory_id,
+    });
+    let report = Report { cluster_id, node_id: config.node_id, formatted: formatted.collect() };
+    output::print(output, &report)?;
+    Ok(ExitCode::SUCCESS)
+}
