@@ -9,9 +9,21 @@ use crate::id::{BrokerEpoch, DirectoryIndex, ShardId, TopicPartition};
 use crate::metadata::Image;
 use crate::metadata::record::{BrokerId, DirectoryId};
 
-/// Kafka's reserved ids of a replica that has no directory yet: `MIGRATING` and `UNASSIGNED`.
-const NO_DIRECTORY: [DirectoryId; 2] =
-    [DirectoryId(0u128.to_be_bytes()), DirectoryId(1u128.to_be_bytes())];
+/// Kafka's reserved id for a replica that is older than directory assignments.
+pub(crate) const MIGRATING: DirectoryId = DirectoryId(0u128.to_be_bytes());
+
+/// Kafka's reserved id for a new replica whose broker has yet to choose a directory.
+pub(crate) const UNASSIGNED: DirectoryId = DirectoryId(1u128.to_be_bytes());
+
+/// The ids of a replica that has no directory yet.
+const NO_DIRECTORY: [DirectoryId; 2] = [MIGRATING, UNASSIGNED];
+
+/// The id that a broker reports for an offline replica in this directory, and the reverse. The
+/// controller treats any unregistered id like Kafka's `LOST`; this one still locates the files.
+#[must_use]
+pub fn offline_id(directory: DirectoryId) -> DirectoryId {
+    DirectoryId(directory.0.map(|byte| !byte))
+}
 
 /// Where this broker's replica of a partition is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +43,7 @@ pub struct Placement {
     shards: u16,
     directories: Arc<[DirectoryId]>,
     image: Arc<Image>,
+    is_clustered: bool,
 }
 
 impl Placement {
@@ -46,7 +59,13 @@ impl Placement {
         image: Arc<Image>,
     ) -> Placement {
         assert!((1..=usize::from(shards)).contains(&directories.len()), "{shards} shards");
-        Placement { broker, shards, directories, image }
+        Placement { broker, shards, directories, image, is_clustered: false }
+    }
+
+    /// The same for a broker in a cluster, or for a single node.
+    #[must_use]
+    pub fn in_cluster(self, is_clustered: bool) -> Placement {
+        Placement { is_clustered, ..self }
     }
 
     /// The same at another point of the metadata.
@@ -106,12 +125,20 @@ impl Placement {
         let replicas = || topic.replicas(partition.index);
         let Some((_, id)) = replicas().find(|(broker, _)| *broker == self.broker) else {
             // A directory belongs to one broker, so a replica in one of ours is ours, also after an
-            // operator has changed `node.id` in `meta.properties`.
+            // operator has changed `node.id` in `meta.properties`. In a cluster it is a copy's.
             let renumbered = replicas().find_map(|(_, id)| self.index_of(id?));
+            let renumbered = renumbered.filter(|_| !self.is_clustered);
             return renumbered.map_or(Location::NotHosted, Location::Hosted);
         };
+        if self.is_clustered && id == Some(UNASSIGNED) {
+            // It gets a log when the controller has recorded its directory.
+            return Location::NotHosted;
+        }
         match id.filter(|id| !NO_DIRECTORY.contains(id)) {
-            Some(id) => self.index_of(id).map_or(Location::Offline(id), Location::Hosted),
+            Some(id) => {
+                let index = self.index_of(id).or_else(|| self.index_of(offline_id(id)));
+                index.map_or(Location::Offline(id), Location::Hosted)
+            }
             None => Location::Hosted(DirectoryIndex::METADATA),
         }
     }
@@ -203,6 +230,7 @@ mod tests {
             ("migrating", &[1, 2], &[10, 0], hosted(0)),
             ("unassigned", &[1, 2], &[10, 1], hosted(0)),
             ("former node.id", &[7], &[21], hosted(1)),
+            ("reported offline", &[1, 2], &[10, !21], hosted(1)),
         ];
         for (name, replicas, directories, expected) in rows {
             let state = PartitionRecord {
@@ -217,6 +245,10 @@ mod tests {
             assert_eq!(placement.location(TopicPartition { topic, index }), *expected, "{name}");
             let offline = matches!(expected, Location::Offline(_)).then_some((id(22), 1));
             assert_eq!(placement.offline_directories(), BTreeMap::from_iter(offline), "{name}");
+            let differs = ["unassigned", "former node.id"].contains(name);
+            let expected = if differs { Location::NotHosted } else { *expected };
+            let found = placement.in_cluster(true).location(TopicPartition { topic, index });
+            assert_eq!(found, expected, "{name}, in a cluster");
         }
     }
 

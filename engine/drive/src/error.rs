@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use corelog_core::boot::BootRefusal;
+use corelog_core::io::lifecycle::ClusterFailure;
 use corelog_os::preflight::Obstacle;
 
 /// Why [`run`](crate::run) failed.
@@ -105,6 +106,8 @@ pub enum RunError {
     },
     /// Recovery refused the directory.
     Refused(BootRefusal),
+    /// The broker cannot join its cluster, or has had to leave it.
+    Cluster(Box<ClusterFailure>),
     /// The operating system failed.
     Io {
         /// The file, or what stands for one.
@@ -162,6 +165,7 @@ impl fmt::Display for RunError {
             }
             RunError::Bind { address, error } => write!(f, "cannot listen on {address}: {error}"),
             RunError::Refused(refusal) => write!(f, "recovery refused: {refusal}"),
+            RunError::Cluster(failure) => failure.fmt(f),
             RunError::Io { path, doing, error } => {
                 write!(f, "{doing} {}: {error}", path.display())
             }

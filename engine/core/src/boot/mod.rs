@@ -14,6 +14,7 @@
 //! - `strays`: topics and partitions that do not belong into the directory
 //! - `upgrade`: the commands that keep the records of a format without retention
 //! - `register`: the commands that follow recovery, which itself appends no metadata
+//! - `membership`: in a cluster, whether the broker resumes its registration
 //!
 //! [`BootEffect`]: effect::BootEffect
 
@@ -21,6 +22,7 @@ pub mod effect;
 mod inventory;
 mod journals;
 pub mod manifest;
+mod membership;
 mod metadata;
 mod missing;
 mod partitions;
@@ -53,6 +55,7 @@ use crate::metadata::Image;
 use crate::metadata::record::{Broker, DirectoryId};
 use crate::placement::Placement;
 
+pub use membership::{DirectoryFacts, MembershipPlan};
 pub use register::RegistrationPlan;
 pub use replay::{Offline, Verdict};
 pub use report::{BootRefusal, BootReport};
@@ -105,6 +108,7 @@ impl BootPlan {
     fn placement(&self, image: &Arc<Image>) -> Placement {
         let shards = self.incarnations.len() as u16;
         Placement::new(self.broker.id, shards, self.directories.clone(), image.clone())
+            .in_cluster(self.limits.cluster.is_some())
     }
 }
 

@@ -394,6 +394,7 @@ impl Settle {
             snapshots: self.snapshots.clone(),
             is_fenced: true,
             registration: Vec::new(),
+            membership: None,
         }
     }
 }

@@ -171,6 +171,9 @@ pub enum FileAction {
     WriteSnapshot(SnapshotId, Bytes),
     /// Removes one. A crash may bring it back.
     RemoveSnapshot(SnapshotId),
+    /// Replaces `registration.properties` in the metadata directory: temporary file, sync, rename,
+    /// directory sync.
+    WriteRegistration(Bytes),
 }
 
 /// Why there is no new snapshot of the metadata.

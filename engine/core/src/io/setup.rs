@@ -8,6 +8,7 @@ use crate::group::GroupSettings;
 use crate::id::{DirectoryIndex, LeaderEpoch, ShardId, TopicPartition};
 use crate::io::cluster::ClusterSettings;
 use crate::io::event::Adopted;
+use crate::io::lifecycle::MembershipSetup;
 use crate::journal::commit::{Incarnation, largest_batch};
 use crate::journal::ring::FileSlot;
 use crate::limits::{COPY_SLAB_BYTES, DirectLimits, ManifestLimits};
@@ -139,6 +140,8 @@ pub struct ShardSetup {
     pub is_fenced: bool,
     /// On shard 0: the commands that register the broker, in order.
     pub registration: Vec<Command>,
+    /// In a cluster: how the broker joins it.
+    pub membership: Option<Arc<MembershipSetup>>,
 }
 
 impl ShardLimits {
@@ -194,6 +197,7 @@ impl ShardSetup {
     #[must_use]
     pub fn placement(&self) -> Placement {
         Placement::new(self.broker, self.shards, self.directories.clone(), self.image.clone())
+            .in_cluster(self.limits.cluster.is_some())
     }
 
     /// The shard's own directory.
@@ -229,6 +233,7 @@ impl ShardSetup {
             snapshots: SnapshotFiles::default(),
             is_fenced: false,
             registration: Vec::new(),
+            membership: None,
         }
     }
 }

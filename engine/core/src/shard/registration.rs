@@ -6,6 +6,7 @@ use std::collections::VecDeque;
 
 use crate::id::{BrokerEpoch, CallId, Instant, TopicPartition};
 use crate::io::context::Context;
+use crate::io::lifecycle::ClusterFailure;
 use crate::io::message::{Answer, METADATA_SHARD, Message};
 use crate::io::request::{AppendError, MetadataError};
 use crate::log::Finish;
@@ -29,6 +30,9 @@ pub enum Standing {
     Registered,
     /// Never: the start has failed. Only shard 0 reports this; the others stay fenced.
     Failed(MetadataError),
+    /// The broker cannot join its cluster, or has had to leave it: the process must end. Only
+    /// shard 0 reports this, at any time.
+    Excluded(Box<ClusterFailure>),
 }
 
 /// The progress of the registration.

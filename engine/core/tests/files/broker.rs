@@ -512,6 +512,7 @@ impl Broker {
             FileAction::WriteSnapshot(id, bytes) => {
                 self.change(|d| d.write(Name::Snapshot(id), 0, &bytes))
             }
+            FileAction::WriteRegistration(_) => panic!("a single node stores no registration"),
             FileAction::RemoveSnapshot(id) => {
                 self.change(|d| drop(d.files.remove(&Name::Snapshot(id))))
             }

@@ -102,6 +102,7 @@ fn removed_by(action: &FileAction) -> Option<Removed> {
         | FileAction::WriteIndex(..)
         | FileAction::WriteSnapshot(..)
         | FileAction::RemoveSnapshot(_)
+        | FileAction::WriteRegistration(_)
         | FileAction::Rescue(..) => None,
     }
 }

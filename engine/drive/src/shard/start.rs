@@ -107,6 +107,7 @@ pub(crate) async fn run_shard<S: Service>(
             Standing::Registered => Ok(Some(event_loop)),
             Standing::Fenced => Ok(None),
             Standing::Failed(error) => Err(not_registered(error, layout.root())),
+            Standing::Excluded(failure) => Err(RunError::Cluster(failure.clone())),
         }
     };
     let event_loop = match registered.await {

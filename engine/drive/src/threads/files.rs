@@ -15,6 +15,7 @@ use corelog_core::file::{JournalFile, ManifestName, SegmentId};
 use corelog_core::id::TopicPartition;
 use corelog_core::io::effect::{FileAction, FileEffect};
 use corelog_core::log::{Allocation, Pages};
+use corelog_core::metadata::registration::StoredRegistration;
 use corelog_mem::give_back_freed_slabs;
 use corelog_os::SharedFd;
 use corelog_os::cpu::{CoreId, pin_current_thread};
@@ -200,6 +201,9 @@ impl FilesWorker {
             }
             FileAction::RemoveSnapshot(snapshot) => {
                 self.setup.sweeper.discard(&self.setup.layout.snapshot(snapshot))
+            }
+            FileAction::WriteRegistration(bytes) => {
+                replace_file(&self.setup.layout.root().join(StoredRegistration::FILE), &bytes)
             }
             FileAction::Rescue(file, bytes) => {
                 replace_file(&self.setup.layout.rescued(file), &bytes)

@@ -1,6 +1,7 @@
 //! Error messages, with remedies, for everything that can fail in `corelog-drive` and the engine:
 //! one function for each group of errors.
 
+mod cluster;
 mod host;
 mod recovery;
 mod system;
@@ -18,6 +19,7 @@ pub(super) fn of_run(error: &RunError) -> Vec<Refusal> {
     match error {
         RunError::Preflight(obstacles) => obstacles.iter().map(host::of_obstacle).collect(),
         RunError::Refused(refusal) => vec![recovery::of_refusal(refusal)],
+        RunError::Cluster(failure) => vec![cluster::of_failure(failure)],
         RunError::Bind { address, error } => vec![system::of_bind(*address, error)],
         RunError::Io { path, doing, error } => vec![system::of_file(path, doing, error)],
         other => vec![of_directory(other)],

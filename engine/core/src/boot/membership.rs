@@ -1,0 +1,210 @@
+//! How a broker returns to its cluster after recovery: as its previous incarnation, as a new one
+//! after a clean shutdown, or as a new one that may have lost records.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::boot::Recovered;
+use crate::io::lifecycle::MembershipSetup;
+use crate::io::message::METADATA_SHARD;
+use crate::log::Acknowledge;
+use crate::metadata::record::DirectoryId;
+use crate::metadata::registration::{Registration, RunState, StoredRegistration};
+
+/// The facts about the start of a cluster's broker that recovery does not know.
+#[derive(Clone, Debug, Default)]
+pub struct MembershipPlan {
+    /// The advertised listeners, with the ports that are bound, and the rack.
+    pub registration: Registration,
+    /// The bytes of the last [`FileAction::WriteRegistration`], if the file exists.
+    ///
+    /// [`FileAction::WriteRegistration`]: crate::io::effect::FileAction::WriteRegistration
+    pub stored: Option<Vec<u8>>,
+    /// A fingerprint of the running kernel and the directory's lock. If it is unchanged, holding
+    /// the lock proves that the previous process has ended. `None` if it is unknown.
+    pub host: Option<u128>,
+    /// The directories in use, by their indexes.
+    pub directories: Vec<DirectoryFacts>,
+    /// Whether a configured directory is missing or has failed.
+    pub has_unusable_directories: bool,
+}
+
+/// A directory in use.
+#[derive(Clone, Debug, Default)]
+pub struct DirectoryFacts {
+    /// Its absolute path.
+    pub path: String,
+    /// A number that a copy of the directory does not share.
+    pub fingerprint: u128,
+    /// Whether the static `cordoned.log.dirs` names it.
+    pub is_cordoned: bool,
+}
+
+impl Recovered {
+    /// In a cluster, takes the place of [`plan_registration`](Self::plan_registration).
+    ///
+    /// # Panics
+    /// Unless the plan has an entry for each directory.
+    pub fn plan_membership(&mut self, plan: MembershipPlan) {
+        let first = &self.shards[usize::from(METADATA_SHARD.0)];
+        assert_eq!(plan.directories.len(), first.directories.len(), "directories of the plan");
+        let each = || first.directories.iter().copied().zip(&plan.directories);
+        let mut directories: BTreeMap<_, _> = each().map(|(id, of)| (id, of.fingerprint)).collect();
+        let previous = plan.stored.as_deref().and_then(StoredRegistration::decode);
+        if plan.has_unusable_directories {
+            // An absent directory may come back with its records.
+            let before = previous.iter().flat_map(|previous| &previous.directories);
+            for (id, fingerprint) in before.filter(|(id, _)| !first.lost.contains(id)) {
+                directories.entry(*id).or_insert(*fingerprint);
+            }
+        }
+        let fresh = StoredRegistration {
+            start: first.start,
+            incarnation: first.incarnation.0,
+            epoch: None,
+            host: plan.host,
+            directories,
+            state: RunState::Running,
+        };
+        let (stored, successor) = match previous.filter(|one| self.is_intact(one, &fresh)) {
+            None => (fresh, None),
+            Some(StoredRegistration { incarnation, epoch, host, .. }) => {
+                let resumes = host.is_some() && host == plan.host;
+                let successor = (!resumes).then_some((plan.host, fresh.incarnation));
+                let host = host.filter(|_| resumes);
+                (StoredRegistration { incarnation, epoch, host, ..fresh }, successor)
+            }
+        };
+        let cordoned = each().filter(|(_, of)| of.is_cordoned).map(|(id, _)| id);
+        let setup = Arc::new(MembershipSetup {
+            stored,
+            successor,
+            paths: plan.directories.iter().map(|of| of.path.clone()).collect(),
+            cordoned: cordoned.collect::<Vec<DirectoryId>>(),
+            has_unusable_directories: plan.has_unusable_directories,
+            offline: self.report.offline.iter().map(|(partition, _)| *partition).collect(),
+            registration: plan.registration,
+        });
+        if !plan.has_unusable_directories {
+            // Those directories were replaced, and their replicas will be fetched again.
+            self.report.absent.clear();
+        }
+        self.shards.iter_mut().for_each(|shard| shard.membership = Some(setup.clone()));
+    }
+
+    /// Whether the directories hold every record that the previous run has reported to others.
+    fn is_intact(&self, previous: &StoredRegistration, now: &StoredRegistration) -> bool {
+        let partitions = self.shards.iter().flat_map(|shard| &shard.partitions);
+        let mut acknowledge = partitions.map(|partition| partition.config.acknowledge);
+        let has_all_records = match previous.state {
+            RunState::Stopped => true,
+            RunState::Running => !acknowledge.any(|level| level == Acknowledge::Cached),
+            RunState::Damaged => false,
+        };
+        let is_same = |(id, fingerprint)| now.directories.get(id) == Some(fingerprint);
+        // The recovery of a start in between may have found damage, and removed its traces.
+        previous.start.checked_add(1) == Some(now.start)
+            && has_all_records
+            && previous.directories.iter().all(is_same)
+            && self.report.offline.is_empty()
+            && self.report.rescanned == 0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::boot::BootReport;
+    use crate::id::{BrokerEpoch, TopicPartition};
+    use crate::io::setup::ShardSetup;
+
+    /// A directory that the previous run had besides the first.
+    const SECOND: DirectoryId = DirectoryId([4; 16]);
+
+    struct Start {
+        recovered: Recovered,
+        previous: StoredRegistration,
+        plan: MembershipPlan,
+    }
+
+    #[derive(Debug, PartialEq, Eq)]
+    enum Return {
+        Resumed,
+        Clean,
+        Unclean,
+    }
+
+    fn start() -> Start {
+        let shard = ShardSetup { start: 8, ..ShardSetup::small([TopicPartition::default()]) };
+        let previous = StoredRegistration {
+            start: 7,
+            incarnation: [9; 16],
+            epoch: Some(BrokerEpoch(40)),
+            host: Some(1),
+            directories: [(shard.directories[0], 0)].into(),
+            state: RunState::Running,
+        };
+        let (image, report) = (shard.image.clone(), BootReport::default());
+        let directories = vec![DirectoryFacts::default()];
+        let plan = MembershipPlan { host: Some(1), directories, ..MembershipPlan::default() };
+        Start { recovered: Recovered { shards: vec![shard], image, report }, previous, plan }
+    }
+
+    fn cache(start: &mut Start) {
+        let config = &mut start.recovered.shards[0].partitions[0].config;
+        Arc::make_mut(config).acknowledge = Acknowledge::Cached;
+    }
+
+    fn lose_second(start: &mut Start, is_configured: bool) {
+        start.previous.directories.insert(SECOND, 5);
+        start.plan.has_unusable_directories = is_configured;
+    }
+
+    #[test]
+    fn only_an_intact_directory_claims_its_epoch_and_only_its_host_resumes() {
+        use Return::{Clean, Resumed, Unclean};
+        type Change = fn(&mut Start);
+        let offline: Change = |it| it.recovered.report.offline.push(Default::default());
+        let rows: &[(&str, &[Change], Return)] = &[
+            ("kill -9", &[], Resumed),
+            ("clean stop", &[|it| it.previous.state = RunState::Stopped], Resumed),
+            ("reboot, or a cloned disk", &[|it| it.plan.host = Some(2)], Clean),
+            ("unknown host", &[|it| (it.plan.host, it.previous.host) = (None, None)], Clean),
+            ("copied directory", &[|it| it.plan.directories[0].fingerprint = 1], Unclean),
+            ("damaged file", &[|it| it.plan.stored = Some(b"version=1\n".into())], Unclean),
+            ("a start in between", &[|it| it.previous.start = 6], Unclean),
+            ("I/O error", &[|it| it.previous.state = RunState::Damaged], Unclean),
+            ("lost manifest", &[|it| it.recovered.report.rescanned = 1], Unclean),
+            ("offline partition", &[offline], Unclean),
+            ("write.caching, crash", &[cache], Unclean),
+            ("write.caching, stop", &[cache, |it| it.previous.state = RunState::Stopped], Resumed),
+            ("missing directory", &[|it| lose_second(it, true)], Resumed),
+            ("replaced directory", &[|it| lose_second(it, false)], Unclean),
+            (
+                "directory that is given up",
+                &[|it| lose_second(it, true), |it| it.recovered.shards[0].lost.push(SECOND)],
+                Unclean,
+            ),
+        ];
+        for (name, changes, expected) in rows {
+            let mut start = start();
+            changes.iter().for_each(|change| change(&mut start));
+            let Start { mut recovered, previous, mut plan } = start;
+            plan.stored.get_or_insert_with(|| previous.encode().into_bytes());
+            recovered.plan_membership(plan);
+            let setup = recovered.shards[0].membership.clone().expect("planned");
+            let MembershipSetup { stored, successor, .. } = &*setup;
+            let is_previous = stored.incarnation == previous.incarnation;
+            let found = match (is_previous, stored.epoch, successor, stored.host) {
+                (true, Some(BrokerEpoch(40)), None, Some(1)) => Resumed,
+                (true, Some(BrokerEpoch(40)), Some(_), None) => Clean,
+                (false, None, None, Some(1)) => Unclean,
+                other => panic!("{name}: {other:?}"),
+            };
+            assert_eq!(found, *expected, "{name}");
+            assert_eq!((stored.start, stored.state), (8, RunState::Running), "{name}");
+            let remembers = stored.directories.contains_key(&SECOND);
+            assert_eq!(remembers, *name == "missing directory", "{name}");
+        }
+    }
+}
