@@ -1,7 +1,8 @@
 //! The one table of Kafka's APIs: which are served, in which versions, by which messages.
 //!
 //! The table at the end of this file is what `ApiVersions` answers with, what a request header is
-//! checked against, and what ties a message to its API.
+//! checked against, and what ties a message to its API. Rows marked `sent` have messages for the
+//! broker's requests to controllers, and are neither served nor advertised.
 
 use std::fmt;
 
@@ -33,7 +34,7 @@ impl Served {
     }
 }
 
-/// A request or response of a served API.
+/// A request or response of an API that is served or sent.
 ///
 /// The body alone; `header` has the functions that add headers and frame.
 pub trait Message: Field + Clone + fmt::Debug + Default + PartialEq + Send + 'static {
@@ -85,6 +86,28 @@ pub trait EachApi {
     fn api<R: Request>(&mut self);
 }
 
+macro_rules! tie_messages {
+    ($name:ident, $module:ident::{$request:ident, $response:ident}, $versions:expr) => {
+        impl Message for $module::$request {
+            const API: ApiKey = ApiKey::$name;
+            const SERVED: Served = $versions;
+            const NAME: &'static str = stringify!($request);
+        }
+
+        impl Message for $module::$response {
+            const API: ApiKey = ApiKey::$name;
+            const SERVED: Served = $module::$request::SERVED;
+            const NAME: &'static str = stringify!($response);
+        }
+
+        impl Request for $module::$request {
+            type Response = $module::$response;
+        }
+
+        impl Response for $module::$response {}
+    };
+}
+
 macro_rules! apis {
     // The dollar sign writes the macro that is defined in here.
     ($dollar:tt $(
@@ -92,6 +115,9 @@ macro_rules! apis {
             $min:literal..=$max:literal $((advertised from $advertised:literal))?,
             flexible $flexible:literal,
             $module:ident::{$request:ident, $response:ident}
+        )? $(
+            sent $sent_min:literal..=$sent_max:literal, flexible $sent_flexible:literal,
+            $sent_module:ident::{$sent_request:ident, $sent_response:ident}
         )?;
     )*) => {
         /// Kafka's APIs, by key.
@@ -135,34 +161,33 @@ macro_rules! apis {
         }
 
         $($(
-            impl Message for $module::$request {
-                const API: ApiKey = ApiKey::$name;
-                const SERVED: Served = Served {
-                    min: $min,
-                    max: $max,
-                    advertised_min: first!($($advertised,)? $min),
-                    first_flexible: $flexible,
-                };
-                const NAME: &'static str = stringify!($request);
-            }
+            tie_messages!($name, $module::{$request, $response}, Served {
+                min: $min,
+                max: $max,
+                advertised_min: first!($($advertised,)? $min),
+                first_flexible: $flexible,
+            });
+        )?)*
 
-            impl Message for $module::$response {
-                const API: ApiKey = ApiKey::$name;
-                const SERVED: Served = $module::$request::SERVED;
-                const NAME: &'static str = stringify!($response);
-            }
-
-            impl Request for $module::$request {
-                type Response = $module::$response;
-            }
-
-            impl Response for $module::$response {}
+        $($(
+            tie_messages!($name, $sent_module::{$sent_request, $sent_response}, Served {
+                min: $sent_min,
+                max: $sent_max,
+                advertised_min: $sent_min,
+                first_flexible: $sent_flexible,
+            });
         )?)*
 
         /// Calls the visitor for every served API, by key.
         #[cfg(feature = "populate")]
         pub fn each_api(visitor: &mut impl EachApi) {
             $($(visitor.api::<$module::$request>();)?)*
+        }
+
+        /// Calls the visitor for every API that is sent but not served, by key.
+        #[cfg(feature = "populate")]
+        pub fn each_sent_api(visitor: &mut impl EachApi) {
+            $($(visitor.api::<$sent_module::$sent_request>();)?)*
         }
 
         /// Evaluates an expression for the request type of an API that is known only when the
@@ -227,8 +252,8 @@ impl fmt::Display for ApiKey {
     }
 }
 
-// A row is an API's key and name and, where it is served, its versions, its first flexible version
-// (32767 for none) and its messages.
+// A row is an API's key and name and, where it is served or sent, its versions, its first flexible
+// version (32767 for none) and its messages.
 #[rustfmt::skip]
 apis! { $
      0 Produce 3..=13 (advertised from 0), flexible 9, produce::{ProduceRequest, ProduceResponse};
@@ -321,24 +346,29 @@ apis! { $
     54 EndQuorumEpoch;
     55 DescribeQuorum 0..=2, flexible 0,
         describe_quorum::{DescribeQuorumRequest, DescribeQuorumResponse};
-    56 AlterPartition;
+    56 AlterPartition sent 2..=3, flexible 0,
+        alter_partition::{AlterPartitionRequest, AlterPartitionResponse};
     57 UpdateFeatures 0..=2, flexible 0,
         update_features::{UpdateFeaturesRequest, UpdateFeaturesResponse};
-    58 Envelope;
-    59 FetchSnapshot;
+    58 Envelope sent 0..=0, flexible 0, envelope::{EnvelopeRequest, EnvelopeResponse};
+    59 FetchSnapshot sent 0..=1, flexible 0,
+        fetch_snapshot::{FetchSnapshotRequest, FetchSnapshotResponse};
     60 DescribeCluster 0..=2, flexible 0,
         describe_cluster::{DescribeClusterRequest, DescribeClusterResponse};
     61 DescribeProducers 0..=0, flexible 0,
         describe_producers::{DescribeProducersRequest, DescribeProducersResponse};
-    62 BrokerRegistration;
-    63 BrokerHeartbeat;
+    62 BrokerRegistration sent 0..=4, flexible 0,
+        broker_registration::{BrokerRegistrationRequest, BrokerRegistrationResponse};
+    63 BrokerHeartbeat sent 0..=2, flexible 0,
+        broker_heartbeat::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
     64 UnregisterBroker 0..=0, flexible 0,
         unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
     65 DescribeTransactions 0..=0, flexible 0,
         describe_transactions::{DescribeTransactionsRequest, DescribeTransactionsResponse};
     66 ListTransactions 0..=2, flexible 0,
         list_transactions::{ListTransactionsRequest, ListTransactionsResponse};
-    67 AllocateProducerIds;
+    67 AllocateProducerIds sent 0..=0, flexible 0,
+        allocate_producer_ids::{AllocateProducerIdsRequest, AllocateProducerIdsResponse};
     68 ConsumerGroupHeartbeat 0..=1, flexible 0,
         consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
     69 ConsumerGroupDescribe 0..=1, flexible 0,
@@ -350,7 +380,8 @@ apis! { $
         };
     72 PushTelemetry 0..=0, flexible 0,
         push_telemetry::{PushTelemetryRequest, PushTelemetryResponse};
-    73 AssignReplicasToDirs;
+    73 AssignReplicasToDirs sent 0..=0, flexible 0,
+        assign_replicas_to_dirs::{AssignReplicasToDirsRequest, AssignReplicasToDirsResponse};
     74 ListConfigResources 0..=1, flexible 0,
         list_config_resources::{ListConfigResourcesRequest, ListConfigResourcesResponse};
     75 DescribeTopicPartitions 0..=0, flexible 0,
@@ -403,6 +434,7 @@ mod tests {
             (ApiKey::Produce, 14, false),
             (ApiKey::ApiVersions, -1, false),
             (ApiKey::LeaderAndIsr, 0, false),
+            (ApiKey::BrokerHeartbeat, 0, false),
         ] {
             assert_eq!(api.serves(version), serves, "{api} {version}");
         }

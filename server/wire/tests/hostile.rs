@@ -6,7 +6,7 @@
 use std::alloc::System;
 
 use bytes::Bytes;
-use corelog_wire::api::{EachApi, Message, Request, each_api};
+use corelog_wire::api::{EachApi, Message, Request, each_api, each_sent_api};
 use corelog_wire::error::Malformed;
 use corelog_wire::messages::delete_topics::DeleteTopicsRequest;
 use corelog_wire::populate::{Seed, message};
@@ -139,4 +139,5 @@ fn array_memory_is_a_limit() {
 fn hostile_bytes_are_refused_or_read_within_their_memory() {
     array_memory_is_a_limit();
     each_api(&mut Attack);
+    each_sent_api(&mut Attack);
 }

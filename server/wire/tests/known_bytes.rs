@@ -8,6 +8,7 @@ use corelog_wire::header::{
     HeaderError, RequestHeader, correlation_id, decode_response, encode_request, encode_response,
 };
 use corelog_wire::messages::api_versions::*;
+use corelog_wire::messages::broker_heartbeat::*;
 use corelog_wire::messages::fetch::*;
 use corelog_wire::messages::list_offsets::*;
 use corelog_wire::messages::metadata::*;
@@ -320,6 +321,62 @@ fn fetch_response_12_names_the_leader_in_a_tag() {
         01 01 09 00000003 00000009 00
         00 00");
     check_response(&bytes, 12, 6, &body);
+}
+
+fn check_sent<R: Request>(digits: &str, version: i16, body: &R) {
+    let encoded = encode_request(version, 5, Some("c"), body).unwrap();
+    assert_eq!(body_of(encoded.into_bytes().unwrap()), hex(digits), "{} {version}", R::NAME);
+}
+
+/// Kafka closes the connection at a known tag below its version.
+#[test]
+fn fetch_omits_tags_below_their_version() {
+    let replica_directory_id = Uuid([7; 16]);
+    let partition =
+        FetchPartition { replica_directory_id, high_watermark: -1, ..Default::default() };
+    let topic = FetchTopic { partitions: vec![partition], ..Default::default() };
+    let body =
+        FetchRequest { topics: vec![topic], cluster_id: Some("k".into()), ..Default::default() };
+    for (version, tags) in [
+        (16, "00"),
+        (17, "01 00 10 07070707070707070707070707070707"),
+        (18, "02 00 10 07070707070707070707070707070707 01 08 ffffffffffffffff"),
+    ] {
+        let digits = format!(
+            "0001 {version:04x} 00000005 0001 63 00
+            00000000 00000000 7fffffff 00 00000000 ffffffff
+            02 00000000000000000000000000000000
+            02 00000000 ffffffff 0000000000000000 ffffffff ffffffffffffffff 00000000 {tags}
+            00 01 01 01 00 02 026b"
+        );
+        check_sent(&digits, version, &body);
+    }
+}
+
+#[test]
+fn broker_heartbeat_2_tells_no_cordoned_directories_from_unknown_ones() {
+    for (version, cordoned_log_dirs, tags) in [
+        (2, None, "00"),
+        (2, Some(vec![]), "01 01 01 01"),
+        (2, Some(vec![Uuid([7; 16])]), "01 01 11 02 07070707070707070707070707070707"),
+        (1, Some(vec![]), "00"),
+    ] {
+        let body = BrokerHeartbeatRequest {
+            broker_id: 3,
+            broker_epoch: 9,
+            current_metadata_offset: 16,
+            want_fence: true,
+            cordoned_log_dirs,
+            ..Default::default()
+        };
+        let digits = format!(
+            "003f {version:04x} 00000005 0001 63 00
+            00000003 0000000000000009 0000000000000010 01 00 {tags}"
+        );
+        check_sent(&digits, version, &body);
+    }
+    let body = BrokerHeartbeatResponse { is_caught_up: true, ..Default::default() };
+    check_response(&hex("00000005 00 00000000 0000 01 01 00 00"), 2, 5, &body);
 }
 
 #[test]

@@ -7,9 +7,11 @@
 use std::collections::BTreeMap;
 
 use bytes::{Bytes, BytesMut};
-use corelog_wire::api::{ApiKey, EachApi, Message, Request, each_api};
+use corelog_wire::api::{ApiKey, EachApi, Message, Request, each_api, each_sent_api};
 use corelog_wire::error_code::ErrorCode;
-use corelog_wire::header::{RequestHeader, decode_response, encode_request, encode_response};
+use corelog_wire::header::{
+    HeaderError, RequestHeader, decode_response, encode_request, encode_response,
+};
 use corelog_wire::populate::{Seed, message};
 use corelog_wire::reader::Reader;
 use corelog_wire::writer::Writer;
@@ -18,13 +20,14 @@ use kafka_protocol::protocol::Decodable;
 
 const VALUES_PER_VERSION: u64 = 200;
 
-/// Versions that we serve and the oracle does not know.
+/// Versions that we serve or send and the oracle does not know.
 const NOT_IN_ORACLE: &[(ApiKey, i16)] = &[
     (ApiKey::ListOffsets, 11),
     (ApiKey::OffsetCommit, 10),
     (ApiKey::OffsetFetch, 10),
     (ApiKey::WriteTxnMarkers, 2),
     (ApiKey::DescribeLogDirs, 5),
+    (ApiKey::BrokerHeartbeat, 2),
 ];
 
 /// Messages with tagged fields that the oracle does not have, and these fields.
@@ -180,6 +183,7 @@ impl EachApi for Compare {
 fn every_message_in_every_version_is_what_the_oracle_makes_of_it() {
     let mut compare = Compare::default();
     each_api(&mut compare);
+    each_sent_api(&mut compare);
     println!("{} versions compared, without: {:?}", compare.compared, compare.not_in_oracle);
     assert_eq!(compare.not_in_oracle, NOT_IN_ORACLE);
 }
@@ -224,10 +228,14 @@ fn request_header<R: Request>(version: i16, client_id: Option<&str>) {
     assert_eq!(rest, ours(&body, version));
 
     let mut reader = Reader::new(frame);
-    let header = RequestHeader::decode(&mut reader).unwrap();
+    let header = RequestHeader::decode(&mut reader);
+    if R::API.served().is_none() {
+        let refused = HeaderError::NotServed { api: R::API, version, correlation_id: -2 };
+        return assert_eq!(header, Err(refused));
+    }
     let client_id = client_id.unwrap_or_default().into();
     let expected = RequestHeader { api: R::API, version, correlation_id: -2, client_id };
-    assert_eq!(header, expected);
+    assert_eq!(header, Ok(expected));
     assert_eq!(reader.remaining(), rest.len());
 }
 
@@ -247,6 +255,7 @@ fn response_header<R: corelog_wire::api::Response>(version: i16) {
 #[test]
 fn headers_are_what_the_oracle_makes_of_them() {
     each_api(&mut CompareHeaders);
+    each_sent_api(&mut CompareHeaders);
 }
 
 /// Codes that the oracle does not have, with what Kafka's own table says of them.
