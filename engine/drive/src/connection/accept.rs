@@ -23,7 +23,7 @@ use crate::connection::response_sender::{ConnectionEnd, ResponseSender};
 use crate::connection::service::Service;
 use crate::connection::state::ConnectionState;
 use crate::error::RunError;
-use crate::memory::budget::Budget;
+use crate::memory::budgets::Budgets;
 use crate::ring::ShardRing;
 use crate::runtime::log_rate::LogRate;
 use crate::runtime::tasks::Tasks;
@@ -101,7 +101,7 @@ pub(crate) struct Acceptor<S> {
     pub(crate) service: Rc<S>,
     pub(crate) ring: Rc<RefCell<ShardRing>>,
     pub(crate) bulk: BulkThread,
-    pub(crate) budget: Arc<Budget>,
+    pub(crate) budgets: Budgets,
     pub(crate) connections: Rc<Connections>,
     pub(crate) tasks: Rc<Tasks>,
     pub(crate) timers: Rc<Timers>,
@@ -204,7 +204,8 @@ impl<S: Service> Acceptor<S> {
                 state,
                 tasks: self.tasks.clone(),
             },
-            budget: self.budget.clone(),
+            budget: self.budgets.frames.clone(),
+            reserve: self.budgets.reserve.frames.clone(),
             framing: context.listener.framing,
             timers: self.timers.clone(),
             receive_buffer: self.receive_buffer.clone(),

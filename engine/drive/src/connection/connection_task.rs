@@ -40,6 +40,8 @@ pub(crate) struct ConnectionTask<S> {
     pub(crate) session: S,
     pub(crate) sender: ResponseSender,
     pub(crate) budget: Arc<Budget>,
+    /// The budget for the frames of followers.
+    pub(crate) reserve: Arc<Budget>,
     pub(crate) framing: Framing,
     pub(crate) timers: Rc<Timers>,
     pub(crate) receive_buffer: Rc<RefCell<Vec<u8>>>,
@@ -48,7 +50,8 @@ pub(crate) struct ConnectionTask<S> {
 impl<S: Session> ConnectionTask<S> {
     /// Serves the connection to its end. An error is worth a log line.
     pub(crate) async fn serve(self) -> Result<(), ConnectionEnd> {
-        let ConnectionTask { session, sender, budget, framing, timers, receive_buffer } = self;
+        let ConnectionTask { session, sender, budget, reserve, framing, timers, receive_buffer } =
+            self;
         let state = sender.state.clone();
         let responses = ResponseQueue::new(state.clone());
         let reader = RequestReader {
@@ -58,7 +61,7 @@ impl<S: Session> ConnectionTask<S> {
             hung_up: false,
             emptied: false,
             state: state.clone(),
-            budget,
+            budgets: [budget, reserve],
             timers,
             receive_buffer,
             responses: &responses,
@@ -95,7 +98,8 @@ struct RequestReader<'a> {
     /// Whether the last receive took all bytes that there were.
     emptied: bool,
     state: Rc<ConnectionState>,
-    budget: Arc<Budget>,
+    /// Those for the frames of clients and of followers.
+    budgets: [Arc<Budget>; 2],
     receive_buffer: Rc<RefCell<Vec<u8>>>,
     timers: Rc<Timers>,
     responses: &'a ResponseQueue,
@@ -147,13 +151,14 @@ impl RequestReader<'_> {
                 } else if let Some(response) = session.request(frame).await? {
                     self.responses.push(execution, response);
                 }
+                self.frames.set_budget(&self.budgets[usize::from(session.is_follower())]);
             }
             bad?;
             self.wait_until_wanted(sender).await;
             let holds = self.frames.is_amid_frame() || self.frames.is_out_of_budget();
             self.wait_while_muted(&session, holds).await?;
             if self.frames.is_out_of_budget() {
-                self.budget.released().await;
+                self.frames.budget().released().await;
                 self.state.begin_receiving();
                 bad = self.frames.retry().map_err(bad_size);
                 continue;
@@ -274,7 +279,11 @@ impl RequestReader<'_> {
                 (room, sender.transport.receive_append(bytes, room), ReceivedTo::Frame)
             }
             None => {
-                let room = if self.budget.is_short() { SHORT_RECEIVE_BYTES } else { BUFFER_BYTES };
+                let room = if self.frames.budget().is_short() {
+                    SHORT_RECEIVE_BYTES
+                } else {
+                    BUFFER_BYTES
+                };
                 (room, sender.transport.receive(&mut receive_buffer[..room]), ReceivedTo::Buffer)
             }
         };

@@ -123,6 +123,18 @@ impl FrameReader {
         }
     }
 
+    /// The budget that frames are charged to.
+    pub(crate) fn budget(&self) -> &Arc<Budget> {
+        &self.budget
+    }
+
+    /// Charges later frames to another budget, unless one has begun to arrive.
+    pub(crate) fn set_budget(&mut self, budget: &Arc<Budget>) {
+        if !Arc::ptr_eq(&self.budget, budget) && !self.is_amid_frame() && !self.is_out_of_budget() {
+            (self.budget, self.held_charge) = (budget.clone(), budget.charge(0));
+        }
+    }
+
     /// Sets the position of the next frame.
     pub(crate) fn set_position(&mut self, position: FramePosition) {
         self.position = position;

@@ -64,6 +64,12 @@ pub trait Session: 'static {
     fn muted_ms(&self) -> Result<u64, Close> {
         Ok(0)
     }
+
+    /// Whether the latest request was a follower's fetch. The next frame then takes memory that
+    /// clients cannot use up.
+    fn is_follower(&self) -> bool {
+        false
+    }
 }
 
 /// How a request is executed beside others of its connection.

@@ -16,7 +16,7 @@ use corelog_core::metadata::Image;
 use corelog_os::process::thread_cpu_time;
 use futures_lite::future;
 
-use crate::memory::budget::Charge;
+use crate::memory::budget::{Budget, Charge};
 use crate::memory::response_memory::response_memory;
 use crate::shard::state::ShardState;
 use crate::shard::usage::{MemoryUsage, Usage};
@@ -24,11 +24,52 @@ use crate::storage::identity::{Identity, random};
 
 /// Submits requests to a shard's core. Cheap to clone; stays on the shard's thread.
 #[derive(Clone)]
-pub struct ShardHandle(Rc<ShardState>);
+pub struct ShardHandle(Rc<ShardState>, Payer);
+
+/// The budgets that a handle charges.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Payer {
+    Clients,
+    Followers,
+}
 
 impl ShardHandle {
     pub(crate) fn new(state: Rc<ShardState>) -> ShardHandle {
-        ShardHandle(state)
+        ShardHandle(state, Payer::Clients)
+    }
+
+    /// The same shard for the fetches of followers, which have memory of their own.
+    #[must_use]
+    pub fn for_followers(&self) -> ShardHandle {
+        ShardHandle(self.0.clone(), Payer::Followers)
+    }
+
+    fn work_budget(&self) -> &Arc<Budget> {
+        match self.1 {
+            Payer::Clients => &self.0.budgets.work,
+            Payer::Followers => &self.0.budgets.reserve.work,
+        }
+    }
+
+    fn records_budget(&self) -> &Arc<Budget> {
+        match self.1 {
+            Payer::Clients => &self.0.budgets.records,
+            Payer::Followers => &self.0.budgets.reserve.records,
+        }
+    }
+
+    /// Resolves at `deadline`.
+    pub fn sleep_until(&self, deadline: Instant) -> impl Future<Output = ()> + use<> {
+        self.0.timers.sleep_ms(deadline.0.saturating_sub(self.instant().0).div_ceil(1_000))
+    }
+
+    /// Awaits a future; `None` if it is not ready at `deadline`.
+    pub async fn until<T>(&self, deadline: Instant, work: impl Future<Output = T>) -> Option<T> {
+        let late = async {
+            self.sleep_until(deadline).await;
+            None
+        };
+        future::or(async { Some(work.await) }, late).await
     }
 
     /// Hands a request to the core: now, not when the future is first polled, and behind whatever
@@ -73,14 +114,18 @@ impl ShardHandle {
     #[must_use]
     pub fn usage(&self) -> Usage {
         let all = &self.0.budgets;
-        let classes = [("frames", &all.frames), ("work", &all.work), ("fetches", &all.records)];
+        let classes = [
+            ("frames", &all.frames, &all.reserve.frames),
+            ("work", &all.work, &all.reserve.work),
+            ("fetches", &all.records, &all.reserve.records),
+        ];
         Usage {
             cpu_time: thread_cpu_time(),
             stalls: self.0.tasks.stalls(),
             holds_back_appends: self.0.pressure.get() == Pressure::Full,
-            memory: classes.map(|(class, budget)| {
-                let (used, limit) = budget.usage();
-                MemoryUsage { class, used, limit }
+            memory: classes.map(|(class, budget, reserve)| {
+                let ((used, limit), reserve) = (budget.usage(), reserve.usage());
+                MemoryUsage { class, used: used + reserve.0, limit: limit + reserve.1 }
             }),
         }
     }
@@ -126,7 +171,7 @@ impl ShardHandle {
     /// [`work_released`](Self::work_released), and ask again.
     #[must_use]
     pub fn charge_work(&self, bytes: u64) -> Option<Charge> {
-        let mut charge = self.0.budgets.work.charge(bytes);
+        let mut charge = self.work_budget().charge(bytes);
         charge.grow(bytes).then_some(charge)
     }
 
@@ -154,7 +199,7 @@ impl ShardHandle {
 
     /// Resolves when memory of class *work* has been released since the last refusal.
     pub fn work_released(&self) -> impl Future<Output = ()> + use<> {
-        self.0.budgets.work.released()
+        self.work_budget().released()
     }
 
     /// Charges the memory that an answer takes on its way to the shard's budget for records, that
@@ -164,13 +209,20 @@ impl ShardHandle {
     #[must_use]
     pub fn charge_answer<'a>(&self, pieces: impl IntoIterator<Item = &'a Piece>) -> Option<Charge> {
         let bytes = response_memory(pieces);
-        let mut charge = self.0.budgets.records.charge(bytes);
+        if self.1 == Payer::Followers {
+            // Replication may need more than the reserve, and takes what consumers leave.
+            let mut charge = self.0.budgets.records.charge(bytes);
+            if charge.grow_within(bytes) {
+                return Some(charge);
+            }
+        }
+        let mut charge = self.records_budget().charge(bytes);
         charge.grow(bytes).then_some(charge)
     }
 
     /// Resolves when memory of class *records* has been released since the last refusal.
     pub fn records_released(&self) -> impl Future<Output = ()> + use<> {
-        self.0.budgets.records.released()
+        self.records_budget().released()
     }
 
     /// Lets the event loop and other tasks run if this one has run for a millisecond. To be called

@@ -21,7 +21,6 @@ use crate::connection::accept::{Acceptor, ListeningSocket, receive_buffer};
 use crate::connection::registry::{ConnectionLimit, Connections};
 use crate::connection::service::Service;
 use crate::error::{IoContext, RunError};
-use crate::memory::budget::Budget;
 use crate::memory::budgets::Budgets;
 use crate::memory::fetch_memory::FetchMemory;
 use crate::recording::Recording;
@@ -67,14 +66,9 @@ pub(crate) struct RunContext {
 
 impl RunContext {
     /// The budgets of one shard.
-    fn budgets(&self) -> Budgets {
-        Budgets {
-            frames: Budget::new(self.request_bytes),
-            work: Budget::new(self.work_bytes),
-            records: Budget::new(self.fetch_memory.records),
-            permits: Budget::new(0),
-            shortages: Rc::default(),
-        }
+    fn budgets(&self, has_followers: bool) -> Budgets {
+        let bytes = [self.request_bytes, self.work_bytes, self.fetch_memory.records];
+        Budgets::new(bytes, has_followers)
     }
 }
 
@@ -162,7 +156,7 @@ fn prepare<S: Service>(
 ) -> Result<ShardLoop<S>, RunError> {
     let ring = Rc::new(RefCell::new(open_ring(&parts)?));
     let ShardParts { context, setup, helpers, listeners, .. } = parts;
-    let (clock, budgets) = (context.clock, context.budgets());
+    let (clock, budgets) = (context.clock, context.budgets(setup.limits.cluster.is_some()));
     let mailbox = context.mailboxes[usize::from(setup.id.0)].clone();
     let stall_detector = Rc::new(StallDetector::new(setup.id, clock));
     let tasks = Rc::new(Tasks::new(mailbox.clone(), stall_detector.clone()));
@@ -178,13 +172,14 @@ fn prepare<S: Service>(
         budgets: budgets.clone(),
         work: helpers.work.clone(),
         tasks: tasks.clone(),
+        timers: timers.clone(),
     }));
     let service = Rc::new(service(ShardHandle::new(state.clone())));
     let acceptor = Rc::new(Acceptor {
         service: service.clone(),
         ring: ring.clone(),
         bulk: helpers.bulk.clone(),
-        budget: budgets.frames.clone(),
+        budgets: budgets.clone(),
         connections: connections(&context, budgets, &state, &timers),
         tasks: tasks.clone(),
         timers: timers.clone(),

@@ -16,6 +16,7 @@ use crate::clock::Clock;
 use crate::memory::budgets::Budgets;
 use crate::runtime::mailbox::Mailbox;
 use crate::runtime::tasks::Tasks;
+use crate::runtime::timers::Timers;
 use crate::shard::replies::Replies;
 use crate::storage::identity::Identity;
 use crate::threads::work::WorkThread;
@@ -37,6 +38,7 @@ pub(crate) struct ShardState {
     pub(super) budgets: Budgets,
     pub(super) work: WorkThread,
     pub(super) tasks: Rc<Tasks>,
+    pub(super) timers: Rc<Timers>,
 }
 
 /// What it is made of.
@@ -51,6 +53,7 @@ pub(crate) struct ShardStateSetup {
     pub(crate) budgets: Budgets,
     pub(crate) work: WorkThread,
     pub(crate) tasks: Rc<Tasks>,
+    pub(crate) timers: Rc<Timers>,
 }
 
 impl ShardState {
@@ -71,6 +74,7 @@ impl ShardState {
             id,
             shards,
             directory: setup.directory,
+            timers: setup.timers,
             identity,
             clock,
             mailbox,
