@@ -180,6 +180,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "peek",
             "shard",
             "connection",
+            "peer",
             "threads",
             "ring",
             "storage",

@@ -4,13 +4,14 @@
 //! A run ([`run`](mod@run)) recovers the data directory (`storage`), then starts a thread for each
 //! core (`shard`) with helper threads beside it (`threads`). A shard's thread runs a loop and tasks
 //! (`runtime`), does I/O through its io_uring (`ring`) and serves clients (`connection`), within
-//! budgets (`memory`).
+//! budgets (`memory`). In a cluster it also connects to brokers and controllers (`peer`).
 
 mod clock;
 mod connection;
 mod error;
 mod memory;
 mod peek;
+mod peer;
 mod recording;
 mod removed;
 mod ring;
@@ -34,6 +35,8 @@ pub use corelog_os::preflight::Obstacle;
 pub use error::RunError;
 pub use memory::budget::Charge;
 pub use peek::peek;
+pub use peer::link::PeerLink;
+pub use peer::protocol::{PeerFuture, PeerProtocol, PeerSession};
 pub use recording::{Digest, RecordedCall, Recording, ShardRecording};
 pub use run::{Ready, run};
 pub use runtime::log_rate::LogRate;

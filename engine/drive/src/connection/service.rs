@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 use std::future::Future;
 use std::pin::Pin;
+use std::rc::Rc;
 
 use bytes::Bytes;
 use corelog_core::io::effect::Notice;
@@ -11,6 +12,7 @@ use corelog_core::log::Piece;
 
 use crate::connection::context::ConnectionContext;
 use crate::memory::budget::Charge;
+use crate::peer::protocol::PeerProtocol;
 
 /// One for each shard, on the shard's thread.
 pub trait Service: 'static {
@@ -27,6 +29,11 @@ pub trait Service: 'static {
     /// submit nothing once a [stop is requested](crate::Stop::is_requested).
     fn background(&self) -> Pin<Box<dyn Future<Output = ()>>> {
         Box::pin(async {})
+    }
+
+    /// The protocol of connections to brokers and controllers. A single node needs none.
+    fn peer_protocol(&self) -> Option<Rc<dyn PeerProtocol>> {
+        None
     }
 }
 

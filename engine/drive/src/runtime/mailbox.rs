@@ -12,6 +12,7 @@ use corelog_core::id::{EffectId, ShardId};
 use corelog_core::io::event::Outcome;
 use corelog_core::io::job::Finished;
 use corelog_core::io::message::Message;
+use corelog_core::io::peer::{PeerFailure, PeerResponse};
 
 use crate::removed::Removals;
 use crate::runtime::thread_waker::ThreadWaker;
@@ -25,6 +26,8 @@ pub(crate) enum MailboxMessage {
     EffectDone(EffectId, Outcome),
     /// The work thread has run a job.
     JobDone(EffectId, Finished),
+    /// A request to a peer has its result.
+    PeerDone(EffectId, Result<PeerResponse, PeerFailure>),
     /// A journal file is formatted, open and locked.
     JournalReady(EffectId, u16, Arc<OwnedFd>),
     /// Another shard removes these files. While one is open, its space does not come free.

@@ -10,6 +10,7 @@ use corelog_core::io::effect::{Effects, FileAction};
 use corelog_core::io::job::Job;
 
 use crate::connection::service::Service;
+use crate::peer::Peers;
 use crate::removed::{Removals, Removed};
 use crate::ring::ShardRing;
 use crate::runtime::mailbox::{Mailbox, MailboxMessage};
@@ -24,6 +25,7 @@ pub(crate) struct EffectHandler<S> {
     pub(crate) mailboxes: Arc<[Arc<Mailbox>]>,
     pub(crate) state: Rc<ShardState>,
     pub(crate) service: Rc<S>,
+    pub(crate) peers: Peers,
 }
 
 impl<S: Service> EffectHandler<S> {
@@ -56,6 +58,7 @@ impl<S: Service> EffectHandler<S> {
         }
         ring.flush()?;
         drop(ring);
+        effects.peers.drain(..).for_each(|request| self.peers.send(request));
         self.send(effects);
         // A reply may refer to the metadata that is published with it.
         if let Some(image) = effects.published.take() {

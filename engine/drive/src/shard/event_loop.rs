@@ -141,6 +141,7 @@ impl<S: Service> ShardLoop<S> {
                 MailboxMessage::FromShard(from, message) => Event::Message(from, message),
                 MailboxMessage::EffectDone(id, outcome) => Event::Done(id, outcome),
                 MailboxMessage::JobDone(id, finished) => Event::Finished(id, finished),
+                MailboxMessage::PeerDone(id, result) => Event::Peer(id, result),
                 MailboxMessage::JournalReady(id, slot, file) => {
                     ring.set_journal(slot, file);
                     Event::Done(id, Outcome::Done)

@@ -23,6 +23,7 @@ use crate::connection::service::Service;
 use crate::error::{IoContext, RunError};
 use crate::memory::budgets::Budgets;
 use crate::memory::fetch_memory::FetchMemory;
+use crate::peer::Peers;
 use crate::recording::Recording;
 use crate::ring::ShardRing;
 use crate::runtime::mailbox::Mailbox;
@@ -189,6 +190,7 @@ fn prepare<S: Service>(
         log_rates: Rc::default(),
     });
     let effect_handler = EffectHandler {
+        peers: Peers::new(service.peer_protocol(), &ring, &tasks, &timers, clock, state.mailbox()),
         ring: ring.clone(),
         helpers,
         mailboxes: context.mailboxes,

@@ -52,6 +52,35 @@ fn socket_for(address: SocketAddr) -> io::Result<OwnedFd> {
     Ok(socket)
 }
 
+/// Begins to connect a non-blocking socket, with TCP_NODELAY and SO_KEEPALIVE. It becomes writable
+/// when the attempt has ended; [`check_connected`] tells how.
+///
+/// # Errors
+/// Out of descriptors or ports, or no route.
+pub fn connect(address: SocketAddr) -> io::Result<OwnedFd> {
+    let socket = socket_for(address)?;
+    set_nodelay(&socket)?;
+    sockopt::set_socket_keepalive(&socket, true)?;
+    match rustix::net::connect(&socket, &address) {
+        // An interrupted attempt goes on.
+        Ok(()) | Err(Errno::INPROGRESS | Errno::INTR) => Ok(socket),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// The result of [`connect`], once the socket is writable.
+///
+/// # Errors
+/// ConnectionRefused, TimedOut or another error of the attempt.
+pub fn check_connected(socket: impl AsFd) -> io::Result<()> {
+    sockopt::socket_error(&socket)??;
+    // Without a listener on a local ephemeral port, the kernel may connect the socket to itself.
+    match internet_address(rustix::net::getpeername(&socket)?)? == local_address(&socket)? {
+        true => Err(Errno::CONNREFUSED.into()),
+        false => Ok(()),
+    }
+}
+
 /// The next waiting connection, non-blocking, and its peer.
 ///
 /// # Errors
@@ -186,6 +215,25 @@ mod tests {
         assert_eq!(taken.err().map(|error| error.kind()), Some(io::ErrorKind::AddrInUse));
         let check = bind_unshared(any).expect("bound");
         assert!(std::net::TcpStream::connect(local_address(&check).expect("bound")).is_err());
+    }
+
+    #[test]
+    fn a_connect_ends_connected_or_refused() {
+        let any = SocketAddr::from(([127, 0, 0, 1], 0));
+        let outcome = |socket: &OwnedFd| {
+            poll(&mut [PollFd::new(socket, PollFlags::OUT)], None).expect("poll");
+            check_connected(socket).map_err(|error| error.kind())
+        };
+        let refused = Err(ErrorKind::ConnectionRefused);
+        for (peer, expected) in [(listen(any, 1), Ok(())), (bind_unshared(any), refused)] {
+            let peer = peer.expect("bound");
+            let socket = connect(local_address(&peer).expect("bound")).expect("begun");
+            assert_eq!(outcome(&socket), expected);
+            assert_eq!(sockopt::tcp_nodelay(&socket), Ok(true));
+        }
+        let own = bind_unshared(any).expect("bound");
+        let _ = rustix::net::connect(&own, &local_address(&own).expect("bound"));
+        assert_eq!(outcome(&own), refused, "connected to itself");
     }
 
     #[test]
