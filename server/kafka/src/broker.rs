@@ -19,6 +19,7 @@ use corelog_wire::text::Str;
 use crate::fetch_sessions::SessionCache;
 use crate::limits::LimitLog;
 use crate::live_config::LiveConfig;
+use crate::peer_versions::ControllerVersions;
 use crate::topics::{KnownTopic, TopicCache};
 use corelog_config::broker::Config;
 use corelog_metrics::telemetry::Telemetry;
@@ -52,6 +53,8 @@ pub(crate) struct Broker {
     /// What clients have pushed of their metrics, on all shards.
     pub(crate) telemetry: Arc<Telemetry>,
     pub(crate) limits: LimitLog,
+    /// The active controller's API versions, on all shards.
+    pub(crate) controller_versions: Arc<ControllerVersions>,
 }
 
 impl Broker {

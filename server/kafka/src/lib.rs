@@ -29,6 +29,8 @@ mod live_config;
 mod logger_configs;
 mod offsets;
 mod oversized;
+mod peer_versions;
+mod peers;
 mod portions;
 mod quotas;
 mod remedy;
@@ -45,6 +47,7 @@ use std::sync::Arc;
 
 use corelog_drive::ShardHandle;
 
+use crate::peer_versions::ControllerVersions;
 use crate::quotas::buckets::Buckets;
 use corelog_config::broker::Config;
 use corelog_metrics::monitor::Monitor;
@@ -59,5 +62,9 @@ pub fn service(
     log: LogNotice,
 ) -> impl Fn(ShardHandle) -> BrokerService + Clone + Send + 'static {
     let buckets = Arc::<Buckets>::default();
-    move |shard| BrokerService::new(config.clone(), buckets.clone(), shard, monitor.clone(), log)
+    let versions = Arc::<ControllerVersions>::default();
+    move |shard| {
+        let (buckets, versions) = (buckets.clone(), versions.clone());
+        BrokerService::new(config.clone(), buckets, versions, shard, monitor.clone(), log)
+    }
 }

@@ -9,7 +9,9 @@ use bytes::Bytes;
 use corelog_core::id::ProducerId;
 use corelog_core::io::effect::Notice;
 use corelog_core::metadata::command::ProducerIdBlock;
-use corelog_drive::{Close, ConnectionContext, Execution, Response, Service, Session, ShardHandle};
+use corelog_drive::{
+    Close, ConnectionContext, Execution, PeerProtocol, Response, Service, Session, ShardHandle,
+};
 use corelog_wire::api::ApiKey;
 use corelog_wire::header::{HeaderError, RequestHeader};
 use corelog_wire::match_api;
@@ -24,6 +26,8 @@ use crate::fetch_sessions::SessionCache;
 use crate::limits::LimitLog;
 use crate::live_config::LiveConfig;
 use crate::oversized;
+use crate::peer_versions::ControllerVersions;
+use crate::peers::KafkaPeers;
 use crate::quotas::buckets::Buckets;
 use crate::quotas::kind::QuotaKind;
 use crate::quotas::stopwatch::Stopwatch;
@@ -50,6 +54,7 @@ impl BrokerService {
     pub(crate) fn new(
         config: Arc<Config>,
         buckets: Arc<Buckets>,
+        controller_versions: Arc<ControllerVersions>,
         shard: ShardHandle,
         monitor: Arc<Monitor>,
         log: LogNotice,
@@ -62,8 +67,17 @@ impl BrokerService {
         let fetch_sessions = SessionCache::new(limits, shard.shard(), shard.shards()).into();
         let telemetry = monitor.telemetry.clone();
         let limits = LimitLog::default();
-        let broker =
-            Broker { config, live, shard, topics, producer_ids, fetch_sessions, telemetry, limits };
+        let broker = Broker {
+            config,
+            live,
+            shard,
+            topics,
+            producer_ids,
+            fetch_sessions,
+            telemetry,
+            limits,
+            controller_versions,
+        };
         BrokerService { broker: Rc::new(broker), buckets, counters, monitor, log }
     }
 }
@@ -84,6 +98,10 @@ impl Service for BrokerService {
 
     fn background(&self) -> Pin<Box<dyn Future<Output = ()>>> {
         Box::pin(answer_questions(&self.monitor, self.counters.clone()))
+    }
+
+    fn peer_protocol(&self) -> Option<Rc<dyn PeerProtocol>> {
+        Some(Rc::new(KafkaPeers::new(&self.broker)))
     }
 }
 

@@ -142,7 +142,17 @@ pub fn correlation_id(frame: &[u8]) -> Option<i32> {
 /// # Errors
 /// The version is not served, or the bytes are not such a response.
 pub fn decode_response<R: Response>(frame: Bytes, version: i16) -> Result<(i32, R), DecodeError> {
-    let mut reader = Reader::new(frame);
+    read_response(Reader::new(frame), version)
+}
+
+/// As [`decode_response`], within the reader's memory for arrays.
+///
+/// # Errors
+/// As [`decode_response`].
+pub fn read_response<R: Response>(
+    mut reader: Reader,
+    version: i16,
+) -> Result<(i32, R), DecodeError> {
     let correlation_id = i32::from_be_bytes(reader.take()?);
     if response_header_is_flexible(R::API, R::SERVED, version) {
         reader.tagged(|_, _| Ok(false))?;

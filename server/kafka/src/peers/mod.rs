@@ -1,0 +1,114 @@
+//! Kafka's protocol on outbound connections: translates the engine's requests to brokers and
+//! controllers, and their responses.
+
+mod call;
+mod controller;
+mod errors;
+mod quorum;
+mod replicas;
+mod session;
+#[cfg(test)]
+mod tests;
+mod transactions;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use corelog_core::id::ShardId;
+use corelog_core::io::peer::{Channel, PeerFailure, PeerRequest, PeerResponse};
+use corelog_drive::{PeerFuture, PeerLink, PeerProtocol, PeerSession, ShardHandle};
+
+use crate::broker::Broker;
+use crate::peer_versions::ControllerVersions;
+use call::Sender;
+use session::{Link, Session, frame_bytes};
+
+/// Fetcher numbers that each shard has for its lane classes.
+const FETCHERS_PER_SHARD: u32 = 10;
+
+/// One shard's protocol.
+#[derive(Clone)]
+pub(crate) struct KafkaPeers {
+    shard: ShardHandle,
+    sender: Sender,
+    controller_versions: Arc<ControllerVersions>,
+}
+
+impl KafkaPeers {
+    pub(crate) fn new(broker: &Broker) -> KafkaPeers {
+        KafkaPeers {
+            shard: broker.shard.clone(),
+            sender: Sender { id: broker.id(), cluster_id: broker.cluster_id() },
+            controller_versions: broker.controller_versions.clone(),
+        }
+    }
+}
+
+impl PeerProtocol for KafkaPeers {
+    fn open<'a>(
+        &'a self,
+        channel: Channel,
+        link: &'a mut PeerLink,
+    ) -> PeerFuture<'a, Box<dyn PeerSession>> {
+        Box::pin(async move {
+            let client_id = client_id(channel, self.sender.id, self.shard.shard());
+            let mut link = ShardLink { link, shard: &self.shard };
+            let session = Session::open(self.sender.clone(), client_id.into(), &mut link).await?;
+            Ok(Box::new(Connection { peers: self.clone(), session }) as Box<dyn PeerSession>)
+        })
+    }
+}
+
+struct Connection {
+    peers: KafkaPeers,
+    session: Session,
+}
+
+impl PeerSession for Connection {
+    fn call<'a>(
+        &'a mut self,
+        request: PeerRequest,
+        link: &'a mut PeerLink,
+    ) -> PeerFuture<'a, PeerResponse> {
+        Box::pin(async move {
+            let mut link = ShardLink { link, shard: &self.peers.shard };
+            let response = self.session.send(request, &mut link).await?;
+            // Only the active controller accepts these.
+            if matches!(response, PeerResponse::Register(_) | PeerResponse::Heartbeat(_)) {
+                self.peers.controller_versions.set(self.session.versions().clone());
+            }
+            Ok(response)
+        })
+    }
+}
+
+struct ShardLink<'a> {
+    link: &'a mut PeerLink,
+    shard: &'a ShardHandle,
+}
+
+impl Link for ShardLink<'_> {
+    async fn round_trip(&mut self, request: Vec<Bytes>, max: usize) -> Result<Bytes, PeerFailure> {
+        self.link.round_trip(request, |prefix| frame_bytes(prefix, max)).await
+    }
+
+    async fn offload<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
+        self.shard.offload(work).await
+    }
+}
+
+/// The client id that a Java broker uses for the same purpose. Each lane is a fetcher.
+fn client_id(channel: Channel, broker: i32, shard: ShardId) -> String {
+    match channel {
+        Channel::Observer => format!("raft-client-{broker}"),
+        Channel::Heartbeat | Channel::Controller | Channel::Directories | Channel::Forwarding => {
+            broker.to_string()
+        }
+        Channel::Lane(_, class) => {
+            let fetcher = FETCHERS_PER_SHARD * u32::from(shard.0) + class as u32;
+            format!("broker-{broker}-fetcher-{fetcher}")
+        }
+        Channel::Markers(_) => format!("broker-{broker}-txn-marker-sender"),
+        Channel::Verification(_) => "AddPartitionsManager".to_owned(),
+    }
+}
