@@ -22,6 +22,7 @@ mod ages;
 mod awaited;
 mod entry;
 mod eviction;
+mod guard;
 mod invariants;
 mod rewind;
 mod transactions;
@@ -33,11 +34,12 @@ use self::ages::Ages;
 use self::awaited::Awaited;
 pub use self::entry::{AppendedBatch, MalformedEntry};
 use self::entry::{Entry, Known, Latest};
+pub use self::guard::{Decision, Guard, Unverified, Verification};
 pub use self::rewind::Rewind;
 pub use self::transactions::{AbortedTransaction, OpenTransaction};
 use self::transactions::{Before, Transactions};
 use crate::file::Newer;
-use crate::id::{LeaderEpoch, Moment, Now, Offset, ProducerEpoch, ProducerId, Timestamp};
+use crate::id::{LeaderEpoch, Now, Offset, ProducerEpoch, ProducerId, Timestamp};
 use crate::position::{Boundary, Position};
 use crate::record::{BatchHeader, Marker, ProducerFields, Sequence, TransactionEnd};
 
@@ -74,20 +76,6 @@ pub struct EndedTransaction {
     pub last: Offset,
     /// Whether its records count.
     pub end: TransactionEnd,
-}
-
-/// What a coordinator of transactions has decided of a batch.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Decision {
-    /// When: that it is part of an open transaction, or, of a marker, that one has ended.
-    pub at: Moment,
-    /// Whether each transaction has an epoch of its own (KIP-890): its records begin with sequence
-    /// 0, and its marker has a later epoch than they have.
-    pub raises_epoch: bool,
-    /// Of a marker: whether it has come in a request, not from this broker's coordinator.
-    pub is_foreign: bool,
-    /// Whether the coordinator could not be asked: the batch is refused, and will come again.
-    pub is_put_off: bool,
 }
 
 /// What to do with a producer's batch.
@@ -214,19 +202,27 @@ impl Producers {
             return entry.map_or(Verdict::Accept, |entry| entry.check_marker(&batch, decided));
         }
         let verdict = match entry {
-            Some(entry) => entry.check(&batch),
+            Some(entry) if entry.knows_sequence(batch.epoch) => entry.check(&batch),
+            Some(_) => self.check_unknown(&batch, Decision::default()),
             None if batch.epoch < entry::NO_EPOCH => Verdict::Fenced { current: entry::NO_EPOCH },
             None => self.check_unknown(&batch, decided),
         };
-        let is_open = entry.is_some_and(|entry| entry.open().is_some());
-        let ended = entry.map_or(Moment::default(), Entry::ended);
+        let is_allowed = match decided.verification {
+            _ if !header.is_transactional() => entry.is_none_or(|entry| entry.open().is_none()),
+            _ if self.is_in_transaction(batch.id, batch.epoch) => true,
+            Verification::Passed(guard) => self.honours(guard, batch.id, guard.epoch),
+            _ => false,
+        };
         match verdict {
             Verdict::Duplicate(_) | Verdict::Fenced { .. } => verdict,
-            _ if is_open != header.is_transactional() && decided.at <= ended => {
-                Verdict::NotInTransaction
-            }
+            _ if !is_allowed => Verdict::NotInTransaction,
             _ => verdict,
         }
+    }
+
+    /// Whether the sequence that must come next is known for this batch.
+    fn knows_sequence(&self, batch: &ProducerFields) -> bool {
+        self.entries.get(&batch.id).is_some_and(|entry| entry.knows_sequence(batch.epoch))
     }
 
     /// What an unknown producer wrote may have expired, but not within a transaction.
@@ -239,8 +235,8 @@ impl Producers {
     }
 
     /// Whether a client's batch must be refused with a retriable error, because an earlier batch of
-    /// its producer may have been refused before this log took over. Call it before
-    /// [`check`](Self::check).
+    /// its producer may have been refused before this log took over, or because its guard has
+    /// expired on the way here. Call it before [`check`](Self::check).
     pub fn needs_retry(
         &mut self,
         header: &BatchHeader,
@@ -250,11 +246,16 @@ impl Producers {
     ) -> bool {
         let Some(batch) = header.producer() else { return false };
         self.awaited.arrived(leader, now.instant);
+        if let Verification::Passed(guard) = decided.verification
+            && !self.is_in_transaction(batch.id, batch.epoch)
+            && !self.honours(guard, batch.id, leader)
+        {
+            self.put_off(header, now.wall);
+            return true;
+        }
         // With an epoch per transaction `check` accepts only sequence 0.
         let may_overtake = batch.first.0 > 0 && batch.epoch.0 >= 0 && !decided.raises_epoch;
-        may_overtake
-            && !self.entries.contains_key(&batch.id)
-            && self.awaited.needs_retry(&batch, now)
+        may_overtake && !self.knows_sequence(&batch) && self.awaited.needs_retry(&batch, now)
     }
 
     /// A log takes over these producers. Batches may have been refused since the last log had them.
@@ -265,13 +266,13 @@ impl Producers {
     /// A batch was refused for the moment. No later one of its producer overtakes it.
     pub fn put_off(&mut self, header: &BatchHeader, now: Timestamp) {
         let Some(batch) = header.producer() else { return };
-        if batch.first != Sequence::NONE && !self.entries.contains_key(&batch.id) {
+        if batch.first != Sequence::NONE && !self.knows_sequence(&batch) {
             self.awaited.note(&batch, now);
         }
     }
 
     /// Whether a batch is a marker of an earlier coordinator than its producer's last one was. What
-    /// this broker's coordinator has decided never is: no epoch that a tool has made up stops it.
+    /// a single node's coordinator has decided never is: no epoch that a tool has made up stops it.
     #[must_use]
     pub fn fences_coordinator(
         &self,
@@ -284,14 +285,6 @@ impl Producers {
         }
         let known = self.entries.get(&header.producer_id).map_or(-1, Entry::coordinator_epoch);
         Marker::of(header, batch).is_some_and(|marker| marker.coordinator_epoch < known)
-    }
-
-    /// A marker has ended a producer's transaction: what was decided to be part of it before that
-    /// comes too late.
-    pub fn ended(&mut self, id: ProducerId, at: Moment) {
-        if let Some(entry) = self.entries.get_mut(&id) {
-            entry.set_ended(at);
-        }
     }
 
     /// Records a batch that was given its offsets; `batch` is the header as stored, `marker` what

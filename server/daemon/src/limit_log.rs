@@ -31,6 +31,7 @@ pub(crate) fn name(limit: &Limit) -> &'static str {
         Limit::Patterns(_) => "group-patterns",
         Limit::Subscription(..) => "group-subscription",
         Limit::Backlog => "coordinator-backlog",
+        Limit::Verification(_) => "transaction-verification",
         Limit::Producers(_) => "producers",
     }
 }
@@ -67,6 +68,13 @@ pub(crate) fn words(limit: &Limit, partition: &str) -> Refusal {
             format!("too many requests wait for {partition} to load"),
             "clients retry; if this lasts, check that the partition is being compacted",
         ),
+        Limit::Verification(bytes) => (
+            format!(
+                "a transaction's write to {partition} is refused: {bytes} bytes of its shard wait \
+                 for transaction coordinators"
+            ),
+            "clients retry; if this lasts, check the leaders of __transaction_state",
+        ),
         Limit::Producers(count) => (
             format!(
                 "{partition} has {count} producers and evicted an active one, whose retries may be \
@@ -96,6 +104,7 @@ mod tests {
             (Limit::Patterns(group()), r#""a\nb""#),
             (Limit::Subscription(group(), 5), r#""a\nb""#),
             (Limit::Backlog, "t-3"),
+            (Limit::Verification(5), "t-3"),
             (Limit::Producers(5), "t-3"),
         ] {
             assert!(page.contains(&format!("limit={:?}", name(&limit))), "{limit:?}");

@@ -8,6 +8,7 @@ use corelog_core::metadata::Refusal;
 use corelog_core::metadata::refusal::{
     AlterRefusal, CreateRefusal, DeleteRefusal, FeatureRefusal, GrowRefusal,
 };
+use corelog_core::producer::Unverified;
 use corelog_core::record::Invalid;
 use corelog_core::transaction::request::TransactionError;
 use corelog_wire::error_code::ErrorCode;
@@ -107,6 +108,7 @@ pub(crate) fn group(error: GroupError) -> ErrorCode {
         GroupError::InvalidRegex => ErrorCode::InvalidRegularExpression,
         GroupError::ProducerFenced => ErrorCode::InvalidProducerEpoch,
         GroupError::NotInTransaction => ErrorCode::InvalidTxnState,
+        GroupError::Unverified(why) => unverified(why).code,
         GroupError::Unknown => ErrorCode::UnknownServerError,
     }
 }
@@ -137,6 +139,20 @@ pub(crate) fn transaction(error: TransactionError, knows_fenced: bool) -> ErrorC
         TransactionError::InvalidTimeout => ErrorCode::InvalidTransactionTimeout,
         TransactionError::NotFound => ErrorCode::TransactionalIdNotFound,
         TransactionError::Unknown => ErrorCode::UnknownServerError,
+    }
+}
+
+/// Why a transaction's coordinator refuses a write, in the newest versions of requests.
+fn unverified(why: Unverified) -> ApiError {
+    match why {
+        Unverified::NotAdded => ApiError::new(
+            ErrorCode::TransactionAbortable,
+            "The partition was not added to the transaction.",
+        ),
+        Unverified::Fenced => ErrorCode::InvalidProducerEpoch.into(),
+        Unverified::UnknownProducer => ErrorCode::InvalidProducerIdMapping.into(),
+        Unverified::Concurrent => ErrorCode::ConcurrentTransactions.into(),
+        Unverified::Unknown => ErrorCode::UnknownServerError.into(),
     }
 }
 
@@ -177,6 +193,7 @@ pub(crate) fn append(error: &AppendError) -> ApiError {
             ErrorCode::NotEnoughReplicas,
             "The transaction's coordinator cannot be asked now; retry after a pause.",
         ),
+        AppendError::Unverified(why) => unverified(*why),
         AppendError::Unconfirmed => ApiError::new(
             ErrorCode::NotEnoughReplicas,
             "The partition does not know this producer; retry, starting with the lowest \

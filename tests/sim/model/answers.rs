@@ -109,6 +109,7 @@ impl Model {
             | AppendError::Unconfirmed => idempotent,
             AppendError::NotInTransaction
             | AppendError::Undecided
+            | AppendError::Unverified(_)
             | AppendError::NotLeader
             | AppendError::NotEnoughReplicas
             | AppendError::NotEnoughReplicasAfterAppend

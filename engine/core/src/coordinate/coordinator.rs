@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::group::coordinator::BatchNumber;
 use crate::group::record::Stored;
 use crate::group::request::{Asker, Within};
-use crate::id::{Instant, LeaderEpoch, Moment, Now, Offset, ProducerId, Timestamp, TopicPartition};
+use crate::id::{Instant, LeaderEpoch, Now, Offset, ProducerId, Timestamp, TopicPartition};
 use crate::io::effect::Notice;
 use crate::io::job::{Finished, Job};
 use crate::io::message::Answer;
@@ -16,7 +16,7 @@ use crate::io::request::{Append, AppendError};
 use crate::limits::Limit;
 use crate::metadata::Image;
 use crate::metadata::command::ProducerIdBlock;
-use crate::producer::Decision;
+use crate::producer::{Decision, Verification};
 use crate::record::{BatchBuilder, BatchHeader, Codec, NewRecord, Sequence, TransactionEnd};
 use crate::transaction::coordinator::{EndingNumber, Marked, Markers};
 use crate::transaction::state::TransactionalId;
@@ -93,8 +93,8 @@ pub(crate) trait Coordinator: fmt::Debug {
 pub(crate) struct Place {
     /// The leader epoch of its partition.
     pub(crate) epoch: LeaderEpoch,
-    /// When others on the shard have decided last.
-    pub(crate) latest: Moment,
+    /// Whether the broker is in a cluster.
+    pub(crate) is_in_cluster: bool,
 }
 
 /// Records that a coordinator wants to remember.
@@ -132,6 +132,8 @@ pub(crate) enum Refusal {
     NotHere,
     /// Its partition is still being read, and too many wait for that.
     Loading,
+    /// A batch has not reached the in-sync replicas in time.
+    TimedOut,
 }
 
 /// The batch that has these records, unless none can.
@@ -141,8 +143,9 @@ pub(super) fn append_of(
     now: Timestamp,
 ) -> Result<Append, AppendError> {
     let (header, batch) = encode(new, now).ok_or(AppendError::TooLarge { max: i32::MAX as u32 })?;
-    let at = new.within.map_or(Moment::default(), |within| within.decided);
-    let decided = Decision { at, ..Decision::default() };
+    let guard = new.within.as_ref().and_then(|within| within.guard);
+    let verification = guard.map_or(Verification::Unasked, Verification::Passed);
+    let decided = Decision { verification, ..Decision::default() };
     Ok(Append { decided, ..Append::new(partition, header, batch) })
 }
 

@@ -1,22 +1,17 @@
-//! What coordinators want of others: markers on partitions of any shard, and producer ids of the
+//! What coordinators want of others: markers on partitions of any leader, and producer ids of the
 //! controller.
 
-use std::collections::BTreeMap;
-
-use crate::coordinate::{Coordinator, Coordinators, Output};
-use crate::id::{CallId, ShardId, TopicPartition};
+use crate::coordinate::{Coordinator, Coordinators, Output, Pending};
+use crate::id::{CallId, TopicPartition};
 use crate::io::context::Context;
-use crate::io::message::{Answer, Call, Message};
-use crate::io::request::{Append, AppendError, MetadataError};
+use crate::io::message::Answer;
+use crate::io::request::MetadataError;
 use crate::metadata::command::PRODUCER_ID_BLOCK;
 use crate::metadata::{Command, Outcome};
 use crate::partition::Partitions;
 use crate::storage::LogSlot;
-use crate::transaction::coordinator::{EndingNumber, Marked, Markers};
+use crate::transaction::coordinator::EndingNumber;
 use crate::transaction::state::TransactionalId;
-
-/// Markers that an owner appends in one step.
-const MARKERS: usize = 500;
 
 /// What has been asked for a coordinator, and not been answered.
 #[derive(Debug)]
@@ -29,31 +24,6 @@ pub(super) enum Asked {
 }
 
 impl<C: Coordinator> Coordinators<C> {
-    /// Has owners append markers. That needs no credit: there is one for each transaction that
-    /// ends.
-    pub(super) fn write_markers(&mut self, slot: LogSlot, markers: &Markers, cx: &mut Context<'_>) {
-        if self.is_over {
-            return;
-        }
-        let Markers { id, number, header, batch, decided, partitions } = markers;
-        let mut owners: BTreeMap<ShardId, Vec<TopicPartition>> = BTreeMap::new();
-        for partition in partitions.iter() {
-            owners.entry(cx.placement.owner(*partition)).or_default().push(*partition);
-        }
-        for (to, of_owner) in owners {
-            for some in of_owner.chunks(MARKERS) {
-                let append = |partition: &TopicPartition| {
-                    let append = Append::new(*partition, *header, batch.clone());
-                    Append { decided: *decided, ..append }
-                };
-                let appends = some.iter().map(append).collect();
-                let call = cx.next_call();
-                self.asked.insert(call, Asked::Markers(slot, id.clone(), *number, some.to_vec()));
-                cx.send(to, Message::Call(call, Call::Append(appends)));
-            }
-        }
-    }
-
     pub(super) fn ask_for_ids(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
         if self.is_over {
             return;
@@ -72,22 +42,17 @@ impl<C: Coordinator> Coordinators<C> {
         partitions: &mut Partitions,
         cx: &mut Context<'_>,
     ) {
-        let Some(asked) = self.asked.remove(&id).filter(|_| !self.is_over) else { return };
-        let (slot, output) = match (asked, answer) {
-            (Asked::Markers(slot, id, number, marked), Answer::Append(results)) => {
-                let results = results.iter().map(|result| what_became(result.as_ref().err()));
-                let results = marked.into_iter().zip(results).collect();
-                (slot, self.with(slot, |one| one.marked(cx.now, (&id, number), results)))
-            }
-            (Asked::Ids(slot), Answer::Metadata(result)) => {
-                let ids = match result {
-                    Ok(Outcome::ProducerIds(ids)) => Some(ids),
-                    Ok(_) | Err::<_, MetadataError>(_) => None,
-                };
-                (slot, self.with(slot, |one| one.take_ids(cx.now, ids)))
-            }
-            _ => return,
+        if let Answer::Append(results) = &answer {
+            let results = results.iter().map(|result| self.marked_here(result.as_ref().err()));
+            return self.on_marked(id, results.collect(), partitions, cx);
+        }
+        let asked = self.asked.remove(&id).filter(|_| !self.is_over);
+        let (Some(Asked::Ids(slot)), Answer::Metadata(result)) = (asked, answer) else { return };
+        let ids = match result {
+            Ok(Outcome::ProducerIds(ids)) => Some(ids),
+            Ok(_) | Err::<_, MetadataError>(_) => None,
         };
+        let output = self.with(slot, |one| one.take_ids(cx.now, ids));
         self.follow(slot, output, partitions, cx);
     }
 
@@ -99,18 +64,21 @@ impl<C: Coordinator> Coordinators<C> {
                 *asked = Asked::Abandoned;
             }
         }
+        // Markers that were not sent yet are never answered.
+        for unsent in self.markers.withdraw(|one| matches!(self.asked[&one.call], Asked::Abandoned))
+        {
+            self.asked.remove(&unsent.call);
+        }
+        let reads = self.reads.extract_if(|_, of| *of == slot);
+        self.asked.extend(reads.map(|(call, _)| (call, Asked::Abandoned)));
+        for pending in self.pending.values_mut() {
+            if matches!(pending, Pending::Load(of) | Pending::Job(of) if *of == slot) {
+                *pending = Pending::Abandoned(slot);
+            }
+        }
     }
 
-    fn with(&mut self, slot: LogSlot, act: impl FnOnce(&mut C) -> Output) -> Output {
+    pub(super) fn with(&mut self, slot: LogSlot, act: impl FnOnce(&mut C) -> Output) -> Output {
         self.hosts.get_mut(&slot).map_or_else(Output::default, |host| act(&mut host.coordinator))
-    }
-}
-
-/// What became of a marker.
-fn what_became(error: Option<&AppendError>) -> Marked {
-    match error {
-        // A later producer has written, or nothing is left: the transaction is over there.
-        None | Some(AppendError::UnknownPartition | AppendError::Fenced { .. }) => Marked::Over,
-        Some(_) => Marked::Not,
     }
 }

@@ -34,6 +34,7 @@ impl Coordinator for GroupCoordinator {
         Answer::Group(Err(match refusal {
             Refusal::NotHere => GroupError::NotCoordinator,
             Refusal::Loading => GroupError::LoadInProgress,
+            Refusal::TimedOut => GroupError::CoordinatorNotAvailable,
         }))
     }
 
@@ -138,6 +139,7 @@ fn why(error: &AppendError) -> GroupError {
         | AppendError::CoordinatorFenced
         | AppendError::Misplaced { .. }
         | AppendError::OutOfOrder { .. } => GroupError::Unknown,
+        AppendError::Unverified(why) => GroupError::Unverified(*why),
         AppendError::NotInTransaction => GroupError::NotInTransaction,
         AppendError::Fenced { .. } => GroupError::ProducerFenced,
     }

@@ -1,5 +1,6 @@
 //! How a coordinator comes to know its records: the partition is read from its start, as any reader
-//! would read it.
+//! would read it. A new leader's log may end above its high watermark, with records that its
+//! predecessor has acknowledged; so loading ends only when the high watermark has passed them.
 
 use std::collections::VecDeque;
 
@@ -25,10 +26,18 @@ const LOAD_BYTES: u32 = if cfg!(test) { 512 } else { 128 << 10 };
 /// Milliseconds after which a partition that could not be read is tried again.
 const RETRY_MS: u64 = 10_000;
 
+/// Milliseconds between two looks at a high watermark that is below the log end: doubled from the
+/// first to the last, from which on the requests that wait are refused.
+const FIRST_PAUSE_MS: u64 = 2;
+const LAST_PAUSE_MS: u64 = 256;
+
 /// How far it is.
 #[derive(Debug, Default)]
 pub(super) struct Loading {
     next: Offset,
+    /// The log end offset when no earlier coordinator had a batch in flight any more.
+    until: Option<Offset>,
+    pause_ms: u64,
     /// What is still to come of the present read.
     pieces: VecDeque<Piece>,
     /// Bytes of a file that have been asked for, and what keeps it until they are read.
@@ -44,6 +53,8 @@ enum Step {
     Later,
     /// Something is to come first.
     Wait,
+    /// The high watermark is to move first.
+    Behind,
     Loaded,
     Failed(String),
 }
@@ -61,6 +72,7 @@ impl<C: Coordinator> Coordinators<C> {
                 Step::Again => {}
                 Step::Later => return self.go_on_later(cx.now, slot),
                 Step::Wait => return,
+                Step::Behind => return self.pause(slot, cx),
                 Step::Loaded => return self.loaded(slot, partitions, cx),
                 Step::Failed(why) => return self.not_loaded(slot, &why, cx),
             }
@@ -101,8 +113,12 @@ impl<C: Coordinator> Coordinators<C> {
         let Some(host) = self.hosts.get_mut(&slot) else { return Step::Wait };
         let Stage::Loading(loading) = &mut host.stage else { return Step::Wait };
         loading.next = loading.next.max(start);
+        if !self.orphaned_writes.contains_key(&slot) {
+            loading.until.get_or_insert(log.watermarks().end().offset);
+        }
         if loading.next >= high {
-            return Step::Loaded;
+            let is_whole = loading.until.is_some_and(|until| high >= until);
+            return if is_whole { Step::Loaded } else { Step::Behind };
         }
         let (partition, offset) = (host.partition, loading.next);
         let id = cx.next_call();
@@ -124,6 +140,22 @@ impl<C: Coordinator> Coordinators<C> {
         };
         cx.send(cx.shard, Message::Call(id, call));
         Step::Wait
+    }
+
+    fn pause(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
+        let loading = self.loading(slot).expect("it is being loaded");
+        loading.pause_ms = (2 * loading.pause_ms).clamp(FIRST_PAUSE_MS, LAST_PAUSE_MS);
+        let pause_ms = loading.pause_ms;
+        if pause_ms == LAST_PAUSE_MS {
+            for call in self.backlog.take(slot) {
+                refuse::<C>(call, Refusal::Loading, cx);
+            }
+        }
+        if !self.is_over {
+            let again = cx.now.instant.plus_ms(pause_ms);
+            self.hosts.get_mut(&slot).expect("it is being loaded").deadline = Some(again);
+            self.deadlines.insert((again, slot));
+        }
     }
 
     /// Whether a call was one of theirs.
@@ -202,8 +234,10 @@ impl<C: Coordinator> Coordinators<C> {
     }
 
     fn loaded(&mut self, slot: LogSlot, partitions: &mut Partitions, cx: &mut Context<'_>) {
+        self.learn_published(cx);
         let Some(host) = self.hosts.get_mut(&slot) else { return };
         host.stage = Stage::Active;
+        host.coordinator.learn(&self.image);
         let output = host.coordinator.loaded(cx.now);
         self.follow(slot, output, partitions, cx);
         self.attend(slot, partitions, cx);

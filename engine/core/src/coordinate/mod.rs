@@ -1,33 +1,43 @@
 //! Coordinators: each knows what the records of one partition say, decides requests from that, and
-//! remembers by appending more records, like any other writer. A coordinator of groups begins with
-//! the first request to its partition, which waits until the partition is read; one of transactions
-//! begins with its shard.
+//! remembers by appending more records, like any other writer. In a cluster each begins when this
+//! broker becomes its partition's leader. On a single node one of groups begins with the first
+//! request to its partition, and one of transactions with its shard.
 //!
 //! - `coordinator`: what one is to its shard; `groups` and `transactions` are the kinds
+//! - `leadership`: when one is loaded and unloaded
 //! - `load`: how one comes to know its records
 //! - `backlog`: requests that wait for that
-//! - `elsewhere`: what they want of others
+//! - `replication`: batches that wait for the in-sync replicas
+//! - `elsewhere`: what they want of others; `markers`: for the leaders of a transaction's partitions
+//! - `verify`: a leader's `question` to a coordinator about a client's `write`
+//! - `outbox`: requests to other brokers, for both
 
 mod backlog;
 mod coordinator;
 mod elsewhere;
 mod groups;
+mod leadership;
 mod load;
+mod markers;
+mod outbox;
+mod question;
+mod replication;
 mod transactions;
+mod verify;
+mod write;
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use crate::group::coordinator::BatchNumber;
 use crate::group::request::Asker;
-use crate::id::{CallId, EffectId, Instant, LeaderEpoch, Moment, Now, ProducerId, TopicPartition};
+use crate::id::{CallId, EffectId, Instant, LeaderEpoch, Now, ProducerId, TopicPartition};
+use crate::io::cluster::ClusterSettings;
 use crate::io::context::Context;
 use crate::io::effect::Notice;
 use crate::io::job::{Finished, RunJob};
 use crate::io::message::{Message, OwnerCall};
-use crate::io::request::AppendError;
 use crate::limits::Limit;
-use crate::log::Log;
 use crate::map::Map;
 use crate::metadata::Image;
 use crate::partition::{Partitions, Waiter};
@@ -37,7 +47,12 @@ use backlog::Backlog;
 use coordinator::append_of;
 pub(crate) use coordinator::{Coordinator, NewBatch, Output, Place, Refusal};
 use elsewhere::Asked;
+use leadership::leading;
 use load::Loading;
+use markers::Outgoing;
+use outbox::Outbox;
+pub(crate) use verify::Verifier;
+pub(crate) use write::{Write, Writers};
 
 /// Timers that one turn attends to.
 const TICKS: usize = 100;
@@ -49,7 +64,12 @@ const REQUESTS: usize = if cfg!(test) { 2 } else { 100 };
 #[derive(Debug)]
 pub(crate) struct Coordinators<C: Coordinator> {
     settings: C::Settings,
+    cluster: Option<Arc<ClusterSettings>>,
     hosts: Map<LogSlot, Host<C>>,
+    /// The number of undecided batches of coordinators that have been unloaded.
+    orphaned_writes: Map<LogSlot, usize>,
+    /// Markers for other brokers.
+    markers: Outbox<Outgoing>,
     /// What has come while partitions were loaded, and is not attended to yet.
     backlog: Backlog<C::Request>,
     /// Reads that load partitions.
@@ -77,15 +97,23 @@ enum Pending {
     Load(LogSlot),
     /// A job of the coordinator of a partition.
     Job(LogSlot),
+    /// Either, for a coordinator that has been unloaded since.
+    Abandoned(LogSlot),
 }
 
 /// A coordinator, and who has asked it.
 #[derive(Debug)]
 struct Host<C> {
     partition: TopicPartition,
+    epoch: LeaderEpoch,
     coordinator: C,
     stage: Stage,
-    askers: Map<Asker, OwnerCall>,
+    /// With the time of each request.
+    askers: BTreeMap<Asker, (OwnerCall, Instant)>,
+    /// Its undecided batches, with the times of their appends.
+    writes: VecDeque<(BatchNumber, Instant)>,
+    /// Whether a request has timed out since a batch was last decided.
+    has_timed_out: bool,
     /// Where it is among the deadlines.
     deadline: Option<Instant>,
 }
@@ -104,19 +132,29 @@ impl<C: Coordinator> Host<C> {
     fn new(partition: TopicPartition, settings: &C::Settings, place: Place) -> Host<C> {
         Host {
             partition,
+            epoch: place.epoch,
             coordinator: C::new(settings, place),
             stage: Stage::Fresh,
-            askers: Map::default(),
+            askers: BTreeMap::new(),
+            writes: VecDeque::new(),
+            has_timed_out: false,
             deadline: None,
         }
     }
 }
 
 impl<C: Coordinator> Coordinators<C> {
-    pub(crate) fn new(settings: C::Settings, image: &Arc<Image>) -> Coordinators<C> {
+    pub(crate) fn new(
+        settings: C::Settings,
+        cluster: Option<Arc<ClusterSettings>>,
+        image: &Arc<Image>,
+    ) -> Coordinators<C> {
         Coordinators {
             settings,
+            cluster,
             hosts: Map::default(),
+            orphaned_writes: Map::default(),
+            markers: Outbox::default(),
             backlog: Backlog::default(),
             reads: Map::default(),
             asked: Map::default(),
@@ -130,59 +168,6 @@ impl<C: Coordinator> Coordinators<C> {
         }
     }
 
-    /// Has the coordinators of this topic's partitions begin although nobody has asked them: they
-    /// may have something to do that a restart has interrupted. One loads after another.
-    pub(crate) fn begin_all(&mut self, topic: &str, partitions: &Partitions, cx: &Context<'_>) {
-        let topic = self.image.topic(topic).cloned();
-        let all = topic.into_iter().flat_map(|topic| topic.partitions_from(0));
-        for partition in all {
-            // A client of another shard may have asked already.
-            if !partitions.slot(partition).is_some_and(|slot| self.has(slot)) {
-                self.begin_one(partition, partitions, cx);
-            }
-        }
-    }
-
-    /// The same for one partition, if it is this shard's.
-    pub(crate) fn begin_one(
-        &mut self,
-        of: TopicPartition,
-        partitions: &Partitions,
-        cx: &Context<'_>,
-    ) {
-        if let Some(slot) = partitions.online(of) {
-            self.begin(slot, of, partitions, cx.now);
-        }
-    }
-
-    /// A partition has come from another shard, whose coordinator may have counted further. No
-    /// shard takes a thousand requests in a microsecond.
-    pub(crate) fn take_over(&mut self, cx: &Context<'_>) {
-        self.next_asker = self.next_asker.max(cx.now.instant.0 * 1_000);
-        if cx.placement.image().version() > self.image.version() {
-            self.image = cx.placement.image().clone();
-        }
-    }
-
-    fn begin(
-        &mut self,
-        slot: LogSlot,
-        partition: TopicPartition,
-        partitions: &Partitions,
-        now: Now,
-    ) {
-        let mut host = Host::<C>::new(partition, &self.settings, self.place(slot, partitions));
-        host.coordinator.learn(&self.image);
-        host.stage = Stage::Loading(Loading::default());
-        self.hosts.insert(slot, host);
-        self.go_on_later(now, slot);
-    }
-
-    fn place(&self, slot: LogSlot, partitions: &Partitions) -> Place {
-        let epoch = partitions.storage().log(slot).map_or(LeaderEpoch(0), Log::leader_epoch);
-        Place { epoch, latest: Moment(self.next_asker) }
-    }
-
     /// A request to the coordinator of a partition.
     pub(crate) fn on_request(
         &mut self,
@@ -192,19 +177,21 @@ impl<C: Coordinator> Coordinators<C> {
         partitions: &mut Partitions,
         cx: &mut Context<'_>,
     ) {
-        let Some(slot) = partitions.online(partition) else {
+        self.unload_if_deposed(partition, partitions, cx);
+        let Some((slot, epoch)) = leading(partition, partitions) else {
             return refuse::<C>(call, Refusal::NotHere, cx);
         };
         if image.version() > self.image.version() {
             self.image = image;
         }
-        let (place, settings) = (self.place(slot, partitions), &self.settings);
+        let (place, settings) = (self.place(epoch), &self.settings);
         let host = self.hosts.entry(slot).or_insert_with(|| Host::new(partition, settings, place));
         if matches!(host.stage, Stage::Failed(until) if cx.now.instant >= until) {
             *host = Host::new(partition, settings, place);
         }
         host.coordinator.learn(&self.image);
         match &host.stage {
+            Stage::Active if host.is_stuck() => refuse::<C>(call, Refusal::TimedOut, cx),
             Stage::Active if self.backlog.is_empty(slot) => {
                 self.ask(slot, call, request, partitions, cx);
             }
@@ -253,7 +240,7 @@ impl<C: Coordinator> Coordinators<C> {
         self.next_asker += 1;
         let asker = Asker(self.next_asker);
         let Some(host) = self.hosts.get_mut(&slot) else { return };
-        host.askers.insert(asker, call);
+        host.askers.insert(asker, (call, cx.now.instant));
         let output = host.coordinator.request(cx.now, asker, request);
         self.follow(slot, output, partitions, cx);
     }
@@ -273,9 +260,13 @@ impl<C: Coordinator> Coordinators<C> {
             let append = append_of(host.partition, &batch, cx.now.wall);
             let waiter = Waiter::Coordinator { slot, number };
             let Err(error) = append.and_then(|append| partitions.append(append, waiter, cx)) else {
-                return;
+                host.writes.push_back((number, cx.now.instant));
+                break;
             };
             output = host.coordinator.failed(cx.now, number, &error);
+        }
+        if !self.is_over {
+            self.note_deadline(slot);
         }
     }
 
@@ -286,14 +277,11 @@ impl<C: Coordinator> Coordinators<C> {
         output: Output,
         cx: &mut Context<'_>,
     ) -> Option<NewBatch> {
-        if !self.is_over {
-            self.note_deadline(slot);
-        }
         let host = self.hosts.get_mut(&slot)?;
         let limits = output.limits.into_iter().map(|one| Notice::LimitReached(host.partition, one));
         output.notices.into_iter().chain(limits).for_each(|notice| cx.notice(notice));
         for (asker, answer) in output.answers {
-            if let Some(call) = host.askers.remove(&asker) {
+            if let Some((call, _)) = host.askers.remove(&asker) {
                 cx.send(call.from, Message::Answer(call.id, answer));
             }
         }
@@ -309,23 +297,6 @@ impl<C: Coordinator> Coordinators<C> {
             self.ask_for_ids(slot, cx);
         }
         output.batch
-    }
-
-    /// What a coordinator wants to remember is durable, or will not be.
-    pub(crate) fn on_batch(
-        &mut self,
-        slot: LogSlot,
-        number: BatchNumber,
-        result: Result<(), AppendError>,
-        partitions: &mut Partitions,
-        cx: &mut Context<'_>,
-    ) {
-        let Some(host) = self.hosts.get_mut(&slot) else { return };
-        let output = match result {
-            Ok(()) => host.coordinator.durable(cx.now, number),
-            Err(error) => host.coordinator.failed(cx.now, number, &error),
-        };
-        self.follow(slot, output, partitions, cx);
     }
 
     /// A transaction has ended on a partition, durably. One that is still read will be told so by
@@ -357,18 +328,6 @@ impl<C: Coordinator> Coordinators<C> {
         self.follow(slot, output, partitions, cx);
     }
 
-    /// A partition is no more, or cannot be written: nor is its coordinator. Whoever waits for it
-    /// is told.
-    pub(crate) fn unload(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
-        let Some(host) = self.hosts.remove(&slot) else { return };
-        self.deadlines.retain(|(_, other)| *other != slot);
-        self.abandon_calls(slot);
-        let waiting = self.backlog.take(slot);
-        for call in host.askers.into_values().chain(waiting) {
-            refuse::<C>(call, Refusal::NotHere, cx);
-        }
-    }
-
     /// Topics are gone. Coordinators that are not loaded look when they are.
     pub(crate) fn topics_deleted(&mut self, image: &Arc<Image>, now: Now) {
         self.image = image.clone();
@@ -393,14 +352,21 @@ impl<C: Coordinator> Coordinators<C> {
             self.deadlines.remove(&(at, slot));
             let Some(host) = self.hosts.get_mut(&slot) else { continue };
             host.deadline = None;
-            if let Stage::Failed(_) = host.stage {
-                let partition = host.partition;
-                self.begin(slot, partition, partitions, cx.now);
-                continue;
+            match host.stage {
+                Stage::Failed(_) => {
+                    let place = (host.partition, host.epoch);
+                    self.begin(slot, place, cx);
+                }
+                Stage::Fresh | Stage::Loading(_) => self.go_on_later(cx.now, slot),
+                Stage::Active => {
+                    let output = host.coordinator.tick(cx.now);
+                    self.time_out(slot, cx);
+                    self.follow(slot, output, partitions, cx);
+                }
             }
-            let output = host.coordinator.tick(cx.now);
-            self.follow(slot, output, partitions, cx);
         }
+        self.markers.on_tick(cx);
+        self.take_marker_results(partitions, cx);
         self.go_on(partitions, cx);
     }
 
@@ -437,25 +403,30 @@ impl<C: Coordinator> Coordinators<C> {
     pub(crate) fn end_timers(&mut self) {
         self.is_over = true;
         self.deadlines.clear();
+        for unsent in self.markers.withdraw(|_| true) {
+            self.asked.remove(&unsent.call);
+        }
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         let timers = self.deadlines.first().map(|(at, _)| *at);
-        [timers, self.due].into_iter().flatten().min()
+        [timers, self.due, self.markers.next_deadline()].into_iter().flatten().min()
     }
 
     fn note_deadline(&mut self, slot: LogSlot) {
+        let timeout_ms = self.write_timeout_ms();
         let Some(host) = self.hosts.get_mut(&slot) else { return };
-        let next = host.coordinator.next_deadline();
+        let next = [host.coordinator.next_deadline(), host.timeout(timeout_ms)];
+        let next = next.into_iter().flatten().min();
         if let Some(before) = std::mem::replace(&mut host.deadline, next) {
             self.deadlines.remove(&(before, slot));
         }
         self.deadlines.extend(next.map(|at| (at, slot)));
     }
 
-    /// Whether a partition has one.
+    /// Whether a partition has one, or undecided batches of one.
     pub(crate) fn has(&self, slot: LogSlot) -> bool {
-        self.hosts.contains_key(&slot)
+        self.hosts.contains_key(&slot) || self.orphaned_writes.contains_key(&slot)
     }
 
     /// What an effect or a job under way is for, in words, and the log that it is about.
@@ -463,6 +434,7 @@ impl<C: Coordinator> Coordinators<C> {
         self.pending.get(&id).map(|pending| match pending {
             Pending::Load(slot) => ("a coordinator's partition that is loaded", *slot),
             Pending::Job(slot) => ("a job of a coordinator", *slot),
+            Pending::Abandoned(slot) => ("work for a coordinator that was unloaded", *slot),
         })
     }
 

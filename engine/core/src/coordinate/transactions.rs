@@ -17,6 +17,10 @@ use crate::transaction::request::{Request, TransactionError};
 use crate::transaction::state::TransactionalId;
 use crate::transaction::{TransactionCoordinator, TransactionSettings};
 
+/// Milliseconds that a producer's next request waits for markers in a cluster. A leader's
+/// verification that waits here delays the other transactions on its connection.
+const MARKER_WAIT_MS: u64 = 100;
+
 impl Coordinator for TransactionCoordinator {
     type Settings = TransactionSettings;
     type Request = Request;
@@ -24,7 +28,8 @@ impl Coordinator for TransactionCoordinator {
     const ACTS_ALONE: bool = true;
 
     fn new(settings: &TransactionSettings, place: Place) -> TransactionCoordinator {
-        TransactionCoordinator::new(settings.clone(), place.epoch, place.latest)
+        let marker_wait_ms = place.is_in_cluster.then_some(MARKER_WAIT_MS);
+        TransactionCoordinator::new(settings.clone(), place.epoch, marker_wait_ms)
     }
 
     fn weight(request: &Request) -> usize {
@@ -35,6 +40,7 @@ impl Coordinator for TransactionCoordinator {
         Answer::Transaction(Err(match refusal {
             Refusal::NotHere => TransactionError::NotCoordinator,
             Refusal::Loading => TransactionError::LoadInProgress,
+            Refusal::TimedOut => TransactionError::NotAvailable,
         }))
     }
 
@@ -135,6 +141,7 @@ fn why(error: &AppendError) -> TransactionError {
         | AppendError::CoordinatorFenced
         | AppendError::Misplaced { .. }
         | AppendError::NotInTransaction
+        | AppendError::Unverified(_)
         | AppendError::OutOfOrder { .. }
         | AppendError::Fenced { .. } => TransactionError::Unknown,
     }
@@ -151,6 +158,8 @@ mod tests {
             (AppendError::Offline, TransactionError::NotCoordinator),
             (AppendError::Moved, TransactionError::NotCoordinator),
             (AppendError::UnknownPartition, TransactionError::NotCoordinator),
+            (AppendError::NotLeader, TransactionError::NotCoordinator),
+            (AppendError::NotEnoughReplicas, TransactionError::NotAvailable),
             (AppendError::Busy, TransactionError::NotAvailable),
             (AppendError::DiskFull, TransactionError::NotAvailable),
         ] {

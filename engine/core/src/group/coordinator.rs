@@ -339,7 +339,7 @@ impl GroupCoordinator {
         let rebalances = self.note(now, events, &before);
         let output = self.submit(records, then, replies, Undo { before, forgotten: Vec::new() });
         if let Some(last) = self.in_flight.back_mut().filter(|_| output.batch.is_some()) {
-            last.producer = within.map(|within| within.producer);
+            last.producer = within.as_ref().map(|within| within.producer);
         }
         Output { rebalances, lookups, limits, within, ..output }
     }

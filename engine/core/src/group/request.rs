@@ -16,7 +16,8 @@ use crate::group::history::Rebalance;
 use crate::group::name::{Epoch, Generation, GroupId, InstanceId, MemberId};
 use crate::group::record::Committed;
 pub use crate::group::record::Protocol;
-use crate::id::{LeaderEpoch, Moment, Offset, ProducerEpoch, ProducerId, TopicId};
+use crate::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicId};
+use crate::producer::{Guard, Unverified};
 
 /// Whom an answer is for; chosen by whoever asks, unique among what is not answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -168,6 +169,8 @@ pub enum GroupError {
     ProducerFenced,
     /// It is part of a transaction that has ended.
     NotInTransaction,
+    /// The transaction's coordinator has refused.
+    Unverified(Unverified),
     /// What cannot be.
     Unknown,
 }
@@ -323,14 +326,18 @@ pub struct CommitRequest {
 }
 
 /// The transaction that something is part of.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Within {
+    /// Its transactional id.
+    pub id: Arc<str>,
     /// Its producer.
     pub producer: ProducerId,
     /// The producer's incarnation.
     pub epoch: ProducerEpoch,
-    /// When its coordinator has decided that.
-    pub decided: Moment,
+    /// Whether the commit adds the group's partition to it (`transaction.version` 2).
+    pub raises_epoch: bool,
+    /// Set by the partition's leader if it has asked the transaction's coordinator.
+    pub guard: Option<Guard>,
 }
 
 /// A partition's part of a commit.

@@ -54,12 +54,14 @@ pub(crate) struct Home {
     calls: Calls,
     /// Long polls and deletions by when they must be answered.
     deadlines: BTreeSet<(Instant, Ticket)>,
+    /// Then an append takes no credit: it may wait for followers, whose reads need one.
+    is_in_cluster: bool,
 }
 
 impl Home {
-    pub(crate) fn new(shards: u16) -> Home {
+    pub(crate) fn new(shards: u16, is_in_cluster: bool) -> Home {
         let (joins, deadlines) = (Map::default(), BTreeSet::new());
-        Home { joins, calls: Calls::new(shards), deadlines }
+        Home { joins, calls: Calls::new(shards), deadlines, is_in_cluster }
     }
 
     /// A connection asks for something.
@@ -107,9 +109,22 @@ impl Home {
         self.joins.insert(ticket, Join::Produce(Answers::new(parts.len())));
         let mut parts: Vec<Option<Append>> = parts.into_iter().map(Some).collect();
         for (to, indexes) in owners {
-            let asked = indexes.iter().filter_map(|index| parts[*index as usize].take()).collect();
-            let id = self.calls.open(ticket, indexes, cx);
-            self.calls.send(to, id, Call::Append(asked), cx);
+            // The batches of a transaction may wait for its coordinator; no others wait with them.
+            let is_plain = |index: &u32| {
+                parts[*index as usize].as_ref().is_some_and(|part| part.transaction.is_none())
+            };
+            let calls: [Vec<u32>; 2] = match indexes.iter().all(is_plain) {
+                true => [indexes, Vec::new()],
+                false => <(Vec<u32>, Vec<u32>)>::into(indexes.into_iter().partition(is_plain)),
+            };
+            for indexes in calls.into_iter().filter(|indexes| !indexes.is_empty()) {
+                let asked = indexes.iter().filter_map(|at| parts[*at as usize].take()).collect();
+                let id = self.calls.open(ticket, indexes, cx);
+                match self.is_in_cluster {
+                    true => cx.send(to, Message::Call(id, Call::Append(asked))),
+                    false => self.calls.send(to, id, Call::Append(asked), cx),
+                }
+            }
         }
     }
 
@@ -202,7 +217,7 @@ impl Home {
                 | Answer::Group(_)
                 | Answer::Transaction(_)
                 | Answer::Delete(_)
-        );
+        ) || (self.is_in_cluster && matches!(answer, Answer::Append(_)));
         if from != cx.shard && !free {
             self.calls.return_credit(from, cx);
         }

@@ -16,10 +16,11 @@ use crate::io::peer::{Envelope, PeerFailure};
 use crate::log::{EpochEnd, Isolation, LogDescription, Offsets, Piece, ReadError};
 use crate::metadata;
 use crate::metadata::record::BrokerId;
-use crate::producer::{ActiveProducer, Decision};
+use crate::producer::{ActiveProducer, Decision, Unverified};
 use crate::record::{BatchHeader, Sequence};
 use crate::transaction::request as transaction;
 use crate::transaction::request::TransactionError;
+use crate::transaction::state::TransactionalId;
 
 /// One request. Parts are answered in the order given.
 #[derive(Clone, Debug)]
@@ -140,6 +141,9 @@ pub struct Append {
     pub offsets: Offsets,
     /// What a coordinator has decided of it, if it is part of a transaction, or ends one.
     pub decided: Decision,
+    /// The transaction of a client's batch, which the leader verifies with the coordinator. Those
+    /// of one request have one producer.
+    pub transaction: Option<TransactionalId>,
     /// When it is acknowledged. Transactional batches and markers wait for the high watermark in
     /// any case, and a batch with [kept](Offsets::Kept) offsets only until it is durable.
     pub acks: Acks,
@@ -160,7 +164,16 @@ impl Append {
     pub fn new(partition: TopicPartition, header: BatchHeader, batch: Bytes) -> Append {
         let (append_time, offsets) = (Timestamp::NONE, Offsets::Assigned);
         let decided = Decision::default();
-        Append { partition, header, batch, append_time, offsets, decided, acks: Acks::All }
+        Append {
+            partition,
+            header,
+            batch,
+            append_time,
+            offsets,
+            decided,
+            transaction: None,
+            acks: Acks::All,
+        }
     }
 }
 
@@ -207,6 +220,8 @@ pub enum AppendError {
     NotInTransaction,
     /// The coordinator of its transaction could not be asked; try again.
     Undecided,
+    /// The coordinator of its transaction has refused.
+    Unverified(Unverified),
     /// Its producer is unknown, and an earlier batch may have been refused before the log was
     /// here; try again, in order of sequence.
     Unconfirmed,

@@ -15,6 +15,8 @@ pub enum Limit {
     Subscription(Arc<str>, usize),
     /// Too many requests wait for a coordinator to load.
     Backlog,
+    /// Writes of so many bytes wait for the coordinators of their transactions.
+    Verification(usize),
     /// A partition has so many producers, and has evicted one that may still retry a batch.
     Producers(usize),
 }

@@ -1,6 +1,6 @@
 //! Appending: a batch gets its offset, is stamped and goes to memory.
 
-use crate::id::{LeaderEpoch, Moment, Now, Offset, ProducerId};
+use crate::id::{LeaderEpoch, Now, Offset};
 use crate::limits::EXPIRE_PRODUCERS_MS;
 use crate::log::segment::Incoming;
 use crate::log::{CopiedBatch, Growth, Log};
@@ -121,11 +121,6 @@ impl Log {
         if let Some(ended) = self.producers.append(stored, marker, position) {
             self.aborted.note(ended, &self.producers);
         }
-    }
-
-    /// A marker that was appended ended a transaction, which was decided then.
-    pub fn ended(&mut self, producer: ProducerId, at: Moment) {
-        self.producers.ended(producer, at);
     }
 
     /// Whether a client's batch must be refused once, so that it cannot overtake an earlier one.

@@ -6,11 +6,14 @@ use std::fmt;
 /// The metadata log's own topic: not in the image, never created or deleted by a client.
 pub const CLUSTER_METADATA: &str = "__cluster_metadata";
 
+/// The topic that keeps groups and their offsets.
+pub const CONSUMER_OFFSETS: &str = "__consumer_offsets";
+
 /// The topic that keeps transactional ids.
 pub const TRANSACTION_STATE: &str = "__transaction_state";
 
 /// Topics that coordinators write. Clients may list and delete them, and produce to none.
-const INTERNAL: [&str; 3] = ["__consumer_offsets", TRANSACTION_STATE, "__share_group_state"];
+const INTERNAL: [&str; 3] = [CONSUMER_OFFSETS, TRANSACTION_STATE, "__share_group_state"];
 
 /// The longest topic name, in characters; with a partition's number it still names a file.
 pub const MAX_LENGTH: usize = 249;

@@ -13,7 +13,7 @@ use std::fmt;
 
 use super::transactions::Before;
 use super::{Decision, Verdict};
-use crate::id::{Moment, Offset, ProducerEpoch, ProducerId, Timestamp};
+use crate::id::{Offset, ProducerEpoch, ProducerId, Timestamp};
 use crate::position::{Boundary, Position};
 use crate::record::varint::{self, Unterminated};
 use crate::record::{BatchHeader, Marker, ProducerFields, Sequence};
@@ -84,8 +84,6 @@ pub(super) struct Entry {
     coordinator_epoch: i32,
     /// Where its open transaction begins.
     open: Option<Offset>,
-    /// When its last one was decided to end, as far as this run of the broker knows.
-    ended: Moment,
     len: usize,
     batches: [AppendedBatch; BATCHES],
     /// Whether it may have written more in this epoch, before what is remembered: if that is
@@ -119,7 +117,6 @@ impl Entry {
             latest: Latest { offset: since, timestamp: Timestamp::NONE },
             coordinator_epoch: -1,
             open: None,
-            ended: Moment::default(),
             len: 0,
             batches: [AppendedBatch::default(); BATCHES],
             is_partial: false,
@@ -163,12 +160,10 @@ impl Entry {
         self.open = first;
     }
 
-    pub(super) fn ended(&self) -> Moment {
-        self.ended
-    }
-
-    pub(super) fn set_ended(&mut self, at: Moment) {
-        self.ended = self.ended.max(at);
+    /// Whether the next sequence of this epoch is known. A truncation can remove every batch that
+    /// was remembered.
+    pub(super) fn knows_sequence(&self, epoch: ProducerEpoch) -> bool {
+        epoch != self.epoch || self.len > 0 || !self.is_partial
     }
 
     /// Whether the last snapshot has an entry for this producer.

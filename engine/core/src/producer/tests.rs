@@ -57,31 +57,40 @@ fn marker(id: i64, epoch: i16, offset: i64) -> BatchHeader {
 
 #[test]
 fn what_is_part_of_a_transaction_and_what_is_not() {
-    let decided =
-        |at, raises_epoch| Decision { at: Moment(at), raises_epoch, ..Decision::default() };
+    // With a guard that was taken when the log ended at `end`.
+    let decided = |end: Option<i64>, raises_epoch| {
+        let guard = end.map(|end| Guard { epoch: LeaderEpoch(0), end: Offset(end) });
+        let verification = guard.map_or(Verification::Unasked, Verification::Passed);
+        Decision { verification, raises_epoch, ..Decision::default() }
+    };
     let mut producers = Producers::new(10);
     let first = within(batch(7, 1, 0, 1, 0));
     let check = |producers: &Producers, header: &BatchHeader, at| {
         producers.check(header, decided(at, true))
     };
-    assert_eq!(check(&producers, &first, 0), Verdict::NotInTransaction, "nobody has decided so");
-    assert_eq!(check(&producers, &first, 5), Verdict::Accept);
+    assert_eq!(check(&producers, &first, None), Verdict::NotInTransaction, "nobody has decided so");
+    assert_eq!(check(&producers, &first, Some(0)), Verdict::Accept);
     append(&mut producers, &first, None);
     let second = within(batch(7, 1, 1, 1, 1));
-    assert_eq!(check(&producers, &second, 0), Verdict::Accept, "it is open");
-    assert_eq!(check(&producers, &batch(7, 1, 1, 1, 1), 0), Verdict::NotInTransaction);
-    assert!(matches!(check(&producers, &first, 0), Verdict::Duplicate(_)));
+    assert_eq!(check(&producers, &second, None), Verdict::Accept, "it is open");
+    let of_next_epoch = within(batch(7, 2, 0, 1, 1));
+    assert_eq!(check(&producers, &of_next_epoch, None), Verdict::NotInTransaction);
+    assert_eq!(check(&producers, &batch(7, 1, 1, 1, 1), None), Verdict::NotInTransaction);
+    assert!(matches!(check(&producers, &first, None), Verdict::Duplicate(_)));
     assert_eq!(producers.first_unstable(Offset(9)).map(|first| first.offset), Some(Offset(0)));
     let (late, end) = (marker(7, 1, 1), marker(7, 2, 1));
-    assert_eq!(check(&producers, &late, 6), Verdict::Fenced { current: ProducerEpoch(1) });
-    assert_eq!(producers.check(&late, decided(6, false)), Verdict::Accept, "in the old protocol");
-    assert_eq!(check(&producers, &end, 6), Verdict::Accept);
+    assert_eq!(check(&producers, &late, None), Verdict::Fenced { current: ProducerEpoch(1) });
+    assert_eq!(
+        producers.check(&late, decided(None, false)),
+        Verdict::Accept,
+        "in the old protocol"
+    );
+    assert_eq!(check(&producers, &end, None), Verdict::Accept);
     append(&mut producers, &end, Some(TransactionEnd::Committed));
-    producers.ended(ID, Moment(6));
-    assert_eq!(check(&producers, &end, 6), Verdict::Accept, "again");
+    assert_eq!(check(&producers, &end, None), Verdict::Accept, "again");
     let next = within(batch(7, 2, 0, 1, 2));
-    assert_eq!(check(&producers, &next, 5), Verdict::NotInTransaction, "decided before the end");
-    assert_eq!(check(&producers, &next, 7), Verdict::Accept);
+    assert_eq!(check(&producers, &next, Some(1)), Verdict::NotInTransaction, "before the marker");
+    assert_eq!(check(&producers, &next, Some(2)), Verdict::Accept);
     assert_eq!(producers.first_unstable(Offset(2)), None);
     let until_durable = producers.first_unstable(Offset(1)).map(|first| first.offset);
     assert_eq!(until_durable, Some(Offset(0)), "its marker may not be read yet");
@@ -155,7 +164,7 @@ fn verdicts() {
 
 /// What becomes of a transaction's batch of this epoch and sequence.
 fn verdict(producers: &Producers, (epoch, first): (i16, i32), raises_epoch: bool) -> Verdict {
-    let decided = Decision { at: Moment(1), raises_epoch, ..Decision::default() };
+    let decided = Decision { raises_epoch, ..Decision::trusted() };
     producers.check(&within(batch(ID.0, epoch, first, 5, 0)), decided)
 }
 
@@ -298,7 +307,7 @@ fn producers_are_not_waited_for_without_a_bound() {
 #[test]
 fn what_coordinators_write_is_not_numbered() {
     let mut producers = Producers::new(10);
-    let decided = Decision { at: Moment(1), ..Decision::default() };
+    let decided = Decision::trusted();
     for offset in 0..3 {
         let batch = within(batch(7, 1, -1, 2, 2 * offset));
         assert_eq!(producers.check(&batch, decided), Verdict::Accept);

@@ -43,7 +43,7 @@ impl Shard {
             owed: partitions.calls + groups.reads + transactions.reads,
             watchers: partitions.watchers,
             searches: partitions.searches + self.partitions.storage().waiting_for_indexes(),
-            postponed: commands + groups.waiting + transactions.waiting,
+            postponed: commands + groups.waiting + transactions.waiting + self.verifier.held(),
             waiters: partitions.waiters,
             effects: storage.effects
                 + partitions.effects

@@ -9,7 +9,7 @@ impl Shard {
     pub(super) fn on_message(&mut self, from: ShardId, message: Message, cx: &mut Context<'_>) {
         let storage = self.partitions.storage_mut();
         match message {
-            Message::Call(id, call) => self.partitions.on_call(OwnerCall { from, id }, call, cx),
+            Message::Call(id, call) => self.on_call(OwnerCall { from, id }, call, cx),
             Message::Answer(id, answer) => self.on_answer(from, id, answer, cx),
             Message::Wake(id) => self.home.on_wake(id, cx),
             Message::Cancel(id) => self.on_cancel(OwnerCall { from, id }, cx),
@@ -46,12 +46,7 @@ impl Shard {
             }
             Message::IsrAltered(decided) => self.partitions.on_isr_altered(decided, cx),
             Message::Lifecycle(message) => self.on_lifecycle_message(from, message, cx),
-            Message::Group(id, call) => {
-                let (partition, image, request) = (call.partition, call.image, call.request);
-                let call = OwnerCall { from, id };
-                let to = (partition, image);
-                self.groups.on_request(call, to, request, &mut self.partitions, cx);
-            }
+            Message::Group(id, call) => self.on_group_call(OwnerCall { from, id }, call, cx),
             Message::Transaction(id, call) => {
                 let (to, request) = ((call.partition, call.image), call.request);
                 let call = OwnerCall { from, id };
@@ -66,6 +61,8 @@ impl Shard {
             self.groups.on_answer(id, answer, partitions, cx);
         } else if self.transactions.awaits(id) {
             self.transactions.on_answer(id, answer, partitions, cx);
+        } else if self.verifier.awaits(id) {
+            self.on_verified(id, answer, cx);
         } else if self.lanes.awaits(id) {
             self.lanes.on_answer(id, answer, partitions, cx);
         } else if let Some(observer) = self.observer.as_mut().filter(|one| one.awaits(id)) {

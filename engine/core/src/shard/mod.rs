@@ -26,7 +26,7 @@ use std::mem;
 
 use crate::channel::ControllerChannel;
 use crate::controller::ActiveController;
-use crate::coordinate::Coordinators;
+use crate::coordinate::{Coordinators, Verifier};
 use crate::group::GroupCoordinator;
 use crate::home::Home;
 use crate::id::{Instant, Now, Offset, ShardId, TopicPartition};
@@ -55,6 +55,7 @@ pub struct Shard {
     partitions: Partitions,
     groups: Coordinators<GroupCoordinator>,
     transactions: Coordinators<TransactionCoordinator>,
+    verifier: Verifier,
     /// On shard 0.
     controller: Option<ActiveController>,
     /// On shard 0.
@@ -85,14 +86,19 @@ impl Shard {
         let (lanes, observer) = (Lanes::new(&setup), Observer::new(&setup));
         let (channel, lifecycle) = (ControllerChannel::new(&setup), Lifecycle::new(&setup));
         setup.partitions.into_iter().for_each(|adopted| partitions.adopt(adopted));
-        let shards = setup.shards;
+        let (shards, cluster) = (setup.shards, setup.limits.cluster);
         Shard {
             id: setup.id,
             start: setup.start,
-            home: Home::new(shards),
+            home: Home::new(shards, cluster.is_some()),
             partitions,
-            groups: Coordinators::new(setup.limits.groups, &setup.image),
-            transactions: Coordinators::new(setup.limits.transactions, &setup.image),
+            groups: Coordinators::new(setup.limits.groups, cluster.clone(), &setup.image),
+            transactions: Coordinators::new(
+                setup.limits.transactions,
+                cluster.clone(),
+                &setup.image,
+            ),
+            verifier: Verifier::new(cluster),
             controller,
             publisher,
             lanes,
@@ -147,6 +153,7 @@ impl Shard {
                 shard.observer.iter_mut().for_each(Observer::stop);
                 shard.channel.iter_mut().for_each(ControllerChannel::stop);
                 shard.transactions.end_timers();
+                shard.verifier.stop();
                 shard.partitions.storage_mut().stop(ticket);
             }
         });
@@ -207,6 +214,7 @@ impl Shard {
             self.home.next_deadline(),
             self.groups.next_deadline(),
             self.transactions.next_deadline(),
+            self.verifier.next_deadline(),
             self.partitions.next_deadline(),
             self.applying.next_deadline(),
             self.registering.next_deadline(),
@@ -225,6 +233,7 @@ impl Shard {
         self.partitions.on_tick(cx);
         self.groups.on_tick(&mut self.partitions, cx);
         self.transactions.on_tick(&mut self.partitions, cx);
+        self.tick_verifier(cx);
         self.lanes.on_tick(&mut self.partitions, cx);
         self.observer.iter_mut().for_each(|observer| observer.on_tick(&mut self.partitions, cx));
         self.apply_piece(cx);

@@ -10,7 +10,7 @@ use crate::io::request::{Append, AppendError, Appended};
 use crate::journal::commit::largest_batch;
 use crate::limits::Limit;
 use crate::log::{CopiedBatch, CopyBatch, Log, Offsets, PreparedAppend};
-use crate::producer::Verdict;
+use crate::producer::{Verdict, Verification};
 use crate::record::batch::crc_matches;
 use crate::storage::{LogSlot, Operation, Queued, Storage, StorageNews};
 
@@ -52,9 +52,10 @@ impl Storage {
         source: Source,
         cx: &mut Context<'_>,
     ) -> Result<Option<Appending>, AppendError> {
-        let result = match append.decided.is_put_off {
-            true => Err(AppendError::Undecided),
-            false => self.admit_and_append(slot, append, source, cx),
+        let result = match append.decided.verification {
+            Verification::PutOff => Err(AppendError::Undecided),
+            Verification::Failed(why) => Err(AppendError::Unverified(why)),
+            _ => self.admit_and_append(slot, append, source, cx),
         };
         result.inspect_err(|error| self.refused(slot, append, error, cx.now))
     }
@@ -229,9 +230,6 @@ impl Storage {
         let Append { header, batch: bytes, offsets, .. } = append;
         let prepared = PreparedAppend { bytes, header: *header, offsets: *offsets };
         let base = log.append_copied(cx.now, &prepared, copied);
-        if header.is_control() {
-            log.ended(header.producer_id, append.decided.at);
-        }
         let (grown, end) = (log.tail_memory() - before, log.watermarks().end().offset);
         self.memory.appended(append.batch.len() as u64, grown);
         self.has_more(slot, cx.now);

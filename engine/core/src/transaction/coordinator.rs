@@ -14,7 +14,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::group::coordinator::BatchNumber;
-use crate::id::{Instant, LeaderEpoch, Moment, Now, ProducerId, TopicPartition};
+use crate::id::{Instant, LeaderEpoch, Now, ProducerId, TopicPartition};
 use crate::limits::Limit;
 use crate::metadata::Image;
 use crate::metadata::command::ProducerIdBlock;
@@ -87,7 +87,7 @@ pub struct Markers {
     pub header: BatchHeader,
     /// The marker.
     pub batch: Bytes,
-    /// When that was decided.
+    /// Its transaction protocol.
     pub decided: Decision,
     /// The partitions that are to know.
     pub partitions: Vec<TopicPartition>,
@@ -121,8 +121,8 @@ struct Held {
 #[derive(Debug, Default)]
 struct Ending {
     progress: Progress,
-    /// When the end was decided.
-    decided: Moment,
+    /// Whether its markers have taken so long that requests no longer wait for them.
+    is_late: bool,
     waiting: Vec<(Asker, Request)>,
 }
 
@@ -170,8 +170,8 @@ pub struct TransactionCoordinator {
     in_flight: VecDeque<InFlight>,
     next: u64,
     last_ending: EndingNumber,
-    /// When it decided last.
-    latest: Moment,
+    /// Milliseconds that requests wait for markers; `None` for as long as those take.
+    marker_wait_ms: Option<u64>,
     timers: Timers,
     /// Where the look for ids that nobody uses goes on.
     expire_from: TransactionalId,
@@ -182,13 +182,12 @@ pub struct TransactionCoordinator {
 }
 
 impl TransactionCoordinator {
-    /// One that knows of no ids, of a partition in this leader epoch. What others of the same shard
-    /// have decided was decided at `latest` at the latest.
+    /// One that knows of no ids, of a partition in this leader epoch.
     #[must_use]
     pub fn new(
         settings: TransactionSettings,
         epoch: LeaderEpoch,
-        latest: Moment,
+        marker_wait_ms: Option<u64>,
     ) -> TransactionCoordinator {
         TransactionCoordinator {
             settings,
@@ -201,7 +200,7 @@ impl TransactionCoordinator {
             in_flight: VecDeque::new(),
             next: 0,
             last_ending: EndingNumber::default(),
-            latest,
+            marker_wait_ms,
             timers: Timers::default(),
             expire_from: TransactionalId::default(),
             ids: ProducerIdBlock::new(ProducerId(0), ProducerId(0)),
@@ -240,12 +239,7 @@ impl TransactionCoordinator {
         for id in std::mem::take(&mut self.unfinished) {
             // One at a time, as other timers.
             match self.held.get(&id).map(|held| held.transaction.stage) {
-                Some(Stage::Ending(_)) => {
-                    // Whatever is asked from now on is decided later.
-                    let latest = self.latest;
-                    self.held.entry(id.clone()).and_modify(|held| held.ending.decided = latest);
-                    self.timers.set(Timer::Mark(id), now.instant);
-                }
+                Some(Stage::Ending(_)) => self.timers.set(Timer::Mark(id), now.instant),
                 Some(Stage::Ongoing) => self.set_timeout(&id, now),
                 _ => {}
             }
@@ -256,7 +250,6 @@ impl TransactionCoordinator {
 
     /// Decides about a request; the answer may come with any later output.
     pub fn request(&mut self, now: Now, asker: Asker, request: Request) -> Output {
-        self.latest = self.latest.max(Moment(asker.0));
         self.turn(|this, turn| this.decide(now, asker, request, turn))
     }
 
@@ -320,7 +313,6 @@ impl TransactionCoordinator {
         let has = |name: &PartitionName| is_open && transaction.partitions.contains(name);
         let missing = (0..).zip(&add.partitions).filter(|(_, name)| !has(name));
         let missing: Vec<u32> = missing.map(|(place, _)| place).collect();
-        let at = self.latest;
         let reply = match add.missing {
             Missing::Added { raises_epoch } if !missing.is_empty() || !is_open => {
                 self.check_growth(transaction, turn)?;
@@ -329,9 +321,9 @@ impl TransactionCoordinator {
                 if !is_open {
                     self.set_timeout(&add.id, now);
                 }
-                Reply::Added(Ok(Added { at, missing: Vec::new() }))
+                Reply::Added(Ok(Added { missing: Vec::new() }))
             }
-            _ => Reply::Added(Ok(Added { at, missing })),
+            _ => Reply::Added(Ok(Added { missing })),
         };
         let changed = self.held.get(&add.id).map_or(BatchNumber(0), |held| held.changed);
         Ok(self.reply_once_durable(changed, asker, Request::Add(add.clone()), reply, turn))
@@ -375,6 +367,9 @@ impl TransactionCoordinator {
         request: Request,
     ) -> Result<Option<Reply>, TransactionError> {
         let held = self.held.get_mut(id).ok_or(TransactionError::InvalidProducerIdMapping)?;
+        if held.ending.is_late {
+            return Err(TransactionError::Concurrent);
+        }
         held.ending.waiting.push((asker, request));
         Ok(None)
     }

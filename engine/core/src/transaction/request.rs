@@ -2,7 +2,7 @@
 //! their versions.
 
 pub use crate::group::request::Asker;
-use crate::id::{Moment, ProducerEpoch, ProducerId, Timestamp};
+use crate::id::{ProducerEpoch, ProducerId, Timestamp};
 use crate::record::TransactionEnd;
 pub use crate::transaction::state::{PartitionName, TransactionError};
 use crate::transaction::state::{Stage, Transaction, TransactionalId};
@@ -94,8 +94,6 @@ pub enum Reply {
 /// Partitions that are part of an open transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Added {
-    /// When that was so.
-    pub at: Moment,
     /// Those that are not, by their places in the request.
     pub missing: Vec<u32>,
 }

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use crate::group::coordinator::BatchNumber;
 use crate::id::{
-    Instant, LeaderEpoch, Moment, Now, PartitionIndex, ProducerEpoch, ProducerId, Timestamp,
-    TopicId, TopicPartition,
+    Instant, LeaderEpoch, Now, PartitionIndex, ProducerEpoch, ProducerId, Timestamp, TopicId,
+    TopicPartition,
 };
 use crate::limits::Limit;
 use crate::metadata::command::ProducerIdBlock;
@@ -55,7 +55,7 @@ impl World {
         }
         let now = Now { instant: Instant(0), wall: Timestamp(1_000_000) };
         let mut world = World {
-            coordinator: World::coordinator(0),
+            coordinator: World::coordinator(),
             now,
             asked: 0,
             replies: Vec::new(),
@@ -70,9 +70,9 @@ impl World {
         world
     }
 
-    fn coordinator(latest: u64) -> TransactionCoordinator {
+    fn coordinator() -> TransactionCoordinator {
         let settings = TransactionSettings::default();
-        TransactionCoordinator::new(settings, LeaderEpoch(4), Moment(latest))
+        TransactionCoordinator::new(settings, LeaderEpoch(4), None)
     }
 
     fn begin(&mut self) {
@@ -88,7 +88,7 @@ impl World {
     }
 
     fn restart_before_timers(&mut self) {
-        self.coordinator = World::coordinator(self.asked);
+        self.coordinator = World::coordinator();
         let records = self.log.iter().map(|record| {
             let stored = record.encode();
             Record::decode(&stored.key, stored.value.as_deref()).expect("a record").expect("known")
@@ -513,16 +513,15 @@ fn what_comes_while_an_end_goes_on_after_a_restart_is_decided_later() {
     world.restart_before_timers();
     let next = world.ask(add((100, 1), &[0], ADDED));
     world.pass(0);
-    let ended = world.markers[0].decided.at;
+    assert!(world.reply(next).is_none());
     world.settle();
-    let Some(Reply::Added(Ok(Added { at, .. }))) = world.reply(next) else { panic!("added") };
-    assert!(at > ended, "{at:?} {ended:?}");
+    assert!(matches!(world.reply(next), Some(Reply::Added(Ok(_)))));
 }
 
 #[test]
 fn without_producer_ids_a_producer_is_asked_to_come_again() {
     let mut world = World::new();
-    world.coordinator = World::coordinator(0);
+    world.coordinator = World::coordinator();
     assert!(world.coordinator.loaded(world.now).wants_ids);
     let asker = world.ask(init(None));
     let output = world.coordinator.take_ids(world.now, None);
@@ -584,7 +583,7 @@ fn new_ids_are_refused_and_reported_while_their_memory_is_full() {
     for (length, fit) in [(10, 20..40), (5_000, 2..3)] {
         let mut world = World::new();
         let settings = TransactionSettings { memory_bytes: MEMORY, ..Default::default() };
-        world.coordinator = TransactionCoordinator::new(settings, LeaderEpoch(4), Moment(0));
+        world.coordinator = TransactionCoordinator::new(settings, LeaderEpoch(4), None);
         world.begin();
         let ids = (0..100).take_while(|id| world.identity(named(*id, length)).is_ok()).count();
         assert!(fit.contains(&ids), "{ids} ids of {length} bytes");
@@ -602,7 +601,7 @@ fn open_transactions_do_not_grow_without_bound() {
     const MEMORY: u64 = 10_000;
     let mut world = World::new();
     let settings = TransactionSettings { memory_bytes: MEMORY, ..Default::default() };
-    world.coordinator = TransactionCoordinator::new(settings, LeaderEpoch(4), Moment(0));
+    world.coordinator = TransactionCoordinator::new(settings, LeaderEpoch(4), None);
     world.begin();
     let who = world.begin_producer();
     let other = TransactionalId("other".into());
@@ -629,7 +628,7 @@ fn open_transactions_do_not_grow_without_bound() {
 fn twenty_thousand_ids_fit_a_coordinator_of_a_small_server() {
     let mut world = World::new();
     let settings = TransactionSettings { memory_bytes: (512 << 20) / 50, ..Default::default() };
-    world.coordinator = TransactionCoordinator::new(settings, LeaderEpoch(4), Moment(0));
+    world.coordinator = TransactionCoordinator::new(settings, LeaderEpoch(4), None);
     let transaction = Some(Transaction::new(ProducerId(1), 60_000, world.now.wall));
     for number in 0..20_000 {
         let id = TransactionalId(format!("{number:100}").into());

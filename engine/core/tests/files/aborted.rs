@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use corelog_core::id::{Instant, Moment, Offset, ProducerEpoch, ProducerId, ShardId, Timestamp};
+use corelog_core::id::{Instant, Offset, ProducerEpoch, ProducerId, ShardId, Timestamp};
 use corelog_core::io::request::{
     Append, DeletedRange, Fetch, FetchPart, Fetched, Reply, Request, Target,
 };
@@ -65,7 +65,6 @@ struct World {
     open: [Option<(ProducerEpoch, i32)>; WRITERS],
     /// The epoch of each writer's last transaction: each has one of its own.
     epochs: [ProducerEpoch; WRITERS],
-    moment: u64,
 }
 
 impl World {
@@ -79,7 +78,7 @@ impl World {
             ("delete.retention.ms", "60000"),
         ];
         broker.create_with(PARTITIONS as i32, &configs);
-        World { broker, open: [None; WRITERS], epochs: [ProducerEpoch(0); WRITERS], moment: 0 }
+        World { broker, open: [None; WRITERS], epochs: [ProducerEpoch(0); WRITERS] }
     }
 
     fn take(&mut self, step: Step) {
@@ -147,9 +146,8 @@ impl World {
     }
 
     fn append(&mut self, batch: Bytes) {
-        self.moment += 1;
         let header = BatchHeader::parse(&batch).expect("a batch");
-        let decided = Decision { at: Moment(self.moment), ..Decision::default() };
+        let decided = Decision::trusted();
         let append = Append { decided, ..Append::new(partition(index()), header, batch) };
         match self.broker.ask(Request::Produce(vec![append])) {
             Some(Reply::Produce(parts)) => drop(parts[0].as_ref().expect("appended")),

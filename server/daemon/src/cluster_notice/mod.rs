@@ -1,5 +1,6 @@
 //! Log lines for the notices of a broker in a cluster.
 
+mod coordinator;
 mod lane;
 mod lifecycle;
 mod observer;
@@ -14,6 +15,7 @@ use crate::severity::Severity;
 pub(crate) fn words(image: &Image, notice: &ClusterNotice) -> (Severity, Refusal) {
     match notice {
         ClusterNotice::Replica(notice) => replica::words(image, notice),
+        ClusterNotice::Coordinator(notice) => coordinator::words(image, notice),
         ClusterNotice::Lane(notice) => lane::words(image, notice),
         ClusterNotice::Observer(notice) => observer::words(image, notice),
         ClusterNotice::Lifecycle(notice) => lifecycle::words(image, notice),

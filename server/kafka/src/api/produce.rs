@@ -78,7 +78,7 @@ impl Dispatch for ProduceRequest {
         let rejections = (draft.rejections * REJECTION) as u64;
         call.broker.shard.grow_work(&mut call.charge, rejections).await;
         let id = request.transactional_id.as_deref();
-        let refused = transactional_appends::decide(&call, id, &mut appends).await;
+        let refused = transactional_appends::decide(&call, id, &mut appends);
         if !refused.is_empty() {
             draft.leave_out(&call, refused);
         }
@@ -304,7 +304,7 @@ impl ProduceDraft {
                         let log = partition_of(batch.topic, answer.index);
                         self.starts.push((*at, *partition, log));
                     }
-                    let refusal = translate::append(&error);
+                    let refusal = transactional_appends::refusal(call, &error);
                     if let Some((limit, why)) =
                         Limit::of_append(&error).zip(refusal.message.as_ref())
                     {

@@ -3,7 +3,6 @@
 use corelog_core::group::name::Generation;
 use corelog_core::group::request::{CommitRequest, Within};
 use corelog_core::id::{ProducerEpoch, ProducerId};
-use corelog_core::transaction::request::{Missing, TransactionError};
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::txn_offset_commit::{
@@ -15,8 +14,7 @@ use crate::api::Handler;
 use crate::broker::Broker;
 use crate::call::Call;
 use crate::offsets::{self, RequestedOffset};
-use crate::transactions::{self, Producer};
-use crate::{groups, translate};
+use crate::translate;
 
 /// From this version on clients know `COORDINATOR_LOAD_IN_PROGRESS` (KAFKA-7296).
 const LOADING_FROM: i16 = 2;
@@ -62,7 +60,7 @@ async fn commit(
     if wanted.is_empty() {
         return TxnOffsetCommitResponse { topics, ..TxnOffsetCommitResponse::default() };
     }
-    let codes = match within(broker, version, request).await {
+    let codes = match within(version, request) {
         Ok(within) => {
             let commit = commit_request(request, within);
             let results = offsets::commit(broker, &request.group_id, &commit, wanted).await;
@@ -76,53 +74,27 @@ async fn commit(
             ErrorCode::CoordinatorLoadInProgress if version < LOADING_FROM => {
                 ErrorCode::CoordinatorNotAvailable
             }
+            ErrorCode::TransactionAbortable if version < ABORTABLE_FROM => {
+                ErrorCode::InvalidTxnState
+            }
             code => code,
         };
     }
     TxnOffsetCommitResponse { topics, ..TxnOffsetCommitResponse::default() }
 }
 
-/// Has the transaction include the group's partition, or makes sure that it does.
-async fn within(
-    broker: &Broker,
-    version: i16,
-    request: &TxnOffsetCommitRequest,
-) -> Result<Within, ErrorCode> {
+/// The transaction. The engine has it include the group's partition, or verifies that it does.
+fn within(version: i16, request: &TxnOffsetCommitRequest) -> Result<Within, ErrorCode> {
     if request.group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
-    let partition = groups::partition_name(&broker.image(), &request.group_id)
-        .ok_or(ErrorCode::NotCoordinator)?;
-    let producer = Producer {
-        transactional_id: &request.transactional_id,
-        id: request.producer_id,
-        epoch: request.producer_epoch,
-    };
-    let missing = match version >= ADDS_FROM {
-        true => Missing::Added { raises_epoch: true },
-        false => Missing::Told,
-    };
-    let added = transactions::add(broker, producer, vec![partition], missing).await;
-    let added = added.map_err(refused)?;
-    match added.missing.is_empty() {
-        true => Ok(Within {
-            producer: ProducerId(request.producer_id),
-            epoch: ProducerEpoch(request.producer_epoch),
-            decided: added.at,
-        }),
-        false if version >= ABORTABLE_FROM => Err(ErrorCode::TransactionAbortable),
-        false => Err(ErrorCode::InvalidTxnState),
-    }
-}
-
-/// The client takes an error of a coordinator for one of the group's, and asks for that again.
-fn refused(error: TransactionError) -> ErrorCode {
-    match error {
-        TransactionError::NotCoordinator
-        | TransactionError::LoadInProgress
-        | TransactionError::NotAvailable => ErrorCode::CoordinatorNotAvailable,
-        error => translate::transaction(error, false),
-    }
+    Ok(Within {
+        id: (*request.transactional_id).into(),
+        producer: ProducerId(request.producer_id),
+        epoch: ProducerEpoch(request.producer_epoch),
+        raises_epoch: version >= ADDS_FROM,
+        guard: None,
+    })
 }
 
 fn commit_request(request: &TxnOffsetCommitRequest, within: Within) -> CommitRequest {

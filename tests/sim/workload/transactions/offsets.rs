@@ -7,7 +7,7 @@ use corelog_core::group::name::{Generation, GroupId, MemberId};
 use corelog_core::group::request::{
     CommitOffset, CommitRequest, FetchRequest, GroupError, Reply, Request as Question, Within,
 };
-use corelog_core::id::{Moment, Offset};
+use corelog_core::id::Offset;
 use corelog_core::io::request::Request;
 
 use super::Asked;
@@ -36,9 +36,10 @@ impl Workload {
         setting: Setting,
         asked: Asked,
         number: usize,
-        decided: Moment,
+        raises_epoch: bool,
     ) -> Option<Asking> {
         let (producer, epoch) = self.transactions.writers[asked.who].identity()?;
+        let id = self.transactions.writers[asked.who].id().0;
         let request = CommitRequest {
             group: group(asked.who),
             member: MemberId::default(),
@@ -46,7 +47,7 @@ impl Workload {
             generation: Generation(-1),
             retention_ms: None,
             knows_not_found: true,
-            within: Some(Within { producer, epoch, decided }),
+            within: Some(Within { id, producer, epoch, raises_epoch, guard: None }),
             offsets: vec![CommitOffset {
                 topic: TOPIC.into(),
                 topic_id: None,

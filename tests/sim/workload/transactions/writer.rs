@@ -5,7 +5,7 @@ mod steps;
 
 use std::collections::BTreeSet;
 
-use corelog_core::id::{Moment, ProducerEpoch, ProducerId};
+use corelog_core::id::{ProducerEpoch, ProducerId};
 use corelog_core::io::request::{Append, AppendError, Appended};
 use corelog_core::record::TransactionEnd;
 use corelog_core::transaction::request::{Added, Reply, TransactionError};
@@ -80,7 +80,6 @@ enum State {
         number: usize,
         left: u32,
         place: Place,
-        at: Moment,
     },
     Ending {
         number: usize,
@@ -234,7 +233,12 @@ impl Writer {
             }
             // Some answers are lost, and some clients give up.
             Ok(_) => record % 5 == 0 && !is_again,
-            Err(AppendError::Busy | AppendError::Moved | AppendError::Offline) => !is_again,
+            Err(
+                AppendError::Busy
+                | AppendError::Moved
+                | AppendError::Offline
+                | AppendError::Undecided,
+            ) => !is_again,
             Err(_) => false,
         };
         self.known.unsure.take_if(|_| !comes_again);
@@ -291,11 +295,10 @@ impl Writer {
         self.waits = false;
         match (asked.what, self.state, answer) {
             (What::Begin { .. }, _, Ok(Told::Producer(identity))) => self.become_producer(identity),
-            (What::Add { place }, State::Open { number, left }, Ok(Told::Added(added))) => {
+            (What::Add { place }, State::Open { number, left }, Ok(Told::Added(_))) => {
                 self.known.added.insert(place);
                 if self.raises_epoch {
-                    self.state =
-                        State::Added { number, left: left.saturating_sub(1), place, at: added.at };
+                    self.state = State::Added { number, left: left.saturating_sub(1), place };
                 }
             }
             (What::Verify { place }, State::Open { number, left }, Ok(Told::Added(added))) => {
@@ -303,12 +306,7 @@ impl Writer {
                     true if !self.known.asked.contains(&place) => return Err(told),
                     false if self.known.added.contains(&place) => return Err(told),
                     true => {
-                        self.state = State::Added {
-                            number,
-                            left: left.saturating_sub(1),
-                            place,
-                            at: added.at,
-                        }
+                        self.state = State::Added { number, left: left.saturating_sub(1), place }
                     }
                     false => {}
                 }

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::group::request::{DeleteOffsetsRequest, GroupState, Within};
-use crate::id::{Moment, ProducerEpoch, ProducerId};
+use crate::id::{ProducerEpoch, ProducerId};
 use crate::record::TransactionEnd;
 
 const HOUR: u64 = 3_600_000;
@@ -14,7 +14,8 @@ fn by(joined: &Joined, request: CommitRequest) -> CommitRequest {
 
 /// The same as part of a transaction.
 pub(super) fn within(request: CommitRequest) -> CommitRequest {
-    let within = Within { producer: ProducerId(1), epoch: ProducerEpoch(0), decided: Moment(1) };
+    let (id, producer, epoch) = ("t".into(), ProducerId(1), ProducerEpoch(0));
+    let within = Within { id, producer, epoch, raises_epoch: false, guard: None };
     CommitRequest { within: Some(within), ..request }
 }
 

@@ -1,5 +1,6 @@
 //! Notices for the operator of a cluster, by their source.
 
+pub mod coordinator;
 pub mod lane;
 pub mod lifecycle;
 pub mod observer;
@@ -10,6 +11,8 @@ pub mod replica;
 pub enum ClusterNotice {
     /// About leaders.
     Replica(replica::ReplicaNotice),
+    /// About groups and transactions.
+    Coordinator(coordinator::CoordinatorNotice),
     /// About followers.
     Lane(lane::LaneNotice),
     /// About the metadata observer.

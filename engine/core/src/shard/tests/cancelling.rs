@@ -264,7 +264,7 @@ fn requests_that_wait_for_their_group_are_bounded_and_leave_with_their_connectio
             other => panic!("{other:?}"),
         }
     };
-    let mut tickets: Vec<Ticket> = (0..7).map(|_| world.ask(describe(1_000))).collect();
+    let mut tickets: Vec<Ticket> = (0..7).map(|_| world.ask(describe(900))).collect();
     let (reads, held) = (world.open.len(), world.shard.holdings());
     assert_eq!((held.postponed, held.calls), (7, 7));
     let more = world.ask(describe(2_000));

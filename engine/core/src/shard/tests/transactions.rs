@@ -2,12 +2,13 @@
 
 use super::*;
 use crate::id::LeaderEpoch;
-use crate::id::{Moment, ProducerEpoch, ProducerId};
+use crate::id::{ProducerEpoch, ProducerId};
 use crate::io::request::TransactionCall;
 use crate::limits::Limit;
 use crate::log::{Acknowledge, LogConfig, Offsets};
 use crate::metadata::record::{Broker, BrokerId, DirectoryId, Record as Metadata};
 use crate::metadata::{Image, first_state};
+use crate::producer::{Decision, Verification};
 use crate::record::batch::stamp;
 use crate::record::{Marker, Sequence, TransactionEnd};
 use crate::transaction::record::Record;
@@ -25,7 +26,7 @@ fn within(first: i32, value: usize) -> Append {
     let batch = builder.build().expect("a batch");
     let header = BatchHeader::parse(&batch).expect("a header");
     let mut append = Append::new(partition(0), header, batch);
-    append.decided.at = Moment(1);
+    append.decided = Decision::trusted();
     append
 }
 
@@ -38,7 +39,7 @@ fn a_batch_that_is_refused_for_the_moment_is_not_overtaken() {
             world.disk = Disk::Hangs;
             while world.produce(append(0, 1_000)).is_none() {}
         } else {
-            first.decided.is_put_off = true;
+            first.decided.verification = Verification::PutOff;
         }
         assert_eq!(world.produce(first), Some(Err(why)));
         world.disk = Disk::Works;

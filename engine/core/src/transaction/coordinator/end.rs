@@ -110,7 +110,6 @@ impl TransactionCoordinator {
         turn: &mut Turn,
     ) {
         let Some(held) = self.held.get_mut(id) else { return };
-        held.ending.decided = self.latest;
         let ending = held.transaction.ending(end, raises_epoch, next, now.wall);
         self.timers.cancel(&Timer::Timeout(id.clone()));
         self.change(id, Some(ending), turn);
@@ -138,6 +137,9 @@ impl TransactionCoordinator {
             let sent =
                 Sent { number: self.last_ending, in_flight: BTreeSet::new(), failed: partitions };
             held.ending.progress = Progress::Sent(Box::new(sent));
+            if let Some(ms) = self.marker_wait_ms {
+                self.timers.set(Timer::Late(id.clone()), now.instant.plus_ms(ms));
+            }
         }
         self.write_markers(id, now, turn);
     }
@@ -155,7 +157,7 @@ impl TransactionCoordinator {
         let marker = Marker { end, coordinator_epoch: self.epoch.0 };
         let Transaction { producer, epoch, raises_epoch, .. } = held.transaction;
         let (header, batch) = marker.batch(producer, epoch, now.wall);
-        let decided = Decision { at: held.ending.decided, raises_epoch, ..Decision::default() };
+        let decided = Decision { raises_epoch, ..Decision::default() };
         let (id, number) = (id.clone(), sent.number);
         let partitions = sent.failed.iter().copied().collect();
         sent.in_flight.append(&mut sent.failed);
@@ -200,6 +202,7 @@ impl TransactionCoordinator {
         assert!(matches!(progress, Progress::Marked), "{id:?} completes with markers {progress:?}");
         let ended = held.transaction.ended(end, now.wall);
         self.timers.cancel(&Timer::Markers(id.clone()));
+        self.timers.cancel(&Timer::Late(id.clone()));
         self.change(id, Some(ended), turn);
         for (asker, request) in waiting {
             self.decide(now, asker, request, turn);
@@ -219,6 +222,11 @@ impl TransactionCoordinator {
             Timer::Timeout(id) => this.time_out(id, now, turn),
             Timer::Mark(id) => this.mark(&id, now, turn),
             Timer::Markers(id) => this.write_markers(&id, now, turn),
+            Timer::Late(id) => {
+                let held = this.held.get_mut(&id).expect("an ending transaction keeps its id");
+                held.ending.is_late = true;
+                held.let_go(now.wall, turn);
+            }
             Timer::Expiry => this.expire(now, turn),
         })
     }

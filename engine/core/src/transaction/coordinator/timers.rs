@@ -22,6 +22,8 @@ pub(super) enum Timer {
     Mark(TransactionalId),
     /// Markers are written again.
     Markers(TransactionalId),
+    /// Requests stop waiting for markers.
+    Late(TransactionalId),
     /// Ids that nobody uses are looked for.
     Expiry,
 }

@@ -1,6 +1,5 @@
 //! What a writer asks next.
 
-use corelog_core::id::Moment;
 use corelog_core::io::request::{Append, Request};
 use corelog_core::producer::Decision;
 use corelog_core::record::{BatchBuilder, BatchHeader, Codec, NewRecord, Sequence, TransactionEnd};
@@ -51,12 +50,13 @@ impl Workload {
                 self.add_or_end(setting, who, number, left)
             }
             State::Open { number, left } => self.add_or_end(setting, who, number, left),
-            State::Added { number, place: Place::Records(partition), at, .. } => {
-                self.send_or_hold(setting, who, number, partition, at)
+            State::Added { number, place: Place::Records(partition), .. } => {
+                self.send_or_hold(setting, who, number, partition)
             }
-            State::Added { number, place: Place::Offsets, at, .. } => {
+            State::Added { number, place: Place::Offsets, .. } => {
                 let asked = writer.asked(What::Offset { number });
-                self.commit_offset(setting, asked, number, at)
+                let raises_epoch = writer.raises_epoch;
+                self.commit_offset(setting, asked, number, raises_epoch)
             }
             State::Ending { number, end } => self.end(setting, who, number, end),
         }
@@ -128,7 +128,6 @@ impl Workload {
         who: usize,
         number: usize,
         partition: u32,
-        at: Moment,
     ) -> Option<Asking> {
         let topic = self.transactions.data?;
         let is_held = self.rng.one_in(10);
@@ -139,7 +138,8 @@ impl Workload {
             let (header, batch) = batch(writer, partition, record, setting)?;
             Some(Sent { append: Append::new(part(topic, partition), header, batch), record })
         })?;
-        append.decided = Decision { at, raises_epoch: writer.raises_epoch, ..Decision::default() };
+        append.decided = Decision { raises_epoch: writer.raises_epoch, ..Decision::default() };
+        append.transaction = Some(writer.id());
         if is_held && writer.late.is_none() {
             writer.late = Some(Sent { append, record });
             // A client that misses an answer does not commit.

@@ -1,0 +1,200 @@
+//! Sends the markers of transactions to the leaders of their partitions: by calls to the shards of
+//! this broker, by WriteTxnMarkers to other brokers. The coordinator retries those that fail.
+
+use std::collections::BTreeMap;
+
+use crate::coordinate::elsewhere::Asked;
+use crate::coordinate::outbox::{Item, Results};
+use crate::coordinate::{Coordinator, Coordinators};
+use crate::id::{CallId, EffectId, ProducerId, ShardId, TopicPartition};
+use crate::io::context::Context;
+use crate::io::message::{Call, Message};
+use crate::io::notice::coordinator::PeerTask;
+use crate::io::peer::{Channel, PeerError, PeerFailure, PeerRequest, PeerResponse, RemoteMarker};
+use crate::io::request::{Append, AppendError};
+use crate::metadata::record::BrokerId;
+use crate::partition::Partitions;
+use crate::producer::Decision;
+use crate::record::Marker;
+use crate::storage::LogSlot;
+use crate::transaction::coordinator::{Marked, Markers};
+
+/// Markers that an owner appends in one step.
+const MARKERS: usize = 500;
+
+/// Transactions whose results from other brokers one step takes.
+const RESULTS: usize = 100;
+
+/// A transaction's marker for one broker.
+#[derive(Debug)]
+pub(super) struct Outgoing {
+    /// Its entry among the coordinators' calls.
+    pub(super) call: CallId,
+    marker: RemoteMarker,
+}
+
+impl Item for Outgoing {
+    type Key = ProducerId;
+
+    const TASK: PeerTask = PeerTask::Markers;
+
+    fn key(&self) -> ProducerId {
+        self.marker.producer
+    }
+
+    fn partitions(&self) -> usize {
+        self.marker.partitions.len()
+    }
+
+    fn channel(broker: BrokerId) -> Channel {
+        Channel::Markers(broker)
+    }
+
+    fn request(items: &[Outgoing]) -> PeerRequest {
+        PeerRequest::WriteMarkers(items.iter().map(|item| item.marker.clone()).collect())
+    }
+
+    fn results(response: PeerResponse) -> Option<Vec<Results>> {
+        let PeerResponse::WriteMarkers(results) = response else { return None };
+        Some(results)
+    }
+}
+
+/// Where a marker goes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Route {
+    Shard(ShardId),
+    Broker(BrokerId),
+}
+
+impl<C: Coordinator> Coordinators<C> {
+    /// Has leaders append markers. That needs no credit: there is one for each transaction that
+    /// ends.
+    pub(super) fn write_markers(&mut self, slot: LogSlot, markers: &Markers, cx: &mut Context<'_>) {
+        if self.is_over {
+            return;
+        }
+        self.learn_published(cx);
+        let mut routes: BTreeMap<Route, Vec<TopicPartition>> = BTreeMap::new();
+        for partition in &markers.partitions {
+            routes.entry(self.route(*partition, cx)).or_default().push(*partition);
+        }
+        for (route, partitions) in routes {
+            let most = if matches!(route, Route::Shard(_)) { MARKERS } else { usize::MAX };
+            for some in partitions.chunks(most) {
+                let call = cx.next_call();
+                let (id, number) = (markers.id.clone(), markers.number);
+                self.asked.insert(call, Asked::Markers(slot, id, number, some.to_vec()));
+                match route {
+                    Route::Shard(to) => {
+                        cx.send(to, Message::Call(call, self.local_call(markers, some)));
+                    }
+                    Route::Broker(to) => {
+                        let marker = self.remote_marker(markers, some);
+                        let cluster = self.cluster.as_ref().expect("a single node has no peers");
+                        self.markers.push(to, Outgoing { call, marker }, cluster, cx);
+                    }
+                }
+            }
+        }
+    }
+
+    /// A partition without a leader, or that is gone, is left to its shard here, which refuses.
+    fn route(&self, partition: TopicPartition, cx: &Context<'_>) -> Route {
+        let leader = self.cluster.as_ref().and_then(|_| self.image.partition(partition));
+        match leader.map(|state| state.leader) {
+            Some(leader) if leader != cx.placement.broker() && leader != BrokerId::NONE => {
+                Route::Broker(leader)
+            }
+            _ => Route::Shard(cx.placement.owner(partition)),
+        }
+    }
+
+    fn local_call(&self, markers: &Markers, partitions: &[TopicPartition]) -> Call {
+        // In a cluster this coordinator may have been replaced without knowing it.
+        let decided = Decision { is_foreign: self.cluster.is_some(), ..markers.decided };
+        let append = |partition: &TopicPartition| Append {
+            decided,
+            ..Append::new(*partition, markers.header, markers.batch.clone())
+        };
+        Call::Append(partitions.iter().map(append).collect())
+    }
+
+    fn remote_marker(&self, markers: &Markers, partitions: &[TopicPartition]) -> RemoteMarker {
+        let Markers { header, batch, decided, .. } = markers;
+        let Marker { end, coordinator_epoch } = Marker::of(header, batch).expect("it is a marker");
+        let name = |partition: &TopicPartition| {
+            let topic = self.image.topic_by_id(partition.topic).expect("it has a leader");
+            (topic.name.clone(), partition.index.0.cast_signed())
+        };
+        RemoteMarker {
+            producer: header.producer_id,
+            epoch: header.producer_epoch,
+            end,
+            coordinator_epoch,
+            transaction_version: if decided.raises_epoch { 2 } else { 1 },
+            partitions: partitions.iter().map(name).collect(),
+        }
+    }
+
+    /// A leader has responded to markers, or not.
+    pub(crate) fn on_peer(
+        &mut self,
+        id: EffectId,
+        result: Result<PeerResponse, PeerFailure>,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        let cluster = self.cluster.as_ref().expect("a single node has no peers");
+        self.markers.on_peer(id, result, cluster, cx);
+        self.take_marker_results(partitions, cx);
+    }
+
+    pub(super) fn take_marker_results(
+        &mut self,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        for _ in 0..RESULTS {
+            let Some((Outgoing { call, .. }, results)) = self.markers.next_done() else { return };
+            let results = results.into_iter().map(|result| match result {
+                // The producer has a later epoch there, so this transaction is over.
+                Ok(()) | Err(PeerError::InvalidProducerEpoch) => Marked::Over,
+                // Also if a later coordinator has fenced this one, which is about to be unloaded.
+                Err(_) => Marked::Not,
+            });
+            self.on_marked(call, results.collect(), partitions, cx);
+        }
+    }
+
+    /// The result of a marker on a partition of this broker.
+    pub(super) fn marked_here(&self, error: Option<&AppendError>) -> Marked {
+        match error {
+            None | Some(AppendError::Fenced { .. }) => Marked::Over,
+            // In a cluster the owner may not have applied the topic's creation yet.
+            Some(AppendError::UnknownPartition) if self.cluster.is_none() => Marked::Over,
+            Some(_) => Marked::Not,
+        }
+    }
+
+    /// Gives a coordinator the results of a call's markers. Those of deleted topics are done.
+    pub(super) fn on_marked(
+        &mut self,
+        call: CallId,
+        results: Vec<Marked>,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        let asked = self.asked.remove(&call).filter(|_| !self.is_over);
+        let Some(Asked::Markers(slot, id, number, marked)) = asked else { return };
+        self.learn_published(cx);
+        let is_gone = |partition| self.cluster.is_some() && !self.image.has(partition);
+        let result = |(partition, result)| match is_gone(partition) {
+            true => (partition, Marked::Over),
+            false => (partition, result),
+        };
+        let results = marked.into_iter().zip(results).map(result).collect();
+        let output = self.with(slot, |one| one.marked(cx.now, (&id, number), results));
+        self.follow(slot, output, partitions, cx);
+    }
+}
