@@ -9,6 +9,12 @@ use crate::metadata::record::Record;
 use crate::record::compress::MAX_DECOMPRESSED;
 use crate::record::{BatchBuilder, BatchHeader, Codec, NewRecord, Records};
 
+/// The value of a `NoOpRecord`: frame version, type, version, and no tagged fields.
+const NO_OP: &[u8] = &[1, 20, 0, 0];
+
+/// Bytes of the largest batch that is searched for NoOps. Kafka's have 72.
+const NO_OP_BATCH_BYTES: u64 = 128;
+
 /// One batch at offset 0 with these records; `None` when they are more than a batch can hold.
 #[must_use]
 pub fn encode(records: &[Record], now: Timestamp) -> Option<(BatchHeader, Bytes)> {
@@ -28,8 +34,29 @@ pub fn first(bytes: &[u8]) -> Result<(BatchHeader, &[u8]), String> {
     Ok((header, bytes.get(..header.total_len()).ok_or("the file ends within a batch")?))
 }
 
+/// Whether a batch certainly changes nothing but the image's version. Takes constant time.
+#[must_use]
+pub fn is_no_op(header: &BatchHeader, batch: &[u8]) -> bool {
+    let has_only_no_ops = || {
+        Records::open(header, batch, NO_OP_BATCH_BYTES).is_ok_and(|records| {
+            records.iter().all(|record| record.is_ok_and(|record| record.value == Some(NO_OP)))
+        })
+    };
+    header.is_control() || (batch.len() as u64 <= NO_OP_BATCH_BYTES && has_only_no_ops())
+}
+
 /// Replays a stored batch; the error says which record does not fit.
 pub fn load(image: &mut Image, header: &BatchHeader, batch: &[u8]) -> Result<(), String> {
+    load_inspecting(image, header, batch, |_, _| {})
+}
+
+/// The same, showing `inspect` each record with the image before it.
+pub(super) fn load_inspecting(
+    image: &mut Image,
+    header: &BatchHeader,
+    batch: &[u8],
+    mut inspect: impl FnMut(&Image, &Record),
+) -> Result<(), String> {
     let damaged = |error: &dyn std::fmt::Display| {
         format!("the batch at offset {} is damaged: {error}", header.base_offset)
     };
@@ -42,7 +69,7 @@ pub fn load(image: &mut Image, header: &BatchHeader, batch: &[u8]) -> Result<(),
         let value = record.value.unwrap_or_default();
         let loaded = match header.is_control() {
             true => image.skip(record.offset),
-            false => image.load([(record.offset, value)]),
+            false => image.load_one(record.offset, value, &mut inspect),
         };
         loaded.map_err(|error| error.to_string())?;
     }

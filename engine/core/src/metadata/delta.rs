@@ -76,8 +76,7 @@ impl Delta {
     /// The change from `old` to a later snapshot, without the records between them.
     #[must_use]
     pub fn from_snapshot(old: &Image, new: &Arc<Image>) -> Delta {
-        let ids = old.topics().chain(new.topics()).map(|topic| topic.id).collect();
-        Delta::between(old, new, ids, !new.has_broker_configs_of(old))
+        Delta::between(old, new, old.changed_topics(new), !new.has_broker_configs_of(old))
     }
 
     /// Compares the topics with these ids, or all if the defaults of their configs are new.

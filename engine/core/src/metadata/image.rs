@@ -16,12 +16,11 @@ use std::sync::Arc;
 use crate::id::{Offset, ProducerId, TopicId, TopicPartition};
 use crate::metadata::name;
 use crate::metadata::record::{
-    AnyRecord, BrokerId, ConfigRecord, ConfigResource, DirectoryId, NO_BROKER_EPOCH,
-    PartitionChange, PartitionRecord, Record,
+    BrokerId, ConfigRecord, ConfigResource, DirectoryId, PartitionChange, PartitionRecord, Record,
 };
 use crate::metadata::sorted::Sorted;
 
-pub use brokers::{Address, RegisteredBroker};
+pub use brokers::{Address, RegisteredBroker, RegisteredController};
 pub use error::{LoadError, LoadFault, ReplayError};
 use kept::Kept;
 pub use quotas::{ClientQuotas, Quotas};
@@ -192,7 +191,8 @@ impl Image {
         self.topic_by_id(partition.topic)?.directory(partition.index)
     }
 
-    /// The directories that have partitions, and how many.
+    /// The directories of first replicas, and how many each has. In a cluster most are those of
+    /// other brokers: use [`Placement`](crate::placement::Placement) there.
     #[must_use]
     pub fn directories(&self) -> &BTreeMap<DirectoryId, u64> {
         &self.directories
@@ -208,35 +208,6 @@ impl Image {
     #[must_use]
     pub fn next_producer_id(&self) -> ProducerId {
         self.next_producer_id
-    }
-
-    /// What a broker has said of itself last.
-    #[must_use]
-    pub fn registration(&self, broker: BrokerId) -> Option<&Arc<AnyRecord>> {
-        self.kept.registration(broker)
-    }
-
-    /// The offset at which a broker has registered last; -1 if it has not.
-    #[must_use]
-    pub fn broker_epoch(&self, broker: BrokerId) -> i64 {
-        self.broker(broker).map_or(NO_BROKER_EPOCH, |broker| broker.epoch.0)
-    }
-
-    /// A registered broker, fenced or not.
-    #[must_use]
-    pub fn broker(&self, id: BrokerId) -> Option<&RegisteredBroker> {
-        self.kept.brokers().get(&id).map(Arc::as_ref)
-    }
-
-    /// All registered brokers, by ascending id.
-    pub fn brokers(&self) -> impl Iterator<Item = &RegisteredBroker> {
-        self.kept.brokers().values().map(Arc::as_ref)
-    }
-
-    /// Whether the cluster has any ACL.
-    #[must_use]
-    pub fn has_acls(&self) -> bool {
-        self.kept.has_acls()
     }
 
     /// The leader and replicas of a partition.
@@ -273,16 +244,21 @@ impl Image {
         &mut self,
         records: impl IntoIterator<Item = (Offset, V)>,
     ) -> Result<(), LoadError> {
-        for (offset, value) in records {
-            self.load_one(offset, value.as_ref()).map_err(|fault| LoadError { offset, fault })?;
-        }
-        Ok(())
+        records.into_iter().try_for_each(|(at, value)| self.load_one(at, value.as_ref(), |_, _| {}))
     }
 
-    fn load_one(&mut self, offset: Offset, value: &[u8]) -> Result<(), LoadFault> {
-        self.check_next(offset)?;
-        let record = Record::decode(value).map_err(LoadFault::Malformed)?;
-        self.replay(&record).map_err(LoadFault::Contradiction)
+    /// The same for one record, which `inspect` sees with the image before it.
+    pub(super) fn load_one(
+        &mut self,
+        offset: Offset,
+        value: &[u8],
+        inspect: impl FnOnce(&Image, &Record),
+    ) -> Result<(), LoadError> {
+        let at = |fault| LoadError { offset, fault };
+        self.check_next(offset).map_err(at)?;
+        let record = Record::decode(value).map_err(LoadFault::Malformed).map_err(at)?;
+        inspect(self, &record);
+        self.replay(&record).map_err(LoadFault::Contradiction).map_err(at)
     }
 
     /// Changes the image by one record.
@@ -295,7 +271,7 @@ impl Image {
             Record::Topic { name, id } => self.replay_topic(name, *id)?,
             Record::Partition(partition) => self.replay_partition(partition)?,
             Record::PartitionChange(change) => self.replay_change(change)?,
-            Record::Config(config) => self.replay_config(config)?,
+            Record::Config(config) => self.replay_config(config),
             Record::ClientQuota(quota) => self.quotas.replay(quota),
             Record::RemoveTopic(id) => self.replay_removal(*id)?,
             Record::FeatureLevel { name, level } => self.replay_feature(name, *level)?,
@@ -333,12 +309,19 @@ impl Image {
         let (id, index) = (record.topic, record.index.0);
         let topic = self.topic_mut(id).ok_or(ReplayError::UnknownTopicId(id))?;
         if index > topic.partitions {
-            return Err(ReplayError::PartitionGap { id, index, partitions: topic.partitions });
+            topic.early.insert(index, record.clone());
+            return Ok(());
         }
-        let (is_new, from) = (index == topic.partitions, topic.directory(record.index));
-        topic.set_state(record.clone());
-        self.partitions += u64::from(is_new);
-        self.reassign(from, record.directories.first().copied());
+        let mut next = Some(record.clone());
+        while let Some((record, topic)) = next.zip(self.topic_mut(id)) {
+            let (is_new, from) =
+                (record.index.0 == topic.partitions, topic.directory(record.index));
+            let to = record.directories.first().copied();
+            topic.set_state(record);
+            next = topic.early.remove(&topic.partitions);
+            self.partitions += u64::from(is_new);
+            self.reassign(from, to);
+        }
         Ok(())
     }
 
@@ -372,9 +355,9 @@ impl Image {
         Ok(())
     }
 
-    fn replay_config(&mut self, record: &ConfigRecord) -> Result<(), ReplayError> {
+    fn replay_config(&mut self, record: &ConfigRecord) {
         match record.resource {
-            ConfigResource::Topic => self.replay_topic_config(record)?,
+            ConfigResource::Topic => self.replay_topic_config(record),
             ConfigResource::Group => self.replay_group_config(record),
             ConfigResource::Broker => self.replay_broker_config(record),
             ConfigResource::ClientMetrics => {
@@ -385,16 +368,14 @@ impl Image {
             ConfigResource::Other(_) => {}
         }
         self.kept.set_config(record);
-        Ok(())
     }
 
-    fn replay_topic_config(&mut self, record: &ConfigRecord) -> Result<(), ReplayError> {
+    /// Kafka's snapshots can have configs of a removed topic. They have no effect.
+    fn replay_topic_config(&mut self, record: &ConfigRecord) {
         let id = self.topic(&record.resource_name).map(|topic| topic.id);
-        let Some(topic) = id.and_then(|id| self.topic_mut(id)) else {
-            return Err(ReplayError::UnknownTopicName(record.resource_name.clone()));
-        };
-        set_config(&mut topic.configs, record);
-        Ok(())
+        if let Some(topic) = id.and_then(|id| self.topic_mut(id)) {
+            set_config(&mut topic.configs, record);
+        }
     }
 
     fn replay_group_config(&mut self, record: &ConfigRecord) {
@@ -447,7 +428,8 @@ impl Image {
 
     fn replay_producer_ids(&mut self, next: ProducerId) -> Result<(), ReplayError> {
         let current = self.next_producer_id;
-        if next <= current {
+        // A snapshot of Kafka may say that no id is given away yet.
+        if next <= current && (next.0, current.0) != (0, 0) {
             return Err(ReplayError::ProducerIdsGivenTwice { current, next });
         }
         self.next_producer_id = next;

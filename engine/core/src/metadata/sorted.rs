@@ -6,6 +6,7 @@
 //! one, always by the same order. To look things up, a coarser order that agrees with it will do.
 
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
@@ -33,6 +34,13 @@ impl<T> Sorted<T> {
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &T> {
         self.chunks.iter().flat_map(|chunk| chunk.iter())
+    }
+
+    /// The values in chunks that are not shared with `other`.
+    pub(super) fn unshared(&self, other: &Sorted<T>) -> impl Iterator<Item = &T> {
+        let shared = BTreeSet::from_iter(other.chunks.iter().map(Arc::as_ptr));
+        let own = self.chunks.iter().filter(move |chunk| !shared.contains(&Arc::as_ptr(chunk)));
+        own.flat_map(|chunk| chunk.iter())
     }
 
     pub(super) fn get(&self, order: impl Fn(&T) -> Ordering) -> Option<&T> {
@@ -105,8 +113,6 @@ impl<T: fmt::Debug> fmt::Debug for Sorted<T> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use proptest::prelude::*;
 
     use super::*;

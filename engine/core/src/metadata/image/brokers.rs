@@ -1,4 +1,5 @@
-//! The registered brokers, parsed from their records once: leaders look them up at every fetch.
+//! The registered brokers and controllers, parsed from their records once: leaders look brokers up
+//! at every fetch.
 
 use std::fmt;
 use std::sync::Arc;
@@ -72,6 +73,29 @@ impl RegisteredBroker {
             is_shutting_down: is_set("in_controlled_shutdown"),
             directories: directories.map(|id| DirectoryId(uuid(id))).collect(),
         }
+    }
+}
+
+/// The latest registration of a controller (KIP-919).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RegisteredController {
+    /// Its `node.id`.
+    pub id: BrokerId,
+    /// Its advertised listeners, by name.
+    pub endpoints: Vec<(Arc<str>, Address)>,
+}
+
+impl RegisteredController {
+    /// The address that it advertises for a listener.
+    #[must_use]
+    pub fn address(&self, listener: &str) -> Option<&Address> {
+        self.endpoints.iter().find(|(name, _)| **name == *listener).map(|(_, address)| address)
+    }
+
+    /// Parses a `RegisterControllerRecord`.
+    pub(super) fn of(record: &AnyRecord) -> RegisteredController {
+        let endpoints = list(record.get("end_points")).iter().filter_map(endpoint).collect();
+        RegisteredController { id: broker_id(record), endpoints }
     }
 }
 

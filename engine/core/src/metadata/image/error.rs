@@ -24,9 +24,9 @@ pub enum ReplayError {
     },
     /// A partition or the removal of a topic that does not exist.
     UnknownTopicId(TopicId),
-    /// A config of a topic that does not exist.
+    /// A record names a topic that does not exist.
     UnknownTopicName(String),
-    /// A partition that leaves out others.
+    /// A change of a partition that does not exist.
     PartitionGap {
         /// The topic.
         id: TopicId,

@@ -5,10 +5,13 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::metadata::image::brokers::{RegisteredBroker, broker_id};
+use crate::metadata::image::Image;
+use crate::metadata::image::brokers::{RegisteredBroker, RegisteredController, broker_id};
 use crate::metadata::image::error::ReplayError;
-use crate::metadata::record::table::{ACCESS_CONTROL_ENTRY, REGISTER_BROKER};
-use crate::metadata::record::{AnyRecord, BrokerId, ConfigRecord, ConfigResource, Record, Value};
+use crate::metadata::record::table::{ACCESS_CONTROL_ENTRY, REGISTER_BROKER, REGISTER_CONTROLLER};
+use crate::metadata::record::{
+    AnyRecord, BrokerId, ConfigRecord, ConfigResource, NO_BROKER_EPOCH, Record, Value,
+};
 use crate::metadata::sorted::Sorted;
 
 /// The latest record about each thing.
@@ -20,6 +23,7 @@ pub(super) struct Kept {
     configs: Sorted<Arc<ConfigRecord>>,
     /// The registrations among `records`, parsed.
     brokers: Arc<BTreeMap<BrokerId, Arc<RegisteredBroker>>>,
+    controllers: Arc<BTreeMap<BrokerId, RegisteredController>>,
 }
 
 impl Kept {
@@ -42,6 +46,9 @@ impl Kept {
         self.records.insert(Arc::new(record.clone()), place(record.of.key, record));
         if record.of.key == REGISTER_BROKER.key {
             self.parse_broker(broker_id(record));
+        } else if record.of.key == REGISTER_CONTROLLER {
+            let controller = RegisteredController::of(record);
+            Arc::make_mut(&mut self.controllers).insert(controller.id, controller);
         }
     }
 
@@ -101,6 +108,48 @@ impl Kept {
         let found = self.records.get_mut(place(REGISTER_BROKER.key, by));
         let found = found.filter(|found| found.get("broker_epoch") == by.get(epoch));
         found.map(Arc::make_mut).ok_or(ReplayError::NotRegistered)
+    }
+}
+
+impl Image {
+    /// What a broker has said of itself last.
+    #[must_use]
+    pub fn registration(&self, broker: BrokerId) -> Option<&Arc<AnyRecord>> {
+        self.kept.registration(broker)
+    }
+
+    /// The offset at which a broker has registered last; -1 if it has not.
+    #[must_use]
+    pub fn broker_epoch(&self, broker: BrokerId) -> i64 {
+        self.broker(broker).map_or(NO_BROKER_EPOCH, |broker| broker.epoch.0)
+    }
+
+    /// A registered broker, fenced or not.
+    #[must_use]
+    pub fn broker(&self, id: BrokerId) -> Option<&RegisteredBroker> {
+        self.kept.brokers().get(&id).map(Arc::as_ref)
+    }
+
+    /// All registered brokers, by ascending id.
+    pub fn brokers(&self) -> impl Iterator<Item = &RegisteredBroker> {
+        self.kept.brokers().values().map(Arc::as_ref)
+    }
+
+    /// Whether the cluster has any ACL.
+    #[must_use]
+    pub fn has_acls(&self) -> bool {
+        self.kept.has_acls()
+    }
+
+    /// A registered controller. Registrations stay when a controller leaves the quorum.
+    #[must_use]
+    pub fn controller(&self, id: BrokerId) -> Option<&RegisteredController> {
+        self.kept.controllers.get(&id)
+    }
+
+    /// All registered controllers, by ascending id; none before `metadata.version` 15.
+    pub fn controllers(&self) -> impl Iterator<Item = &RegisteredController> {
+        self.kept.controllers.values()
     }
 }
 

@@ -7,6 +7,12 @@ use crate::metadata::record::table::Action;
 use crate::metadata::record::{AnyRecord, Value};
 
 impl Image {
+    /// Whether a metadata transaction has begun and not ended (KIP-868).
+    #[must_use]
+    pub fn is_in_transaction(&self) -> bool {
+        self.before_transaction.is_some()
+    }
+
     pub(super) fn replay_other(&mut self, record: &AnyRecord) -> Result<(), ReplayError> {
         match record.of.action {
             Action::Keep => self.kept.keep(record),

@@ -1,6 +1,8 @@
 //! An image as the fewest records that add up to it, and what such records cannot say.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use crate::id::TopicId;
 use crate::metadata::image::{Image, METADATA_VERSION};
@@ -42,6 +44,30 @@ impl Image {
             .chain(self.topics().flat_map(|topic| topic.records()))
             .chain(quotas)
             .chain((next.0 > 0).then_some(producer_ids))
+    }
+
+    /// This image of a fetched snapshot, with the topics that were removed up to `earlier` or have
+    /// vanished since. Kafka's snapshots do not list them.
+    pub(in crate::metadata) fn succeeding(mut self, earlier: &Image) -> Image {
+        let vanished = earlier.by_id.iter().map(|topic| (topic.id, self.version - 1));
+        for (id, offset) in Vec::from_iter(earlier.removed.iter().copied().chain(vanished)) {
+            if self.topic_by_id(id).is_none() {
+                self.removed.insert((id, offset), |(other, _)| other.cmp(&id));
+            }
+        }
+        self
+    }
+
+    /// The topics that may differ in `other`. Takes little time if one image derives from the other.
+    pub(in crate::metadata) fn changed_topics(&self, other: &Image) -> BTreeSet<TopicId> {
+        let unshared = self.by_id.unshared(&other.by_id).chain(other.by_id.unshared(&self.by_id));
+        let is_changed = |id: &TopicId| {
+            !self
+                .topic_by_id(*id)
+                .zip(other.topic_by_id(*id))
+                .is_some_and(|(a, b)| Arc::ptr_eq(a, b))
+        };
+        unshared.map(|topic| topic.id).filter(is_changed).collect()
     }
 
     pub(in crate::metadata) fn history(&self) -> History {

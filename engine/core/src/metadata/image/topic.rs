@@ -33,6 +33,9 @@ pub struct Topic {
     directories: Vec<Option<DirectoryId>>,
     /// Their states without number, epochs and that directory, so that neighbours share one.
     states: Vec<Arc<PartitionRecord>>,
+    /// Partitions whose records have come before those of lower ones, by number. Kafka writes them
+    /// in the order of a hash table.
+    pub(super) early: BTreeMap<u32, PartitionRecord>,
 }
 
 /// What rises when a partition changes.
@@ -135,6 +138,7 @@ impl Topic {
             epochs,
             directories,
             states,
+            early: BTreeMap::new(),
         }
     }
 
@@ -142,6 +146,7 @@ impl Topic {
     pub(super) fn records(&self) -> impl Iterator<Item = Record> {
         let topic = Record::Topic { name: self.name.clone(), id: self.id };
         let states = self.partitions_from(0).map(|one| Record::Partition(self.state(one.index)));
+        let states = states.chain(self.early.values().cloned().map(Record::Partition));
         let configs = self.configs.iter().map(|(name, value)| ConfigRecord {
             resource: ConfigResource::Topic,
             resource_name: self.name.to_string(),

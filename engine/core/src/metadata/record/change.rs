@@ -49,6 +49,13 @@ impl PartitionChange {
         PartitionChange { topic, index, leader: None, directories: None, replicas: None }
     }
 
+    /// The partition's replicas from now on, if they change.
+    #[must_use]
+    pub fn new_replicas(&self) -> Option<&Vec<BrokerId>> {
+        let [_, replicas, ..] = &self.replicas.as_ref()?.lists;
+        replicas.as_ref()
+    }
+
     pub(super) fn put(&self, out: &mut BytesMut) {
         out.extend_from_slice(&(self.index.0 as i32).to_be_bytes());
         out.extend_from_slice(&self.topic.0);

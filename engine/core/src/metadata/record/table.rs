@@ -110,6 +110,7 @@ const ENTITY: Kind = List(&Struct(&[field("entity_type", Text), nullable("entity
 const FENCING: &[Field] = &[identity("id", Int32), field("epoch", Int64)];
 
 pub(in crate::metadata) const ACCESS_CONTROL_ENTRY: u16 = 18;
+pub(in crate::metadata) const REGISTER_CONTROLLER: u16 = 27;
 pub(in crate::metadata) static REGISTER_BROKER: &RecordType = &TYPES[0];
 
 #[rustfmt::skip]
@@ -230,7 +231,7 @@ pub(super) static TYPES: &[RecordType] = &[
     row(24, "end_transaction", 0, Action::End, &[]),
     row(25, "abort_transaction", 0, Action::Abort, &[tagged(0, "reason", Text)]),
     row(26, "remove_delegation_token", 0, Action::Forget(10), &[identity("token_id", Text)]),
-    row(27, "register_controller", 0, Action::Keep, &[
+    row(REGISTER_CONTROLLER, "register_controller", 0, Action::Keep, &[
         identity("controller_id", Int32),
         field("incarnation_id", Uuid),
         field("zk_migration_ready", Bool),

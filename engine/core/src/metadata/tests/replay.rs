@@ -164,13 +164,10 @@ fn names_that_differ_in_dots_and_underscores_collide() {
 #[test]
 fn a_record_that_contradicts_others_is_refused_and_changes_nothing() {
     let before = [named("t", 1), partition(1, 0), producer_ids(5)];
-    let topic = ConfigResource::Topic;
     let table = [
         (named("t", 2), ReplayError::TopicNameTaken { name: "t".into() }),
         (named("u", 1), ReplayError::TopicIdTaken { id: id(1), by: "t".into() }),
         (partition(2, 0), ReplayError::UnknownTopicId(id(2))),
-        (partition(1, 2), ReplayError::PartitionGap { id: id(1), index: 2, partitions: 1 }),
-        (config(topic, "u", "x", None), ReplayError::UnknownTopicName("u".into())),
         (Record::RemoveTopic(id(2)), ReplayError::UnknownTopicId(id(2))),
         (
             producer_ids(5),
