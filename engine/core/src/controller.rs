@@ -2,7 +2,7 @@
 //! records appended to the metadata partition, published to every shard once durable, and only then
 //! answered. Deciding is a job: what a command makes grows with what is asked.
 
-mod snapshots;
+pub(crate) mod snapshots;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

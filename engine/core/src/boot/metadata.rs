@@ -6,7 +6,7 @@ use crate::boot::effect::{BootAnswer, BootEffect};
 use crate::boot::inventory::Inventory;
 use crate::boot::partitions::{LogState, Replayed};
 use crate::boot::snapshots::FindSnapshot;
-use crate::boot::{BootRefusal, Phase, Progress};
+use crate::boot::{BootPlan, BootRefusal, Phase, Progress};
 use crate::file::SegmentId;
 use crate::id::TopicPartition;
 use crate::io::setup::SnapshotFiles;
@@ -44,6 +44,7 @@ pub(super) struct LoadMetadata {
 pub(super) fn find_snapshot(
     logs: Vec<Replayed>,
     mut inventory: Inventory,
+    plan: &BootPlan,
 ) -> Result<(Phase, Vec<BootEffect>), BootRefusal> {
     let Some(replayed) = logs.into_iter().next() else {
         return Err(BootRefusal::Metadata("it was not replayed".to_owned()));
@@ -53,7 +54,7 @@ pub(super) fn find_snapshot(
         LogState::Online(log) => log,
         LogState::Offline { why, .. } => return Err(BootRefusal::Metadata(why.to_string())),
     };
-    let phase = Phase::Snapshot(FindSnapshot::new(&log), Box::new(log), inventory);
+    let phase = Phase::Snapshot(FindSnapshot::new(&log, plan), Box::new(log), inventory);
     Ok((phase, vec![BootEffect::ListSnapshots]))
 }
 

@@ -105,6 +105,11 @@ impl BootPlan {
         }
     }
 
+    /// Whether the metadata log is a copy of the controllers'.
+    fn is_in_cluster(&self) -> bool {
+        self.limits.cluster.is_some()
+    }
+
     fn placement(&self, image: &Arc<Image>) -> Placement {
         let shards = self.incarnations.len() as u16;
         Placement::new(self.broker.id, shards, self.directories.clone(), image.clone())
@@ -197,7 +202,7 @@ impl Boot {
             },
             Phase::MetadataLog(mut log, inventory) => match log.step(answers, &mut self.report) {
                 Progress::More(wanted) => (Phase::MetadataLog(log, inventory), wanted),
-                Progress::Over(logs) => metadata::find_snapshot(logs, inventory)?,
+                Progress::Over(logs) => metadata::find_snapshot(logs, inventory, &self.plan)?,
             },
             Phase::Snapshot(mut find, log, inventory) => {
                 match find.step(answers, &mut self.report)? {

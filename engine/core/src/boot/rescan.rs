@@ -73,7 +73,7 @@ pub(super) struct Rescan {
 /// Starts with those partitions that no manifest knows although one is lost, and those that an
 /// earlier start had lost; with all others, what the manifests say stands.
 pub(super) fn start(loaded: Loaded, mut inventory: Inventory, plan: &BootPlan) -> Phase {
-    let strays = Strays::new(plan.directory(), &inventory);
+    let strays = Strays::new(plan, &inventory);
     let mut states = std::mem::take(&mut inventory.states);
     let entries = std::mem::take(&mut inventory.entries);
     let (whole, damaged) = (inventory.whole, inventory.damaged.clone());

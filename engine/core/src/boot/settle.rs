@@ -15,7 +15,7 @@ use crate::boot::replay::Offline;
 use crate::boot::strays::Strays;
 use crate::boot::{BootPlan, BootRefusal, BootReport, Progress};
 use crate::file::{JournalFile, ManifestName, RescueFile};
-use crate::id::{DirectoryIndex, ShardId, Timestamp, TopicPartition};
+use crate::id::{DirectoryIndex, LeaderEpoch, ShardId, Timestamp, TopicPartition};
 use crate::io::dynamic::DynamicConfigs;
 use crate::io::event::{Adopted, Health};
 use crate::io::message::METADATA_SHARD;
@@ -325,7 +325,8 @@ impl Settle {
     /// Whether what a rescue file holds is in segments now, or in a newer one, or is nobody's.
     fn is_spent(&self, plan: &BootPlan, file: RescueFile) -> bool {
         let known = self.logs.contains_key(&file.partition);
-        let deleted = self.image.was_removed(file.partition.topic);
+        let deleted = self.image.was_removed(file.partition.topic)
+            || self.strays.is_reassigned(&self.placement, file.partition);
         let taken_over = known && file.start != plan.start && !self.damaged.contains_key(&file);
         taken_over || deleted
     }
@@ -349,6 +350,8 @@ impl Settle {
             let config = config_of(&self.image, partition, defaults, plan.limits.metadata);
             let epoch = match self.image.topic_by_id(partition.topic) {
                 Some(topic) => topic.epochs(partition.index).leader,
+                // The observer's batches bring their own epochs.
+                None if plan.is_in_cluster() => LeaderEpoch(-1),
                 None => quorum_epoch(plan.start),
             };
             let (log, health, entry) = match log {
@@ -373,8 +376,9 @@ impl Settle {
 
     fn setup(&self, plan: &BootPlan, id: ShardId) -> ShardSetup {
         let reusable = self.reusable(plan, id);
+        let is_controller = id == METADATA_SHARD && !plan.is_in_cluster();
         let controller =
-            (id == METADATA_SHARD).then(|| Controller::new(plan.broker, Image::clone(&self.image)));
+            is_controller.then(|| Controller::new(plan.broker, Image::clone(&self.image)));
         ShardSetup {
             broker: plan.broker.id,
             id,

@@ -2,7 +2,7 @@
 //! on (docs/metadata.md).
 
 use crate::boot::effect::{BootAnswer, BootEffect};
-use crate::boot::{BootRefusal, BootReport, Progress};
+use crate::boot::{BootPlan, BootRefusal, BootReport, Progress};
 use crate::file::SnapshotId;
 use crate::id::Offset;
 use crate::io::setup::SnapshotFiles;
@@ -15,6 +15,9 @@ pub(super) struct FindSnapshot {
     /// Where the log's segments begin and end.
     start: Offset,
     end: Offset,
+    /// Whether a snapshot may end after the log: an observer restarts its log only when the
+    /// snapshot is durable, and finishes that at its start.
+    is_observed: bool,
     files: SnapshotFiles,
     /// Oldest first.
     untried: Vec<SnapshotId>,
@@ -24,10 +27,11 @@ pub(super) struct FindSnapshot {
 
 impl FindSnapshot {
     /// Its first step takes the answer to [`BootEffect::ListSnapshots`].
-    pub(super) fn new(log: &LogImage) -> FindSnapshot {
+    pub(super) fn new(log: &LogImage, plan: &BootPlan) -> FindSnapshot {
         let start = log.segments.first().map_or(Offset::ZERO, |segment| segment.base);
         let (end, files) = (log.end.offset, SnapshotFiles::default());
-        FindSnapshot { start, end, files, untried: Vec::new(), error: None }
+        let is_observed = plan.is_in_cluster();
+        FindSnapshot { start, end, is_observed, files, untried: Vec::new(), error: None }
     }
 
     pub(super) fn step(
@@ -59,7 +63,7 @@ impl FindSnapshot {
     fn list(&mut self, all: Vec<SnapshotId>) -> Result<(), BootRefusal> {
         self.files.all = all.into_iter().collect();
         self.untried = self.files.all.iter().copied().filter(|id| id.end >= self.start).collect();
-        match self.untried.last().filter(|newest| newest.end > self.end) {
+        match self.untried.last().filter(|newest| newest.end > self.end && !self.is_observed) {
             Some(newest) => Err(BootRefusal::Metadata(format!(
                 "its log ends at offset {}, but was longer when {newest} was written",
                 self.end

@@ -3,9 +3,11 @@
 
 use std::collections::BTreeSet;
 
+use crate::boot::BootPlan;
 use crate::boot::effect::{BootAnswer, BootEffect};
 use crate::boot::inventory::Inventory;
 use crate::id::{DirectoryIndex, TopicId, TopicPartition};
+use crate::metadata::record::BrokerId;
 use crate::placement::Placement;
 use crate::position::Position;
 
@@ -13,6 +15,7 @@ use crate::position::Position;
 #[derive(Debug)]
 pub(super) struct Strays {
     directory: DirectoryIndex,
+    is_in_cluster: bool,
     /// Partitions that never had a record here. A whole log is no such copy: the metadata may be
     /// older than it, or its directory was given up.
     unfinished: BTreeSet<TopicPartition>,
@@ -21,11 +24,22 @@ pub(super) struct Strays {
 }
 
 impl Strays {
-    pub(super) fn new(directory: DirectoryIndex, inventory: &Inventory) -> Strays {
+    pub(super) fn new(plan: &BootPlan, inventory: &Inventory) -> Strays {
         let empty = inventory.states.iter().filter(|(_, log)| log.synced == Position::default());
         let empty = empty.map(|(partition, _)| *partition);
         let unfinished = empty.filter(|one| !inventory.entries.contains_key(one)).collect();
-        Strays { directory, unfinished, orphaned: 0 }
+        let (directory, is_in_cluster) = (plan.directory(), plan.is_in_cluster());
+        Strays { directory, is_in_cluster, unfinished, orphaned: 0 }
+    }
+
+    /// Whether the controllers have removed this broker's replica, and another broker leads the
+    /// partition. A log is only created after its assignment is durable here, so metadata without
+    /// that assignment are later ones.
+    pub(super) fn is_reassigned(&self, placement: &Placement, one: TopicPartition) -> bool {
+        let state = placement.image().partition(one).filter(|_| self.is_in_cluster);
+        state.is_some_and(|state| {
+            state.leader != BrokerId::NONE && !state.replicas.contains(&placement.broker())
+        }) && placement.directory(one).is_none()
     }
 
     /// What is to be done about the topics and partitions that were listed.
@@ -68,6 +82,7 @@ impl Strays {
             Some(_) if self.unfinished.contains(&one) && placement.image().has(one) => {
                 Some(BootEffect::RemovePartition(one))
             }
+            None if self.is_reassigned(placement, one) => Some(BootEffect::RemovePartition(one)),
             _ => {
                 self.orphaned += 1;
                 Some(BootEffect::OrphanPartition(one))

@@ -46,7 +46,7 @@ pub(crate) struct Snapshots {
 }
 
 impl Snapshots {
-    pub(super) fn new(setup: &ShardSetup) -> Snapshots {
+    pub(crate) fn new(setup: &ShardSetup) -> Snapshots {
         Snapshots {
             limits: setup.limits.metadata,
             newest: setup.snapshots.read,
@@ -56,7 +56,7 @@ impl Snapshots {
         }
     }
 
-    pub(super) fn next_deadline(&self) -> Option<Instant> {
+    pub(crate) fn next_deadline(&self) -> Option<Instant> {
         match self.stage {
             Stage::Idle(until) => until,
             Stage::Failed(until) => Some(until),
@@ -69,8 +69,28 @@ impl Snapshots {
         matches!(self.stage, Stage::Encoding(own, _) | Stage::Writing(own, _) if own == id)
     }
 
+    pub(crate) fn is_in_flight(&self) -> bool {
+        matches!(self.stage, Stage::Encoding(..) | Stage::Writing(..))
+    }
+
+    /// The log has restarted at the end of this durable snapshot, so it follows no other.
+    pub(crate) fn on_installed(
+        &mut self,
+        new: SnapshotId,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        assert!(!self.is_in_flight(), "{new} is installed during {:?}", self.stage);
+        for old in std::mem::replace(&mut self.files, [new].into()) {
+            if old != new {
+                partitions.storage_mut().remove_snapshot(old, cx);
+            }
+        }
+        (self.newest, self.written) = (Some(new), cx.now.instant);
+    }
+
     /// Begins a snapshot of the durable `image` if one is due. No append may be under way.
-    pub(super) fn begin_if_due(
+    pub(crate) fn begin_if_due(
         &mut self,
         image: &Arc<Image>,
         partitions: &mut Partitions,

@@ -11,7 +11,9 @@ use crate::group::lookup::{Lookup, Matched};
 use crate::id::{EffectId, Offset, Timestamp};
 use crate::log::{CopiedBatch, CopyBatch};
 use crate::metadata::job::{Decided, Undecidable, Undecided};
+use crate::metadata::replay::{Replay, Replayed};
 use crate::metadata::snapshot::Snapshot;
+use crate::metadata::{Delta, Image};
 use crate::record::BatchHeader;
 use crate::record::records::{first_at_or_after, offset_of_max_timestamp};
 
@@ -40,6 +42,12 @@ pub enum Job {
     Copy(CopyBatch),
     /// The metadata, as the bytes of a file.
     Snapshot(Snapshot),
+    /// The same for metadata that are not published before the file is durable.
+    Install(Snapshot),
+    /// Fetched metadata, to be replayed.
+    Replay(Box<Replay>),
+    /// The delta from the first image to the second.
+    Compare(Arc<Image>, Arc<Image>),
 }
 
 /// What a job has come to.
@@ -55,8 +63,12 @@ pub enum Finished {
     Cleaned(Box<Result<Worked, Uncleanable>>),
     /// To [`Job::Copy`].
     Copied(CopiedBatch),
-    /// To [`Job::Snapshot`].
+    /// To [`Job::Snapshot`] and [`Job::Install`].
     Snapshot(Result<Bytes, String>),
+    /// To [`Job::Replay`].
+    Replayed(Result<Replayed, String>),
+    /// To [`Job::Compare`].
+    Compared(Arc<Delta>),
 }
 
 impl Job {
@@ -69,7 +81,11 @@ impl Job {
             Job::Match(lookup) => Finished::Matched(lookup.run()),
             Job::Clean(work) => Finished::Cleaned(Box::new(work.run())),
             Job::Copy(batch) => Finished::Copied(batch.run()),
-            Job::Snapshot(snapshot) => Finished::Snapshot(snapshot.encode()),
+            Job::Snapshot(snapshot) | Job::Install(snapshot) => {
+                Finished::Snapshot(snapshot.encode())
+            }
+            Job::Replay(replay) => Finished::Replayed(replay.run()),
+            Job::Compare(old, new) => Finished::Compared(Delta::from_snapshot(&old, &new).into()),
         }
     }
 }

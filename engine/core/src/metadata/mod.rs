@@ -22,7 +22,7 @@
 //!   clients, or levels of features
 //! - [`registration`]: what the broker says of itself; `elect`: the leader epochs of its start
 //! - `directories`: which directory a partition gets
-//! - [`delta`]: what a replay has changed
+//! - [`delta`]: what a replay has changed; [`replay`]: the replay of fetched records, as a job
 //! - [`controller`]: decides and replays; [`job`]: the same apart from it, for a helper thread
 
 mod alter;
@@ -43,6 +43,7 @@ mod quotas;
 pub mod record;
 pub mod refusal;
 pub mod registration;
+pub mod replay;
 pub mod snapshot;
 mod sorted;
 

@@ -59,6 +59,9 @@ impl Shard {
         if self.controller.as_ref().is_some_and(|controller| controller.awaits(id)) {
             return Label::of("decided metadata");
         }
+        if self.observer.as_ref().is_some_and(|observer| observer.awaits_effect(id)) {
+            return Label::of("fetched metadata");
+        }
         let coordinators = || self.groups.label(id).or_else(|| self.transactions.label(id));
         let coordinators = || coordinators().map(|(kind, slot)| (kind, Some(slot)));
         let (kind, slot) =

@@ -66,7 +66,7 @@ impl Shard {
         } else if self.lanes.awaits(id) {
             self.lanes.on_answer(id, answer, partitions, cx);
         } else if let Some(observer) = self.observer.as_mut().filter(|one| one.awaits(id)) {
-            observer.on_answer(id, answer, partitions, cx);
+            observer.on_answer(&answer, partitions, cx);
         } else if partitions.storage().awaits(id) {
             if let Some(stays) = partitions.storage_mut().on_assigned(&answer, cx) {
                 self.take_over(stays, cx);

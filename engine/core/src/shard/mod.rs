@@ -15,6 +15,7 @@ mod leadership;
 mod lifecycle;
 mod messages;
 mod news;
+pub mod observer;
 mod peers;
 mod pressure;
 pub mod registration;
@@ -122,7 +123,6 @@ impl Shard {
             shard.partitions.storage_mut().make_journal(cx);
             shard.start_registration(cx);
             shard.controller.iter_mut().for_each(|controller| controller.start(cx));
-            shard.observer.iter_mut().for_each(|one| one.start(&mut shard.partitions, cx));
         });
     }
 
@@ -151,7 +151,7 @@ impl Shard {
             Event::Stop(ticket) => {
                 shard.lanes.stop();
                 shard.observer.iter_mut().for_each(Observer::stop);
-                shard.channel.iter_mut().for_each(ControllerChannel::stop);
+                shard.channel.iter_mut().for_each(|channel| channel.stop(cx));
                 shard.transactions.end_timers();
                 shard.verifier.stop();
                 shard.partitions.storage_mut().stop(ticket);
@@ -161,6 +161,9 @@ impl Shard {
 
     /// Closes a turn: builds the commit, starts what has become due, wakes readers.
     pub fn end_of_turn(&mut self, now: Now, effects: &mut Effects) {
+        if self.observer.is_some() {
+            self.within(now, effects, Shard::advance_observer);
+        }
         self.within(now, effects, |shard, cx| {
             shard.partitions.end_of_turn(cx);
             shard.full_shards.end_of_turn(shard.partitions.storage(), cx);
@@ -171,10 +174,10 @@ impl Shard {
             self.within(now, effects, |shard, cx| {
                 shard.lanes.end_of_turn(&mut shard.partitions, cx);
                 shard.advance_lifecycle(cx);
-                if let (Some(channel), Some(observer)) = (&mut shard.channel, &shard.observer) {
-                    channel.end_of_turn(observer.active_controller(), cx);
-                }
             });
+        }
+        if self.channel.is_some() {
+            self.within(now, effects, Shard::advance_channel);
         }
     }
 
@@ -235,7 +238,6 @@ impl Shard {
         self.transactions.on_tick(&mut self.partitions, cx);
         self.tick_verifier(cx);
         self.lanes.on_tick(&mut self.partitions, cx);
-        self.observer.iter_mut().for_each(|observer| observer.on_tick(&mut self.partitions, cx));
         self.apply_piece(cx);
         self.registering.on_tick(self.partitions.storage().is_out_of_space(), cx);
         if let Some(controller) = &mut self.controller

@@ -13,7 +13,9 @@ impl Shard {
     pub(super) fn on_news(&mut self, news: PartitionNews, cx: &mut Context<'_>) {
         match news {
             PartitionNews::Decided(Waiter::Controller, result) => {
-                if let (Some(controller), Some(publisher)) =
+                if let Some(observer) = &mut self.observer {
+                    observer.on_appended(result, cx);
+                } else if let (Some(controller), Some(publisher)) =
                     (&mut self.controller, &mut self.publisher)
                 {
                     if let Some(committed) = controller.on_batch(result, cx) {
@@ -54,6 +56,9 @@ impl Shard {
             if let Some(snapshots) = self.controller.as_mut().and_then(|one| one.snapshots(id)) {
                 return snapshots.on_written(&outcome, &mut self.partitions, cx);
             }
+            if let Some(observer) = self.observer.as_mut().filter(|one| one.awaits_effect(id)) {
+                return observer.on_done(&outcome, &mut self.partitions, cx);
+            }
             match self.groups.label(id) {
                 Some(_) => self.groups.on_done(id, outcome, &mut self.partitions, cx),
                 None => self.transactions.on_done(id, outcome, &mut self.partitions, cx),
@@ -68,6 +73,11 @@ impl Shard {
     }
 
     pub(super) fn on_finished(&mut self, id: EffectId, finished: Finished, cx: &mut Context<'_>) {
+        if let (Some(observer), Some(publisher)) = (&mut self.observer, &mut self.publisher)
+            && observer.awaits_effect(id)
+        {
+            return observer.on_finished(finished, &self.partitions, publisher, cx);
+        }
         match finished {
             Finished::Found(found) => self.partitions.on_match(id, found, cx),
             Finished::Decided(decided) => {

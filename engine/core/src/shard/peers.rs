@@ -14,10 +14,8 @@ impl Shard {
     ) {
         if self.lanes.awaits_peer(id) {
             self.lanes.on_peer(id, result, &mut self.partitions, cx);
-        } else if let Some(observer) = self.observer.as_mut().filter(|one| one.awaits_peer(id)) {
-            observer.on_peer(id, result, &mut self.partitions, cx);
-        } else if let Some(channel) = self.channel.as_mut().filter(|one| one.awaits_peer(id)) {
-            channel.on_peer(id, result, cx);
+        } else if self.awaits_controller(id) {
+            self.on_controller_peer(id, result, cx);
         } else if self.lifecycle.as_ref().is_some_and(|one| one.awaits_peer(id)) {
             self.on_lifecycle_peer(id, result, cx);
         } else {

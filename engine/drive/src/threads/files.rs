@@ -11,7 +11,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use corelog_core::file::{JournalFile, ManifestName, SegmentId};
+use corelog_core::file::{JournalFile, ManifestName, SegmentId, SnapshotId};
 use corelog_core::id::TopicPartition;
 use corelog_core::io::effect::{FileAction, FileEffect};
 use corelog_core::log::{Allocation, Pages};
@@ -196,9 +196,7 @@ impl FilesWorker {
             FileAction::WriteIndex(segment, pages) => self.write_index(segment, &pages),
             FileAction::RemoveSegment(segment) => self.remove_segment(segment),
             FileAction::RemovePartition(partition) => self.remove_partition(partition),
-            FileAction::WriteSnapshot(snapshot, bytes) => {
-                replace_file(&self.setup.layout.snapshot(snapshot), &bytes)
-            }
+            FileAction::WriteSnapshot(snapshot, bytes) => self.write_snapshot(snapshot, &bytes),
             FileAction::RemoveSnapshot(snapshot) => {
                 self.setup.sweeper.discard(&self.setup.layout.snapshot(snapshot))
             }
@@ -210,6 +208,14 @@ impl FilesWorker {
             }
         };
         MailboxMessage::EffectDone(id, outcome(done))
+    }
+
+    /// A broker that joins a cluster may fetch a snapshot before its metadata log has a file.
+    fn write_snapshot(&self, snapshot: SnapshotId, bytes: &[u8]) -> io::Result<()> {
+        let directory = self.setup.layout.partition(TopicPartition::METADATA);
+        fs::create_dir_all(&directory)?;
+        directory.ancestors().take(2).try_for_each(sync_parent)?;
+        replace_file(&self.setup.layout.snapshot(snapshot), bytes)
     }
 
     fn format_journal(&mut self, slot: u16) -> io::Result<SharedFd> {

@@ -1,4 +1,4 @@
-//! Log lines about the metadata observer.
+//! Log lines about the metadata observer and the requests to the active controller.
 
 use corelog_core::io::notice::observer::ObserverNotice;
 use corelog_core::metadata::Image;
@@ -7,5 +7,69 @@ use crate::refusal::Refusal;
 use crate::severity::Severity;
 
 pub(super) fn words(_image: &Image, notice: &ObserverNotice) -> (Severity, Refusal) {
-    match *notice {}
+    let (severity, what, remedy) = match notice {
+        ObserverNotice::NoController { controllers, last, failure, ms } => {
+            let all = Vec::from_iter(controllers.iter().map(ToString::to_string)).join(", ");
+            let what = format!(
+                "no active controller found for {} s among {all} (last tried {last}: {failure}), \
+                 so the metadata are not updated",
+                ms / 1_000
+            );
+            let remedy = "check that a majority of the controllers runs, that they are reachable \
+                          from here, and controller.quorum.bootstrap.servers";
+            (Severity::Warn, what, remedy)
+        }
+        ObserverNotice::ActiveController { id, epoch, address } => {
+            let what = format!(
+                "the active controller is node {} at {address}, in epoch {}",
+                id.0, epoch.0
+            );
+            (Severity::Info, what, "nothing to do")
+        }
+        ObserverNotice::SnapshotInstalled(id) => {
+            let what = format!("installed a snapshot of the metadata at offset {}", id.end);
+            (Severity::Info, what, "nothing to do")
+        }
+        ObserverNotice::NoRoom { ms } => {
+            let what = format!("new metadata have found no disk space for {} s", ms / 1_000);
+            (Severity::Error, what, "free space in the first data directory")
+        }
+        ObserverNotice::RequestFails { api, controller, failure, ms } => {
+            let what = format!(
+                "{api} requests to the controller at {controller} have failed for {} s and are \
+                 retried ({failure})",
+                ms / 1_000
+            );
+            (Severity::Warn, what, "check that controller's log, and the network to it")
+        }
+        ObserverNotice::ForwardingFull(limit) => {
+            let what = format!("{limit} admin requests wait for the controller; more are refused");
+            (Severity::Warn, what, "check the active controller, or send fewer requests at once")
+        }
+    };
+    // Addresses and errors may come from a peer.
+    (severity, Refusal::new(what.replace(char::is_control, "?"), remedy))
+}
+
+#[cfg(test)]
+mod tests {
+    use corelog_core::io::peer::PeerFailure;
+    use corelog_core::metadata::image::Address;
+
+    use super::*;
+
+    #[test]
+    fn missing_controllers_are_named_with_the_last_error() {
+        let address = |host: &str| Address { host: host.into(), port: 9093 };
+        let notice = ObserverNotice::NoController {
+            controllers: vec![address("a"), address("::1")],
+            last: address("b\n"),
+            failure: PeerFailure::TimedOut,
+            ms: 5_200,
+        };
+        let (severity, line) = words(&Image::default(), &notice);
+        assert_eq!(severity, Severity::Warn);
+        let found = "for 5 s among a:9093, [::1]:9093 (last tried b?:9093: the request timed out)";
+        assert!(line.what.contains(found), "{line}");
+    }
 }

@@ -2,12 +2,64 @@
 
 use std::fmt;
 
-use crate::id::Offset;
+use crate::file::SnapshotId;
+use crate::id::{LeaderEpoch, Offset};
+use crate::io::effect::Notice;
+use crate::io::notice::ClusterNotice;
+use crate::io::peer::PeerFailure;
 use crate::metadata::image::Address;
+use crate::metadata::record::BrokerId;
 
-/// A notice about the metadata observer.
+/// A notice about the metadata observer, or about requests to the active controller.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ObserverNotice {}
+pub enum ObserverNotice {
+    /// No controller serves the metadata log. Repeated at a bounded rate.
+    NoController {
+        /// The bootstrap servers.
+        controllers: Vec<Address>,
+        /// The address of the last request.
+        last: Address,
+        /// Its failure.
+        failure: PeerFailure,
+        /// Milliseconds since the first failure.
+        ms: u64,
+    },
+    /// The quorum has a new leader, or its leader serves again.
+    ActiveController {
+        /// Its `node.id`.
+        id: BrokerId,
+        /// The quorum epoch.
+        epoch: LeaderEpoch,
+        /// Its address.
+        address: Address,
+    },
+    /// The local metadata log has restarted at the end of this snapshot.
+    SnapshotInstalled(SnapshotId),
+    /// New metadata find no disk space. Repeated at a bounded rate.
+    NoRoom {
+        /// Milliseconds since the first failure.
+        ms: u64,
+    },
+    /// Requests to the active controller fail and are retried. Repeated at a bounded rate.
+    RequestFails {
+        /// The name of their API.
+        api: &'static str,
+        /// The address of the last request.
+        controller: Address,
+        /// Its failure.
+        failure: PeerFailure,
+        /// Milliseconds since the first failure.
+        ms: u64,
+    },
+    /// So many requests wait to be forwarded, and another is refused. At a bounded rate.
+    ForwardingFull(usize),
+}
+
+impl From<ObserverNotice> for Notice {
+    fn from(notice: ObserverNotice) -> Notice {
+        Notice::Cluster(ClusterNotice::Observer(notice))
+    }
+}
 
 /// Why the broker cannot follow the metadata log any further.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,0 +1,98 @@
+//! Replays metadata that a broker has fetched from its controllers. It is a job, since the work
+//! grows with the records.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use crate::file::SnapshotId;
+use crate::id::TopicPartition;
+use crate::metadata::record::{BrokerId, Record};
+use crate::metadata::{Image, batch, snapshot};
+use crate::record::BatchHeader;
+
+/// Committed metadata, and the image that they follow.
+#[derive(Debug)]
+pub struct Replay {
+    /// This broker.
+    pub broker: BrokerId,
+    /// The latest image that the broker stores.
+    pub stored: Arc<Image>,
+    /// The image before the input: `stored` or a later one.
+    pub image: Arc<Image>,
+    /// The metadata.
+    pub input: Input,
+}
+
+/// Committed metadata.
+#[derive(Debug)]
+pub enum Input {
+    /// The next batches of the log.
+    Batches(Vec<(BatchHeader, Bytes)>),
+    /// The pieces of a later snapshot.
+    Snapshot(SnapshotId, Vec<Bytes>),
+}
+
+/// The result of a [`Replay`].
+#[derive(Clone, Debug)]
+pub struct Replayed {
+    /// The image after the input.
+    pub image: Arc<Image>,
+    /// Whether the input must be stored as a snapshot. That holds for batches if recovery must not
+    /// stop between two of them: inside a transaction, or while a replica that returns to this
+    /// broker is away.
+    pub needs_snapshot: bool,
+}
+
+impl Replay {
+    /// Replays the input.
+    ///
+    /// # Errors
+    ///
+    /// The place of a record that is damaged, unknown, or contradicts the earlier ones.
+    pub fn run(&self) -> Result<Replayed, String> {
+        match &self.input {
+            Input::Batches(batches) => self.replay_batches(batches),
+            Input::Snapshot(id, pieces) => {
+                let image = self.decode_snapshot(*id, &pieces.concat());
+                let image = image.map_err(|why| format!("snapshot {}: {why}", id.name()))?;
+                Ok(Replayed { image: Arc::new(image), needs_snapshot: true })
+            }
+        }
+    }
+
+    fn replay_batches(&self, batches: &[(BatchHeader, Bytes)]) -> Result<Replayed, String> {
+        let (mut image, mut needs_snapshot) = (Image::clone(&self.image), false);
+        for (header, bytes) in batches {
+            batch::load_inspecting(&mut image, header, bytes, |before, record| {
+                needs_snapshot |= self.returns_replica(before, record);
+            })?;
+            needs_snapshot |= image.is_in_transaction();
+        }
+        Ok(Replayed { image: Arc::new(image), needs_snapshot })
+    }
+
+    fn decode_snapshot(&self, id: SnapshotId, file: &[u8]) -> Result<Image, String> {
+        let image = snapshot::decode(Some(id), file)?;
+        if image.is_in_transaction() {
+            return Err("it ends inside a transaction".to_owned());
+        }
+        Ok(image.succeeding(&self.image))
+    }
+
+    /// Whether `record` gives this broker a replica again whose log it still has.
+    fn returns_replica(&self, before: &Image, record: &Record) -> bool {
+        let (topic, index, replicas) = match record {
+            Record::Partition(state) => (state.topic, state.index, Some(&state.replicas)),
+            Record::PartitionChange(change) => (change.topic, change.index, change.new_replicas()),
+            _ => return false,
+        };
+        let hosts = |image: &Image| {
+            let state = image.partition(TopicPartition { topic, index });
+            state.is_some_and(|state| state.replicas.contains(&self.broker))
+        };
+        replicas.is_some_and(|all| all.contains(&self.broker))
+            && !hosts(before)
+            && (hosts(&self.stored) || hosts(&self.image))
+    }
+}
