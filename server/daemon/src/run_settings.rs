@@ -74,6 +74,8 @@ pub(super) fn for_storage(config: &Config) -> Settings {
 
 fn with(config: &Config, cores: Vec<usize>, listen: Vec<SocketAddr>) -> Settings {
     let limits = limits(config, cores.len().max(config.data_dirs.len()));
+    // Followers have fetch sessions of their own.
+    let session_caches = 1 + u64::from(config.cluster.is_some());
     Settings {
         data_dirs: config.data_dirs.clone(),
         recycles_segments: config.recycles_segments,
@@ -86,7 +88,7 @@ fn with(config: &Config, cores: Vec<usize>, listen: Vec<SocketAddr>) -> Settings
         limits,
         request_bytes: config.memory.requests - config.memory.work(),
         work_bytes: config.memory.work(),
-        answer_bytes: config.memory.fetches - config.memory.fetch_sessions(),
+        answer_bytes: config.memory.fetches - session_caches * config.memory.fetch_sessions(),
         max_frame_bytes: config.connections.request_max_bytes,
         max_skipped_bytes: config.connections.skipped_max_bytes,
         // As many as there are descriptors for: `max.connections` is live, and held by the front.

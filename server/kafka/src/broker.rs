@@ -13,9 +13,10 @@ use corelog_core::io::request::{
 use corelog_core::log::ReadError;
 use corelog_core::metadata::command::ProducerIdBlock;
 use corelog_core::metadata::{Image, Topic};
-use corelog_drive::ShardHandle;
+use corelog_drive::{LogRate, ShardHandle};
 use corelog_wire::text::Str;
 
+use crate::auto_creation::Creations;
 use crate::fetch_sessions::SessionCache;
 use crate::limits::LimitLog;
 use crate::live_config::LiveConfig;
@@ -44,7 +45,7 @@ pub(crate) struct Directory {
 pub(crate) struct Broker {
     /// The settings of the start, without dynamic configs.
     pub(crate) config: Arc<Config>,
-    pub(crate) live: LiveConfig,
+    pub(crate) live: Rc<LiveConfig>,
     pub(crate) shard: ShardHandle,
     pub(crate) topics: TopicCache,
     /// Producer ids that this shard can give to clients.
@@ -55,6 +56,12 @@ pub(crate) struct Broker {
     pub(crate) limits: LimitLog,
     /// The active controller's API versions, on all shards.
     pub(crate) controller_versions: Arc<ControllerVersions>,
+    /// Whether this is the shard's second view, for the fetches of followers. It has memory and
+    /// fetch sessions that clients cannot take.
+    pub(crate) serves_followers: bool,
+    pub(crate) creations: Arc<Creations>,
+    pub(crate) creation_log: LogRate,
+    pub(crate) forwarding_log: LogRate,
 }
 
 impl Broker {
@@ -71,6 +78,16 @@ impl Broker {
     /// A topic with its parsed settings.
     pub(crate) fn known_topic(&self, topic: &Arc<Topic>) -> Rc<KnownTopic> {
         self.topics.get(&self.live.get(&self.shard), topic)
+    }
+
+    /// Whether the controllers are other processes.
+    pub(crate) fn is_clustered(&self) -> bool {
+        self.config.cluster.is_some()
+    }
+
+    /// Whether other brokers connect to the listener of this name.
+    pub(crate) fn is_inter_broker(&self, listener: &str) -> bool {
+        self.config.cluster.as_ref().is_some_and(|all| *all.inter_broker_listener == *listener)
     }
 
     /// This broker's `node.id`.

@@ -9,9 +9,12 @@ use corelog_core::metadata::Command;
 use corelog_drive::{Answer, Charge, Close};
 use corelog_wire::api::Response;
 use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::shared::NodeEndpoint;
+use corelog_wire::text::Str;
 
 use crate::broker::Broker;
 use crate::client::Client;
+use crate::cluster_view::ClusterView;
 use crate::limits::Limit;
 use crate::response::ResponseHeader;
 use crate::translate::ApiError;
@@ -38,6 +41,24 @@ pub(crate) struct Call {
 }
 
 impl Call {
+    /// The cluster as this client sees it now; `None` on a single node.
+    pub(crate) fn cluster_view(&self) -> Option<ClusterView> {
+        let view =
+            || ClusterView { image: self.broker.image(), listener: self.client.listener.clone() };
+        self.broker.is_clustered().then(view)
+    }
+
+    /// This broker's endpoint for this client.
+    pub(crate) fn own_endpoint(&self) -> NodeEndpoint {
+        let advertised = &self.client.advertised;
+        NodeEndpoint {
+            node_id: self.broker.id(),
+            host: Str::from(advertised.host.clone()),
+            port: i32::from(advertised.port),
+            rack: self.broker.config.rack.clone().map(Str::from),
+        }
+    }
+
     /// Whether the response is quick to encode.
     pub(crate) fn is_quick(&self) -> bool {
         !self.charge.exceeds(QUICK)

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use corelog_drive::ConnectionContext;
 
+use crate::follower_session::FollowerSession;
 use crate::quotas::throttle::Throttle;
 use corelog_config::broker::Config;
 use corelog_config::listener::{Address, Listener};
@@ -16,12 +17,16 @@ use corelog_metrics::shard::{ConnectionMeter, ShardCounters};
 pub(crate) struct Client {
     /// The host and port to advertise: those of the listener that the client has come in by.
     pub(crate) advertised: Address,
+    /// The name of that listener.
+    pub(crate) listener: Arc<str>,
     /// The client's address as Java prints it (`/127.0.0.1`), for descriptions of groups.
     pub(crate) host: Arc<str>,
     pub(crate) peer: SocketAddr,
     /// Its quotas.
     pub(crate) throttle: Throttle,
     pub(crate) meter: ConnectionMeter,
+    /// The fetch session of a follower, which ends with the connection.
+    pub(crate) follower_session: RefCell<Option<FollowerSession>>,
     /// The `client.id` of its last request.
     id: RefCell<Arc<str>>,
     /// Name and version of its library, from ApiVersions (KIP-511); empty until then.
@@ -39,6 +44,8 @@ impl Client {
         let listener = &config.listeners[context.listener.index];
         Client {
             advertised: advertised(listener, local),
+            listener: listener.name.as_str().into(),
+            follower_session: RefCell::default(),
             host: format!("/{}", peer.ip()).into(),
             peer,
             meter: ConnectionMeter::new(counters, &listener.name),

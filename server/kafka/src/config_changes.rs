@@ -28,7 +28,7 @@ use crate::translate::{self, ApiError, invalid_request};
 use corelog_config::alteration::{self, AlterOp};
 use corelog_config::broker::Config;
 use corelog_config::client_metrics::{self, Subscription, SubscriptionError};
-use corelog_config::setting::{Effect, Setting};
+use corelog_config::setting::{Effect, Setting, UpdateMode};
 use corelog_config::topic::{self, TopicConfig};
 use corelog_config::{group, table};
 
@@ -64,20 +64,7 @@ pub(crate) async fn alter(
     mode: Mode,
 ) -> Vec<AlterConfigsResourceResponse> {
     let broker = &call.broker;
-    let twice = named_twice(broker, &resources).await;
-    let mut results: Vec<Option<Result<(), ApiError>>> = Vec::with_capacity(resources.len());
-    for resource in &resources {
-        broker.shard.yield_if_needed().await;
-        results.push(
-            match twice.contains(&(resource.resource_type, &resource.resource_name[..])) {
-                true => Some(Err(invalid_request("Each resource must appear at most once."))),
-                false if resource.resource_type == BROKER_LOGGER => {
-                    Some(alter_loggers(call, resource, mode))
-                }
-                false => check(call, resource).err().map(Err),
-            },
-        );
-    }
+    let mut results = decide_locally(call, &resources, mode).await;
     while results.iter().any(Option::is_none) {
         attempt(call, &resources, mode, &mut results).await;
     }
@@ -94,6 +81,70 @@ pub(crate) async fn alter(
         responses.push(response(resource.resource_type, resource.resource_name, result.err()));
     }
     responses
+}
+
+/// The results that need no controller: refusals, and changes of logger levels.
+async fn decide_locally(
+    call: &Call,
+    resources: &[ResourceChanges],
+    mode: Mode,
+) -> Vec<Option<Result<(), ApiError>>> {
+    let twice = named_twice(&call.broker, resources).await;
+    let mut results = Vec::with_capacity(resources.len());
+    for resource in resources {
+        call.broker.shard.yield_if_needed().await;
+        results.push(
+            match twice.contains(&(resource.resource_type, &resource.resource_name[..])) {
+                true => Some(Err(invalid_request("Each resource must appear at most once."))),
+                false if resource.resource_type == BROKER_LOGGER => {
+                    Some(alter_loggers(call, resource, mode))
+                }
+                false => check(call, resource).err().map(Err),
+            },
+        );
+    }
+    results
+}
+
+/// A resource of a request in a cluster.
+pub(crate) struct LocalResult {
+    pub(crate) resource_type: i8,
+    pub(crate) resource_name: Str,
+    /// `None` if the controller decides.
+    pub(crate) result: Option<Result<(), ApiError>>,
+}
+
+/// A broker's checks before it forwards changes. The controller does not check broker configs.
+pub(crate) async fn check_in_cluster(
+    call: &Call,
+    resources: Vec<ResourceChanges>,
+    mode: Mode,
+) -> Vec<LocalResult> {
+    let mut results = decide_locally(call, &resources, mode).await.into_iter();
+    let (config, image) = (call.broker.live_config(), call.broker.image());
+    let local = |ResourceChanges { resource_type, resource_name, changes }| {
+        let mut result = results.next().flatten();
+        if let (BROKER, None, Ok(mut changes)) = (resource_type, &result, changes) {
+            let id = (!resource_name.is_empty()).then_some(BrokerId(config.node_id));
+            match &mut changes {
+                _ if id.is_some() => {}
+                Changes::Some(some) => some.retain(|(name, _)| !is_for_other_brokers(name)),
+                Changes::All(all) => all.retain(|(name, _)| !is_for_other_brokers(name)),
+            }
+            result = broker_alteration(&config, &image, id, &changes).err().map(Err);
+        }
+        LocalResult { resource_type, resource_name, result }
+    };
+    call.broker.shard.map(resources, local).await
+}
+
+/// Whether a cluster-wide config means nothing to Corelog. It is stored unchecked, for the Java
+/// brokers of the cluster.
+fn is_for_other_brokers(name: &str) -> bool {
+    table::find_broker(name).is_none_or(|setting| {
+        setting.change == UpdateMode::AtStart
+            && matches!(setting.effect, Effect::Later(_) | Effect::Never(_))
+    })
 }
 
 /// The answer has no place for it, so the log says it, as of the settings of a start.

@@ -3,7 +3,7 @@
 use std::mem;
 use std::rc::Rc;
 
-use corelog_core::io::request::{FetchPart, Fetched};
+use corelog_core::io::request::{FetchPart, Fetched, Reader};
 use corelog_drive::ShardHandle;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::fetch::{
@@ -13,6 +13,7 @@ use corelog_wire::messages::fetch::{
 use crate::broker::{AT_ONCE, Broker};
 use crate::call::Call;
 use crate::fetch_sessions::{SessionLimits, SharedSession, TooLarge, TopicNaming};
+use crate::follower_session;
 use crate::limits::Limit;
 use corelog_config::broker::Config;
 
@@ -40,6 +41,12 @@ pub(crate) fn session_limits(config: &Config, shards: u16) -> SessionLimits {
     }
 }
 
+/// The same for the sessions of followers, which have a cache of their own. Each ends with its
+/// connection, so memory alone limits them.
+pub(crate) fn follower_session_limits(config: &Config, shards: u16) -> SessionLimits {
+    SessionLimits { slots: usize::MAX, ..session_limits(config, shards) }
+}
+
 /// The session of a fetch that is being answered.
 pub(crate) enum FetchContext {
     /// Everything is answered, and nothing kept.
@@ -60,6 +67,7 @@ impl FetchContext {
         let broker = call.broker.clone();
         let epoch = request.session_epoch;
         if epoch == ANOTHER_SESSION || epoch == NO_SESSION {
+            call.client.follower_session.take();
             end(&broker, request.session_id).await;
             let begins = epoch == ANOTHER_SESSION && broker.fetch_sessions.borrow().is_enabled();
             return Ok(if begins { FetchContext::Full(Vec::new()) } else { Self::Sessionless });
@@ -76,15 +84,33 @@ impl FetchContext {
         }
         let partitions = session.borrow().len();
         if partitions == 0 {
+            call.client.follower_session.take();
             end(&broker, request.session_id).await;
             return Ok(FetchContext::Sessionless);
         }
         broker.fetch_sessions.borrow_mut().touch(broker.shard.now().instant, &session);
         let next = session.borrow_mut().end_request();
         broker.shard.free(mem::take(&mut request.topics)).await;
-        call.grow(partitions as u64 * PARTITION_BYTES).await;
-        request.topics = wanted(&broker, &session, next).await;
+        if broker.serves_followers {
+            Box::pin(follower_session::resume(call, &session)).await;
+        }
+        request.topics = wanted(call, &session, next).await;
         Ok(FetchContext::Incremental(session, next))
+    }
+
+    /// Whether the session has parked partitions, which the request's topics omit.
+    pub(crate) fn has_parked(&self) -> bool {
+        matches!(self, FetchContext::Incremental(session, _) if session.borrow().has_parked())
+    }
+
+    /// All that is to be read, now that parked partitions have changed.
+    pub(crate) async fn after_wake(&self, call: &mut Call) -> Vec<FetchTopic> {
+        let FetchContext::Incremental(session, epoch) = self else {
+            unreachable!("only the partitions of an incremental fetch are parked");
+        };
+        follower_session::resume(call, session).await;
+        call.shrink(call.grown);
+        wanted(call, session, *epoch).await
     }
 
     /// Takes the topics of the request when they have been looked up.
@@ -104,7 +130,7 @@ impl FetchContext {
     }
 
     /// Makes the answer to all that was read the one that the client is to have.
-    pub(crate) async fn end(self, call: &Call, response: &mut FetchResponse) {
+    pub(crate) async fn end(self, call: &Call, reader: &Reader, response: &mut FetchResponse) {
         match self {
             FetchContext::Sessionless => {}
             FetchContext::Full(asked) => {
@@ -112,6 +138,8 @@ impl FetchContext {
                 response.session_id = create(&call.broker, naming, &asked, response).await;
                 if response.session_id == 0 {
                     log_no_room(call);
+                } else if call.broker.serves_followers {
+                    follower_session::begin(call, response.session_id);
                 }
                 call.broker.shard.free(asked).await;
             }
@@ -120,7 +148,13 @@ impl FetchContext {
                 let all = mem::take(&mut response.responses);
                 let begun = session.borrow_mut().begin_answer(epoch);
                 match begun {
-                    Ok(()) => response.responses = news(&call.broker.shard, &session, all).await,
+                    Ok(()) => {
+                        response.responses = news(&call.broker.shard, &session, all).await;
+                        if call.broker.serves_followers {
+                            Box::pin(follower_session::park_idle(call, &session, reader)).await;
+                        }
+                        session.borrow_mut().end_answer();
+                    }
                     Err(error_code) => {
                         response.error_code = error_code;
                         call.broker.shard.free(all).await;
@@ -133,7 +167,7 @@ impl FetchContext {
 }
 
 fn log_no_room(call: &Call) {
-    let why = "there is no room for a fetch session, so its consumer sends full fetches; raise \
+    let why = "there is no room for a fetch session, so its client sends full fetches; raise \
                max.incremental.fetch.session.cache.slots or memory.share.fetches";
     call.log_limit(Limit::FetchSessions, why);
 }
@@ -161,7 +195,10 @@ async fn change(
 }
 
 /// All that a session reads, as a full request would say it.
-async fn wanted(broker: &Broker, session: &SharedSession, epoch: i32) -> Vec<FetchTopic> {
+async fn wanted(call: &mut Call, session: &SharedSession, epoch: i32) -> Vec<FetchTopic> {
+    let partitions = session.borrow().unparked_len();
+    call.grow(partitions as u64 * PARTITION_BYTES).await;
+    let broker = &call.broker;
     let (mut topics, mut from, image) = (Vec::new(), 0, broker.image());
     loop {
         broker.shard.yield_if_needed().await;
@@ -190,7 +227,6 @@ async fn news(
             _ => news.push(topic),
         }
     }
-    session.borrow_mut().end_answer();
     news
 }
 

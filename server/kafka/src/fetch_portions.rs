@@ -4,9 +4,11 @@
 use std::future::poll_fn;
 use std::task::Poll;
 
+use corelog_core::id::{LeaderEpoch, Offset, TopicPartition};
 use corelog_core::io::request::{Fetch, FetchPart, Fetched, Reply, Request};
 use corelog_core::log::ReadError;
 use corelog_drive::ShardHandle;
+use corelog_wire::messages::fetch::FetchPartition;
 
 use crate::cost::ONE_STEP;
 
@@ -15,6 +17,19 @@ use crate::cost::ONE_STEP;
 const LATER_MS: u64 = 1_000;
 
 type Results = Vec<Result<Fetched, ReadError>>;
+
+/// A partition of a request, for the engine.
+pub(crate) fn part(partition: TopicPartition, wanted: &FetchPartition) -> FetchPart {
+    let known = |epoch: i32| (epoch >= 0).then_some(LeaderEpoch(epoch));
+    FetchPart {
+        partition,
+        offset: Offset(wanted.fetch_offset),
+        max_bytes: wanted.partition_max_bytes.max(0) as u32,
+        epoch: known(wanted.current_leader_epoch),
+        last_epoch: known(wanted.last_fetched_epoch),
+        log_start: Offset(wanted.log_start_offset),
+    }
+}
 
 /// The engine requests of one fetch. All have the limits of the whole fetch.
 pub(crate) struct FetchPortions {

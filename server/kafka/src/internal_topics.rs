@@ -1,9 +1,13 @@
 //! Creates the topics that coordinators write.
 
+use std::net::Ipv4Addr;
+
 use corelog_core::io::request::Request;
 use corelog_core::metadata::command::{Mode, NewTopic};
 use corelog_core::metadata::name::TRANSACTION_STATE;
+use corelog_wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig};
 
+use crate::auto_creation;
 use crate::broker::Broker;
 use crate::topic_creation;
 use corelog_config::broker::CoordinatorTopic;
@@ -12,15 +16,35 @@ use corelog_config::broker::CoordinatorTopic;
 pub(crate) async fn create(broker: &Broker, name: &str, settings: CoordinatorTopic) {
     let segment_bytes = settings.segment_bytes.to_string();
     let common = [("cleanup.policy", "compact"), ("segment.bytes", &segment_bytes)];
+    let min_isr = settings.min_isr.filter(|_| broker.is_clustered()).unwrap_or(1).to_string();
     let own: &[_] = match name {
         TRANSACTION_STATE => &[
             ("compression.type", "uncompressed"),
-            ("min.insync.replicas", "1"),
+            ("min.insync.replicas", &*min_isr),
             ("unclean.leader.election.enable", "false"),
         ],
         _ => &[("compression.type", "producer")],
     };
     let configs = common.iter().chain(own);
+    if broker.is_clustered() {
+        let config = |&(name, value): &(&str, &str)| CreatableTopicConfig {
+            name: name.into(),
+            value: Some(value.into()),
+        };
+        let topic = CreatableTopic {
+            name: name.into(),
+            num_partitions: settings.partitions,
+            replication_factor: settings.replication_factor,
+            assignments: Vec::new(),
+            configs: configs.map(config).collect(),
+        };
+        let factor = match name {
+            TRANSACTION_STATE => "transaction.state.log.replication.factor",
+            _ => "offsets.topic.replication.factor",
+        };
+        let client = (&*broker.id().to_string(), Ipv4Addr::LOCALHOST.into());
+        return Box::pin(auto_creation::create(broker, vec![topic], client, factor)).await;
+    }
     let topic = NewTopic {
         name: name.into(),
         id: topic_creation::topic_id(broker),

@@ -11,16 +11,20 @@
 mod admission;
 mod api;
 mod authorized_operations;
+mod auto_creation;
 mod broker;
 mod call;
 mod check;
 mod client;
+mod cluster_view;
 mod config_changes;
 mod config_resource;
 mod cost;
 mod fetch_context;
 mod fetch_portions;
 mod fetch_sessions;
+mod follower_session;
+mod forwarding;
 mod groups;
 mod internal_topics;
 mod leadership;
@@ -34,6 +38,8 @@ mod peers;
 mod portions;
 mod quotas;
 mod remedy;
+mod replica_id;
+mod replicated_appends;
 mod response;
 mod session;
 mod telemetry;
@@ -47,8 +53,7 @@ use std::sync::Arc;
 
 use corelog_drive::ShardHandle;
 
-use crate::peer_versions::ControllerVersions;
-use crate::quotas::buckets::Buckets;
+use crate::session::Shared;
 use corelog_config::broker::Config;
 use corelog_metrics::monitor::Monitor;
 
@@ -61,10 +66,6 @@ pub fn service(
     monitor: Arc<Monitor>,
     log: LogNotice,
 ) -> impl Fn(ShardHandle) -> BrokerService + Clone + Send + 'static {
-    let buckets = Arc::<Buckets>::default();
-    let versions = Arc::<ControllerVersions>::default();
-    move |shard| {
-        let (buckets, versions) = (buckets.clone(), versions.clone());
-        BrokerService::new(config.clone(), buckets, versions, shard, monitor.clone(), log)
-    }
+    let shared = Shared::default();
+    move |shard| BrokerService::new(config.clone(), shared.clone(), shard, monitor.clone(), log)
 }

@@ -2,6 +2,7 @@
 
 use corelog_core::group::request::{GroupError, GroupState, Refused};
 use corelog_core::id::LeaderEpoch;
+use corelog_core::io::peer::{PeerError, PeerFailure};
 use corelog_core::io::request::{AppendError, MetadataError};
 use corelog_core::log::{Isolation, ReadError};
 use corelog_core::metadata::Refusal;
@@ -234,6 +235,13 @@ pub(crate) fn append(error: &AppendError) -> ApiError {
     }
 }
 
+/// For a batch that the ISR has not acknowledged within the request's timeout.
+pub(crate) fn unreplicated() -> ApiError {
+    let why = "The in-sync replicas have not acknowledged the batch in time; it may still be \
+               committed, so retry with idempotence.";
+    ApiError::new(ErrorCode::RequestTimedOut, why)
+}
+
 /// Why a read failed.
 pub(crate) fn read(error: ReadError) -> ErrorCode {
     match error {
@@ -246,6 +254,25 @@ pub(crate) fn read(error: ReadError) -> ErrorCode {
         ReadError::OffsetNotAvailable => ErrorCode::OffsetNotAvailable,
         ReadError::Damaged => ErrorCode::CorruptMessage,
     }
+}
+
+/// Why a forwarded request has no response. `None` if the controller lacks its version: as in
+/// Kafka the connection is closed, and the client asks for the versions again.
+pub(crate) fn forwarding(failure: &PeerFailure) -> Option<ApiError> {
+    let (code, remedy) = match failure {
+        PeerFailure::Refused(PeerError::UnsupportedVersion) => return None,
+        PeerFailure::Unreachable(_) => (ErrorCode::RequestTimedOut, "check the controllers"),
+        PeerFailure::Disconnected(_)
+        | PeerFailure::TimedOut
+        | PeerFailure::Refused(PeerError::NotController | PeerError::RequestTimedOut) => {
+            (ErrorCode::RequestTimedOut, "it may still take effect, so check before a retry")
+        }
+        PeerFailure::Incompatible(_) | PeerFailure::Refused(_) => {
+            (ErrorCode::UnknownServerError, "see the controller's log")
+        }
+    };
+    let why = format!("Forwarding the request to the controller failed ({failure}); {remedy}.");
+    Some(ApiError::new(code, why))
 }
 
 /// Why a metadata command failed as a whole.

@@ -7,6 +7,7 @@ mod kept;
 mod other;
 mod quotas;
 mod records;
+mod scram;
 mod topic;
 
 use std::collections::{BTreeMap, BTreeSet};

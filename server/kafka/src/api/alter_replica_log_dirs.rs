@@ -71,7 +71,7 @@ fn response(plan: Plan, noted: Vec<Result<(), ReadError>>) -> AlterReplicaLogDir
         let error_code = match planned.map(|_| noted.next().unwrap_or(Err(ReadError::Offline))) {
             Ok(Ok(())) => ErrorCode::None,
             // With this one Kafka's tool asks again.
-            Ok(Err(ReadError::Moved)) => ErrorCode::ReplicaNotAvailable,
+            Ok(Err(ReadError::Moved | ReadError::NotLeader)) => ErrorCode::ReplicaNotAvailable,
             Ok(Err(error)) => translate::read(error),
             Err(code) => code,
         };
@@ -106,6 +106,7 @@ mod tests {
             (&["/b", "/a"], "t", 0, Ok(()), ErrorCode::None),
             (&["/a"], "t", 0, Err(ReadError::Offline), ErrorCode::KafkaStorageError),
             (&["/a"], "t", 0, Err(ReadError::Moved), ErrorCode::ReplicaNotAvailable),
+            (&["/a"], "t", 0, Err(ReadError::NotLeader), ErrorCode::ReplicaNotAvailable),
             (&["/a"], "t", 1, Ok(()), ErrorCode::UnknownTopicOrPartition),
             (&["/a"], "u", 0, Ok(()), ErrorCode::UnknownTopicOrPartition),
             (&["/b"], "u", 0, Ok(()), ErrorCode::KafkaStorageError),

@@ -7,6 +7,7 @@ use corelog_core::metadata::image::{
     GROUP_VERSION, GROUP_VERSIONS, METADATA_VERSION, METADATA_VERSIONS, TRANSACTION_VERSION,
     TRANSACTION_VERSIONS,
 };
+use corelog_core::metadata::registration::cluster_features;
 use corelog_drive::{Answer, Close, Response};
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
@@ -18,6 +19,7 @@ use corelog_wire::text::Str;
 use crate::api::Handler;
 use crate::broker::Broker;
 use crate::call::Call;
+use crate::forwarding::{self, opaque};
 use crate::response::ResponseHeader;
 
 /// Clients of earlier versions fail on a feature whose lowest level is 0 (KAFKA-17011).
@@ -71,23 +73,35 @@ fn answer(broker: &Broker) -> ApiVersionsResponse {
             && image.client_metrics().is_empty()
     };
     let keys = ApiKey::advertised().filter(|(api, ..)| !is_off(*api));
-    let keys = keys.map(|(api, min_version, max_version)| ApiVersion {
-        api_key: api as i16,
-        min_version,
-        max_version,
+    let opaque = opaque::APIS.into_iter().filter(|_| broker.is_clustered());
+    let keys = keys.map(|(api, min, max)| (api, min..=max)).chain(opaque);
+    let keys = keys.filter_map(|(api, versions)| match forwarding::needs_controller(api) {
+        true => Some((api, broker.controller_versions.common(api, versions)?)),
+        false => Some((api, versions)),
     });
+    let keys = keys.map(|(api, versions)| ApiVersion {
+        api_key: api as i16,
+        min_version: *versions.start(),
+        max_version: *versions.end(),
+    });
+    let mut api_keys: Vec<_> = keys.collect();
+    api_keys.sort_by_key(|row| row.api_key);
+    let supported_features = match broker.is_clustered() {
+        true => cluster_features().map(|(name, levels)| supported(name, &levels)).collect(),
+        false => vec![
+            supported(GROUP_VERSION, &GROUP_VERSIONS),
+            supported(METADATA_VERSION, &METADATA_VERSIONS),
+            supported(TRANSACTION_VERSION, &TRANSACTION_VERSIONS),
+        ],
+    };
     let finalized = image.features().iter().map(|(name, level)| FinalizedFeatureKey {
         name: Str::from(name.clone()),
         max_version_level: *level,
         min_version_level: *level,
     });
     ApiVersionsResponse {
-        api_keys: keys.collect(),
-        supported_features: vec![
-            supported(GROUP_VERSION, &GROUP_VERSIONS),
-            supported(METADATA_VERSION, &METADATA_VERSIONS),
-            supported(TRANSACTION_VERSION, &TRANSACTION_VERSIONS),
-        ],
+        api_keys,
+        supported_features,
         finalized_features_epoch: i64::try_from(image.version()).unwrap_or(i64::MAX),
         finalized_features: finalized.collect(),
         ..ApiVersionsResponse::default()

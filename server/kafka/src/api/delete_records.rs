@@ -31,6 +31,9 @@ const NONE: i64 = -1;
 /// not fail a local deletion. By then a client with Kafka's defaults has given up.
 const DISK_WAIT_MS: i32 = 30_000;
 
+/// The same in a cluster, where a client must learn in time that a follower is late.
+const CLUSTER_WAIT_MS: i32 = 1_000;
+
 /// A response that waits for the engine's results.
 struct DeleteRecordsDraft {
     response: DeleteRecordsResponse,
@@ -42,11 +45,16 @@ impl Handler for DeleteRecordsRequest {
         let broker = &call.broker;
         let (mut draft, deletions) = draft(broker, &self).await;
         broker.shard.free(self.topics).await;
-        let timeout = self.timeout_ms.max(DISK_WAIT_MS) as u64;
+        let (least_ms, suspects) = match broker.is_clustered() {
+            true => (CLUSTER_WAIT_MS, "the disk and the followers"),
+            false => (DISK_WAIT_MS, "the disk"),
+        };
+        let timeout = self.timeout_ms.max(least_ms) as u64;
         let deadline = broker.shard.now().instant.plus_ms(timeout);
         let results = broker.delete(deletions, deadline).await;
         if results.iter().any(Option::is_none) {
-            let why = format_args!("a deletion is not durable after {timeout} ms; check the disk");
+            let why =
+                format_args!("a deletion is not durable after {timeout} ms; check {suspects}");
             call.log_limit(Limit::DeleteRecordsWait, why);
         }
         draft.fill(broker, results).await;

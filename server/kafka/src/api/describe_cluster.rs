@@ -5,6 +5,7 @@ use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::describe_cluster::{
     DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse,
 };
+use corelog_wire::messages::shared::NodeEndpoint;
 use corelog_wire::text::Str;
 
 use crate::api::Handler;
@@ -31,19 +32,21 @@ impl Handler for DescribeClusterRequest {
                 })
                 .await;
         }
-        let (broker, advertised) = (&call.broker, &call.client.advertised);
+        let broker = &call.broker;
+        let (brokers, controller_id) = match call.cluster_view() {
+            Some(view) => {
+                let is_wanted =
+                    |(_, is_fenced): &(_, bool)| self.include_fenced_brokers || !is_fenced;
+                (view.brokers().filter(is_wanted).collect(), view.controller_id(broker.id()))
+            }
+            None => (vec![(call.own_endpoint(), false)], broker.id()),
+        };
         let include = self.include_cluster_authorized_operations;
         let response = DescribeClusterResponse {
             endpoint_type: BROKERS,
             cluster_id: broker.cluster_id(),
-            controller_id: broker.id(),
-            brokers: vec![DescribeClusterBroker {
-                broker_id: broker.id(),
-                host: Str::from(advertised.host.clone()),
-                port: i32::from(advertised.port),
-                rack: broker.config.rack.clone().map(Str::from),
-                is_fenced: false,
-            }],
+            controller_id,
+            brokers: brokers.into_iter().map(described).collect(),
             cluster_authorized_operations: authorized_operations::of(
                 include,
                 authorized_operations::CLUSTER,
@@ -52,4 +55,9 @@ impl Handler for DescribeClusterRequest {
         };
         call.respond(response).await
     }
+}
+
+fn described((endpoint, is_fenced): (NodeEndpoint, bool)) -> DescribeClusterBroker {
+    let NodeEndpoint { node_id, host, port, rack } = endpoint;
+    DescribeClusterBroker { broker_id: node_id, host, port, rack, is_fenced }
 }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use corelog_core::id::{DirectoryIndex, TopicPartition};
 use corelog_core::io::request::{Described, FutureLog};
 use corelog_core::log::ReadError;
+use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::{Image, Topic};
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
@@ -29,6 +30,8 @@ const PARTITION: u64 = 896;
 
 /// The logs that are described.
 struct Chosen {
+    /// In a cluster, the broker whose replicas they are.
+    host: Option<BrokerId>,
     /// With how many of the partitions are theirs.
     topics: Vec<(Arc<Topic>, usize)>,
     partitions: Vec<TopicPartition>,
@@ -47,7 +50,8 @@ impl Handler for DescribeLogDirsRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let (broker, charge) = (call.broker.clone(), call.charge);
         let image = broker.image();
-        let choose = move || (Chosen::by(&image, self.topics), charge);
+        let host = broker.is_clustered().then(|| BrokerId(broker.id()));
+        let choose = move || (Chosen::by(&image, host, self.topics), charge);
         let (chosen, charge) = broker.shard.offload(choose).await;
         let call = Call { charge, ..call };
         let logs = broker.describe(&chosen.partitions).await;
@@ -69,9 +73,13 @@ impl Handler for DescribeLogDirsRequest {
 }
 
 impl Chosen {
-    /// Those that exist, each once.
-    fn by(image: &Image, wanted: Option<Vec<DescribableLogDirTopic>>) -> Chosen {
-        let mut chosen = Chosen { topics: Vec::new(), partitions: Vec::new() };
+    /// Those that exist here, each once.
+    fn by(
+        image: &Image,
+        host: Option<BrokerId>,
+        wanted: Option<Vec<DescribableLogDirTopic>>,
+    ) -> Chosen {
+        let mut chosen = Chosen { host, topics: Vec::new(), partitions: Vec::new() };
         let Some(wanted) = wanted else {
             image.topics().for_each(|topic| chosen.add(topic, 0..topic.partitions as i32));
             return chosen;
@@ -89,7 +97,10 @@ impl Chosen {
     fn add(&mut self, topic: &Arc<Topic>, partitions: impl IntoIterator<Item = i32>) {
         let before = self.partitions.len();
         let known = partitions.into_iter().filter_map(|index| topics::partition(topic, index).ok());
-        self.partitions.extend(known);
+        let is_hosted = |one: &TopicPartition| {
+            self.host.is_none_or(|host| topic.replicas(one.index).any(|(id, _)| id == host))
+        };
+        self.partitions.extend(known.filter(is_hosted));
         self.topics.push((topic.clone(), self.partitions.len() - before));
     }
 }

@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use corelog_core::id::PartitionIndex;
 use corelog_core::metadata::{Image, Topic, name};
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
@@ -29,7 +28,7 @@ impl Handler for DescribeTopicPartitionsRequest {
         self.response_partition_limit = self.response_partition_limit.min(most);
         let partitions = call.broker.image().partition_count().min(limit(&self) as u64);
         call.grow(partitions * PARTITION).await;
-        let leaders = Leadership::of(&call.broker).await;
+        let leaders = Leadership::of(&call).await;
         call.respond_offloaded(move || match is_valid(&self) {
             true => describe(&leaders, &self),
             false => refuse(&self),
@@ -133,16 +132,16 @@ fn partition(
     index: u32,
     leaders: &Leadership,
 ) -> DescribeTopicPartitionsResponsePartition {
-    let (leader_id, offline_replicas) = leaders.of_partition(topic, index);
+    let partition = leaders.of_partition(topic, index);
     DescribeTopicPartitionsResponsePartition {
         partition_index: index as i32,
-        leader_id,
-        offline_replicas,
-        leader_epoch: topic.epochs(PartitionIndex(index)).leader.0,
-        replica_nodes: vec![leaders.broker],
-        isr_nodes: vec![leaders.broker],
-        eligible_leader_replicas: Some(Vec::new()),
-        last_known_elr: Some(Vec::new()),
+        leader_id: partition.leader,
+        offline_replicas: partition.offline,
+        leader_epoch: partition.leader_epoch,
+        replica_nodes: partition.replicas,
+        isr_nodes: partition.isr,
+        eligible_leader_replicas: Some(partition.eligible_leaders),
+        last_known_elr: Some(partition.last_eligible_leaders),
         ..DescribeTopicPartitionsResponsePartition::default()
     }
 }
@@ -155,7 +154,7 @@ mod tests {
     use crate::topics::tests::image_of;
 
     fn leading(topics: &[(&str, u32)]) -> Leadership {
-        Leadership { image: image_of(topics).into(), broker: 1, offline: Vec::new() }
+        Leadership { image: image_of(topics).into(), broker: 1, offline: Vec::new(), cluster: None }
     }
 
     fn request(

@@ -4,26 +4,27 @@
 use std::mem;
 use std::sync::Arc;
 
-use corelog_core::id::{LeaderEpoch, Offset, PartitionIndex, TopicId};
-use corelog_core::io::request::{Fetch, FetchPart, Fetched};
+use corelog_core::id::{Instant, TopicPartition};
+use corelog_core::io::request::{Fetch, FetchPart, Fetched, Reader};
 use corelog_core::log::{EpochEnd, Isolation, Piece, ReadError};
 use corelog_core::metadata::{Image, Topic};
-use corelog_drive::{Answer, Close};
+use corelog_drive::{Answer, Charge, Close, ShardHandle};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::fetch::{
-    AbortedTransaction, EpochEndOffset, FetchPartition, FetchRequest, FetchResponse, FetchTopic,
+    AbortedTransaction, EpochEndOffset, FetchRequest, FetchResponse, FetchTopic,
     FetchableTopicResponse, PartitionData,
 };
 use corelog_wire::messages::shared::{LeaderIdAndEpoch, NodeEndpoint};
 use corelog_wire::records::Records;
-use corelog_wire::text::Str;
-use corelog_wire::uuid::Uuid;
 
 use crate::api::Handler;
 use crate::call::Call;
+use crate::cluster_view::LeaderHints;
 use crate::cost::{Cost, ONE_STEP};
 use crate::fetch_context::FetchContext;
-use crate::fetch_portions::FetchPortions;
+use crate::fetch_portions::{FetchPortions, part};
+use crate::follower_session::unless_woken;
+use crate::replica_id::fetch_reader;
 use crate::topics;
 use crate::translate;
 
@@ -32,6 +33,7 @@ struct FetchDraft {
     response: FetchResponse,
     /// For each part, the indexes of its topic and partition in the response.
     places: Vec<(usize, usize)>,
+    reader: Reader,
     isolation: Isolation,
     /// Whether the client is to know at once of something that the engine is not asked about.
     is_urgent: bool,
@@ -58,29 +60,31 @@ impl Handler for FetchRequest {
             let response = FetchResponse { session_id, ..FetchResponse::default() };
             return Box::pin(unread(&call, self.topics, response)).await;
         };
-        let (mut draft, parts) = draft(&call, &self).await;
-        let shard = &call.broker.shard;
-        let request = |parts: &_| engine_request(&call, &self, draft.is_urgent, allowed, parts);
-        let fetch = FetchPortions::new(shard, parts, request).await;
-        context.take(shard, self.topics).await;
-        let leader = leader(&call);
-        let (results, mut records_charge) = loop {
-            let results = fetch.read(shard).await;
-            let pieces = results.iter().flatten().flat_map(|fetched| &fetched.pieces);
-            if let Some(charge) = shard.charge_answer(pieces) {
-                break (results, charge);
+        let reader = fetch_reader(call.broker.is_clustered(), call.header.version, &self);
+        let deadline = call.broker.shard.now().instant.plus_ms(self.max_wait_ms.max(0) as u64);
+        let (mut draft, fetch, (results, mut records_charge)) = loop {
+            let (shard, (draft, parts)) = (&call.broker.shard, draft(&call, &self, &reader).await);
+            let waits = !draft.is_urgent && (!parts.is_empty() || context.has_parked());
+            let deadline = if waits { deadline } else { shard.instant() };
+            let request = |parts: &_| draft.engine_request(&call, &self, deadline, allowed, parts);
+            let fetch = FetchPortions::new(shard, parts, request).await;
+            context.take(shard, mem::take(&mut self.topics)).await;
+            match unless_woken(&call, read(shard, &fetch)).await {
+                Some(read) => break (draft, fetch, read),
+                None => self.topics = Box::pin(context.after_wake(&mut call)).await,
             }
-            let released = shard.records_released();
-            shard.free(results).await;
-            released.await;
         };
-        let mut records = draft.fill(&call, fetch.parts(), results, &leader).await;
-        context.end(&call, &mut draft.response).await;
+        let mut records = draft.fill(&call, fetch.parts(), results).await;
+        context.end(&call, &reader, &mut draft.response).await;
         let bytes = || records.iter().flatten().map(Piece::len).sum();
         call.client.throttle.fetched(bytes);
         draft.response.throttle_time_ms = call.throttle_time_ms();
-        let (header, is_quick, charge) =
-            (call.header, call.is_quick() && draft.aborted < ONE_STEP, call.charge);
+        let (shard, header, is_quick, charge) = (
+            &call.broker.shard,
+            call.header,
+            call.is_quick() && draft.aborted < ONE_STEP,
+            call.charge,
+        );
         let finish = move || {
             let pieces = header.encode_with(&draft.response, &mut records)?;
             records_charge.settle_answer(&pieces);
@@ -109,59 +113,57 @@ async fn unread(
     call.header.encode(&response).map(Answer::from)
 }
 
-fn engine_request(
+/// Reads until there is memory for the records.
+async fn read(
+    shard: &ShardHandle,
+    fetch: &FetchPortions,
+) -> (Vec<Result<Fetched, ReadError>>, Charge) {
+    loop {
+        let results = fetch.read(shard).await;
+        let pieces = results.iter().flatten().flat_map(|fetched| &fetched.pieces);
+        if let Some(charge) = shard.charge_answer(pieces) {
+            return (results, charge);
+        }
+        let released = shard.records_released();
+        shard.free(results).await;
+        released.await;
+    }
+}
+
+/// The current leader of a partition, for a client that has asked another broker or has an old
+/// leader epoch (KIP-951). A single node adds its own endpoint to `endpoints`.
+fn current_leader(
+    call: &Call,
+    partition: TopicPartition,
+    error: ReadError,
+    hints: &mut LeaderHints,
+    endpoints: &mut Vec<NodeEndpoint>,
+) -> LeaderIdAndEpoch {
+    match (call.cluster_view(), error) {
+        (Some(view), ReadError::FencedEpoch | ReadError::NotLeader) => hints.of(&view, partition),
+        (None, ReadError::FencedEpoch) => {
+            endpoints.resize_with(1, || call.own_endpoint());
+            let image = call.broker.image();
+            let topic = image.topic_by_id(partition.topic);
+            let leader_epoch = topic.map_or(-1, |topic| topic.epochs(partition.index).leader.0);
+            LeaderIdAndEpoch { leader_id: call.broker.id(), leader_epoch }
+        }
+        _ => LeaderIdAndEpoch::default(),
+    }
+}
+
+async fn draft(
     call: &Call,
     request: &FetchRequest,
-    is_urgent: bool,
-    allowed_bytes: u32,
-    parts: &[FetchPart],
-) -> Fetch {
-    let waits = !is_urgent && !parts.is_empty();
-    let wait = if waits { request.max_wait_ms.max(0) as u64 } else { 0 };
-    let max_bytes = (request.max_bytes.max(0) as u32).min(call.broker.config.fetch_max_bytes);
-    let max_bytes = max_bytes.min(allowed_bytes);
-    Fetch {
-        max_bytes,
-        min_bytes: (request.min_bytes.max(0) as u32).min(max_bytes),
-        deadline: call.broker.shard.now().instant.plus_ms(wait),
-        isolation: translate::isolation(request.isolation_level),
-        parts: parts.into(),
-        reader: Default::default(),
-    }
-}
-
-/// The leader of all partitions, for clients with an old leader epoch.
-struct Leader {
-    image: Arc<Image>,
-    endpoint: NodeEndpoint,
-}
-
-impl Leader {
-    /// With its epoch in a partition.
-    fn of(&self, topic: Uuid, partition: i32) -> LeaderIdAndEpoch {
-        let topic = self.image.topic_by_id(TopicId(topic.0));
-        let index = PartitionIndex(partition as u32);
-        let leader_epoch = topic.map_or(-1, |topic| topic.epochs(index).leader.0);
-        LeaderIdAndEpoch { leader_id: self.endpoint.node_id, leader_epoch }
-    }
-}
-
-fn leader(call: &Call) -> Leader {
-    let advertised = &call.client.advertised;
-    let endpoint = NodeEndpoint {
-        node_id: call.broker.id(),
-        host: Str::from(advertised.host.clone()),
-        port: i32::from(advertised.port),
-        rack: call.broker.config.rack.clone().map(Str::from),
+    reader: &Reader,
+) -> (FetchDraft, Vec<FetchPart>) {
+    let isolation = match reader {
+        Reader::Follower { .. } => Isolation::ReadUncommitted,
+        _ => translate::isolation(request.isolation_level),
     };
-    Leader { image: call.broker.image(), endpoint }
-}
-
-async fn draft(call: &Call, request: &FetchRequest) -> (FetchDraft, Vec<FetchPart>) {
-    let isolation = translate::isolation(request.isolation_level);
-    let response = FetchResponse::default();
+    let (response, places, reader) = (FetchResponse::default(), Vec::new(), reader.clone());
     let mut draft =
-        FetchDraft { response, places: Vec::new(), isolation, is_urgent: false, aborted: 0 };
+        FetchDraft { response, places, reader, isolation, is_urgent: false, aborted: 0 };
     let mut parts = Vec::new();
     let image = call.broker.image();
     for wanted in &request.topics {
@@ -210,18 +212,6 @@ fn find_topic(image: &Image, wanted: &FetchTopic, version: i16) -> Result<Arc<To
     })
 }
 
-fn part(partition: corelog_core::id::TopicPartition, wanted: &FetchPartition) -> FetchPart {
-    let known = |epoch: i32| (epoch >= 0).then_some(LeaderEpoch(epoch));
-    FetchPart {
-        partition,
-        offset: Offset(wanted.fetch_offset),
-        max_bytes: wanted.partition_max_bytes.max(0) as u32,
-        epoch: known(wanted.current_leader_epoch),
-        last_epoch: known(wanted.last_fetched_epoch),
-        log_start: Default::default(),
-    }
-}
-
 fn failed(partition_index: i32, error_code: ErrorCode) -> PartitionData {
     PartitionData {
         partition_index,
@@ -233,16 +223,35 @@ fn failed(partition_index: i32, error_code: ErrorCode) -> PartitionData {
 }
 
 impl FetchDraft {
+    fn engine_request(
+        &self,
+        call: &Call,
+        request: &FetchRequest,
+        deadline: Instant,
+        allowed_bytes: u32,
+        parts: &[FetchPart],
+    ) -> Fetch {
+        let max_bytes = (request.max_bytes.max(0) as u32).min(call.broker.config.fetch_max_bytes);
+        let max_bytes = max_bytes.min(allowed_bytes);
+        Fetch {
+            max_bytes,
+            min_bytes: (request.min_bytes.max(0) as u32).min(max_bytes),
+            deadline,
+            isolation: self.isolation,
+            parts: parts.into(),
+            reader: self.reader.clone(),
+        }
+    }
+
     /// Adds the engine's results. Returns the records, for which the response has holes.
     async fn fill(
         &mut self,
         call: &Call,
         parts: impl Iterator<Item = &FetchPart>,
         results: Vec<Result<Fetched, ReadError>>,
-        leader: &Leader,
     ) -> Vec<Vec<Piece>> {
         let (shard, version) = (&call.broker.shard, call.header.version);
-        let mut bodies = Vec::new();
+        let (mut bodies, mut hints) = (Vec::new(), LeaderHints::default());
         for (((topic, partition), part), result) in self.places.iter().zip(parts).zip(results) {
             shard.yield_if_needed().await;
             let topic = &mut self.response.responses[*topic];
@@ -253,6 +262,7 @@ impl FetchDraft {
                     data.high_watermark = fetched.high_watermark.0;
                     data.last_stable_offset = fetched.last_stable.0;
                     data.log_start_offset = fetched.log_start.0;
+                    data.preferred_read_replica = fetched.preferred_replica.map_or(-1, |id| id.0);
                     if let Some(EpochEnd { epoch, end }) = fetched.diverging {
                         data.diverging_epoch = EpochEndOffset { epoch: epoch.0, end_offset: end.0 };
                     } else if self.isolation == Isolation::ReadCommitted {
@@ -264,7 +274,9 @@ impl FetchDraft {
                     }
                     let (id, len) = (bodies.len() as u32, fetched.len() as u32);
                     data.records = Some(Records::Hole { id, len });
-                    call.meter.fetched(part.partition.topic, len.into());
+                    if !matches!(self.reader, Reader::Follower { .. }) {
+                        call.meter.fetched(part.partition.topic, len.into());
+                    }
                     bodies.push(fetched.pieces);
                 }
                 Err(error) => {
@@ -277,13 +289,15 @@ impl FetchDraft {
                         code => code,
                     };
                     call.meter.failed(Some(part.partition.topic), data.error_code);
-                    if error == ReadError::FencedEpoch && version >= 16 {
-                        data.current_leader = leader.of(topic.topic_id, data.partition_index);
-                        self.response.node_endpoints = vec![leader.endpoint.clone()];
+                    if version >= 16 {
+                        let endpoints = &mut self.response.node_endpoints;
+                        data.current_leader =
+                            current_leader(call, part.partition, error, &mut hints, endpoints);
                     }
                 }
             }
         }
+        self.response.node_endpoints.extend(hints.endpoints());
         bodies
     }
 }

@@ -1,16 +1,23 @@
-//! FindCoordinator: it is this broker. Creates the topic that the coordinators write when it is
-//! first needed.
+//! FindCoordinator: the leader of the key's partition. Creates the topic that the coordinators
+//! write when it is first needed.
 
+use std::sync::Arc;
+
+use corelog_core::group::name::partition_of;
+use corelog_core::id::{PartitionIndex, TopicPartition};
+use corelog_core::metadata::Topic;
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::find_coordinator::{
     Coordinator, FindCoordinatorRequest, FindCoordinatorResponse,
 };
+use corelog_wire::messages::shared::NodeEndpoint;
 use corelog_wire::text::Str;
 
 use crate::api::Handler;
 use crate::broker::Broker;
 use crate::call::Call;
+use crate::cluster_view::ClusterView;
 use crate::{groups, transactions};
 
 /// Kafka's `CoordinatorType`.
@@ -21,9 +28,12 @@ const SHARE_FROM_VERSION: i16 = 6;
 
 const NO_SHARES: &str = "This broker does not serve share groups; use a consumer group.";
 const NOT_NOW: &str = "The topic that the coordinators write cannot be made now; try again.";
+const NO_LEADER: &str = "The coordinator's partition has no leader on this listener; try again.";
 
-/// A coordinator, or why there is none.
-type Found = Result<(), (ErrorCode, &'static str)>;
+type Refusal = (ErrorCode, &'static str);
+
+/// The topic that the coordinators write, or why there is none.
+type Found = Result<Arc<Topic>, Refusal>;
 
 impl Handler for FindCoordinatorRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
@@ -40,19 +50,25 @@ async fn find(version: i16, broker: &Broker, key_type: i8) -> Found {
             if groups::topic(&broker.image()).is_none() {
                 groups::create_topic(broker).await;
             }
-            let there = groups::topic(&broker.image()).is_some();
-            there.then_some(()).ok_or((unavailable, NOT_NOW))
+            groups::topic(&broker.image()).cloned().ok_or((unavailable, NOT_NOW))
         }
         TRANSACTION => {
             if transactions::topic(&broker.image()).is_none() {
                 transactions::create_topic(broker).await;
             }
-            let there = transactions::topic(&broker.image()).is_some();
-            there.then_some(()).ok_or((unavailable, NOT_NOW))
+            transactions::topic(&broker.image()).cloned().ok_or((unavailable, NOT_NOW))
         }
         SHARE if version >= SHARE_FROM_VERSION => Err((unavailable, NO_SHARES)),
         _ => Err((ErrorCode::InvalidRequest, "There are key types 0, 1 and 2.")),
     }
+}
+
+/// The leader of the partition that stores a key.
+fn leader(view: &ClusterView, topic: &Topic, key: &str) -> Result<NodeEndpoint, Refusal> {
+    let index = (topic.partitions > 0).then(|| PartitionIndex(partition_of(key, topic.partitions)));
+    let leader =
+        index.and_then(|index| view.leader_endpoint(TopicPartition { topic: topic.id, index }));
+    leader.ok_or((ErrorCode::CoordinatorNotAvailable, NO_LEADER))
 }
 
 async fn answer(
@@ -60,33 +76,34 @@ async fn answer(
     request: FindCoordinatorRequest,
     found: Found,
 ) -> FindCoordinatorResponse {
-    let broker = &call.broker;
-    let (node_id, host, port) = match found {
-        Ok(()) => {
-            let at = &call.client.advertised;
-            (broker.id(), Str::from(at.host.clone()), i32::from(at.port))
-        }
-        Err(_) => (-1, Str::new(), -1),
+    let (view, own) = (call.cluster_view(), call.own_endpoint());
+    let coordinator = |key: Str| {
+        let endpoint = match (&found, &view) {
+            (Ok(topic), Some(view)) => leader(view, topic, &key),
+            (Ok(_), None) => Ok(own.clone()),
+            (Err(refusal), _) => Err(*refusal),
+        };
+        let ((node_id, host, port), (error_code, why)) = match endpoint {
+            Ok(at) => ((at.node_id, at.host, at.port), (ErrorCode::None, "")),
+            Err(refusal) => ((-1, Str::new(), -1), refusal),
+        };
+        let error_message = Some(Str::from_static(why));
+        Coordinator { key, node_id, host, port, error_code, error_message }
     };
-    let error_code = found.err().map_or(ErrorCode::None, |(code, _)| code);
-    let why = found.err().map(|(_, why)| Str::from_static(why));
     if call.header.version < 4 {
+        let Coordinator { node_id, host, port, error_code, error_message, .. } =
+            coordinator(request.key);
         // Kafka says "NONE" where there is no error.
-        let error_message = Some(why.unwrap_or(Str::from_static("NONE")));
+        let why = error_message.filter(|why| !why.is_empty());
         return FindCoordinatorResponse {
             error_code,
-            error_message,
+            error_message: Some(why.unwrap_or(Str::from_static("NONE"))),
             node_id,
             host,
             port,
             ..FindCoordinatorResponse::default()
         };
     }
-    let mut coordinators = Vec::with_capacity(request.coordinator_keys.len());
-    for key in request.coordinator_keys {
-        broker.shard.yield_if_needed().await;
-        let (host, error_message) = (host.clone(), Some(why.clone().unwrap_or_default()));
-        coordinators.push(Coordinator { key, node_id, host, port, error_code, error_message });
-    }
+    let coordinators = call.broker.shard.map(request.coordinator_keys, coordinator).await;
     FindCoordinatorResponse { coordinators, ..FindCoordinatorResponse::default() }
 }

@@ -10,8 +10,11 @@ use corelog_wire::messages::incremental_alter_configs::{
 
 use crate::api::Handler;
 use crate::call::Call;
-use crate::config_changes::{Changes, ResourceChanges, alter, check_count, refuse_nulls, response};
+use crate::config_changes::{
+    Changes, ResourceChanges, alter, check_count, check_in_cluster, refuse_nulls, response,
+};
 use crate::cost::{ADMIN_ELEMENTS, ElementLimit};
+use crate::forwarding;
 use crate::translate::{ApiError, invalid_request};
 use corelog_config::alteration::AlterOp;
 
@@ -34,8 +37,18 @@ impl Handler for IncrementalAlterConfigsRequest {
         },
     });
 
-    async fn handle(self, call: Call) -> Result<Answer, Close> {
+    async fn handle(mut self, call: Call) -> Result<Answer, Close> {
         let mode = if self.validate_only { Mode::ValidateOnly } else { Mode::Apply };
+        if call.broker.is_clustered() {
+            let mut resources = Vec::with_capacity(self.resources.len());
+            for resource in &self.resources {
+                call.broker.shard.yield_if_needed().await;
+                resources.push(resource_changes(&call, resource.clone()));
+            }
+            let local = check_in_cluster(&call, resources, mode).await;
+            forwarding::configs::retain_undecided(&mut self.resources, &local);
+            return forwarding::configs::alter(call, self, local, |all| &mut all.responses).await;
+        }
         let resources =
             call.broker.shard.map(self.resources, |one| resource_changes(&call, one)).await;
         let responses = alter(&call, resources, mode).await;

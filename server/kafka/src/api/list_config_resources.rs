@@ -1,4 +1,4 @@
-//! ListConfigResources: topics, this broker, its loggers, subscriptions, groups that have settings.
+//! ListConfigResources: topics, brokers, their loggers, subscriptions, groups that have settings.
 
 use corelog_core::metadata::Image;
 use corelog_drive::{Answer, Close};
@@ -43,10 +43,14 @@ impl Handler for ListConfigResourcesRequest {
                 .respond(ListConfigResourcesResponse { error_code, ..Default::default() })
                 .await;
         }
-        let (id, image) = (call.broker.id(), call.broker.image());
+        let image = call.broker.image();
+        let brokers = match call.broker.is_clustered() {
+            true => image.brokers().filter(|one| !one.is_fenced).map(|one| one.id.0).collect(),
+            false => vec![call.broker.id()],
+        };
         call.respond_offloaded(move || {
             let kinds = known.iter().filter(|kind| wanted.contains(kind));
-            let config_resources = kinds.flat_map(|kind| listed(id, &image, *kind)).collect();
+            let config_resources = kinds.flat_map(|kind| listed(&brokers, &image, *kind)).collect();
             ListConfigResourcesResponse {
                 config_resources,
                 ..ListConfigResourcesResponse::default()
@@ -56,11 +60,11 @@ impl Handler for ListConfigResourcesRequest {
     }
 }
 
-fn listed(id: i32, image: &Image, resource_type: i8) -> Vec<ConfigResource> {
+fn listed(brokers: &[i32], image: &Image, resource_type: i8) -> Vec<ConfigResource> {
     let names: Vec<String> = match resource_type {
         GROUP => image.configured_groups().map(ToString::to_string).collect(),
         TOPIC => image.topics().map(|topic| topic.name.to_string()).collect(),
-        BROKER | BROKER_LOGGER => vec![id.to_string()],
+        BROKER | BROKER_LOGGER => brokers.iter().map(i32::to_string).collect(),
         CLIENT_METRICS => image.client_metrics().keys().cloned().collect(),
         _ => Vec::new(),
     };

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use corelog_core::id::{Timestamp, TopicPartition};
-use corelog_core::io::request::{FoundOffset, Lookup, Target};
+use corelog_core::io::request::{FoundOffset, Lookup, LookupReader, Target};
 use corelog_core::log::{Isolation, ReadError};
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
@@ -16,6 +16,7 @@ use corelog_wire::uuid::Uuid;
 use crate::api::Handler;
 use crate::broker::Broker;
 use crate::call::Call;
+use crate::replica_id;
 use crate::topics;
 use crate::translate;
 
@@ -48,6 +49,10 @@ async fn draft(
         (ListOffsetsDraft { response, places }, Vec::with_capacity(count));
     let twice = named_twice(broker, request).await;
     let (image, isolation) = (broker.image(), translate::isolation(request.isolation_level));
+    let reader = replica_id::lookup_reader(broker.is_clustered(), request.replica_id);
+    // Kafka applies the isolation level to consumers only.
+    let isolation =
+        if reader == LookupReader::Consumer { isolation } else { Isolation::ReadUncommitted };
     for wanted in &request.topics {
         broker.shard.yield_if_needed().await;
         let topic = topics::find(&image, Uuid::ZERO, &wanted.name).cloned();
@@ -65,7 +70,7 @@ async fn draft(
                 true => Err(ErrorCode::InvalidRequest),
                 false => found,
             };
-            match found.and_then(|found| lookup(version, isolation, found, partition)) {
+            match found.and_then(|found| lookup(version, reader, isolation, found, partition)) {
                 Ok(lookup) => {
                     draft.places.push((draft.response.topics.len(), partitions.len()));
                     lookups.push(lookup);
@@ -102,13 +107,14 @@ async fn named_twice<'a>(
 
 fn lookup(
     version: i16,
+    reader: LookupReader,
     isolation: Isolation,
     partition: TopicPartition,
     wanted: &ListOffsetsPartition,
 ) -> Result<Lookup, ErrorCode> {
     let target = target(version, wanted.timestamp)?;
     let epoch = translate::leader_epoch(wanted.current_leader_epoch);
-    Ok(Lookup { partition, epoch, target, isolation, reader: Default::default() })
+    Ok(Lookup { partition, epoch, target, isolation, reader })
 }
 
 /// Negative timestamps have a meaning from some version on (Kafka's `OffsetSpec`).
@@ -142,6 +148,10 @@ impl ListOffsetsDraft {
                     }
                 }
                 Ok(FoundOffset { record: None, .. }) => {}
+                // Clients of these versions would not retry (KIP-207).
+                Err(ReadError::OffsetNotAvailable) if version < 5 => {
+                    answer.error_code = ErrorCode::LeaderNotAvailable;
+                }
                 Err(error) => answer.error_code = translate::read(error),
             }
         }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use corelog_core::id::{PartitionIndex, TopicId};
+use corelog_core::id::TopicId;
 use corelog_core::io::request::Reply;
 use corelog_core::metadata::command::{Mode, NewTopic};
 use corelog_core::metadata::{Image, Outcome, Topic, name};
@@ -13,11 +13,13 @@ use corelog_wire::messages::metadata::{
     MetadataRequest, MetadataResponse, MetadataResponseBroker, MetadataResponsePartition,
     MetadataResponseTopic,
 };
+use corelog_wire::messages::shared::NodeEndpoint;
 use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
 use crate::api::Handler;
 use crate::authorized_operations;
+use crate::auto_creation;
 use crate::broker::Broker;
 use crate::call::Call;
 use crate::cost::{Cost, ExtraMemory};
@@ -25,7 +27,6 @@ use crate::leadership::Leadership;
 use crate::topic_creation;
 use crate::translate;
 use corelog_config::broker::Config;
-use corelog_config::listener::Address;
 
 /// From this version on topics can be requested by id. Versions 10 and 11 have the field, but their
 /// responses need a name.
@@ -39,7 +40,7 @@ const QUICK: u64 = 1_000;
 struct Query {
     config: Arc<Config>,
     cluster_id: Str,
-    advertised: Address,
+    own: NodeEndpoint,
     version: i16,
     request: MetadataRequest,
 }
@@ -66,7 +67,7 @@ impl Handler for MetadataRequest {
         let query = Query {
             config: broker.config.clone(),
             cluster_id: broker.cluster_id(),
-            advertised: call.client.advertised.clone(),
+            own: call.own_endpoint(),
             version: call.header.version,
             request: self,
         };
@@ -84,7 +85,7 @@ impl Handler for MetadataRequest {
             true => BTreeMap::new(),
             false => create(&call, missing).await,
         };
-        let leaders = Leadership::of(&broker).await;
+        let leaders = Leadership::of(&call).await;
         match is_short && leaders.image.partition_count() <= QUICK {
             true => call.respond(query.answer(&leaders, &failures)).await,
             false => call.respond_offloaded(move || query.answer(&leaders, &failures)).await,
@@ -114,6 +115,10 @@ fn partitions(image: &Image, request: &MetadataRequest) -> ExtraMemory {
 /// Creates topics, and returns the errors of those that could not be created.
 async fn create(call: &Call, names: Vec<Arc<str>>) -> BTreeMap<Arc<str>, ErrorCode> {
     let broker = &call.broker;
+    if broker.is_clustered() {
+        Box::pin(auto_creation::create_topics(call, names)).await;
+        return BTreeMap::new();
+    }
     let topics = broker.shard.map(names, |name| new_topic(broker, name)).await;
     let command = topic_creation::command(broker, topics, Mode::Apply);
     let mut failures = BTreeMap::new();
@@ -193,17 +198,24 @@ impl Query {
         leaders: &Leadership,
         failures: &BTreeMap<Arc<str>, ErrorCode>,
     ) -> MetadataResponse {
-        let broker = MetadataResponseBroker {
-            node_id: self.config.node_id,
-            host: Str::from(self.advertised.host.clone()),
-            port: i32::from(self.advertised.port),
-            rack: self.config.rack.clone().map(Str::from),
+        let broker = |NodeEndpoint { node_id, host, port, rack }| MetadataResponseBroker {
+            node_id,
+            host,
+            port,
+            rack,
+        };
+        let (brokers, controller_id) = match &leaders.cluster {
+            Some(view) => {
+                let live = view.brokers().filter(|(_, is_fenced)| !is_fenced);
+                (live.map(|(at, _)| broker(at)).collect(), view.controller_id(self.own.node_id))
+            }
+            None => (vec![broker(self.own.clone())], self.own.node_id),
         };
         let include = self.request.include_cluster_authorized_operations;
         MetadataResponse {
-            brokers: vec![broker],
+            brokers,
             cluster_id: Some(self.cluster_id.clone()),
-            controller_id: self.config.node_id,
+            controller_id,
             topics: self.topics(leaders, failures),
             cluster_authorized_operations: authorized_operations::of(
                 include,
@@ -260,19 +272,19 @@ impl Query {
     }
 
     fn known(&self, leaders: &Leadership, topic: &Topic) -> MetadataResponseTopic {
-        let broker = self.config.node_id;
         let partitions = (0..topic.partitions).map(|index| {
-            let (leader_id, offline_replicas) = leaders.of_partition(topic, index);
-            let error_code =
-                if leader_id < 0 { ErrorCode::LeaderNotAvailable } else { ErrorCode::None };
+            let mut partition = leaders.of_partition(topic, index);
+            if let Some(view) = &leaders.cluster {
+                view.downgrade(&mut partition, self.version);
+            }
             MetadataResponsePartition {
-                error_code,
+                error_code: partition.error,
                 partition_index: index as i32,
-                leader_id,
-                leader_epoch: topic.epochs(PartitionIndex(index)).leader.0,
-                replica_nodes: vec![broker],
-                isr_nodes: vec![broker],
-                offline_replicas,
+                leader_id: partition.leader,
+                leader_epoch: partition.leader_epoch,
+                replica_nodes: partition.replicas,
+                isr_nodes: partition.isr,
+                offline_replicas: partition.offline,
             }
         });
         let include = self.request.include_topic_authorized_operations;

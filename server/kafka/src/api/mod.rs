@@ -60,6 +60,7 @@ use corelog_wire::api::Request;
 use crate::admission::UndecodedRequest;
 use crate::call::Call;
 use crate::cost::{Cost, ElementLimit};
+use crate::forwarding;
 use crate::limits::Limit;
 
 /// Answers the requests of one API. The wire's table lists the APIs, and each has to have a
@@ -82,6 +83,11 @@ pub(crate) trait Dispatch: Request {
 
 impl<R: Handler> Dispatch for R {
     async fn dispatch(undecoded: UndecodedRequest) -> Result<Response, Close> {
+        if undecoded.broker.is_clustered()
+            && let Some(forward) = forwarding::route(R::API)
+        {
+            return Ok(forward(undecoded));
+        }
         Ok(Box::pin(async move {
             let (request, call) = undecoded.admit(R::COST).await?;
             if let Some(ElementLimit { max, code, refuse }) = R::ELEMENTS

@@ -2,7 +2,7 @@
 //! was truncated below its position.
 
 use corelog_core::id::{LeaderEpoch, TopicPartition};
-use corelog_core::io::request::{FoundOffset, Lookup, Target};
+use corelog_core::io::request::{FoundOffset, Lookup, LookupReader, Target};
 use corelog_core::log::{Isolation, ReadError};
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
@@ -75,7 +75,8 @@ fn lookup(partition: TopicPartition, requested: &OffsetForLeaderPartition) -> Lo
         epoch: translate::leader_epoch(requested.current_leader_epoch),
         target: Target::EpochEnd(LeaderEpoch(requested.leader_epoch)),
         isolation: Isolation::ReadUncommitted,
-        reader: Default::default(),
+        // Whatever the replica id, Kafka answers on the leader only, and up to its log end.
+        reader: LookupReader::Follower,
     }
 }
 

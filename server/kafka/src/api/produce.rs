@@ -5,7 +5,9 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use corelog_core::id::{PartitionIndex, Timestamp, TopicId, TopicPartition};
-use corelog_core::io::request::{Append, AppendError, Appended, Lookup, Reply, Request, Target};
+use corelog_core::io::request::{
+    Acks, Append, AppendError, Appended, Lookup, Reply, Request, Target,
+};
 use corelog_core::log::Isolation;
 use corelog_core::record::{Compression, Invalid, Rules, TimestampType};
 use corelog_drive::{Answer, Close, Response};
@@ -21,9 +23,11 @@ use crate::api::Dispatch;
 use crate::broker::AT_ONCE;
 use crate::call::Call;
 use crate::check::{Checked, check, is_other, recompress};
+use crate::cluster_view::LeaderHints;
 use crate::cost::Cost;
 use crate::limits::Limit;
 use crate::oversized;
+use crate::replicated_appends::ReplicatedAppends;
 use crate::topics::{self, KnownTopic};
 use crate::transactional_appends;
 use crate::translate::{self, ApiError};
@@ -35,6 +39,9 @@ const COST: Cost<ProduceRequest> = Cost { per_element: 640, ..Cost::DEFAULT };
 const MAX_REJECTIONS: usize = 1_000;
 /// Memory for one of them, before and after it is encoded.
 const REJECTION: usize = 512;
+
+/// From this version on a response names the current leader (KIP-951).
+const LEADER_HINTS_FROM: i16 = 10;
 
 /// Kafka's own tools write internal topics under this client id.
 const ADMIN_CLIENT: &str = "__admin_client";
@@ -86,10 +93,17 @@ impl Dispatch for ProduceRequest {
             return Ok(Box::pin(respond(call, draft, acks)));
         }
         call.broker.shard.ready_for_appends().await;
+        if acks == Some(RequiredAcks::All) && call.broker.is_clustered() {
+            let pending = ReplicatedAppends::submit(&call.broker, appends, request.timeout_ms);
+            return Ok(Box::pin(async move {
+                draft.fill(&call, pending.results(&call.broker.shard).await).await;
+                respond(call, draft, acks).await
+            }));
+        }
         let pending = call.broker.shard.submit(Request::Produce(appends));
         Ok(Box::pin(async move {
             if let Reply::Produce(results) = pending.await {
-                draft.fill(&call, results).await;
+                draft.fill(&call, results.into_iter().map(Some)).await;
             }
             respond(call, draft, acks).await
         }))
@@ -134,6 +148,7 @@ async fn draft(
 ) -> (ProduceDraft, Vec<Append>) {
     let mut draft = ProduceDraft::default();
     let mut appends = Vec::new();
+    let level = if acks == Some(RequiredAcks::All) { Acks::All } else { Acks::Leader };
     for data in &request.topic_data {
         call.broker.shard.yield_if_needed().await;
         let topic = find_topic(call, data, acks);
@@ -149,7 +164,7 @@ async fn draft(
                 Ok(append) => {
                     let batch = Batch::of(&append);
                     draft.places.push((draft.response.responses.len(), partitions.len(), batch));
-                    appends.push(append);
+                    appends.push(Append { acks: level, ..append });
                 }
                 Err(refused) => {
                     let topic = topic.as_ref().ok().map(|known| known.topic.id);
@@ -164,7 +179,12 @@ async fn draft(
             partitions.push(answer);
         }
         draft.response.responses.push(TopicProduceResponse {
-            name: data.name.clone(),
+            // A slice would keep the frame's memory while followers are waited for.
+            name: if call.broker.is_clustered() {
+                Str::from(&*data.name)
+            } else {
+                data.name.clone()
+            },
             topic_id: data.topic_id,
             partition_responses: partitions,
         });
@@ -284,22 +304,29 @@ impl ProduceDraft {
         self.places.retain(|_| left_out.next_if_eq(&place.next().unwrap_or(0)).is_none());
     }
 
-    async fn fill(&mut self, call: &Call, results: Vec<Result<Appended, AppendError>>) {
+    /// Adds the engine's results, of which those that have timed out are `None`.
+    async fn fill(
+        &mut self,
+        call: &Call,
+        results: impl IntoIterator<Item = Option<Result<Appended, AppendError>>>,
+    ) {
+        let mut hints = LeaderHints::default();
         for ((at, partition, batch), result) in self.places.iter().zip(results) {
             call.broker.shard.yield_if_needed().await;
             let topic = &mut self.response.responses[*at];
             let by_id = !topic.topic_id.is_zero();
             let answer = &mut topic.partition_responses[*partition];
             match result {
-                Ok(appended) => {
+                None => RefusedBatch::from(translate::unreplicated()).write_to(answer),
+                Some(Ok(appended)) => {
                     answer.base_offset = appended.base.0;
                     answer.log_append_time_ms = appended.append_time.0;
                     answer.log_start_offset = appended.log_start.0;
                 }
-                Err(AppendError::UnknownPartition) if by_id => {
+                Some(Err(AppendError::UnknownPartition)) if by_id => {
                     RefusedBatch::from(ApiError::from(ErrorCode::UnknownTopicId)).write_to(answer);
                 }
-                Err(error) => {
+                Some(Err(error)) => {
                     if is_of_producer(&error) {
                         let log = partition_of(batch.topic, answer.index);
                         self.starts.push((*at, *partition, log));
@@ -317,7 +344,14 @@ impl ProduceDraft {
                 ErrorCode::None => call.meter.produced(*batch),
                 error => call.meter.failed(Some(batch.topic), error),
             }
+            if answer.error_code == ErrorCode::NotLeaderOrFollower
+                && call.header.version >= LEADER_HINTS_FROM
+                && let Some(view) = call.cluster_view()
+            {
+                answer.current_leader = hints.of(&view, partition_of(batch.topic, answer.index));
+            }
         }
+        self.response.node_endpoints = hints.endpoints();
     }
 
     async fn tell_starts(&mut self, call: &Call) {

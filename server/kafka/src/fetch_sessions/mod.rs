@@ -14,4 +14,5 @@ mod session;
 mod tests;
 
 pub(crate) use cache::{SessionCache, SessionLimits, SharedSession};
-pub(crate) use session::{TooLarge, TopicNaming};
+pub(crate) use partitions::{Idle, Place};
+pub(crate) use session::{FetchSession, TooLarge, TopicNaming};

@@ -1,6 +1,7 @@
 //! The partitions of a fetch session, in the order in which they are read.
 
 use std::collections::BTreeMap;
+use std::mem;
 
 use corelog_core::id::TopicId;
 use corelog_core::metadata::Image;
@@ -28,8 +29,22 @@ struct CachedPartition {
     offset: i64,
     leader_epoch: i32,
     last_epoch: i32,
+    /// A follower's own.
+    follower_log_start: i64,
+    /// Whether it has changed since the previous sweep.
+    is_busy: bool,
     high_watermark: i64,
     log_start: i64,
+}
+
+/// A partition that may be parked.
+pub(crate) struct Idle {
+    place: Place,
+    /// Zero if the client names topics.
+    pub(crate) topic: Uuid,
+    pub(crate) wanted: FetchPartition,
+    /// The log start offset that the client knows.
+    pub(crate) log_start: i64,
 }
 
 /// A topic that has partitions in the session.
@@ -44,6 +59,8 @@ struct CachedTopic {
 #[derive(Default)]
 pub(super) struct Partitions {
     order: BTreeMap<Place, CachedPartition>,
+    /// Groups of partitions that are not in `order`. They share the place of their group.
+    parked: BTreeMap<Place, Vec<CachedPartition>>,
     places: BTreeMap<(u64, i32), Place>,
     topics: BTreeMap<u64, CachedTopic>,
     /// By what requests call them: an id, or a name and no id.
@@ -58,6 +75,8 @@ impl CachedPartition {
         self.offset = wanted.fetch_offset;
         self.leader_epoch = wanted.current_leader_epoch;
         self.last_epoch = wanted.last_fetched_epoch;
+        self.follower_log_start = wanted.log_start_offset;
+        self.is_busy = true;
     }
 
     /// Notes what there is to tell. Whether the client has to know of it (Kafka's
@@ -73,6 +92,7 @@ impl CachedPartition {
         // Once the error is gone the client is told of the partition again.
         self.high_watermark = if failed { -1 } else { data.high_watermark };
         self.log_start = data.log_start_offset;
+        self.is_busy |= news;
         news
     }
 
@@ -82,6 +102,7 @@ impl CachedPartition {
             current_leader_epoch: self.leader_epoch,
             fetch_offset: self.offset,
             last_fetched_epoch: self.last_epoch,
+            log_start_offset: self.follower_log_start,
             partition_max_bytes: self.max_bytes,
             ..FetchPartition::default()
         }
@@ -94,12 +115,61 @@ fn has_records(data: &PartitionData) -> bool {
 
 impl Partitions {
     pub(super) fn len(&self) -> usize {
+        self.places.len()
+    }
+
+    pub(super) fn unparked_len(&self) -> usize {
         self.order.len()
+    }
+
+    pub(super) fn parked(&self) -> impl Iterator<Item = Place> {
+        self.parked.keys().copied()
+    }
+
+    pub(super) fn sweep(
+        &mut self,
+        from: Place,
+        most: usize,
+        idle: &mut Vec<Idle>,
+    ) -> Option<Place> {
+        let mut next = None;
+        for (place, one) in self.order.range_mut(from..).take(most) {
+            if !mem::take(&mut one.is_busy) && one.offset == one.high_watermark {
+                let (topic, log_start) = (self.topics[&one.topic].id, one.log_start);
+                idle.push(Idle { place: *place, topic, wanted: one.wanted(), log_start });
+            }
+            next = Some(place + 1);
+        }
+        next
+    }
+
+    pub(super) fn park(&mut self, idle: &[Idle]) -> Place {
+        let group = self.next;
+        self.next += 1;
+        let parked: Vec<_> = idle.iter().filter_map(|one| self.order.remove(&one.place)).collect();
+        self.places.extend(parked.iter().map(|one| ((one.topic, one.index), group)));
+        self.parked.insert(group, parked);
+        group
+    }
+
+    pub(super) fn unpark(&mut self, group: Place) {
+        for partition in self.parked.remove(&group).unwrap_or_default() {
+            self.append(partition);
+        }
+    }
+
+    /// Unparks the group of a partition that a request names.
+    fn unpark_group_of(&mut self, topic: u64, index: i32) {
+        if !self.parked.is_empty()
+            && let Some(place) = self.places.get(&(topic, index))
+        {
+            self.unpark(*place);
+        }
     }
 
     /// The memory that they take.
     pub(super) fn bytes(&self) -> u64 {
-        bytes_of(self.order.len(), self.topics.len()) + self.name_bytes
+        bytes_of(self.len(), self.topics.len()) + self.name_bytes
     }
 
     /// Adds partitions of a topic at the end, or changes what is wanted of them.
@@ -109,6 +179,7 @@ impl Partitions {
         }
         let topic = self.number(id, name, image);
         for wanted in wanted {
+            self.unpark_group_of(topic, wanted.partition);
             if let Some(known) = self.find(topic, wanted.partition) {
                 known.ask(wanted);
                 continue;
@@ -120,6 +191,8 @@ impl Partitions {
                 offset: 0,
                 leader_epoch: -1,
                 last_epoch: -1,
+                follower_log_start: -1,
+                is_busy: true,
                 high_watermark: -1,
                 log_start: -1,
             };
@@ -162,6 +235,7 @@ impl Partitions {
     pub(super) fn forget(&mut self, id: Uuid, name: &Str, indexes: &[i32]) {
         let key = (id, name.clone());
         let Some(number) = self.numbers.get(&key).copied() else { return };
+        indexes.iter().for_each(|index| self.unpark_group_of(number, *index));
         let removed = indexes.iter().filter_map(|index| self.places.remove(&(number, *index)));
         let removed = removed.filter_map(|place| self.order.remove(&place)).count();
         let Some(topic) = self.topics.get_mut(&number) else { return };
@@ -226,13 +300,14 @@ impl Partitions {
 
     /// Frees so many partitions and topics. False when there are none left.
     pub(super) fn free(&mut self, most: usize) -> bool {
+        self.parked.clear();
         for _ in 0..most {
             self.order.pop_first();
             self.places.pop_first();
             self.topics.pop_first();
             self.numbers.pop_first();
         }
-        !(self.order.is_empty() && self.numbers.is_empty())
+        !(self.places.is_empty() && self.numbers.is_empty())
     }
 }
 

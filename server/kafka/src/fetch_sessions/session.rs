@@ -9,7 +9,7 @@ use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
 use super::memory::SessionCharge;
-use super::partitions::{Partitions, Place};
+use super::partitions::{Idle, Partitions, Place};
 
 /// How the requests of a session name topics. All of them have to do it in the same way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,6 +60,41 @@ impl FetchSession {
 
     pub(crate) fn len(&self) -> usize {
         self.partitions.len()
+    }
+
+    /// Partitions that each request reads.
+    pub(crate) fn unparked_len(&self) -> usize {
+        self.partitions.unparked_len()
+    }
+
+    pub(crate) fn has_parked(&self) -> bool {
+        self.partitions.parked().next().is_some()
+    }
+
+    /// The groups of parked partitions, in ascending order.
+    pub(crate) fn parked(&self) -> Vec<Place> {
+        self.partitions.parked().collect()
+    }
+
+    /// Adds those of the next `most` partitions to `idle` that have not changed since the previous
+    /// sweep, and that the client has read to the high watermark. Returns the place to continue at.
+    pub(crate) fn sweep(
+        &mut self,
+        from: Place,
+        most: usize,
+        idle: &mut Vec<Idle>,
+    ) -> Option<Place> {
+        self.partitions.sweep(from, most, idle)
+    }
+
+    /// Makes a group of partitions that requests do not read until one of them changes.
+    pub(crate) fn park(&mut self, idle: &[Idle]) -> Place {
+        self.partitions.park(idle)
+    }
+
+    /// Has requests read a group again.
+    pub(crate) fn unpark(&mut self, group: Place) {
+        self.partitions.unpark(group);
     }
 
     /// Begins the changes that a request of this epoch wants.

@@ -261,3 +261,47 @@ fn a_topic_keeps_the_first_name_that_its_id_had() {
     session.tell(&mut answer);
     assert_eq!(answer.partitions.len(), 1, "answers name it by its id");
 }
+
+#[test]
+fn idle_partitions_are_parked_until_a_request_names_one() {
+    type Change = fn(&mut super::FetchSession);
+    let rows: [(&str, Change, &[i32]); 5] = [
+        ("nothing", |_| {}, &[0]),
+        ("a busy one moves", |one| put(one, 0), &[0]),
+        ("a parked one moves", |one| put(one, 2), &[0, 1, 2, 3]),
+        ("a parked one leaves", |one| one.forget(Uuid::ZERO, &"t".into(), &[2]), &[0, 1, 3]),
+        ("its fetch ends", |one| one.unpark(one.parked()[0]), &[0, 1, 2, 3]),
+    ];
+    fn put(session: &mut super::FetchSession, index: i32) {
+        session.put(Uuid::ZERO, &"t".into(), &[wanted(index)], &Image::default()).unwrap();
+    }
+    for (name, change, read) in rows {
+        let session = open(&mut cache(LIMITS), 0, 4).unwrap();
+        let session = &mut *session.borrow_mut();
+        // Partition 0 is behind the high watermark.
+        let told = [(0, 6), (1, 5), (2, 5), (3, 5)].map(|(partition_index, high_watermark)| {
+            PartitionData { partition_index, high_watermark, ..PartitionData::default() }
+        });
+        session.note(Uuid::ZERO, &"t".into(), &told);
+        let mut idle = Vec::new();
+        session.sweep(0, 10, &mut idle);
+        assert!(idle.is_empty(), "all have changed since the previous sweep");
+        let rest = session.sweep(0, 2, &mut idle).unwrap();
+        session.sweep(rest, 2, &mut idle);
+        session.park(&idle);
+        assert_eq!((session.len(), session.unparked_len()), (4, 1));
+        change(session);
+        let (_, topic) = session.wanted(1, 0, 10, &Image::default()).unwrap();
+        let found: Vec<_> = topic.partitions.iter().map(|one| one.partition).collect();
+        assert_eq!((&found[..], session.has_parked()), (read, read.len() == 1), "{name}");
+    }
+}
+
+#[test]
+fn a_session_keeps_a_followers_log_start_offset() {
+    let session = open(&mut cache(LIMITS), 0, 1).unwrap();
+    let (mut session, image) = (session.borrow_mut(), Image::default());
+    let sent = [FetchPartition { log_start_offset: 3, ..wanted(0) }];
+    session.put(Uuid::ZERO, &"t".into(), &sent, &image).unwrap();
+    assert_eq!(session.wanted(1, 0, 10, &image).unwrap().1.partitions, sent);
+}

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use corelog_core::id::Instant;
 use corelog_core::metadata::Image;
 use corelog_core::metadata::record::QuotaEntity;
-use corelog_drive::{Close, ShardHandle};
+use corelog_drive::{Close, ConnectionContext, ShardHandle};
 
 use crate::broker::Broker;
 use crate::quotas::bucket::Bucket;
@@ -54,7 +54,11 @@ struct Hold {
 
 impl Throttle {
     /// Of a new connection from this address.
-    pub(crate) fn new(broker: &Broker, shared: Arc<Buckets>, address: IpAddr) -> Throttle {
+    pub(crate) fn new(
+        broker: &Broker,
+        shared: Arc<Buckets>,
+        context: &ConnectionContext,
+    ) -> Throttle {
         let mut throttle = Throttle {
             shard: broker.shard.clone(),
             shared,
@@ -66,8 +70,14 @@ impl Throttle {
             hold: Cell::new(None),
             counted: None,
         };
-        throttle.hold =
-            throttle.connect(address.to_canonical(), &broker.live_config().connections).into();
+        let (config, address) = (broker.live_config(), context.peer.ip().to_canonical());
+        // As in Kafka, clients of other listeners cannot use up the inter-broker listener.
+        let is_protected = config.listeners.len() > 1
+            && broker.is_inter_broker(&config.listeners[context.listener.index].name);
+        let limits = &config.connections;
+        let unlimited =
+            is_protected.then(|| Connections { max: u32::MAX, per_second: None, ..limits.clone() });
+        throttle.hold = throttle.connect(address, unlimited.as_ref().unwrap_or(limits)).into();
         throttle
     }
 
@@ -103,6 +113,14 @@ impl Throttle {
         if is_other || self.version.get() != self.shard.image_version() {
             self.look_up(client_id);
         }
+    }
+
+    /// Exempts the next request from all quotas, as a follower's fetches are in Kafka.
+    pub(crate) fn select_none(&self) {
+        self.buckets.take();
+        self.client_id.take();
+        self.muted_until.set(None);
+        self.version.set(u64::MAX);
     }
 
     fn look_up(&self, client_id: &str) {

@@ -1,0 +1,213 @@
+//! In a cluster, forwards admin requests to the active controller in envelopes (KIP-590).
+
+pub(crate) mod configs;
+pub(crate) mod opaque;
+mod refusals;
+
+use std::net::IpAddr;
+
+use bytes::{BufMut, Bytes, BytesMut};
+use corelog_core::id::TopicId;
+use corelog_core::io::peer::{Envelope, PeerFailure};
+use corelog_core::io::request::{Reply, Request as EngineRequest};
+use corelog_core::log::Piece;
+use corelog_core::metadata::Image;
+use corelog_drive::{Answer, Close, Response};
+use corelog_wire::api::{ApiKey, Request};
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::header::{decode_response, encode_request};
+use corelog_wire::messages::create_topics::CreateTopicsRequest;
+use corelog_wire::messages::{
+    acls, alter_client_quotas, alter_partition_reassignments, create_partitions, delete_topics,
+    describe_quorum, elect_leaders, list_partition_reassignments, unregister_broker,
+    update_features,
+};
+
+use crate::admission::UndecodedRequest;
+use crate::broker::Broker;
+use crate::call::Call;
+use crate::cost::Cost;
+use crate::response::ResponseHeader;
+use crate::translate::{self, ApiError};
+use refusals::Refuse;
+
+/// `User:ANONYMOUS`, as Kafka's `DefaultKafkaPrincipalBuilder` serializes it.
+const ANONYMOUS: Bytes = Bytes::from_static(b"\0\0\x05User\x0aANONYMOUS\0\0");
+
+/// Milliseconds that a response waits for new topics to reach this broker's image.
+const IMAGE_WAIT_MS: u64 = 1_000;
+const IMAGE_POLL_MS: u64 = 5;
+
+/// Memory of a decoded response, for each of its encoded bytes.
+const DECODED: u64 = 6;
+
+/// The function that forwards the requests of an API whole, if the controller answers them.
+pub(crate) fn route(api: ApiKey) -> Option<fn(UndecodedRequest) -> Response> {
+    use alter_partition_reassignments::AlterPartitionReassignmentsRequest;
+    use list_partition_reassignments::ListPartitionReassignmentsRequest;
+    Some(match api {
+        ApiKey::CreateTopics => |undecoded| Box::pin(create_topics(undecoded)),
+        ApiKey::DeleteTopics => whole::<delete_topics::DeleteTopicsRequest>,
+        ApiKey::CreatePartitions => whole::<create_partitions::CreatePartitionsRequest>,
+        ApiKey::CreateAcls => whole::<acls::CreateAclsRequest>,
+        ApiKey::DeleteAcls => whole::<acls::DeleteAclsRequest>,
+        ApiKey::ElectLeaders => whole::<elect_leaders::ElectLeadersRequest>,
+        ApiKey::AlterPartitionReassignments => whole::<AlterPartitionReassignmentsRequest>,
+        ApiKey::ListPartitionReassignments => whole::<ListPartitionReassignmentsRequest>,
+        ApiKey::AlterClientQuotas => whole::<alter_client_quotas::AlterClientQuotasRequest>,
+        ApiKey::UpdateFeatures => whole::<update_features::UpdateFeaturesRequest>,
+        ApiKey::UnregisterBroker => whole::<unregister_broker::UnregisterBrokerRequest>,
+        ApiKey::DescribeQuorum => whole::<describe_quorum::DescribeQuorumRequest>,
+        _ => return None,
+    })
+}
+
+/// Whether the controller must know the version of this API that a client uses.
+pub(crate) fn needs_controller(api: ApiKey) -> bool {
+    route(api).is_some()
+        || matches!(api, ApiKey::AlterConfigs | ApiKey::IncrementalAlterConfigs)
+        || opaque::APIS.iter().any(|(opaque, _)| *opaque == api)
+}
+
+fn whole<R: Refuse>(undecoded: UndecodedRequest) -> Response {
+    Box::pin(async move {
+        let (request, call) = undecoded.admit(Cost::<R>::DEFAULT).await?;
+        match forward(call, request).await? {
+            (call, _, Ok(response)) => Ok(relay(call, response)),
+            (call, request, Err(error)) => call.respond_offloaded(|| request.refuse(error)).await,
+        }
+    })
+}
+
+/// A client that uses a topic at once finds it on the broker that has answered.
+async fn create_topics(undecoded: UndecodedRequest) -> Result<Answer, Close> {
+    let (request, call) = undecoded.admit(Cost::<CreateTopicsRequest>::DEFAULT).await?;
+    let (call, request, response) = forward_decoded(call, request).await?;
+    let mut response = match response {
+        Ok(response) => response,
+        Err(error) => return call.respond_offloaded(|| request.refuse(error)).await,
+    };
+    for topic in &mut response.topics {
+        call.broker.shard.yield_if_needed().await;
+        configs::explain(topic.error_code, &mut topic.error_message);
+    }
+    let created = response.topics.iter().rfind(|topic| topic.error_code == ErrorCode::None);
+    if let Some(topic) = created.filter(|_| !request.validate_only) {
+        let has_topic = |image: &Image| match topic.topic_id.is_zero() {
+            true => image.topic(&topic.name).is_some(),
+            false => image.topic_by_id(TopicId(topic.topic_id.0)).is_some(),
+        };
+        await_image(&call.broker, has_topic).await;
+    }
+    // The controller enforces the mutation quota.
+    response.throttle_time_ms = response.throttle_time_ms.max(call.throttle_time_ms());
+    let Call { broker, header, charge, .. } = call;
+    let answer = move || {
+        drop(request);
+        header.answer(&response, charge)
+    };
+    broker.shard.offload(answer).await
+}
+
+/// Waits a short time for the image to show a change that the controller has committed.
+pub(crate) async fn await_image(broker: &Broker, has_change: impl Fn(&Image) -> bool) {
+    let shard = &broker.shard;
+    let deadline = shard.instant().plus_ms(IMAGE_WAIT_MS);
+    while !has_change(&broker.image()) && shard.instant() < deadline {
+        shard.sleep_until(shard.instant().plus_ms(IMAGE_POLL_MS)).await;
+    }
+}
+
+/// Forwards a request under the client's header, and returns the encoded response.
+async fn forward<R: Request>(
+    call: Call,
+    request: R,
+) -> Result<(Call, R, Result<Bytes, ApiError>), Close> {
+    let (header, client_id) = (call.header, call.client_id.clone());
+    let (call, (frame, request)) =
+        call.offload(move || (encode(header, &client_id, &request), request)).await;
+    let response = send(&call.broker, frame?, call.client.peer.ip()).await;
+    let response = outcome(&call.broker, R::API, response)?;
+    Ok((call, request, response))
+}
+
+/// The same with a decoded response.
+async fn forward_decoded<R: Request>(
+    call: Call,
+    request: R,
+) -> Result<(Call, R, Result<R::Response, ApiError>), Close> {
+    let (mut call, request, response) = forward(call, request).await?;
+    let frame = match response {
+        Ok(frame) => frame,
+        Err(error) => return Ok((call, request, Err(error))),
+    };
+    call.grow(frame.len() as u64 * DECODED).await;
+    let version = call.header.version;
+    let (call, response) = call.offload(move || decode::<R>(frame, version)).await;
+    let response = outcome(&call.broker, R::API, response)?;
+    Ok((call, request, response))
+}
+
+/// A request with its header, without the frame's length.
+pub(crate) fn encode<R: Request>(
+    header: ResponseHeader,
+    client_id: &str,
+    request: &R,
+) -> Result<Bytes, Close> {
+    let frame = encode_request(header.version, header.correlation_id, Some(client_id), request)
+        .map_err(|error| Close::because(format!("a request cannot be forwarded: {error}")))?;
+    Ok(frame.into_bytes().expect("an admin request has no records").slice(4..))
+}
+
+/// Decodes the controller's response.
+pub(crate) fn decode<R: Request>(frame: Bytes, version: i16) -> Result<R::Response, PeerFailure> {
+    let decoded = decode_response(frame, version).map(|(_, response)| response);
+    decoded.map_err(|error| PeerFailure::Incompatible(error.to_string().into()))
+}
+
+/// Sends an encoded request to the controller, on behalf of a client.
+pub(crate) async fn send(
+    broker: &Broker,
+    request: Bytes,
+    client: IpAddr,
+) -> Result<Bytes, PeerFailure> {
+    let envelope = Envelope { request, principal: ANONYMOUS, client: client.to_canonical() };
+    match broker.shard.submit(EngineRequest::Forward(Box::new(envelope))).await {
+        Reply::Forward(result) => result,
+        other => unreachable!("a forwarded request has the reply {other:?}"),
+    }
+}
+
+/// Logs a failure, and turns it into the client's error or the end of its connection.
+fn outcome<T>(
+    broker: &Broker,
+    api: ApiKey,
+    result: Result<T, PeerFailure>,
+) -> Result<Result<T, ApiError>, Close> {
+    let failure = match result {
+        Ok(response) => return Ok(Ok(response)),
+        Err(failure) => failure,
+    };
+    if let Some(suppressed) = broker.forwarding_log.admit(broker.shard.instant()) {
+        let why = failure.to_string();
+        tracing::warn!(%api, why, suppressed, "cannot forward a request; check the controllers");
+    }
+    let close = || Close::because(format!("the controller does not serve this version of {api}"));
+    translate::forwarding(&failure).map(Err).ok_or_else(close)
+}
+
+/// Sends the controller's response on. It has the client's correlation id.
+fn relay(call: Call, response: Bytes) -> Answer {
+    let (pieces, mut charge) = (framed(response), call.charge);
+    charge.settle_answer(&pieces);
+    Answer { pieces, charge: Some(charge) }
+}
+
+fn framed(response: Bytes) -> Vec<Piece> {
+    let mut size = BytesMut::with_capacity(4);
+    size.put_u32(response.len() as u32);
+    vec![Piece::Memory(size.freeze()), Piece::Memory(response)]
+}
+
+#[cfg(test)]
+mod tests;

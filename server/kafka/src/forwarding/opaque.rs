@@ -1,0 +1,57 @@
+//! Forwards the controller's APIs that a single node does not serve, without decoding them.
+
+use std::ops::RangeInclusive;
+use std::rc::Rc;
+
+use bytes::{BufMut, Bytes, BytesMut};
+use corelog_drive::{Answer, Close, Response};
+use corelog_wire::api::ApiKey;
+use corelog_wire::error_code::ErrorCode;
+
+use crate::broker::Broker;
+use crate::client::Client;
+use crate::forwarding::{framed, outcome, send};
+
+/// The APIs, with Kafka 4.3's versions.
+pub(crate) const APIS: [(ApiKey, RangeInclusive<i16>); 3] = [
+    (ApiKey::AlterUserScramCredentials, 0..=0),
+    (ApiKey::AddRaftVoter, 0..=1),
+    (ApiKey::RemoveRaftVoter, 0..=0),
+];
+
+/// Whether this version of an API is forwarded here.
+pub(crate) fn serves(api: ApiKey, version: i16) -> bool {
+    APIS.iter().any(|(known, versions)| *known == api && versions.contains(&version))
+}
+
+/// Forwards a frame. If AlterUserScramCredentials fails, the connection is closed, since its
+/// response has errors only for the users of the request.
+pub(crate) fn forward(
+    broker: Rc<Broker>,
+    client: &Client,
+    (api, correlation_id): (ApiKey, i32),
+    frame: Bytes,
+) -> Response {
+    let client = client.peer.ip();
+    Box::pin(async move {
+        let response = match outcome(&broker, api, send(&broker, frame, client).await)? {
+            Ok(response) => response,
+            Err(_) if api == ApiKey::AlterUserScramCredentials => {
+                return Err(Close::because(format!("{api} cannot be forwarded")));
+            }
+            Err(error) => voter_refusal(correlation_id, error.code),
+        };
+        Ok(Answer::from(framed(response)))
+    })
+}
+
+/// A response to AddRaftVoter or RemoveRaftVoter: header, throttle time, error and no message.
+pub(super) fn voter_refusal(correlation_id: i32, code: ErrorCode) -> Bytes {
+    let mut response = BytesMut::new();
+    response.put_i32(correlation_id);
+    response.put_u8(0);
+    response.put_i32(0);
+    response.put_i16(code.code());
+    response.put_slice(&[0, 0]);
+    response.freeze()
+}
