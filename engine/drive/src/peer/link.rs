@@ -112,7 +112,7 @@ impl PeerLink {
         Ok(())
     }
 
-    /// Receives the header. Returns the frame's memory with the bytes that came along, and its size.
+    /// Receives the header. Returns the start of the frame, with room for the rest, and its size.
     async fn receive_start(
         &mut self,
         frame_bytes: impl FnOnce([u8; HEADER_BYTES]) -> Result<usize, PeerFailure>,

@@ -170,7 +170,7 @@ fn with_rig(test: impl AsyncFnOnce(Rig) + Send + 'static) {
         let peers = Peers::new(Some(Rc::new(Echo)), &ring, &tasks, &timers, clock, &mailbox);
         test(Rig { peers, ring, results: Vec::new(), sent: 0 }).await;
     };
-    executor(Placement::Unbound, "test").spawn(move || run()).unwrap().join().unwrap();
+    executor(Placement::Unbound, "test").spawn(run).unwrap().join().unwrap();
 }
 
 impl Rig {

@@ -23,6 +23,9 @@ use corelog_wire::uuid::Uuid;
 
 use super::*;
 
+/// A change to a good response, and its outcome.
+type Case<T> = (fn(&mut T), Outcome);
+
 const SNAPSHOT: SnapshotId = SnapshotId { end: Offset(40), epoch: LeaderEpoch(2) };
 const DIVERGING: EpochEnd = EpochEnd { epoch: LeaderEpoch(2), end: Offset(6) };
 const METADATA_FETCH: PeerRequest = PeerRequest::FetchMetadata(MetadataFetch {
@@ -80,7 +83,7 @@ fn a_metadata_fetch_keeps_the_leader_with_its_result() {
         &mut response.responses[0].partitions[0]
     }
     let refused = || Err(PeerFailure::Refused(PeerError::InconsistentClusterId));
-    let cases: [(fn(&mut FetchResponse), Outcome); 11] = [
+    let cases: [Case<FetchResponse>; 11] = [
         (|_| {}, of(known, Ok(batches()))),
         (|r| r.node_endpoints[1].host = "a\nb".into(), of(None, Ok(batches()))),
         (|r| r.node_endpoints[1].port = 70_000, of(None, Ok(batches()))),
@@ -140,7 +143,7 @@ fn a_snapshot_piece_is_checked() {
     let piece = || Ok(SnapshotPiece { size: 8, position: 5, bytes: "abc".into() });
     let of = |leader, result| Ok(PeerResponse::FetchSnapshot(leader, result));
     let unknown = QuorumLeader { id: BrokerId::NONE, epoch: LeaderEpoch(-1), address: None };
-    let cases: [(fn(&mut snapshot::PartitionResponse), Outcome); 6] = [
+    let cases: [Case<snapshot::PartitionResponse>; 6] = [
         (|_| {}, of(leader(Some("one")), piece())),
         (|part| part.current_leader = Default::default(), of(unknown, piece())),
         (
