@@ -194,7 +194,9 @@ impl Producers {
         }
         self.transactions.forget_before(Offset(i64::MAX));
         for (id, sought) in rewind.sought {
-            let Some((epoch, latest)) = sought.latest else { continue };
+            // It is unchanged if only empty markers of it were truncated.
+            let is_changed = !self.entries.contains_key(&id);
+            let Some((epoch, latest)) = sought.latest.filter(|_| is_changed) else { continue };
             let batches = sought.batches.iter().rev().copied();
             let mut entry = Entry::of(epoch, sought.since, latest, batches);
             if let Some(first) = sought.open() {
