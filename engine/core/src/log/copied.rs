@@ -5,7 +5,7 @@ use bytes::Bytes;
 use corelog_mem::{BLOCK, SlabSlice, SlabWriter};
 
 use crate::position::Position;
-use crate::record::batch::HEADER_LEN;
+use crate::record::batch::{BatchHeader, HEADER_LEN, crc_matches};
 
 /// A batch to be copied.
 #[derive(Debug)]
@@ -14,6 +14,7 @@ pub struct CopyBatch {
     from: usize,
     /// Bytes of each slab: whole blocks.
     slab: usize,
+    checks_crc: bool,
 }
 
 /// The slabs that a batch fills, all but its two ends.
@@ -22,6 +23,7 @@ pub struct CopiedBatch {
     batch: Bytes,
     from: usize,
     slabs: Vec<FullSlab>,
+    crc_matches: Option<bool>,
 }
 
 /// A slab that nothing can be appended to.
@@ -38,23 +40,38 @@ impl CopyBatch {
     #[must_use]
     pub fn new(batch: Bytes, expected: Position, slab: usize) -> CopyBatch {
         let begun = (expected.at % BLOCK as u64) as usize;
-        CopyBatch { batch, from: (begun + HEADER_LEN).next_multiple_of(BLOCK) - begun, slab }
+        let from = (begun + HEADER_LEN).next_multiple_of(BLOCK) - begun;
+        CopyBatch { batch, from, slab, checks_crc: false }
+    }
+
+    /// The same, and the batch's CRC is checked too.
+    #[must_use]
+    pub fn checked(self) -> CopyBatch {
+        CopyBatch { checks_crc: true, ..self }
     }
 
     /// Copies it.
     #[must_use]
     pub fn run(self) -> CopiedBatch {
-        let CopyBatch { batch, from, slab: size } = self;
+        let CopyBatch { batch, from, slab: size, checks_crc } = self;
+        let is_intact = || BatchHeader::parse(&batch).is_ok_and(|one| crc_matches(&one, &batch));
+        let crc_matches = checks_crc.then(is_intact);
         let slabs = batch.get(from..).unwrap_or_default().chunks_exact(size).map(|bytes| {
             let mut slab = SlabWriter::new(size);
             slab.append(bytes);
             FullSlab { bytes: slab.slice(0..size), checksum: crc32c::crc32c(bytes) }
         });
-        CopiedBatch { slabs: slabs.collect(), batch, from }
+        CopiedBatch { slabs: slabs.collect(), batch, from, crc_matches }
     }
 }
 
 impl CopiedBatch {
+    /// Whether the CRC matches, if this is the batch and it was checked.
+    #[must_use]
+    pub fn crc_matches(&self, batch: &[u8]) -> Option<bool> {
+        self.crc_matches.filter(|_| std::ptr::eq(&raw const self.batch[..], &raw const *batch))
+    }
+
     /// The slabs, and where they start and end in the batch, if this is it and it comes there.
     pub(super) fn of(
         &self,

@@ -6,7 +6,9 @@
 
 use crate::file::{SegmentGeneration, SegmentId};
 use crate::id::{Offset, Timestamp};
-use crate::log::{FileLease, Index, Log, LogImage, ManifestEntry, ReadError, Segment, Window};
+use crate::log::{
+    Epochs, FileLease, Index, Log, LogImage, ManifestEntry, ReadError, Segment, Window,
+};
 use crate::position::{Boundary, LogVersion, Position, SegmentEnd};
 use crate::producer::{Producers, Rewind};
 use crate::record::BatchHeader;
@@ -248,7 +250,48 @@ fn headers(bytes: &[u8]) -> Result<Vec<BatchHeader>, ReadError> {
     Ok(found)
 }
 
+/// The version and the file generation that a log has reached in this run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Life {
+    change: u32,
+    cut: u32,
+}
+
+impl Life {
+    /// The life that is not before either.
+    #[must_use]
+    pub fn latest(self, other: Life) -> Life {
+        Life { change: self.change.max(other.change), cut: self.cut.max(other.cut) }
+    }
+
+    /// An empty log of this start that shares no version and no file name with this life.
+    #[must_use]
+    pub fn successor(self, start: u32) -> LogImage {
+        let generation = SegmentGeneration::appended(self.cut + 1);
+        let segments = vec![Segment { generation, ..Segment::new(Offset::ZERO) }];
+        LogImage { segments, ..LogImage::empty(LogVersion { start, change: self.change + 1 }) }
+    }
+}
+
 impl Log {
+    /// How far its versions and file names have advanced.
+    #[must_use]
+    pub fn life(&self) -> Life {
+        let cut = self.segments.iter().map(|segment| segment.generation.cut).max().unwrap_or(0);
+        Life { change: self.version.change, cut }
+    }
+
+    /// Its leader epochs.
+    #[must_use]
+    pub fn epochs(&self) -> &Epochs {
+        &self.epochs
+    }
+
+    /// Drops the epochs that start at the log end offset. They have no records.
+    pub fn drop_empty_epochs(&mut self) {
+        self.epochs.end_at(self.watermarks.end().offset);
+    }
+
     /// `position` if its segment has a batch there, else the start of the next segment with one.
     fn first_batch_from(&self, position: Position) -> Option<Position> {
         let later = self.segments.partition_point(|one| one.base <= position.segment);
@@ -312,8 +355,7 @@ impl Log {
 
     /// The next version of this log, with an active segment in a file that none had before.
     fn next_life(&self, mut segments: Vec<Segment>, end: Offset) -> LogImage {
-        let last = self.segments.iter().map(|segment| segment.generation.cut).max().unwrap_or(0);
-        let generation = SegmentGeneration::appended(last + 1);
+        let generation = SegmentGeneration::appended(self.life().cut + 1);
         segments.push(Segment { generation, ..Segment::new(end) });
         let version = LogVersion { change: self.version.change + 1, ..self.version };
         let position = Position::start_of(end);

@@ -56,7 +56,7 @@ pub use append::{Offsets, PreparedAppend};
 pub use cleaning::{CleanedSegment, Dirt, Source};
 pub use config::{Acknowledge, Compaction, LogConfig, ProducerMemory, Retention};
 pub use copied::{CopiedBatch, CopyBatch};
-pub use cut::{CutSearch, CutStep, Remains};
+pub use cut::{CutSearch, CutStep, Life, Remains};
 pub use describe::{LogDescription, OldestSegment};
 pub use direct::Allocation;
 pub use epochs::{EpochEnd, Epochs};

@@ -28,7 +28,16 @@ impl Partitions {
         let partition = self.all.entry(slot).or_default();
         partition.cuts.push_back(Cut { part, range, search: None });
         if partition.cuts.len() == 1 {
-            self.storage.settle(slot);
+            self.start_cut(slot);
+        }
+    }
+
+    /// Starts the first of a log's truncations, if it has any.
+    fn start_cut(&mut self, slot: LogSlot) {
+        match self.all.get(&slot).and_then(|one| one.cuts.front()).map(|cut| cut.range) {
+            Some(DeletedRange::From(offset)) => self.storage.settle_from(slot, offset),
+            Some(_) => self.storage.settle(slot),
+            None => {}
         }
     }
 
@@ -123,9 +132,7 @@ impl Partitions {
     fn end_cut(&mut self, slot: LogSlot, result: Result<Offset, ReadError>, cx: &mut Context<'_>) {
         let Some(partition) = self.all.get_mut(&slot) else { return };
         let Some(done) = partition.cuts.pop_front() else { return };
-        if !partition.cuts.is_empty() {
-            self.storage.settle(slot);
-        }
+        self.start_cut(slot);
         self.deleted(done.part, result, cx);
     }
 }

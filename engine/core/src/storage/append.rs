@@ -1,7 +1,7 @@
 //! The way into a log: a batch is admitted, gets its offset and goes to memory, from where the next
 //! commit takes it.
 
-use crate::id::{EffectId, Now, Offset, Timestamp};
+use crate::id::{EffectId, Now, Offset, Timestamp, TopicPartition};
 use crate::io::context::Context;
 use crate::io::effect::{Notice, ReadFile};
 use crate::io::event::{Failure, FileName, Health, Outcome};
@@ -12,7 +12,7 @@ use crate::limits::Limit;
 use crate::log::{CopiedBatch, CopyBatch, Log, Offsets, PreparedAppend};
 use crate::producer::{Verdict, Verification};
 use crate::record::batch::crc_matches;
-use crate::storage::{LogSlot, Operation, Queued, Storage, StorageNews};
+use crate::storage::{LogSlot, Operation, Queued, Rescue, Share, Storage, StorageNews};
 
 /// Whose a batch is, which decides how much room it must leave.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,6 +23,8 @@ pub(crate) enum Source {
     Coordinator,
     /// The metadata controller's.
     Controller,
+    /// A leader's, which a follower has fetched. Its lane has checked for room before the request.
+    Replica(Share),
 }
 
 /// A batch that has its place in the log, or had it before.
@@ -80,14 +82,21 @@ impl Storage {
         cx: &mut Context<'_>,
     ) -> Result<Option<Appending>, AppendError> {
         let bytes = append.batch.len() as u64;
-        // Markers let readers go on.
-        let source = if append.header.is_control() { Source::Coordinator } else { source };
+        let source = match append.offsets {
+            Offsets::Kept { .. } if append.partition == TopicPartition::METADATA => {
+                Source::Controller
+            }
+            Offsets::Kept { .. } => Source::Replica(self.share_for(slot, append)),
+            // Markers let readers go on.
+            Offsets::Assigned if append.header.is_control() => Source::Coordinator,
+            Offsets::Assigned => source,
+        };
         self.admit(bytes, source)?;
         let stored = self.logs.get(&slot).ok_or(AppendError::UnknownPartition)?;
         if stored.health == Health::Offline {
             return Err(AppendError::Offline);
         }
-        if !stored.is_open() {
+        if !stored.is_open() || self.awaits_removal(append.partition) {
             return Err(if self.is_leaving(slot) { AppendError::Moved } else { AppendError::Busy });
         }
         let is_ready = !stored.log.needs_tail() && !self.is_large(append);
@@ -97,6 +106,35 @@ impl Storage {
         self.memory.wait(bytes);
         self.prepare(slot, append, cx);
         Ok(None)
+    }
+
+    /// The share to which a batch is charged.
+    fn share_for(&self, slot: LogSlot, append: &Append) -> Share {
+        if append.offsets == Offsets::Assigned || append.partition == TopicPartition::METADATA {
+            return Share::Leaders;
+        }
+        let share = self.logs.get(&slot).map(|stored| stored.share);
+        share.filter(|share| *share != Share::Leaders).unwrap_or(Share::InSync)
+    }
+
+    /// Charges a log's unflushed bytes, and the fetched batches that follow, to this share.
+    pub(crate) fn set_share(&mut self, slot: LogSlot, share: Share) {
+        let Some(stored) = self.logs.get_mut(&slot) else { return };
+        if stored.share != share && !matches!(stored.rescue, Rescue::Done) {
+            self.memory.recharge(stored.share, share, stored.log.unflushed());
+            stored.share = share;
+        }
+    }
+
+    /// Bytes that the followers of a share may fetch now.
+    pub(crate) fn room_for(&self, share: Share) -> u64 {
+        self.memory.room_for(share)
+    }
+
+    /// Whether a log takes batches.
+    pub(crate) fn is_open(&self, slot: LogSlot) -> bool {
+        let stored = self.logs.get(&slot);
+        stored.is_some_and(|one| one.is_open() && !self.awaits_removal(one.log.partition()))
     }
 
     /// Whether a batch would take the shard too long to copy.
@@ -116,7 +154,9 @@ impl Storage {
         let (batch, slab) = (append.batch.clone(), self.limits.copy_slab_bytes);
         let position = stored.log.expected_position(cx.now, &append.header);
         let id = self.begin(Operation::Copying(slot), cx);
-        let job = Job::Copy(CopyBatch::new(batch, position, slab));
+        let copy = CopyBatch::new(batch, position, slab);
+        let job =
+            Job::Copy(if append.offsets == Offsets::Assigned { copy } else { copy.checked() });
         cx.fx.jobs.push(RunJob { id, job });
     }
 
@@ -156,7 +196,9 @@ impl Storage {
     fn admit(&mut self, bytes: u64, source: Source) -> Result<(), AppendError> {
         let max = match source {
             Source::Controller => Some(largest_batch(self.limits.journal_file_bytes)),
-            Source::Producer | Source::Coordinator => self.limits.largest_batch(),
+            Source::Producer | Source::Coordinator | Source::Replica(_) => {
+                self.limits.largest_batch()
+            }
         };
         if let Some(max) = max.filter(|max| bytes > *max) {
             return Err(AppendError::TooLarge { max: u32::try_from(max).unwrap_or(u32::MAX) });
@@ -170,12 +212,15 @@ impl Storage {
             Source::Controller => return Ok(()),
             Source::Coordinator if full => return Err(AppendError::Busy),
             Source::Coordinator => return Ok(()),
-            Source::Producer => {}
+            Source::Producer | Source::Replica(_) => {}
         }
         if self.lacks_disk() {
             return Err(AppendError::DiskFull);
         }
         self.evict();
+        if let Source::Replica(share) = source {
+            return if self.memory.is_overrun(share) { Err(AppendError::Busy) } else { Ok(()) };
+        }
         if !self.memory.admit(bytes) || full { Err(AppendError::Busy) } else { Ok(()) }
     }
 
@@ -190,6 +235,7 @@ impl Storage {
         if self.is_leaving(slot) {
             return Err(AppendError::Moved);
         }
+        self.set_share(slot, self.share_for(slot, append));
         let stored = self.logs.get_mut(&slot).ok_or(AppendError::UnknownPartition)?;
         if !stored.is_open() {
             return Err(AppendError::Busy);
@@ -198,7 +244,10 @@ impl Storage {
         let log_start = log.watermarks().log_start();
         let append_time = append.append_time;
         if let Offsets::Kept { after } = append.offsets {
-            if !log.follows(&append.header, after) || !crc_matches(&append.header, &append.batch) {
+            let checked = copied.and_then(|copied| copied.crc_matches(&append.batch));
+            let is_intact =
+                || checked.unwrap_or_else(|| crc_matches(&append.header, &append.batch));
+            if !log.follows(&append.header, after) || !is_intact() {
                 return Err(AppendError::Misplaced { end: log.watermarks().end().offset });
             }
         } else {
@@ -231,7 +280,7 @@ impl Storage {
         let prepared = PreparedAppend { bytes, header: *header, offsets: *offsets };
         let base = log.append_copied(cx.now, &prepared, copied);
         let (grown, end) = (log.tail_memory() - before, log.watermarks().end().offset);
-        self.memory.appended(append.batch.len() as u64, grown);
+        self.memory.appended(stored.share, append.batch.len() as u64, grown);
         self.has_more(slot, cx.now);
         Ok(Appending { end, answer: Appended { base, append_time, log_start } })
     }
@@ -270,7 +319,7 @@ impl Storage {
             return self.go_offline(cx);
         }
         let grown = stored.log.tail_memory() - before;
-        self.memory.appended(0, grown);
+        self.memory.appended(stored.share, 0, grown);
         self.flusher.appended(cx.now);
         // What is appended now keeps it; what is refused does not.
         self.may_evict(slot);

@@ -3,10 +3,10 @@
 //! was, and the manifest says so, at once and without a barrier.
 
 use crate::file::SegmentId;
-use crate::id::Instant;
+use crate::id::{Instant, Offset};
 use crate::io::context::Context;
 use crate::io::event::Health;
-use crate::log::{FileLease, Finish, LogImage, Remains};
+use crate::log::{FileLease, Finish, Log, LogImage, Remains};
 use crate::producer::Rewind;
 use crate::storage::flusher::Flusher;
 use crate::storage::{LogSlot, Storage, StorageNews, Stored};
@@ -62,6 +62,26 @@ impl Storage {
     pub(crate) fn settle(&mut self, slot: LogSlot) {
         let Some(stored) = self.logs.get_mut(&slot) else { return };
         stored.settle(slot, &mut self.flusher);
+        self.wants_turn = true;
+    }
+
+    /// The same for a truncation from `offset`. One that removes nothing needs no flush.
+    pub(crate) fn settle_from(&mut self, slot: LogSlot, offset: Offset) {
+        let is_noop = self.log(slot).map(Log::watermarks).is_ok_and(|marks| {
+            offset >= marks.end().offset && marks.durable().offset == marks.end().offset
+        });
+        if is_noop && self.is_open(slot) && !self.preparing.contains(&slot) {
+            self.set_settled(slot);
+        } else {
+            self.settle(slot);
+        }
+    }
+
+    /// See [`Log::drop_empty_epochs`].
+    pub(crate) fn drop_empty_epochs(&mut self, slot: LogSlot) {
+        if let Some(stored) = self.logs.get_mut(&slot) {
+            stored.log.drop_empty_epochs();
+        }
     }
 
     /// Takes batches again for a log that is settled, and stays what it is.
@@ -80,6 +100,7 @@ impl Storage {
         self.memory.index_unloaded(self.indexes.forget(slot));
         stored.cutting = Cutting::Begun(stored.log.begin_anew(image, producers));
         self.flusher.starts.insert(slot);
+        self.wants_turn = true;
     }
 
     /// Writes what logs have that are to be settled, and tells of those that are.

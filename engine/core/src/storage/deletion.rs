@@ -44,7 +44,7 @@ impl DeletedFiles {
         let partition = log.partition();
         let deleted = self.files.extract_if(.., |(_, file), _| file.partition == partition);
         let leases = deleted.map(|(_, (_, leases))| leases).chain([Arc::new(log.into_leases())]);
-        self.logs.insert(partition, (at, leases.collect()));
+        self.logs.entry(partition).or_insert((at, Vec::new())).1.extend(leases);
     }
 
     pub(super) fn has_log(&self, partition: TopicPartition) -> bool {
@@ -158,8 +158,7 @@ impl Storage {
     /// Removes the files of deleted segments whose time has come, and that nobody reads.
     pub(super) fn remove_deleted(&mut self, cx: &mut Context<'_>) {
         for partition in self.deleted_files.take_unread(cx.now.instant) {
-            let id = self.begin(Operation::Nothing, cx);
-            cx.file(id, FileAction::RemovePartition(partition));
+            self.remove_directory(partition, cx);
         }
         for _ in 0..REMOVALS {
             let due = |at: Instant| at <= cx.now.instant;

@@ -83,7 +83,7 @@ impl Storage {
         stored.log.skip_direct();
         let flushed = before - stored.log.unflushed();
         if flushed > 0 {
-            self.memory.flushed(flushed);
+            self.memory.flushed(stored.share, flushed);
             self.disk_took(flushed);
             self.flusher.direct_since_barrier += flushed;
             self.flushed(slot, cx);

@@ -19,7 +19,7 @@ use crate::limits::{
 };
 use crate::log::{Finish, Log, SegmentWrite};
 use crate::storage::release::Releasing;
-use crate::storage::{LogSlot, Operation, Rescue, Storage, StorageNews};
+use crate::storage::{LogSlot, Operation, Storage, StorageNews};
 
 /// State of the flusher.
 #[derive(Debug)]
@@ -27,7 +27,7 @@ pub(crate) struct Flusher {
     /// Segment writes in flight.
     writes: usize,
     /// Logs by the oldest commit that holds something of them which is in no segment.
-    by_age: BTreeSet<(Seq, LogSlot)>,
+    pub(super) by_age: BTreeSet<(Seq, LogSlot)>,
     worthwhile: VecDeque<LogSlot>,
     /// Where the look at what is old goes on, if it was too much for a turn, and when.
     look_from: Option<((Seq, LogSlot), Instant)>,
@@ -175,6 +175,7 @@ impl Flusher {
 impl Storage {
     /// Closes a turn: builds the commits, and starts what has become due.
     pub(crate) fn end_of_turn(&mut self, cx: &mut Context<'_>) {
+        self.wants_turn = false;
         self.build_commits(cx);
         self.flush(cx);
         self.with_departures(|departures, view| departures.move_on(view, cx));
@@ -194,6 +195,7 @@ impl Storage {
     /// When [`on_tick`](Self::on_tick) is wanted.
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         let times = [
+            self.wants_turn.then(Instant::default),
             self.commits.seal_at(),
             self.flusher.housekeeping_at(),
             self.deleted_files.next_deadline(),
@@ -350,7 +352,7 @@ impl Storage {
                 partition.log.written();
                 partition.log.skip_direct();
                 let flushed = before - partition.log.unflushed();
-                self.memory.flushed(flushed);
+                self.memory.flushed(partition.share, flushed);
                 self.disk_took(flushed);
                 self.flusher.flushed_since_barrier += flushed;
                 self.flushed(slot, cx);
@@ -464,37 +466,5 @@ impl Storage {
             self.flusher.stop = Stop::Answered;
             self.news.push_back(StorageNews::Stopped(ticket));
         }
-    }
-
-    /// A log is gone: so are its bytes and its claims on the journal.
-    pub(crate) fn remove(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
-        let Some(log) = self.take_log(slot) else { return };
-        if log.is_read() {
-            return self.deleted_files.add_log(cx.now.instant, log);
-        }
-        let id = self.begin(Operation::Nothing, cx);
-        cx.file(id, FileAction::RemovePartition(log.partition()));
-    }
-
-    /// Lets go of a log, but not of its files.
-    pub(super) fn take_log(&mut self, slot: LogSlot) -> Option<Log> {
-        let mut partition = self.logs.remove(&slot)?;
-        self.expiry.open.forget(slot);
-        if let Some(seq) = partition.aged {
-            self.flusher.by_age.remove(&(seq, slot));
-        }
-        self.commits.release(partition.log.partition(), partition.log.release_all());
-        if !matches!(partition.rescue, Rescue::Done) {
-            self.memory.flushed(partition.log.unflushed());
-        }
-        self.memory.freed(partition.log.tail_memory());
-        self.flusher.keep(partition.evictable);
-        self.flusher.unsynced.remove(&slot);
-        self.flusher.starts.remove(&slot);
-        self.flusher.settling.remove(&slot);
-        self.memory.index_unloaded(self.indexes.forget(slot));
-        self.cleaner.forget(slot);
-        self.departures.forget(slot);
-        Some(partition.log)
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::io::event::Health;
 use crate::log::Log;
-use crate::storage::{Rescue, Storage, Stored};
+use crate::storage::{Rescue, Share, Storage, Stored};
 
 impl Storage {
     /// Ends the process unless all that costs a comparison holds. Done before the effects of a turn
@@ -27,6 +27,11 @@ impl Storage {
             (dirty, slabs),
             "dirty bytes and slabs, as charged and as logs have them"
         );
+        for share in [Share::InSync, Share::CatchUp] {
+            let logs = self.logs.values().filter(is_dirty).filter(|one| one.share == share);
+            let dirty: u64 = logs.map(|one| one.log.unflushed()).sum();
+            assert_eq!(self.memory.dirty_of(share), dirty, "dirty bytes of {share:?}");
+        }
         let entries: usize = self.logs().map(Log::entries).sum();
         let unreleased = self.commits.unreleased();
         assert!(

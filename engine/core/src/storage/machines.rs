@@ -131,6 +131,7 @@ impl Storage {
     /// The metadata say that a log is elsewhere.
     pub(crate) fn depart(&mut self, slot: LogSlot, cx: &Context<'_>) {
         if let Some(log) = self.take_log(slot) {
+            self.note_departure(&log, cx);
             self.deleted_files.add_log(cx.now.instant, log);
         }
     }
@@ -160,7 +161,7 @@ impl Storage {
     /// Has the manifest say that a copy is this log.
     fn record_copy(&mut self, adopted: Adopted) {
         let partition = adopted.partition;
-        let slot = self.adopt(adopted);
+        let slot = self.insert(adopted);
         self.arrivals.set_slot(partition, slot).and_then(|before| self.take_log(before));
         if let Some(stored) = self.logs.get_mut(&slot) {
             stored.cutting = Cutting::Arrived;

@@ -4,11 +4,24 @@
 use crate::io::setup::ShardLimits;
 use crate::log::Growth;
 
+/// A part of the budget for dirty bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Share {
+    /// Batches of producers and coordinators.
+    Leaders,
+    /// Fetched batches of replicas that are in sync.
+    InSync,
+    /// Those of replicas that catch up.
+    CatchUp,
+}
+
 /// Bytes of memory, charged and released here.
 #[derive(Debug)]
 pub(crate) struct Memory {
     /// Appended and in no segment.
     dirty: u64,
+    /// The same by [`Share`].
+    shares: [u64; 3],
     /// Of batches that are admitted, and appended once their log's last block is in memory.
     waiting: u64,
     /// The largest batch that was refused since there was room for it.
@@ -34,6 +47,7 @@ impl Memory {
     pub(crate) fn new(limits: &ShardLimits) -> Memory {
         Memory {
             dirty: 0,
+            shares: [0; 3],
             waiting: 0,
             refused: 0,
             slabs: 0,
@@ -47,6 +61,39 @@ impl Memory {
 
     pub(crate) fn dirty(&self) -> u64 {
         self.dirty
+    }
+
+    pub(super) fn dirty_of(&self, share: Share) -> u64 {
+        self.shares[share as usize]
+    }
+
+    /// Dirty bytes of a log count for another share.
+    pub(super) fn recharge(&mut self, from: Share, to: Share, bytes: u64) {
+        self.shares[from as usize] = less(self.dirty_of(from), bytes, "a share");
+        self.shares[to as usize] += bytes;
+    }
+
+    /// Bytes that followers may fetch. Each share has a guarantee, whatever producers take, and may
+    /// borrow while the total is below a ceiling. The guarantees together, and each ceiling, are
+    /// below the three quarters at which producers pause. No ceiling is below the half at which the
+    /// flusher presses, so a full share always gets room again.
+    pub(super) fn room_for(&self, share: Share) -> u64 {
+        let eighths = |count: u64| self.most_dirty / 8 * count;
+        let (guarantee, ceiling) = match share {
+            Share::Leaders => (0, self.most_dirty),
+            Share::InSync => (eighths(2), eighths(5)),
+            Share::CatchUp => (eighths(1), self.most_dirty / 2 + 1),
+        };
+        if self.slabs_above_tail() > self.most_dirty {
+            return 0;
+        }
+        let own = guarantee.saturating_sub(self.dirty_of(share) + self.waiting);
+        own.max(ceiling.saturating_sub(self.unflushed()))
+    }
+
+    /// Whether responses that were requested while a share had room have filled the whole budget.
+    pub(super) fn is_overrun(&self, share: Share) -> bool {
+        self.dirty_of(share) + self.waiting > self.most_dirty
     }
 
     pub(super) fn waiting(&self) -> u64 {
@@ -68,8 +115,9 @@ impl Memory {
     }
 
     /// A batch was appended, for which slabs have grown by so much.
-    pub(super) fn appended(&mut self, bytes: u64, slabs: usize) {
+    pub(super) fn appended(&mut self, share: Share, bytes: u64, slabs: usize) {
         self.dirty += bytes;
+        self.shares[share as usize] += bytes;
         if bytes >= self.refused {
             self.refused = 0;
         }
@@ -87,7 +135,8 @@ impl Memory {
     }
 
     /// Bytes are in a segment, or in a rescue file, or gone.
-    pub(super) fn flushed(&mut self, bytes: u64) {
+    pub(super) fn flushed(&mut self, share: Share, bytes: u64) {
+        self.shares[share as usize] = less(self.dirty_of(share), bytes, "a share");
         self.dirty = less(self.dirty, bytes, "dirty");
         if self.dirty == 0 {
             // More room there will not be.

@@ -7,6 +7,7 @@
 //! - `flusher`: from memory into segments; `release`: then the journal is free again
 //! - `index`: what index files have, for readers
 //! - `deletion`: records that go from the start of a log; `cut`: from its end
+//! - `removal`: logs that leave, and may return
 //! - `retention`: records that are too old or too many; `steady_time`: how old they are
 //! - `retention_report`: the log lines for deleted records
 //! - `cleaner`: which log is compacted; `cleaning`: one that is; `reading`: its segments
@@ -40,6 +41,7 @@ mod offline;
 mod pauses;
 mod reading;
 mod release;
+mod removal;
 mod retention;
 mod retention_report;
 mod steady_time;
@@ -70,9 +72,11 @@ use index::{Indexes, Rebuild};
 use memory::Memory;
 use move_in::Arrivals;
 use move_out::Departures;
+use removal::Departed;
 use retention::Expiry;
 
 pub(crate) use append::{Appending, Source};
+pub(crate) use memory::Share;
 
 /// A log's number within its shard. Numbers of deleted ones are not used again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -112,6 +116,8 @@ enum Operation {
     Departing(Difference),
     /// A change of a copy that is made here.
     Arriving(TopicPartition),
+    /// The directory of a replica that may return.
+    Removal(TopicPartition),
     /// Nothing depends on it.
     Nothing,
 }
@@ -166,6 +172,8 @@ struct Stored {
     health: Health,
     rescue: Rescue,
     cutting: Cutting,
+    /// The share to which its unflushed bytes are charged.
+    share: Share,
     /// Whether it is among those that the next commit takes from.
     queued: Queued,
     /// Its place among those that may give memory back.
@@ -227,6 +235,9 @@ pub(crate) struct Storage {
     cleaner: Cleaner,
     departures: Departures,
     arrivals: Arrivals,
+    departed: Departed,
+    /// Whether a truncation has advanced since the last turn ended, and no event may follow.
+    wants_turn: bool,
     news: VecDeque<StorageNews>,
 }
 
@@ -262,12 +273,14 @@ impl Storage {
             cleaner: Cleaner::new(setup),
             departures: Departures::new(&setup.limits),
             arrivals: Arrivals::new(setup),
+            departed: Departed::default(),
+            wants_turn: false,
             news: VecDeque::new(),
         }
     }
 
     /// Keeps one more log.
-    pub(crate) fn adopt(&mut self, adopted: Adopted) -> LogSlot {
+    fn insert(&mut self, adopted: Adopted) -> LogSlot {
         let Adopted { partition, log, config, epoch, health, entry } = adopted;
         let slot = LogSlot(self.next_slot);
         self.next_slot += 1;
@@ -280,7 +293,8 @@ impl Storage {
             self.flusher.wants_sync(slot);
         }
         let (queued, rescue, cutting) = (Queued::No, Rescue::None, Cutting::No);
-        let stored = Stored { log, health, rescue, cutting, queued, evictable: None, aged: None };
+        let (share, evictable, aged) = (Share::Leaders, None, None);
+        let stored = Stored { log, health, rescue, cutting, share, queued, evictable, aged };
         self.logs.insert(slot, stored);
         slot
     }
@@ -359,6 +373,7 @@ impl Storage {
                     self.with_arrivals(|moves, view| moves.on_arriving(of, &outcome, view, cx));
                 self.act_for_arrival(action, cx);
             }
+            Operation::Removal(partition) => self.on_removal(partition),
             // A job, whose end is told otherwise.
             Operation::Copying(_) | Operation::Nothing => {}
         }
@@ -386,7 +401,7 @@ impl Storage {
             Operation::Departing(_) | Operation::Arriving(_) => {
                 ("a piece of a log being moved", None)
             }
-            Operation::Nothing => ("a file's end", None),
+            Operation::Removal(_) | Operation::Nothing => ("a file's end", None),
         })
     }
 

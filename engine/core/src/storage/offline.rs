@@ -124,7 +124,7 @@ impl Storage {
                     let file = RescueFile { partition: of, start: self.version.start };
                     self.flusher.releasing.name_rescue(file, bytes.len() as u64);
                 }
-                self.memory.flushed(partition.log.unflushed());
+                self.memory.flushed(partition.share, partition.log.unflushed());
                 self.disk_took(0);
                 self.release_rescued(slot);
             }
