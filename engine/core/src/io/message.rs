@@ -69,6 +69,8 @@ pub enum Message {
     AlterIsr(Vec<IsrChange>),
     /// The controller's decisions (from shard 0). Errors of whole requests are retried there.
     IsrAltered(Vec<(IsrChange, Result<CommittedIsr, PeerError>)>),
+    /// The shard that says so has fetched so many bytes of throttled replicas.
+    FollowerThrottle(u64),
     /// About the broker's membership in its cluster.
     Lifecycle(LifecycleMessage),
     /// Asks the coordinator of a partition; needs no credit, as it may be answered late.

@@ -1,63 +1,158 @@
-//! Fetch lanes: the followers of a shard, by leader.
+//! Fetch lanes: the followers of a shard, by leader and [`LaneClass`]. All batches of a response go
+//! into this shard's commits, so a lane waits for no other core's disk.
+//!
+//! - `follower`, `batches`: the rules of one partition
+//! - `members`: performs a follower's steps, and chooses its lane
+//! - `lane`, `roster`, `session`: the state of one lane
+//! - `requests`, `responses`: its traffic, in bounded pieces
+//! - `notices`: for the operator
 
-#![allow(unused_variables, dead_code)]
+mod batches;
+mod follower;
+mod lane;
+mod members;
+mod notices;
+mod requests;
+mod responses;
+mod roster;
+mod session;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 
 use crate::id::{CallId, EffectId, Instant, TopicPartition};
+use crate::io::cluster::{ClusterSettings, ReplicationSettings};
 use crate::io::context::Context;
-use crate::io::message::Answer;
-use crate::io::peer::{PeerFailure, PeerResponse};
+use crate::io::followers::FollowerFacts;
+use crate::io::message::Message;
+#[cfg(doc)]
+use crate::io::peer::LaneClass;
 use crate::io::setup::ShardSetup;
+use crate::io::throttle::Throttle;
+use crate::map::Map;
 use crate::partition::Partitions;
+use lane::{Lane, LaneKey};
+use members::Member;
+use notices::Notices;
 
+/// Partitions or batches that one step handles: about a millisecond's worth.
+const PIECE: usize = if cfg!(test) { 4 } else { 1_000 };
+
+/// Milliseconds of the first backoff. It doubles up to `replica.fetch.backoff.ms`.
+const FIRST_BACKOFF_MS: u64 = 10;
+
+/// The followers of a shard.
 #[derive(Debug)]
-pub(crate) struct Lanes {}
+pub(crate) struct Lanes {
+    settings: ReplicationSettings,
+    listener: Arc<str>,
+    /// A tree, because growing a large hash map would stall the shard.
+    members: BTreeMap<TopicPartition, Member>,
+    lanes: BTreeMap<LaneKey, Lane>,
+    /// Appends and truncations that are not answered.
+    calls: Map<CallId, TopicPartition>,
+    /// Members that back off, by the time of their next fetch.
+    backoffs: BTreeSet<(Instant, TopicPartition)>,
+    /// Members whose log start offset is about to move, by the time of the next check.
+    starts: VecDeque<(Instant, TopicPartition)>,
+    /// The number of members with each lag above 0.
+    lags: BTreeMap<u64, u32>,
+    throttle: Throttle,
+    notices: Notices,
+    facts: FollowerFacts,
+    /// When a lane can continue.
+    due: Option<Instant>,
+    /// The lane that has read last in a tick.
+    last_read: Option<LaneKey>,
+    is_stopped: bool,
+}
 
 impl Lanes {
     pub(crate) fn new(setup: &ShardSetup) -> Lanes {
-        Lanes {}
+        let single = || Arc::new(ClusterSettings::new(Vec::new()));
+        let cluster = setup.limits.cluster.clone().unwrap_or_else(single);
+        Lanes {
+            settings: cluster.replication,
+            listener: cluster.inter_broker_listener.clone(),
+            members: BTreeMap::new(),
+            lanes: BTreeMap::new(),
+            calls: Map::default(),
+            backoffs: BTreeSet::new(),
+            starts: VecDeque::new(),
+            lags: BTreeMap::new(),
+            throttle: Throttle::new(
+                "follower.replication.throttled.rate",
+                "follower.replication.throttled.replicas",
+                Message::FollowerThrottle,
+            ),
+            notices: Notices::default(),
+            facts: FollowerFacts::default(),
+            due: None,
+            last_read: None,
+            is_stopped: false,
+        }
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
-        None
+        let times = [
+            self.due,
+            self.backoffs.first().map(|(at, _)| *at),
+            self.starts.front().map(|(at, _)| *at),
+            self.throttle.next_deadline(),
+            self.notices.next_deadline(),
+        ];
+        times.into_iter().flatten().min().filter(|_| !self.is_stopped)
     }
 
     pub(crate) fn awaits_peer(&self, id: EffectId) -> bool {
-        false
-    }
-
-    pub(crate) fn on_role(
-        &mut self,
-        partition: TopicPartition,
-        partitions: &mut Partitions,
-        cx: &mut Context<'_>,
-    ) {
-    }
-
-    pub(crate) fn on_peer(
-        &mut self,
-        id: EffectId,
-        result: Result<PeerResponse, PeerFailure>,
-        partitions: &mut Partitions,
-        cx: &mut Context<'_>,
-    ) {
+        self.lanes.values().any(|lane| lane.request() == Some(id))
     }
 
     pub(crate) fn awaits(&self, call: CallId) -> bool {
-        false
+        self.calls.contains_key(&call)
     }
 
-    pub(crate) fn on_answer(
-        &mut self,
-        call: CallId,
-        answer: Answer,
-        partitions: &mut Partitions,
-        cx: &mut Context<'_>,
-    ) {
+    /// Another shard has fetched bytes of throttled replicas.
+    pub(crate) fn on_throttled(&mut self, bytes: u64, cx: &Context<'_>) {
+        self.throttle.on_spent(bytes, cx);
     }
 
-    pub(crate) fn on_tick(&mut self, partitions: &mut Partitions, cx: &mut Context<'_>) {}
+    pub(crate) fn on_tick(&mut self, partitions: &mut Partitions, cx: &mut Context<'_>) {
+        if self.is_stopped {
+            return;
+        }
+        self.end_backoffs(partitions, cx);
+        self.check_starts(partitions, cx);
+        self.read_next(partitions, cx);
+        self.throttle.on_tick(cx);
+        self.notices.on_tick(cx);
+    }
 
-    pub(crate) fn end_of_turn(&mut self, partitions: &mut Partitions, cx: &mut Context<'_>) {}
+    /// The broker stops: no more requests, appends or truncations begin.
+    pub(crate) fn stop(&mut self) {
+        self.is_stopped = true;
+    }
 
-    pub(crate) fn stop(&mut self) {}
+    pub(crate) fn facts(&self) -> FollowerFacts {
+        let failing = self.lanes.iter().filter(|(_, lane)| lane.failures > 1);
+        let leaders: BTreeSet<_> = failing.map(|(key, _)| key.leader).collect();
+        FollowerFacts {
+            partitions: self.members.len() as u64,
+            max_lag: self.lags.last_key_value().map_or(0, |(lag, _)| *lag),
+            unreachable_leaders: leaders.len() as u64,
+            ..self.facts
+        }
+    }
+
+    fn lane(&mut self, key: LaneKey) -> &mut Lane {
+        self.lanes.entry(key).or_default()
+    }
+
+    /// Milliseconds to wait after so many earlier failures.
+    fn backoff_ms(&self, failures: u32) -> u64 {
+        let doubled = FIRST_BACKOFF_MS << failures.min(20);
+        doubled.min(self.settings.fetch_backoff_ms).max(1)
+    }
 }

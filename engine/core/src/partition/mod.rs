@@ -12,6 +12,7 @@ mod append;
 mod cut;
 mod delete;
 mod describe;
+mod follow;
 mod holdings;
 mod isr;
 mod lookup;
@@ -48,6 +49,7 @@ use pieces::Pieces;
 use read::{Limits, ReadCall, Reader};
 use search::Searches;
 
+pub(crate) use follow::FollowerLog;
 pub(crate) use search::Search;
 
 /// Stored bytes that are on their way, and what for.

@@ -151,6 +151,7 @@ impl Message {
             Message::ShardOffline => Label::of("a shard that is offline"),
             Message::Pressure(_) => Label::of("another shard's pressure"),
             Message::Disk(_) => Label::of("another shard's room on the disk"),
+            Message::FollowerThrottle(_) => Label::of("the followers' throttle"),
             Message::Weigh => Label::of("the largest topics"),
             Message::Weighed(_) => Label::of("another shard's largest topics"),
             Message::Command(..) => Label::of("a command to the metadata"),

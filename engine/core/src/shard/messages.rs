@@ -45,6 +45,7 @@ impl Shard {
                 channel.on_alter_isr(from, changes);
             }
             Message::IsrAltered(decided) => self.partitions.on_isr_altered(decided, cx),
+            Message::FollowerThrottle(bytes) => self.lanes.on_throttled(bytes, cx),
             Message::Lifecycle(message) => self.on_lifecycle_message(from, message, cx),
             Message::Group(id, call) => self.on_group_call(OwnerCall { from, id }, call, cx),
             Message::Transaction(id, call) => {

@@ -2,10 +2,17 @@
 
 use crate::id::EffectId;
 use crate::io::context::Context;
+use crate::io::followers::FollowerFacts;
 use crate::io::peer::{PeerFailure, PeerResponse};
 use crate::shard::Shard;
 
 impl Shard {
+    /// Facts about its followers. The cost does not depend on their number.
+    #[must_use]
+    pub fn followers(&self) -> FollowerFacts {
+        self.lanes.facts()
+    }
+
     pub(super) fn on_peer(
         &mut self,
         id: EffectId,

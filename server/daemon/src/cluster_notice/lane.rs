@@ -1,11 +1,139 @@
 //! Log lines about followers.
 
-use corelog_core::io::notice::lane::LaneNotice;
+use corelog_core::io::notice::lane::{FollowerEvent, FollowerFault, LaneNotice};
+use corelog_core::io::peer::{PeerError, PeerFailure};
+use corelog_core::io::request::AppendError;
 use corelog_core::metadata::Image;
 
 use crate::refusal::Refusal;
 use crate::severity::Severity;
 
-pub(super) fn words(_image: &Image, notice: &LaneNotice) -> (Severity, Refusal) {
-    match *notice {}
+pub(super) fn words(image: &Image, notice: &LaneNotice) -> (Severity, Refusal) {
+    let (severity, what, remedy) = match notice {
+        LaneNotice::Follower(partition, leader, event) => {
+            let topic = image.topic_by_id(partition.topic);
+            let topic = topic.map_or_else(|| partition.topic.to_string(), |t| t.name.to_string());
+            let (severity, what, remedy) = follower(event);
+            let (index, leader) = (partition.index.0, leader.0);
+            (severity, format!("{topic}-{index}, led by broker {leader}, {what}"), remedy)
+        }
+        LaneNotice::Unreachable(leader, address, failure) => (
+            Severity::Warn,
+            format!("fetches from broker {} at {address} fail: {failure}", leader.0),
+            "they are retried. If that broker is up, check its advertised.listeners and the network",
+        ),
+        LaneNotice::NoAddress(leader, listener) => (
+            Severity::Error,
+            format!("broker {} leads partitions and has no listener {listener}", leader.0),
+            "set the same inter.broker.listener.name on all brokers",
+        ),
+        LaneNotice::Reachable(leader) => (
+            Severity::Info,
+            format!("fetches from broker {} succeed again", leader.0),
+            "no action is needed",
+        ),
+        LaneNotice::Suppressed(count) => (
+            Severity::Info,
+            format!("{count} more messages about followers in the last minute were not logged"),
+            "the metrics count truncations and failed partitions",
+        ),
+    };
+    (severity, Refusal::new(what, remedy))
+}
+
+fn follower(event: &FollowerEvent) -> (Severity, String, &'static str) {
+    match event {
+        FollowerEvent::Truncated { from, to, high_watermark } if to < high_watermark => (
+            Severity::Warn,
+            format!(
+                "was truncated from offset {from} to {to}, below its high watermark \
+                 {high_watermark}"
+            ),
+            "committed records are lost: check the controller's log for an unclean election",
+        ),
+        FollowerEvent::Truncated { from, to, .. } => (
+            Severity::Info,
+            format!("was truncated from offset {from} to {to} to match the leader's log"),
+            "this is usual after a change of leader",
+        ),
+        FollowerEvent::Restarted { from, at } => (
+            Severity::Info,
+            format!("has log end offset {from}, below the leader's log start offset {at}"),
+            "its log was dropped and is fetched from there",
+        ),
+        FollowerEvent::Retrying(fault) => {
+            let (why, remedy) = explain(fault);
+            (Severity::Warn, format!("is not replicated and retries: {why}"), remedy)
+        }
+        FollowerEvent::Failed(fault) => {
+            let (why, remedy) = explain(fault);
+            let what = format!("is not replicated until its leader epoch changes: {why}");
+            (Severity::Error, what, remedy)
+        }
+    }
+}
+
+fn explain(fault: &FollowerFault) -> (String, &'static str) {
+    const INSPECT: &str =
+        "inspect the leader's segment with kafka-dump-log, or elect another leader";
+    match fault {
+        FollowerFault::Refused(PeerError::OffsetMovedToTieredStorage) => (
+            "its next records are in tiered storage, which Corelog does not support".to_owned(),
+            "reassign the replica to a broker that does",
+        ),
+        FollowerFault::Refused(error) => (
+            format!("the leader responds with {}", PeerFailure::Refused(*error)),
+            "see the leader's log for the cause",
+        ),
+        FollowerFault::Malformed(offset, error) => {
+            (format!("the leader sends no valid batch at offset {offset}: {error}"), INSPECT)
+        }
+        FollowerFault::Damaged(offset) => {
+            (format!("the leader's batch at offset {offset} does not match its CRC"), INSPECT)
+        }
+        FollowerFault::Misplaced { end, base, last, epoch } => (
+            format!(
+                "the leader's batch of offsets {base} to {last} and epoch {} cannot follow log end \
+                 offset {end}",
+                epoch.0
+            ),
+            INSPECT,
+        ),
+        FollowerFault::Rejected(end) => (
+            format!("the leader rejects log end offset {end} and names no offset to truncate to"),
+            "see the leader's log for the cause",
+        ),
+        FollowerFault::Unappended(AppendError::TooLarge { max }) => (
+            format!("a batch has more than the {max} bytes that fit into a journal file"),
+            "lower journal.direct.bytes, and restart the broker",
+        ),
+        FollowerFault::Unappended(error) => (
+            format!("its log refuses a batch: {error:?}"),
+            "see the earlier messages of this broker",
+        ),
+        FollowerFault::Untruncated(_) => (
+            "its segments cannot be read for a truncation".to_owned(),
+            "check the disk, then remove the replica from this broker and add it again",
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use corelog_core::id::{Offset, TopicPartition};
+    use corelog_core::metadata::record::BrokerId;
+
+    use super::*;
+
+    #[test]
+    fn a_truncation_names_its_offsets_and_warns_below_the_high_watermark() {
+        for (high_watermark, severity) in [(5, Severity::Info), (6, Severity::Warn)] {
+            let (from, to, high_watermark) = (Offset(9), Offset(5), Offset(high_watermark));
+            let event = FollowerEvent::Truncated { from, to, high_watermark };
+            let notice = LaneNotice::Follower(TopicPartition::default(), BrokerId(2), event);
+            let (found, line) = words(&Image::default(), &notice);
+            assert_eq!(found, severity);
+            assert!(line.what.contains("broker 2, was truncated from offset 9 to 5"), "{line}");
+        }
+    }
 }

@@ -1,5 +1,77 @@
 //! Notices about followers.
 
-/// A notice about followers.
+use crate::id::{LeaderEpoch, Offset, TopicPartition};
+use crate::io::peer::{PeerError, PeerFailure};
+use crate::io::request::AppendError;
+use crate::log::ReadError;
+use crate::metadata::image::Address;
+use crate::metadata::record::BrokerId;
+use crate::record::FrameError;
+
+/// A notice about followers. The core bounds their rate.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum LaneNotice {}
+pub enum LaneNotice {
+    /// Something has happened to a follower of this leader.
+    Follower(TopicPartition, BrokerId, FollowerEvent),
+    /// Requests to a leader fail.
+    Unreachable(BrokerId, Address, PeerFailure),
+    /// The metadata have no address of a leader for the inter-broker listener.
+    NoAddress(BrokerId, String),
+    /// A leader responds again.
+    Reachable(BrokerId),
+    /// So many notices were dropped.
+    Suppressed(u64),
+}
+
+/// See [`LaneNotice::Follower`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FollowerEvent {
+    /// Records that the leader does not have were removed.
+    Truncated {
+        /// The log end offset before.
+        from: Offset,
+        /// The log end offset now.
+        to: Offset,
+        /// The high watermark before.
+        high_watermark: Offset,
+    },
+    /// The log was dropped, because it ended below the leader's log start offset.
+    Restarted {
+        /// The log end offset before.
+        from: Offset,
+        /// The log start offset now.
+        at: Offset,
+    },
+    /// The follower retries after a backoff.
+    Retrying(FollowerFault),
+    /// It has stopped until the partition's metadata change.
+    Failed(FollowerFault),
+}
+
+/// Why a follower makes no progress.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FollowerFault {
+    /// The leader responds with an error.
+    Refused(PeerError),
+    /// The bytes that follow this offset are no batch.
+    Malformed(Offset, FrameError),
+    /// The batch that follows this offset does not match its CRC.
+    Damaged(Offset),
+    /// A batch cannot follow the log end offset.
+    Misplaced {
+        /// The log end offset.
+        end: Offset,
+        /// The batch's base offset.
+        base: Offset,
+        /// Its last offset.
+        last: Offset,
+        /// Its leader epoch.
+        epoch: LeaderEpoch,
+    },
+    /// The leader rejects the log end offset, and its offsets call for no truncation.
+    Rejected(Offset),
+    /// The log does not take a batch.
+    Unappended(AppendError),
+    /// The log cannot be truncated.
+    Untruncated(ReadError),
+}

@@ -1,0 +1,206 @@
+//! A replication throttle (KIP-73). The rate is the broker's, and partitions may be spread unevenly
+//! over shards. So every shard keeps a copy of one token bucket and tells the others its spending.
+//! Bytes that exceed the credit become a debt, which keeps the long-term rate exact.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use crate::id::{Instant, PartitionIndex, TopicId, TopicPartition};
+use crate::io::context::Context;
+use crate::io::message::Message;
+use crate::map::Map;
+use crate::metadata::image::Configs;
+use crate::metadata::record::BrokerId;
+
+/// Credit is counted in millionths of a byte: a rate of 1 earns one per microsecond.
+const UNIT: i128 = 1_000_000;
+
+/// Microseconds for which unused credit accumulates.
+const BURST_US: i128 = 500_000;
+
+/// Microseconds of debt that in-sync replicas, which never wait, can cause.
+const IN_SYNC_DEBT_US: i128 = 1_000_000;
+
+/// Milliseconds between two broadcasts of a shard's spending, at least.
+const BROADCAST_MS: u64 = 50;
+
+/// A shard's copy of a throttle.
+#[derive(Debug)]
+pub(crate) struct Throttle {
+    rate_config: &'static str,
+    replicas_config: &'static str,
+    message: fn(u64) -> Message,
+    /// The image version from which `bucket` has its rate.
+    version: Option<u64>,
+    /// `None` while no rate is set.
+    bucket: Option<Bucket>,
+    /// The parsed list of each topic, with the configs that it was parsed from.
+    topics: Map<TopicId, (Configs, Replicas)>,
+    /// Bytes that the other shards have not been told.
+    unreported: u64,
+    next_broadcast: Instant,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Bucket {
+    /// Bytes per second, at least 1.
+    rate: i128,
+    credit: i128,
+    refilled: Instant,
+}
+
+/// The partitions of a topic whose replicas on this broker are throttled.
+#[derive(Debug, PartialEq, Eq)]
+enum Replicas {
+    All,
+    Listed(BTreeSet<PartitionIndex>),
+}
+
+impl Replicas {
+    /// Parses `*`, or a list of `partition:broker`.
+    fn parse(text: &str, broker: BrokerId) -> Replicas {
+        if text.trim() == "*" {
+            return Replicas::All;
+        }
+        let own = text.split(',').filter_map(|replica| {
+            let (index, id) = replica.trim().split_once(':')?;
+            (id.parse() == Ok(broker.0)).then_some(PartitionIndex(index.parse().ok()?))
+        });
+        Replicas::Listed(own.collect())
+    }
+}
+
+impl Throttle {
+    /// The throttle with these broker and topic configs. `message` reports spent bytes to another
+    /// shard, which passes them to [`on_spent`](Self::on_spent).
+    pub(crate) fn new(
+        rate_config: &'static str,
+        replicas_config: &'static str,
+        message: fn(u64) -> Message,
+    ) -> Throttle {
+        Throttle {
+            rate_config,
+            replicas_config,
+            message,
+            version: None,
+            bucket: None,
+            topics: Map::default(),
+            unreported: 0,
+            next_broadcast: Instant::default(),
+        }
+    }
+
+    /// Whether a rate is set, and the topic lists this broker's replica of the partition.
+    pub(crate) fn applies(&mut self, partition: TopicPartition, cx: &Context<'_>) -> bool {
+        if self.refill(cx).is_none() {
+            return false;
+        }
+        let Some(topic) = cx.placement.image().topic_by_id(partition.topic) else { return false };
+        let Some(text) = topic.configs.get(self.replicas_config) else { return false };
+        let parse = || (topic.configs.clone(), Replicas::parse(text, cx.placement.broker()));
+        let parsed = self.topics.entry(topic.id).or_insert_with(parse);
+        if !Arc::ptr_eq(&parsed.0, &topic.configs) {
+            *parsed = parse();
+        }
+        match &parsed.1 {
+            Replicas::All => true,
+            Replicas::Listed(indexes) => indexes.contains(&partition.index),
+        }
+    }
+
+    /// The bytes that this shard may transfer now, or the time at which the debt is repaid.
+    pub(crate) fn allowance(&mut self, cx: &Context<'_>) -> Result<u64, Instant> {
+        let Some(Bucket { rate, credit, refilled }) = self.refill(cx).copied() else {
+            return Ok(u64::MAX);
+        };
+        if credit < 0 {
+            let wait = u64::try_from((rate - 1 - credit) / rate).unwrap_or(u64::MAX);
+            return Err(Instant(refilled.0.saturating_add(wait)));
+        }
+        // If all shards start at once, they borrow a quarter of a second together.
+        let loan = rate / 4 / cx.placement.shards().len() as i128;
+        Ok(u64::try_from((credit / UNIT).max(loan).max(1)).unwrap_or(u64::MAX))
+    }
+
+    /// Charges bytes that this shard has transferred for a replica that is out of sync.
+    pub(crate) fn spend(&mut self, bytes: u64, cx: &mut Context<'_>) {
+        self.on_spent(bytes, cx);
+        if self.bucket.is_some() && cx.placement.shards().len() > 1 {
+            self.unreported = self.unreported.saturating_add(bytes);
+            self.on_tick(cx);
+        }
+    }
+
+    /// Charges the bytes of an in-sync replica. They count, as in Kafka, but their debt is bounded.
+    pub(crate) fn spend_in_sync(&mut self, bytes: u64, cx: &mut Context<'_>) {
+        let Some(bucket) = self.refill(cx) else { return };
+        let most = (bucket.credit + bucket.rate * IN_SYNC_DEBT_US).max(0) / UNIT;
+        self.spend(bytes.min(u64::try_from(most).unwrap_or(u64::MAX)), cx);
+    }
+
+    /// Charges bytes that another shard has transferred.
+    pub(crate) fn on_spent(&mut self, bytes: u64, cx: &Context<'_>) {
+        if let Some(bucket) = self.refill(cx) {
+            bucket.credit -= i128::from(bytes) * UNIT;
+        }
+    }
+
+    pub(crate) fn next_deadline(&self) -> Option<Instant> {
+        (self.unreported > 0).then_some(self.next_broadcast)
+    }
+
+    /// Broadcasts the shard's spending when that is due.
+    pub(crate) fn on_tick(&mut self, cx: &mut Context<'_>) {
+        if self.next_deadline().is_none_or(|due| due > cx.now.instant) {
+            return;
+        }
+        self.next_broadcast = cx.now.instant.plus_ms(BROADCAST_MS);
+        let (bytes, own) = (std::mem::take(&mut self.unreported), cx.shard);
+        for shard in cx.placement.shards().filter(|shard| *shard != own) {
+            cx.send(shard, (self.message)(bytes));
+        }
+    }
+
+    /// The bucket, with the image's rate and the credit earned up to now.
+    fn refill(&mut self, cx: &Context<'_>) -> Option<&mut Bucket> {
+        let (image, now) = (cx.placement.image(), cx.now.instant);
+        if let Some(bucket) = &mut self.bucket {
+            let elapsed = i128::from(now.0.saturating_sub(bucket.refilled.0));
+            let credit = bucket.credit.saturating_add(elapsed.saturating_mul(bucket.rate));
+            (bucket.credit, bucket.refilled) = (credit.min(bucket.rate * BURST_US), now);
+        }
+        if self.version.replace(image.version()) != Some(image.version()) {
+            let rate = [Some(cx.placement.broker()), None].into_iter().find_map(|broker| {
+                image.broker_configs(broker).get(self.rate_config)?.trim().parse::<i64>().ok()
+            });
+            let rate = rate.filter(|rate| *rate < i64::MAX).map(|rate| i128::from(rate.max(1)));
+            let credit = self.bucket.map_or(0, |bucket| bucket.credit);
+            self.bucket = rate.map(|rate| Bucket { rate, credit, refilled: now });
+            if self.bucket.is_none() || self.topics.len() > image.topic_count() {
+                self.topics = Map::default();
+            }
+        }
+        self.bucket.as_mut()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_names_the_replicas_of_one_broker() {
+        let rows: &[(&str, Option<&[u32]>)] = &[
+            ("*", None),
+            (" * ", None),
+            ("", Some(&[])),
+            ("0:1,1:2, 7:1", Some(&[0, 7])),
+            ("0:11,x:1,3,4:1:1,5:1", Some(&[5])),
+        ];
+        for (text, own) in rows {
+            let listed = |own: &[u32]| own.iter().copied().map(PartitionIndex).collect();
+            let expected = own.map_or(Replicas::All, |own| Replicas::Listed(listed(own)));
+            assert_eq!(Replicas::parse(text, BrokerId(1)), expected, "{text}");
+        }
+    }
+}

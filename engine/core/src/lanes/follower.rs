@@ -1,0 +1,380 @@
+//! The follower rules of one partition. Each input gives the next [`Step`], which the lanes
+//! perform.
+
+use std::mem;
+
+use bytes::Bytes;
+
+use crate::id::{LeaderEpoch, Offset, TopicPartition};
+use crate::io::notice::lane::{FollowerEvent, FollowerFault};
+use crate::io::peer::{LogBound, PeerError, ReplicaFetchPart, ReplicaFetched};
+use crate::io::request::{Append, AppendError, Appended, DeletedRange};
+use crate::lanes::batches::{Batches, Stop};
+use crate::limits::HIGHEST_END;
+use crate::log::{EpochEnd, Offsets, ReadError};
+use crate::partition::FollowerLog;
+
+/// The follower of one partition.
+#[derive(Debug)]
+pub(super) struct Follower {
+    epoch: LeaderEpoch,
+    state: State,
+    /// Appends and truncations that are not answered. They outlive a change of leader.
+    calls: u32,
+    /// Backoffs since the last progress.
+    failures: u32,
+    /// From the last response of this epoch that has confirmed the log.
+    leader: Option<LeaderLog>,
+}
+
+/// The offsets of the leader's log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct LeaderLog {
+    pub(super) start: Offset,
+    pub(super) high_watermark: Offset,
+}
+
+#[derive(Debug)]
+enum State {
+    /// No response counts: the follower waits for a request, a backoff or new metadata.
+    Idle,
+    /// The leader has been asked for the records at this offset.
+    Fetching(Offset),
+    /// The leader is asked for an end of its log.
+    Listing(LogBound),
+    Appending(Box<Batches>),
+    Truncating(Box<Truncation>),
+    /// The step follows once all calls are answered.
+    Draining(Box<Step>),
+}
+
+#[derive(Debug)]
+struct Truncation {
+    range: DeletedRange,
+    /// The log end offset and the high watermark before.
+    before: (Offset, Offset),
+    /// Batches to append afterwards.
+    then: Option<Batches>,
+}
+
+/// The next thing to do for a follower.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Step {
+    /// Nothing changes.
+    Continue,
+    /// Name the partition in a fetch request.
+    Fetch,
+    /// Append [`Follower::take_batches`].
+    Append,
+    /// Delete these records.
+    Truncate(DeletedRange),
+    /// Ask the leader for an end of its log.
+    List(LogBound),
+    /// Fetch after a backoff. A fault is worth a notice.
+    BackOff(Option<FollowerFault>),
+    /// Stop until the partition's metadata change.
+    Fail(Option<FollowerFault>),
+}
+
+impl Follower {
+    pub(super) fn new(epoch: LeaderEpoch) -> Follower {
+        Follower { epoch, state: State::Idle, calls: 0, failures: 0, leader: None }
+    }
+
+    pub(super) fn epoch(&self) -> LeaderEpoch {
+        self.epoch
+    }
+
+    pub(super) fn leader(&self) -> Option<LeaderLog> {
+        self.leader
+    }
+
+    /// Whether [`take_batches`](Self::take_batches) has any.
+    pub(super) fn has_batches(&self) -> bool {
+        matches!(self.state, State::Appending(_))
+    }
+
+    /// Counts a backoff, and returns the number of earlier ones since the last progress.
+    pub(super) fn count_failure(&mut self) -> u32 {
+        let earlier = self.failures;
+        self.failures = earlier.saturating_add(1);
+        earlier
+    }
+
+    /// Starts over in a leader epoch. The leader compares the logs at the first fetch, so the log
+    /// is never truncated to the high watermark (KIP-101).
+    pub(super) fn reset(&mut self, epoch: LeaderEpoch) -> Step {
+        (self.epoch, self.failures, self.leader) = (epoch, 0, None);
+        self.after_calls(Step::Fetch)
+    }
+
+    /// The partition's part of a request. Its offset tells the leader that all records below it are
+    /// durable here, so there is none while the log has other records.
+    pub(super) fn ask(
+        &mut self,
+        partition: TopicPartition,
+        log: &FollowerLog<'_>,
+        max_bytes: u32,
+    ) -> Option<ReplicaFetchPart> {
+        if !log.is_durable {
+            return None;
+        }
+        self.state = State::Fetching(log.end);
+        let (epoch, offset, last_epoch) = (self.epoch, log.end, log.last_epoch());
+        Some(ReplicaFetchPart {
+            partition,
+            epoch,
+            offset,
+            last_epoch,
+            log_start: log.start,
+            max_bytes,
+        })
+    }
+
+    /// No response counts until the next [`ask`](Self::ask).
+    pub(super) fn withdraw(&mut self) {
+        if self.is_fetching() {
+            self.state = State::Idle;
+        }
+    }
+
+    /// Whether a response counts.
+    pub(super) fn is_fetching(&self) -> bool {
+        matches!(self.state, State::Fetching(_))
+    }
+
+    /// Takes in the partition's part of a response.
+    pub(super) fn on_fetched(
+        &mut self,
+        result: Result<ReplicaFetched, PeerError>,
+        log: &FollowerLog<'_>,
+    ) -> Step {
+        let State::Fetching(offset) = self.state else { return Step::Continue };
+        self.state = State::Idle;
+        if offset != log.end || !log.is_durable {
+            return Step::Fetch;
+        }
+        match result {
+            Err(PeerError::OffsetOutOfRange) => self.list(LogBound::End),
+            Err(error) => refused(error),
+            Ok(ReplicaFetched { diverging: Some(theirs), .. }) => {
+                self.truncate_to(divergence(theirs, log), log)
+            }
+            Ok(ReplicaFetched { high_watermark, log_start, records, .. }) => {
+                self.leader = Some(LeaderLog { start: log_start, high_watermark });
+                self.on_records(records, log)
+            }
+        }
+    }
+
+    fn on_records(&mut self, records: Bytes, log: &FollowerLog<'_>) -> Step {
+        let batches = Batches::new(records.clone(), log.end, log.last_epoch(), self.epoch);
+        match batches.peek() {
+            Ok(_) => {
+                self.state = State::Appending(Box::new(batches));
+                Step::Append
+            }
+            Err(Stop::End) => {
+                (self.state, self.failures) = (State::Fetching(log.end), 0);
+                Step::Continue
+            }
+            Err(Stop::Invalid(fault @ FollowerFault::Misplaced { base, last, .. }))
+                if log.start == log.end && base >= Offset::ZERO && last >= log.end =>
+            {
+                // The leader's log starts within this batch. It refuses a fetch at the batch's base
+                // offset, so the records are kept.
+                let batches = Batches::new(records, base, None, self.epoch);
+                match batches.peek() {
+                    Ok(_) => self.truncate(DeletedRange::All(base), Some(batches), log),
+                    Err(_) => Step::BackOff(Some(fault)),
+                }
+            }
+            Err(stop) => stopped(stop),
+        }
+    }
+
+    /// Takes the batches for one append call: at most `count`, and no more after `bytes`.
+    pub(super) fn take_batches(
+        &mut self,
+        partition: TopicPartition,
+        count: usize,
+        bytes: usize,
+    ) -> Vec<Append> {
+        let State::Appending(batches) = &mut self.state else { return Vec::new() };
+        let (mut appends, before) = (Vec::new(), batches.len());
+        while let Ok((after, header, batch)) = batches.take() {
+            let append = Append::new(partition, header, batch);
+            appends.push(Append { offsets: Offsets::Kept { after }, ..append });
+            if appends.len() >= count || before - batches.len() >= bytes {
+                break;
+            }
+        }
+        assert!(!appends.is_empty(), "a follower of {partition:?} appends, and has no batch");
+        self.calls += 1;
+        if let Err(stop) = batches.peek() {
+            self.state = State::Draining(Box::new(stopped(stop)));
+        }
+        appends
+    }
+
+    /// An append call is answered: its batches are durable, or refused.
+    pub(super) fn on_appended(&mut self, results: Vec<Result<Appended, AppendError>>) -> Step {
+        self.calls -= 1;
+        let error = results.into_iter().find_map(Result::err);
+        let step = match (mem::replace(&mut self.state, State::Idle), error) {
+            // Batches behind a refused one are refused as misplaced.
+            (State::Draining(step), _) if *step != Step::Fetch => *step,
+            (_, Some(error)) => unappended(error),
+            (State::Appending(batches), None) => {
+                self.state = State::Appending(batches);
+                return Step::Continue;
+            }
+            (_, None) => {
+                self.failures = 0;
+                Step::Fetch
+            }
+        };
+        self.after_calls(step)
+    }
+
+    /// The question that the follower waits to have answered.
+    pub(super) fn listing(&self) -> Option<LogBound> {
+        if let State::Listing(bound) = self.state { Some(bound) } else { None }
+    }
+
+    /// Takes in an end of the leader's log, after it has called the fetch offset out of range. A
+    /// missing result means that the request has failed.
+    pub(super) fn on_listed(
+        &mut self,
+        asked: (LeaderEpoch, LogBound),
+        result: Option<Result<Offset, PeerError>>,
+        log: &FollowerLog<'_>,
+    ) -> Step {
+        if self.listing().map(|bound| (self.epoch, bound)) != Some(asked) {
+            return Step::Continue;
+        }
+        self.state = State::Idle;
+        match (result, asked.1) {
+            (None, _) => Step::BackOff(None),
+            (Some(Err(error)), _) => refused(error),
+            (Some(Ok(end)), LogBound::End) if end < log.end => self.truncate_to(end, log),
+            (Some(Ok(_)), LogBound::End) => self.list(LogBound::Start),
+            (Some(Ok(start)), LogBound::Start) if start > log.end && start < HIGHEST_END => {
+                self.truncate(DeletedRange::All(start), None, log)
+            }
+            (Some(Ok(_)), LogBound::Start) => Step::BackOff(Some(FollowerFault::Rejected(log.end))),
+        }
+    }
+
+    /// A truncation is durable with this log end offset, or has failed.
+    pub(super) fn on_truncated(
+        &mut self,
+        result: Result<Offset, ReadError>,
+    ) -> (Step, Option<FollowerEvent>) {
+        self.calls -= 1;
+        let State::Truncating(truncation) = mem::replace(&mut self.state, State::Idle) else {
+            unreachable!("a follower that does not truncate is answered {result:?}")
+        };
+        let Truncation { range, before: (from, high_watermark), then } = *truncation;
+        match (result, then) {
+            (Err(error @ (ReadError::Damaged | ReadError::Offline)), _) => {
+                (Step::Fail(Some(FollowerFault::Untruncated(error))), None)
+            }
+            (Err(_), _) => (Step::BackOff(None), None),
+            (Ok(_), Some(batches)) => {
+                self.state = State::Appending(Box::new(batches));
+                (Step::Append, None)
+            }
+            (Ok(to), None) => {
+                let event = match range {
+                    DeletedRange::From(_) => {
+                        Some(FollowerEvent::Truncated { from, to, high_watermark })
+                    }
+                    _ => (to > from).then_some(FollowerEvent::Restarted { from, at: to }),
+                };
+                (Step::Fetch, event)
+            }
+        }
+    }
+
+    fn list(&mut self, bound: LogBound) -> Step {
+        self.state = State::Listing(bound);
+        Step::List(bound)
+    }
+
+    /// A leader that rejects the log end offset must name a lower one, or the follower would spin.
+    fn truncate_to(&mut self, offset: Offset, log: &FollowerLog<'_>) -> Step {
+        if !(Offset::ZERO..log.end).contains(&offset) {
+            return Step::BackOff(Some(FollowerFault::Rejected(log.end)));
+        }
+        self.leader = None;
+        self.truncate(DeletedRange::From(offset), None, log)
+    }
+
+    fn truncate(
+        &mut self,
+        range: DeletedRange,
+        then: Option<Batches>,
+        log: &FollowerLog<'_>,
+    ) -> Step {
+        let before = (log.end, log.high_watermark);
+        self.state = State::Truncating(Box::new(Truncation { range, before, then }));
+        self.calls += 1;
+        Step::Truncate(range)
+    }
+
+    /// Gives `step` now, or when the last call is answered. Unappended batches are dropped.
+    fn after_calls(&mut self, step: Step) -> Step {
+        match &mut self.state {
+            State::Truncating(truncation) => truncation.then = None,
+            _ if self.calls > 0 => self.state = State::Draining(Box::new(step)),
+            _ => {
+                self.state = State::Idle;
+                return step;
+            }
+        }
+        Step::Continue
+    }
+}
+
+/// The offset from which the log may differ from the leader's (KIP-279). If the leader's epoch is
+/// unknown here, the next fetch continues the comparison with an earlier one.
+fn divergence(theirs: EpochEnd, log: &FollowerLog<'_>) -> Offset {
+    match log.epochs.end_of(theirs.epoch, log.end) {
+        Some(ours) if ours.epoch == theirs.epoch => ours.end.min(theirs.end),
+        Some(ours) => ours.end,
+        None => theirs.end,
+    }
+}
+
+fn stopped(stop: Stop) -> Step {
+    match stop {
+        Stop::End => Step::Fetch,
+        Stop::LaterEpoch => Step::BackOff(None),
+        Stop::Invalid(fault) => Step::BackOff(Some(fault)),
+    }
+}
+
+fn refused(error: PeerError) -> Step {
+    match error {
+        // One of the two brokers has not seen the latest metadata yet.
+        PeerError::UnknownLeaderEpoch
+        | PeerError::NotLeaderOrFollower
+        | PeerError::UnknownTopicId
+        | PeerError::InconsistentTopicId
+        | PeerError::UnknownTopicOrPartition => Step::BackOff(None),
+        PeerError::FencedLeaderEpoch => Step::Fail(None),
+        PeerError::OffsetMovedToTieredStorage => Step::Fail(Some(FollowerFault::Refused(error))),
+        _ => Step::BackOff(Some(FollowerFault::Refused(error))),
+    }
+}
+
+fn unappended(error: AppendError) -> Step {
+    match error {
+        // The order of the batches has been checked.
+        AppendError::Misplaced { end } => Step::BackOff(Some(FollowerFault::Damaged(end))),
+        AppendError::TooLarge { .. } => Step::Fail(Some(FollowerFault::Unappended(error))),
+        // The storage reports a full disk and I/O errors itself.
+        _ => Step::BackOff(None),
+    }
+}

@@ -1,0 +1,355 @@
+//! The followed partitions of a shard: performs the steps of their followers, and chooses their
+//! lanes.
+
+use std::mem;
+
+use crate::id::{CallId, Instant, LeaderEpoch, Offset, TopicPartition};
+use crate::io::context::Context;
+use crate::io::message::{Answer, Call, Message};
+use crate::io::notice::lane::{FollowerEvent, FollowerFault, LaneNotice};
+use crate::io::peer::LaneClass;
+use crate::io::request::Deletion;
+use crate::lanes::follower::{Follower, Step};
+use crate::lanes::lane::{Lane, LaneKey};
+use crate::lanes::roster::Turn;
+use crate::lanes::{Lanes, PIECE};
+use crate::metadata::record::BrokerId;
+use crate::partition::Partitions;
+use crate::replica::Role;
+
+/// Milliseconds between two checks whether a new log start offset is durable.
+const START_CHECK_MS: u64 = 100;
+
+/// A followed partition.
+#[derive(Debug)]
+pub(super) struct Member {
+    pub(super) follower: Follower,
+    pub(super) leader: BrokerId,
+    pub(super) place: Place,
+    /// The log start offset that the leader was told last.
+    pub(super) reported_start: Offset,
+    lag: u64,
+    /// Whether it has had a fault, and no progress since.
+    is_failed: bool,
+    /// Whether it is in [`Lanes::starts`].
+    checks_start: bool,
+    /// Whether the role has ended. The member stays until its calls are answered.
+    is_retired: bool,
+}
+
+/// The list that holds a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Place {
+    /// It waits for a truncation or a ListOffsets response.
+    Nowhere,
+    Roster(LaneKey, Turn),
+    /// It appends batches that this lane has fetched in this round.
+    Committing(LaneKey, u64),
+    Backoff(Instant),
+    /// It waits for new metadata.
+    Stopped,
+}
+
+impl Member {
+    fn new(leader: BrokerId, epoch: LeaderEpoch) -> Member {
+        Member {
+            follower: Follower::new(epoch),
+            leader,
+            place: Place::Nowhere,
+            reported_start: Offset::ZERO,
+            lag: 0,
+            is_failed: false,
+            checks_start: false,
+            is_retired: false,
+        }
+    }
+
+    /// The lane in whose roster it is.
+    pub(super) fn lane(&self) -> Option<LaneKey> {
+        if let Place::Roster(key, _) = self.place { Some(key) } else { None }
+    }
+}
+
+impl Lanes {
+    /// A partition has another role, leader epoch or ISR.
+    pub(crate) fn on_role(
+        &mut self,
+        partition: TopicPartition,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        let Role::Follower { leader, epoch } = partitions.role(partition) else {
+            if let Some(member) = self.members.get_mut(&partition) {
+                member.is_retired = true;
+                let epoch = member.follower.epoch();
+                self.start_over(partition, epoch, partitions, cx);
+            }
+            return;
+        };
+        let is_new = !self.members.contains_key(&partition);
+        let member = self.members.entry(partition).or_insert_with(|| Member::new(leader, epoch));
+        let is_same = (member.leader, member.follower.epoch()) == (leader, epoch);
+        if is_same && !is_new && !member.is_retired && member.place != Place::Stopped {
+            return self.reclassify(partition, partitions, cx);
+        }
+        (member.leader, member.is_retired) = (leader, false);
+        // A broker that is elected is probably up again.
+        for class in [LaneClass::InSync, LaneClass::CatchUp] {
+            if let Some(lane) = self.lanes.get_mut(&LaneKey { class, leader }) {
+                lane.not_before = Instant::default();
+            }
+        }
+        self.start_over(partition, epoch, partitions, cx);
+    }
+
+    fn start_over(
+        &mut self,
+        partition: TopicPartition,
+        epoch: LeaderEpoch,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        self.leave_place(partition);
+        self.set_lag(partition, 0);
+        self.set_failed(partition, false);
+        let step = self.member(partition).follower.reset(epoch);
+        self.perform(partition, step, partitions, cx);
+    }
+
+    /// An append or a truncation is answered.
+    pub(crate) fn on_answer(
+        &mut self,
+        call: CallId,
+        answer: Answer,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        let partition = self.calls.remove(&call).expect("the call is awaited");
+        let follower = &mut self.member(partition).follower;
+        let (step, event) = match answer {
+            Answer::Append(results) => (follower.on_appended(results), None),
+            Answer::Delete(results) => follower.on_truncated(results[0]),
+            other => panic!("a follower is answered {other:?}"),
+        };
+        if let Some(event) = event {
+            self.facts.truncations += 1;
+            self.report(partition, event, cx);
+        }
+        if step == Step::Fetch {
+            self.set_failed(partition, false);
+        }
+        if step != Step::Append {
+            self.follow_leader(partition, partitions, cx);
+        }
+        self.perform(partition, step, partitions, cx);
+    }
+
+    pub(super) fn perform(
+        &mut self,
+        partition: TopicPartition,
+        step: Step,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        let member = self.member(partition);
+        let home = LaneKey { class: LaneClass::InSync, leader: member.leader };
+        let (from, is_retired) = (member.lane(), member.is_retired);
+        if step != Step::Continue {
+            self.due = Some(cx.now.instant);
+            self.leave_place(partition);
+        }
+        let place = match step {
+            Step::Continue => return,
+            _ if is_retired => return drop(self.members.remove(&partition)),
+            Step::Fetch => {
+                partitions.drop_empty_epochs(partition);
+                let key = self.choose_lane(partition, cx);
+                Place::Roster(key, self.lane(key).roster.insert(partition))
+            }
+            Step::Append => {
+                let key = from.unwrap_or(home.with(LaneClass::CatchUp));
+                self.lane(key).appending.push_back(partition);
+                Place::Committing(key, self.lane(key).commits.begin())
+            }
+            Step::Truncate(range) => {
+                self.call(partition, Call::Delete(vec![Deletion { partition, range }]), cx);
+                Place::Nowhere
+            }
+            Step::List(_) => {
+                self.lane(home.with(LaneClass::CatchUp)).questions.push_back(partition);
+                Place::Nowhere
+            }
+            Step::BackOff(fault) => {
+                self.report_fault(partition, fault, FollowerEvent::Retrying, cx);
+                let failures = self.member(partition).follower.count_failure();
+                let at = cx.now.instant.plus_ms(self.backoff_ms(failures));
+                self.backoffs.insert((at, partition));
+                Place::Backoff(at)
+            }
+            Step::Fail(fault) => {
+                self.set_failed(partition, false);
+                self.report_fault(partition, fault, FollowerEvent::Failed, cx);
+                Place::Stopped
+            }
+        };
+        self.member(partition).place = place;
+    }
+
+    pub(super) fn call(&mut self, partition: TopicPartition, call: Call, cx: &mut Context<'_>) {
+        let id = cx.next_call();
+        self.calls.insert(id, partition);
+        cx.send(cx.shard, Message::Call(id, call));
+    }
+
+    pub(super) fn member(&mut self, partition: TopicPartition) -> &mut Member {
+        self.members.get_mut(&partition).expect("the partition is followed")
+    }
+
+    fn leave_place(&mut self, partition: TopicPartition) {
+        let member = self.member(partition);
+        member.follower.withdraw();
+        match mem::replace(&mut member.place, Place::Nowhere) {
+            Place::Nowhere | Place::Stopped => {}
+            Place::Roster(key, turn) => self.lane(key).roster.remove(turn),
+            Place::Committing(key, round) => self.lane(key).commits.end(round),
+            Place::Backoff(at) => _ = self.backoffs.remove(&(at, partition)),
+        }
+    }
+
+    /// Moves a member from one roster to another.
+    pub(super) fn transfer(&mut self, partition: TopicPartition, to: LaneKey) {
+        self.leave_place(partition);
+        self.member(partition).place = Place::Roster(to, self.lane(to).roster.insert(partition));
+    }
+
+    /// A replica is in sync if it is in the ISR, or has reached the leader's high watermark.
+    fn class_of(&mut self, partition: TopicPartition, cx: &Context<'_>) -> LaneClass {
+        let member = self.member(partition);
+        let is_in_isr = || {
+            let state = cx.placement.image().partition(partition);
+            state.is_some_and(|state| state.isr.contains(&cx.placement.broker()))
+        };
+        if (member.follower.leader().is_some() && member.lag == 0) || is_in_isr() {
+            LaneClass::InSync
+        } else if self.throttle.applies(partition, cx) {
+            LaneClass::Throttled
+        } else {
+            LaneClass::CatchUp
+        }
+    }
+
+    fn choose_lane(&mut self, partition: TopicPartition, cx: &Context<'_>) -> LaneKey {
+        let class = self.class_of(partition, cx);
+        let key = LaneKey { class, leader: self.member(partition).leader };
+        let is_blocked = self.lanes.get(&key).is_some_and(Lane::is_in_long_poll);
+        if is_blocked { key.with(LaneClass::Joining) } else { key }
+    }
+
+    /// Moves a member whose class has changed to its new lane.
+    pub(super) fn reclassify(
+        &mut self,
+        partition: TopicPartition,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(LaneKey { class, .. }) = self.member(partition).lane() else { return };
+        let class = if class == LaneClass::Joining { LaneClass::InSync } else { class };
+        if self.class_of(partition, cx) != class {
+            self.perform(partition, Step::Fetch, partitions, cx);
+        }
+    }
+
+    /// Takes over the leader's high watermark and log start offset, as far as the log reaches.
+    pub(super) fn follow_leader(
+        &mut self,
+        partition: TopicPartition,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        let leader = self.member(partition).follower.leader();
+        let Some((leader, slot)) = leader.zip(partitions.slot(partition)) else { return };
+        partitions.follow_high_watermark(slot, leader.high_watermark, cx);
+        partitions.follow_log_start(slot, leader.start);
+        let Some(log) = partitions.follower_log(partition) else { return };
+        let lag = leader.high_watermark.0.saturating_sub(log.end.0);
+        self.set_lag(partition, u64::try_from(lag).unwrap_or(0));
+        let member = self.member(partition);
+        if member.reported_start < leader.start.min(log.high_watermark)
+            && !mem::replace(&mut member.checks_start, true)
+        {
+            self.starts.push_back((cx.now.instant.plus_ms(START_CHECK_MS), partition));
+        }
+    }
+
+    /// Tells leaders of new log start offsets: DeleteRecords waits for those of all replicas.
+    pub(super) fn check_starts(&mut self, partitions: &Partitions, cx: &Context<'_>) {
+        let now = cx.now.instant;
+        for _ in 0..PIECE {
+            let Some((_, partition)) = self.starts.pop_front_if(|(at, _)| *at <= now) else {
+                return;
+            };
+            let member = self.members.get_mut(&partition);
+            let Some((member, log)) = member.zip(partitions.follower_log(partition)) else {
+                continue;
+            };
+            let wanted = member.follower.leader().map(|leader| leader.start);
+            member.checks_start = wanted.min(Some(log.high_watermark)) > Some(log.start);
+            if member.checks_start {
+                self.starts.push_back((now.plus_ms(START_CHECK_MS), partition));
+            }
+            if let Place::Roster(key, turn) = &mut member.place
+                && member.reported_start != log.start
+            {
+                *turn = self.lanes.entry(*key).or_default().roster.renew(*turn);
+            }
+        }
+    }
+
+    pub(super) fn end_backoffs(&mut self, partitions: &mut Partitions, cx: &mut Context<'_>) {
+        for _ in 0..PIECE {
+            let due = self.backoffs.first().filter(|(at, _)| *at <= cx.now.instant);
+            let Some(&(_, partition)) = due else { return };
+            self.perform(partition, Step::Fetch, partitions, cx);
+        }
+    }
+
+    fn set_lag(&mut self, partition: TopicPartition, lag: u64) {
+        let before = mem::replace(&mut self.member(partition).lag, lag);
+        if lag > 0 {
+            *self.lags.entry(lag).or_default() += 1;
+        }
+        if let Some(count) = self.lags.get_mut(&before) {
+            *count -= 1;
+            if *count == 0 {
+                self.lags.remove(&before);
+            }
+        }
+    }
+
+    /// Returns whether the member had failed before.
+    pub(super) fn set_failed(&mut self, partition: TopicPartition, is_failed: bool) -> bool {
+        let was_failed = mem::replace(&mut self.member(partition).is_failed, is_failed);
+        self.facts.failed = self.facts.failed + u64::from(is_failed) - u64::from(was_failed);
+        was_failed
+    }
+
+    /// Reports the first fault since the member's last progress.
+    fn report_fault(
+        &mut self,
+        partition: TopicPartition,
+        fault: Option<FollowerFault>,
+        event: fn(FollowerFault) -> FollowerEvent,
+        cx: &mut Context<'_>,
+    ) {
+        if let Some(fault) = fault
+            && !self.set_failed(partition, true)
+        {
+            self.report(partition, event(fault), cx);
+        }
+    }
+
+    fn report(&mut self, partition: TopicPartition, event: FollowerEvent, cx: &mut Context<'_>) {
+        let leader = self.member(partition).leader;
+        self.notices.give(LaneNotice::Follower(partition, leader, event), cx);
+    }
+}

@@ -1,0 +1,60 @@
+//! A follower's view of its log.
+
+use crate::id::{LeaderEpoch, Offset, TopicPartition};
+use crate::log::Epochs;
+use crate::partition::Partitions;
+use crate::storage::LogSlot;
+
+/// The facts of a log that the follower rules need.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FollowerLog<'a> {
+    pub(crate) start: Offset,
+    pub(crate) high_watermark: Offset,
+    /// The durable log end offset.
+    pub(crate) end: Offset,
+    /// Whether `end` is the log end offset, and no append or truncation is about to change it.
+    pub(crate) is_durable: bool,
+    pub(crate) epochs: &'a Epochs,
+}
+
+impl FollowerLog<'_> {
+    /// The epoch of the last batch below `end`.
+    pub(crate) fn last_epoch(&self) -> Option<LeaderEpoch> {
+        self.epochs.at(Offset(self.end.0 - 1))
+    }
+}
+
+impl Partitions {
+    /// The log of a partition, unless it is gone or offline.
+    pub(crate) fn follower_log(&self, partition: TopicPartition) -> Option<FollowerLog<'_>> {
+        let slot = self.slot(partition)?;
+        let (log, waiting) = (self.storage.log(slot).ok()?, self.all.get(&slot)?);
+        let watermarks = log.watermarks();
+        let end = watermarks.durable().offset;
+        let is_quiet =
+            waiting.parked.is_empty() && waiting.cuts.is_empty() && self.storage.is_open(slot);
+        Some(FollowerLog {
+            start: watermarks.log_start(),
+            high_watermark: log.high_watermark().offset,
+            end,
+            is_durable: is_quiet && end == watermarks.end().offset,
+            epochs: log.epochs(),
+        })
+    }
+
+    /// A follower has learnt its leader's log start offset.
+    pub(crate) fn follow_log_start(&mut self, slot: LogSlot, leaders: Offset) {
+        let Ok(log) = self.storage.log(slot) else { return };
+        let start = leaders.min(log.high_watermark().offset);
+        if start > log.watermarks().log_start() {
+            self.storage.delete_before(slot, start);
+        }
+    }
+
+    /// Drops the epochs in which this replica has led without appending a record (KAFKA-10706).
+    pub(crate) fn drop_empty_epochs(&mut self, partition: TopicPartition) {
+        if let Some(slot) = self.slot(partition) {
+            self.storage.drop_empty_epochs(slot);
+        }
+    }
+}
