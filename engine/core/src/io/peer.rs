@@ -1,8 +1,8 @@
 //! Requests that a shard sends to other brokers and to controllers, and their responses: Kafka's
 //! APIs without their versions. Retries and backoffs are the sender's, so the simulator runs them.
 
+use core::net::IpAddr;
 use std::fmt;
-use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 

@@ -160,21 +160,9 @@ fn prepare<S: Service>(
     let (clock, budgets) = (context.clock, context.budgets(setup.limits.cluster.is_some()));
     let mailbox = context.mailboxes[usize::from(setup.id.0)].clone();
     let stall_detector = Rc::new(StallDetector::new(setup.id, clock));
-    let tasks = Rc::new(Tasks::new(mailbox.clone(), stall_detector.clone()));
+    let tasks = Rc::new(Tasks::new(mailbox, stall_detector.clone()));
     let timers = Rc::new(Timers::new(clock));
-    let state = Rc::new(ShardState::new(ShardStateSetup {
-        id: setup.id,
-        shards: setup.shards,
-        directory: setup.directory(),
-        identity: context.identity.clone(),
-        clock,
-        mailbox,
-        image: context.image.clone(),
-        budgets: budgets.clone(),
-        work: helpers.work.clone(),
-        tasks: tasks.clone(),
-        timers: timers.clone(),
-    }));
+    let state = shard_state(&context, &setup, &budgets, &helpers, &tasks, &timers);
     let service = Rc::new(service(ShardHandle::new(state.clone())));
     let acceptor = Rc::new(Acceptor {
         service: service.clone(),
@@ -212,6 +200,29 @@ fn prepare<S: Service>(
         turn: Turn::new(clock.instant()),
         stall_detector,
     })
+}
+
+fn shard_state(
+    context: &RunContext,
+    setup: &ShardSetup,
+    budgets: &Budgets,
+    helpers: &HelperHandles,
+    tasks: &Rc<Tasks>,
+    timers: &Rc<Timers>,
+) -> Rc<ShardState> {
+    Rc::new(ShardState::new(ShardStateSetup {
+        id: setup.id,
+        shards: setup.shards,
+        directory: setup.directory(),
+        identity: context.identity.clone(),
+        clock: context.clock,
+        mailbox: context.mailboxes[usize::from(setup.id.0)].clone(),
+        image: context.image.clone(),
+        budgets: budgets.clone(),
+        work: helpers.work.clone(),
+        tasks: tasks.clone(),
+        timers: timers.clone(),
+    }))
 }
 
 fn connections(
