@@ -33,12 +33,13 @@ use crate::runtime::tasks::executor;
 use crate::settings::Settings;
 use crate::shard::handle::ShardHandle;
 use crate::shard::start::{RunContext, ShardParts, run_shard};
-use crate::shard::stop::Stop;
+use crate::shard::stop::{Stop, Urgency};
 use crate::storage::directories::DataDirectories;
 use crate::storage::directory::DataDirectory;
 use crate::storage::identity::{Identity, random};
 use crate::storage::journal_size;
 use crate::storage::layout::Layouts;
+use crate::storage::membership;
 use crate::storage::spares::SpareLimits;
 use crate::storage::upgrade;
 use crate::threads::{HelperSetup, HelperThreads};
@@ -85,13 +86,15 @@ pub fn run<S: Service>(
     let connections = check_host(&settings, cores.len().max(settings.data_dirs.len()))?;
     let mut directories = DataDirectories::open(&settings)?;
     accept::check_free(&settings.listen)?;
-    let recovered = recover(&settings, &mut directories, clock)?;
-    let (Recovered { shards, image, report }, identity) = (recovered, directories.identity());
+    let mut recovered =
+        directories.recover(|all, at, role| plan(&settings, all, at, role, clock))?;
 
     let mut addresses = settings.listen.clone();
     let (max_bytes, max_skipped) = (settings.max_frame_bytes, settings.max_skipped_bytes);
     let framing = Framing::SizePrefix { max_bytes, max_skipped };
-    let listeners = accept::listen(&mut addresses, framing, shards.len())?;
+    let listeners = accept::listen(&mut addresses, framing, recovered.shards.len())?;
+    plan_registration(&settings, &directories, &addresses, &mut recovered)?;
+    let (Recovered { shards, image, report }, identity) = (recovered, directories.identity());
     let mailboxes = mailboxes(shards.len()).context("making eventfds for", "the shards")?;
     stop.set_shards(&mailboxes);
     let context = RunContext {
@@ -124,7 +127,14 @@ pub fn run<S: Service>(
         ready(&Ready { identity, addresses, report, took: clock.running() });
         Ok(())
     };
-    run_shards(parts, &settings.cores, &stop, ready, service)
+    run_shards(parts, &settings.cores, &stop, ready, service)?;
+    drop(helpers);
+    if stop.urgency() == Urgency::Graceful
+        && let Err(error) = membership::note_stopped(&directories.usable[0])
+    {
+        tracing::warn!(%error, "the next start treats this stop as a crash");
+    }
+    Ok(())
 }
 
 fn helper_setup(
@@ -188,14 +198,17 @@ fn check_host(settings: &Settings, shards: usize) -> Result<usize, RunError> {
     })
 }
 
-/// Recovers all directories, and plans the registration that follows.
-fn recover(
+/// Plans the registration that follows recovery. `bound` has the listeners' addresses.
+fn plan_registration(
     settings: &Settings,
-    directories: &mut DataDirectories,
-    clock: Clock,
-) -> Result<Recovered, RunError> {
-    let mut recovered =
-        directories.recover(|all, at, role| plan(settings, all, at, role, clock))?;
+    directories: &DataDirectories,
+    bound: &[SocketAddr],
+    recovered: &mut Recovered,
+) -> Result<(), RunError> {
+    if let Some(cluster) = &settings.limits.cluster {
+        recovered.plan_membership(membership::plan(settings, cluster, directories, bound)?);
+        return Ok(());
+    }
     let meta = &directories.usable[0].meta;
     recovered.plan_registration(RegistrationPlan {
         registration: settings.registration.clone(),
@@ -206,9 +219,9 @@ fn recover(
         features: settings.features.clone(),
     });
     if meta.predates_retention {
-        upgrade::keep_old_records(&mut recovered, settings.has_retention_time);
+        upgrade::keep_old_records(recovered, settings.has_retention_time);
     }
-    Ok(recovered)
+    Ok(())
 }
 
 /// How the directory at this place among all is recovered.

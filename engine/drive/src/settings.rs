@@ -19,6 +19,8 @@ pub struct Settings {
     pub data_dirs: Vec<PathBuf>,
     /// Ids of directories that will not come back: their partitions begin anew, empty.
     pub lost_dirs: Vec<[u8; 16]>,
+    /// The absolute paths in the static `cordoned.log.dirs`.
+    pub cordoned_dirs: Vec<PathBuf>,
     /// One shard for each core, pinned to it; with more directories, one for each of those. Not
     /// empty.
     pub cores: Vec<usize>,

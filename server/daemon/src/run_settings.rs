@@ -80,6 +80,7 @@ fn with(config: &Config, cores: Vec<usize>, listen: Vec<SocketAddr>) -> Settings
         data_dirs: config.data_dirs.clone(),
         recycles_segments: config.recycles_segments,
         lost_dirs: config.lost_dirs.clone(),
+        cordoned_dirs: config.cordoned_dirs.clone(),
         cores,
         listen,
         cluster_id: config.cluster_id.clone().filter(|id| config.cluster.is_some() || is_uuid(id)),

@@ -1,24 +1,284 @@
 //! The broker's registration, heartbeats, fencing and shutdown in a cluster.
+//!
+//! - `membership`: registration and heartbeats; `leaving`: the handover before a stop
+//! - `admission`: the reasons not to join a cluster, or to leave it
+//! - `watch`: each shard's own disk; `health`: all shards, and whether to ask for fencing
+//! - `directories`: the directory of each replica; `survey`: one pass over all replicas
 
-#![allow(unused_variables, dead_code)]
+mod admission;
+mod directories;
+mod health;
+mod leaving;
+mod membership;
+mod survey;
+#[cfg(test)]
+pub(crate) mod tests;
+mod watch;
 
-use crate::id::{EffectId, Instant};
+use std::mem;
+use std::sync::Arc;
+
+use crate::id::{CallId, EffectId, Instant, ShardId, Ticket, TopicPartition};
+use crate::io::context::Context;
+use crate::io::effect::{FileAction, Notice};
+use crate::io::event::{Health, Outcome};
+use crate::io::lifecycle::{ClusterFailure, DiskState, LifecycleMessage};
+use crate::io::message::{Answer, METADATA_SHARD, Message};
+use crate::io::notice::ClusterNotice;
+use crate::io::notice::lifecycle::LifecycleNotice;
+use crate::io::peer::{Channel, PeerFailure, PeerRequest, PeerResponse};
+use crate::io::request::Reply;
 use crate::io::setup::ShardSetup;
+use crate::metadata::image::Address;
+use crate::metadata::record::DirectoryId;
+use crate::metadata::{Command, Image};
+use crate::observer::Observer;
+use crate::partition::Partitions;
+use directories::Directories;
+use health::ShardHealth;
+use membership::{Membership, View};
 
+pub(crate) use watch::Watch;
+
+/// An action that one of the machines requests.
 #[derive(Debug)]
-pub(crate) struct Lifecycle {}
+enum Action {
+    /// Replace the registration file with this text.
+    Store(String),
+    /// Send a request to a controller, with this timeout in milliseconds.
+    Send(Address, u64, PeerRequest),
+    /// This controller may no longer be the active one.
+    Suspect(Address),
+    /// Send a message to every shard.
+    Broadcast(Message),
+    /// Ask a shard for the state of its disk.
+    Probe(ShardId),
+    /// Tell the controller the directories of these replicas.
+    Assign(Vec<(TopicPartition, DirectoryId)>),
+    Notice(LifecycleNotice),
+}
+
+/// The output of one step of the machines.
+#[derive(Debug, Default)]
+struct Step {
+    now: Instant,
+    actions: Vec<Action>,
+    /// When the next step is needed, if nothing happens before.
+    wake: Option<Instant>,
+}
+
+impl Step {
+    fn at(now: Instant) -> Step {
+        Step { now, ..Step::default() }
+    }
+
+    /// Whether `deadline` has passed. If not, it gets a step.
+    fn is_due(&mut self, deadline: Instant) -> bool {
+        if deadline > self.now {
+            self.wake_at(deadline);
+        }
+        deadline <= self.now
+    }
+
+    fn wake_at(&mut self, at: Instant) {
+        self.wake = Some(self.wake.map_or(at, |wake| wake.min(at)));
+    }
+
+    fn notice(&mut self, notice: LifecycleNotice) {
+        self.actions.push(Action::Notice(notice));
+    }
+}
+
+/// The machines on shard 0, and the effects that they wait for.
+#[derive(Debug)]
+pub(crate) struct Lifecycle {
+    membership: Membership,
+    health: ShardHealth,
+    directories: Directories,
+    request: Option<EffectId>,
+    write: Option<EffectId>,
+    call: Option<CallId>,
+    /// Those of [`Event::Leave`](crate::io::event::Event::Leave).
+    tickets: Vec<Ticket>,
+    /// Actions that events have caused since the last step, and the next deadline.
+    step: Step,
+}
 
 impl Lifecycle {
-    /// `None` on a single node.
+    /// `None` on a single node, and on other shards than 0.
     pub(crate) fn new(setup: &ShardSetup) -> Option<Lifecycle> {
-        setup.limits.cluster.as_ref().map(|_| Lifecycle {})
+        let membership = setup.membership.as_ref().filter(|_| setup.id == METADATA_SHARD)?;
+        let settings = setup.limits.cluster.as_ref().expect("only a cluster has members");
+        let directories = setup.directories.clone();
+        Some(Lifecycle {
+            membership: Membership::new(setup.broker, settings, membership, directories),
+            health: ShardHealth::new(settings, setup.shards),
+            directories: Directories::new(membership, setup.lost.clone()),
+            request: None,
+            write: None,
+            call: None,
+            tickets: Vec::new(),
+            step: Step { wake: Some(Instant::default()), ..Step::default() },
+        })
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
-        None
+        self.step.wake
+    }
+
+    /// Why the process must end, once the leaderships have been handed over.
+    pub(crate) fn failure(&self) -> Option<&ClusterFailure> {
+        self.membership.failure().filter(|_| self.membership.has_left())
     }
 
     pub(crate) fn awaits_peer(&self, id: EffectId) -> bool {
-        false
+        self.request == Some(id)
+    }
+
+    pub(crate) fn awaits_file(&self, id: EffectId) -> bool {
+        self.write == Some(id)
+    }
+
+    pub(crate) fn awaits(&self, call: CallId) -> bool {
+        self.call == Some(call)
+    }
+
+    pub(crate) fn on_peer(&mut self, result: Result<PeerResponse, PeerFailure>, now: Instant) {
+        (self.request, self.step.now) = (None, now);
+        self.membership.on_response(result, &mut self.step);
+    }
+
+    pub(crate) fn on_file(&mut self, outcome: &Outcome, now: Instant) {
+        self.write = None;
+        self.membership.on_stored(outcome, now);
+    }
+
+    pub(crate) fn on_answer(&mut self, answer: Answer, now: Instant) {
+        let Answer::Metadata(result) = answer else { panic!("the channel answers {answer:?}") };
+        (self.call, self.step.now) = (None, now);
+        let result = result.map(drop).map_err(|error| format!("{error:?}"));
+        self.directories.on_assigned(result, &mut self.step);
+        // The answer may come after this turn's step.
+        self.step.wake_at(now);
+    }
+
+    pub(crate) fn on_report(&mut self, from: ShardId, state: DiskState, now: Instant) {
+        if self.health.on_report(from, state) {
+            self.step.wake_at(now);
+        }
+    }
+
+    pub(crate) fn on_partition(&mut self, partition: TopicPartition, health: Health, now: Instant) {
+        if health == Health::Offline {
+            self.membership.note_damage();
+        }
+        self.directories.on_partition(partition, health);
+        self.step.wake_at(now);
+    }
+
+    pub(crate) fn leave(&mut self, ticket: Ticket, now: Instant) {
+        self.tickets.push(ticket);
+        self.membership.leave(now);
+    }
+
+    /// Sends nothing more.
+    pub(crate) fn stop(&mut self) {
+        self.membership.stop();
+    }
+
+    /// Runs at the end of every turn. Every shard has applied `image`.
+    pub(crate) fn advance(
+        &mut self,
+        image: &Arc<Image>,
+        observer: &mut Observer,
+        partitions: &Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        let actions = mem::take(&mut self.step.actions);
+        let mut step = Step { actions, ..Step::at(cx.now.instant) };
+        if !self.membership.has_left() {
+            self.decide(image, observer, partitions, cx, &mut step);
+        }
+        if self.membership.has_left() {
+            self.tickets.drain(..).for_each(|ticket| cx.reply(ticket, Reply::Stopped));
+            step.wake = None;
+        }
+        for action in mem::take(&mut step.actions) {
+            // Messages to this shard arrive after this step, and may give the next one work.
+            if matches!(action, Action::Broadcast(_) | Action::Assign(_) | Action::Suspect(_)) {
+                step.wake_at(step.now);
+            }
+            self.perform(action, observer, cx);
+        }
+        self.step = step;
+    }
+
+    fn decide(
+        &mut self,
+        image: &Arc<Image>,
+        observer: &Observer,
+        partitions: &Partitions,
+        cx: &Context<'_>,
+        step: &mut Step,
+    ) {
+        let Lifecycle { membership, health, directories, .. } = self;
+        let states = partitions.storage().directories();
+        directories.note_health(states, health.full_shards(), &cx.placement);
+        if membership.is_announced() {
+            directories.advance(image, &cx.placement, step);
+        }
+        if !directories.failed().is_empty() {
+            membership.note_damage();
+        }
+        let has_directories = image.broker(cx.placement.broker());
+        let has_directories = has_directories.is_some_and(|own| !own.directories.is_empty());
+        let has_failed =
+            states[0] == Health::Offline || (!has_directories && !directories.failed().is_empty());
+        let is_dispensable = directories.is_dispensable().filter(|_| membership.has_served());
+        let failure = match observer.failure() {
+            _ if partitions.online(TopicPartition::METADATA).is_none() => {
+                Some(ClusterFailure::MetadataOffline)
+            }
+            failure => failure.cloned().map(ClusterFailure::Observer),
+        };
+        let view = View {
+            image,
+            offset: observer.metadata_offset(),
+            is_caught_up: observer.is_caught_up(),
+            controller: observer.active_controller(),
+            failure,
+            is_unfit: health.advance(has_failed, is_dispensable, step).is_some(),
+            is_placed: directories.is_placed(),
+            failed: directories.failed(),
+            cordoned: directories.cordoned(),
+        };
+        let was_announced = membership.is_announced();
+        membership.advance(&view, step);
+        if membership.is_announced() != was_announced {
+            directories.start_over();
+        }
+    }
+
+    fn perform(&mut self, action: Action, observer: &mut Observer, cx: &mut Context<'_>) {
+        match action {
+            Action::Store(text) => {
+                let id = *self.write.insert(cx.next_effect());
+                cx.file(id, FileAction::WriteRegistration(text.into()));
+            }
+            Action::Send(to, timeout_ms, request) => {
+                self.request = Some(cx.send_to_peer(Channel::Heartbeat, to, timeout_ms, request));
+            }
+            Action::Suspect(controller) => observer.suspect(&controller),
+            Action::Broadcast(message) => {
+                cx.placement.shards().for_each(|shard| cx.send(shard, message.clone()));
+            }
+            Action::Probe(shard) => cx.send(shard, Message::Lifecycle(LifecycleMessage::Probe)),
+            Action::Assign(replicas) => {
+                let named = replicas.into_iter().map(|(partition, id)| (partition, Some(id)));
+                let call = *self.call.insert(cx.next_call());
+                cx.send_command(call, Command::AssignDirectories(named.collect()));
+            }
+            Action::Notice(notice) => cx.notice(Notice::Cluster(ClusterNotice::Lifecycle(notice))),
+        }
     }
 }

@@ -127,6 +127,12 @@ impl Image {
         self.ids.iter().filter_map(|(_, id)| self.topic_by_id(*id))
     }
 
+    /// The topic with the next higher id, or with `None` the lowest.
+    #[must_use]
+    pub fn topic_after(&self, id: Option<TopicId>) -> Option<&Arc<Topic>> {
+        self.by_id.after(|topic| Some(topic.id).cmp(&id))
+    }
+
     /// How many topics there are.
     #[must_use]
     pub fn topic_count(&self) -> usize {

@@ -49,6 +49,13 @@ impl<T> Sorted<T> {
         Some(&self.chunks[chunk][place])
     }
 
+    /// The first value behind the wanted one, which need not be there.
+    pub(super) fn after(&self, order: impl Fn(&T) -> Ordering) -> Option<&T> {
+        let (chunk, found) = self.locate(order);
+        let place = found.map_or_else(|place| place, |place| place + 1);
+        self.chunks.get(chunk)?.get(place).or_else(|| self.chunks.get(chunk + 1)?.first())
+    }
+
     /// The chunk of the wanted value, and its place there: found, or where it belongs.
     fn locate(&self, order: impl Fn(&T) -> Ordering) -> (usize, Result<usize, usize>) {
         let after = self.chunks.partition_point(|chunk| order(&chunk[0]).is_le());
@@ -118,6 +125,9 @@ mod tests {
     use super::*;
 
     fn check(list: &Sorted<u8>, model: &BTreeSet<u8>) {
+        for wanted in [0, 7, 20, u8::MAX] {
+            assert_eq!(list.after(|one| one.cmp(&wanted)), model.iter().find(|one| **one > wanted));
+        }
         assert!(list.iter().eq(model.iter()));
         assert_eq!(list.len(), model.len());
         assert!(list.chunks.iter().all(|chunk| (1..=CHUNK).contains(&chunk.len())));

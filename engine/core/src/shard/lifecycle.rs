@@ -1,21 +1,16 @@
 //! Connects the broker's lifecycle in a cluster to the rest of a shard.
 
-#![allow(unused_variables)]
-
-use crate::id::{EffectId, ShardId, Ticket};
+use crate::id::{ShardId, Ticket};
 use crate::io::context::Context;
 use crate::io::lifecycle::LifecycleMessage;
-use crate::io::peer::{PeerFailure, PeerResponse};
 use crate::io::request::Reply;
+use crate::lifecycle::Lifecycle;
 use crate::shard::Shard;
 
 impl Shard {
-    pub(super) fn on_lifecycle_peer(
-        &mut self,
-        id: EffectId,
-        result: Result<PeerResponse, PeerFailure>,
-        cx: &mut Context<'_>,
-    ) {
+    /// The lifecycle, for an event that only shard 0 of a cluster's broker gets.
+    fn lifecycle(&mut self) -> &mut Lifecycle {
+        self.lifecycle.as_mut().expect("shard 0 of a broker in a cluster")
     }
 
     pub(super) fn on_lifecycle_message(
@@ -24,12 +19,35 @@ impl Shard {
         message: LifecycleMessage,
         cx: &mut Context<'_>,
     ) {
+        let now = cx.now.instant;
+        match message {
+            LifecycleMessage::Probe => self.watch.iter().for_each(|watch| watch.report(cx)),
+            LifecycleMessage::Report(state) => self.lifecycle().on_report(from, state, now),
+            LifecycleMessage::Partition(partition, health) => {
+                self.lifecycle().on_partition(partition, health, now);
+            }
+            LifecycleMessage::Unfenced => self.registering.serve(),
+        }
     }
 
     /// Runs at the end of every turn, also of one that a deadline has caused.
-    pub(super) fn advance_lifecycle(&mut self, cx: &mut Context<'_>) {}
+    pub(super) fn advance_lifecycle(&mut self, cx: &mut Context<'_>) {
+        if let Some(watch) = &mut self.watch {
+            watch.end_of_turn(self.partitions.storage(), cx);
+        }
+        let Some(lifecycle) = &mut self.lifecycle else { return };
+        let image = self.publisher.as_ref().expect("shard 0 publishes").applied();
+        let observer = self.observer.as_mut().expect("shard 0 follows the metadata");
+        lifecycle.advance(image, observer, &self.partitions, cx);
+        if let Some(failure) = lifecycle.failure() {
+            self.registering.exclude(failure);
+        }
+    }
 
     pub(super) fn on_leave(&mut self, ticket: Ticket, cx: &mut Context<'_>) {
-        cx.reply(ticket, Reply::Stopped);
+        match &mut self.lifecycle {
+            Some(lifecycle) => lifecycle.leave(ticket, cx.now.instant),
+            None => cx.reply(ticket, Reply::Stopped),
+        }
     }
 }

@@ -72,6 +72,8 @@ impl Shard {
             if let Some(stays) = partitions.storage_mut().on_assigned(&answer, cx) {
                 self.take_over(stays, cx);
             }
+        } else if let Some(lifecycle) = self.lifecycle.as_mut().filter(|one| one.awaits(id)) {
+            lifecycle.on_answer(answer, cx.now.instant);
         } else if self.registering.awaits(id) {
             self.registering.on_answer(answer, cx);
         } else {

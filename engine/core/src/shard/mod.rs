@@ -37,7 +37,7 @@ use crate::io::event::Event;
 use crate::io::message::{Message, Pressure};
 use crate::io::setup::ShardSetup;
 use crate::lanes::Lanes;
-use crate::lifecycle::Lifecycle;
+use crate::lifecycle::{Lifecycle, Watch};
 use crate::observer::Observer;
 use crate::partition::Partitions;
 use crate::publisher::Publisher;
@@ -62,11 +62,12 @@ pub struct Shard {
     /// On shard 0.
     publisher: Option<Publisher>,
     lanes: Lanes,
-    /// On shard 0 of a broker in a cluster, as is the next.
+    /// On shard 0 of a broker in a cluster, as are the next two.
     observer: Option<Observer>,
     channel: Option<ControllerChannel>,
-    /// In a cluster.
     lifecycle: Option<Lifecycle>,
+    watch: Option<Watch>,
+    is_clustered: bool,
     applying: Applying,
     registering: Registering,
     disk_reports: DiskReports,
@@ -86,6 +87,7 @@ impl Shard {
         let (publisher, applying) = (Publisher::new(&setup), Applying::new(&setup));
         let (lanes, observer) = (Lanes::new(&setup), Observer::new(&setup));
         let (channel, lifecycle) = (ControllerChannel::new(&setup), Lifecycle::new(&setup));
+        let (watch, is_clustered) = (Watch::new(&setup), setup.limits.cluster.is_some());
         setup.partitions.into_iter().for_each(|adopted| partitions.adopt(adopted));
         let (shards, cluster) = (setup.shards, setup.limits.cluster);
         Shard {
@@ -106,6 +108,8 @@ impl Shard {
             observer,
             channel,
             lifecycle,
+            watch,
+            is_clustered,
             applying,
             registering: Registering::new(setup.is_fenced, setup.registration),
             disk_reports,
@@ -150,6 +154,7 @@ impl Shard {
             Event::Leave(ticket) => shard.on_leave(ticket, cx),
             Event::Stop(ticket) => {
                 shard.lanes.stop();
+                shard.lifecycle.iter_mut().for_each(Lifecycle::stop);
                 shard.observer.iter_mut().for_each(Observer::stop);
                 shard.channel.iter_mut().for_each(|channel| channel.stop(cx));
                 shard.transactions.end_timers();
@@ -169,7 +174,7 @@ impl Shard {
             shard.full_shards.end_of_turn(shard.partitions.storage(), cx);
             shard.disk_reports.end_of_turn(shard.partitions.storage(), cx);
         });
-        if self.lifecycle.is_some() {
+        if self.is_clustered {
             // Apart, so that these see the messages that the partitions have just sent.
             self.within(now, effects, |shard, cx| {
                 shard.lanes.end_of_turn(&mut shard.partitions, cx);
@@ -227,6 +232,7 @@ impl Shard {
             self.observer.as_ref().and_then(Observer::next_deadline),
             self.channel.as_ref().and_then(ControllerChannel::next_deadline),
             self.lifecycle.as_ref().and_then(Lifecycle::next_deadline),
+            self.watch.as_ref().and_then(Watch::next_deadline),
         ];
         parts.into_iter().flatten().min()
     }

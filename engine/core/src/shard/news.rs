@@ -40,6 +40,7 @@ impl Shard {
             PartitionNews::Role(partition) => {
                 self.lanes.on_role(partition, &mut self.partitions, cx);
                 self.follow_leadership(partition, cx);
+                self.watch.iter_mut().for_each(|one| one.on_role(partition, &self.partitions, cx));
             }
             PartitionNews::Stopped(ticket) => {
                 // Other shards may take longer; what a timer appended meanwhile would be flushed
@@ -58,6 +59,9 @@ impl Shard {
             }
             if let Some(observer) = self.observer.as_mut().filter(|one| one.awaits_effect(id)) {
                 return observer.on_done(&outcome, &mut self.partitions, cx);
+            }
+            if let Some(lifecycle) = self.lifecycle.as_mut().filter(|one| one.awaits_file(id)) {
+                return lifecycle.on_file(&outcome, cx.now.instant);
             }
             match self.groups.label(id) {
                 Some(_) => self.groups.on_done(id, outcome, &mut self.partitions, cx),

@@ -23,8 +23,8 @@ impl Shard {
             self.lanes.on_peer(id, result, &mut self.partitions, cx);
         } else if self.awaits_controller(id) {
             self.on_controller_peer(id, result, cx);
-        } else if self.lifecycle.as_ref().is_some_and(|one| one.awaits_peer(id)) {
-            self.on_lifecycle_peer(id, result, cx);
+        } else if let Some(lifecycle) = self.lifecycle.as_mut().filter(|one| one.awaits_peer(id)) {
+            lifecycle.on_peer(result, cx.now.instant);
         } else {
             self.on_coordinator_peer(id, result, cx);
         }

@@ -1,6 +1,9 @@
 //! The broker's registration, after recovery. Shard 0 sends its commands to the controller, one at
 //! a time. When the last is answered, every shard has applied the new leader epochs, and all are
 //! told to serve. Until then they are fenced: no requests, no coordinators, no retention.
+//!
+//! In a cluster the lifecycle registers the broker. Its shards get the epoch first, and requests
+//! only when the controller has unfenced it.
 
 use std::collections::VecDeque;
 
@@ -39,6 +42,7 @@ pub enum Standing {
 #[derive(Debug)]
 pub(super) struct Registering {
     standing: Standing,
+    is_fenced: bool,
     broker_epoch: BrokerEpoch,
     /// The commands that have not succeeded.
     commands: VecDeque<Command>,
@@ -53,7 +57,8 @@ impl Registering {
     pub(super) fn new(is_fenced: bool, commands: Vec<Command>) -> Registering {
         let standing = if is_fenced { Standing::Fenced } else { Standing::Registered };
         let (broker_epoch, commands) = (BrokerEpoch::NONE, commands.into());
-        Registering { standing, broker_epoch, commands, call: None, check: None, full_checks: 0 }
+        let (call, check) = (None, None);
+        Registering { standing, is_fenced, broker_epoch, commands, call, check, full_checks: 0 }
     }
 
     pub(super) fn broker_epoch(&self) -> BrokerEpoch {
@@ -61,7 +66,20 @@ impl Registering {
     }
 
     pub(super) fn is_fenced(&self) -> bool {
-        self.standing != Standing::Registered
+        self.is_fenced
+    }
+
+    /// The shard may be given requests from now on.
+    pub(super) fn serve(&mut self) {
+        if self.standing == Standing::Fenced {
+            self.standing = Standing::Registered;
+        }
+    }
+
+    pub(super) fn exclude(&mut self, failure: &ClusterFailure) {
+        if !matches!(self.standing, Standing::Excluded(_)) {
+            self.standing = Standing::Excluded(Box::new(failure.clone()));
+        }
     }
 
     pub(super) fn next_deadline(&self) -> Option<Instant> {
@@ -127,15 +145,17 @@ impl Shard {
     pub(super) fn start_registration(&mut self, cx: &mut Context<'_>) {
         if !self.registering.is_fenced() {
             self.on_registered(cx.placement.broker_epoch(), cx);
-        } else if self.id == METADATA_SHARD {
+        } else if self.id == METADATA_SHARD && self.observer.is_none() {
             assert!(!self.registering.commands.is_empty(), "the start has no registration");
             self.registering.send_next(cx);
         }
     }
 
     pub(super) fn on_registered(&mut self, epoch: BrokerEpoch, cx: &mut Context<'_>) {
-        self.registering.standing = Standing::Registered;
-        self.registering.broker_epoch = epoch;
+        if self.watch.is_none() {
+            self.registering.serve();
+        }
+        (self.registering.is_fenced, self.registering.broker_epoch) = (false, epoch);
         (cx.is_fenced, cx.broker_epoch) = (false, epoch);
         // Tools read segments, not the journal: after a first start they would find no metadata.
         if let Some(slot) = self.partitions.online(TopicPartition::METADATA) {

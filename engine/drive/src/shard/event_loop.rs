@@ -12,7 +12,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use corelog_core::id::{Instant, Now};
+use corelog_core::id::{Instant, Now, Ticket};
 use corelog_core::io::effect::Effects;
 use corelog_core::io::event::{Event, Outcome};
 use corelog_core::shard::Shard;
@@ -28,7 +28,9 @@ use crate::runtime::stall::StallDetector;
 use crate::runtime::tasks::Tasks;
 use crate::runtime::timers::Timers;
 use crate::shard::effects::EffectHandler;
-use crate::shard::shutdown::{ShutdownPhase, ShutdownProgress, ShutdownStep, ShutdownView};
+use crate::shard::shutdown::{
+    Handover, ShutdownPhase, ShutdownProgress, ShutdownStep, ShutdownView,
+};
 use crate::shard::state::ShardState;
 use crate::shard::stop::{Stop, Urgency};
 use crate::threads::abort::note_event;
@@ -55,6 +57,7 @@ pub(crate) struct ShardLoop<S> {
     pub(crate) timers: Rc<Timers>,
     pub(crate) stop: Stop,
     pub(crate) shutdown_progress: Arc<ShutdownProgress>,
+    pub(crate) handover: Handover,
     pub(crate) turn: Turn,
     pub(crate) recorder: Option<Recorder>,
     pub(crate) stall_detector: Rc<StallDetector>,
@@ -86,11 +89,12 @@ impl Turn {
 }
 
 impl<S: Service> ShardLoop<S> {
-    /// Starts the shard, and runs until it is no longer fenced or may leave.
+    /// Starts the shard, and runs until it is no longer fenced or may leave. Returns whether it
+    /// should accept connections.
     ///
     /// # Errors
     /// As [`run`](Self::run).
-    pub(crate) async fn register(&mut self) -> io::Result<()> {
+    pub(crate) async fn register(&mut self) -> io::Result<bool> {
         self.effect_handler.helpers.files.measure();
         let now = self.clock.now();
         self.shard.start(now, &mut self.turn.effects);
@@ -98,14 +102,18 @@ impl<S: Service> ShardLoop<S> {
             recorder.add(RecordedCall::Start(now, Digest::of(&self.turn.effects)));
         }
         self.perform()?;
-        self.run_while(|shard| *shard.standing() == Standing::Fenced).await
+        self.run_while(|shard| *shard.standing() == Standing::Fenced).await?;
+        if self.turn.phase != ShutdownPhase::Running {
+            self.run_while(|_| true).await?;
+        }
+        Ok(self.turn.phase == ShutdownPhase::Running)
     }
 
     /// Runs until the shard may leave.
     ///
     /// # Errors
     /// When the kernel takes no disk operations any more, here or on a helper thread.
-    pub(crate) async fn run(mut self) -> io::Result<()> {
+    pub(crate) async fn run(&mut self) -> io::Result<()> {
         self.run_while(|_| true).await
     }
 
@@ -130,8 +138,14 @@ impl<S: Service> ShardLoop<S> {
         Ok(())
     }
 
+    /// A broker that has had to leave its cluster still answers the requests in flight.
+    fn takes_requests(&self) -> bool {
+        matches!(self.shard.standing(), Standing::Registered | Standing::Excluded(_))
+    }
+
     fn collect_events(&mut self, now: Now) -> io::Result<()> {
         self.stall_detector.start_step();
+        let takes_requests = self.takes_requests();
         let Turn { events, waiting, ticks, .. } = &mut self.turn;
         let mut ring = self.ring.borrow_mut();
         ring.complete(events);
@@ -161,7 +175,7 @@ impl<S: Service> ShardLoop<S> {
             });
         }
         // Requests wait while the shard is fenced.
-        if *self.shard.standing() == Standing::Registered {
+        if takes_requests {
             self.state.take_events(events);
         }
         self.timers.wake(now.instant);
@@ -196,6 +210,9 @@ impl<S: Service> ShardLoop<S> {
             recorder.add(RecordedCall::EndOfTurn(now, Digest::of(effects)));
         }
         self.state.set_pressure(self.shard.pressure());
+        if let Standing::Excluded(_) = self.shard.standing() {
+            self.stop.request_once();
+        }
         self.perform()?;
         self.stall_detector.end_step(|| "what a turn wants done");
         self.measure(now.instant);
@@ -215,12 +232,16 @@ impl<S: Service> ShardLoop<S> {
 
     fn view(&self, now: Instant) -> ShutdownView {
         let core_stopped = match self.turn.phase {
-            ShutdownPhase::Stopping(ticket) => self.state.is_answered(ticket),
+            ShutdownPhase::HandingOver(ticket) | ShutdownPhase::Stopping(ticket) => {
+                self.state.is_answered(ticket)
+            }
             _ => false,
         };
         let urgency = match self.stop.urgency() {
-            // A graceful stop waits for the registration, as it does for recovery.
-            Urgency::Graceful if *self.shard.standing() != Standing::Registered => Urgency::None,
+            // A single node's graceful stop waits for the registration, as it does for recovery.
+            Urgency::Graceful if self.handover == Handover::None && !self.takes_requests() => {
+                Urgency::None
+            }
             urgency => urgency,
         };
         ShutdownView {
@@ -228,6 +249,7 @@ impl<S: Service> ShardLoop<S> {
             urgency,
             shards: usize::from(self.state.shards()),
             has_connections: !self.acceptor.connections.is_empty(),
+            handover: self.handover,
             core_stopped,
         }
     }
@@ -236,9 +258,25 @@ impl<S: Service> ShardLoop<S> {
         self.turn.phase.step(self.view(now), &self.shutdown_progress)
     }
 
+    /// Gives the core an event that it will answer, behind the requests if it takes any.
+    fn ask(&mut self, event: fn(Ticket) -> Event) -> Ticket {
+        let ticket = self.state.open_ticket();
+        match self.takes_requests() {
+            true => self.state.push(event(ticket)),
+            false => self.turn.waiting.push_back(event(ticket)),
+        }
+        ticket
+    }
+
     fn advance_phase(&mut self, now: Instant) {
         while let Some(step) = self.next_step(now) {
             self.turn.phase = match step {
+                ShutdownStep::HandOver => ShutdownPhase::HandingOver(self.ask(Event::Leave)),
+                ShutdownStep::HandedOver => {
+                    self.shutdown_progress.handed_over();
+                    self.stop.wake_shards();
+                    ShutdownPhase::Running
+                }
                 ShutdownStep::Drain => {
                     self.acceptor.drain();
                     ShutdownPhase::draining(now)
@@ -249,11 +287,7 @@ impl<S: Service> ShardLoop<S> {
                     self.stop.wake_shards();
                     ShutdownPhase::Drained
                 }
-                ShutdownStep::Stop => {
-                    let ticket = self.state.open_ticket();
-                    self.state.push(Event::Stop(ticket));
-                    ShutdownPhase::Stopping(ticket)
-                }
+                ShutdownStep::Stop => ShutdownPhase::Stopping(self.ask(Event::Stop)),
                 ShutdownStep::Stopped => {
                     self.shutdown_progress.one_stopped();
                     self.stop.wake_shards();
@@ -285,7 +319,7 @@ impl<S: Service> ShardLoop<S> {
 
     fn has_work(&self, now: Instant) -> bool {
         !self.turn.waiting.is_empty()
-            || (self.state.has_events() && *self.shard.standing() == Standing::Registered)
+            || (self.state.has_events() && self.takes_requests())
             || !self.state.mailbox().is_empty()
             || self.ring.borrow_mut().has_completed()
             || self.turn.phase == ShutdownPhase::Over

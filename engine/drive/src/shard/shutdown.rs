@@ -1,8 +1,9 @@
 //! The graceful shutdown of a shard, in step with the others: all drain their connections, then all
 //! cores write what they have to the disk, then all end. (A shard that ended earlier could not
-//! answer the others' calls.)
+//! answer the others' calls.) In a cluster, all keep serving until shard 0 has handed over the
+//! broker's leaderships.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use corelog_core::id::{Instant, Ticket};
 
@@ -14,6 +15,7 @@ const DRAIN_MS: u64 = 10_000;
 /// How many shards have reached a phase.
 #[derive(Debug, Default)]
 pub(crate) struct ShutdownProgress {
+    is_handed_over: AtomicBool,
     drained: AtomicUsize,
     stopped: AtomicUsize,
 }
@@ -23,6 +25,8 @@ pub(crate) struct ShutdownProgress {
 pub(crate) enum ShutdownPhase {
     /// It serves.
     Running,
+    /// It serves, and its core answers the ticket when the leaderships have moved.
+    HandingOver(Ticket),
     /// Its connections are ending, until this instant.
     Draining(Instant),
     /// It has no connections; others may have.
@@ -35,6 +39,17 @@ pub(crate) enum ShutdownPhase {
     Over,
 }
 
+/// A shard's part in the handover of leaderships.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Handover {
+    /// A single node has none.
+    None,
+    /// Its core performs it.
+    Performs,
+    /// It waits for shard 0.
+    Waits,
+}
+
 /// What the next phase depends on.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ShutdownView {
@@ -42,13 +57,18 @@ pub(crate) struct ShutdownView {
     pub(crate) urgency: Urgency,
     pub(crate) shards: usize,
     pub(crate) has_connections: bool,
-    /// Whether its core has answered the stop.
+    pub(crate) handover: Handover,
+    /// Whether its core has answered the ticket of the phase.
     pub(crate) core_stopped: bool,
 }
 
 /// What takes a shard from one phase to the next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ShutdownStep {
+    /// Ask the core to hand over the leaderships.
+    HandOver,
+    /// It has: tell the others.
+    HandedOver,
     /// Ask the connections to end.
     Drain,
     /// Connections are gone, or their time is up: end those that are left, tell the others.
@@ -73,9 +93,14 @@ impl ShutdownPhase {
         }
         let all = |counter: &AtomicUsize| counter.load(Ordering::SeqCst) >= view.shards;
         match self {
-            ShutdownPhase::Running => {
-                (view.urgency == Urgency::Graceful).then_some(ShutdownStep::Drain)
-            }
+            ShutdownPhase::Running if view.urgency != Urgency::Graceful => None,
+            ShutdownPhase::Running => match view.handover {
+                _ if progress.is_handed_over.load(Ordering::SeqCst) => Some(ShutdownStep::Drain),
+                Handover::None => Some(ShutdownStep::Drain),
+                Handover::Performs => Some(ShutdownStep::HandOver),
+                Handover::Waits => None,
+            },
+            ShutdownPhase::HandingOver(_) => view.core_stopped.then_some(ShutdownStep::HandedOver),
             ShutdownPhase::Draining(until) => {
                 let over = !view.has_connections || view.now >= until;
                 over.then_some(ShutdownStep::Drained)
@@ -102,6 +127,10 @@ impl ShutdownPhase {
 }
 
 impl ShutdownProgress {
+    pub(crate) fn handed_over(&self) {
+        self.is_handed_over.store(true, Ordering::SeqCst);
+    }
+
     pub(crate) fn one_drained(&self) {
         self.drained.fetch_add(1, Ordering::SeqCst);
     }
@@ -120,6 +149,7 @@ mod tests {
         urgency: Urgency::Graceful,
         shards: 2,
         has_connections: true,
+        handover: Handover::None,
         core_stopped: false,
     };
 
@@ -155,10 +185,27 @@ mod tests {
     }
 
     #[test]
+    fn no_shard_of_a_cluster_drains_before_the_handover() {
+        let progress = ShutdownProgress::default();
+        let [first, other] =
+            [Handover::Performs, Handover::Waits].map(|handover| ShutdownView { handover, ..VIEW });
+        let (running, waiting) = (ShutdownPhase::Running, ShutdownPhase::HandingOver(Ticket(1)));
+        assert_eq!(running.step(first, &progress), Some(ShutdownStep::HandOver));
+        assert_eq!((waiting.step(first, &progress), running.step(other, &progress)), (None, None));
+        let answered = ShutdownView { core_stopped: true, ..first };
+        assert_eq!(waiting.step(answered, &progress), Some(ShutdownStep::HandedOver));
+        progress.handed_over();
+        for view in [first, other] {
+            assert_eq!(running.step(view, &progress), Some(ShutdownStep::Drain));
+        }
+    }
+
+    #[test]
     fn at_once_leaves_from_anywhere() {
         let view = ShutdownView { urgency: Urgency::AtOnce, ..VIEW };
         let phases = [
             ShutdownPhase::Running,
+            ShutdownPhase::HandingOver(Ticket(1)),
             ShutdownPhase::draining(VIEW.now),
             ShutdownPhase::Drained,
             ShutdownPhase::Stopping(Ticket(1)),

@@ -33,7 +33,7 @@ use crate::runtime::timers::Timers;
 use crate::shard::effects::EffectHandler;
 use crate::shard::event_loop::{ShardLoop, Turn};
 use crate::shard::handle::ShardHandle;
-use crate::shard::shutdown::ShutdownProgress;
+use crate::shard::shutdown::{Handover, ShutdownProgress};
 use crate::shard::state::{ShardState, ShardStateSetup};
 use crate::shard::stop::Stop;
 use crate::storage::identity::Identity;
@@ -97,15 +97,15 @@ pub(crate) async fn run_shard<S: Service>(
         let mut event_loop = prepare(parts, service)?;
         // Making the shard was no step: nobody could be waiting yet.
         event_loop.stall_detector.start_step();
-        event_loop.register().await.context("driving the disk of", layout.root())?;
+        let accepts = event_loop.register().await.context("driving the disk of", layout.root())?;
         match event_loop.shard.standing() {
-            Standing::Registered => Ok(Some(event_loop)),
+            Standing::Registered => Ok(accepts.then_some(event_loop)),
             Standing::Fenced => Ok(None),
             Standing::Failed(error) => Err(not_registered(error, layout.root())),
             Standing::Excluded(failure) => Err(RunError::Cluster(failure.clone())),
         }
     };
-    let event_loop = match registered.await {
+    let mut event_loop = match registered.await {
         Ok(Some(event_loop)) => event_loop,
         Ok(None) => return Ok(()),
         Err(error) => {
@@ -119,7 +119,9 @@ pub(crate) async fn run_shard<S: Service>(
     let tasks = event_loop.acceptor.start();
     let _ = started.send(Ok(()));
     drop(started);
-    let result = event_loop.run().await;
+    let result = event_loop.run().await.context("driving the disk of", layout.root());
+    let standing = event_loop.shard.standing().clone();
+    drop(event_loop);
     if result.is_err() {
         stop.now();
     }
@@ -133,7 +135,18 @@ pub(crate) async fn run_shard<S: Service>(
         }
         glommio::executor().yield_now().await;
     }
-    result.context("driving the disk of", layout.root())
+    match standing {
+        Standing::Excluded(failure) => Err(RunError::Cluster(failure)),
+        _ => result,
+    }
+}
+
+fn handover(setup: &ShardSetup) -> Handover {
+    match (&setup.membership, setup.id.0) {
+        (None, _) => Handover::None,
+        (Some(_), 0) => Handover::Performs,
+        (Some(_), _) => Handover::Waits,
+    }
 }
 
 fn not_registered(error: &MetadataError, directory: &Path) -> RunError {
@@ -187,6 +200,7 @@ fn prepare<S: Service>(
     };
     Ok(ShardLoop {
         recorder: context.record.map(|recording| recording.begin(&setup)),
+        handover: handover(&setup),
         shard: Shard::new(setup),
         clock,
         state,

@@ -46,6 +46,13 @@ impl Stop {
         self.wake_shards();
     }
 
+    /// Ends the run gracefully, unless it is ending already.
+    pub(crate) fn request_once(&self) {
+        if self.0.urgency.fetch_max(Urgency::Graceful as u8, Ordering::SeqCst) == 0 {
+            self.wake_shards();
+        }
+    }
+
     /// Ends the run at once, as a crash would, but for an error code.
     pub fn now(&self) {
         self.0.urgency.store(Urgency::AtOnce as u8, Ordering::SeqCst);

@@ -9,6 +9,7 @@ pub(crate) mod format;
 pub(crate) mod identity;
 pub(crate) mod journal_size;
 pub(crate) mod layout;
+pub(crate) mod membership;
 pub(crate) mod meta_properties;
 mod orphans;
 mod read_files;

@@ -26,6 +26,7 @@ pub(crate) fn settings(dir: &Path, shards: usize) -> Settings {
     Settings {
         data_dirs: vec![dir.to_path_buf()],
         lost_dirs: Vec::new(),
+        cordoned_dirs: Vec::new(),
         cores: (0..shards).map(|shard| usize::from(cores[shard % cores.len()].0)).collect(),
         listen: vec![SocketAddr::from(([127, 0, 0, 1], 0))],
         cluster_id: None,

@@ -1,0 +1,6 @@
+//! The lifecycle's machines against a model of Kafka's controller.
+
+pub(crate) mod controller;
+mod directories;
+mod health;
+mod membership;

@@ -1,0 +1,97 @@
+//! Each shard's watch over its own disk and partitions, which it reports to shard 0.
+
+use std::collections::BTreeSet;
+
+use crate::id::{EffectId, Instant, TopicPartition};
+use crate::io::context::Context;
+use crate::io::disk::{Health, Intake};
+use crate::io::effect::{Durability, FileAction};
+use crate::io::lifecycle::{DiskState, LifecycleMessage};
+use crate::io::message::{METADATA_SHARD, Message};
+use crate::io::setup::ShardSetup;
+use crate::log::ReadError;
+use crate::partition::Partitions;
+use crate::storage::Storage;
+
+/// The writes of a shard that acknowledgements depend on.
+#[derive(Debug)]
+pub(crate) struct Watch {
+    timeout_ms: u64,
+    /// Journal writes, durable segment writes and barriers in flight, oldest first.
+    writes: Vec<(EffectId, Instant)>,
+    /// The newest effect that was put there.
+    newest: EffectId,
+    reported: DiskState,
+    /// The partitions that shard 0 knows to be offline.
+    offline: BTreeSet<TopicPartition>,
+}
+
+impl Watch {
+    /// `None` on a single node.
+    pub(crate) fn new(setup: &ShardSetup) -> Option<Watch> {
+        let settings = setup.limits.cluster.as_ref().filter(|_| setup.membership.is_some())?;
+        let offline = setup.partitions.iter().filter(|one| one.health == Health::Offline);
+        Some(Watch {
+            timeout_ms: settings.disk_hang_timeout_ms,
+            writes: Vec::new(),
+            newest: EffectId(0),
+            reported: DiskState::Working,
+            offline: offline.map(|one| one.partition).collect(),
+        })
+    }
+
+    pub(crate) fn next_deadline(&self) -> Option<Instant> {
+        self.hangs_at().filter(|_| self.reported != DiskState::Hung)
+    }
+
+    fn hangs_at(&self) -> Option<Instant> {
+        self.writes.first().map(|(_, since)| since.plus_ms(self.timeout_ms))
+    }
+
+    /// Notes the writes of this turn, and reports a change of the disk's state.
+    pub(crate) fn end_of_turn(&mut self, storage: &Storage, cx: &mut Context<'_>) {
+        let (now, seen) = (cx.now.instant, self.newest);
+        let journal = cx.fx.journal.iter().map(|write| write.id);
+        let direct = cx.fx.segments.iter().filter(|write| write.durability == Durability::Durable);
+        let barriers = cx.fx.files.iter().filter(|file| matches!(file.action, FileAction::Barrier));
+        let ids = journal.chain(direct.map(|write| write.id)).chain(barriers.map(|file| file.id));
+        for id in ids.filter(|id| *id > seen) {
+            self.writes.push((id, now));
+            self.newest = self.newest.max(id);
+        }
+        self.writes.retain(|(id, _)| storage.label(*id).is_some());
+        let state = match storage.intake() {
+            _ if self.hangs_at().is_some_and(|at| at <= now) => DiskState::Hung,
+            Intake::Refused(_) => DiskState::Full,
+            Intake::Open => DiskState::Working,
+        };
+        if std::mem::replace(&mut self.reported, state) != state {
+            self.report(cx);
+        }
+    }
+
+    pub(crate) fn report(&self, cx: &mut Context<'_>) {
+        cx.send(METADATA_SHARD, Message::Lifecycle(LifecycleMessage::Report(self.reported)));
+    }
+
+    /// A partition has changed its role, gone offline or been removed. The failure of a whole
+    /// shard is reported as that of its directory.
+    pub(crate) fn on_role(
+        &mut self,
+        partition: TopicPartition,
+        partitions: &Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        let storage = partitions.storage();
+        let health = match partitions.slot(partition).map(|slot| storage.log(slot)) {
+            Some(Err(ReadError::Offline))
+                if !storage.is_offline() && self.offline.insert(partition) =>
+            {
+                Health::Offline
+            }
+            None if self.offline.remove(&partition) => Health::Online,
+            _ => return,
+        };
+        cx.send(METADATA_SHARD, Message::Lifecycle(LifecycleMessage::Partition(partition, health)));
+    }
+}

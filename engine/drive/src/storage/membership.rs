@@ -1,0 +1,127 @@
+//! The facts about the host and the data directories with which a broker returns to its cluster.
+
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
+use std::os::unix::fs::MetadataExt;
+use std::path::{self, Path, PathBuf};
+use std::time::UNIX_EPOCH;
+
+use corelog_core::boot::{DirectoryFacts, MembershipPlan};
+use corelog_core::io::cluster::ClusterSettings;
+use corelog_core::metadata::registration::{Registration, RunState, StoredRegistration};
+
+use crate::error::{IoContext, RunError};
+use crate::settings::Settings;
+use crate::storage::directories::DataDirectories;
+use crate::storage::directory::DataDirectory;
+use crate::storage::replace::replace_file;
+
+/// A random UUID of the running kernel, which containers share with their host.
+const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
+
+/// `bound` has the addresses of the listeners, in their order.
+pub(crate) fn plan(
+    settings: &Settings,
+    cluster: &ClusterSettings,
+    directories: &DataDirectories,
+    bound: &[SocketAddr],
+) -> Result<MembershipPlan, RunError> {
+    let first = &directories.usable[0];
+    let facts = |directory: &DataDirectory| {
+        let path = path::absolute(directory.path()).context("resolving", directory.path())?;
+        let journals = directory.layout.journals();
+        Ok(DirectoryFacts {
+            fingerprint: fingerprint(&journals).context("reading", journals)?,
+            is_cordoned: settings.cordoned_dirs.contains(&path),
+            path: path.display().to_string(),
+        })
+    };
+    Ok(MembershipPlan {
+        registration: advertised(&settings.registration, &cluster.controller_listener, bound),
+        stored: read(first)?,
+        host: host(&first.layout.lock()),
+        directories: directories.usable.iter().map(facts).collect::<Result<_, RunError>>()?,
+        has_unusable_directories: directories.usable.len() < settings.data_dirs.len(),
+    })
+}
+
+/// Notes that every shard has written all its records. The shards must have ended.
+pub(crate) fn note_stopped(first: &DataDirectory) -> Result<(), RunError> {
+    match read(first)?.as_deref().and_then(StoredRegistration::decode) {
+        Some(stored) if stored.start == first.meta.start && stored.state == RunState::Running => {
+            let stored = StoredRegistration { state: RunState::Stopped, ..stored };
+            replace_file(&file(first), stored.encode().as_bytes()).context("writing", file(first))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn file(first: &DataDirectory) -> PathBuf {
+    first.layout.root().join(StoredRegistration::FILE)
+}
+
+fn read(first: &DataDirectory) -> Result<Option<Vec<u8>>, RunError> {
+    match fs::read(file(first)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        bytes => bytes.map(Some).context("reading", file(first)),
+    }
+}
+
+fn advertised(all: &Registration, controller_listener: &str, bound: &[SocketAddr]) -> Registration {
+    let mut registration = all.clone();
+    for (endpoint, address) in registration.endpoints.iter_mut().zip(bound) {
+        if endpoint.port == 0 {
+            endpoint.port = address.port();
+        }
+    }
+    registration.endpoints.retain(|endpoint| endpoint.name != controller_listener);
+    registration
+}
+
+/// The inode and its creation time, where the file system has one. A reboot or a rename keeps
+/// both; a copy of the files, also one that is restored to the same path, has others.
+fn fingerprint(path: &Path) -> io::Result<u128> {
+    let metadata = fs::metadata(path)?;
+    let created = metadata.created().ok().and_then(|at| at.duration_since(UNIX_EPOCH).ok());
+    Ok(u128::from(metadata.ino()) << 64 ^ created.unwrap_or_default().as_nanos())
+}
+
+/// A copy of the block device has another device number, or is mounted by another kernel.
+fn host(lock: &Path) -> Option<u128> {
+    let boot = fs::read_to_string(BOOT_ID).ok()?.trim().replace('-', "");
+    let lock = fs::metadata(lock).ok()?;
+    let file = u128::from(lock.dev()) << 64 | u128::from(lock.ino());
+    Some(u128::from_str_radix(&boot, 16).ok()? ^ file)
+}
+
+#[cfg(test)]
+mod tests {
+    use corelog_core::metadata::registration::Endpoint;
+
+    use super::*;
+
+    #[test]
+    fn bound_ports_are_advertised_and_the_controller_listener_is_not() {
+        let all = [("A", 0), ("CONTROLLER", 0), ("B", 19092)];
+        let endpoints =
+            all.map(|(name, port)| Endpoint { name: name.into(), host: "h".into(), port });
+        let bound = [4001, 4002, 4003].map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
+        let all = Registration { endpoints: endpoints.into(), rack: None };
+        let found = advertised(&all, "CONTROLLER", &bound).endpoints;
+        let found: Vec<_> = found.iter().map(|one| (one.name.as_str(), one.port)).collect();
+        assert_eq!(found, [("A", 4001), ("B", 19092)]);
+    }
+
+    #[test]
+    fn a_copy_has_other_fingerprints_and_a_renamed_file_the_same() {
+        let directory = crate::testdir::TestDir::new();
+        let [first, copy, renamed] = ["a", "b", "c"].map(|name| directory.path().join(name));
+        fs::write(&first, "lock").and_then(|()| fs::copy(&first, &copy)).expect("two files");
+        let of = |path: &Path| (fingerprint(path).expect("a file"), host(path).expect("a boot id"));
+        let (before, copied) = (of(&first), of(&copy));
+        assert!(before.0 != copied.0 && before.1 != copied.1);
+        fs::rename(&first, &renamed).expect("a rename");
+        assert_eq!(of(&renamed), before);
+    }
+}
