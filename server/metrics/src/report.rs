@@ -16,6 +16,8 @@ pub enum Check {
     Disk,
     /// Each partition is online.
     Partitions,
+    /// The controller has not fenced the broker.
+    Unfenced,
 }
 
 impl Check {
@@ -26,6 +28,7 @@ impl Check {
             Check::Directories => "directories",
             Check::Disk => "disk",
             Check::Partitions => "partitions",
+            Check::Unfenced => "unfenced",
         }
     }
 }

@@ -68,7 +68,7 @@ impl Collector {
         let snapshots = shards.snapshots().await?;
         let logs = logs::survey(shards, &snapshots[0].image, 0).await?;
         let directories = health::directories(shards).await?;
-        Ok(health::problems(&snapshots, &directories, &logs))
+        Ok(health::problems(shards.identity.node_id, &snapshots, &directories, &logs))
     }
 
     /// The counters alone; the engine is not asked.
@@ -94,7 +94,7 @@ impl Collector {
                 directory.space = disk::space(directory.path.clone().into()).await;
             }
         }
-        let problems = health::problems(&snapshots, &directories, &logs);
+        let problems = health::problems(shards.identity.node_id, &snapshots, &directories, &logs);
         let summary = Summary {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             cluster_id: shards.identity.cluster_id.clone(),

@@ -2,6 +2,7 @@
 
 use corelog_core::io::disk::Health;
 use corelog_core::io::request::{Reply, Request};
+use corelog_core::metadata::record::BrokerId;
 
 use super::logs::Logs;
 use crate::monitor::{Shards, Snapshot};
@@ -27,11 +28,16 @@ pub(super) async fn directories(shards: &Shards) -> Result<Vec<Directory>, Probl
 
 /// The checks that fail.
 pub(super) fn problems(
+    node_id: i32,
     shards: &[Snapshot],
     directories: &[Directory],
     logs: &Logs,
 ) -> Vec<Problem> {
     let mut problems = Vec::new();
+    if shards[0].image.broker(BrokerId(node_id)).is_none_or(|own| own.is_fenced) {
+        let reason = "the broker is fenced, and leads no partition";
+        problems.push(Problem::new(Check::Unfenced, reason, "the broker's log has the reason"));
+    }
     for Directory { path, .. } in directories.iter().filter(|directory| !directory.online) {
         problems.push(Problem::new(Check::Directories, format!("{path} is offline"), REPAIR));
     }
