@@ -16,7 +16,7 @@ use corelog_core::metadata::{Image, Topic};
 use corelog_drive::{LogRate, ShardHandle};
 use corelog_wire::text::Str;
 
-use crate::auto_creation::Creations;
+use crate::creations::Creations;
 use crate::fetch_sessions::SessionCache;
 use crate::limits::LimitLog;
 use crate::live_config::LiveConfig;

@@ -15,6 +15,7 @@ use corelog_wire::text::Str;
 use crate::broker::Broker;
 use crate::client::Client;
 use crate::cluster_view::ClusterView;
+use crate::follower_session::Connection;
 use crate::limits::Limit;
 use crate::response::ResponseHeader;
 use crate::translate::ApiError;
@@ -46,6 +47,11 @@ impl Call {
         let view =
             || ClusterView { image: self.broker.image(), listener: self.client.listener.clone() };
         self.broker.is_clustered().then(view)
+    }
+
+    /// The connection, as a follower's session needs it.
+    pub(crate) fn connection(&self) -> Connection<'_> {
+        Connection { broker: &self.broker, session: &self.client.follower_session }
     }
 
     /// This broker's endpoint for this client.

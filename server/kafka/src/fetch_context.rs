@@ -92,7 +92,7 @@ impl FetchContext {
         let next = session.borrow_mut().end_request();
         broker.shard.free(mem::take(&mut request.topics)).await;
         if broker.serves_followers {
-            Box::pin(follower_session::resume(call, &session)).await;
+            Box::pin(follower_session::resume(call.connection(), &session)).await;
         }
         request.topics = wanted(call, &session, next).await;
         Ok(FetchContext::Incremental(session, next))
@@ -108,7 +108,7 @@ impl FetchContext {
         let FetchContext::Incremental(session, epoch) = self else {
             unreachable!("only the partitions of an incremental fetch are parked");
         };
-        follower_session::resume(call, session).await;
+        follower_session::resume(call.connection(), session).await;
         call.shrink(call.grown);
         wanted(call, session, *epoch).await
     }
@@ -139,7 +139,7 @@ impl FetchContext {
                 if response.session_id == 0 {
                     log_no_room(call);
                 } else if call.broker.serves_followers {
-                    follower_session::begin(call, response.session_id);
+                    follower_session::begin(call.connection(), response.session_id);
                 }
                 call.broker.shard.free(asked).await;
             }
@@ -151,7 +151,12 @@ impl FetchContext {
                     Ok(()) => {
                         response.responses = news(&call.broker.shard, &session, all).await;
                         if call.broker.serves_followers {
-                            Box::pin(follower_session::park_idle(call, &session, reader)).await;
+                            Box::pin(follower_session::park_idle(
+                                call.connection(),
+                                &session,
+                                reader,
+                            ))
+                            .await;
                         }
                         session.borrow_mut().end_answer();
                     }

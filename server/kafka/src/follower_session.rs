@@ -17,7 +17,6 @@ use corelog_core::log::{Isolation, ReadError};
 use corelog_drive::{PendingReply, ShardHandle};
 
 use crate::broker::{AT_ONCE, Broker};
-use crate::call::Call;
 use crate::fetch_portions::part;
 use crate::fetch_sessions::{FetchSession, Idle, Place, SharedSession};
 
@@ -42,6 +41,13 @@ pub(crate) struct FollowerSession {
     next_sweep: Instant,
 }
 
+/// The broker that serves a connection's request, and the connection's session.
+#[derive(Clone, Copy)]
+pub(crate) struct Connection<'a> {
+    pub(crate) broker: &'a Rc<Broker>,
+    pub(crate) session: &'a RefCell<Option<FollowerSession>>,
+}
+
 /// The engine fetch of a parked group.
 struct StandingFetch {
     group: Place,
@@ -53,39 +59,42 @@ struct StandingFetch {
 }
 
 /// Ties a new session to the connection.
-pub(crate) fn begin(call: &Call, id: i32) {
-    let session = call.broker.fetch_sessions.borrow().find(id);
-    call.client.follower_session.replace(session.map(|one| FollowerSession::new(call, &one)));
+pub(crate) fn begin(connection: Connection<'_>, id: i32) {
+    let session = connection.broker.fetch_sessions.borrow().find(id);
+    connection.session.replace(session.map(|one| FollowerSession::new(connection, &one)));
 }
 
 /// Unparks the groups that have no standing fetch, and cancels the fetches of unparked groups.
 /// After a change of partitions all are unparked, since the follower may have left an ISR.
-pub(crate) async fn resume(call: &Call, session: &SharedSession) {
+pub(crate) async fn resume(connection: Connection<'_>, session: &SharedSession) {
     let mut parked = session.borrow().parked();
     {
-        let mut own = call.client.follower_session.borrow_mut();
+        let mut own = connection.session.borrow_mut();
         own.take_if(|own| !own.session.ptr_eq(&Rc::downgrade(session)));
-        let own = own.get_or_insert_with(|| FollowerSession::new(call, session));
-        let version = call.broker.image().topics_version();
+        let own = own.get_or_insert_with(|| FollowerSession::new(connection, session));
+        let version = connection.broker.image().topics_version();
         let is_current = std::mem::replace(&mut own.topics_version, version) == version;
         own.standing.retain(|one| is_current && parked.binary_search(&one.group).is_ok());
         parked.retain(|group| own.standing.binary_search_by_key(group, |one| one.group).is_err());
     }
     for group in parked {
-        call.broker.shard.yield_if_needed().await;
+        connection.broker.shard.yield_if_needed().await;
         session.borrow_mut().unpark(group);
     }
 }
 
 /// Awaits `read`; `None` if a parked partition changes first.
-pub(crate) async fn unless_woken<T>(call: &Call, read: impl Future<Output = T>) -> Option<T> {
+pub(crate) async fn unless_woken<T>(
+    connection: Connection<'_>,
+    read: impl Future<Output = T>,
+) -> Option<T> {
     let mut read = pin!(read);
     poll_fn(|cx| {
-        if call.broker.serves_followers
-            && let Some(own) = &mut *call.client.follower_session.borrow_mut()
+        if connection.broker.serves_followers
+            && let Some(own) = &mut *connection.session.borrow_mut()
         {
             let before = own.standing.len();
-            own.standing.retain_mut(|one| one.stands(&call.broker.shard, cx));
+            own.standing.retain_mut(|one| one.stands(&connection.broker.shard, cx));
             if own.standing.len() < before {
                 return Poll::Ready(None);
             }
@@ -96,13 +105,18 @@ pub(crate) async fn unless_woken<T>(call: &Call, read: impl Future<Output = T>) 
 }
 
 /// Parks the idle partitions of which the follower is an in-sync replica, if a sweep is due.
-pub(crate) async fn park_idle(call: &Call, session: &SharedSession, reader: &Reader) {
-    let (shard, image) = (&call.broker.shard, call.broker.image());
-    let (Reader::Follower { id, .. }, Some(cluster)) = (reader, &call.broker.config.cluster) else {
+pub(crate) async fn park_idle(
+    connection: Connection<'_>,
+    session: &SharedSession,
+    reader: &Reader,
+) {
+    let (shard, image) = (&connection.broker.shard, connection.broker.image());
+    let (Reader::Follower { id, .. }, Some(cluster)) = (reader, &connection.broker.config.cluster)
+    else {
         return;
     };
     let (now, wait_ms) = (shard.instant(), cluster.replication.lag_time_ms / RENEWALS);
-    match &mut *call.client.follower_session.borrow_mut() {
+    match &mut *connection.session.borrow_mut() {
         Some(own) if own.next_sweep <= now && wait_ms >= SWEEP_MS => {
             own.next_sweep = now.plus_ms(SWEEP_MS);
         }
@@ -123,7 +137,7 @@ pub(crate) async fn park_idle(call: &Call, session: &SharedSession, reader: &Rea
         // Groups that expire together would be one long turn.
         let wait_ms = wait_ms - group.wrapping_mul(37) % (wait_ms / 4);
         let standing = StandingFetch::submit(shard, group, some, reader, wait_ms);
-        if let Some(own) = &mut *call.client.follower_session.borrow_mut() {
+        if let Some(own) = &mut *connection.session.borrow_mut() {
             own.standing.push(standing);
         }
     }
@@ -135,13 +149,13 @@ fn partition_of(idle: &Idle) -> TopicPartition {
 }
 
 impl FollowerSession {
-    fn new(call: &Call, session: &SharedSession) -> FollowerSession {
+    fn new(connection: Connection<'_>, session: &SharedSession) -> FollowerSession {
         FollowerSession {
-            broker: call.broker.clone(),
+            broker: connection.broker.clone(),
             session: Rc::downgrade(session),
             standing: Vec::new(),
-            topics_version: call.broker.image().topics_version(),
-            next_sweep: call.broker.shard.instant(),
+            topics_version: connection.broker.image().topics_version(),
+            next_sweep: connection.broker.shard.instant(),
         }
     }
 }

@@ -20,6 +20,7 @@ mod cluster_view;
 mod config_changes;
 mod config_resource;
 mod cost;
+mod creations;
 mod fetch_context;
 mod fetch_portions;
 mod fetch_sessions;

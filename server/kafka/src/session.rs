@@ -20,9 +20,9 @@ use corelog_wire::reader::Reader;
 
 use crate::admission::UndecodedRequest;
 use crate::api::{Dispatch, api_versions};
-use crate::auto_creation::Creations;
 use crate::broker::Broker;
 use crate::client::Client;
+use crate::creations::Creations;
 use crate::fetch_context::{follower_session_limits, session_limits};
 use crate::fetch_sessions::SessionCache;
 use crate::forwarding::opaque;

@@ -212,14 +212,10 @@ pub(crate) fn append(error: &AppendError) -> ApiError {
             "The partition is moving to another directory of this broker; retry.",
         ),
         AppendError::NotLeader => ApiError::from(ErrorCode::NotLeaderOrFollower),
-        AppendError::NotEnoughReplicas => ApiError::new(
-            ErrorCode::NotEnoughReplicas,
-            "The partition has fewer in-sync replicas than min.insync.replicas.",
-        ),
-        AppendError::NotEnoughReplicasAfterAppend => ApiError::new(
-            ErrorCode::NotEnoughReplicasAfterAppend,
-            "The batch was written, but to fewer in-sync replicas than min.insync.replicas.",
-        ),
+        AppendError::NotEnoughReplicas => small_isr(ErrorCode::NotEnoughReplicas),
+        AppendError::NotEnoughReplicasAfterAppend => {
+            small_isr(ErrorCode::NotEnoughReplicasAfterAppend)
+        }
         AppendError::DiskFull => ApiError::new(
             ErrorCode::KafkaStorageError,
             "The disk is full; records are accepted again once there is room.",
@@ -233,6 +229,12 @@ pub(crate) fn append(error: &AppendError) -> ApiError {
             format!("The journal takes batches of at most {max} bytes (journal.file.bytes / 4)."),
         ),
     }
+}
+
+fn small_isr(code: ErrorCode) -> ApiError {
+    let why = "The partition has fewer in-sync replicas than min.insync.replicas; retry, and check \
+               its brokers.";
+    ApiError::new(code, why)
 }
 
 /// For a batch that the ISR has not acknowledged within the request's timeout.

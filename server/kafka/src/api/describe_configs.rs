@@ -25,6 +25,7 @@ use corelog_config::describe::{
     ConfigEntry, SynonymValue, describe_broker, describe_client_metrics, describe_cluster,
     describe_group, describe_topic,
 };
+use corelog_config::origin::Origin;
 
 /// Up to so many resources and names of settings are described on the shard's thread.
 const FEW: usize = 10;
@@ -78,12 +79,23 @@ fn describe(
         let keys: Option<BTreeSet<&str>> = keys.map(|keys| keys.iter().map(|key| &**key).collect());
         let is_wanted = |entry: &ConfigEntry| keys.as_ref().is_none_or(|k| k.contains(entry.name));
         let wanted = entries.into_iter().filter(is_wanted);
+        let mut configs: Vec<_> = wanted.map(|entry| shown(request, entry)).collect();
+        if config.cluster.is_some()
+            && resource.resource_type == BROKER
+            && resource.resource_name.is_empty()
+        {
+            let stored = image.broker_configs(None);
+            let is_wanted = |name: &&str| keys.as_ref().is_none_or(|keys| keys.contains(name));
+            let is_foreign = |name: &&str| configs.iter().all(|one| *one.name != **name);
+            let foreign = stored.keys().map(String::as_str).filter(is_wanted).filter(is_foreign);
+            configs.append(&mut foreign.map(foreign_default).collect());
+        }
         DescribeConfigsResult {
             error_code,
             error_message,
             resource_type: resource.resource_type,
             resource_name: resource.resource_name.clone(),
-            configs: wanted.map(|entry| shown(request, entry)).collect(),
+            configs,
         }
     });
     let results = results.collect();
@@ -148,6 +160,18 @@ fn shown(request: &DescribeConfigsRequest, entry: ConfigEntry) -> DescribeConfig
         synonyms: if request.include_synonyms { synonyms.collect() } else { Vec::new() },
         config_type: entry.config_type as i8,
         documentation: request.include_documentation.then(|| Str::from(entry.documentation)),
+    }
+}
+
+/// A cluster-wide config that only other brokers apply. As in Kafka, the value of an unknown config
+/// is withheld, since it may be a secret.
+fn foreign_default(name: &str) -> DescribeConfigsResourceResult {
+    DescribeConfigsResourceResult {
+        name: name.into(),
+        read_only: true,
+        config_source: Origin::DynamicDefault.source() as i8,
+        is_sensitive: true,
+        ..DescribeConfigsResourceResult::default()
     }
 }
 

@@ -69,7 +69,7 @@ impl Handler for FetchRequest {
             let request = |parts: &_| draft.engine_request(&call, &self, deadline, allowed, parts);
             let fetch = FetchPortions::new(shard, parts, request).await;
             context.take(shard, mem::take(&mut self.topics)).await;
-            match unless_woken(&call, read(shard, &fetch)).await {
+            match unless_woken(call.connection(), read(shard, &fetch)).await {
                 Some(read) => break (draft, fetch, read),
                 None => self.topics = Box::pin(context.after_wake(&mut call)).await,
             }
