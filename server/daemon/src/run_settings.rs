@@ -225,6 +225,7 @@ fn log_defaults(config: &Config) -> LogConfig {
             delete_retention_ms: topic.compaction.delete_retention_ms,
         },
         file_delete_delay_ms: topic.file_delete_delay_ms,
+        min_isr: topic.min_insync_replicas,
         producers: ProducerMemory {
             most: config.producers.per_partition_max as usize,
             expiration_ms: i64::try_from(config.producers.expiration_ms).unwrap_or(i64::MAX),

@@ -81,6 +81,9 @@ impl ManifestState {
             Record::LogStart { partition, offset } => {
                 _ = self.partitions.get_mut(&partition)?.start_at(offset);
             }
+            Record::Committed(partition, committed) => {
+                self.partitions.get_mut(&partition)?.committed = committed;
+            }
             Record::Lost(partition) => {
                 self.partitions.remove(&partition);
                 self.lost.insert(partition);
@@ -169,5 +172,6 @@ pub fn snapshot(partition: TopicPartition, image: &LogImage, producers: Bytes) -
             producers,
         }));
     }
+    records.extend(image.committed.up_to(image.end.offset).record(partition));
     records
 }

@@ -253,6 +253,7 @@ mod tests {
             pieces,
             aborted,
             preferred_replica: None,
+            is_urgent: false,
         })
     }
 

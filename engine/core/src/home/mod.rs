@@ -17,8 +17,8 @@ use crate::io::request::{
 use crate::log::ReadError;
 use crate::map::Map;
 use crate::metadata::Command;
+use crate::partition::Partitions;
 use crate::placement::Placement;
-use crate::storage::Storage;
 use calls::{Calls, OpenCall};
 use delete::DeleteJoin;
 use fetch::FetchJoin;
@@ -69,7 +69,7 @@ impl Home {
         &mut self,
         ticket: Ticket,
         request: Request,
-        storage: &Storage,
+        partitions: &Partitions,
         cx: &mut Context<'_>,
     ) {
         match request {
@@ -79,9 +79,9 @@ impl Home {
             Request::Describe(parts) => self.describe(ticket, &parts, cx),
             Request::Move(parts) => self.move_partitions(ticket, &parts, cx),
             Request::Directories => {
-                cx.reply(ticket, Reply::Directories(storage.directories().to_vec()))
+                cx.reply(ticket, Reply::Directories(partitions.storage().directories().to_vec()))
             }
-            Request::Survey(from) => cx.reply(ticket, storage.survey(from)),
+            Request::Survey(from) => cx.reply(ticket, partitions.survey(from, cx)),
             Request::Producers(partition) => self.list_producers(ticket, partition, cx),
             Request::Delete(delete) => self.delete(ticket, &delete, cx),
             Request::Metadata(command) => self.command(ticket, command, cx),

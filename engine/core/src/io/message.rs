@@ -65,6 +65,8 @@ pub enum Message {
     Command(CallId, metadata::Command),
     /// A client's request for the active controller (to shard 0).
     Forward(CallId, Box<Envelope>),
+    /// The shard that says so has sent followers so many bytes of throttled replicas.
+    LeaderThrottle(u64),
     /// Leaders propose ISR changes (to shard 0). A later one replaces an unsent one.
     AlterIsr(Vec<IsrChange>),
     /// The controller's decisions (from shard 0). Errors of whole requests are retried there.

@@ -15,5 +15,6 @@ pub mod moving;
 pub mod notice;
 pub mod peer;
 pub mod request;
+pub mod role;
 pub mod setup;
 pub(crate) mod throttle;

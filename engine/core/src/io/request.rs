@@ -13,6 +13,7 @@ use crate::id::{
 };
 use crate::io::disk::Health;
 use crate::io::peer::{Envelope, PeerFailure};
+use crate::io::role::{ReplicaCounts, Role};
 use crate::log::{EpochEnd, Isolation, LogDescription, Offsets, Piece, ReadError};
 use crate::metadata;
 use crate::metadata::record::BrokerId;
@@ -124,6 +125,12 @@ pub struct Surveyed {
     pub end: Offset,
     /// Whether its last compaction has failed.
     pub is_uncleanable: bool,
+    /// The log end offset.
+    pub log_end: Offset,
+    /// The role of this replica.
+    pub role: Role,
+    /// If it leads: its replicas.
+    pub replicas: ReplicaCounts,
 }
 
 /// One validated batch for one partition.
@@ -316,6 +323,8 @@ pub struct Fetched {
     pub aborted: Vec<(ProducerId, Offset)>,
     /// The replica that the consumer should fetch from (KIP-392); nothing is read then.
     pub preferred_replica: Option<BrokerId>,
+    /// Whether a follower must get these offsets without delay, even if there is no batch.
+    pub is_urgent: bool,
 }
 
 impl Fetched {
@@ -464,5 +473,7 @@ pub enum MetadataError {
 
 /// Whether the reader is to know of this at once, however little there is to read.
 pub(crate) fn is_urgent(result: &Result<Fetched, ReadError>) -> bool {
-    result.as_ref().map_or(true, |fetched| fetched.diverging.is_some())
+    result.as_ref().map_or(true, |fetched| {
+        fetched.is_urgent || fetched.diverging.is_some() || fetched.preferred_replica.is_some()
+    })
 }

@@ -81,6 +81,8 @@ pub enum Isolation {
     ReadUncommitted,
     /// Those that count: none behind the first open transaction.
     ReadCommitted,
+    /// Also those above the high watermark: for followers, and for a coordinator that loads.
+    LogEnd,
 }
 
 impl Log {
@@ -90,6 +92,7 @@ impl Log {
         match isolation {
             Isolation::ReadUncommitted => self.high_watermark(),
             Isolation::ReadCommitted => self.last_stable(),
+            Isolation::LogEnd => self.watermarks.end(),
         }
     }
 
@@ -99,12 +102,13 @@ impl Log {
     pub fn last_stable(&self) -> Boundary {
         let (high, start) = (self.high_watermark(), self.watermarks.log_start());
         let unstable = self.producers.first_unstable(high.offset);
-        match unstable.filter(|first| first.offset < high.offset) {
+        let stable = match unstable.filter(|first| first.offset < high.offset) {
             // Nothing is readable then, wherever that is.
             Some(first) if first.offset < start => Boundary { offset: start, ..first },
             Some(first) => first,
             None => high,
-        }
+        };
+        self.rebuilt_stable().filter(|bound| bound.offset < stable.offset).unwrap_or(stable)
     }
 
     /// Those with markers from an offset on.

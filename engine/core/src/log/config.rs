@@ -68,6 +68,8 @@ pub struct LogConfig {
     pub file_delete_delay_ms: u64,
     /// When a produce is acknowledged (`write.caching`).
     pub acknowledge: Acknowledge,
+    /// `min.insync.replicas`
+    pub min_isr: u32,
     /// What is remembered of its producers.
     pub producers: ProducerMemory,
     /// Bytes between two points of an index; no setting, small in tests.
@@ -91,6 +93,7 @@ impl Default for LogConfig {
             },
             file_delete_delay_ms: 60_000,
             acknowledge: Acknowledge::Durable,
+            min_isr: 1,
             producers: ProducerMemory { most: 10_000, expiration_ms: 24 * 3600 * 1000 },
             index_spacing: POINT_SPACING,
         }
@@ -173,6 +176,7 @@ impl LogConfig {
             compaction: self.compaction.with(topic),
             file_delete_delay_ms: number(topic, "file.delete.delay.ms", self.file_delete_delay_ms),
             acknowledge,
+            min_isr: number(topic, "min.insync.replicas", self.min_isr),
             producers: self.producers,
             index_spacing: self.index_spacing,
         }

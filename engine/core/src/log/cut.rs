@@ -396,9 +396,9 @@ impl Log {
         };
         let files = self.segments.iter().enumerate().filter_map(of).collect();
         let (partition, config, epoch) = (self.partition, self.config.clone(), self.epoch);
-        let layout = self.layout.next();
+        let (layout, high) = (self.layout.next(), self.high_watermark_truncated(image.end.offset));
         let log = Log::new(partition, image, config, epoch, ManifestEntry::Missing);
-        *self = Log { layout, directory: self.directory, ..log };
+        *self = Log { layout, high, directory: self.directory, ..log };
         files
     }
 }

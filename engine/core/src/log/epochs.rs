@@ -117,6 +117,18 @@ impl Log {
         self.epochs.note(epoch, self.watermarks.end().offset);
     }
 
+    /// The offset at which the current leader epoch starts; the log end offset if it has no record.
+    #[must_use]
+    pub fn epoch_start(&self) -> Offset {
+        let current = self.epochs.all().last().filter(|(epoch, _)| *epoch == self.epoch);
+        current.map_or(self.watermarks.end().offset, |(_, start)| *start)
+    }
+
+    /// This replica becomes the leader: another one may have refused batches that will be retried.
+    pub fn take_over(&mut self) {
+        self.producers.take_over();
+    }
+
     /// The leader epoch of the batch that holds `offset`.
     #[must_use]
     pub fn epoch_of(&self, offset: Offset) -> LeaderEpoch {

@@ -47,6 +47,7 @@ impl Log {
         }
         records.extend(self.closed_between(since.map(|sync| sync.position.segment), sync.position));
         records.extend(self.progress(since, sync, producers.into()));
+        records.extend(self.committed_offsets().record(self.partition));
         records.extend(self.next_start());
         records
     }
@@ -92,7 +93,8 @@ impl Log {
         let before = self.recorded.sync.position.segment;
         self.recorded = Recorded { entry: ManifestEntry::Present, sync };
         self.watermarks.set_synced(sync.position);
-        self.producers.recorded(sync.boundary.offset);
+        // The last stable offset needs the transactions that end above the high watermark.
+        self.producers.recorded(sync.boundary.offset.min(self.high_watermark_offset()));
         let from = self.segments.partition_point(|segment| segment.base < before);
         let mut grown = Vec::new();
         for segment in &mut self.segments[from..] {

@@ -4,7 +4,7 @@
 //! - `append`: a batch gets its offset and goes to memory; segments roll
 //! - `journaling`: memory goes into commits; commits become durable; entries are released
 //! - `flush`: whole blocks go to the segment; closed segments are sealed
-//! - `plan`: which bytes answer a read
+//! - `plan`: which bytes answer a read; `high_watermark`: how far consumers may read
 //! - `epochs`: which leader epoch wrote what; `aborted`: which transactions do not count
 //! - `start`: records that are deleted; `retention`: which are for their age or number
 //! - `cleaning`: segments that are compacted
@@ -22,6 +22,7 @@ mod direct;
 mod epochs;
 mod flush;
 mod gallop;
+mod high_watermark;
 mod index;
 mod index_file;
 mod journaling;
@@ -44,10 +45,12 @@ use crate::id::{DirectoryIndex, Instant, LeaderEpoch, Offset, Timestamp, TopicPa
 use crate::invariant;
 use crate::journal::commit::Seq;
 use crate::limits;
+use crate::manifest::record::Committed;
 use crate::position::{Boundary, Layout, LogVersion, Position};
 use crate::producer::Producers;
 use cleaning::Cleaning;
 use direct::Direct;
+use high_watermark::HighWatermark;
 use start::NextStart;
 use tail::Tail;
 
@@ -99,6 +102,8 @@ pub struct LogImage {
     pub aborted: Aborted,
     /// The idempotent producers' state.
     pub producers: Producers,
+    /// How far it was committed, if it is replicated.
+    pub committed: Committed,
 }
 
 impl LogImage {
@@ -115,6 +120,7 @@ impl LogImage {
             epochs: Epochs::default(),
             aborted: Aborted::default(),
             producers: Producers::new(limits::RECOVERED_PRODUCERS),
+            committed: Committed::default(),
         }
     }
 
@@ -159,6 +165,7 @@ pub struct Log {
     cleaning: Cleaning,
     tail: Tail,
     watermarks: Watermarks,
+    high: HighWatermark,
     producers: Producers,
     /// Where the next entry starts: at `journaled`, or at the start of that block when the block is
     /// in the segment already (ARCHITECTURE.md, invariant 8).
@@ -238,6 +245,7 @@ impl Log {
             cleaning,
             tail: Tail::new(partition),
             watermarks,
+            high: HighWatermark::new(image.committed, image.end.offset),
             producers,
             looked_for_expired: Instant::default(),
             journal_from: image.end.position.block_start(),
@@ -304,15 +312,6 @@ impl Log {
     /// Keeps it differently from now on.
     pub fn set_config(&mut self, config: Arc<LogConfig>) {
         self.config = config;
-    }
-
-    /// The offset behind the last record that consumers may read.
-    #[must_use]
-    pub fn high_watermark(&self) -> Boundary {
-        match self.config.acknowledge {
-            Acknowledge::Durable => self.watermarks.durable(),
-            Acknowledge::Cached => self.watermarks.end(),
-        }
     }
 
     /// Bytes of memory that its tail takes.

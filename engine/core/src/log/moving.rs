@@ -128,6 +128,7 @@ impl Log {
             epochs: self.epochs.clone(),
             aborted: self.aborted.clone(),
             producers: self.producers.clone(),
+            committed: self.committed_offsets(),
         }
     }
 

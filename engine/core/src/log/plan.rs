@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use crate::file::SegmentId;
 use crate::id::{LeaderEpoch, Offset, ProducerId, Timestamp};
 use crate::log::{EpochEnd, Index, Isolation, Log, NotLoaded, Piece, Points, ReadError, Segment};
-use crate::position::{Layout, Position};
+use crate::position::{Boundary, Layout, Position};
 use crate::record::BatchHeader;
 use crate::record::batch::HEADER_LEN;
 
@@ -184,7 +184,7 @@ impl Log {
 
     /// With the offsets that can be read.
     pub(super) fn out_of_range(&self) -> ReadError {
-        let (start, end) = (self.watermarks.log_start(), self.high_watermark().offset);
+        let (start, end) = (self.watermarks.log_start(), self.high_watermark_offset());
         ReadError::OutOfRange { start, end }
     }
 
@@ -197,12 +197,16 @@ impl Log {
     /// The answer that starts with the batch at `start`; `seen` are stored bytes from there on.
     fn answer(&self, start: Position, want: Want, seen: Option<&[u8]>) -> Plan {
         let limit = start.plus(u64::from(want.max_bytes));
-        let end = self.readable_end(start).min(self.readable(want.isolation).position);
-        if end <= limit {
-            return self.found(start, end, want);
+        let (bound, mut end) = (self.readable(want.isolation), self.readable_end(start));
+        if end <= start {
+            return Plan::Ready(Found::default());
         }
-        if let Some(cut) = self.known_cut(start, limit) {
-            return self.found(start, cut, want);
+        // Otherwise only the batches' headers tell where the bound is.
+        if start < bound.position {
+            end = end.min(bound.position);
+            if let Some(cut) = if end <= limit { Some(end) } else { self.known_cut(start, limit) } {
+                return self.found(start, cut, want);
+            }
         }
         let mut gathered = Vec::new();
         let seen = seen.or_else(|| {
@@ -213,22 +217,20 @@ impl Log {
             })
         });
         match seen {
-            Some(bytes) => self.walk(start, end, want, bytes),
+            Some(bytes) => self.walk(start, Boundary { position: end, ..bound }, want, bytes),
             None => self.look(start),
         }
     }
 
-    /// Where what may be read of this segment ends.
+    /// Where the batches of this segment end.
     fn readable_end(&self, start: Position) -> Position {
-        let high = self.high_watermark().position;
-        self.closed_end(start).map_or(high, |end| end.position.min(high))
+        self.segment_boundary(start).position
     }
 
     /// The last batch boundary behind `start` and not behind `limit` that the index knows.
     fn known_cut(&self, start: Position, limit: Position) -> Option<Position> {
-        let high = self.high_watermark().position;
-        let batch = self.tail.last_start_to(limit.min(high)).map(|batch| batch.position);
-        let at = limit.at.min(high_in(high, start));
+        let batch = self.tail.last_start_to(limit).map(|batch| batch.position);
+        let at = limit.at;
         let segment = self.segment(start.segment);
         let point = segment.and_then(|s| s.index.find(|points| points.by_position(at)).ok());
         let point = point.flatten().map(|point| Position { segment: start.segment, at: point.at });
@@ -236,9 +238,11 @@ impl Log {
     }
 
     /// Cuts behind the last batch that fits, told by the headers in `bytes`.
-    fn walk(&self, start: Position, end: Position, want: Want, bytes: &[u8]) -> Plan {
+    fn walk(&self, start: Position, end: Boundary, want: Want, bytes: &[u8]) -> Plan {
         let mut len = 0;
-        while let Ok(Some(header)) = header_at(bytes, len) {
+        while let Ok(Some(header)) = header_at(bytes, len)
+            && header.next_offset() <= end.offset
+        {
             let next = len + header.total_len();
             if next > want.max_bytes as usize {
                 match want.oversize {
@@ -250,7 +254,7 @@ impl Log {
             }
             len = next;
         }
-        self.found(start, start.plus(len as u64).min(end), want)
+        self.found(start, start.plus(len as u64).min(end.position), want)
     }
 
     /// The answer `from..to`.
@@ -259,7 +263,7 @@ impl Log {
             return Plan::Ready(Found::default());
         }
         let aborted = match want.isolation {
-            Isolation::ReadUncommitted => Vec::new(),
+            Isolation::ReadUncommitted | Isolation::LogEnd => Vec::new(),
             Isolation::ReadCommitted => self.aborted(want.offset, self.offset_behind(to)),
         };
         Plan::Ready(Found { pieces: self.pieces(from, to), aborted })
@@ -354,11 +358,11 @@ impl Log {
         self.segment(base).is_some()
     }
 
-    /// The segment behind this one, if it may be read.
+    /// The segment behind this one, if it has a batch.
     #[must_use]
     pub fn next_segment(&self, position: Position) -> Option<Position> {
         let next = self.closed_end(position).map(|end| Position::start_of(end.offset))?;
-        (next < self.high_watermark().position).then_some(next)
+        (next < self.watermarks.end().position).then_some(next)
     }
 
     /// Where reading ends in the segment of `position`.
@@ -393,10 +397,6 @@ impl Log {
         let index = self.segment(segment).map(|segment| &segment.index);
         index.and_then(Index::loaded).map_or(0, Points::memory)
     }
-}
-
-fn high_in(high: Position, start: Position) -> u64 {
-    if high.segment == start.segment { high.at } else { u64::MAX }
 }
 
 /// The header of the batch at `at`; `None` when `bytes` end before it does.

@@ -81,8 +81,8 @@ impl Log {
             let (next, bytes) = segment.end.map_or(active, |end| (end.next_offset, end.bytes));
             let is_too_many = excess >= bytes;
             let is_too_old = retention.ms.is_some_and(|most| segment.age(now) > most);
-            let is_durable = next <= durable.offset;
-            if bytes == 0 || !is_durable || !(is_too_old || is_too_many && excess > 0) {
+            let is_committed = next <= durable.offset.min(self.high_watermark_offset());
+            if bytes == 0 || !is_committed || !(is_too_old || is_too_many && excess > 0) {
                 break;
             }
             excess = excess.saturating_sub(bytes);

@@ -1,5 +1,6 @@
 //! The manifest of a shard: how far each of its partitions is in segments, durably. It is why a
 //! start opens no file of a partition and reads no segment.
 
+mod committed;
 pub mod parts;
 pub mod record;

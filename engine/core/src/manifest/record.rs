@@ -18,12 +18,15 @@ use crate::position::{Boundary, LogVersion, Point, Position, SegmentEnd};
 use crate::position::{get_length, get_offset, get_point, get_position, put_point};
 use crate::producer::{self, AbortedTransaction};
 
+pub use super::committed::Committed;
+
 /// The format that this broker writes. It reads earlier ones too, which have other kinds of some
-/// records: format 4 knows of no aborted transactions; format 3 does not say when segments were
+/// records: format 5 has no high watermarks;
+/// format 4 knows of no aborted transactions; format 3 does not say when segments were
 /// appended to, nor does it know of cleaned ones; format 2 knows no generations of segments and no
 /// versions of producers' entries; format 1, besides, does not say which other files there are, and
 /// has all points of the active segment and no word of its index file.
-pub const FORMAT: u32 = 5;
+pub const FORMAT: u32 = 6;
 
 /// The oldest format that this broker reads.
 const OLDEST: u32 = 1;
@@ -82,6 +85,8 @@ pub enum Record {
         /// The offset.
         offset: Offset,
     },
+    /// Kind 19, since format 6. How far a replicated partition was committed.
+    Committed(TopicPartition, Committed),
     /// Kind 8. How far the partition is has been lost: only its segments can tell.
     Lost(TopicPartition),
     /// Kind 9. The shard has this journal file, with zeros or commits in all its length. Durable
@@ -295,6 +300,10 @@ fn put_record(out: &mut BytesMut, record: &Record) {
             put_partition(out, 6, *partition);
             out.put_i64_le(offset.0);
         }
+        Record::Committed(partition, committed) => {
+            put_partition(out, 19, *partition);
+            committed.put(out);
+        }
         Record::Lost(partition) => put_partition(out, 8, *partition),
         Record::Journal { slot, bytes } => {
             out.put_u8(9);
@@ -352,6 +361,7 @@ fn get_record(fields: &mut Fields<'_>) -> Option<Record> {
         16 => Record::Synced(get_synced(fields, 4)?),
         17 => get_log(fields, 4)?,
         18 => Record::Synced(get_synced(fields, 5)?),
+        19 => Record::Committed(get_partition(fields)?, Committed::get(fields)?),
         _ => return None,
     })
 }
@@ -517,6 +527,10 @@ mod tests {
             Record::Journal { slot: 3, bytes: 1 << 25 },
             Record::Durable(Seq(78)),
             Record::Rescue { file: RescueFile { partition, start: 2 }, bytes: 8192 },
+            Record::Committed(
+                partition,
+                Committed { high_watermark: Offset(11), last_stable: Offset(10) },
+            ),
         ]
     }
 
@@ -571,7 +585,7 @@ mod tests {
                 out.put_slice(&spelled[1..behind - 36]);
                 return out.put_slice(&spelled[behind..]);
             }
-            _ if format == 4 => return out.put_slice(&spelled),
+            _ if format >= 4 => return out.put_slice(&spelled),
             Record::Closed { .. } => ([4, 4, 13], None),
             Record::Synced(synced) => ([5, 12, 14], Some(&synced.producers)),
             Record::Partition { .. } => {
@@ -593,19 +607,22 @@ mod tests {
 
     #[test]
     fn earlier_formats_are_read() {
-        for format in [1, 2, 3, 4] {
+        for format in [1, 2, 3, 4, 5] {
             let mut old = Append::default();
             let mut expected = records();
+            expected.retain(|record| !matches!(record, Record::Committed(..)));
             expected.iter().for_each(|record| put_earlier(&mut old.0, format, record));
             let known = |generation: SegmentGeneration| {
                 SegmentGeneration::appended(if format > 2 { generation.cut } else { 0 })
             };
             for record in &mut expected {
-                if let Record::Synced(synced) = record {
+                if let Record::Synced(synced) = record
+                    && format < 5
+                {
                     synced.aborted.clear();
                 }
                 match record {
-                    _ if format == 4 => {}
+                    _ if format >= 4 => {}
                     Record::Partition { cleaned, .. } => *cleaned = Offset::ZERO,
                     Record::Closed { segment, first_timestamp, appended, .. } => {
                         segment.generation = known(segment.generation);

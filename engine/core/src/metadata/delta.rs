@@ -43,6 +43,8 @@ pub enum Fate {
     Moved(Configs),
     /// They have a new leader epoch.
     Elected,
+    /// Their state has changed within a leader epoch: the ISR, for example.
+    Altered,
 }
 
 impl Change {
@@ -57,6 +59,11 @@ impl Delta {
     /// Whether topics are gone.
     pub(crate) fn removes_topics(&self) -> bool {
         self.changes.iter().any(|change| change.fate == Fate::Removed)
+    }
+
+    /// Whether a broker was registered, fenced, unfenced or otherwise changed since `old`.
+    pub(crate) fn changes_brokers(&self, old: &Image) -> bool {
+        !self.image.brokers().eq(old.brokers())
     }
 
     /// The change that committed `records` make to `old`.
@@ -108,7 +115,7 @@ impl Delta {
             }
         }
         if let Some(old) = old {
-            self.add_elected(old, new);
+            self.add_states(old, new);
         }
         if has_new_defaults || old.is_some_and(|old| old.configs != new.configs) {
             self.add(new.id, 0..before, Fate::Configured(new.configs.clone()));
@@ -117,15 +124,21 @@ impl Delta {
     }
 
     /// Neighbours share one change: a start elects the leaders of all partitions.
-    fn add_elected(&mut self, old: &Topic, new: &Topic) {
-        let mut first = 0;
+    fn add_states(&mut self, old: &Topic, new: &Topic) {
         for index in (0..old.partitions).map(PartitionIndex) {
-            if old.epochs(index).leader == new.epochs(index).leader {
-                self.add(new.id, first..index.0, Fate::Elected);
-                first = index.0 + 1;
+            let fate = match old.epochs(index).leader == new.epochs(index).leader {
+                false => Fate::Elected,
+                true if old.partition(index) != new.partition(index) => Fate::Altered,
+                true => continue,
+            };
+            let continues = |last: &&mut Change| {
+                last.topic == new.id && last.fate == fate && last.partitions.end == index.0
+            };
+            match self.changes.last_mut().filter(continues) {
+                Some(last) => last.partitions.end += 1,
+                None => self.add(new.id, index.0..index.0 + 1, fate),
             }
         }
-        self.add(new.id, first..old.partitions, Fate::Elected);
     }
 
     fn add(&mut self, topic: TopicId, partitions: Range<u32>, fate: Fate) {
@@ -150,6 +163,10 @@ fn touched(old: &Image, new: &Image, records: &[Record]) -> BTreeSet<TopicId> {
             Record::Config(config) if config.resource == ConfigResource::Topic => {
                 let named = [old, new].map(|image| image.topic(&config.resource_name));
                 ids.extend(named.into_iter().flatten().map(|topic| topic.id));
+            }
+            // It raises partition epochs, of one topic or of all.
+            Record::Other(other) if other.name() == "clear_elr" => {
+                ids.extend(new.topics().map(|topic| topic.id));
             }
             _ => {}
         }

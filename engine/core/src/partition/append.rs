@@ -1,24 +1,52 @@
 //! Appends: batches go to the storage, and are answered when they are as durable as their topic
 //! asks.
 
+use std::collections::VecDeque;
+
 use crate::answers::Answers;
 use crate::id::{Offset, TopicPartition};
-use crate::invariant;
 use crate::io::context::Context;
 use crate::io::event::Failure;
 use crate::io::message::{Answer, Message, OwnerCall};
-use crate::io::request::{Append, AppendError, Appended};
-use crate::log::{CopiedBatch, ReadError};
-use crate::partition::{Ack, Partition, PartitionNews, Partitions, Waiter};
+use crate::io::request::{Acks, Append, AppendError, Appended};
+use crate::log::{Acknowledge, CopiedBatch, Log, Offsets, ReadError};
+use crate::partition::{Ack, PartitionNews, Partitions, Waiter};
 use crate::record::Marker;
+use crate::replica::Replica;
 use crate::storage::{Appending, LogSlot, Source};
 
-impl Partition {
-    /// Notes an acknowledgement in offset order: that of a duplicate may go before others.
-    fn wait(&mut self, ack: Ack) {
-        let at = self.acks.partition_point(|other| other.end <= ack.end);
-        self.acks.insert(at, ack);
+/// When an append is acknowledged.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Level {
+    /// At once (`write.caching`).
+    Memory,
+    /// When it is on this broker's disk.
+    Durable,
+    /// When it is also below the high watermark.
+    Replicated,
+}
+
+impl Level {
+    fn of(append: &Append, waiter: Waiter, log: &Log) -> Level {
+        let is_cached = log.config().acknowledge == Acknowledge::Cached;
+        match (waiter, append.acks) {
+            _ if append.offsets != Offsets::Assigned => Level::Durable,
+            (Waiter::Controller, _) => Level::Durable,
+            // A coordinator must never write markers for a decision, or confirm an offset, that a
+            // crash or an election can take back. It forgets a transaction that has ended.
+            (Waiter::Coordinator { .. }, _) => Level::Replicated,
+            _ if append.header.is_transactional() => Level::Replicated,
+            (_, Acks::All) if log.is_replicated() || !is_cached => Level::Replicated,
+            _ if is_cached => Level::Memory,
+            _ => Level::Durable,
+        }
     }
+}
+
+/// Queues an acknowledgement in offset order: that of a duplicate may go before others.
+fn enqueue(acks: &mut VecDeque<Ack>, ack: Ack) {
+    let at = acks.partition_point(|other| other.end <= ack.end);
+    acks.insert(at, ack);
 }
 
 impl Waiter {
@@ -58,9 +86,13 @@ impl Partitions {
             return Err(match self.why_missing(append.partition) {
                 ReadError::Offline => AppendError::Offline,
                 ReadError::Moved => AppendError::Moved,
+                ReadError::NotLeader => AppendError::NotLeader,
                 _ => AppendError::UnknownPartition,
             });
         };
+        if self.is_replicated(append.partition) {
+            self.admit_replicated(slot, &append, waiter, cx)?;
+        }
         match self.storage.append(slot, &append, waiter.source(), cx)? {
             Some(appending) => self.acknowledge_at(slot, (waiter, &append), appending, cx),
             None => {
@@ -69,6 +101,36 @@ impl Partitions {
             }
         }
         Ok(())
+    }
+
+    /// Checks the role of the replica, and the size of the ISR.
+    fn admit_replicated(
+        &mut self,
+        slot: LogSlot,
+        append: &Append,
+        waiter: Waiter,
+        cx: &Context<'_>,
+    ) -> Result<(), AppendError> {
+        let log = match self.storage.log_mut(slot) {
+            Ok(log) => log,
+            Err(ReadError::Moved) => return Err(AppendError::Moved),
+            Err(_) => return Err(AppendError::Offline),
+        };
+        match (&self.all[&slot].replica, append.offsets) {
+            (Replica::Follower { .. }, Offsets::Kept { .. })
+            | (Replica::Sole(_), Offsets::Assigned) => Ok(()),
+            (Replica::Leader(leader), Offsets::Assigned) => {
+                let view = self.replication.view(log, &self.placement, cx);
+                if Level::of(append, waiter, log) != Level::Replicated
+                    || !leader.is_under_min_isr(&view)
+                {
+                    return Ok(());
+                }
+                log.put_off(&append.header, cx.now);
+                Err(AppendError::NotEnoughReplicas)
+            }
+            _ => Err(AppendError::NotLeader),
+        }
     }
 
     /// The same for a waiter to whom it makes no difference when it hears of a refusal.
@@ -87,41 +149,95 @@ impl Partitions {
         cx: &mut Context<'_>,
     ) {
         let Some(partition) = self.all.get_mut(&slot) else { return };
+        let Ok(log) = self.storage.log(slot) else { return };
         let Appending { end, answer } = appending;
         let marker = Marker::of(&append.header, &append.batch);
         let ends = marker.map(|marker| (append.header.producer_id, marker.end));
-        // A coordinator acts on its records: it must never write markers for a decision, or confirm
-        // an offset, that a crash can take back.
-        let needs_disk = append.header.is_transactional() || waiter.source() != Source::Producer;
-        partition.wait(Ack { end, waiter, answer, needs_disk, ends });
-        self.acknowledge(slot, cx);
+        let (ack, level) = (Ack { end, waiter, answer, ends }, Level::of(append, waiter, log));
+        let (is_replicated, durable) = (log.is_replicated(), log.watermarks().durable().offset);
+        match level {
+            Level::Memory if is_replicated => self.appended(waiter, Ok(answer), cx),
+            Level::Memory => {
+                // The high watermark of a sole replica that caches is its log end.
+                self.wake_consumers(slot);
+                self.appended(waiter, Ok(answer), cx);
+            }
+            Level::Durable => enqueue(&mut partition.acks, ack),
+            Level::Replicated => enqueue(&mut partition.replicated_acks, ack),
+        }
+        if is_replicated {
+            // Followers do not wait for this broker's commit, so that the disk writes overlap.
+            self.wake_followers(slot);
+            self.advance(slot, cx);
+        } else if end <= durable {
+            self.acknowledge(slot, cx);
+        }
     }
 
-    /// Answers what waits below the high watermark, and notes readers to be woken.
+    /// Answers the appends that are durable, or replicated, as their levels require.
     pub(super) fn acknowledge(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
         let Some(partition) = self.all.get_mut(&slot) else { return };
         let Ok(log) = self.storage.log(slot) else { return };
-        let (high, durable) = (log.high_watermark().offset, log.watermarks().durable().offset);
-        // A commit is for good, and a coordinator forgets what has ended: not even a topic that
-        // caches loses a record of a transaction, or its marker.
-        let is_ready = |ack: &&Ack| ack.end <= if ack.needs_disk { durable } else { high };
-        let ready = partition.acks.iter().take_while(is_ready).count();
-        if ready == 0 {
-            return;
+        let durable = log.watermarks().durable().offset;
+        let replicated = durable.min(log.high_watermark_offset());
+        let mut ready = Vec::new();
+        for (acks, mark) in
+            [(&mut partition.acks, durable), (&mut partition.replicated_acks, replicated)]
+        {
+            let count = acks.partition_point(|ack| ack.end <= mark);
+            ready.extend(acks.drain(..count));
         }
-        let ready: Vec<Ack> = partition.acks.drain(..ready).collect();
-        let ascend = ready.is_sorted_by_key(|ack| ack.end);
-        invariant::check(
-            log.partition(),
-            ascend && ready.last().is_none_or(|a| a.end <= high),
-            || format!("acknowledged up to {high} are {ready:?}"),
-        );
-        self.wake_watchers(slot);
+        if !ready.is_empty() && !log.is_replicated() {
+            self.wake_consumers(slot);
+        }
         for ack in ready {
             let ends = ack.ends.map(|(producer, end)| PartitionNews::Ended(slot, producer, end));
             self.decided.extend(ends);
             self.appended(ack.waiter, Ok(ack.answer), cx);
         }
+    }
+
+    /// The ISR is below its minimum, so the high watermark stands still: producers need not wait for
+    /// their timeout. Coordinators and markers do wait, since their batches may yet be committed.
+    pub(super) fn fail_unreplicated(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
+        let is_producers =
+            |ack: &Ack| matches!(ack.waiter, Waiter::Call { .. }) && ack.ends.is_none();
+        self.fail_replicated_acks(
+            slot,
+            is_producers,
+            &AppendError::NotEnoughReplicasAfterAppend,
+            cx,
+        );
+    }
+
+    /// The leader has a new epoch. Its coordinator loads again, and must not hear of earlier batches.
+    pub(super) fn fail_coordinator(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
+        let is_coordinator = |waiter: Waiter| matches!(waiter, Waiter::Coordinator { .. });
+        self.fail_replicated_acks(
+            slot,
+            |ack| is_coordinator(ack.waiter),
+            &AppendError::NotLeader,
+            cx,
+        );
+        let Some(partition) = self.all.get_mut(&slot) else { return };
+        let parked = partition.parked.extract_if(.., |(_, waiter)| is_coordinator(*waiter));
+        for (append, waiter) in parked.collect::<Vec<_>>() {
+            self.storage.stop_waiting(&append);
+            self.appended(waiter, Err(AppendError::NotLeader), cx);
+        }
+    }
+
+    fn fail_replicated_acks(
+        &mut self,
+        slot: LogSlot,
+        fails: impl Fn(&Ack) -> bool,
+        error: &AppendError,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(partition) = self.all.get_mut(&slot) else { return };
+        let failed: Vec<Ack> = partition.replicated_acks.iter().copied().filter(&fails).collect();
+        partition.replicated_acks.retain(|ack| !fails(ack));
+        failed.into_iter().for_each(|ack| self.appended(ack.waiter, Err(error.clone()), cx));
     }
 
     /// One append is decided.
@@ -196,9 +312,9 @@ impl Partitions {
     ) {
         self.wake_watchers(slot);
         let Some(partition) = self.all.get_mut(&slot) else { return };
-        let acks = std::mem::take(&mut partition.acks);
+        let acks = [&mut partition.acks, &mut partition.replicated_acks].map(std::mem::take);
         let parked = std::mem::take(&mut partition.parked);
-        for ack in acks {
+        for ack in acks.into_iter().flatten() {
             self.appended(ack.waiter, Err(error.clone()), cx);
         }
         for (append, waiter) in parked {
@@ -210,6 +326,6 @@ impl Partitions {
     /// The offset behind what consumers may read.
     pub(crate) fn high_watermark(&self, partition: TopicPartition) -> Option<Offset> {
         let log = self.storage.log(self.slot(partition)?).ok()?;
-        Some(log.high_watermark().offset)
+        Some(log.high_watermark_offset())
     }
 }

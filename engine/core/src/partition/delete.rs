@@ -9,6 +9,7 @@ use crate::io::request::{DeletedRange, Deletion};
 use crate::limits::HIGHEST_END;
 use crate::log::ReadError;
 use crate::partition::Partitions;
+use crate::replica::Replica;
 use crate::storage::LogSlot;
 
 /// A deletion call that is not answered.
@@ -56,7 +57,14 @@ impl Partitions {
         if self.storage.is_leaving(slot) {
             return Err(ReadError::Moved);
         }
-        let (high, start) = (log.high_watermark().offset, log.watermarks().log_start());
+        let is_allowed = match deletion.range {
+            DeletedRange::Before(_) => self.leads(slot, deletion.partition),
+            DeletedRange::From(_) | DeletedRange::All(_) => self.follows(slot, deletion.partition),
+        };
+        if !is_allowed {
+            return Err(ReadError::NotLeader);
+        }
+        let (high, start) = (log.high_watermark_offset(), log.watermarks().log_start());
         let before = match deletion.range {
             DeletedRange::Before(before) => before.unwrap_or(high),
             DeletedRange::From(offset) | DeletedRange::All(offset) => {
@@ -72,22 +80,38 @@ impl Partitions {
         }
         if before > start {
             self.storage.delete_before(slot, before);
-            let partition = self.all.entry(slot).or_default();
-            partition.deleting.push(Deleting { start: before, part });
-            self.deletes.get_mut(&part.0).into_iter().for_each(|call| call.slots.push(slot));
-        } else {
-            self.deleted(part, Ok(start), cx);
+        }
+        let partition = self.all.entry(slot).or_default();
+        partition.deleting.push(Deleting { start: before, part });
+        self.deletes.get_mut(&part.0).into_iter().for_each(|call| call.slots.push(slot));
+        if before <= start {
+            self.on_started(slot, cx);
         }
         Ok(())
     }
 
-    /// A log starts elsewhere: who waits for that is answered.
+    /// Answers the deletions that the log start offsets of all live replicas have passed.
     pub(super) fn on_started(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
-        let Ok(log) = self.storage.log(slot) else { return };
-        let Some(partition) = self.all.get_mut(&slot) else { return };
-        let start = log.watermarks().log_start();
+        let partition = self.all.get_mut(&slot).filter(|one| !one.deleting.is_empty());
+        let (Some(partition), Ok(log)) = (partition, self.storage.log(slot)) else { return };
+        let start = match &partition.replica {
+            Replica::Leader(leader) => {
+                leader.low_watermark(&self.replication.view(log, &self.placement, cx))
+            }
+            _ => log.watermarks().log_start(),
+        };
         let done: Vec<_> = partition.deleting.extract_if(.., |one| one.start <= start).collect();
         done.into_iter().for_each(|one| self.deleted(one.part, Ok(start), cx));
+    }
+
+    /// Raises a follower's log start offset towards its leader's, up to the high watermark.
+    pub(crate) fn follow_log_start(&mut self, slot: LogSlot, leaders: Offset) {
+        let follows = self.all.get(&slot).is_some_and(|one| one.replica.follows());
+        let Some(log) = self.storage.log(slot).ok().filter(|_| follows) else { return };
+        let start = leaders.min(log.high_watermark_offset());
+        if start > log.watermarks().log_start() {
+            self.storage.delete_before(slot, start);
+        }
     }
 
     /// Who waits for a partition to start elsewhere will not see it.

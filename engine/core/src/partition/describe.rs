@@ -3,9 +3,24 @@
 use crate::id::TopicPartition;
 use crate::io::context::Context;
 use crate::io::message::{Answer, Message, OwnerCall};
+use crate::io::request::Reply;
 use crate::partition::Partitions;
+use crate::replica::{ReplicaCounts, Role};
 
 impl Partitions {
+    /// The next logs of this shard, for metrics.
+    pub(crate) fn survey(&self, from: u64, cx: &Context<'_>) -> Reply {
+        self.storage.survey(from, |slot, log| {
+            if !self.is_replicated(log.partition()) {
+                return (Role::Leader { epoch: log.leader_epoch() }, ReplicaCounts::SOLE);
+            }
+            self.all.get(&slot).map_or_else(Default::default, |partition| {
+                let view = self.replication.view(log, &self.placement, cx);
+                (partition.replica.role(), partition.replica.counts(&view))
+            })
+        })
+    }
+
     pub(super) fn describe_call(
         &mut self,
         call: OwnerCall,

@@ -3,7 +3,6 @@
 use crate::id::{LeaderEpoch, Offset, TopicPartition};
 use crate::log::Epochs;
 use crate::partition::Partitions;
-use crate::storage::LogSlot;
 
 /// The facts of a log that the follower rules need.
 #[derive(Clone, Copy, Debug)]
@@ -40,15 +39,6 @@ impl Partitions {
             is_durable: is_quiet && end == watermarks.end().offset,
             epochs: log.epochs(),
         })
-    }
-
-    /// A follower has learnt its leader's log start offset.
-    pub(crate) fn follow_log_start(&mut self, slot: LogSlot, leaders: Offset) {
-        let Ok(log) = self.storage.log(slot) else { return };
-        let start = leaders.min(log.high_watermark().offset);
-        if start > log.watermarks().log_start() {
-            self.storage.delete_before(slot, start);
-        }
     }
 
     /// Drops the epochs in which this replica has led without appending a record (KAFKA-10706).

@@ -11,8 +11,10 @@ impl Partitions {
             log.producers().check_all(log.partition(), log.watermarks().end().offset);
         }
         for (slot, partition) in &self.all {
-            let ascend = partition.acks.iter().is_sorted_by_key(|ack| ack.end);
-            assert!(ascend, "acknowledgements of {slot:?} are out of order: {:?}", partition.acks);
+            for acks in [&partition.acks, &partition.replicated_acks] {
+                let ascend = acks.iter().is_sorted_by_key(|ack| ack.end);
+                assert!(ascend, "acknowledgements of {slot:?} are out of order: {acks:?}");
+            }
         }
         let parked = self.all.values().flat_map(|partition| &partition.parked);
         let parked: usize = parked.map(|(append, _)| append.batch.len()).sum();
@@ -23,9 +25,13 @@ impl Partitions {
     pub(crate) fn held(&self) -> Held {
         let waiters = self.all.values().map(|partition| {
             let deletions = partition.deleting.len() + partition.cuts.len();
-            partition.acks.len() + partition.parked.len() + deletions
+            partition.acks.len()
+                + partition.replicated_acks.len()
+                + partition.parked.len()
+                + deletions
         });
-        let watchers: usize = self.all.values().map(|partition| partition.watchers.len()).sum();
+        let watchers: usize =
+            self.all.values().map(|one| one.watchers.len() + one.follower_watchers.len()).sum();
         Held {
             calls: [self.appends.len(), self.reads.len(), self.lookups.len(), self.deletes.len()]
                 .iter()

@@ -5,8 +5,8 @@ use crate::id::{Offset, Timestamp};
 use crate::io::context::Context;
 use crate::io::job::Goal;
 use crate::io::message::{Answer, Message, OwnerCall};
-use crate::io::request::{FoundOffset, Lookup, Target};
-use crate::log::ReadError;
+use crate::io::request::{FoundOffset, Lookup, LookupReader, Target};
+use crate::log::{Isolation, ReadError};
 use crate::partition::Partitions;
 use crate::partition::search::{Search, newest};
 
@@ -32,17 +32,26 @@ impl Partitions {
         cx: &mut Context<'_>,
     ) -> Result<(), ReadError> {
         let (slot, log) = self.log(lookup.partition, lookup.epoch)?;
+        if lookup.reader != LookupReader::Debugging && !self.leads(slot, lookup.partition) {
+            return Err(ReadError::NotLeader);
+        }
         let current = log.leader_epoch();
         let at = |offset: Offset| FoundOffset {
             record: Some((offset, Timestamp::NONE)),
             epoch: log.epoch_of(offset),
         };
         let nothing = FoundOffset { record: None, epoch: current };
-        let (layout, isolation) = (log.layout(), lookup.isolation);
+        let is_consumer = lookup.reader == LookupReader::Consumer;
+        let sees_log_end = !is_consumer && self.is_replicated(lookup.partition);
+        let isolation = if sees_log_end { Isolation::LogEnd } else { lookup.isolation };
+        let layout = log.layout();
         let found = match lookup.target {
             Target::Earliest => Ok(at(log.watermarks().log_start())),
+            Target::Latest if is_consumer && log.is_behind_epoch_start() => {
+                return Err(ReadError::OffsetNotAvailable);
+            }
             Target::Latest => {
-                let end = log.readable(lookup.isolation).offset;
+                let end = log.readable(isolation).offset;
                 Ok(FoundOffset { epoch: current, ..at(end) })
             }
             Target::EpochEnd(epoch) => Ok(log.end_of_epoch(epoch).map_or(nothing, |found| {

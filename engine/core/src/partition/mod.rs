@@ -5,6 +5,8 @@
 //! - `read`: what memory and indexes tell at once, else after a look at stored bytes
 //! - `lookup`, `search`: offsets by position, epoch and time
 //! - `delete`: records that go from the start of a log; `cut`: from its end
+//! - `roles`: leader or follower, by the metadata
+//! - `isr`: the high watermark and ISR changes; `replica_read`: reads of replicated logs
 //! - `moving`: to another directory
 //! - `holdings`: all that waits, counted
 
@@ -19,6 +21,7 @@ mod lookup;
 mod moving;
 mod pieces;
 mod read;
+mod replica_read;
 mod roles;
 mod search;
 
@@ -42,11 +45,13 @@ use crate::map::Map;
 use crate::placement::Placement;
 use crate::position::Position;
 use crate::record::TransactionEnd;
+use crate::replica::Replica;
 use crate::storage::{LogSlot, Readable, Storage, StorageNews};
 use cut::Cut;
 use delete::{DeleteCall, Deleting};
 use pieces::Pieces;
 use read::{Limits, ReadCall, Reader};
+use roles::Replication;
 use search::Searches;
 
 pub(crate) use follow::FollowerLog;
@@ -131,20 +136,17 @@ pub(crate) enum PartitionNews {
     /// What is known of a partition's records counts no more: it is offline, cut or moved.
     Reset(LogSlot),
     /// A partition has another role, leader epoch or ISR, or is gone or offline.
-    #[allow(dead_code)]
     Role(TopicPartition),
     /// Everything is written, as was asked for.
     Stopped(Ticket),
 }
 
-/// An acknowledgement that waits for `end` to be durable.
+/// An acknowledgement that waits for `end` to be durable, or replicated.
 #[derive(Clone, Copy, Debug)]
 struct Ack {
     end: Offset,
     waiter: Waiter,
     answer: Appended,
-    /// Whether it waits for the disk even if its topic caches.
-    needs_disk: bool,
     /// The transaction that ends then.
     ends: Option<(ProducerId, TransactionEnd)>,
 }
@@ -152,11 +154,17 @@ struct Ack {
 /// A partition: who waits for what of its log.
 #[derive(Debug, Default)]
 struct Partition {
+    replica: Replica,
+    /// Acknowledgements that wait for this broker's disk, in offset order.
     acks: VecDeque<Ack>,
+    /// Those that also wait for the high watermark, in offset order.
+    replicated_acks: VecDeque<Ack>,
     /// Appends that wait for the log's last block, in order.
     parked: Vec<(Append, Waiter)>,
     /// Reads that wait for the high watermark to move.
     watchers: BTreeSet<OwnerCall>,
+    /// Followers' reads, which wait for an append.
+    follower_watchers: BTreeSet<OwnerCall>,
     /// Deletions of records that are not durable.
     deleting: Vec<Deleting>,
     /// The first is under way.
@@ -189,6 +197,7 @@ pub(crate) struct Partitions {
     interrupted: BTreeMap<CallPart, Interrupted>,
     searches: Searches,
     pieces: Pieces,
+    replication: Replication,
     /// Appends of this shard's own, decided, and markers that are durable.
     decided: VecDeque<PartitionNews>,
 }
@@ -213,6 +222,7 @@ impl Partitions {
             interrupted: BTreeMap::new(),
             searches: Searches::default(),
             pieces: Pieces::default(),
+            replication: Replication::new(setup),
             decided: VecDeque::new(),
         }
     }
@@ -233,6 +243,7 @@ impl Partitions {
         let slot = self.storage.adopt(adopted);
         self.slots.insert(partition, slot);
         self.all.insert(slot, Partition::default());
+        self.resume_replicated(slot, partition);
     }
 
     /// Where a partition's log is.
@@ -246,9 +257,15 @@ impl Partitions {
         partition: TopicPartition,
         cx: &mut Context<'_>,
     ) -> Option<LogSlot> {
+        let is_reassigned = self.placement.image().has(partition);
         let slot = self.slots.remove(&partition)?;
-        self.fail_waiters(slot, &AppendError::UnknownPartition, cx);
-        self.fail_deletes(slot, ReadError::UnknownPartition, cx);
+        let (append_error, read_error) = match is_reassigned {
+            true => (AppendError::NotLeader, ReadError::NotLeader),
+            false => (AppendError::UnknownPartition, ReadError::UnknownPartition),
+        };
+        self.fail_waiters(slot, &append_error, cx);
+        self.fail_deletes(slot, read_error, cx);
+        self.decided.push_back(PartitionNews::Role(partition));
         self.all.remove(&slot);
         self.storage.remove(slot, cx);
         Some(slot)
@@ -268,16 +285,19 @@ impl Partitions {
 
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         let own = [self.searches.next_deadline(), self.pieces.next_deadline(), self.wakes_due];
-        own.into_iter().chain([self.storage.next_deadline()]).flatten().min()
+        own.into_iter()
+            .chain([self.storage.next_deadline(), self.replication.next_deadline()])
+            .flatten()
+            .min()
     }
 
     /// An owner is asked.
     pub(crate) fn on_call(&mut self, call: OwnerCall, asked: Call, cx: &mut Context<'_>) {
         match asked {
             Call::Append(parts) => self.append_call(call, parts, cx),
-            Call::Read { parts, max_bytes, enough, isolation, .. } => {
+            Call::Read { parts, max_bytes, enough, isolation, reader } => {
                 let limits = Limits { max_bytes, enough, isolation };
-                self.read_call(call, &parts, limits, cx);
+                self.read_call(call, &parts, (limits, &reader), cx);
             }
             Call::Lookup(parts) => self.lookup_call(call, &parts, cx),
             Call::Delete(parts) => self.delete_call(call, &parts, cx),
@@ -316,6 +336,7 @@ impl Partitions {
                 return Some(news);
             }
         }
+        self.send_proposals(cx);
         self.decided.pop_front()
     }
 
@@ -327,11 +348,14 @@ impl Partitions {
         match news {
             StorageNews::Durable(slot, readable) => {
                 if readable == Readable::More {
-                    self.wake_watchers(slot);
+                    self.wake_consumers(slot);
                 }
-                self.acknowledge(slot, cx);
+                self.advance(slot, cx);
             }
-            StorageNews::Started(slot) => self.on_started(slot, cx),
+            StorageNews::Started(slot) => {
+                self.wake_followers(slot);
+                self.on_started(slot, cx);
+            }
             StorageNews::Settled(slot) => self.on_settled(slot, cx),
             StorageNews::Cut(slot) => {
                 self.on_cut(slot, cx);
@@ -344,6 +368,7 @@ impl Partitions {
             StorageNews::Moved(slot) => {
                 self.fail_waiters(slot, &AppendError::Moved, cx);
                 self.fail_deletes(slot, ReadError::Moved, cx);
+                self.announce_role(slot);
                 // The turn has ended already.
                 self.wake_readers(cx);
                 return Some(PartitionNews::Reset(slot));
@@ -351,6 +376,8 @@ impl Partitions {
             StorageNews::Offline(slot) => {
                 self.fail_waiters(slot, &AppendError::Offline, cx);
                 self.fail_deletes(slot, ReadError::Offline, cx);
+                self.all.get_mut(&slot).into_iter().for_each(|one| one.replica = Replica::Idle);
+                self.announce_role(slot);
                 return Some(PartitionNews::Reset(slot));
             }
             StorageNews::Stopped(ticket) => return Some(PartitionNews::Stopped(ticket)),
@@ -383,6 +410,7 @@ impl Partitions {
         self.storage.on_tick(cx);
         self.go_on_searching(cx);
         self.go_on_with_pieces(cx);
+        self.on_replication_tick(cx);
     }
 
     /// Closes a turn: builds the commit, flushes what is due, wakes readers.
@@ -464,6 +492,7 @@ impl Partitions {
         let left = [
             (self.searches.next_deadline(), "a piece of searches by time"),
             (self.pieces.next_deadline(), "a piece of a request with many parts"),
+            (self.replication.sweep_due(), "a piece of the replicas' roles"),
         ];
         left.into_iter().find_map(|(due, what)| due.map(|_| what))
     }

@@ -37,8 +37,14 @@ impl Partitions {
             placement.owner(partition) != self.shard || self.storage.is_arriving(partition);
         match placement.location(partition) {
             Location::Offline(_) => ReadError::Offline,
-            Location::NotHosted => ReadError::Moved,
+            Location::NotHosted => ReadError::NotLeader,
             Location::Hosted(_) if is_moved && placement.image().has(partition) => ReadError::Moved,
+            // Its log is about to be adopted.
+            Location::Hosted(_)
+                if self.is_replicated(partition) && placement.image().has(partition) =>
+            {
+                ReadError::NotLeader
+            }
             Location::Hosted(_) => ReadError::UnknownPartition,
         }
     }
@@ -57,6 +63,7 @@ impl Partitions {
         invariant::check(partition, slot.is_some(), || "it is moved without a copy".to_owned());
         self.slots.extend(slot.map(|slot| (partition, slot)));
         self.all.extend(slot.map(|slot| (slot, Partition::default())));
+        slot.into_iter().for_each(|slot| self.resume_replicated(slot, partition));
         self.set_config(partition, config);
     }
 }

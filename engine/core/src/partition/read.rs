@@ -11,9 +11,10 @@ use crate::io::context::Context;
 use crate::io::effect::Notice;
 use crate::io::event::Failure;
 use crate::io::message::{Answer, CallPart, Message, OwnerCall};
-use crate::io::request::{FetchPart, Fetched, is_urgent};
+use crate::io::request::{self, FetchPart, Fetched, is_urgent};
 use crate::limits::WAKES;
 use crate::log::{EpochEnd, Found, Isolation, Log, Oversize, Plan, ReadError, Want, Window};
+use crate::partition::replica_read::Admitted;
 use crate::partition::{Interrupted, Partitions, Purpose};
 use crate::storage::{LogSlot, Storage};
 
@@ -33,6 +34,9 @@ pub(crate) struct ReadCall {
     parts: Vec<FetchPart>,
     results: Answers<Result<Fetched, ReadError>>,
     limits: Limits,
+    sender: request::Reader,
+    /// How often followers had been woken when it began.
+    follower_wakes: u64,
     /// Parts whose first batch was too large beside what others seemed to have.
     too_large: VecDeque<u32>,
     /// Whether one of those is being read again.
@@ -45,6 +49,8 @@ pub(crate) struct Reader {
     call: OwnerCall,
     part: u32,
     want: Want,
+    /// If the log is replicated.
+    admitted: Option<Admitted>,
 }
 
 impl Reader {
@@ -63,7 +69,7 @@ impl Partitions {
         &mut self,
         call: OwnerCall,
         parts: &[FetchPart],
-        limits: Limits,
+        (limits, sender): (Limits, &request::Reader),
         cx: &mut Context<'_>,
     ) {
         self.unwatch(call);
@@ -71,18 +77,21 @@ impl Partitions {
             parts: parts.to_vec(),
             results: Answers::new(parts.len()),
             limits,
+            sender: sender.clone(),
+            follower_wakes: self.replication.follower_wakes,
             too_large: VecDeque::new(),
             is_ending: false,
         };
         self.reads.insert(call, read);
+        self.replication.throttle_reserved = 0;
         let Limits { max_bytes: mut room, isolation, .. } = limits;
         let mut oversize = Oversize::Whole;
         for (part, wanted) in (0..).zip(parts) {
             let max_bytes = wanted.max_bytes.min(room);
             let FetchPart { offset, last_epoch, .. } = *wanted;
             let want = Want { offset, last_epoch, max_bytes, oversize, isolation };
-            let reader = Reader { call, part, want };
-            let len = self.read_part(wanted, reader, cx);
+            let reader = Reader { call, part, want, admitted: None };
+            let len = self.read_part(wanted, sender, reader, cx);
             room = room.saturating_sub(u32::try_from(len).unwrap_or(u32::MAX));
             if len > 0 {
                 oversize = Oversize::Nothing;
@@ -94,8 +103,22 @@ impl Partitions {
     }
 
     /// Reads one part; says how many bytes it has or may take.
-    fn read_part(&mut self, part: &FetchPart, reader: Reader, cx: &mut Context<'_>) -> u64 {
-        let planned = self.plan_part(part, reader.want);
+    fn read_part(
+        &mut self,
+        part: &FetchPart,
+        sender: &request::Reader,
+        mut reader: Reader,
+        cx: &mut Context<'_>,
+    ) -> u64 {
+        let planned = match self.is_replicated(part.partition) {
+            true => self.plan_replicated(part, sender, &mut reader.want, cx).map(
+                |(slot, plan, admitted)| {
+                    reader.admitted = Some(admitted);
+                    (slot, plan)
+                },
+            ),
+            false => self.plan_part(part, reader.want),
+        };
         match planned {
             Ok((slot, plan)) => self.carry_out(slot, reader, plan, cx),
             Err(error) => {
@@ -205,6 +228,10 @@ impl Partitions {
         result: Result<Fetched, ReadError>,
         cx: &mut Context<'_>,
     ) {
+        let result = match reader.admitted {
+            Some(admitted) => self.finish_replicated(admitted, result, cx),
+            None => result,
+        };
         let Some(read) = self.reads.get_mut(&reader.call) else { return };
         read.results.put(reader.part, result);
         if read.results.is_whole() && !read.is_ending {
@@ -220,7 +247,7 @@ impl Partitions {
         let results = read.results.take();
         let bytes: u64 = results.iter().flatten().map(Fetched::len).sum();
         if bytes < u64::from(read.limits.enough) && !results.iter().any(is_urgent) {
-            self.watch(call, &read.parts, &results);
+            self.watch(call, &read, &results);
         }
         cx.send(call.from, Message::Answer(call.id, Answer::Read(results)));
     }
@@ -242,7 +269,9 @@ impl Partitions {
             let FetchPart { offset, last_epoch, .. } = wanted;
             let (oversize, isolation) = (Oversize::Whole, read.limits.isolation);
             let want = Want { offset, last_epoch, max_bytes, oversize, isolation };
-            let len = self.read_part(&wanted, Reader { call, part, want }, cx);
+            let sender = read.sender.clone();
+            let len =
+                self.read_part(&wanted, &sender, Reader { call, part, want, admitted: None }, cx);
             let Some(read) = self.reads.get_mut(&call) else { return false };
             read.is_ending = false;
             if len > 0 || !read.results.is_whole() {
@@ -253,13 +282,14 @@ impl Partitions {
     }
 
     /// Wakes `call` when one of these partitions has more than it has just been told.
-    fn watch(
-        &mut self,
-        call: OwnerCall,
-        parts: &[FetchPart],
-        results: &[Result<Fetched, ReadError>],
-    ) {
-        for (part, result) in parts.iter().zip(results) {
+    fn watch(&mut self, call: OwnerCall, read: &ReadCall, results: &[Result<Fetched, ReadError>]) {
+        let is_follower = self.replication.is_clustered()
+            && matches!(read.sender, request::Reader::Follower { .. });
+        if is_follower && read.follower_wakes != self.replication.follower_wakes {
+            // It may have missed an append while it waited for the disk.
+            self.wakes.insert(call);
+        }
+        for (part, result) in read.parts.iter().zip(results) {
             let told = result.as_ref().ok().map(|fetched| fetched.high_watermark);
             let slot = self.slot(part.partition);
             let Some((slot, log)) =
@@ -269,18 +299,35 @@ impl Partitions {
                 self.wakes.insert(call);
                 continue;
             };
-            if told.is_some_and(|told| log.high_watermark().offset > told) {
+            if !is_follower && told.is_some_and(|told| log.high_watermark_offset() > told) {
                 self.wakes.insert(call);
             }
-            self.all.entry(slot).or_default().watchers.insert(call);
+            let partition = self.all.entry(slot).or_default();
+            match is_follower {
+                true => partition.follower_watchers.insert(call),
+                false => partition.watchers.insert(call),
+            };
             self.watched.entry(call).or_default().push(slot);
         }
     }
 
     /// Those who watch a partition are woken at the end of the turn.
     pub(super) fn wake_watchers(&mut self, slot: LogSlot) {
+        self.wake_consumers(slot);
+        self.wake_followers(slot);
+    }
+
+    pub(super) fn wake_consumers(&mut self, slot: LogSlot) {
         let Some(partition) = self.all.get_mut(&slot) else { return };
         self.wakes.append(&mut partition.watchers);
+    }
+
+    pub(super) fn wake_followers(&mut self, slot: LogSlot) {
+        let Some(partition) = self.all.get_mut(&slot) else { return };
+        self.replication.follower_wakes += 1;
+        while let Some(call) = partition.follower_watchers.pop_first() {
+            self.wakes.insert(call);
+        }
     }
 
     /// The reader is gone or served: a read of its that is under way ends.
@@ -302,6 +349,7 @@ impl Partitions {
         for slot in self.watched.remove(&call).unwrap_or_default() {
             if let Some(partition) = self.all.get_mut(&slot) {
                 partition.watchers.remove(&call);
+                partition.follower_watchers.remove(&call);
             }
         }
     }
@@ -327,13 +375,14 @@ fn fetched(
     let log = storage.log(slot)?;
     let Found { pieces, aborted } = found;
     Ok(Fetched {
-        high_watermark: log.high_watermark().offset,
+        high_watermark: log.high_watermark_offset(),
         last_stable: log.last_stable().offset,
         log_start: log.watermarks().log_start(),
         diverging,
         pieces,
         aborted,
         preferred_replica: None,
+        is_urgent: false,
     })
 }
 

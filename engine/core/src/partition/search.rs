@@ -413,6 +413,10 @@ impl Partitions {
             let log = self.storage.log(search.slot)?;
             let end = log.readable(search.isolation).offset;
             let record = record.filter(|(offset, _)| *offset < end);
+            let is_consumer = search.isolation != Isolation::LogEnd;
+            if record.is_none() && is_consumer && log.is_behind_epoch_start() {
+                return Err(ReadError::OffsetNotAvailable);
+            }
             let epoch = epoch_of(log, record);
             Ok(FoundOffset { record, epoch })
         });

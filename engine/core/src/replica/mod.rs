@@ -1,24 +1,79 @@
-//! The replication rules of one partition.
+//! The replication rules of one partition, as a pure machine.
+//!
+//! - `leader`: the high watermark and the ISR; `progress`: a leader's knowledge of one follower
+//! - `report`: the log lines about ISR changes
 
-use crate::id::LeaderEpoch;
+mod leader;
+mod progress;
+mod report;
+#[cfg(test)]
+mod tests;
+
+use crate::id::{LeaderEpoch, Offset};
 use crate::metadata::record::BrokerId;
 
-/// The role of this broker's replica of a partition.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Role {
-    /// The partition has no leader, is offline or not hosted, or the broker is not registered.
+pub use crate::io::role::{ReplicaCounts, Role};
+pub(crate) use leader::{Leader, View};
+pub(crate) use progress::FollowerFetch;
+pub(crate) use report::IsrReport;
+
+/// A role with its state.
+#[derive(Debug, Default)]
+pub(crate) enum Replica {
+    /// Neither leads nor follows.
     #[default]
-    None,
-    /// It leads.
-    Leader {
-        /// The leader epoch.
-        epoch: LeaderEpoch,
-    },
-    /// It follows.
+    Idle,
+    /// Leads, and is the only replica.
+    Sole(LeaderEpoch),
+    /// Leads other replicas.
+    Leader(Box<Leader>),
+    /// Follows.
     Follower {
-        /// The leader.
         leader: BrokerId,
-        /// The leader epoch.
         epoch: LeaderEpoch,
+        /// The highest high watermark that the leader has reported in this epoch.
+        leaders_high: Offset,
     },
+}
+
+impl Replica {
+    pub(crate) fn role(&self) -> Role {
+        match *self {
+            Replica::Idle => Role::None,
+            Replica::Sole(epoch) => Role::Leader { epoch },
+            Replica::Leader(ref leader) => Role::Leader { epoch: leader.epoch() },
+            Replica::Follower { leader, epoch, .. } => Role::Follower { leader, epoch },
+        }
+    }
+
+    pub(crate) fn leads(&self) -> bool {
+        matches!(self, Replica::Sole(_) | Replica::Leader(_))
+    }
+
+    pub(crate) fn leader_mut(&mut self) -> Option<&mut Leader> {
+        if let Replica::Leader(leader) = self { Some(leader) } else { None }
+    }
+
+    pub(crate) fn follows(&self) -> bool {
+        matches!(self, Replica::Follower { .. })
+    }
+
+    /// The high watermark that the replicas' progress allows; never below the current one.
+    pub(crate) fn high_watermark(&self, view: &View<'_>) -> Offset {
+        match self {
+            Replica::Idle | Replica::Sole(_) => view.high,
+            Replica::Leader(leader) => leader.high_watermark(view),
+            Replica::Follower { leaders_high, .. } => {
+                view.durable.min(*leaders_high).max(view.high)
+            }
+        }
+    }
+
+    pub(crate) fn counts(&self, view: &View<'_>) -> ReplicaCounts {
+        match self {
+            Replica::Idle | Replica::Follower { .. } => ReplicaCounts::default(),
+            Replica::Sole(_) => ReplicaCounts::SOLE,
+            Replica::Leader(leader) => leader.counts(view),
+        }
+    }
 }

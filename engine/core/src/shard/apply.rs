@@ -9,9 +9,9 @@ use crate::invariant;
 use crate::io::dynamic::DynamicConfigs;
 use crate::io::setup::{ShardLimits, ShardSetup};
 use crate::log::LogConfig;
-use crate::metadata::Delta;
 use crate::metadata::delta::Fate;
 use crate::metadata::record::BrokerId;
+use crate::metadata::{Delta, Image};
 use crate::placement::{Location, Placement};
 
 /// Partitions that are taken in, or let go of, in one step: about a millisecond's worth.
@@ -56,8 +56,8 @@ pub(super) enum Change {
     Arrived(TopicPartition, Arc<LogConfig>),
     /// It has gone to one.
     Departed(TopicPartition),
-    /// It has a new leader epoch.
-    Elected(TopicPartition),
+    /// It has a new leader epoch, or another change of its state.
+    Altered(TopicPartition),
 }
 
 impl Applying {
@@ -77,6 +77,11 @@ impl Applying {
     pub(super) fn limits(&self) -> ShardLimits {
         let dynamic = DynamicConfigs::of(self.before.image(), self.broker);
         dynamic.limits(&self.limits, self.before.shards().len())
+    }
+
+    /// The metadata that have been taken in whole.
+    pub(super) fn image(&self) -> &Arc<Image> {
+        self.before.image()
     }
 
     /// The metadata has changed; whether that is to be taken in now, as nothing else is.
@@ -140,13 +145,15 @@ impl Applying {
             let made = || Arc::new(defaults.with(configs));
             self.at.config.get_or_insert_with(made).clone()
         };
-        let was_here = || self.before.owner(partition) == shard;
+        // A log that is in no directory in use stays with the shard that had it.
+        let was_here =
+            || self.before.owner(partition) == shard || self.before.directory(partition).is_none();
         let is_here = || after.owner(partition) == shard;
         match fate {
             Fate::Removed => was_here().then_some(Change::Removed(partition)),
-            Fate::Elected => is_here().then_some(Change::Elected(partition)),
+            Fate::Elected | Fate::Altered => is_here().then_some(Change::Altered(partition)),
             Fate::Created(configs) => {
-                let is_here = is_here() && after.location(partition) != Location::NotHosted;
+                let is_here = is_here() && after.directory(partition).is_some();
                 is_here.then(|| Change::Created(partition, config(configs)))
             }
             Fate::Configured(configs) => {
@@ -154,16 +161,21 @@ impl Applying {
             }
             Fate::Moved(configs) => {
                 match (self.before.directory(partition), after.directory(partition)) {
+                    (_, None) if after.location(partition) == Location::NotHosted => {
+                        let was_hosted = self.before.location(partition) != Location::NotHosted;
+                        (was_hosted && was_here()).then_some(Change::Removed(partition))
+                    }
                     // Only replicas of other brokers have changed.
                     (from, to) if from == to => None,
                     // Nothing comes along from a directory that was given up, or another broker.
                     (None, _) => is_here().then(|| Change::Created(partition, config(configs))),
                     (Some(_), None) => {
                         let location = after.location(partition);
-                        invariant::check(partition, location == Location::NotHosted, || {
+                        // In a cluster, a broker reports a failed replica's directory as lost.
+                        invariant::check(partition, self.limits.cluster.is_some(), || {
                             format!("its log is open, and the metadata move it to {location:?}")
                         });
-                        was_here().then_some(Change::Removed(partition))
+                        was_here().then_some(Change::Altered(partition))
                     }
                     (Some(_), Some(_)) if is_here() => {
                         Some(Change::Arrived(partition, config(configs)))

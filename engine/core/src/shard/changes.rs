@@ -17,10 +17,14 @@ impl Shard {
         let Some(placement) = self.applying.placement() else { return };
         cx.placement = Arc::new(placement);
         self.partitions.set_placement(cx.placement.clone());
+        let before = self.applying.image().clone();
         let (changes, applied) = self.applying.next_piece(self.id, cx.now);
         changes.into_iter().for_each(|change| self.apply(change, cx));
         let Some(delta) = applied else { return };
         self.apply_limits(cx);
+        if delta.changes_brokers(&before) {
+            self.assume_roles(cx);
+        }
         if delta.removes_topics() {
             self.groups.topics_deleted(&delta.image, cx.now);
         }
@@ -37,8 +41,10 @@ impl Shard {
         }
     }
 
-    /// The broker is registered: its replicas take the roles that the metadata give them.
-    pub(super) fn assume_roles(&mut self, _cx: &mut Context<'_>) {}
+    /// Gives all replicas the roles that the metadata have for them, in pieces.
+    pub(super) fn assume_roles(&mut self, cx: &mut Context<'_>) {
+        self.partitions.assume_roles(cx);
+    }
 
     /// Gives the storage the limits that dynamic configs can change.
     pub(super) fn apply_limits(&mut self, cx: &Context<'_>) {
@@ -53,21 +59,19 @@ impl Shard {
                 let new = Adopted::created(partition, self.start, config);
                 let topic = cx.placement.image().topic_by_id(partition.topic);
                 let epoch = topic.map_or(new.epoch, |topic| topic.epochs(partition.index).leader);
-                self.partitions.adopt(Adopted { epoch, ..new });
+                self.partitions.create(Adopted { epoch, ..new }, cx);
             }
             Change::Arrived(partition, config) => {
                 self.partitions.arrive(partition, config);
+                self.partitions.update_role(partition, cx);
                 self.take_over(partition, cx);
             }
             Change::Departed(partition) => self.partitions.depart(partition, cx),
-            Change::Configured(partition, config) => self.partitions.set_config(partition, config),
-            Change::Elected(partition) => {
-                let topic = cx.placement.image().topic_by_id(partition.topic);
-                let epoch = topic.expect("its leader is elected").epochs(partition.index).leader;
-                if let Some(slot) = self.partitions.slot(partition) {
-                    self.partitions.storage_mut().start_epoch(slot, epoch);
-                }
+            Change::Configured(partition, config) => {
+                self.partitions.set_config(partition, config);
+                self.partitions.update_role(partition, cx);
             }
+            Change::Altered(partition) => self.partitions.update_state(partition, cx),
             Change::Removed(partition) => {
                 let removed = self.partitions.remove(partition, cx);
                 removed.into_iter().for_each(|slot| self.unload(slot, cx));

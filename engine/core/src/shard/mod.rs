@@ -19,6 +19,7 @@ pub mod observer;
 mod peers;
 mod pressure;
 pub mod registration;
+mod roles;
 #[cfg(test)]
 mod tests;
 
@@ -141,7 +142,7 @@ impl Shard {
         self.within(now, effects, |shard, cx| match event {
             Event::Request(ticket, request) => {
                 assert!(!cx.is_fenced, "a request has come before the broker is registered");
-                shard.home.on_request(ticket, request, shard.partitions.storage(), cx);
+                shard.home.on_request(ticket, request, &shard.partitions, cx);
             }
             Event::Cancel(ticket) => shard.home.cancel(ticket, cx),
             Event::Message(from, message) => shard.on_message(from, message, cx),

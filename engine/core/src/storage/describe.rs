@@ -3,7 +3,8 @@
 use crate::id::Now;
 use crate::io::event::Health;
 use crate::io::request::{Described, Reply, Surveyed};
-use crate::log::ReadError;
+use crate::io::role::{ReplicaCounts, Role};
+use crate::log::{Log, ReadError};
 use crate::storage::{LogSlot, Storage};
 
 /// Logs of one step of a survey: half a millisecond.
@@ -11,7 +12,11 @@ const SURVEYED: usize = 8_000;
 
 impl Storage {
     /// The logs that are served, as they lie here: finding each by its name costs many times more.
-    pub(crate) fn survey(&self, from: u64) -> Reply {
+    pub(crate) fn survey(
+        &self,
+        from: u64,
+        replica: impl Fn(LogSlot, &Log) -> (Role, ReplicaCounts),
+    ) -> Reply {
         if self.is_offline() {
             return Reply::Survey(Vec::new(), None);
         }
@@ -19,11 +24,15 @@ impl Storage {
         let mut logs = Vec::with_capacity(SURVEYED.min(self.logs.len()));
         for (slot, stored) in rest.by_ref().take(SURVEYED) {
             if stored.health == Health::Online && !self.departures.has_moved(*slot) {
+                let (role, replicas) = replica(*slot, &stored.log);
                 logs.push(Surveyed {
                     partition: stored.log.partition(),
                     bytes: stored.log.size(),
                     start: stored.log.watermarks().log_start(),
-                    end: stored.log.high_watermark().offset,
+                    end: stored.log.high_watermark_offset(),
+                    log_end: stored.log.watermarks().end().offset,
+                    role,
+                    replicas,
                     is_uncleanable: self.cleaner.has_failed(*slot),
                 });
             }

@@ -32,6 +32,7 @@ mod in_flight;
 mod index;
 mod invariants;
 mod late;
+mod logs;
 mod machines;
 mod memory;
 mod merge;
@@ -52,7 +53,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::file::SegmentId;
-use crate::id::{DirectoryIndex, EffectId, LeaderEpoch, ShardId, Ticket, TopicPartition};
+use crate::id::{DirectoryIndex, EffectId, ShardId, Ticket, TopicPartition};
 use crate::io::context::Context;
 use crate::io::event::{Adopted, Failure, Health, Outcome};
 use crate::io::message::CallPart;
@@ -318,13 +319,6 @@ impl Storage {
                 self.cleaner.wake();
             }
             stored.log.set_config(config);
-        }
-    }
-
-    /// Starts a leader epoch of a log.
-    pub(crate) fn start_epoch(&mut self, slot: LogSlot, epoch: LeaderEpoch) {
-        if let Some(stored) = self.logs.get_mut(&slot) {
-            stored.log.start_epoch(epoch);
         }
     }
 

@@ -59,6 +59,9 @@ fn line(record: &Record) -> Line {
         Record::LogStart { partition, offset } => {
             Line::about("log_start", *partition).with("offset", offset.0)
         }
+        Record::Committed(partition, committed) => Line::about("committed", *partition)
+            .with("high_watermark", committed.high_watermark.0)
+            .with("last_stable", committed.last_stable.0),
         Record::Lost(partition) => Line::about("lost", *partition),
         Record::Journal { slot, bytes } => {
             Line::new("journal").with("slot", slot).with("bytes", bytes)

@@ -272,6 +272,7 @@ fn a_delta_names_the_partitions_that_came_went_or_changed() {
                 Fate::Created(configs) => ("created", configs.clone()),
                 Fate::Moved(configs) => ("moved", configs.clone()),
                 Fate::Elected => ("elected", Configs::default()),
+                Fate::Altered => ("altered", Configs::default()),
                 Fate::Removed => ("removed", Configs::default()),
                 Fate::Configured(configs) => ("configured", configs.clone()),
             };
@@ -303,7 +304,7 @@ fn a_snapshot_gives_the_same_delta_as_the_records_before_it() {
         (vec![Record::RemoveTopic(id(1)), named("a", 3), partition(3, 0)], 2),
         (vec![config(topic, "b", "x", Some("1"))], 1),
         (vec![config(broker, "", "x", Some("1"))], 2),
-        (vec![Record::PartitionChange(moved)], 1),
+        (vec![Record::PartitionChange(moved)], 2),
     ];
     for (records, changes) in rows {
         let (old, new) = (image(&before), image(&[&before[..], &records].concat()));
@@ -419,7 +420,7 @@ impl Shard {
         for change in &delta.changes {
             for partition in change.partitions.clone().map(|index| change.partition(index)) {
                 let before = match &change.fate {
-                    Fate::Elected => self.partitions.get(&partition).cloned(),
+                    Fate::Elected | Fate::Altered => self.partitions.get(&partition).cloned(),
                     Fate::Removed => self.partitions.remove(&partition),
                     Fate::Created(configs) | Fate::Configured(configs) | Fate::Moved(configs) => {
                         self.partitions.insert(partition, configs.clone())
@@ -427,7 +428,9 @@ impl Shard {
                 };
                 match &change.fate {
                     Fate::Created(_) => assert_eq!(before, None),
-                    Fate::Removed | Fate::Moved(_) | Fate::Elected => assert!(before.is_some()),
+                    Fate::Removed | Fate::Moved(_) | Fate::Elected | Fate::Altered => {
+                        assert!(before.is_some())
+                    }
                     Fate::Configured(configs) => {
                         assert!(before.is_some_and(|before| before != *configs));
                     }

@@ -6,6 +6,7 @@ mod cleaning;
 mod deletion;
 mod disk;
 mod groups;
+mod leading;
 mod leaks;
 mod memory;
 mod new_partitions;

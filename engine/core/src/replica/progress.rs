@@ -1,0 +1,99 @@
+//! A leader's knowledge of one follower, within one leader epoch.
+
+use crate::id::{BrokerEpoch, Instant, Offset};
+use crate::metadata::record::BrokerId;
+use crate::replica::View;
+
+/// The progress that a follower's fetch reports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct FollowerFetch {
+    pub(crate) id: BrokerId,
+    pub(crate) broker_epoch: BrokerEpoch,
+    /// The follower has all records below this offset.
+    pub(crate) offset: Offset,
+    pub(crate) log_start: Offset,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct LastFetch {
+    fetch: FollowerFetch,
+    at: Instant,
+    /// The leader's log end offset at that time.
+    leader_end: Offset,
+}
+
+/// One follower.
+#[derive(Clone, Debug)]
+pub(super) struct Progress {
+    pub(super) id: BrokerId,
+    pub(super) is_in_isr: bool,
+    /// Whether its broker has reported the replica's directory as lost (KIP-858).
+    pub(super) is_lost: bool,
+    /// The last time at which the leader had no record that the follower has not fetched since.
+    pub(super) caught_up_at: Option<Instant>,
+    last: Option<LastFetch>,
+    /// The last high watermark and log start offset that it was sent without delay.
+    pub(super) sent_high: Offset,
+    pub(super) sent_start: Offset,
+}
+
+impl Progress {
+    pub(super) fn new(id: BrokerId) -> Progress {
+        Progress {
+            id,
+            is_in_isr: false,
+            is_lost: false,
+            caught_up_at: None,
+            last: None,
+            sent_high: Offset::ZERO,
+            sent_start: Offset::ZERO,
+        }
+    }
+
+    pub(super) fn fetch(&self) -> Option<FollowerFetch> {
+        self.last.map(|last| last.fetch)
+    }
+
+    pub(super) fn offset(&self) -> Option<Offset> {
+        self.last.map(|last| last.fetch.offset)
+    }
+
+    pub(super) fn broker_epoch(&self) -> BrokerEpoch {
+        self.fetch().map_or(BrokerEpoch::NONE, |fetch| fetch.broker_epoch)
+    }
+
+    /// Under steady load a follower never reaches the log end, so it also counts as caught up as of
+    /// its previous fetch if it now has everything that the leader had then.
+    pub(super) fn record(&mut self, fetch: FollowerFetch, view: &View<'_>) {
+        if self.last.is_some_and(|last| last.fetch.broker_epoch != fetch.broker_epoch) {
+            // A new incarnation may have lost its disk.
+            self.last = None;
+            self.caught_up_at = self.caught_up_at.filter(|_| self.is_in_isr);
+        }
+        let previous = self.last.filter(|last| fetch.offset >= last.leader_end).map(|last| last.at);
+        let reached = if fetch.offset >= view.end { Some(view.now) } else { previous };
+        self.caught_up_at = self.caught_up_at.max(reached);
+        self.last = Some(LastFetch { fetch, at: view.now, leader_end: view.end });
+    }
+
+    /// When it has lagged for too long, unless it catches up; `None` if it has the whole log.
+    pub(super) fn lags_at(&self, view: &View<'_>) -> Option<Instant> {
+        let deadline = |at: Instant| at.plus_ms(view.lag_ms.saturating_add(1));
+        let is_behind = self.offset().is_none_or(|offset| offset < view.end);
+        is_behind.then(|| self.caught_up_at.map_or(Instant::default(), deadline))
+    }
+
+    pub(super) fn is_caught_up(&self, view: &View<'_>) -> bool {
+        self.lags_at(view).is_none_or(|at| view.now < at)
+    }
+
+    /// Whether the controller would admit it to the ISR: its broker is active (KIP-841), and the
+    /// incarnation that fetches is the registered one (KIP-903).
+    pub(super) fn is_eligible(&self, view: &View<'_>) -> bool {
+        let (Some(fetch), Some(broker)) = (self.fetch(), view.brokers.get(self.id)) else {
+            return false;
+        };
+        let is_current = [BrokerEpoch::NONE, broker.epoch].contains(&fetch.broker_epoch);
+        broker.is_active() && is_current && !self.is_lost
+    }
+}

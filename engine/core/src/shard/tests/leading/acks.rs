@@ -1,0 +1,220 @@
+//! Acknowledgements, the ISR, and the work that stays below the high watermark.
+
+use super::*;
+use crate::boot::manifest::ManifestState;
+use crate::id::{ProducerEpoch, ProducerId};
+use crate::io::notice::ClusterNotice;
+use crate::io::notice::replica::ReplicaNotice;
+use crate::io::request::{Delete, DeletedRange, Deletion};
+use crate::journal::commit::{Incarnation, Seq};
+use crate::log::{LogConfig, ManifestEntry, ManifestUpdate};
+use crate::manifest::record::{self as manifest, Header};
+use crate::producer::Decision;
+use crate::record::{Marker, Sequence, TransactionEnd};
+
+fn of_producer(is_transactional: bool) -> Append {
+    let builder =
+        BatchBuilder::new(Codec::None).producer(ProducerId(5), ProducerEpoch(0), Sequence(0));
+    let mut builder = if is_transactional { builder.transactional() } else { builder };
+    builder.append(NewRecord::default());
+    let batch = builder.build().expect("a batch");
+    let header = BatchHeader::parse(&batch).expect("a header");
+    Append { decided: Decision::trusted(), ..Append::new(own(), header, batch) }
+}
+
+#[test]
+fn each_level_waits_for_its_own_mark() {
+    let transactional = Append { acks: Acks::Leader, ..of_producer(true) };
+    // Whether the topic caches, and the stage at which the batch is acknowledged.
+    let rows = [
+        ("false", batch(Acks::Leader, 10), "durable"),
+        ("false", batch(Acks::All, 10), "replicated"),
+        ("true", batch(Acks::Leader, 10), "appended"),
+        ("true", batch(Acks::All, 10), "replicated"),
+        ("true", transactional, "replicated"),
+    ];
+    for (caching, append, expected) in rows {
+        let mut cluster = Cluster::new(&[1, 2, 3], &[1, 2, 3]);
+        cluster.configure(ConfigResource::Topic, "write.caching", caching);
+        cluster.world.disk = Disk::Hangs;
+        let ticket = cluster.produce(append);
+        for stage in ["appended", "on one follower", "durable", "replicated"] {
+            match stage {
+                "on one follower" => cluster.reach(2, 1),
+                "durable" => cluster.world.disk = Disk::Works,
+                "replicated" => cluster.reach(3, 1),
+                _ => {}
+            }
+            cluster.world.settle();
+            let answer = cluster.world.answer(ticket);
+            assert_eq!(answer, (stage == expected).then_some(Ok(())), "{caching}: {stage}");
+            assert_eq!(cluster.high(), i64::from(stage == "replicated"), "{caching}: {stage}");
+        }
+    }
+}
+
+#[test]
+fn the_followers_write_while_the_leader_does() {
+    let mut cluster = Cluster::new(&[1, 2], &[1, 2]);
+    let [follows, consumes] =
+        [follower(2), Reader::Consumer].map(|reader| cluster.poll(reader, Cluster::part(0), 500));
+    cluster.world.disk = Disk::Hangs;
+    let tickets = [(); 2].map(|()| cluster.produce(of_producer(false)));
+    assert!(cluster.polled(follows).is_some_and(|read| read.is_ok_and(|read| !read.is_empty())));
+    cluster.reach(2, 1);
+    assert!(cluster.world.replies.is_empty(), "the leader's disk lacks the batch");
+    cluster.world.disk = Disk::Works;
+    cluster.world.settle();
+    assert_eq!(tickets.map(|ticket| cluster.world.answer(ticket)), [const { Some(Ok(())) }; 2]);
+    assert!(cluster.polled(consumes).is_some_and(|read| read.is_ok_and(|read| !read.is_empty())));
+    assert_eq!(cluster.high(), 1, "the second batch is a duplicate");
+}
+
+#[test]
+fn a_small_isr_refuses_acks_all_and_holds_the_high_watermark() {
+    for resource in [ConfigResource::Topic, ConfigResource::Broker] {
+        let mut cluster = Cluster::new(&[1, 2], &[1, 2]);
+        cluster.configure(resource, "min.insync.replicas", "2");
+        let waiting = cluster.produce(batch(Acks::All, 10));
+        cluster.assign((1, 0), &[1, 2], &[1]);
+        let too_few = AppendError::NotEnoughReplicasAfterAppend;
+        assert_eq!(cluster.world.answer(waiting), Some(Err(too_few)));
+        assert_eq!(
+            cluster.world.produce(batch(Acks::All, 10)),
+            Some(Err(AppendError::NotEnoughReplicas))
+        );
+        assert_eq!(cluster.world.produce(batch(Acks::Leader, 10)), Some(Ok(())));
+        assert_eq!(cluster.high(), 0);
+        cluster.configure(resource, "min.insync.replicas", "1");
+        assert_eq!(cluster.high(), 2);
+    }
+    let mut sole = Cluster::new(&[1], &[1]);
+    sole.configure(ConfigResource::Topic, "min.insync.replicas", "2");
+    assert_eq!(sole.world.produce(batch(Acks::All, 10)), Some(Ok(())));
+}
+
+#[test]
+fn a_silent_follower_leaves_the_isr_and_returns() {
+    let mut cluster = Cluster::new(&[1, 2], &[1, 2]);
+    let ticket = cluster.produce(batch(Acks::All, 10));
+    cluster.world.pass(LAG_MS);
+    assert_eq!(cluster.proposals(), []);
+    cluster.world.pass(1);
+    assert_eq!(cluster.world.answer(ticket), None, "the controller has not decided");
+    assert_eq!(cluster.accept(), ids(&[1]));
+    assert_eq!(cluster.world.answer(ticket), Some(Ok(())));
+    cluster.set_fenced(2, true);
+    cluster.poll(follower(2), Cluster::part(1), 5_000);
+    assert_eq!(cluster.proposals(), []);
+    cluster.set_fenced(2, false);
+    assert_eq!(cluster.accept(), ids(&[1, 2]), "its long poll counts");
+    let notices = cluster.world.notices.iter().filter_map(|notice| match notice {
+        Notice::Cluster(ClusterNotice::Replica(notice)) => Some(notice),
+        _ => None,
+    });
+    let notices: Vec<_> = notices.collect();
+    assert!(matches!(
+        notices[..],
+        [ReplicaNotice::IsrShrunk { .. }, ReplicaNotice::IsrExpanded { .. }]
+    ));
+}
+
+#[test]
+fn records_are_deleted_below_the_high_watermark_on_all_live_replicas() {
+    let mut cluster = Cluster::new(&[1, 2, 3], &[1, 2]);
+    (0..4).for_each(|_| _ = cluster.produce(batch(Acks::Leader, 10)));
+    cluster.reach(2, 2);
+    let delete = |cluster: &mut Cluster, before| {
+        let range = DeletedRange::Before(Some(Offset(before)));
+        let deadline = cluster.world.now.instant.plus_ms(1_000);
+        cluster.world.ask(Request::Delete(Delete {
+            parts: vec![Deletion { partition: own(), range }],
+            deadline,
+        }))
+    };
+    let deleted = |cluster: &mut Cluster, ticket| match cluster.reply(ticket)? {
+        Reply::Delete(mut parts) => parts.remove(0),
+        other => panic!("{other:?}"),
+    };
+    let ticket = delete(&mut cluster, 3);
+    let above = ReadError::OutOfRange { start: Offset(0), end: Offset(2) };
+    assert_eq!(deleted(&mut cluster, ticket), Some(Err(above)));
+    cluster.reach(2, 4);
+    let poll = cluster.poll(follower(2), Cluster::part(4), 5_000);
+    let ticket = delete(&mut cluster, 3);
+    let start = cluster.polled(poll).map(|read| read.map(|read| read.log_start));
+    assert_eq!(start, Some(Ok(Offset(3))), "the follower hears of it at once");
+    cluster
+        .read(follower(2), FetchPart { log_start: Offset(3), ..Cluster::part(4) })
+        .expect("in range");
+    assert_eq!(deleted(&mut cluster, ticket), None, "broker 3 has not fetched");
+    cluster.set_fenced(3, true);
+    assert_eq!(deleted(&mut cluster, ticket), Some(Ok(Offset(3))));
+    let waiting = delete(&mut cluster, 4);
+    cluster.assign((2, 1), &[1, 2, 3], &[1, 2]);
+    for ticket in [waiting, delete(&mut cluster, 4)] {
+        assert_eq!(deleted(&mut cluster, ticket), Some(Err(ReadError::NotLeader)));
+    }
+}
+
+#[test]
+fn retention_stays_below_the_high_watermark() {
+    let mut cluster = Cluster::new(&[1, 2], &[1, 2]);
+    cluster.configure(ConfigResource::Topic, "segment.bytes", "1000");
+    cluster.configure(ConfigResource::Topic, "retention.bytes", "0");
+    (0..4).for_each(|_| _ = cluster.produce(batch(Acks::Leader, 800)));
+    for high in [0, 2, 4] {
+        cluster.reach(2, high);
+        cluster.world.pass(301_000);
+        let start = cluster.look_up(LookupReader::Consumer, Target::Earliest, Isolation::default());
+        assert_eq!(start, Ok(Some(high)));
+    }
+}
+
+/// The same cluster after a restart of broker 1, which leads in the next epoch.
+fn restarted(mut old: Cluster) -> Cluster {
+    let slot = old.world.shard.partitions.slot(own()).expect("it is hosted");
+    let log = old.world.shard.partitions.storage_mut().any_log_mut(slot);
+    let header =
+        Header { start: 1, shard: ShardId(1), shards: 2, incarnation: Incarnation([1; 16]) };
+    let mut records = vec![manifest::Record::Header(header), manifest::Record::Needed(Seq(1))];
+    records.extend(log.records(log.recorded(), ManifestUpdate::Whole));
+    let records = manifest::decode(&manifest::encode(&records)).expect("a manifest");
+    let log = ManifestState::replay(records).expect("its state").partitions.remove(&own());
+    old.assign((1, 1), &[1, 2], &[1, 2]);
+    let adopted = Adopted {
+        log: log.expect("its log"),
+        epoch: LeaderEpoch(1),
+        entry: ManifestEntry::Present,
+        ..Adopted::created(own(), 1, Arc::new(LogConfig::default()))
+    };
+    let plan = ShardSetup { image: old.image.clone().into(), partitions: vec![adopted], ..plan() };
+    let mut new = Cluster { world: World::new(plan), image: old.image };
+    new.world.stored = old.world.stored;
+    new.tell(Message::Registered(BrokerEpoch(1)));
+    new
+}
+
+#[test]
+fn a_transaction_is_unstable_until_its_marker_is_replicated() {
+    for restarts in [false, true] {
+        let mut cluster = Cluster::new(&[1, 2], &[1, 2]);
+        let marker = Marker { end: TransactionEnd::Committed, coordinator_epoch: 0 };
+        let (header, bytes) = marker.batch(ProducerId(5), ProducerEpoch(0), Timestamp(1));
+        for append in [batch(Acks::All, 10), of_producer(true), Append::new(own(), header, bytes)] {
+            cluster.produce(append);
+        }
+        cluster.reach(2, 2);
+        cluster.world.step(Event::Stop(Ticket(0)));
+        cluster.world.pass(10_000);
+        let slot = cluster.world.shard.partitions.slot(own()).expect("it is hosted");
+        assert!(cluster.world.shard.partitions.storage_mut().any_log_mut(slot).is_settled());
+        let mut cluster = if restarts { restarted(cluster) } else { cluster };
+        for (high, stable) in [(2, 1), (3, 3)] {
+            let read = cluster.read(Reader::Consumer, Cluster::part(0)).expect("it leads");
+            assert_eq!((read.high_watermark.0, read.last_stable.0), (high, stable), "{restarts}");
+            assert_eq!(cluster.fetch(Reader::Consumer, 0), Ok((0..high).collect()), "{restarts}");
+            cluster.reach(2, 3);
+        }
+    }
+}

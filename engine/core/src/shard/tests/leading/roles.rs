@@ -1,0 +1,136 @@
+//! Roles follow the metadata.
+
+use super::*;
+use crate::io::request::{Delete, DeletedRange, Deletion};
+use crate::replica::{ReplicaCounts, Role};
+
+fn leads(epoch: i32) -> Role {
+    Role::Leader { epoch: LeaderEpoch(epoch) }
+}
+
+#[test]
+fn a_lost_leadership_answers_everything_that_waits() {
+    let follows = Role::Follower { leader: BrokerId(2), epoch: LeaderEpoch(1) };
+    type Step = fn(&mut Cluster);
+    let rows: [(&str, Step, Role); 4] = [
+        ("another leader", |cluster| cluster.assign((2, 1), &[1, 2], &[1, 2]), follows),
+        ("no leader", |cluster| cluster.assign((-1, 1), &[1, 2], &[1]), Role::None),
+        ("reassigned", |cluster| cluster.assign((2, 1), &[2, 3], &[2, 3]), Role::None),
+        ("another process has the id", |cluster| cluster.register(1, 9), Role::None),
+    ];
+    for (name, step, role) in rows {
+        let mut cluster = Cluster::new(&[1, 2], &[1, 2]);
+        let produce = cluster.produce(batch(Acks::All, 10));
+        let consumer = cluster.poll(Reader::Consumer, Cluster::part(0), 500);
+        step(&mut cluster);
+        assert_eq!(cluster.world.shard.role(own()), role, "{name}");
+        assert_eq!(cluster.world.answer(produce), Some(Err(AppendError::NotLeader)), "{name}");
+        assert_eq!(
+            cluster.polled(consumer).and_then(Result::err),
+            Some(ReadError::NotLeader),
+            "{name}"
+        );
+        let refused = cluster.world.produce(batch(Acks::Leader, 10));
+        assert_eq!(refused, Some(Err(AppendError::NotLeader)), "{name}");
+        let holdings = cluster.world.shard.holdings();
+        assert_eq!((holdings.owed, holdings.watchers, holdings.waiters), (0, 0, 0), "{name}");
+    }
+}
+
+#[test]
+fn all_replicas_follow_the_brokers_registration() {
+    let mut cluster = Cluster::new(&[1, 2], &[1, 2]);
+    let leaders = |cluster: &Cluster| {
+        (0..16).filter(|index| cluster.world.shard.role(partition(*index)) == leads(0)).count()
+    };
+    assert_eq!(leaders(&cluster), 8);
+    cluster.register(1, 9);
+    assert_eq!(leaders(&cluster), 0);
+    cluster.tell(Message::Registered(BrokerEpoch(9)));
+    assert_eq!(leaders(&cluster), 8);
+}
+
+#[test]
+fn a_new_epoch_of_the_same_leader_forgets_the_followers_progress() {
+    let mut cluster = Cluster::new(&[1, 2, 3], &[1, 2, 3]);
+    let produce = cluster.produce(batch(Acks::All, 10));
+    let poll = cluster.poll(
+        follower(2),
+        FetchPart { epoch: Some(LeaderEpoch(0)), ..Cluster::part(1) },
+        500,
+    );
+    cluster.assign((1, 1), &[1, 2, 3], &[1, 2, 3]);
+    assert_eq!(cluster.polled(poll).and_then(Result::err), Some(ReadError::FencedEpoch));
+    cluster.reach(3, 1);
+    assert_eq!(cluster.world.answer(produce), None);
+    cluster.reach(2, 1);
+    assert_eq!(cluster.world.answer(produce), Some(Ok(())));
+}
+
+#[test]
+fn a_sole_replica_gains_a_follower_and_loses_it() {
+    let mut cluster = Cluster::new(&[1], &[1]);
+    assert_eq!(cluster.world.produce(batch(Acks::All, 10)), Some(Ok(())));
+    assert_eq!(cluster.fetch(follower(2), 0), Err(ReadError::UnknownEpoch));
+    cluster.assign((1, 0), &[1, 2], &[1]);
+    assert_eq!(cluster.high(), 1);
+    cluster.reach(2, 1);
+    assert_eq!(cluster.world.shard.maximal_isr(own()), Some(ids(&[1, 2])));
+    let produce = cluster.produce(batch(Acks::All, 10));
+    assert_eq!(cluster.world.answer(produce), None);
+    let ticket = cluster.world.ask(Request::Survey(0));
+    let Some(Reply::Survey(logs, None)) = cluster.reply(ticket) else { panic!("no survey") };
+    let log = logs.iter().find(|log| log.partition == own()).expect("it is surveyed");
+    let counts = ReplicaCounts { replicas: 2, adding: 0, isr: 1, min_isr: 1, max_lag: 1 };
+    assert_eq!((log.role, log.replicas, log.end.0, log.log_end.0), (leads(0), counts, 1, 2));
+    cluster.assign((1, 1), &[1], &[1]);
+    assert_eq!(cluster.world.answer(produce), Some(Ok(())));
+}
+
+#[test]
+fn an_epoch_starts_after_the_truncation_of_the_previous_role() {
+    let mut cluster = Cluster::new(&[1, 2], &[1, 2]);
+    let truncate = |cluster: &mut Cluster| {
+        let parts = vec![Deletion { partition: own(), range: DeletedRange::From(Offset(1)) }];
+        let deadline = cluster.world.now.instant.plus_ms(60_000);
+        cluster.world.ask(Request::Delete(Delete { parts, deadline }))
+    };
+    (0..3).for_each(|_| _ = cluster.produce(batch(Acks::Leader, 10)));
+    cluster.reach(2, 3);
+    assert_eq!(cluster.world.produce(fetched_batch(3, 0)), Some(Err(AppendError::NotLeader)));
+    let ticket = truncate(&mut cluster);
+    let refused = cluster.reply(ticket);
+    assert!(
+        matches!(&refused, Some(Reply::Delete(parts)) if parts[0] == Some(Err(ReadError::NotLeader)))
+    );
+    cluster.assign((2, 1), &[1, 2], &[2]);
+    cluster.world.disk = Disk::Hangs;
+    truncate(&mut cluster);
+    cluster.assign((1, 2), &[1, 2], &[1, 2]);
+    cluster.world.pass(100);
+    assert_eq!(cluster.world.shard.role(own()), Role::None);
+    cluster.world.disk = Disk::Works;
+    cluster.world.pass(5_000);
+    assert_eq!((cluster.world.shard.role(own()), cluster.high()), (leads(2), 1));
+    assert_eq!(cluster.world.produce(batch(Acks::Leader, 10)), Some(Ok(())));
+    let end = cluster.look_up(
+        LookupReader::Consumer,
+        Target::EpochEnd(LeaderEpoch(0)),
+        Isolation::default(),
+    );
+    assert_eq!((end, cluster.high()), (Ok(Some(1)), 1));
+}
+
+#[test]
+fn clearing_the_eligible_leaders_raises_the_epoch_of_the_next_proposal() {
+    let mut cluster = Cluster::new(&[1, 2], &[1]);
+    let eligible_leaders = Some(ids(&[2]));
+    cluster.publish(&[Record::Partition(PartitionRecord {
+        eligible_leaders,
+        ..state(own(), 1, &[1, 2], &[1])
+    })]);
+    let clear = AnyRecord::decode(&[1, 28, 0, 1, 0]).expect("a record for all topics");
+    cluster.publish(&[Record::Other(clear)]);
+    cluster.reach(2, 0);
+    assert_eq!(cluster.proposals()[0].partition_epoch, 1);
+}
