@@ -3,6 +3,7 @@
 mod ask;
 mod commit;
 mod ends;
+mod foreign;
 mod invariants;
 mod look;
 mod outcome;
@@ -81,6 +82,7 @@ pub struct GroupCoordinator {
     settings: GroupSettings,
     image: Arc<Image>,
     groups: Groups,
+    foreign: foreign::ForeignState,
     pending: PendingOffsets,
     timers: Timers,
     in_flight: VecDeque<InFlight>,
@@ -97,6 +99,7 @@ impl GroupCoordinator {
             settings,
             image: Arc::default(),
             groups: BTreeMap::new(),
+            foreign: foreign::ForeignState::default(),
             pending: PendingOffsets::default(),
             timers: Timers::default(),
             in_flight: VecDeque::new(),
@@ -132,6 +135,7 @@ impl GroupCoordinator {
                     end_kind(&mut self.groups, &id, now);
                 }
             }
+            Record::Foreign(_, record) => self.foreign.replay(id, &record),
             record => self.replay_consumer(&id, &record),
         }
     }
@@ -377,6 +381,7 @@ impl GroupCoordinator {
         Undo { before, forgotten }: Undo,
     ) -> Output {
         if !records.is_empty() {
+            let records = self.foreign.with_tombstones(records);
             self.next += 1;
             let number = BatchNumber(self.next);
             let offsets = records.iter().filter_map(|record| match record {

@@ -15,6 +15,9 @@ use crate::id::Now;
 impl GroupCoordinator {
     /// Decides about a request.
     pub fn request(&mut self, now: Now, asker: Asker, request: Request) -> Output {
+        if let Some(refusal) = self.foreign.refusal(&request) {
+            return Output::reply(asker, refusal);
+        }
         match request {
             Request::Join(request) => self.join(now, asker, &request),
             Request::Sync(request) => {

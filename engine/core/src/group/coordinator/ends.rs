@@ -118,7 +118,8 @@ impl GroupCoordinator {
         coming: &BTreeSet<OffsetKey>,
         undo: &mut Undo,
     ) -> Vec<Record> {
-        let Some(group) = self.groups.get(id) else { return Vec::new() };
+        let group = self.groups.get(id).filter(|_| !self.foreign.has(id));
+        let Some(group) = group else { return Vec::new() };
         let since = group.since();
         let retention = self.settings.retention_ms;
         // What is committed again, and not durable yet, must not be removed behind that; nor twice.

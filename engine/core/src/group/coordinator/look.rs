@@ -55,6 +55,7 @@ impl GroupCoordinator {
             Kind::Consumer(group) => group.listing(),
         };
         let rest = self.groups.range((after.map_or(Unbounded, Excluded), Unbounded));
+        let rest = rest.filter(|(id, _)| !self.foreign.has(id));
         Reply::List(rest.take(LISTED).map(|(_, group)| listing(&group.kind)).collect())
     }
 }

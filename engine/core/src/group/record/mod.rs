@@ -6,6 +6,7 @@
 
 pub mod classic;
 pub mod consumer;
+pub mod foreign;
 pub mod offset;
 
 use std::sync::Arc;
@@ -22,6 +23,7 @@ pub use consumer::{
     ClassicMetadata, Current, GroupEpoch, MemberMetadata, MemberState, Protocol, ResolvedRegex,
     TargetEpoch,
 };
+pub use foreign::Foreign;
 pub use offset::Committed;
 
 /// Before Kafka 0.9; the fields are those of [`OFFSET`].
@@ -66,6 +68,8 @@ pub enum Record {
     Current(GroupId, MemberId, Option<Current>),
     /// What a pattern matches.
     Regex(GroupId, Arc<str>, Option<ResolvedRegex>),
+    /// A record that only Kafka writes.
+    Foreign(GroupId, Foreign),
 }
 
 /// A record as it is stored.
@@ -89,6 +93,7 @@ impl Record {
             | Record::TargetEpoch(group, _)
             | Record::Target(group, ..)
             | Record::Current(group, ..)
+            | Record::Foreign(group, _)
             | Record::Regex(group, ..) => group,
         }
     }
@@ -104,6 +109,7 @@ impl Record {
             Record::Target(.., value) => value.is_none(),
             Record::Current(.., value) => value.is_none(),
             Record::Regex(.., value) => value.is_none(),
+            Record::Foreign(_, record) => record.is_tombstone(),
         }
     }
 
@@ -116,6 +122,11 @@ impl Record {
                 key.put_i32(*partition);
                 let value = committed.as_ref().map(Committed::encode);
                 return Stored { key: key.freeze(), value };
+            }
+            Record::Foreign(group, Foreign { kind, key_rest, value }) => {
+                let mut key = keyed(*kind, group, None);
+                key.put_slice(key_rest);
+                return Stored { key: key.freeze(), value: value.clone() };
             }
             Record::ClassicGroup(_, value) => {
                 (CLASSIC_GROUP, None, value.as_ref().map(ClassicGroupValue::encode))
@@ -166,7 +177,12 @@ impl Record {
             MEMBER => Record::Member(group, key.fixed_string()?.into(), read(value, kind)?),
             TARGET => Record::Target(group, key.fixed_string()?.into(), read(value, kind)?),
             CURRENT => Record::Current(group, key.fixed_string()?.into(), read(value, kind)?),
-            _ => Record::Regex(group, key.fixed_string()?.into(), read(value, kind)?),
+            REGEX => Record::Regex(group, key.fixed_string()?.into(), read(value, kind)?),
+            _ => {
+                let key_rest = Bytes::copy_from_slice(key.rest());
+                let value = value.map(Bytes::copy_from_slice);
+                Record::Foreign(group, Foreign { kind, key_rest, value })
+            }
         }))
     }
 }
@@ -175,6 +191,7 @@ fn is_known(kind: i16) -> bool {
     (OLD_OFFSET..=GROUP_EPOCH).contains(&kind)
         || (MEMBER..=CURRENT).contains(&kind)
         || kind == REGEX
+        || foreign::owner(kind).is_some()
 }
 
 fn keyed(kind: i16, group: &GroupId, second: Option<&str>) -> BytesMut {

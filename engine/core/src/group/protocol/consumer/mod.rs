@@ -145,7 +145,10 @@ impl ConsumerGroup {
                 let before = replace(&mut self.regexes, regex, resolved);
                 Record::Regex(group, regex.clone(), before.map(Arc::unwrap_or_clone))
             }
-            Record::GroupEpoch(_, None) | Record::ClassicGroup(..) | Record::Offset(..) => {
+            Record::GroupEpoch(_, None)
+            | Record::ClassicGroup(..)
+            | Record::Offset(..)
+            | Record::Foreign(..) => {
                 return None;
             }
         })

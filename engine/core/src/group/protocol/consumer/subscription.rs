@@ -55,8 +55,10 @@ impl ConsumerGroup {
         if !self.is_used(regex) {
             return;
         }
+        // A version that these metadata have not reached is that of another broker's coordinator.
+        let later = found.version + 1..=turn.image.topics_version();
         match self.regexes.get_mut(regex) {
-            Some(known) if known.version > found.version => {}
+            Some(known) if later.contains(&known.version) => {}
             // Not worth a record.
             Some(known) if known.topics == found.topics => *known = Arc::new(found),
             _ => {
