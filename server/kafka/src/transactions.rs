@@ -41,18 +41,18 @@ pub(crate) fn id(name: &str) -> TransactionalId {
     TransactionalId(name.into())
 }
 
-/// Asks the coordinator of a transactional id.
-pub(crate) async fn ask(
+/// Asks the coordinator of a transactional id: now, not when the future is first polled.
+pub(crate) fn ask(
     broker: &Broker,
     id: &str,
     question: Question,
-) -> Result<Answer, TransactionError> {
-    let image = broker.image();
-    let Some(topic) = topic(&image) else { return Err(TransactionError::NotCoordinator) };
-    // As with groups: `TransactionStateManager.partitionFor`.
-    let index = PartitionIndex(partition_of(id, topic.partitions));
-    let partition = TopicPartition { topic: topic.id, index };
-    ask_partition(broker, partition, question).await
+) -> impl Future<Output = Result<Answer, TransactionError>> + use<> {
+    let pending = topic(&broker.image()).map(|topic| {
+        // As with groups: `TransactionStateManager.partitionFor`.
+        let index = PartitionIndex(partition_of(id, topic.partitions));
+        ask_partition(broker, TopicPartition { topic: topic.id, index }, question)
+    });
+    async move { pending.ok_or(TransactionError::NotCoordinator)?.await }
 }
 
 /// All that have a coordinator.
@@ -61,26 +61,29 @@ pub(crate) fn partitions(image: &Image) -> Vec<TopicPartition> {
 }
 
 /// Asks the coordinator of a partition.
-pub(crate) async fn ask_partition(
+pub(crate) fn ask_partition(
     broker: &Broker,
     partition: TopicPartition,
     question: Question,
-) -> Result<Answer, TransactionError> {
+) -> impl Future<Output = Result<Answer, TransactionError>> + use<> {
     let image = broker.image();
     let call = Box::new(TransactionCall { partition, image, request: question });
-    match broker.shard.submit(Request::Transaction(call)).await {
-        Reply::Transaction(answer) => answer,
-        _ => Err(TransactionError::Unknown),
+    let pending = broker.shard.submit(Request::Transaction(call));
+    async move {
+        match pending.await {
+            Reply::Transaction(answer) => answer,
+            _ => Err(TransactionError::Unknown),
+        }
     }
 }
 
 /// Has a transaction include partitions, or looks whether it does.
-pub(crate) async fn add(
+pub(crate) fn add(
     broker: &Broker,
     producer: Producer<'_>,
     partitions: Vec<PartitionName>,
     missing: Missing,
-) -> Result<Added, TransactionError> {
+) -> impl Future<Output = Result<Added, TransactionError>> + use<> {
     let question = Question::Add(AddRequest {
         id: id(producer.transactional_id),
         producer: ProducerId(producer.id),
@@ -88,9 +91,12 @@ pub(crate) async fn add(
         partitions,
         missing,
     });
-    match ask(broker, producer.transactional_id, question).await? {
-        Answer::Added(added) => added,
-        _ => Err(TransactionError::Unknown),
+    let pending = ask(broker, producer.transactional_id, question);
+    async move {
+        match pending.await? {
+            Answer::Added(added) => added,
+            _ => Err(TransactionError::Unknown),
+        }
     }
 }
 

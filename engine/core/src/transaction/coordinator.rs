@@ -28,8 +28,6 @@ use crate::transaction::state::{Stage, Transaction, TransactionalId};
 use end::{Progress, timeout};
 use timers::{Timer, Timers};
 
-/// Producer ids below which more are asked for.
-const FEW_IDS: u64 = 100;
 /// Milliseconds after which something is tried again that could not be written.
 const RETRY_MS: u64 = 500;
 /// Ids in one answer to [`Request::List`].
@@ -176,6 +174,8 @@ pub struct TransactionCoordinator {
     /// Where the look for ids that nobody uses goes on.
     expire_from: TransactionalId,
     ids: ProducerIdBlock,
+    /// Ids below which more are asked for: a tenth of the block, whose rest the next one replaces.
+    few_ids: u64,
     /// Whether more have been asked for, and who waits for them.
     awaits_ids: bool,
     without_id: Vec<(Asker, Request)>,
@@ -204,6 +204,7 @@ impl TransactionCoordinator {
             timers: Timers::default(),
             expire_from: TransactionalId::default(),
             ids: ProducerIdBlock::new(ProducerId(0), ProducerId(0)),
+            few_ids: 1,
             awaits_ids: false,
             without_id: Vec::new(),
         }
@@ -264,7 +265,7 @@ impl TransactionCoordinator {
             let replies = waiting.into_iter().map(refuse).collect();
             return Output { replies, ..Output::default() };
         };
-        self.ids = ids;
+        (self.few_ids, self.ids) = ((ids.left() / 10).max(1), ids);
         self.turn(|this, turn| {
             for (asker, request) in waiting {
                 this.decide(now, asker, request, turn);

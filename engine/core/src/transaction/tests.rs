@@ -1,6 +1,8 @@
 //! A coordinator whose batches and markers are durable when the test says so, against Kafka's
 //! tables.
 
+mod producer_ids;
+
 use std::collections::VecDeque;
 use std::sync::Arc;
 

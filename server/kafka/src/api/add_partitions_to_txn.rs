@@ -19,6 +19,8 @@ use crate::{topics, translate};
 const FENCED_FROM: i16 = 2;
 /// From this version on brokers ask, for several transactions at once.
 const BROKERS_FROM: i16 = 4;
+/// Transactions of a request that wait for their coordinators at the same time.
+const TOGETHER: usize = 200;
 
 impl Handler for AddPartitionsToTxnRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
@@ -32,43 +34,62 @@ impl Handler for AddPartitionsToTxnRequest {
             };
             let missing = Missing::Added { raises_epoch: false };
             let topics = self.v3_and_below_topics;
-            response.results_by_topic_v3_and_below =
-                add(broker, producer, topics, missing, version >= FENCED_FROM).await;
+            let codes = add(broker, producer, &topics, missing, version >= FENCED_FROM).await.await;
+            response.results_by_topic_v3_and_below = respond(broker, topics, codes).await;
             return call.respond(response).await;
         }
-        for transaction in self.transactions {
-            broker.shard.yield_if_needed().await;
-            let producer = Producer {
-                transactional_id: &transaction.transactional_id,
-                id: transaction.producer_id,
-                epoch: transaction.producer_epoch,
-            };
-            let missing = match transaction.verify_only {
-                true => Missing::Told,
-                false => Missing::Added { raises_epoch: true },
-            };
-            let topic_results = add(broker, producer, transaction.topics, missing, true).await;
-            let transactional_id = transaction.transactional_id;
-            let result = AddPartitionsToTxnResult { transactional_id, topic_results };
-            response.results_by_transaction.push(result);
+        // A leader sends the transactions of all its producers; they share the coordinators' writes.
+        let mut rest = self.transactions.into_iter().peekable();
+        while rest.peek().is_some() {
+            let mut asked = Vec::new();
+            for transaction in rest.by_ref().take(TOGETHER) {
+                broker.shard.yield_if_needed().await;
+                let producer = Producer {
+                    transactional_id: &transaction.transactional_id,
+                    id: transaction.producer_id,
+                    epoch: transaction.producer_epoch,
+                };
+                let missing = match transaction.verify_only {
+                    true => Missing::Told,
+                    false => Missing::Added { raises_epoch: true },
+                };
+                let codes = add(broker, producer, &transaction.topics, missing, true).await;
+                asked.push((transaction.transactional_id, transaction.topics, codes));
+            }
+            for (transactional_id, topics, codes) in asked {
+                let topic_results = respond(broker, topics, codes.await).await;
+                let result = AddPartitionsToTxnResult { transactional_id, topic_results };
+                response.results_by_transaction.push(result);
+            }
         }
         call.respond(response).await
     }
 }
 
+/// Asks the coordinator. Returns the future error code of each partition.
 async fn add(
     broker: &Broker,
     producer: Producer<'_>,
-    topics: Vec<AddPartitionsToTxnTopic>,
+    topics: &[AddPartitionsToTxnTopic],
     missing: Missing,
     knows_fenced: bool,
-) -> Vec<AddPartitionsToTxnTopicResult> {
-    let (names, mut codes) = check(broker, &topics).await;
+) -> impl Future<Output = Vec<ErrorCode>> + use<> {
+    let (names, mut codes) = check(broker, topics).await;
     let all_exist = codes.iter().all(|code| *code == ErrorCode::None);
+    let mut pending = None;
     if all_exist && producer.transactional_id.is_empty() {
         codes.fill(ErrorCode::InvalidRequest);
     } else if all_exist {
-        match transactions::add(broker, producer, names, missing).await {
+        pending = Some(transactions::add(broker, producer, names, missing));
+    } else {
+        // The others are not added either.
+        for code in codes.iter_mut().filter(|code| **code == ErrorCode::None) {
+            *code = ErrorCode::OperationNotAttempted;
+        }
+    }
+    async move {
+        let Some(pending) = pending else { return codes };
+        match pending.await {
             Ok(added) => {
                 for place in added.missing {
                     codes[place as usize] = ErrorCode::TransactionAbortable;
@@ -76,13 +97,8 @@ async fn add(
             }
             Err(error) => codes.fill(translate::transaction(error, knows_fenced)),
         }
-    } else {
-        // The others are not added either.
-        for code in codes.iter_mut().filter(|code| **code == ErrorCode::None) {
-            *code = ErrorCode::OperationNotAttempted;
-        }
+        codes
     }
-    respond(broker, topics, codes).await
 }
 
 /// The partitions that are named, and whether each exists.

@@ -71,6 +71,10 @@ async fn allocate(broker: &Broker) -> InitProducerIdResponse {
             *broker.producer_ids.borrow_mut() = block;
             id.map_or(failed(ErrorCode::UnknownServerError), |id| given(id, ProducerEpoch(0)))
         }
+        // The controller may be away; every client retries this error, as with Kafka.
+        Reply::Metadata(Err(_)) if broker.config.cluster.is_some() => {
+            failed(ErrorCode::CoordinatorLoadInProgress)
+        }
         Reply::Metadata(Err(error)) => failed(translate::metadata(&error).code),
         _ => failed(ErrorCode::UnknownServerError),
     }

@@ -1,11 +1,13 @@
 //! WriteTxnMarkers: ends transactions of producers on partitions, whatever their coordinator knows.
 
-use corelog_core::id::{ProducerEpoch, ProducerId};
+use std::collections::BTreeMap;
+
+use corelog_core::id::{Instant, ProducerEpoch, ProducerId};
 use corelog_core::io::request::{Append, Reply, Request};
 use corelog_core::metadata::Image;
 use corelog_core::producer::Decision;
 use corelog_core::record::{Marker, TransactionEnd};
-use corelog_drive::{Answer, Close};
+use corelog_drive::{Answer, Close, PendingReply};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::write_txn_markers::{
     WritableTxnMarker, WritableTxnMarkerPartitionResult, WritableTxnMarkerResult,
@@ -20,20 +22,47 @@ use crate::{topics, translate};
 
 /// From this transaction version on an end has a later epoch than the records (KIP-890).
 const RAISES_FROM: i8 = 2;
+/// Markers of a request that wait for their replicas at the same time.
+const TOGETHER: usize = 200;
 
 impl Handler for WriteTxnMarkersRequest {
     const COST: Cost<Self> = Cost { per_element: 1 << 10, ..Cost::DEFAULT };
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
-        let mut markers = Vec::with_capacity(self.markers.len());
-        for marker in &self.markers {
-            markers.push(write(&call.broker, marker).await);
+        let broker = &call.broker;
+        let timeout_ms = broker.config.cluster.as_ref().map(|cluster| cluster.request_timeout_ms);
+        let deadline = timeout_ms.map(|ms| broker.shard.instant().plus_ms(ms));
+        let mut markers: Vec<WritableTxnMarkerResult> = Vec::new();
+        let mut by_producer = BTreeMap::new();
+        for some in self.markers.chunks(TOGETHER) {
+            let mut submitted = Vec::with_capacity(some.len());
+            for marker in some {
+                broker.shard.yield_if_needed().await;
+                submitted.push(submit(broker, marker).await);
+            }
+            for one in submitted {
+                let result = one.result(broker, deadline).await;
+                // Kafka's coordinators read one result for each producer.
+                let place = *by_producer.entry(result.producer_id).or_insert(markers.len());
+                match markers.get_mut(place) {
+                    Some(earlier) => earlier.topics.extend(result.topics),
+                    None => markers.push(result),
+                }
+            }
         }
         call.respond(WriteTxnMarkersResponse { markers }).await
     }
 }
 
-async fn write(broker: &Broker, marker: &WritableTxnMarker) -> WritableTxnMarkerResult {
+/// A marker that the engine appends to its partitions.
+struct Submitted {
+    result: WritableTxnMarkerResult,
+    /// For each append, the indexes of its topic and partition in the result.
+    places: Vec<(usize, usize)>,
+    pending: PendingReply,
+}
+
+async fn submit(broker: &Broker, marker: &WritableTxnMarker) -> Submitted {
     let (image, mut appends, mut places) = (broker.image(), Vec::new(), Vec::new());
     let mut topics = Vec::with_capacity(marker.topics.len());
     for topic in &marker.topics {
@@ -44,7 +73,8 @@ async fn write(broker: &Broker, marker: &WritableTxnMarker) -> WritableTxnMarker
                 Ok(append) => {
                     appends.push(append);
                     places.push((topics.len(), partitions.len()));
-                    ErrorCode::None
+                    // Until the engine replies.
+                    ErrorCode::RequestTimedOut
                 }
                 Err(code) => code,
             };
@@ -53,15 +83,28 @@ async fn write(broker: &Broker, marker: &WritableTxnMarker) -> WritableTxnMarker
         }
         topics.push(WritableTxnMarkerTopicResult { name: topic.name.clone(), partitions });
     }
-    if !appends.is_empty()
-        && let Reply::Produce(results) = broker.shard.submit(Request::Produce(appends)).await
-    {
-        for ((topic, partition), result) in places.into_iter().zip(results) {
-            let error = result.err().map(|error| translate::append(&error).code);
-            topics[topic].partitions[partition].error_code = error.unwrap_or(ErrorCode::None);
+    let result = WritableTxnMarkerResult { producer_id: marker.producer_id, topics };
+    Submitted { result, places, pending: broker.shard.submit(Request::Produce(appends)) }
+}
+
+impl Submitted {
+    /// Waits until the marker is on all in-sync replicas.
+    async fn result(self, broker: &Broker, deadline: Option<Instant>) -> WritableTxnMarkerResult {
+        let Submitted { mut result, places, pending } = self;
+        let reply = match deadline {
+            Some(deadline) => broker.shard.until(deadline, pending).await,
+            None => Some(pending.await),
+        };
+        if let Some(Reply::Produce(appended)) = reply {
+            for ((topic, partition), appended) in places.into_iter().zip(appended) {
+                broker.shard.yield_if_needed().await;
+                let error = appended.err().map(|error| translate::append(&error).code);
+                result.topics[topic].partitions[partition].error_code =
+                    error.unwrap_or(ErrorCode::None);
+            }
         }
+        result
     }
-    WritableTxnMarkerResult { producer_id: marker.producer_id, topics }
 }
 
 fn prepare(

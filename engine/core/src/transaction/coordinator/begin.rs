@@ -2,7 +2,7 @@
 
 use crate::id::{Now, ProducerId};
 use crate::limits::Limit;
-use crate::transaction::coordinator::{FEW_IDS, Then, TransactionCoordinator, Turn};
+use crate::transaction::coordinator::{Then, TransactionCoordinator, Turn};
 use crate::transaction::request::{Asker, InitRequest, Reply, Request, TransactionError};
 use crate::transaction::state::{Stage, Transaction};
 
@@ -78,7 +78,7 @@ impl TransactionCoordinator {
 
     pub(super) fn next_id(&mut self, turn: &mut Turn) -> Option<ProducerId> {
         let id = self.ids.take();
-        if self.ids.left() < FEW_IDS && !self.awaits_ids {
+        if self.ids.left() < self.few_ids && !self.awaits_ids {
             self.awaits_ids = true;
             turn.output.wants_ids = true;
         }
