@@ -160,8 +160,7 @@ impl Entry {
         self.open = first;
     }
 
-    /// Whether the next sequence of this epoch is known. A truncation can remove every batch that
-    /// was remembered.
+    /// Whether the next sequence of this epoch is known. A snapshot may have none of the batches.
     pub(super) fn knows_sequence(&self, epoch: ProducerEpoch) -> bool {
         epoch != self.epoch || self.len > 0 || !self.is_partial
     }

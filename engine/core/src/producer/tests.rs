@@ -1,5 +1,7 @@
 //! The rules against tables, against a model, and across snapshots.
 
+mod guard;
+
 use std::fmt::Debug;
 
 use proptest::prelude::*;
