@@ -3,6 +3,7 @@
 
 mod cancelling;
 mod cleaning;
+mod coordinators;
 mod deletion;
 mod disk;
 mod groups;

@@ -1,0 +1,134 @@
+//! A group coordinator through the changes of its partition's leader and ISR.
+
+use super::*;
+use crate::io::notice::ClusterNotice;
+use crate::io::notice::coordinator::CoordinatorNotice;
+use crate::metadata::record::{ConfigRecord, ConfigResource, PartitionChange, ReplicaChange};
+
+use GroupError::{CoordinatorNotAvailable, LoadInProgress, NotCoordinator};
+
+impl Cluster {
+    /// Leads `__consumer_offsets` with follower 2, which has offset 1 of the group.
+    fn coordinating() -> Cluster {
+        let mut cluster = Cluster::new();
+        cluster.elect(OFFSETS, 1, &[1, 2]);
+        let ticket = cluster.commit(1, None);
+        assert_eq!(cluster.commit_result(ticket), None, "the follower lacks it");
+        cluster.replicate(OFFSETS);
+        assert_eq!(cluster.commit_result(ticket), Some(Ok(())));
+        cluster
+    }
+
+    fn is_loaded(&self, of: TopicPartition) -> bool {
+        let shard = &self.world.shard;
+        let slot = shard.partitions.slot(of).expect("it is hosted");
+        shard.groups.has(slot) || shard.transactions.has(slot)
+    }
+
+    /// Changes the ISR of `__consumer_offsets` within its leader epoch.
+    fn set_isr(&mut self, isr: &[i32]) {
+        let mut replicas = ReplicaChange::default();
+        replicas.lists[0] = Some(isr.iter().copied().map(BrokerId).collect());
+        let change = PartitionChange::of(OFFSETS.topic, OFFSETS.index);
+        let change = PartitionChange { replicas: Some(Box::new(replicas)), ..change };
+        self.publish(&[Record::PartitionChange(change)]);
+    }
+}
+
+#[test]
+fn only_a_leader_loads_and_it_does_so_unasked() {
+    let mut cluster = Cluster::new();
+    for (leader, is_loaded) in [(2, false), (1, true), (3, false), (1, true), (-1, false)] {
+        for of in [OFFSETS, STATE] {
+            cluster.elect(of, leader, &[1, 2, 3]);
+            assert_eq!(cluster.is_loaded(of), is_loaded, "{of:?} under leader {leader}");
+        }
+        let offset = if is_loaded { Ok(-1) } else { Err(NotCoordinator) };
+        assert_eq!(cluster.offset(), Some(offset), "leader {leader}");
+    }
+}
+
+/// The batch of offset 2 stays in the log, and commits under the next leader epoch.
+#[test]
+fn a_new_leader_epoch_ends_the_requests_and_loads_up_to_the_log_end() {
+    for leaders in [&[1][..], &[2, 1], &[-1, 1]] {
+        let mut cluster = Cluster::coordinating();
+        let waiting = cluster.commit(2, None);
+        leaders.iter().for_each(|leader| cluster.elect(OFFSETS, *leader, &[1, 2]));
+        assert_eq!(cluster.commit_result(waiting), Some(Err(NotCoordinator)), "{leaders:?}");
+
+        let early = cluster.fetch_offset();
+        assert_eq!(cluster.fetched_offset(early), None, "the high watermark is behind");
+        cluster.world.pass(600);
+        assert_eq!(cluster.fetched_offset(early), Some(Err(LoadInProgress)));
+        let next = cluster.commit(3, None);
+        assert_eq!(cluster.log_end(OFFSETS), 2, "nothing is written before that");
+        cluster.replicate(OFFSETS);
+        cluster.world.pass(600);
+        assert_eq!((cluster.offset(), cluster.commit_result(next)), (Some(Ok(2)), None));
+        cluster.replicate(OFFSETS);
+        assert_eq!((cluster.offset(), cluster.commit_result(next)), (Some(Ok(3)), Some(Ok(()))));
+        assert_eq!(cluster.world.shard.holdings().postponed, 0);
+    }
+}
+
+#[test]
+fn a_write_times_out_for_its_client_and_commits_later() {
+    let mut cluster = Cluster::coordinating();
+    let first = cluster.commit(2, None);
+    cluster.world.pass(3_000);
+    let later = [3, 4, 5].map(|offset| cluster.commit(offset, None));
+    cluster.world.pass(2_000);
+    assert_eq!(cluster.commit_result(first), Some(Err(CoordinatorNotAvailable)));
+    assert_eq!(later.map(|ticket| cluster.commit_result(ticket)), [None; 3]);
+    let notice = CoordinatorNotice::WriteTimedOut(OFFSETS, 5_000);
+    assert!(cluster.world.notices.contains(&Notice::Cluster(ClusterNotice::Coordinator(notice))));
+
+    let one_too_many = cluster.commit(6, None);
+    assert_eq!(cluster.commit_result(one_too_many), Some(Err(CoordinatorNotAvailable)));
+    cluster.replicate(OFFSETS);
+    assert_eq!(later.map(|ticket| cluster.commit_result(ticket)), [Some(Ok(())); 3]);
+    assert_eq!(cluster.offset(), Some(Ok(5)));
+}
+
+#[test]
+fn memory_and_log_agree_after_the_isr_was_too_small() {
+    let mut cluster = Cluster::coordinating();
+    cluster.publish(&[Record::Config(ConfigRecord {
+        resource: ConfigResource::Topic,
+        resource_name: CONSUMER_OFFSETS.to_owned(),
+        name: "min.insync.replicas".to_owned(),
+        value: Some("2".to_owned()),
+    })]);
+    let appended = cluster.commit(2, None);
+    cluster.set_isr(&[1]);
+    let refused = cluster.commit(3, None);
+    cluster.world.pass(5_000);
+    for ticket in [appended, refused] {
+        let error = cluster.commit_result(ticket).and_then(Result::err);
+        let is_retriable =
+            matches!(error, Some(CoordinatorNotAvailable | NotCoordinator | LoadInProgress));
+        assert!(is_retriable, "{error:?}");
+    }
+    cluster.set_isr(&[1, 2]);
+    cluster.replicate(OFFSETS);
+    cluster.world.pass(600);
+    assert_eq!((cluster.log_end(OFFSETS), cluster.offset()), (2, Some(Ok(2))));
+}
+
+#[test]
+fn only_the_leader_removes_the_offsets_of_a_deleted_topic() {
+    let mut cluster = Cluster::new();
+    cluster.elect(OFFSETS, 1, &[1]);
+    let (topic, metadata) = ("t".into(), "".into());
+    let (topic_id, offset) = (Some(partition(0).topic), Offset(1));
+    let offset = CommitOffset { topic, topic_id, partition: 0, offset, epoch: None, metadata };
+    let commit = CommitRequest { offsets: vec![offset], ..commit_request(None) };
+    cluster.ask_group(group::Request::Commit(commit));
+    cluster.elect(OFFSETS, 2, &[1, 2]);
+    cluster.publish(&[Record::RemoveTopic(partition(0).topic)]);
+    cluster.world.pass(1_000);
+    assert_eq!(cluster.log_end(OFFSETS), 1);
+    cluster.elect(OFFSETS, 1, &[1]);
+    assert_eq!((cluster.log_end(OFFSETS), cluster.offset()), (2, Some(Ok(-1))));
+}
