@@ -68,6 +68,12 @@ impl Placement {
         Placement { is_clustered, ..self }
     }
 
+    /// Whether the controllers are other processes.
+    #[must_use]
+    pub fn is_clustered(&self) -> bool {
+        self.is_clustered
+    }
+
     /// The same at another point of the metadata.
     #[must_use]
     pub fn with(&self, image: Arc<Image>) -> Placement {

@@ -253,6 +253,7 @@ pub(crate) fn read(error: ReadError) -> ErrorCode {
         ReadError::UnknownEpoch => ErrorCode::UnknownLeaderEpoch,
         ReadError::Offline => ErrorCode::KafkaStorageError,
         ReadError::Moved | ReadError::NotLeader => ErrorCode::NotLeaderOrFollower,
+        ReadError::Immovable => ErrorCode::PolicyViolation,
         ReadError::OffsetNotAvailable => ErrorCode::OffsetNotAvailable,
         ReadError::Damaged => ErrorCode::CorruptMessage,
     }

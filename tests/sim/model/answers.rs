@@ -231,7 +231,7 @@ impl Model {
             // The files of a topic go while the last answers are on their way.
             ReadError::Offline => self.excuses.offline(part.partition) || gone,
             ReadError::Damaged => self.excuses.lost,
-            ReadError::NotLeader | ReadError::OffsetNotAvailable => false,
+            ReadError::NotLeader | ReadError::OffsetNotAvailable | ReadError::Immovable => false,
             ReadError::Moved => self.was_moving(part.partition, known.wall),
         };
         if excused { Ok(()) } else { Err(format!("{error:?}, {known:?}")) }

@@ -83,6 +83,8 @@ pub enum ReadError {
     UnknownPartition,
     /// It is just going over to another directory; try again.
     Moved,
+    /// A broker in a cluster moves no replica to another of its directories.
+    Immovable,
     /// This broker has no replica, or one that may not serve this reader.
     NotLeader,
     /// The high watermark has not reached the start of the leader's epoch (KIP-207).

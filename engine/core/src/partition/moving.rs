@@ -6,6 +6,7 @@ use crate::id::TopicPartition;
 use crate::invariant;
 use crate::io::context::Context;
 use crate::io::message::{Answer, Message, OwnerCall};
+use crate::io::notice::observer::ObserverNotice;
 use crate::io::request::Move;
 use crate::log::{LogConfig, ReadError};
 use crate::partition::{Partition, Partitions};
@@ -15,9 +16,16 @@ impl Partitions {
     pub(super) fn move_call(&mut self, call: OwnerCall, parts: &[Move], cx: &mut Context<'_>) {
         let noted = parts.iter().map(|Move { partition, to }| {
             let (slot, _) = self.log(*partition, None)?;
+            // The controller could commit the new directory after a crash has discarded the copy.
+            if cx.placement.is_clustered() && *to != cx.placement.directory_of(self.shard) {
+                return Err(ReadError::Immovable);
+            }
             self.storage.move_to(slot, *to)
         });
-        let noted = noted.collect();
+        let noted: Vec<_> = noted.collect();
+        if noted.contains(&Err(ReadError::Immovable)) {
+            cx.notice(ObserverNotice::MoveRefused.into());
+        }
         cx.send(call.from, Message::Answer(call.id, Answer::Move(noted)));
     }
 

@@ -42,6 +42,10 @@ pub(super) fn words(_image: &Image, notice: &ObserverNotice) -> (Severity, Refus
             );
             (Severity::Warn, what, "check that controller's log, and the network to it")
         }
+        ObserverNotice::MoveRefused => {
+            let what = "a broker in a cluster does not move replicas between its directories";
+            (Severity::Warn, what.to_owned(), "reassign the replica to another broker and back")
+        }
         ObserverNotice::ForwardingFull(limit) => {
             let what = format!("{limit} admin requests wait for the controller; more are refused");
             (Severity::Warn, what, "check the active controller, or send fewer requests at once")

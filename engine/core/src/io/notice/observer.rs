@@ -53,6 +53,8 @@ pub enum ObserverNotice {
     },
     /// So many requests wait to be forwarded, and another is refused. At a bounded rate.
     ForwardingFull(usize),
+    /// A request to move replicas between this broker's directories is refused.
+    MoveRefused,
 }
 
 impl From<ObserverNotice> for Notice {
