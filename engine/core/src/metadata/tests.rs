@@ -2,6 +2,7 @@
 
 mod alter;
 mod decide;
+mod foreign;
 mod grow;
 mod record;
 mod register;

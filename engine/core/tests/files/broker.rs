@@ -11,9 +11,10 @@ use corelog_core::group::request as group;
 use corelog_core::id::{
     Now, Offset, PartitionIndex, ShardId, Ticket, Timestamp, TopicId, TopicPartition,
 };
-use corelog_core::io::effect::{Effects, FileAction, FileEffect};
+use corelog_core::io::effect::{Effects, FileAction, FileEffect, Notice};
 use corelog_core::io::event::{Event, Failure, Outcome};
 use corelog_core::io::job::RunJob;
+use corelog_core::io::peer::SendToPeer;
 use corelog_core::io::request::{
     Append, AppendError, Delete, DeletedRange, Deletion, Fetch, FetchPart, Fetched, GroupCall,
     Lookup, Reply, Request, Target,
@@ -53,8 +54,13 @@ pub(crate) struct Broker {
     pub(crate) directory: Directory,
     pub(crate) report: BootReport,
     pub(crate) image: Arc<Image>,
-    shards: Vec<Shard>,
-    replies: BTreeMap<Ticket, Reply>,
+    /// Requests to peers that have no response yet, with their shards.
+    pub(crate) peers: Vec<(usize, SendToPeer)>,
+    pub(crate) notices: Vec<Notice>,
+    /// A shard that is stalled, and the messages that wait for it.
+    pub(crate) stalled: Option<(ShardId, Vec<Event>)>,
+    pub(crate) shards: Vec<Shard>,
+    pub(crate) replies: BTreeMap<Ticket, Reply>,
     tickets: u64,
     now: Now,
     /// Partitions whose segments fail.
@@ -92,7 +98,11 @@ pub(crate) fn plan(directory: &Directory, shards: u16) -> BootPlan {
         start: directory.starts,
         settled: directory.settled,
         incarnations: (0..shards).map(incarnation).collect(),
-        limits: ShardLimits { journal_file_bytes: journal_bytes(directory), ..limits() },
+        limits: ShardLimits {
+            journal_file_bytes: journal_bytes(directory),
+            cluster: directory.cluster.clone(),
+            ..limits()
+        },
         defaults: Arc::new(LogConfig { segment_bytes: 24 << 10, ..LogConfig::default() }),
         broker: Identity { id: BrokerId(1), directory: DirectoryId([3; 16]) },
         directories: [DirectoryId([3; 16])].into(),
@@ -123,13 +133,23 @@ impl Broker {
                     }
                     directory.settled = directory.starts;
                     let least_epoch = directory.least_epoch;
-                    recovered
-                        .plan_registration(RegistrationPlan { least_epoch, ..Default::default() });
+                    match directory.cluster {
+                        Some(_) => {
+                            recovered.shards.iter_mut().for_each(|one| one.is_fenced = false)
+                        }
+                        None => recovered.plan_registration(RegistrationPlan {
+                            least_epoch,
+                            ..Default::default()
+                        }),
+                    }
                     let shards = recovered.shards.into_iter().map(Shard::new).collect();
                     let mut broker = Broker {
                         directory: directory.clone(),
                         report: recovered.report,
                         image: recovered.image,
+                        peers: Vec::new(),
+                        notices: Vec::new(),
+                        stalled: None,
                         shards,
                         replies: BTreeMap::new(),
                         tickets: 0,
@@ -170,7 +190,7 @@ impl Broker {
         !self.dead
     }
 
-    fn settle(&mut self, mut events: VecDeque<(usize, Event)>) {
+    pub(crate) fn settle(&mut self, mut events: VecDeque<(usize, Event)>) {
         let mut steps = 0;
         loop {
             while let Some((at, event)) = events.pop_front() {
@@ -409,12 +429,14 @@ impl Broker {
         self.directory
     }
 
-    fn perform(&mut self, at: usize, effects: Effects) -> Vec<(usize, Event)> {
+    fn perform(&mut self, at: usize, mut effects: Effects) -> Vec<(usize, Event)> {
         let mut events = Vec::new();
         let shard = ShardId(at as u16);
         if let Some(image) = &effects.published {
             self.image = image.clone();
         }
+        self.peers.extend(effects.peers.drain(..).map(|request| (at, request)));
+        self.notices.append(&mut effects.notices);
         let Effects { journal, segments, files, reads, indexes, jobs, messages, replies, .. } =
             effects;
         for write in journal {
@@ -456,7 +478,10 @@ impl Broker {
             events.push((at, Event::Finished(id, job.run())));
         }
         for (to, message) in messages {
-            events.push((usize::from(to.0), Event::Message(shard, message)));
+            match self.stalled.as_mut().filter(|(stalled, _)| *stalled == to) {
+                Some((_, waiting)) => waiting.push(Event::Message(shard, message)),
+                None => events.push((usize::from(to.0), Event::Message(shard, message))),
+            }
         }
         self.replies.extend(replies);
         if self.dead { Vec::new() } else { events }
@@ -517,8 +542,8 @@ impl Broker {
                 self.change(|d| drop(d.files.remove(&Name::Snapshot(id))))
             }
             FileAction::RemoveSegment(segment) => self.change(|d| d.remove(segment)),
-            other @ FileAction::RemovePartition(_) => {
-                panic!("no test removes a topic: {other:?}")
+            FileAction::RemovePartition(gone) => {
+                self.change(|d| drop(d.remove_partitions(|one| one == gone)))
             }
         }
     }

@@ -1,12 +1,14 @@
 //! A data directory in memory: every change is durable at once, and may be the last one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use corelog_core::boot::effect::{BootAnswer, BootEffect};
 use corelog_core::file::{EntryFile, JournalFile, ManifestName, RescueFile, SegmentId, SnapshotId};
 use corelog_core::id::{LeaderEpoch, TopicPartition};
+use corelog_core::io::cluster::ClusterSettings;
 
 /// A file of the core's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -49,6 +51,8 @@ pub(crate) struct Directory {
     pub(crate) fuse: Option<u32>,
     /// The size of a journal file, if it is not the default.
     pub(crate) journal_bytes: Option<u64>,
+    /// `None` for a single node.
+    pub(crate) cluster: Option<Arc<ClusterSettings>>,
 }
 
 impl Directory {
@@ -94,6 +98,17 @@ impl Directory {
         self.files.remove(&Name::Index(segment));
     }
 
+    /// Removes the segments of some partitions, and returns them.
+    pub(crate) fn remove_partitions(
+        &mut self,
+        which: impl Fn(TopicPartition) -> bool,
+    ) -> Vec<SegmentId> {
+        let all = self.segments(None).map(|(segment, _)| segment);
+        let removed = Vec::from_iter(all.filter(|segment| which(segment.partition)));
+        removed.iter().for_each(|segment| self.remove(*segment));
+        removed
+    }
+
     /// As much of a range as the file has; `None` when there is no file.
     pub(crate) fn read(&self, name: Name, at: u64, len: u64) -> Option<Bytes> {
         let file = self.files.get(&name)?;
@@ -118,6 +133,11 @@ impl Directory {
                 let mut topics: Vec<_> = topics.collect();
                 topics.dedup();
                 BootAnswer::Topics(topics)
+            }
+            BootEffect::ListPartitions(topic) => {
+                let all = self.segments(None).map(|(segment, _)| segment.partition);
+                let all = BTreeSet::from_iter(all.filter(|one| one.topic == *topic));
+                BootAnswer::Partitions(all.into_iter().collect())
             }
             BootEffect::ListSegments(partition) => {
                 BootAnswer::Segments(self.segments(Some(*partition)).collect())
@@ -164,7 +184,13 @@ impl Directory {
             BootEffect::RemoveRescue(file) => drop(self.files.remove(&Name::Rescue(*file))),
             BootEffect::RemoveJournal(file) => drop(self.files.remove(&Name::Journal(*file))),
             BootEffect::Barrier => {}
-            other => panic!("no test removes a topic: {other:?}"),
+            BootEffect::RemoveTopic(id) => drop(self.remove_partitions(|one| one.topic == *id)),
+            BootEffect::RemovePartition(gone) => drop(self.remove_partitions(|one| one == *gone)),
+            BootEffect::OrphanPartition(stray) => {
+                let segments = self.remove_partitions(|one| one == *stray);
+                self.orphans.extend(segments);
+            }
+            other => panic!("no test orphans a topic: {other:?}"),
         }
     }
 

@@ -17,6 +17,7 @@ mod generations;
 mod lengths;
 mod lookups;
 mod newer;
+mod observer;
 mod replicas;
 mod retention;
 mod snapshots;
