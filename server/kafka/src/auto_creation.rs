@@ -86,9 +86,6 @@ pub(crate) async fn create(
         let why = refused.error_message.as_deref().unwrap_or(refused.error_code.name());
         warn(broker, &refused.name, why, remedy);
     }
-    if let Some(last) = results.iter().rfind(exists) {
-        forwarding::await_image(broker, |image| image.topic(&last.name).is_some()).await;
-    }
     broker.creations.end(shard.instant(), &results);
 }
 

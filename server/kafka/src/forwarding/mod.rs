@@ -7,14 +7,11 @@ mod refusals;
 use std::net::IpAddr;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use corelog_core::id::TopicId;
 use corelog_core::io::peer::{Envelope, PeerFailure};
 use corelog_core::io::request::{Reply, Request as EngineRequest};
 use corelog_core::log::Piece;
-use corelog_core::metadata::Image;
 use corelog_drive::{Answer, Close, Response};
 use corelog_wire::api::{ApiKey, Request};
-use corelog_wire::error_code::ErrorCode;
 use corelog_wire::header::{decode_response, encode_request};
 use corelog_wire::messages::create_topics::CreateTopicsRequest;
 use corelog_wire::messages::{
@@ -33,10 +30,6 @@ use refusals::Refuse;
 
 /// `User:ANONYMOUS`, as Kafka's `DefaultKafkaPrincipalBuilder` serializes it.
 const ANONYMOUS: Bytes = Bytes::from_static(b"\0\0\x05User\x0aANONYMOUS\0\0");
-
-/// Milliseconds that a response waits for new topics to reach this broker's image.
-const IMAGE_WAIT_MS: u64 = 1_000;
-const IMAGE_POLL_MS: u64 = 5;
 
 /// Memory of a decoded response, for each of its encoded bytes.
 const DECODED: u64 = 6;
@@ -79,7 +72,7 @@ fn whole<R: Refuse>(undecoded: UndecodedRequest) -> Response {
     })
 }
 
-/// A client that uses a topic at once finds it on the broker that has answered.
+/// The response is decoded, since some of its errors get an explanation.
 async fn create_topics(undecoded: UndecodedRequest) -> Result<Answer, Close> {
     let (request, call) = undecoded.admit(Cost::<CreateTopicsRequest>::DEFAULT).await?;
     let (call, request, response) = forward_decoded(call, request).await?;
@@ -91,14 +84,6 @@ async fn create_topics(undecoded: UndecodedRequest) -> Result<Answer, Close> {
         call.broker.shard.yield_if_needed().await;
         configs::explain(topic.error_code, &mut topic.error_message);
     }
-    let created = response.topics.iter().rfind(|topic| topic.error_code == ErrorCode::None);
-    if let Some(topic) = created.filter(|_| !request.validate_only) {
-        let has_topic = |image: &Image| match topic.topic_id.is_zero() {
-            true => image.topic(&topic.name).is_some(),
-            false => image.topic_by_id(TopicId(topic.topic_id.0)).is_some(),
-        };
-        await_image(&call.broker, has_topic).await;
-    }
     // The controller enforces the mutation quota.
     response.throttle_time_ms = response.throttle_time_ms.max(call.throttle_time_ms());
     let Call { broker, header, charge, .. } = call;
@@ -107,15 +92,6 @@ async fn create_topics(undecoded: UndecodedRequest) -> Result<Answer, Close> {
         header.answer(&response, charge)
     };
     broker.shard.offload(answer).await
-}
-
-/// Waits a short time for the image to show a change that the controller has committed.
-pub(crate) async fn await_image(broker: &Broker, has_change: impl Fn(&Image) -> bool) {
-    let shard = &broker.shard;
-    let deadline = shard.instant().plus_ms(IMAGE_WAIT_MS);
-    while !has_change(&broker.image()) && shard.instant() < deadline {
-        shard.sleep_until(shard.instant().plus_ms(IMAGE_POLL_MS)).await;
-    }
 }
 
 /// Forwards a request under the client's header, and returns the encoded response.

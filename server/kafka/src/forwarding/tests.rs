@@ -2,6 +2,7 @@
 
 use corelog_core::io::peer::PeerError;
 use corelog_wire::api::Message;
+use corelog_wire::error_code::ErrorCode;
 use corelog_wire::header::{RequestHeader, encode_response};
 use corelog_wire::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
 use corelog_wire::messages::unregister_broker::UnregisterBrokerResponse;
