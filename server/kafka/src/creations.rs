@@ -1,0 +1,82 @@
+//! The automatic topic creations that are in flight, or paused after a failure.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+
+use corelog_core::id::Instant;
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::create_topics::{CreatableTopic, CreatableTopicResult};
+
+/// Milliseconds until the next request for a topic: after a response, and without one.
+const PAUSE_MS: u64 = 500;
+const IN_FLIGHT_MS: u64 = 10_000;
+
+/// Topics that are in flight or paused. Further ones wait for the client's retry.
+const MOST: usize = 5_000;
+
+/// For each topic, the time before which it is not requested again. Shared by all shards.
+#[derive(Default)]
+pub(crate) struct Creations(Mutex<BTreeMap<String, Instant>>);
+
+impl Creations {
+    /// Keeps the topics that may be requested now, and notes them as in flight.
+    pub(crate) fn begin(&self, now: Instant, topics: &mut Vec<CreatableTopic>) {
+        let mut held = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        held.retain(|_, until| *until > now);
+        topics.retain(|topic| {
+            let is_free = held.len() < MOST && !held.contains_key(&*topic.name);
+            if is_free {
+                held.insert(topic.name.to_string(), now.plus_ms(IN_FLIGHT_MS));
+            }
+            is_free
+        });
+    }
+
+    /// Notes the controller's response. A topic that it has created may be deleted and requested
+    /// again at once.
+    pub(crate) fn end(&self, now: Instant, results: &[CreatableTopicResult]) {
+        let mut held = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        for result in results {
+            let pause_ms = if result.error_code == ErrorCode::None { 0 } else { PAUSE_MS };
+            if let Some(until) = held.get_mut(&*result.name) {
+                *until = now.plus_ms(pause_ms);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_topic_has_one_request_in_flight_and_a_pause_after_a_refusal() {
+        let refused = Some(ErrorCode::InvalidReplicationFactor);
+        // The response to the first request, the time of the second, and whether that is sent.
+        for (response, later_ms, is_sent) in [
+            (None, 0, false),
+            (None, IN_FLIGHT_MS - 1, false),
+            (None, IN_FLIGHT_MS, true),
+            (refused, PAUSE_MS - 1, false),
+            (refused, PAUSE_MS, true),
+            (Some(ErrorCode::None), 0, true),
+        ] {
+            let creations = Creations::default();
+            let begin = |ms, names: &[&str]| {
+                let topic =
+                    |name: &&str| CreatableTopic { name: (*name).into(), ..Default::default() };
+                let mut topics: Vec<_> = names.iter().map(topic).collect();
+                creations.begin(Instant(0).plus_ms(ms), &mut topics);
+                topics.iter().map(|topic| topic.name.to_string()).collect::<Vec<_>>()
+            };
+            assert_eq!(begin(0, &["a"]), ["a"]);
+            if let Some(error_code) = response {
+                let result =
+                    CreatableTopicResult { name: "a".into(), error_code, ..Default::default() };
+                creations.end(Instant(0), &[result]);
+            }
+            let expected = &["a", "b"][usize::from(!is_sent)..];
+            assert_eq!(begin(later_ms, &["a", "b"]), expected, "{response:?} {later_ms}");
+        }
+    }
+}
