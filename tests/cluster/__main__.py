@@ -1,0 +1,166 @@
+"""Starts a cluster of Corelog and Java brokers under Apache's controllers, or tests one."""
+
+import argparse
+import contextlib
+import itertools
+import os
+import random
+import shlex
+import signal
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+from report import Report, say
+
+from . import faults, joining, machine, scenarios, selftest
+from .launch import ARRANGEMENTS, Cluster, install
+from .nodes import CorelogBroker
+from .stage import Options, Stage
+
+# The short form: faults and scenarios of each arrangement.
+QUICK = {
+    "corelog": (
+        [("kill", "leader"), ("wipe", "coordinator"), ("partition", "leader")],
+        ["rack-fetch", "rolling-restart", "min-isr", "reassignment"]),
+    "corelog-leads": ([("kill", "leader")], []),
+    "java-leads": ([("stop", "coordinator")], []),
+}
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="scripts/cluster", description=__doc__)
+    commands = parser.add_subparsers(dest="command", required=True)
+
+    def command(name: str, text: str, controllers: int) -> argparse.ArgumentParser:
+        one = commands.add_parser(name, help=text, description=text)
+        one.add_argument("--corelog", type=Path, required=True, metavar="BINARY",
+                         help="default: $CLUSTER_BINARY, or a debug build")
+        one.add_argument("--dir", type=Path, default=Path(__file__).parents[2] / "target/cluster",
+                         help="for logs and data (default: target/cluster)")
+        one.add_argument("--controllers", type=int, choices=(1, 3, 5), default=controllers)
+        return one
+
+    def test(name: str, text: str, controllers: int) -> argparse.ArgumentParser:
+        one = command(name, text, controllers)
+        one.add_argument("--seed", type=int, default=random.randrange(1 << 32))
+        one.add_argument("--arrangement", action="append", choices=ARRANGEMENTS)
+        one.add_argument("--only", default="", metavar="TEXT", help="tests whose name contains it")
+        one.add_argument("--long", action="store_true", help="pauses of 20 s; moves of 5 GB")
+        one.add_argument("--rate", type=int, default=30, help="ledger records per second")
+        one.add_argument("--keep", action="store_true", help="keep the files of passed tests too")
+        return one
+
+    up = command("up", "run a cluster on loopback until Ctrl-C", 1)
+    up.add_argument("--brokers", type=kinds, default="corelog", metavar="ARRANGEMENT|KIND,...",
+                    help=f"{', '.join(ARRANGEMENTS)}, or a list such as corelog,java")
+    up.add_argument("--set", type=setting, action="append", default=[], metavar="KEY=VALUE",
+                    help="a setting of all brokers")
+    matrix = test("faults", "each fault of each node under load", 3)
+    matrix.add_argument("--rounds", type=int, default=1)
+    matrix.add_argument("--fault", action="append", choices=faults.FAULTS)
+    matrix.add_argument("--target", action="append", choices=faults.TARGETS)
+    test("scenarios", "restarts, elections, reassignments, snapshots and refusals", 1)
+    test("quick", "a selection of both", 1)
+    return parser.parse_args()
+
+
+def kinds(text: str) -> tuple[str, ...]:
+    listed = ARRANGEMENTS.get(text) or tuple(text.removesuffix(",").split(","))
+    if not set(listed) <= {"corelog", "java"}:
+        raise ValueError(text)
+    return listed
+
+
+def setting(text: str) -> tuple[str, str]:
+    name, value = text.split("=", 1)
+    return name, value
+
+
+def up(chosen: argparse.Namespace) -> None:
+    chosen.dir.mkdir(parents=True, exist_ok=True)
+    with (tempfile.TemporaryDirectory(prefix="up-", dir=chosen.dir) as directory,
+          Cluster(chosen.corelog, directory, chosen.brokers, controllers=chosen.controllers,
+                  settings=dict(chosen.set)) as cluster):
+        for node in cluster.nodes:
+            assert node.process is not None
+            http = f", HTTP {node.http_address}" if isinstance(node, CorelogBroker) else ""
+            say(f"{node}: {node.address}{http}, pid {node.process.pid}, {node.directory}")
+        say(f"bootstrap.servers={cluster.bootstrap}")
+        say("Ctrl-C stops these processes and deletes their data")
+        running = cluster.nodes
+        while True:
+            time.sleep(0.5)
+            for node in [node for node in running if not node.is_running]:
+                say(f"{node} has ended; to start it again: {shlex.join(node.command())}")
+                running.remove(node)
+
+
+def run_faults(report: Report, options: Options, chosen: argparse.Namespace) -> None:
+    pairs = list(itertools.product(chosen.fault or faults.FAULTS, chosen.target or faults.TARGETS))
+    for number, name in itertools.product(range(1, chosen.rounds + 1), chosen.arrangement):
+        order = random.Random(f"{options.seed} {number} {name}").sample(pairs, len(pairs))
+        with Stage(report, options, f"round-{number}/{name}", kinds=ARRANGEMENTS[name]) as stage:
+            faults.run(stage, order)
+
+
+def run_scenarios(report: Report, options: Options, chosen: argparse.Namespace) -> None:
+    for name in chosen.arrangement:
+        # The disks of isolated nodes are too small for a long move.
+        with Stage(report, options, name, kinds=ARRANGEMENTS[name], is_isolated=False) as stage:
+            for scenario, body in scenarios.SCENARIOS.items():
+                # A killed Java broker may have lost records, and Kafka then elects uncleanly.
+                if scenario != "all-killed" or "java" not in ARRANGEMENTS[name]:
+                    stage.test(scenario, body)
+    joining.run_refusals(report, options)
+    joining.run_snapshot(report, options)
+
+
+def run_quick(report: Report, options: Options, chosen: argparse.Namespace) -> None:
+    for name in chosen.arrangement:
+        pairs, names = QUICK[name]
+        with Stage(report, options, name, kinds=ARRANGEMENTS[name]) as stage:
+            faults.run(stage, pairs)
+            for scenario in names:
+                stage.test(scenario, scenarios.SCENARIOS[scenario])
+    joining.run_refusals(report, options)
+
+
+def main() -> int:
+    chosen = parse_arguments()
+    if not chosen.corelog.is_file():
+        sys.exit(f"{chosen.corelog} does not exist: build it, or name another with --corelog")
+    for stop in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(stop, on_signal)
+    if chosen.command == "up":
+        with contextlib.suppress(KeyboardInterrupt):
+            up(chosen)
+        return 0
+    install()  # before the network is gone
+    machine.enter_private_namespaces()
+    chosen.arrangement = chosen.arrangement or list(ARRANGEMENTS)
+    options = Options(chosen.corelog, chosen.dir, chosen.seed, chosen.controllers,
+                      max(1, chosen.rate // 30), chosen.long, chosen.keep)
+    report = Report(chosen.only)
+    say(f"seed {options.seed}")
+    selftest.run(report)
+    run = {"faults": run_faults, "scenarios": run_scenarios, "quick": run_quick}[chosen.command]
+    try:
+        run(report, options, chosen)
+    except KeyboardInterrupt:
+        report.count("failed", "FAILED the remaining tests: interrupted")
+    return int(report.close())
+
+
+def on_signal(*_: object) -> None:
+    """A second signal must not interrupt the killing of the nodes."""
+    for stop in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(stop, signal.SIG_IGN)
+    raise KeyboardInterrupt
+
+
+if __name__ == "__main__":
+    status = main()
+    sys.stdout.flush()
+    os._exit(status)  # librdkafka's destructors would wait for the brokers

@@ -1,0 +1,226 @@
+"""Single requests to chosen nodes: the cluster's state, and changes to it."""
+
+import contextlib
+import socket
+import struct
+import time
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+from typing import Any, TypeVar
+
+from kafka.protocol import admin, metadata, producer
+from kafka.protocol.consumer import fetch, group, offsets
+from raw import built
+
+from .launch import Cluster
+from .nodes import Node
+
+T = TypeVar("T")
+
+PATIENCE_S = 120
+REQUEST_S = 10
+MESSAGES = {
+    name: message for module in (admin, metadata, producer, fetch, group, offsets)
+    for name, message in vars(module).items() if name.endswith(("Request", "Response"))}
+OFFSETS_TOPIC, TRANSACTIONS_TOPIC = "__consumer_offsets", "__transaction_state"
+GROUP, TRANSACTION = 0, 1
+TOPIC_ALREADY_EXISTS = 36
+
+
+class NotYet(Exception):
+    """The cluster is not in the expected state, and may still reach it."""
+
+
+def require(condition: object, why: str) -> None:
+    if not condition:
+        raise NotYet(why)
+
+
+def until(attempt: Callable[[], T], seconds: float = PATIENCE_S) -> T:
+    """Repeats `attempt` while it raises NotYet."""
+    deadline = time.monotonic() + seconds
+    while True:
+        try:
+            return attempt()
+        except NotYet as why:
+            if time.monotonic() > deadline:
+                raise AssertionError(f"after {seconds} s: {why}") from None
+        time.sleep(0.2)
+
+
+def ask(node: Node, api: str, version: int, **fields: object) -> Any:
+    request = built(MESSAGES[f"{api}Request"], version, fields)
+    request.with_header(1, "cluster-tests")
+    try:
+        with socket.create_connection((node.host, node.port), timeout=REQUEST_S) as connection:
+            connection.sendall(request.encode(version=version, header=True, framed=True))
+            with connection.makefile("rb") as stream:
+                size, = struct.unpack(">i", stream.read(4))
+                data = stream.read(size)
+    except (OSError, struct.error) as error:
+        raise NotYet(f"{node} does not respond to {api}: {error}") from error
+    require(len(data) == size, f"{node} closed the connection in a response to {api}")
+    return MESSAGES[f"{api}Response"].decode(data, version=version, header=True)
+
+
+@dataclass(frozen=True)
+class Partition:
+    topic: str
+    index: int
+    leader: int
+    replicas: tuple[int, ...]
+    isr: frozenset[int]
+
+    def __str__(self) -> str:
+        return f"{self.topic}-{self.index}"
+
+    def describe(self) -> str:
+        return f"{self} has leader {self.leader}, replicas {self.replicas}, ISR {sorted(self.isr)}"
+
+
+def partitions(node: Node, topic: str | None = None) -> list[Partition]:
+    """The partitions of one topic or of all, as this broker knows them."""
+    response = ask(node, "Metadata", 9, topics=topic and [{"name": topic}],
+                   allow_auto_topic_creation=False)
+    found = [
+        Partition(one.name, part.partition_index, part.leader_id, tuple(part.replica_nodes),
+                  frozenset(part.isr_nodes))
+        for one in response.topics for part in one.partitions]
+    require(found or not topic, f"{node} does not know {topic}")
+    return sorted(found, key=lambda partition: (partition.topic, partition.index))
+
+
+class Admin:
+    """Each method retries until it succeeds, or raises AssertionError."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster = cluster
+        self.turn = 0
+
+    def running(self) -> list[Node]:
+        return [broker for broker in self.cluster.brokers if broker.is_running]
+
+    def any_broker(self) -> Node:
+        """Each running broker in turn."""
+        self.turn += 1
+        running = self.running()
+        return running[self.turn % len(running)]
+
+    def create(self, topic: str, replicas: Sequence[Sequence[int]], **configs: object) -> None:
+        """`replicas` has a list for each partition. Underscores in config names stand for dots."""
+        fields = {
+            "name": topic, "num_partitions": -1, "replication_factor": -1,
+            "assignments": [
+                {"partition_index": index, "broker_ids": list(ids)}
+                for index, ids in enumerate(replicas)],
+            "configs": [
+                {"name": name.replace("_", "."), "value": str(value)}
+                for name, value in configs.items()]}
+
+        def attempt() -> None:
+            response = ask(self.any_broker(), "CreateTopics", 7, topics=[fields], timeout_ms=8000)
+            result = response.topics[0]
+            require(result.error_code in (0, TOPIC_ALREADY_EXISTS), f"creating {topic}: {result}")
+
+        until(attempt)
+        self.await_partitions(topic, lambda partition: partition.leader >= 0)
+
+    def delete(self, topic: str) -> None:
+        def attempt() -> None:
+            ask(self.any_broker(), "DeleteTopics", 5, topic_names=[topic], timeout_ms=8000)
+            for broker in self.running():
+                require(all(one.topic != topic for one in partitions(broker)), f"{topic} exists")
+
+        until(attempt)
+
+    def await_partitions(self, topic: str, is_expected: Callable[[Partition], bool],
+                         seconds: float = PATIENCE_S) -> list[Partition]:
+        """Waits until all running brokers agree that every partition is as expected."""
+        def attempt() -> list[Partition]:
+            for broker in self.running():
+                found = partitions(broker, topic)
+                for partition in found:
+                    require(is_expected(partition), f"at {broker}, {partition.describe()}")
+            return found
+
+        return until(attempt, seconds)
+
+    def reassign(self, topic: str, replicas: Sequence[Sequence[int]]) -> None:
+        parts = [{"partition_index": n, "replicas": list(ids)} for n, ids in enumerate(replicas)]
+
+        def attempt() -> None:
+            response = ask(self.any_broker(), "AlterPartitionReassignments", 0, timeout_ms=8000,
+                           topics=[{"name": topic, "partitions": parts}])
+            codes = [part.error_code for one in response.responses for part in one.partitions]
+            require(codes and not any(codes), f"reassigning {topic}: {response}")
+
+        until(attempt)
+        self.await_partitions(topic, lambda one: one.replicas == tuple(replicas[one.index]))
+
+    def settle(self) -> list[Partition]:
+        """Waits for full ISRs, and elects the preferred leaders."""
+        def attempt() -> list[Partition]:
+            for broker in self.running():
+                found = partitions(broker)
+                for one in found:
+                    require(one.isr == set(one.replicas), f"at {broker}, {one.describe()}")
+                if moved := [one for one in found if one.leader != one.replicas[0]]:
+                    ask(self.any_broker(), "ElectLeaders", 2, election_type=0,
+                        topic_partitions=None, timeout_ms=8000)
+                    raise NotYet(f"at {broker}, {moved[0].describe()}")
+            return found
+
+        return until(attempt)
+
+    def coordinator(self, key: str, key_type: int) -> Node:
+        """The first call for a type creates its internal topic."""
+        def attempt() -> Node:
+            response = ask(self.any_broker(), "FindCoordinator", 3, key=key, key_type=key_type)
+            require(response.error_code == 0, f"the coordinator of {key}: {response}")
+            return self.cluster.broker(response.node_id)
+
+        return until(attempt)
+
+    def committed(self, group_id: str, topic: str, indexes: Iterable[int]) -> list[int]:
+        """A group's offsets, once no transaction has any pending."""
+        topics = [{"name": topic, "partition_indexes": list(indexes)}]
+
+        def attempt() -> list[int]:
+            response = ask(self.coordinator(group_id, GROUP), "OffsetFetch", 7, group_id=group_id,
+                           topics=topics, require_stable=True)
+            parts = [part for one in response.topics for part in one.partitions]
+            is_clean = response.error_code == 0 and not any(part.error_code for part in parts)
+            require(is_clean, f"the offsets of {group_id}: {response}")
+            parts.sort(key=lambda part: part.partition_index)
+            return [part.committed_offset for part in parts]
+
+        return until(attempt)
+
+    def quorum(self) -> Any:
+        """The active controller's DescribeQuorum result."""
+        topics = [{"topic_name": "__cluster_metadata", "partitions": [{"partition_index": 0}]}]
+
+        def attempt() -> Any:
+            for node in self.cluster.controllers:
+                with contextlib.suppress(NotYet):
+                    for topic in ask(node, "DescribeQuorum", 2, topics=topics).topics:
+                        if topic.partitions[0].error_code == 0:
+                            return topic.partitions[0]
+            raise NotYet("no controller is active")
+
+        return until(attempt)
+
+    def active_controller(self) -> Node:
+        leader = self.quorum().leader_id
+        return next(node for node in self.cluster.controllers if node.id == leader)
+
+    def await_voters(self) -> None:
+        """Waits until every controller is a voter, and has the log as it is committed now."""
+        committed = self.quorum().high_watermark
+
+        def attempt() -> None:
+            voters = self.quorum().current_voters
+            current = [voter for voter in voters if voter.log_end_offset >= committed]
+            require(len(current) == len(self.cluster.controllers), f"the voters are {voters}")
+
+        until(attempt)

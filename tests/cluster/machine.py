@@ -1,0 +1,124 @@
+"""A network namespace and a small disk for each node, visible to this process tree only."""
+
+import contextlib
+import itertools
+import os
+import shutil
+import subprocess
+import sys
+import time
+from collections.abc import Iterable
+from pathlib import Path
+
+from protocol import Unsupported
+
+PRIVATE = "CLUSTER_TESTS_PRIVATE_NAMESPACES"
+UNSHARE = ["unshare", "--net", "--mount", "--propagation", "private"]
+BRIDGE = "cluster"
+# A documentation range (RFC 5737). The namespace has no route to any other network.
+CLIENT_HOST = "192.0.2.1"
+HOST_NUMBERS = itertools.cycle(range(2, 255))
+DISK_BYTES = 768 << 20
+
+
+def run(*command: str | Path, stdin: str | None = None) -> None:
+    """Runs a system tool. Its failure is a limit of this machine."""
+    try:
+        done = subprocess.run(command, input=stdin, capture_output=True, text=True, check=False)
+    except OSError as error:
+        raise Unsupported(f"{command[0]}: {error}") from error
+    if done.returncode != 0:
+        raise Unsupported(f"{' '.join(map(str, command))}: {done.stderr.strip()}")
+
+
+def enter_private_namespaces() -> None:
+    """Executes this program again with its own mounts and network, if the machine allows it."""
+    if PRIVATE in os.environ:
+        run("ip", "link", "set", "lo", "up")
+        with contextlib.suppress(Unsupported):  # each Link reports the missing bridge
+            run("ip", "link", "add", BRIDGE, "address", "02:00:00:00:00:01", "type", "bridge")
+            run("ip", "address", "add", f"{CLIENT_HOST}/24", "dev", BRIDGE)
+            run("ip", "link", "set", BRIDGE, "up")
+        return
+    with contextlib.suppress(Unsupported):
+        run(*UNSHARE, "ip", "link", "set", "lo", "up")
+        os.execvpe(UNSHARE[0], [*UNSHARE, *sys.orig_argv], os.environ | {PRIVATE: "1"})
+
+
+def need_private_namespaces() -> None:
+    if PRIVATE not in os.environ:
+        raise Unsupported("needs root, unshare(1) and ip(8)")
+
+
+class Link:
+    """A network namespace with one address on the bridge."""
+
+    def __init__(self, handle: Path) -> None:
+        need_private_namespaces()
+        number = next(HOST_NUMBERS)
+        self.handle, self.host, self.device = handle, f"192.0.2.{number}", f"node{number}"
+        self.enter = ["nsenter", f"--net={handle}"]
+        handle.touch()
+        run("unshare", f"--net={handle}", "true")
+        try:
+            run("ip", "link", "add", self.device, "up", "master", BRIDGE, "type", "veth",
+                "peer", "name", "eth0", "netns", handle)
+            run(*self.enter, "ip", "-batch", "-",
+                stdin=f"address add {self.host}/24 dev eth0\nlink set eth0 up\nlink set lo up\n")
+        except Unsupported:
+            self.close()
+            raise
+
+    def cut(self, hosts: Iterable[str]) -> None:
+        """Silently drops all packets from and to these hosts."""
+        listed = ", ".join(hosts)
+        run(*self.enter, "nft", "--file", "-", stdin=f"""table ip cut {{
+            chain input {{ type filter hook input priority 0; ip saddr {{ {listed} }} drop; }}
+            chain output {{ type filter hook output priority 0; ip daddr {{ {listed} }} drop; }}
+        }}""")
+
+    def heal(self) -> None:
+        run(*self.enter, "nft", "delete", "table", "ip", "cut")
+
+    def close(self) -> None:
+        with contextlib.suppress(Unsupported):
+            run("ip", "link", "delete", self.device)
+        run("umount", "--lazy", self.handle)
+
+
+class Disk:
+    """An ext4 file system in a sparse image file."""
+
+    def __init__(self, point: Path) -> None:
+        need_private_namespaces()
+        self.point, self.ballast = point, point / "ballast"
+        image = point.with_suffix(".img")
+        point.mkdir(exist_ok=True)
+        with open(image, "wb") as file:
+            file.truncate(DISK_BYTES)
+        run("mkfs.ext4", "-q", "-F", "-m", "0", "-b", "4096", "-E", "lazy_journal_init=1", image)
+        run("mount", "-o", "loop,noinit_itable", image, point)
+
+    def fill(self) -> None:
+        """Allocates every free block."""
+        with open(self.ballast, "ab") as file:
+            step = DISK_BYTES
+            while step >= 4096:
+                try:
+                    os.posix_fallocate(file.fileno(), os.fstat(file.fileno()).st_size, step)
+                except OSError:
+                    step //= 2
+
+    def keep_full(self, seconds: float) -> None:
+        """Also takes the blocks that are freed meanwhile."""
+        deadline = time.monotonic() + seconds
+        while time.monotonic() < deadline:
+            self.fill()
+            time.sleep(0.5)
+
+    def free(self) -> None:
+        self.ballast.unlink()
+
+    def close(self) -> None:
+        run("umount", "--lazy", self.point)
+        shutil.rmtree(self.point, ignore_errors=True)

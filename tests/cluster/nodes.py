@@ -1,0 +1,183 @@
+"""One process of a cluster: an Apache controller, a Java broker or a Corelog broker."""
+
+import base64
+import contextlib
+import os
+import shutil
+import signal
+import subprocess
+import time
+import uuid
+from pathlib import Path
+
+from broker import free_port, last_lines, logged
+from protocol import Unsupported
+
+from . import CACHE
+from .machine import Disk, Link
+
+Settings = dict[str, object]
+
+# Deadlines, generous enough for a busy machine.
+START_S = 120
+STOP_S = 90
+
+ARCHIVE = CACHE / "cluster.jsa"
+JVM = [
+    "java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Xlog:disable",
+    "-Dorg.slf4j.simpleLogger.showDateTime=true",
+    "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS"]
+
+
+def java(heap: str, log_level: str) -> list[str]:
+    """The command of a JVM with Kafka's jars and the classes of tests/clients/java."""
+    return [
+        *JVM, f"-Xmx{heap}", f"-XX:SharedArchiveFile={ARCHIVE}",
+        f"-Dorg.slf4j.simpleLogger.defaultLogLevel={log_level}",
+        "-cp", f"{CACHE}/jars/*:{CACHE}/java"]
+
+
+def random_id() -> str:
+    """An id in Kafka's format that no tool takes for an option."""
+    return base64.urlsafe_b64encode(b"\x10" + uuid.uuid4().bytes[1:]).decode().rstrip("=")
+
+
+class Node:
+    """Its directory has `server.properties`, `log` and `disk/data`."""
+
+    kind = ""
+    ready_line = "Kafka Server started"
+
+    def __init__(self, node_id: int, directory: Path) -> None:
+        self.id, self.directory = node_id, directory
+        self.data, self.log = directory / "disk/data", directory / "log"
+        self.properties = directory / "server.properties"
+        self.host, self.port = "127.0.0.1", free_port()
+        self.settings: Settings = {}
+        self.process: subprocess.Popen[bytes] | None = None
+        self.log_start = 0
+        self.link: Link | Unsupported = Unsupported("the node is on loopback")
+        self.disk: Disk | Unsupported = Unsupported("the node has no disk of its own")
+        directory.mkdir(parents=True)
+
+    def __str__(self) -> str:
+        return f"{self.kind} {self.id}"
+
+    @property
+    def address(self) -> str:
+        return f"{self.host}:{self.port}"
+
+    @property
+    def is_running(self) -> bool:
+        return self.process is not None and self.process.poll() is None
+
+    def isolate(self) -> None:
+        """Gives the node its own network namespace and disk, or keeps the reason why not."""
+        try:
+            self.link = Link(self.directory / "net")
+            self.host = self.link.host
+        except Unsupported as why:
+            self.link = why
+        try:
+            self.disk = Disk(self.data.parent)
+        except Unsupported as why:
+            self.disk = why
+
+    def command(self) -> list[str]:
+        return [*java("256m", "info"), "kafka.Kafka", str(self.properties)]
+
+    def write_properties(self) -> None:
+        lines = (f"{name}={value}\n" for name, value in self.settings.items())
+        self.properties.write_text("".join(lines))
+
+    def launch(self) -> None:
+        assert not self.is_running, f"{self} runs already"
+        self.write_properties()
+        enter = self.link.enter if isinstance(self.link, Link) else []
+        with open(self.log, "ab") as log:
+            self.log_start = log.tell()
+            self.process = subprocess.Popen(
+                [*enter, *self.command()], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                env=os.environ | {"TZ": "UTC"})
+
+    def output(self) -> str:
+        """The log since the latest launch."""
+        return logged(self.log, self.log_start)
+
+    def await_ready(self) -> None:
+        deadline = time.monotonic() + START_S
+        while self.ready_line not in self.output():
+            if not self.is_running or time.monotonic() > deadline:
+                raise AssertionError(f"{self} did not start; {last_lines(self.log)}")
+            time.sleep(0.05)
+
+    def start(self) -> None:
+        self.launch()
+        self.await_ready()
+
+    def send(self, number: signal.Signals) -> None:
+        assert self.process and self.is_running, f"{self} has ended; {last_lines(self.log)}"
+        self.process.send_signal(number)
+
+    def await_exit(self) -> int:
+        assert self.process is not None
+        try:
+            return self.process.wait(STOP_S)
+        except subprocess.TimeoutExpired:
+            raise AssertionError(f"{self} did not exit; {last_lines(self.log)}") from None
+
+    def stop(self) -> None:
+        self.send(signal.SIGTERM)
+        status = self.await_exit()
+        # A JVM reports the signal even after a clean stop.
+        expected = 0 if isinstance(self, CorelogBroker) else 128 + signal.SIGTERM
+        assert status == expected, f"{self} stopped with status {status}; {last_lines(self.log)}"
+
+    def kill(self) -> None:
+        self.send(signal.SIGKILL)
+        self.await_exit()
+
+    def wipe(self) -> None:
+        assert not self.is_running
+        shutil.rmtree(self.data)
+
+    def close(self) -> None:
+        if self.process is not None:
+            self.process.kill()
+            self.process.wait()
+        for part in (self.link, self.disk):
+            if not isinstance(part, Unsupported):
+                with contextlib.suppress(Unsupported):
+                    part.close()
+
+
+class Controller(Node):
+    kind = "controller"
+
+
+class JavaBroker(Node):
+    kind = "java"
+
+    def format(self, cluster_id: str) -> None:
+        """Writes the one file of `kafka-storage format` that a broker needs, without a JVM."""
+        self.data.mkdir(parents=True)
+        (self.data / "meta.properties").write_text(
+            f"version=1\ncluster.id={cluster_id}\nnode.id={self.id}\ndirectory.id={random_id()}\n")
+
+
+class CorelogBroker(Node):
+    """It needs no formatting: it learns the cluster id from the controllers."""
+
+    kind = "corelog"
+    ready_line = "corelog ready on"
+
+    def __init__(self, node_id: int, directory: Path, binary: Path) -> None:
+        super().__init__(node_id, directory)
+        self.binary = binary
+
+    @property
+    def http_address(self) -> str:
+        return f"{self.host}:{self.port + 1}"
+
+    def command(self) -> list[str]:
+        return [str(self.binary), "start", "--config", str(self.properties)]

@@ -1,0 +1,95 @@
+"""Reads the batches of one replica with Fetch requests, as a consumer in its rack would."""
+
+import struct
+import zlib
+from collections.abc import Iterator
+
+from .admin import Partition, ask, require, until
+from .checks import Batch, Replica
+from .nodes import Node
+
+# Base offset, length, leader epoch, magic, CRC, attributes, last offset delta, two timestamps,
+# producer id, producer epoch, base sequence, record count.
+HEADER = struct.Struct(">qiibIhiqqqhii")
+LENGTH_END = 12
+TRANSACTIONAL, CONTROL = 0x10, 0x20
+READ_UNCOMMITTED, READ_COMMITTED = 0, 1
+FETCH_BYTES = 4 << 20
+LATEST = -1
+
+
+def high_watermark(leader: Node, partition: Partition) -> int:
+    parts = [{"partition_index": partition.index, "current_leader_epoch": -1, "timestamp": LATEST}]
+    response = ask(leader, "ListOffsets", 6, replica_id=-1, isolation_level=READ_UNCOMMITTED,
+                   topics=[{"name": partition.topic, "partitions": parts}])
+    result = response.topics[0].partitions[0]
+    require(result.error_code == 0, f"{leader} lists {partition} with error {result.error_code}")
+    return int(result.offset)
+
+
+def read(node: Node, partition: Partition, end: int) -> Replica:
+    """The batches below `end`. Waits until the replica's last stable offset has reached it."""
+    replica = Replica(str(node), [], set())
+
+    def read_on() -> None:
+        while (offset := replica.batches[-1].last + 1 if replica.batches else 0) < end:
+            parts = [{
+                "partition": partition.index, "current_leader_epoch": -1, "fetch_offset": offset,
+                "last_fetched_epoch": -1, "log_start_offset": -1,
+                "partition_max_bytes": FETCH_BYTES}]
+            response = ask(
+                node, "Fetch", 12, replica_id=-1, max_wait_ms=500, min_bytes=1,
+                max_bytes=FETCH_BYTES, isolation_level=READ_COMMITTED, session_id=0,
+                session_epoch=-1, topics=[{"topic": partition.topic, "partitions": parts}])
+            require(response.responses, f"{node} responds with error {response.error_code}")
+            result = response.responses[0].partitions[0]
+            is_numbered = not partition.topic.startswith("__")
+            batches = list(parse(bytes(result.records or b""), is_numbered))
+            require(batches, (
+                f"{node} serves {partition} up to offset {offset} of {end}: error "
+                f"{result.error_code}, high watermark {result.high_watermark}, last stable offset "
+                f"{result.last_stable_offset}"))
+            replica.batches += [batch for batch in batches if batch.base < end]
+            replica.aborted |= {
+                (one.producer_id, one.first_offset) for one in result.aborted_transactions or ()
+                if one.first_offset < end}
+
+    until(read_on)
+    return replica
+
+
+def parse(data: bytes, is_numbered: bool) -> Iterator[Batch]:
+    """The whole batches of a response. A numbered record has its number as its key."""
+    at = 0
+    while at + HEADER.size <= len(data):
+        base, length, epoch, _, _, attributes, delta, _, _, producer, *_ = HEADER.unpack_from(
+            data, at)
+        end = at + LENGTH_END + length
+        if end > len(data):
+            return
+        is_marker = bool(attributes & CONTROL)
+        numbers = () if is_marker or not is_numbered else tuple(
+            (base + index, int(key)) for index, key in keys(data, at + HEADER.size, end))
+        yield Batch(base, base + delta, epoch, zlib.crc32(data[at:end]),
+                    producer if attributes & TRANSACTIONAL else None, is_marker, numbers)
+        at = end
+
+
+def keys(data: bytes, at: int, end: int) -> Iterator[tuple[int, bytes]]:
+    """The offset delta and the key of each uncompressed record."""
+    while at < end:
+        length, start = varint(data, at)
+        _, at = varint(data, start + 1)
+        delta, at = varint(data, at)
+        key_length, at = varint(data, at)
+        yield delta, data[at:at + key_length]
+        at = start + length
+
+
+def varint(data: bytes, at: int) -> tuple[int, int]:
+    value = shift = 0
+    while True:
+        value |= (data[at] & 0x7F) << shift
+        at, shift = at + 1, shift + 7
+        if data[at - 1] < 0x80:
+            return (value >> 1) ^ -(value & 1), at

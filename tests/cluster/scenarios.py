@@ -1,0 +1,246 @@
+"""Operations on a cluster under the workload, and the promises about each."""
+
+import json
+import signal
+import time
+from collections.abc import Callable
+
+from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
+from report import say
+
+from . import replicas
+from .admin import Partition, ask, partitions, require, until
+from .faults import OUTAGE_S
+from .stage import Stage
+from .workload import CALL_S, LEDGER, Ledger, client_settings, compare
+
+LEADER_ELECTION = "org.apache.kafka.tools.LeaderElectionCommand"
+REASSIGN = "org.apache.kafka.tools.reassign.ReassignPartitionsCommand"
+UNCLEAN = "using an unclean election"
+RECORD_BYTES = 100_000
+# Bytes to move, and the throttle in bytes per second.
+SHORT_MOVE, LONG_MOVE = (12_000_000, 4_000_000), (5_000_000_000, 25_000_000)
+THROTTLE_TOLERANCE = 0.2
+
+
+def tool(stage: Stage, main: str, *arguments: str) -> str:
+    return stage.cluster.tool(main, "--bootstrap-server", stage.cluster.bootstrap, *arguments)
+
+
+def send(stage: Stage, topic: str, numbers: range, acks: str = "all") -> list[int]:
+    """Sends records to partition 0 without retries, and returns their error codes."""
+    codes: list[int] = []
+    brokers = ",".join(broker.address for broker in stage.admin.running())
+    producer = Producer(client_settings(stage.cluster, topic) | {
+        "bootstrap.servers": brokers, "acks": acks, "retries": 0, "socket.timeout.ms": 30_000})
+    for number in numbers:
+        producer.produce(topic, b"", b"%d" % number, 0,
+                         on_delivery=lambda error, _: codes.append(error.code() if error else 0))
+    assert producer.flush(CALL_S) == 0, f"records for {topic} get no response"
+    return codes
+
+
+def send_all(stage: Stage, topic: str, numbers: range, acks: str = "all") -> None:
+    codes = send(stage, topic, numbers, acks)
+    assert not any(codes), f"{topic} refuses records with errors {codes}"
+
+
+def expect_numbers(stage: Stage, topic: str, expected: list[int]) -> None:
+    stage.admin.settle()
+    partition, = partitions(stage.admin.any_broker(), topic)
+
+    def attempt() -> None:
+        numbers = [number for _, number in compare(stage.admin, partition).committed()]
+        require(numbers == expected, f"{topic} has records {numbers}, not {expected}")
+
+    until(attempt)
+
+
+def unclean_elections(stage: Stage) -> int:
+    return sum(node.log.read_text().count(UNCLEAN) for node in stage.cluster.controllers)
+
+
+def rolling_restart(stage: Stage) -> None:
+    """The ledger fails the test with its first failed send."""
+    for broker in stage.cluster.brokers:
+        broker.stop()
+        broker.start()
+        stage.admin.await_partitions(LEDGER, lambda one: len(one.isr) == 3)
+        stage.admin.settle()
+
+
+def all_killed(stage: Stage) -> None:
+    """Once before and once after their sessions have expired."""
+    before = unclean_elections(stage)
+    for down_s in (0, OUTAGE_S):
+        for broker in stage.cluster.brokers:
+            broker.send(signal.SIGKILL)
+        for broker in stage.cluster.brokers:
+            broker.await_exit()
+        time.sleep(down_s)
+        stage.cluster.start_all(stage.cluster.brokers)
+        stage.check()
+    assert unclean_elections(stage) == before, "the controller has logged an unclean election"
+
+
+def no_controller(stage: Stage) -> None:
+    """Brokers keep serving without a quorum."""
+    for node in stage.cluster.controllers:
+        node.kill()
+    time.sleep(OUTAGE_S)
+    stage.workload.await_progress()
+    stage.cluster.start_all(stage.cluster.controllers)
+
+
+def min_isr(stage: Stage) -> None:
+    """Below the minimum, acks=all is refused, and acks=1 is accepted but not yet visible."""
+    topic, leader, follower = "min-isr", stage.cluster.broker(1), stage.cluster.broker(2)
+    stage.admin.create(topic, [(1, 2)], min_insync_replicas=2)
+    send_all(stage, topic, range(3))
+    follower.stop()
+    partition, = stage.admin.await_partitions(topic, lambda one: one.isr == {1})
+    codes = send(stage, topic, range(100, 101))
+    assert codes == [KafkaError.NOT_ENOUGH_REPLICAS], f"acks=all got the errors {codes}"
+    send_all(stage, topic, range(3, 5), acks="1")
+    visible = until(lambda: replicas.high_watermark(leader, partition))
+    assert visible == 3, f"the high watermark moved to {visible} below the minimum ISR"
+    follower.start()
+    expect_numbers(stage, topic, list(range(5)))
+    stage.admin.delete(topic)
+
+
+def unclean_election(stage: Stage) -> None:
+    """A stale replica leads only where the topic allows it. The old leader then truncates."""
+    first, second = stage.cluster.broker(1), stage.cluster.broker(2)
+    before, topics = unclean_elections(stage), {"unclean": "true", "clean": "false"}
+    for topic, is_allowed in topics.items():
+        stage.admin.create(topic, [(1, 2)], unclean_leader_election_enable=is_allowed)
+        send_all(stage, topic, range(3))
+    second.stop()
+    for topic in topics:
+        stage.admin.await_partitions(topic, lambda one: one.isr == {1})
+        send_all(stage, topic, range(3, 8))
+    first.stop()
+    second.start()
+    stage.admin.await_partitions("unclean", lambda one: one.leader == 2)
+    stage.admin.await_partitions("clean", lambda one: one.leader == -1)
+    # The new leader refuses records until it has told the controller that it has recovered.
+    until(lambda: require(send(stage, "unclean", range(100, 101)) == [0], "no record is accepted"))
+    stage.expect_errors(first, "unclean-0.*below its high watermark")
+    first.start()
+    expect_numbers(stage, "unclean", [0, 1, 2, 100])
+    expect_numbers(stage, "clean", list(range(8)))
+    assert unclean_elections(stage) > before, f"no controller has logged {UNCLEAN!r}"
+    for topic in topics:
+        stage.admin.delete(topic)
+
+
+def preferred_election(stage: Stage) -> None:
+    broker = stage.cluster.broker(1)
+    broker.stop()
+    broker.start()
+    stage.admin.await_partitions(LEDGER, lambda one: one.leader != 1 and 1 in one.isr)
+    tool(stage, LEADER_ELECTION, "--election-type", "preferred", "--topic", LEDGER,
+         "--partition", "1")
+    stage.admin.await_partitions(LEDGER, lambda one: (one.leader == 1) == (one.index == 1))
+
+
+def rack_fetch(stage: Stage) -> None:
+    """A consumer in a follower's rack gets its records from that follower."""
+    sources: list[int] = []
+
+    def on_statistics(text: str) -> None:
+        topic = json.loads(text)["topics"].get(LEDGER)
+        sources.append(topic["partitions"]["0"]["broker"] if topic else -1)
+
+    consumer = Consumer(client_settings(stage.cluster, "rack-reader") | {
+        "group.id": "unused", "enable.auto.commit": False, "client.rack": "rack-2",
+        "statistics.interval.ms": 100, "stats_cb": on_statistics})
+    consumer.assign([TopicPartition(LEDGER, 0, 0)])
+    numbers: list[int] = []
+
+    def read(count: int) -> None:
+        numbers.extend(int(one.key()) for one in consumer.consume(10_000, 0.2) if not one.error())
+        require(sources[-1:] == [2], f"the consumer fetches from broker {sources[-1:]}")
+        require(len(numbers) >= count, f"the consumer has {len(numbers)} of {count} records")
+
+    try:
+        until(lambda: read(0))
+        wanted = stage.workload.ledger.sent + 5
+        until(lambda: read(wanted))
+    finally:
+        consumer.close()
+    assert numbers == list(range(len(numbers))), "the follower serves other records"
+
+
+def hosted(stage: Stage, broker: int, topic: str) -> int:
+    """The number of the topic's replicas in the broker's directories."""
+    response = ask(stage.cluster.broker(broker), "DescribeLogDirs", 2, topics=None)
+    topics = [one for directory in response.results for one in directory.topics]
+    return sum(len(one.partitions) for one in topics if one.name == topic)
+
+
+def reassignment(stage: Stage) -> None:
+    """Moves a topic off broker 1 and onto broker 3; cancels the way back; then moves it back."""
+    topic, count, admin = "moved", 4, stage.admin
+    size, throttle = LONG_MOVE if stage.options.is_long else SHORT_MOVE
+    admin.create(topic, [(1, 2)] * count)
+    ledger = Ledger(stage.cluster, topic, count)
+    for _ in range(size // RECORD_BYTES // count):
+        ledger.send(RECORD_BYTES)
+    ledger.start()
+    plan = stage.cluster.directory / "reassignment.json"
+
+    def run(*arguments: str) -> str:
+        return tool(stage, REASSIGN, "--reassignment-json-file", str(plan), *arguments)
+
+    def execute(target: tuple[int, ...], *arguments: str) -> None:
+        plan.write_text(json.dumps({"version": 1, "partitions": [
+            {"topic": topic, "partition": index, "replicas": target} for index in range(count)]}))
+        run("--execute", *arguments)
+
+    def await_replicas(target: tuple[int, ...], without: int) -> None:
+        def is_done(partition: Partition) -> bool:
+            return sorted(partition.replicas) == sorted(target) == sorted(partition.isr)
+
+        admin.await_partitions(topic, is_done, seconds=120 + 2 * size / throttle)
+        until(lambda: require(hosted(stage, without, topic) == 0, f"broker {without} has {topic}"))
+
+    try:
+        ledger.await_progress()
+        execute((2, 3), "--throttle", str(throttle))
+        started = time.monotonic()
+        await_replicas((2, 3), without=1)
+        rate = size / (time.monotonic() - started)
+        say(f"{size / 1e6:.0f} MB moved at {rate / 1e6:.1f} MB/s, "
+            f"with a throttle of {throttle / 1e6:.0f} MB/s")
+        is_kept = abs(rate / throttle - 1) <= THROTTLE_TOLERANCE
+        assert is_kept or not stage.options.is_long, f"the rate was {rate:.0f} bytes per second"
+        assert "is completed" in run("--verify")
+        ledger.check(admin)
+
+        execute((1, 2), "--throttle", str(RECORD_BYTES))
+        until(lambda: require(hosted(stage, 1, topic) == count, f"broker 1 lacks {topic}"))
+        assert "Successfully cancelled" in run("--cancel")
+        await_replicas((2, 3), without=1)
+
+        execute((1, 2))
+        await_replicas((1, 2), without=3)
+        ledger.await_progress()
+        ledger.finish()
+        ledger.check(admin)
+    finally:
+        ledger.over.set()
+    admin.delete(topic)
+
+
+SCENARIOS: dict[str, Callable[[Stage], None]] = {
+    "rack-fetch": rack_fetch,
+    "rolling-restart": rolling_restart,
+    "preferred-election": preferred_election,
+    "min-isr": min_isr,
+    "unclean-election": unclean_election,
+    "reassignment": reassignment,
+    "no-controller": no_controller,
+    "all-killed": all_killed,
+}

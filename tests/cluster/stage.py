@@ -1,0 +1,157 @@
+"""Runs tests one after the other on one cluster, and replaces the cluster after a failure."""
+
+import contextlib
+import random
+import shutil
+import tempfile
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from broker import last_lines, logged
+from protocol import Unsupported
+from report import Report, say
+
+from . import checks
+from .admin import Admin
+from .launch import Cluster
+from .nodes import CorelogBroker, Node
+from .workload import Workload
+
+GROUP_TIMEOUTS = {
+    "group.consumer.min.heartbeat.interval.ms": 1000,
+    "group.consumer.heartbeat.interval.ms": 1000,
+    "group.consumer.min.session.timeout.ms": 10_000,
+    "group.consumer.session.timeout.ms": 10_000,
+    "replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector",
+}
+
+
+@dataclass(frozen=True)
+class Options:
+    binary: Path
+    directory: Path
+    seed: int
+    controllers: int
+    per_tick: int
+    is_long: bool
+    keeps_files: bool
+
+
+class Stage:
+    """A cluster, under the workload if `is_loaded`. It starts with the first test that runs."""
+
+    cluster: Cluster
+    admin: Admin
+    workload: Workload
+
+    def __init__(self, report: Report, options: Options, name: str, *, is_loaded: bool = True,
+                 **arguments: Any) -> None:
+        self.report, self.options, self.name, self.is_loaded = report, options, name, is_loaded
+        self.arguments = {
+            "controllers": options.controllers, "settings": GROUP_TIMEOUTS, "is_isolated": True,
+        } | arguments
+        self.running: contextlib.ExitStack | None = None
+        self.chance = random.Random()
+        self.expected: dict[Node, list[str]] = {}
+        self.checked: dict[Node, int] = {}
+
+    def __enter__(self) -> "Stage":
+        return self
+
+    def __exit__(self, kind: object, *_: object) -> None:
+        if self.running is not None and kind is None:
+            self.run(f"{self.name}/final-checks", Stage.finish)
+        self.close(keeps_files=self.options.keeps_files)
+
+    def test(self, name: str, body: Callable[["Stage"], None]) -> None:
+        """Runs `body`. Then the cluster must recover completely, and pass all checks."""
+        def checked(stage: Stage) -> None:
+            body(stage)
+            stage.check()
+
+        if self.report.wants(f"{self.name}/{name}"):
+            self.run(f"{self.name}/{name}", checked)
+
+    def run(self, name: str, body: Callable[["Stage"], None]) -> None:
+        def attempt() -> None:
+            try:
+                if self.running is None:
+                    self.open()
+                self.chance.seed(f"{self.options.seed} {name}")
+                self.note(name)
+                body(self)
+            except Unsupported:
+                raise
+            except Exception:
+                self.explain(name)
+                self.close(keeps_files=True)
+                raise
+
+        everything = Report("")
+        everything.counts = self.report.counts
+        everything.test(name, attempt)
+
+    def open(self) -> None:
+        self.options.directory.mkdir(parents=True, exist_ok=True)
+        prefix = f"{time.strftime('%H%M%S')}-"
+        directory = tempfile.mkdtemp(prefix=prefix, dir=self.options.directory)
+        self.running = contextlib.ExitStack()
+        self.cluster = Cluster(self.options.binary, directory, **self.arguments)
+        self.running.enter_context(self.cluster)
+        self.admin = Admin(self.cluster)
+        if self.is_loaded:
+            self.workload = Workload(self.admin, self.options.per_tick)
+            self.running.callback(self.workload.close)
+            self.workload.start()
+
+    def note(self, text: str) -> None:
+        """Adds a line to the timeline beside the nodes' logs."""
+        with open(self.cluster.directory / "timeline.log", "a") as timeline:
+            now = time.time()
+            clock = time.strftime("%H:%M:%S", time.gmtime(now))
+            timeline.write(f"{clock}.{int(now % 1 * 1000):03} {text}\n")
+
+    def expect_errors(self, node: Node, *patterns: str) -> None:
+        """Lets the node log these errors during the current test."""
+        self.expected.setdefault(node, []).extend(patterns)
+
+    def check(self) -> None:
+        for node in self.cluster.nodes:
+            assert node.is_running, f"{node} has ended; {last_lines(node.log)}"
+        self.note("recovering")
+        self.admin.await_voters()
+        self.admin.settle()
+        if self.is_loaded:
+            self.workload.await_progress()
+            self.note("checking")
+            self.workload.check()
+        self.check_logs()
+
+    def check_logs(self) -> None:
+        for node in self.cluster.brokers:
+            if isinstance(node, CorelogBroker) and node.log.exists():
+                start, self.checked[node] = self.checked.get(node, 0), node.log.stat().st_size
+                checks.check_log(str(node), logged(node.log, start), self.expected.pop(node, []))
+
+    def finish(self) -> None:
+        if self.is_loaded:
+            self.workload.finish()
+        self.check_logs()
+
+    def explain(self, name: str) -> None:
+        say(f"{name}: seed {self.options.seed}, logs and data in {self.cluster.directory}")
+        for node in self.cluster.brokers:
+            if node.log.exists():
+                for line in logged(node.log).splitlines():
+                    if "panicked" in line:
+                        say(f"{node}: {line}")
+
+    def close(self, keeps_files: bool) -> None:
+        if self.running is not None:
+            self.running.close()
+            self.running = None
+            if not keeps_files:
+                shutil.rmtree(self.cluster.directory)

@@ -1,0 +1,435 @@
+"""The clients that run during a fault, and the checks of what they were told."""
+
+import contextlib
+import functools
+import itertools
+import logging
+import re
+import threading
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from confluent_kafka import (
+    OFFSET_BEGINNING,
+    Consumer,
+    KafkaError,
+    KafkaException,
+    Message,
+    Producer,
+    TopicPartition,
+)
+from peer import Peer
+from protocol import KafkaFailure
+
+from . import checks, replicas
+from .admin import (
+    GROUP,
+    OFFSETS_TOPIC,
+    PATIENCE_S,
+    TRANSACTION,
+    TRANSACTIONS_TOPIC,
+    Admin,
+    Partition,
+    require,
+    until,
+)
+from .checks import Numbered, Replica
+from .launch import Cluster
+from .nodes import java
+
+LEDGER = "ledger"
+# Broker 1 leads the ledger, and its partitions fail over to both other brokers.
+LEDGER_REPLICAS = ((1, 2, 3), (1, 3, 2), (1, 2, 3))
+# Every broker leads a partition of each copy, and of each internal topic.
+SPREAD_REPLICAS = ((1, 2, 3), (2, 3, 1), (3, 1, 2))
+INDEXES = range(len(LEDGER_REPLICAS))
+
+TICK_S = 0.1
+CALL_S = 30
+TRANSACTION_TIMEOUT_MS = 10_000
+GROUP_SESSION_MS = 10_000
+TRANSACTION_RECORDS = 300
+ABORT_EVERY = 5
+# Above `journal.direct.bytes`, so that both ways to a segment are used.
+LARGE_BYTES, LARGE_EVERY = 70_000, 200
+# No fault excuses these errors.
+FORBIDDEN = re.compile(
+    "UnknownServer|OutOfOrder|InvalidRecord|CorruptRecord|OffsetOutOfRange|LogTruncation|"
+    "code=(UNKNOWN|OUT_OF_ORDER_SEQUENCE_NUMBER|INVALID_RECORD|INVALID_MSG|_AUTO_OFFSET_RESET),")
+
+
+def client_settings(cluster: Cluster, name: str) -> dict[str, Any]:
+    """For librdkafka, with timeouts that let it leave a silent broker within seconds."""
+    logger = logging.Logger(name)
+    handler = logging.FileHandler(cluster.directory / "clients.log")
+    handler.setFormatter(logging.Formatter("%(asctime)s %(name)s %(message)s"))
+    logger.addHandler(handler)
+    return {
+        "bootstrap.servers": cluster.bootstrap, "client.id": name, "logger": logger,
+        "socket.timeout.ms": 5000, "socket.connection.setup.timeout.ms": 3000,
+        "reconnect.backoff.max.ms": 1000, "topic.metadata.refresh.interval.ms": 2000,
+        # Otherwise librdkafka may wait for a coordinator that it has forgotten: its issue 5511.
+        "metadata.recovery.strategy": "none"}
+
+
+def coordinated_by(broker: int, prefix: str) -> str:
+    """A group id or transactional id whose partition that broker leads."""
+    def partition(name: str) -> int:
+        java_hash = 0
+        for character in name:
+            java_hash = (31 * java_hash + ord(character)) % 2**32
+        return min(java_hash, 2**32 - java_hash) % len(SPREAD_REPLICAS)
+
+    names = (f"{prefix}-{number}" for number in itertools.count())
+    return next(name for name in names if SPREAD_REPLICAS[partition(name)][0] == broker)
+
+
+class Client(threading.Thread):
+    """Calls `step` until it is stopped. `progress` counts its successes."""
+
+    def __init__(self, cluster: Cluster, name: str) -> None:
+        super().__init__(name=name, daemon=True)
+        self.cluster, self.settings = cluster, client_settings(cluster, name)
+        self.over = threading.Event()
+        self.progress = 0
+        self.failure: Exception | None = None
+
+    def run(self) -> None:
+        try:
+            while not self.over.wait(TICK_S):
+                try:
+                    self.step()
+                except (KafkaException, KafkaFailure, RuntimeError, OSError) as error:
+                    self.settings["logger"].warning("recovers from %s", error)
+                    assert not FORBIDDEN.search(str(error)), error
+                    self.recover()
+        except Exception as failure:
+            self.failure = failure
+        finally:
+            self.close()
+
+    def step(self) -> None:
+        raise NotImplementedError
+
+    def recover(self) -> None:
+        """Follows a step that has failed with a permitted error."""
+
+    def close(self) -> None:
+        """Runs last, in the client's thread."""
+
+    def check_health(self) -> None:
+        assert self.failure is None, f"{self.name} has failed: {self.failure!r}"
+
+    def await_progress(self) -> None:
+        """Two successes, since the first may have begun earlier."""
+        wanted = self.progress + 2
+
+        def attempt() -> None:
+            self.check_health()
+            require(self.progress >= wanted, f"{self.name} makes no progress")
+
+        until(attempt)
+
+
+class Ledger(Client):
+    """An idempotent producer with acks=all that never gives up a record, so no send may fail."""
+
+    def __init__(self, cluster: Cluster, topic: str, partitions: int, per_tick: int = 1) -> None:
+        super().__init__(cluster, f"{topic}-writer")
+        self.topic, self.per_tick = topic, per_tick
+        self.sent = 0
+        self.acknowledged: list[list[Numbered]] = [[] for _ in range(partitions)]
+        self.producer = Producer(self.settings | {
+            "enable.idempotence": True, "acks": "all", "message.timeout.ms": 0,
+            "request.timeout.ms": 4000, "queue.buffering.max.kbytes": 32 << 10})
+
+    def send(self, size: int) -> None:
+        """One record to each partition."""
+        for index in range(len(self.acknowledged)):
+            while True:
+                with contextlib.suppress(BufferError):
+                    self.producer.produce(self.topic, bytes(size), b"%d" % self.sent, index,
+                                          on_delivery=self.on_delivery)
+                    break
+                require(self.producer.poll(PATIENCE_S), f"{self.name} makes no progress")
+        self.sent += 1
+        self.producer.poll(0)
+
+    def step(self) -> None:
+        if len(self.producer) < 3000:
+            for _ in range(self.per_tick):
+                self.send(LARGE_BYTES if self.sent % LARGE_EVERY == LARGE_EVERY // 2 else 100)
+        self.producer.poll(0)
+
+    def recover(self) -> None:
+        raise AssertionError("the producer has raised an error; see clients.log")
+
+    def on_delivery(self, error: KafkaError | None, message: Message) -> None:
+        if error is not None:
+            self.failure = self.failure or AssertionError(f"a send has failed: {error}")
+        else:
+            offset = message.offset()
+            self.acknowledged[message.partition()].append(
+                (-1 if offset is None else offset, int(message.key())))
+
+    def await_progress(self) -> None:
+        """Until each partition has acknowledged a record that is sent from now on."""
+        wanted = self.sent + 1
+
+        def attempt() -> None:
+            self.check_health()
+            for index, records in enumerate(self.acknowledged):
+                require(len(records) > wanted, f"{self.topic}-{index} acknowledges no records")
+
+        until(attempt)
+
+    def finish(self) -> None:
+        """Stops sending, and waits for all acknowledgements."""
+        self.over.set()
+        if self.is_alive():
+            self.join()
+        unsent = self.producer.flush(PATIENCE_S)
+        self.check_health()
+        assert unsent == 0, f"{unsent} records of {self.topic} are not acknowledged"
+
+    def check(self, admin: Admin) -> dict[int, list[Numbered]]:
+        """Compares the replicas with each other and with the acknowledgements."""
+        acknowledged = [list(records) for records in self.acknowledged]
+        logs = {}
+        for partition in admin.await_partitions(self.topic, lambda one: one.leader >= 0):
+            name, records = str(partition), compare(admin, partition).committed()
+            checks.check_sequence(name, records)
+            checks.check_present(name, records, acknowledged[partition.index], "acknowledged")
+            logs[partition.index] = records
+        return logs
+
+
+def member(client: Client, group: str) -> Consumer:
+    return Consumer(client.settings | {
+        "group.id": group, "enable.auto.commit": False, "auto.offset.reset": "earliest",
+        "session.timeout.ms": GROUP_SESSION_MS, "heartbeat.interval.ms": 1000,
+        "isolation.level": "read_committed"})
+
+
+def poll(consumer: Consumer) -> Iterator[Message]:
+    """The records that have arrived. Unlike `consume`, `poll` is safe across a rebalance."""
+    for _ in range(TRANSACTION_RECORDS):
+        if (message := consumer.poll(0)) is None:
+            return
+        if message.error():
+            raise KafkaException(message.error())
+        yield message
+
+
+class Reader(Client):
+    """A member of a classic group. Before each commit it checks the previous one."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster, "reader")
+        self.group = coordinated_by(3, "readers")
+        self.seen: list[set[Numbered]] = [set() for _ in INDEXES]
+        self.positions = [-1 for _ in INDEXES]
+        self.committed = list(self.positions)
+        self.consumer = member(self, self.group)
+        self.consumer.subscribe([LEDGER])
+
+    def step(self) -> None:
+        for message in poll(self.consumer):
+            index, offset = message.partition(), message.offset()
+            self.seen[index].add((offset, int(message.key())))
+            self.positions[index] = max(self.positions[index], offset + 1)
+        if self.positions == self.committed or min(self.positions) < 0:
+            return
+        for one in self.consumer.committed([TopicPartition(LEDGER, n) for n in INDEXES], CALL_S):
+            if one.error is None and self.committed[one.partition] >= 0:
+                name = f"{self.group} in {LEDGER}-{one.partition}"
+                checks.check_offset(name, self.committed[one.partition], one.offset)
+        offsets = [TopicPartition(LEDGER, *place) for place in enumerate(self.positions)]
+        for one in self.consumer.commit(offsets=offsets, asynchronous=False):
+            if one.error is not None:
+                raise KafkaException(one.error)
+        self.committed = list(self.positions)
+        self.progress += 1
+
+    def close(self) -> None:
+        self.consumer.close()
+
+
+class Copier(Client):
+    """Copies the ledger to its own topic in transactions, and aborts some of them."""
+
+    def __init__(self, cluster: Cluster, name: str, group_coordinator: int) -> None:
+        super().__init__(cluster, name)
+        self.topic, self.group = name, coordinated_by(group_coordinator, name)
+        self.transactional_id = coordinated_by(3, name)
+        self.turns = itertools.count(1)
+
+
+class RdkafkaCopier(Copier):
+    """Uses the transaction protocol before KIP-890, in a classic group."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster, "rdkafka-copy", group_coordinator=1)
+        self.producer: Producer | None = None
+        self.consumer: Consumer | None = None
+        self.batch: list[Message] = []
+
+    def open(self) -> None:
+        self.producer = Producer(self.settings | {
+            "transactional.id": self.transactional_id, "request.timeout.ms": 4000,
+            "transaction.timeout.ms": TRANSACTION_TIMEOUT_MS})
+        self.producer.init_transactions(CALL_S)
+        self.consumer = member(self, self.group)
+        self.consumer.subscribe([LEDGER], on_assign=lambda *_: self.batch.clear())
+
+    def step(self) -> None:
+        if self.consumer is None:
+            self.open()
+        assert self.producer is not None and self.consumer is not None
+        self.batch.clear()
+        for message in poll(self.consumer):
+            self.batch.append(message)
+        if not self.batch:
+            return
+        self.producer.begin_transaction()
+        for message in self.batch:
+            self.producer.produce(self.topic, message.value(), message.key(), message.partition())
+        following = {message.partition(): message.offset() + 1 for message in self.batch}
+        self.producer.send_offsets_to_transaction(
+            [TopicPartition(LEDGER, *place) for place in following.items()],
+            self.consumer.consumer_group_metadata(), CALL_S)
+        if next(self.turns) % ABORT_EVERY:
+            self.producer.commit_transaction(CALL_S)
+            self.progress += 1
+            return
+        self.producer.flush(CALL_S)
+        self.producer.abort_transaction(CALL_S)
+        for place in self.consumer.committed(self.consumer.assignment(), CALL_S):
+            if place.error is not None:
+                raise KafkaException(place.error)
+            place.offset = place.offset if place.offset >= 0 else OFFSET_BEGINNING
+            self.consumer.seek(place)
+
+    def recover(self) -> None:
+        self.close()
+
+    def close(self) -> None:
+        if self.consumer is not None:
+            self.consumer.close()
+        self.producer = self.consumer = None
+
+
+class JavaCopier(Copier):
+    """Uses the transaction protocol of KIP-890, in a group of KIP-848."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster, "java-copy", group_coordinator=3)
+        command = [*java("128m", "warn"), "ClientAdapter", "consumer", cluster.bootstrap]
+        self.adapter = Peer(self.name, command, cluster.directory / "java-client.log", None)
+        self.is_open = False
+
+    def step(self) -> None:
+        if not self.is_open:
+            self.adapter.call(
+                "copier_open", id=self.name, group=self.group, protocol="consumer", topics=[LEDGER],
+                assignor=None, instance=None, transactional_id=self.transactional_id,
+                timeout_ms=TRANSACTION_TIMEOUT_MS, codec="none", target=self.topic,
+                count=TRANSACTION_RECORDS)
+            self.is_open = True
+        is_commit = next(self.turns) % ABORT_EVERY != 0
+        if self.adapter.call("copier_copy", id=self.name, ms=500, commit=is_commit) and is_commit:
+            self.progress += 1
+
+    def recover(self) -> None:
+        try:
+            if self.is_open and not self.adapter.owed and not self.over.is_set():
+                self.adapter.call("copier_close", id=self.name)
+        except (KafkaFailure, RuntimeError, OSError):
+            self.adapter.stop()
+        self.is_open = False
+
+    def close(self) -> None:
+        self.adapter.stop()
+
+
+def compare(admin: Admin, partition: Partition) -> Replica:
+    """Checks that all replicas are equal below the high watermark, and returns one."""
+    def high_watermark() -> int:
+        current = admin.await_partitions(partition.topic, lambda one: one.leader >= 0)
+        leader = admin.cluster.broker(current[partition.index].leader)
+        return replicas.high_watermark(leader, partition)
+
+    end = until(high_watermark)
+    read = [replicas.read(admin.cluster.broker(one), partition, end) for one in partition.replicas]
+    checks.check_replicas(str(partition), read)
+    return read[0]
+
+
+class Workload:
+    """A ledger, a group that reads it, and two transactional copies of it."""
+
+    def __init__(self, admin: Admin, per_tick: int) -> None:
+        self.admin, cluster = admin, admin.cluster
+        self.ledger = Ledger(cluster, LEDGER, len(INDEXES), per_tick)
+        self.copiers = [RdkafkaCopier(cluster), JavaCopier(cluster)]
+        admin.create(LEDGER, LEDGER_REPLICAS, min_insync_replicas=2)
+        for copier in self.copiers:
+            admin.create(copier.topic, SPREAD_REPLICAS, min_insync_replicas=2)
+        for topic, key_type in ((OFFSETS_TOPIC, GROUP), (TRANSACTIONS_TOPIC, TRANSACTION)):
+            admin.coordinator("any", key_type)
+            admin.reassign(topic, SPREAD_REPLICAS)
+        admin.settle()
+        self.reader = Reader(cluster)
+        assert admin.coordinator(self.reader.group, GROUP).id == 3
+        self.clients: Sequence[Client] = [self.ledger, self.reader, *self.copiers]
+
+    def start(self) -> None:
+        for client in self.clients:
+            client.start()
+        self.await_progress()
+
+    def await_progress(self) -> None:
+        for client in self.clients:
+            client.await_progress()
+
+    def check(self) -> None:
+        """The checks that hold while the clients run."""
+        seen = [set(records) for records in self.reader.seen]
+        for index, records in self.ledger.check(self.admin).items():
+            checks.check_present(f"{LEDGER}-{index}", records, seen[index], "read")
+        copies = {copier.topic for copier in self.copiers}
+        for partition in self.admin.settle():
+            if partition.topic in copies:
+                checks.check_copy(str(partition), compare(self.admin, partition).committed())
+            elif partition.topic.startswith("__"):
+                compare(self.admin, partition)
+        for client in self.clients:
+            client.check_health()
+
+    def finish(self) -> None:
+        """Ends the ledger. Every other client must then reach its end, exactly."""
+        self.ledger.finish()
+        ends = [self.ledger.sent for _ in INDEXES]
+
+        def attempt(client: Reader | Copier) -> None:
+            client.check_health()
+            committed = self.admin.committed(client.group, LEDGER, INDEXES)
+            require(committed == ends, f"{client.group} has committed {committed} of {ends}")
+
+        for client in (self.reader, *self.copiers):
+            until(functools.partial(attempt, client))
+        self.check()
+        for copier in self.copiers:
+            for partition in self.admin.await_partitions(copier.topic, lambda _: True):
+                copied = compare(self.admin, partition).committed()
+                checks.check_copy(str(partition), copied, self.ledger.sent)
+
+    def close(self) -> None:
+        """Gives the clients a moment to leave. One that waits for a dead cluster is abandoned."""
+        for client in self.clients:
+            client.over.set()
+        for client in filter(Client.is_alive, self.clients):
+            client.join(3)
+        for copier in self.copiers:
+            if isinstance(copier, JavaCopier):
+                copier.close()
