@@ -92,7 +92,9 @@ pub fn run<S: Service>(
     let mut addresses = settings.listen.clone();
     let (max_bytes, max_skipped) = (settings.max_frame_bytes, settings.max_skipped_bytes);
     let framing = Framing::SizePrefix { max_bytes, max_skipped };
-    let listeners = accept::listen(&mut addresses, framing, recovered.shards.len())?;
+    // A cluster's broker may wait long for its registration, and clients should try another.
+    let opens_later = settings.limits.cluster.is_some();
+    let listeners = accept::listen(&mut addresses, framing, recovered.shards.len(), opens_later)?;
     plan_registration(&settings, &directories, &addresses, &mut recovered)?;
     let (Recovered { shards, image, report }, identity) = (recovered, directories.identity());
     let mailboxes = mailboxes(shards.len()).context("making eventfds for", "the shards")?;

@@ -16,7 +16,7 @@ pub(super) fn log(ready: &Ready, settings: &Settings) {
         tracing::error!("{}", unusable(path, why));
     }
     for (id, partitions) in &ready.report.absent {
-        tracing::error!("{}", absent(*id, *partitions));
+        tracing::error!("{}", absent(*id, *partitions, settings.limits.cluster.is_some()));
     }
     for id in &settings.lost_dirs {
         let is_in_use = ready.identity.directories.iter().any(|one| one.id == *id);
@@ -74,8 +74,15 @@ fn lost(id: Uuid, is_in_use: bool) -> Refusal {
     }
 }
 
-fn absent(id: DirectoryId, partitions: u64) -> Refusal {
+fn absent(id: DirectoryId, partitions: u64, is_in_cluster: bool) -> Refusal {
     let id = Uuid(id.0);
+    if is_in_cluster {
+        return Refusal::new(
+            format!("{partitions} replicas are offline: their directory, with id {id}, is missing"),
+            "mount it and restart the broker; if it is lost for good, run `corelog format` for its \
+             replacement or take it out of `log.dirs`, and the replicas are fetched again",
+        );
+    }
     Refusal::new(
         format!("{partitions} partitions are offline: their directory, with id {id}, is missing"),
         format!(

@@ -273,9 +273,13 @@ impl Membership {
 
     fn choose_incarnation(&mut self, image: &Image) {
         // The previous run may have ended between its registration and the write of its epoch.
-        let own = image.broker(self.broker);
-        if let Some(own) = own.filter(|own| own.incarnation == self.stored.incarnation) {
-            self.stored.epoch = Some(own.epoch);
+        match image.broker(self.broker) {
+            Some(own) if own.incarnation == self.stored.incarnation => {
+                self.stored.epoch = Some(own.epoch);
+            }
+            // Another process has had the id since, with other directories.
+            Some(other) => _ = self.stored.epoch.take_if(|epoch| *epoch < other.epoch),
+            None => {}
         }
         if let Some(successor) = self.setup.successor {
             (self.stored.host, self.stored.incarnation) = successor;

@@ -142,6 +142,12 @@ impl Shard {
         &self.registering.standing
     }
 
+    /// Whether it has been told the broker's epoch. In a cluster, the broker is still fenced then.
+    #[must_use]
+    pub fn has_epoch(&self) -> bool {
+        !self.registering.is_fenced
+    }
+
     pub(super) fn start_registration(&mut self, cx: &mut Context<'_>) {
         if !self.registering.is_fenced() {
             self.on_registered(cx.placement.broker_epoch(), cx);

@@ -64,17 +64,21 @@ fn bind_once(address: &SocketAddr) -> io::Result<()> {
 }
 
 /// Listens on every address once for each shard; the first listener of an address decides its port.
-/// Answers the sockets by shard.
+/// Answers the sockets by shard. With `opens_later` they refuse connections until
+/// [`Acceptor::open`].
 pub(crate) fn listen(
     addresses: &mut [SocketAddr],
     framing: Framing,
     shards: usize,
+    opens_later: bool,
 ) -> Result<Vec<Vec<ListeningSocket>>, RunError> {
     let mut by_shard: Vec<Vec<ListeningSocket>> = (0..shards).map(|_| Vec::new()).collect();
     for (index, address) in addresses.iter_mut().enumerate() {
         let mut sockets = Vec::with_capacity(shards);
         for _ in 0..shards {
-            let socket = net::listen(*address, BACKLOG).and_then(|socket| {
+            let bound =
+                if opens_later { net::reserve(*address) } else { net::listen(*address, BACKLOG) };
+            let socket = bound.and_then(|socket| {
                 *address = net::local_address(&socket)?;
                 Ok(socket)
             });
@@ -129,6 +133,14 @@ pub(crate) fn receive_buffer() -> Rc<RefCell<Vec<u8>>> {
 }
 
 impl<S: Service> Acceptor<S> {
+    /// Lets connections queue up on sockets that have refused them so far.
+    pub(crate) fn open(&self) -> Result<(), RunError> {
+        self.listeners.iter().try_for_each(|ListeningSocket { listener, socket }| {
+            let opened = net::open_reserved(socket, BACKLOG);
+            opened.map_err(|error| RunError::Bind { address: listener.address, error })
+        })
+    }
+
     /// Starts the tasks that accept and that close silent connections. To be cancelled in the end.
     pub(crate) fn start(self: &Rc<Self>) -> Vec<Task<()>> {
         let accept = |listener: &ListeningSocket| self.clone().accept_all(listener.clone());

@@ -89,12 +89,11 @@ impl Turn {
 }
 
 impl<S: Service> ShardLoop<S> {
-    /// Starts the shard, and runs until it is no longer fenced or may leave. Returns whether it
-    /// should accept connections.
+    /// Starts the shard, and runs until it is registered, has failed to, or may leave.
     ///
     /// # Errors
     /// As [`run`](Self::run).
-    pub(crate) async fn register(&mut self) -> io::Result<bool> {
+    pub(crate) async fn register(&mut self) -> io::Result<()> {
         self.effect_handler.helpers.files.measure();
         let now = self.clock.now();
         self.shard.start(now, &mut self.turn.effects);
@@ -102,6 +101,20 @@ impl<S: Service> ShardLoop<S> {
             recorder.add(RecordedCall::Start(now, Digest::of(&self.turn.effects)));
         }
         self.perform()?;
+        self.run_while(|shard| *shard.standing() == Standing::Fenced && !shard.has_epoch()).await
+    }
+
+    /// Whether no stop has begun, and the shard has a broker epoch.
+    pub(crate) fn is_registered(&self) -> bool {
+        self.turn.phase == ShutdownPhase::Running && self.shard.has_epoch()
+    }
+
+    /// Runs until the shard is no longer fenced, or through a stop that has begun. Returns whether
+    /// it should accept connections.
+    ///
+    /// # Errors
+    /// As [`run`](Self::run).
+    pub(crate) async fn unfence(&mut self) -> io::Result<bool> {
         self.run_while(|shard| *shard.standing() == Standing::Fenced).await?;
         if self.turn.phase != ShutdownPhase::Running {
             self.run_while(|_| true).await?;

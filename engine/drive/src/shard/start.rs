@@ -97,7 +97,12 @@ pub(crate) async fn run_shard<S: Service>(
         let mut event_loop = prepare(parts, service)?;
         // Making the shard was no step: nobody could be waiting yet.
         event_loop.stall_detector.start_step();
-        let accepts = event_loop.register().await.context("driving the disk of", layout.root())?;
+        event_loop.register().await.context("driving the disk of", layout.root())?;
+        if event_loop.handover != Handover::None && event_loop.is_registered() {
+            // Other brokers connect as soon as the controller unfences this one.
+            event_loop.acceptor.open()?;
+        }
+        let accepts = event_loop.unfence().await.context("driving the disk of", layout.root())?;
         match event_loop.shard.standing() {
             Standing::Registered => Ok(accepts.then_some(event_loop)),
             Standing::Fenced => Ok(None),

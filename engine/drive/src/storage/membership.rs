@@ -15,7 +15,8 @@ use crate::error::{IoContext, RunError};
 use crate::settings::Settings;
 use crate::storage::directories::DataDirectories;
 use crate::storage::directory::DataDirectory;
-use crate::storage::replace::replace_file;
+use crate::storage::layout::{Layout, temporary};
+use crate::storage::replace::{publish_draft, write_draft};
 
 /// A random UUID of the running kernel, which containers share with their host.
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
@@ -39,7 +40,7 @@ pub(crate) fn plan(
     };
     Ok(MembershipPlan {
         registration: advertised(&settings.registration, &cluster.controller_listener, bound),
-        stored: read(first)?,
+        stored: read(&first.layout).context("reading", file(&first.layout))?,
         host: host(&first.layout.lock()),
         directories: directories.usable.iter().map(facts).collect::<Result<_, RunError>>()?,
         has_unusable_directories: directories.usable.len() < settings.data_dirs.len(),
@@ -48,24 +49,40 @@ pub(crate) fn plan(
 
 /// Notes that every shard has written all its records. The shards must have ended.
 pub(crate) fn note_stopped(first: &DataDirectory) -> Result<(), RunError> {
-    match read(first)?.as_deref().and_then(StoredRegistration::decode) {
+    let (layout, path) = (&first.layout, file(&first.layout));
+    match read(layout).context("reading", &path)?.as_deref().and_then(StoredRegistration::decode) {
         Some(stored) if stored.start == first.meta.start && stored.state == RunState::Running => {
             let stored = StoredRegistration { state: RunState::Stopped, ..stored };
-            replace_file(&file(first), stored.encode().as_bytes()).context("writing", file(first))
+            write(layout, stored.encode().as_bytes()).context("writing", path)
         }
         _ => Ok(()),
     }
 }
 
-fn file(first: &DataDirectory) -> PathBuf {
-    first.layout.root().join(StoredRegistration::FILE)
+fn file(layout: &Layout) -> PathBuf {
+    layout.root().join(StoredRegistration::FILE)
 }
 
-fn read(first: &DataDirectory) -> Result<Option<Vec<u8>>, RunError> {
-    match fs::read(file(first)) {
+/// Replaces the registration file durably. Its last line names the file's own inode, so that a
+/// backup that is restored into the same directory does not pass for the current state.
+pub(crate) fn write(layout: &Layout, bytes: &[u8]) -> io::Result<()> {
+    let path = file(layout);
+    write_draft(&path, 0, bytes)?;
+    let line = inode_line(&temporary(&path))?;
+    publish_draft(&path, &write_draft(&path, bytes.len() as u64, line.as_bytes())?)
+}
+
+/// `None` if the file is missing, or is a copy.
+fn read(layout: &Layout) -> io::Result<Option<Vec<u8>>> {
+    let path = file(layout);
+    match fs::read(&path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        bytes => bytes.map(Some).context("reading", file(first)),
+        bytes => Ok(bytes?.strip_suffix(inode_line(&path)?.as_bytes()).map(<[u8]>::to_vec)),
     }
+}
+
+fn inode_line(path: &Path) -> io::Result<String> {
+    Ok(format!("inode={:x}\n", fingerprint(path)?))
 }
 
 fn advertised(all: &Registration, controller_listener: &str, bound: &[SocketAddr]) -> Registration {
@@ -111,6 +128,33 @@ mod tests {
         let found = advertised(&all, "CONTROLLER", &bound).endpoints;
         let found: Vec<_> = found.iter().map(|one| (one.name.as_str(), one.port)).collect();
         assert_eq!(found, [("A", 4001), ("B", 19092)]);
+    }
+
+    #[test]
+    fn a_restored_registration_file_counts_as_missing() {
+        let directory = crate::testdir::TestDir::new();
+        let (layout, backup) = (Layout::new(directory.path()), directory.path().join("backup"));
+        assert_eq!(read(&layout).expect("no file"), None);
+        for text in ["first\n", "second\n"] {
+            write(&layout, text.as_bytes()).expect("a write");
+            assert_eq!(read(&layout).expect("a file"), Some(text.into()));
+        }
+        fs::copy(file(&layout), &backup).expect("a backup");
+        fs::rename(&backup, file(&layout)).expect("a restore");
+        assert_eq!(read(&layout).expect("a file"), None);
+    }
+
+    #[test]
+    fn a_reserved_port_refuses_connections_and_other_brokers_until_it_is_opened() {
+        use corelog_os::net;
+        let socket = net::reserve(([127, 0, 0, 1], 0).into()).expect("a port");
+        let address = net::local_address(&socket).expect("its address");
+        let connect = || std::net::TcpStream::connect(address).map(drop).map_err(|e| e.kind());
+        assert_eq!(connect(), Err(ErrorKind::ConnectionRefused));
+        assert_eq!(net::bind_unshared(address).expect_err("taken").kind(), ErrorKind::AddrInUse);
+        let _of_another_shard = net::reserve(address).expect("the same port");
+        net::open_reserved(&socket, 1).expect("a listener");
+        assert_eq!(connect(), Ok(()));
     }
 
     #[test]

@@ -15,7 +15,6 @@ use corelog_core::file::{JournalFile, ManifestName, SegmentId, SnapshotId};
 use corelog_core::id::TopicPartition;
 use corelog_core::io::effect::{FileAction, FileEffect};
 use corelog_core::log::{Allocation, Pages};
-use corelog_core::metadata::registration::StoredRegistration;
 use corelog_mem::give_back_freed_slabs;
 use corelog_os::SharedFd;
 use corelog_os::cpu::{CoreId, pin_current_thread};
@@ -29,6 +28,7 @@ use crate::removed::Removed;
 use crate::runtime::mailbox::{Mailbox, MailboxMessage};
 use crate::storage::failure::outcome;
 use crate::storage::layout::Layout;
+use crate::storage::membership;
 use crate::storage::replace::{publish_draft, replace_file, sync_parent, write_draft};
 use crate::storage::segment_file;
 use crate::storage::spares::Spares;
@@ -200,9 +200,7 @@ impl FilesWorker {
             FileAction::RemoveSnapshot(snapshot) => {
                 self.setup.sweeper.discard(&self.setup.layout.snapshot(snapshot))
             }
-            FileAction::WriteRegistration(bytes) => {
-                replace_file(&self.setup.layout.root().join(StoredRegistration::FILE), &bytes)
-            }
+            FileAction::WriteRegistration(bytes) => membership::write(&self.setup.layout, &bytes),
             FileAction::Rescue(file, bytes) => {
                 replace_file(&self.setup.layout.rescued(file), &bytes)
             }

@@ -23,12 +23,37 @@ const MOST_PIECES: usize = 1024;
 /// # Errors
 /// AddrInUse, or what the kernel says.
 pub fn listen(address: SocketAddr, backlog: u32) -> io::Result<OwnedFd> {
+    let socket = reserve(address)?;
+    open_reserved(&socket, backlog)?;
+    Ok(socket)
+}
+
+/// As [`listen`], but connections are refused until [`open_reserved`]. Meanwhile
+/// [`bind_unshared`] finds the address in use.
+///
+/// # Errors
+/// As [`listen`].
+pub fn reserve(address: SocketAddr) -> io::Result<OwnedFd> {
     let socket = socket_for(address)?;
     sockopt::set_socket_reuseport(&socket, true)?;
     sockopt::set_socket_keepalive(&socket, true)?;
-    bind(&socket, &address)?;
-    start_listening(&socket, i32::try_from(backlog).unwrap_or(i32::MAX))?;
+    // With this option, a socket that does not listen shares its port with any other. It is only
+    // needed for the closed connections of a program without SO_REUSEPORT.
+    sockopt::set_socket_reuseaddr(&socket, false)?;
+    if bind(&socket, &address).is_err() {
+        sockopt::set_socket_reuseaddr(&socket, true)?;
+        bind(&socket, &address)?;
+    }
     Ok(socket)
+}
+
+/// Listens on a socket from [`reserve`].
+///
+/// # Errors
+/// As [`listen`].
+pub fn open_reserved(socket: impl AsFd, backlog: u32) -> io::Result<()> {
+    sockopt::set_socket_reuseaddr(&socket, true)?;
+    Ok(start_listening(&socket, i32::try_from(backlog).unwrap_or(i32::MAX))?)
 }
 
 /// A socket that is bound to an address that nobody listens on. It accepts no connection.

@@ -184,6 +184,16 @@ fn a_restart_resumes_at_once_or_waits_for_its_session_with_the_right_claim() {
 }
 
 #[test]
+fn a_broker_whose_id_another_process_has_had_meanwhile_claims_nothing() {
+    let mut run = Run::serving(settings()).restart(|_| {});
+    run.controller.admit(ME, [4; 16], &[DirectoryId([5; 16])]);
+    run.pass(SESSION_MS + 1_000);
+    let registered = LifecycleNotice::Registered(run.controller.own().epoch, Return::Unclean);
+    assert!(run.machine.has_served() && run.notices.contains(&registered));
+    assert!(run.controller.registrations.iter().all(|one| one.previous_epoch.is_none()));
+}
+
+#[test]
 fn a_resumed_broker_stays_fenced_until_it_has_applied_its_fencing() {
     let mut run = Run::serving(settings()).restart(|_| {});
     run.frozen = Some(run.controller.image.clone());
