@@ -41,6 +41,7 @@ enum Work {
 pub(super) struct Directories {
     setup: Arc<MembershipSetup>,
     lost: Vec<DirectoryId>,
+    min_isr: u32,
     failed: Vec<DirectoryId>,
     full: Vec<DirectoryId>,
     cordoned: Vec<DirectoryId>,
@@ -60,10 +61,15 @@ pub(super) struct Directories {
 }
 
 impl Directories {
-    pub(super) fn new(setup: &Arc<MembershipSetup>, lost: Vec<DirectoryId>) -> Directories {
+    pub(super) fn new(
+        setup: &Arc<MembershipSetup>,
+        lost: Vec<DirectoryId>,
+        min_isr: u32,
+    ) -> Directories {
         Directories {
             setup: setup.clone(),
             lost,
+            min_isr,
             failed: Vec::new(),
             full: Vec::new(),
             cordoned: Vec::new(),
@@ -137,8 +143,12 @@ impl Directories {
         }
         if let Work::Surveying(survey) = &mut self.work {
             let has_unusable_directories = self.setup.has_unusable_directories;
-            let local =
-                Local { offline: &self.offline, lost: &self.lost, has_unusable_directories };
+            let local = Local {
+                offline: &self.offline,
+                lost: &self.lost,
+                min_isr: self.min_isr,
+                has_unusable_directories,
+            };
             if !survey.next_piece(local) {
                 return step.wake_at(step.now);
             }

@@ -113,7 +113,7 @@ impl Lifecycle {
         Some(Lifecycle {
             membership: Membership::new(setup.broker, settings, membership, directories),
             health: ShardHealth::new(settings, setup.shards),
-            directories: Directories::new(membership, setup.lost.clone()),
+            directories: Directories::new(membership, setup.lost.clone(), setup.defaults.min_isr),
             request: None,
             write: None,
             call: None,

@@ -22,6 +22,8 @@ pub(super) struct Local<'a> {
     /// `lost.log.dirs`
     pub(super) lost: &'a [DirectoryId],
     pub(super) has_unusable_directories: bool,
+    /// The static `min.insync.replicas`.
+    pub(super) min_isr: u32,
 }
 
 /// A pass and its findings.
@@ -63,7 +65,7 @@ impl Survey {
         let mut left = PIECE;
         while let Some((topic, first)) = self.at.take_if(|_| left > 0) {
             let end = topic.partitions.min(first.saturating_add(left as u32));
-            let min_isr = self.min_isr(&topic);
+            let min_isr = self.min_isr(&topic).unwrap_or(local.min_isr as usize).max(1);
             (first..end).for_each(|index| self.look(&topic, PartitionIndex(index), min_isr, local));
             left = left.saturating_sub((end - first) as usize + 1);
             self.at = match end < topic.partitions {
@@ -74,11 +76,11 @@ impl Survey {
         self.at.is_none()
     }
 
-    /// As the controller sees it.
-    fn min_isr(&self, topic: &Topic) -> usize {
+    /// The value that the metadata have for the topic or the cluster.
+    fn min_isr(&self, topic: &Topic) -> Option<usize> {
         let cluster = self.placement.image().broker_configs(None);
         let text = topic.configs.get(MIN_ISR).or_else(|| cluster.get(MIN_ISR));
-        text.and_then(|text| text.trim().parse().ok()).unwrap_or(1).max(1)
+        text.and_then(|text| text.trim().parse().ok())
     }
 
     fn look(&mut self, topic: &Topic, index: PartitionIndex, min_isr: usize, local: Local<'_>) {

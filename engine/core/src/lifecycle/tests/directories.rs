@@ -26,7 +26,7 @@ impl Run {
         let mut controller = Controller::new();
         controller.admit(ME, INCARNATION, &[DIRECTORY, SECOND]);
         Run {
-            machine: Directories::new(&Arc::new(setup), lost.to_vec()),
+            machine: Directories::new(&Arc::new(setup), lost.to_vec(), 2),
             controller,
             now: Instant(0),
         }
@@ -148,10 +148,11 @@ fn cordoned_directories_follow_the_configs_and_get_no_new_replica() {
 
 #[test]
 fn a_broker_is_dispensable_if_each_of_its_partitions_keeps_its_minimum_isr() {
-    let rows: [(&[i32], &[i32], &str, bool); 5] = [
+    let rows: [(&[i32], &[i32], &str, bool); 6] = [
         (&[1, 2, 3], &[1, 2, 3], "2", true),
         (&[1, 2, 3], &[2, 1], "2", false),
         (&[1, 2, 3], &[1, 2], "1", true),
+        (&[1, 2, 3], &[1, 2], "", false),
         (&[1], &[1], "1", false),
         (&[2], &[], "1", true),
     ];
@@ -159,7 +160,8 @@ fn a_broker_is_dispensable_if_each_of_its_partitions_keeps_its_minimum_isr() {
         let mut run = Run::new(first_start(), &[]);
         (0..4).for_each(|_| run.controller.add_partition(DIRECTORY, &[1, 2, 3], &[3, 2]));
         run.controller.add_partition(DIRECTORY, replicas, isr);
-        run.configure(ConfigResource::Topic, "t", "min.insync.replicas", Some(min_isr));
+        let configured = Some(min_isr).filter(|text| !text.is_empty());
+        run.configure(ConfigResource::Topic, "t", "min.insync.replicas", configured);
         run.assignments(&Ok(()));
         assert_eq!(run.machine.is_dispensable(), Some(expected), "{replicas:?} {isr:?} {min_isr}");
         run.controller.elect(0, BrokerId::NONE);

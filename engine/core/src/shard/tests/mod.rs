@@ -9,6 +9,7 @@ mod disk;
 mod groups;
 mod leading;
 mod leaks;
+mod lifecycle;
 mod memory;
 mod new_partitions;
 mod registration;
