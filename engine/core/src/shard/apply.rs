@@ -177,6 +177,12 @@ impl Applying {
                         });
                         was_here().then_some(Change::Altered(partition))
                     }
+                    // A broker in a cluster moves nothing: the replica was removed, and added again
+                    // in another directory, within this one delta.
+                    (Some(_), Some(_)) if after.is_clustered() => match is_here() {
+                        true => Some(Change::Created(partition, config(configs))),
+                        false => was_here().then_some(Change::Removed(partition)),
+                    },
                     (Some(_), Some(_)) if is_here() => {
                         Some(Change::Arrived(partition, config(configs)))
                     }
@@ -184,5 +190,34 @@ impl Applying {
                 }
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::id::{PartitionIndex, TopicId};
+    use crate::io::cluster::ClusterSettings;
+    use crate::metadata::record::{Broker, DirectoryId};
+    use crate::metadata::{Image, Record, first_state};
+
+    #[test]
+    fn in_a_cluster_a_replica_in_another_directory_starts_empty() {
+        let (id, directories) = (TopicId([9; 16]), [3, 4].map(|byte| DirectoryId([byte; 16])));
+        let [old, new] = directories.map(|directory| {
+            let state = first_state(Broker { id: BrokerId(1), directory }, id, PartitionIndex(0));
+            let records = [Record::Topic { name: "t".into(), id }, Record::Partition(state)];
+            Delta::from_records(&Image::default(), &records).expect("a topic").image
+        });
+        let mut setup = ShardSetup { shards: 2, image: old.clone(), ..ShardSetup::small([]) };
+        setup.directories = directories.into();
+        setup.limits.cluster = Some(ClusterSettings::new(Vec::new()).into());
+        let [first, second] = [0, 1].map(|shard| {
+            let mut applying = Applying::new(&setup);
+            applying.push(Delta::from_snapshot(&old, &new).into());
+            applying.next_piece(ShardId(shard), Now::default()).0
+        });
+        assert!(matches!(first[..], [Change::Removed(_), ..]), "{first:?}");
+        assert!(matches!(second[..], [Change::Created(..), ..]), "{second:?}");
     }
 }
