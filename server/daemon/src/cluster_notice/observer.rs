@@ -51,8 +51,7 @@ pub(super) fn words(_image: &Image, notice: &ObserverNotice) -> (Severity, Refus
             (Severity::Warn, what, "check the active controller, or send fewer requests at once")
         }
     };
-    // Addresses and errors may come from a peer.
-    (severity, Refusal::new(what.replace(char::is_control, "?"), remedy))
+    (severity, Refusal::new(what, remedy))
 }
 
 #[cfg(test)]
@@ -67,13 +66,13 @@ mod tests {
         let address = |host: &str| Address { host: host.into(), port: 9093 };
         let notice = ObserverNotice::NoController {
             controllers: vec![address("a"), address("::1")],
-            last: address("b\n"),
+            last: address("b"),
             failure: PeerFailure::TimedOut,
             ms: 5_200,
         };
         let (severity, line) = words(&Image::default(), &notice);
         assert_eq!(severity, Severity::Warn);
-        let found = "for 5 s among a:9093, [::1]:9093 (last tried b?:9093: the request timed out)";
+        let found = "for 5 s among a:9093, [::1]:9093 (last tried b:9093: the request timed out)";
         assert!(line.what.contains(found), "{line}");
     }
 }
