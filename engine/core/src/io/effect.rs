@@ -18,6 +18,7 @@ use crate::io::event::{Failure, FileName};
 use crate::io::job::RunJob;
 use crate::io::message::Message;
 use crate::io::notice::ClusterNotice;
+use crate::io::notice::observer::ObserverNotice;
 use crate::io::peer::SendToPeer;
 use crate::io::request::Reply;
 use crate::limits::Limit;
@@ -247,4 +248,10 @@ pub enum Notice {
     Rebalanced(GroupId, Box<Rebalance>),
     /// Something has happened to a broker in a cluster.
     Cluster(ClusterNotice),
+}
+
+impl From<ObserverNotice> for Notice {
+    fn from(notice: ObserverNotice) -> Notice {
+        Notice::Cluster(ClusterNotice::Observer(notice))
+    }
 }

@@ -4,8 +4,6 @@ use std::fmt;
 
 use crate::file::SnapshotId;
 use crate::id::{LeaderEpoch, Offset};
-use crate::io::effect::Notice;
-use crate::io::notice::ClusterNotice;
 use crate::io::peer::PeerFailure;
 use crate::metadata::image::Address;
 use crate::metadata::record::BrokerId;
@@ -55,12 +53,6 @@ pub enum ObserverNotice {
     ForwardingFull(usize),
     /// A request to move replicas between this broker's directories is refused.
     MoveRefused,
-}
-
-impl From<ObserverNotice> for Notice {
-    fn from(notice: ObserverNotice) -> Notice {
-        Notice::Cluster(ClusterNotice::Observer(notice))
-    }
 }
 
 /// Why the broker cannot follow the metadata log any further.

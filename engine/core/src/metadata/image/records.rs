@@ -58,7 +58,7 @@ impl Image {
         self
     }
 
-    /// The topics that may differ in `other`. Takes little time if one image derives from the other.
+    /// The topics that may differ in `other`. Fast if one image derives from the other.
     pub(in crate::metadata) fn changed_topics(&self, other: &Image) -> BTreeSet<TopicId> {
         let unshared = self.by_id.unshared(&other.by_id).chain(other.by_id.unshared(&self.by_id));
         let is_changed = |id: &TopicId| {
