@@ -20,11 +20,14 @@ from .launch import Cluster
 from .nodes import CorelogBroker, Node
 from .workload import Workload
 
-GROUP_TIMEOUTS = {
+SETTINGS = {
     "group.consumer.min.heartbeat.interval.ms": 1000,
     "group.consumer.heartbeat.interval.ms": 1000,
     "group.consumer.min.session.timeout.ms": 10_000,
     "group.consumer.session.timeout.ms": 10_000,
+    "request.timeout.ms": 8000,
+    # Replicas compact at different times, and their batches would differ.
+    "log.cleaner.min.compaction.lag.ms": 24 * 3600 * 1000,
     "replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector",
 }
 
@@ -51,7 +54,7 @@ class Stage:
                  **arguments: Any) -> None:
         self.report, self.options, self.name, self.is_loaded = report, options, name, is_loaded
         self.arguments = {
-            "controllers": options.controllers, "settings": GROUP_TIMEOUTS, "is_isolated": True,
+            "controllers": options.controllers, "settings": SETTINGS, "is_isolated": True,
         } | arguments
         self.running: contextlib.ExitStack | None = None
         self.chance = random.Random()

@@ -10,7 +10,6 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from confluent_kafka import (
-    OFFSET_BEGINNING,
     Consumer,
     KafkaError,
     KafkaException,
@@ -256,7 +255,12 @@ class Reader(Client):
 
 
 class Copier(Client):
-    """Copies the ledger to its own topic in transactions, and aborts some of them."""
+    """Copies the ledger to its own topic in transactions, and aborts some of them.
+
+    After an abort it rewinds to the records of that transaction, not to the committed offsets. As
+    in Apache Kafka, a coordinator that is cut off serves old offsets to the consumer, while the
+    producer may already commit to its successor.
+    """
 
     def __init__(self, cluster: Cluster, name: str, group_coordinator: int) -> None:
         super().__init__(cluster, name)
@@ -304,11 +308,12 @@ class RdkafkaCopier(Copier):
             return
         self.producer.flush(CALL_S)
         self.producer.abort_transaction(CALL_S)
-        for place in self.consumer.committed(self.consumer.assignment(), CALL_S):
-            if place.error is not None:
-                raise KafkaException(place.error)
-            place.offset = place.offset if place.offset >= 0 else OFFSET_BEGINNING
+        firsts = {message.partition(): message.offset() for message in reversed(self.batch)}
+        places = [TopicPartition(LEDGER, *place) for place in firsts.items()]
+        for place in places:
             self.consumer.seek(place)
+        for one in self.consumer.committed([TopicPartition(LEDGER, n) for n in firsts], CALL_S):
+            assert one.offset <= firsts[one.partition], f"an aborted offset is committed: {one}"
 
     def recover(self) -> None:
         self.close()
@@ -337,7 +342,9 @@ class JavaCopier(Copier):
                 count=TRANSACTION_RECORDS)
             self.is_open = True
         is_commit = next(self.turns) % ABORT_EVERY != 0
-        if self.adapter.call("copier_copy", id=self.name, ms=500, commit=is_commit) and is_commit:
+        count = self.adapter.call(
+            "copier_copy", id=self.name, ms=500, commit=is_commit, rewinds=True)
+        if count and is_commit:
             self.progress += 1
 
     def recover(self) -> None:

@@ -18,7 +18,7 @@ final class Copiers {
         KafkaConsumer<byte[], byte[]> consumer, KafkaProducer<byte[], byte[]> producer,
         String target) {
 
-        int copy(long waitMs, boolean commit) {
+        int copy(long waitMs, boolean commit, boolean rewinds) {
             ConsumerRecords<byte[], byte[]> records = poll(waitMs);
             if (records.isEmpty()) {
                 return 0;
@@ -29,7 +29,12 @@ final class Copiers {
                 producer.commitTransaction();
             } else {
                 producer.abortTransaction();
-                goBack();
+                if (rewinds) {
+                    records.partitions().forEach(
+                        place -> consumer.seek(place, records.records(place).get(0).offset()));
+                } else {
+                    goBack();
+                }
             }
             return sent ? records.count() : 0;
         }
@@ -97,7 +102,8 @@ final class Copiers {
 
     int copy(JsonNode request) {
         return copiers.get(request.get("id").asText())
-            .copy(request.get("ms").asLong(), request.get("commit").asBoolean());
+            .copy(request.get("ms").asLong(), request.get("commit").asBoolean(),
+                request.path("rewinds").asBoolean());
     }
 
     Object close(JsonNode request) {

@@ -70,7 +70,9 @@ of the same number, and the offsets of the group are in the transaction with the
   copier_open     what producer_open and group_open have, and target, count
   copier_copy     id, ms, commit        one transaction of at most `count` records; how many, 0 when
                                         there was none to copy within `ms`, or the client had to
-                                        abort; what was aborted is copied again
+                                        abort; what was aborted is copied again; Java also takes
+                                        rewinds: whether an abort seeks to its first records, not to the
+                                        committed offsets
   copier_close    id
   read_to_end     topic, partition, isolation, wait_ms
                                         where a reader stands then
