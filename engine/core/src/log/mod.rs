@@ -25,6 +25,7 @@ mod gallop;
 mod high_watermark;
 mod index;
 mod index_file;
+mod inspect;
 mod journaling;
 mod manifest;
 mod moving;

@@ -281,7 +281,7 @@ impl Log {
     }
 
     /// The pieces of `from..to`: the file before memory starts, memory behind.
-    fn pieces(&self, from: Position, to: Position) -> Vec<Piece> {
+    pub(super) fn pieces(&self, from: Position, to: Position) -> Vec<Piece> {
         let memory = self.tail.start().map_or(to, |start| start.max(from).min(to));
         let mut pieces = Vec::new();
         if from < memory {

@@ -1,6 +1,8 @@
 //! What a shard holds for others, counted: when all is answered, flushed and at rest, nothing is
 //! left. For tests and metrics.
 
+use crate::id::TopicPartition;
+use crate::log::Log;
 use crate::shard::Shard;
 
 /// What a shard holds.
@@ -53,6 +55,12 @@ impl Shard {
             unflushed: storage.unflushed,
             lost_slabs: storage.lost_slabs,
         }
+    }
+
+    /// The log of a partition that is online on this shard.
+    #[must_use]
+    pub fn log(&self, partition: TopicPartition) -> Option<&Log> {
+        self.partitions.storage().log(self.partitions.online(partition)?).ok()
     }
 
     /// Whether a partition is on its way to or from this shard.
