@@ -1,5 +1,6 @@
 //! Runs seeds of the simulator: `sim --seeds N [--from S] [--scenario NAME]`, or one of them to
-//! look at: `sim --seed N [--scenario NAME] [--verbose]`.
+//! look at: `sim --seed N [--scenario NAME] [--verbose]`. With `--cluster` in place of a
+//! scenario, the seeds are those of a cluster.
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -7,19 +8,24 @@ use std::process::ExitCode;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use corelog_tests::sim::cluster::{self, Counters};
 use corelog_tests::sim::rng::mix;
 use corelog_tests::sim::scenario::Scenario;
 use corelog_tests::sim::trace::Detail;
-use corelog_tests::sim::world::run;
+use corelog_tests::sim::world::{Broken, run};
 
-const USAGE: &str = "usage: sim (--seed N | --seeds N [--from S]) [--scenario NAME] [--verbose]";
+const USAGE: &str = "usage: sim (--seed N [--verbose] | --seeds N [--from S] [--fail-fast]) \
+                     [--scenario NAME | --cluster]";
 
+#[derive(Default)]
 struct Options {
     from: u64,
     seeds: u64,
     scenario: Option<Scenario>,
     one: bool,
     verbose: bool,
+    cluster: bool,
+    fail_fast: bool,
 }
 
 fn main() -> ExitCode {
@@ -34,7 +40,7 @@ fn main() -> ExitCode {
 }
 
 fn options(mut args: impl Iterator<Item = String>) -> Result<Options, String> {
-    let mut options = Options { from: 0, seeds: 100, scenario: None, one: false, verbose: false };
+    let mut options = Options { seeds: 100, ..Options::default() };
     while let Some(arg) = args.next() {
         let mut value = || args.next().ok_or(format!("{arg} needs a value"));
         let number = |text: String| text.parse::<u64>().map_err(|error| format!("{text}: {error}"));
@@ -48,20 +54,57 @@ fn options(mut args: impl Iterator<Item = String>) -> Result<Options, String> {
                 options.scenario = Some(scenario);
             }
             "--verbose" => options.verbose = true,
+            "--cluster" => options.cluster = true,
+            "--fail-fast" => options.fail_fast = true,
             _ => return Err(format!("unknown option {arg}")),
         }
     }
+    if options.cluster && options.scenario.is_some() {
+        return Err("a cluster has no scenarios".to_owned());
+    }
     Ok(options)
+}
+
+impl Options {
+    /// The name of a seed's kind of run, and the option that selects it.
+    fn kind(&self, seed: u64) -> (String, String) {
+        match self.scenario.unwrap_or(Scenario::of(seed)) {
+            _ if self.cluster => ("a cluster".to_owned(), "--cluster".to_owned()),
+            scenario => (scenario.to_string(), format!("--scenario {scenario}")),
+        }
+    }
+
+    fn run(&self, seed: u64, detail: Detail) -> Result<Passed, Broken> {
+        if self.cluster {
+            let summary = cluster::run(seed, detail)?;
+            let text =
+                format!("{} events in {} ms, {}", summary.events, summary.ms, summary.counters);
+            return Ok(Passed { hash: summary.hash, counters: summary.counters, text });
+        }
+        let summary = run(seed, self.scenario.unwrap_or(Scenario::of(seed)), detail)?;
+        Ok(Passed {
+            hash: summary.hash,
+            counters: Counters::default(),
+            text: format!("{summary:?}"),
+        })
+    }
+}
+
+/// A run of either simulator.
+struct Passed {
+    hash: u64,
+    counters: Counters,
+    text: String,
 }
 
 /// Runs one seed, its last steps or all of them written out. A panic of the core ends it with its
 /// own message, after the steps.
 fn look_at(options: &Options) -> ExitCode {
-    let scenario = options.scenario.unwrap_or(Scenario::of(options.from));
+    let (scenario, _) = options.kind(options.from);
     let detail = if options.verbose { Detail::Echo } else { Detail::Tail };
-    match run(options.from, scenario, detail) {
-        Ok(summary) => {
-            println!("seed {} of {scenario}: passed, {summary:?}", options.from);
+    match options.run(options.from, detail) {
+        Ok(Passed { text, .. }) => {
+            println!("seed {} of {scenario}: passed, {text}", options.from);
             ExitCode::SUCCESS
         }
         Err(failure) => {
@@ -77,6 +120,7 @@ fn run_all(options: &Options) -> ExitCode {
     let next = AtomicU64::new(options.from);
     let end = options.from + options.seeds;
     let (failed, traces) = (Mutex::new(BTreeMap::new()), AtomicU64::new(0));
+    let (passed, counters) = (AtomicU64::new(0), Mutex::new(Counters::default()));
     std::panic::set_hook(Box::new(|_| {}));
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     std::thread::scope(|scope| {
@@ -87,9 +131,16 @@ fn run_all(options: &Options) -> ExitCode {
                     if seed >= end {
                         return;
                     }
-                    match outcome(seed, options.scenario) {
-                        Ok(trace) => drop(traces.fetch_add(mix(trace ^ seed), Ordering::Relaxed)),
+                    match outcome(seed, options) {
+                        Ok(run) => {
+                            traces.fetch_add(mix(run.hash ^ seed), Ordering::Relaxed);
+                            passed.fetch_add(1, Ordering::Relaxed);
+                            counters.lock().expect("no panic while it is held").add(&run.counters);
+                        }
                         Err(why) => {
+                            if options.fail_fast {
+                                next.store(end, Ordering::Relaxed);
+                            }
                             println!("{why}");
                             failed.lock().expect("no panic while it is held").insert(seed, why);
                         }
@@ -99,18 +150,21 @@ fn run_all(options: &Options) -> ExitCode {
         }
     });
     let failed = failed.lock().expect("no panic while it is held").len() as u64;
+    if options.cluster {
+        println!("reached: {}", counters.lock().expect("no panic while it is held"));
+    }
     // The same of two versions: they did the same, step by step.
     println!("trace {:016x}", traces.into_inner());
-    println!("{} passed, {failed} failed", options.seeds - failed);
+    println!("{} passed, {failed} failed", passed.into_inner());
     if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// What a run did, as one number, or why it failed.
-fn outcome(seed: u64, scenario: Option<Scenario>) -> Result<u64, String> {
-    let scenario = scenario.unwrap_or(Scenario::of(seed));
-    let outcome = catch_unwind(AssertUnwindSafe(|| run(seed, scenario, Detail::Hash)));
+/// What a run did, or why it failed.
+fn outcome(seed: u64, options: &Options) -> Result<Passed, String> {
+    let (scenario, option) = options.kind(seed);
+    let outcome = catch_unwind(AssertUnwindSafe(|| options.run(seed, Detail::Hash)));
     let why = match outcome {
-        Ok(Ok(summary)) => return Ok(summary.hash),
+        Ok(Ok(passed)) => return Ok(passed),
         Ok(Err(failure)) => failure.why,
         Err(panic) => {
             let text = panic.downcast_ref::<String>().map(String::as_str);
@@ -118,5 +172,5 @@ fn outcome(seed: u64, scenario: Option<Scenario>) -> Result<u64, String> {
         }
     };
     let why: String = why.chars().take(300).collect();
-    Err(format!("seed {seed} of {scenario}: {why}\n    sim --seed {seed} --scenario {scenario}"))
+    Err(format!("seed {seed} of {scenario}: {why}\n    sim --seed {seed} {option}"))
 }

@@ -6,8 +6,10 @@
 //! - [`world`]: the queue of events; shards, effects, restarts
 //! - [`workload`]: the clients
 //! - [`model`]: what may be answered
+//! - [`cluster`]: several brokers under a model of the controllers
 //! - [`trace`]: a run as one number; [`rng`]: where chance comes from
 
+pub mod cluster;
 pub mod disk;
 pub mod model;
 pub mod rng;

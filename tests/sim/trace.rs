@@ -2,14 +2,14 @@
 //! looked at, as lines.
 
 use std::collections::VecDeque;
-use std::fmt::Debug;
+use std::fmt::{self, Debug, Write};
 
 use crate::sim::rng::mix;
 
 /// Lines kept of a run that is looked at.
 const LINES: usize = 60;
 
-/// Characters kept of a line.
+/// Bytes kept of a line.
 const WIDTH: usize = 600;
 
 /// How much of a run is kept for reading.
@@ -29,13 +29,26 @@ pub struct Trace {
     hash: u64,
     detail: Detail,
     lines: VecDeque<String>,
+    /// The broker of a cluster that acts now, or 0.
+    pub actor: i32,
+}
+
+/// Ends the formatting when it is full: an event may hold a whole image.
+struct Line(String);
+
+impl Write for Line {
+    fn write_str(&mut self, text: &str) -> fmt::Result {
+        let fits = text.floor_char_boundary(WIDTH - self.0.len());
+        self.0.push_str(&text[..fits]);
+        if fits == text.len() { Ok(()) } else { Err(fmt::Error) }
+    }
 }
 
 impl Trace {
     /// An empty record.
     #[must_use]
     pub fn new(detail: Detail) -> Trace {
-        Trace { hash: 0, detail, lines: VecDeque::new() }
+        Trace { hash: 0, detail, lines: VecDeque::new(), actor: 0 }
     }
 
     /// Something happened at `now` (microseconds): `facts` tell it from others, `about` tells a
@@ -46,10 +59,11 @@ impl Trace {
         if self.detail == Detail::Hash {
             return;
         }
-        let mut line = format!("{now:>12} {what:<9} {facts:?} {about:?}");
-        if let Some((cut, _)) = line.char_indices().nth(WIDTH) {
-            line.truncate(cut);
-        }
+        let actor = if self.actor == 0 { String::new() } else { format!(" b{}", self.actor) };
+        let mut line = Line(String::new());
+        // The error says that the line is full.
+        _ = write!(line, "{now:>12}{actor} {what:<9} {facts:?} {about:?}");
+        let Line(line) = line;
         if self.detail == Detail::Echo {
             println!("{line}");
         }

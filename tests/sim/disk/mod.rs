@@ -51,6 +51,8 @@ pub enum Name {
     Rescue(RescueFile),
     /// A snapshot of the metadata.
     Snapshot(SnapshotId),
+    /// The stored registration of a broker in a cluster.
+    Registration,
 }
 
 impl Name {
@@ -61,7 +63,7 @@ impl Name {
             Name::Segment(segment) | Name::Index(segment) => Some(segment.partition),
             Name::Directory(partition) => Some(partition),
             Name::Snapshot(_) => Some(TopicPartition::METADATA),
-            Name::Journal(_) | Name::Manifest(_) | Name::Rescue(..) => None,
+            Name::Journal(_) | Name::Manifest(_) | Name::Rescue(..) | Name::Registration => None,
         }
     }
 }

@@ -11,22 +11,22 @@ use crate::sim::rng::Rng;
 
 /// A data directory.
 #[derive(Debug)]
-pub(super) struct Directory {
-    pub(super) id: DirectoryId,
-    pub(super) disk: Disk,
+pub(crate) struct Directory {
+    pub(crate) id: DirectoryId,
+    pub(crate) disk: Disk,
     /// Whether the faults of the run happen here.
-    pub(super) has_faults: bool,
+    pub(crate) has_faults: bool,
     /// The last start whose manifests were all durable, as a broker would note it.
-    pub(super) settled: u32,
+    pub(crate) settled: u32,
     /// The last thing that happened to it was a clean stop.
-    pub(super) is_clean: bool,
+    pub(crate) is_clean: bool,
     /// A barrier has failed in this life, on any of its shards.
-    pub(super) barrier_failed: bool,
+    pub(crate) barrier_failed: bool,
 }
 
 /// All of them. Those in use are found by their index, or by one of their shards.
 #[derive(Debug)]
-pub(super) struct Directories {
+pub(crate) struct Directories {
     /// Those in use come first; the very first has the metadata.
     all: Vec<Directory>,
     used: usize,
@@ -36,31 +36,45 @@ pub(super) struct Directories {
     rng: Rng,
 }
 
+impl Directory {
+    fn empty(id: DirectoryId, has_faults: bool) -> Directory {
+        let disk = Disk::default();
+        Directory { id, disk, has_faults, settled: 0, is_clean: false, barrier_failed: false }
+    }
+}
+
 impl Directories {
     /// Those of a seed.
-    pub(super) fn draw(mut rng: Rng) -> Directories {
+    pub(crate) fn draw(mut rng: Rng) -> Directories {
         let count = rng.pick(&[1, 1, 2, 3]);
         let only = rng.one_in(2).then(|| rng.below(count));
-        let directory = |number| Directory {
-            id: DirectoryId(rng.id()),
-            disk: Disk::default(),
-            has_faults: only.is_none_or(|only| only == number),
-            settled: 0,
-            is_clean: false,
-            barrier_failed: false,
+        let directory = |number| {
+            Directory::empty(DirectoryId(rng.id()), only.is_none_or(|only| only == number))
         };
         let all: Vec<_> = (0..count).map(directory).collect();
         Directories { used: all.len(), all, absence: rng.pick(&[0, 3]), rng }
     }
 
+    /// So many empty ones, all with faults, of which no life leaves one out.
+    pub(crate) fn fresh(count: u64, rng: &mut Rng) -> Directories {
+        let all: Vec<_> =
+            (0..count).map(|_| Directory::empty(DirectoryId(rng.id()), true)).collect();
+        Directories { used: all.len(), all, absence: 0, rng: Rng::stream(rng.bits(), "order") }
+    }
+
+    /// Whether this life goes without one.
+    pub(crate) fn has_unused(&self) -> bool {
+        self.used < self.all.len()
+    }
+
     /// The next life has all of them, in any order behind the first.
-    pub(super) fn use_all(&mut self) {
+    pub(crate) fn use_all(&mut self) {
         self.used = self.all.len();
         self.rng.shuffle(&mut self.all[1..]);
     }
 
     /// As above, but sometimes without one.
-    pub(super) fn use_most(&mut self) {
+    pub(crate) fn use_most(&mut self) {
         self.use_all();
         if self.used > 1 && self.rng.one_in(self.absence) {
             self.used -= 1;
@@ -68,34 +82,34 @@ impl Directories {
     }
 
     /// This life goes without one.
-    pub(super) fn leave_out(&mut self, index: DirectoryIndex) {
+    pub(crate) fn leave_out(&mut self, index: DirectoryIndex) {
         self.all[usize::from(index.0)..].rotate_left(1);
         self.used -= 1;
     }
 
     /// How many are in use.
-    pub(super) fn count(&self) -> u16 {
+    pub(crate) fn count(&self) -> u16 {
         self.used as u16
     }
 
-    pub(super) fn indexes(&self) -> impl Iterator<Item = DirectoryIndex> + use<> {
+    pub(crate) fn indexes(&self) -> impl Iterator<Item = DirectoryIndex> + use<> {
         (0..self.count()).map(DirectoryIndex)
     }
 
-    pub(super) fn of(&self, shard: ShardId) -> DirectoryIndex {
+    pub(crate) fn of(&self, shard: ShardId) -> DirectoryIndex {
         DirectoryIndex(shard.0 % self.count())
     }
 
-    pub(super) fn used(&self) -> impl Iterator<Item = &Directory> {
+    pub(crate) fn used(&self) -> impl Iterator<Item = &Directory> {
         self.all[..self.used].iter()
     }
 
-    pub(super) fn ids(&self) -> Arc<[DirectoryId]> {
+    pub(crate) fn ids(&self) -> Arc<[DirectoryId]> {
         self.used().map(|directory| directory.id).collect()
     }
 
     /// Those that are left out, too.
-    pub(super) fn all_mut(&mut self) -> impl Iterator<Item = &mut Directory> {
+    pub(crate) fn all_mut(&mut self) -> impl Iterator<Item = &mut Directory> {
         self.all.iter_mut()
     }
 }

@@ -7,10 +7,10 @@
 //! A [`Node`] is one broker's machine. The [`World`] has the clients, the model and the operator,
 //! and lends the node the [`Env`] that all share.
 
-mod directories;
-mod env;
+pub(crate) mod directories;
+pub(crate) mod env;
 mod leftovers;
-mod node;
+pub(crate) mod node;
 mod replies;
 mod run;
 mod transactions;
@@ -37,7 +37,7 @@ use crate::sim::workload::{Answer, Setting, Workload};
 pub use self::run::{Broken, Summary, run};
 
 /// The directory that has the metadata.
-const FIRST: DirectoryIndex = DirectoryIndex(0);
+pub(crate) const FIRST: DirectoryIndex = DirectoryIndex(0);
 
 /// Microseconds between two looks at the free space.
 const SPACE_EVERY: u64 = 1_000_000;
@@ -47,16 +47,16 @@ const MOST_EVENTS: u64 = 5_000_000;
 
 /// Why a life of the broker has ended early.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Halt {
+pub(crate) enum Halt {
     /// The world has ended it.
     Crash,
     /// A promise is broken.
     Broken(String),
 }
 
-type Step<T> = Result<T, Halt>;
+pub(crate) type Step<T> = Result<T, Halt>;
 
-fn broken<T>(why: impl Into<String>) -> Step<T> {
+pub(crate) fn broken<T>(why: impl Into<String>) -> Step<T> {
     Err(Halt::Broken(why.into()))
 }
 
@@ -66,7 +66,7 @@ fn check(result: Result<(), String>) -> Step<()> {
 
 /// Something that will happen.
 #[derive(Debug)]
-enum Due {
+pub(crate) enum Due {
     Node(BrokerId, NodeDue),
     Deliver(Ticket, Delivery),
     Client,

@@ -17,7 +17,7 @@ pub(super) const DIRECT: u64 = 1 << 40;
 
 /// A fetch's answer on its way.
 #[derive(Debug)]
-pub(super) struct Delivery(Vec<Result<Planned, ReadError>>);
+pub(crate) struct Delivery(Vec<Result<Planned, ReadError>>);
 
 #[derive(Debug)]
 struct Planned {

@@ -21,9 +21,16 @@ const MOST_STEPS: u64 = 100_000;
 const INJECTED: &str = "injected";
 
 impl Node {
+    /// Recovers a single node, and plans its registration.
+    pub(crate) fn boot(&mut self, env: &mut Env) -> Step<Option<Recovered>> {
+        let mut recovered = self.recover_all(env)?;
+        recovered.iter_mut().for_each(|all| all.plan_registration(RegistrationPlan::default()));
+        Ok(recovered)
+    }
+
     /// Recovers all directories; nothing if a fault has the first one refused. Without another
     /// one it begins all over.
-    pub(crate) fn boot(&mut self, env: &mut Env) -> Step<Option<Recovered>> {
+    pub(crate) fn recover_all(&mut self, env: &mut Env) -> Step<Option<Recovered>> {
         let plan = self.boot_plan(env);
         let Some(mut all) = self.recover(env, FIRST, plan.clone())? else { return Ok(None) };
         for on in self.directories.indexes().skip(1) {
@@ -32,13 +39,12 @@ impl Node {
             else {
                 self.directories.leave_out(on);
                 self.start += 1;
-                return self.boot(env);
+                return self.recover_all(env);
             };
             all.shards.extend(more.shards);
             all.report.add(more.report);
         }
         all.shards.sort_by_key(|setup| setup.id);
-        all.plan_registration(RegistrationPlan::default());
         Ok(Some(all))
     }
 
@@ -54,7 +60,7 @@ impl Node {
             broker: Broker { id: self.id, directory: self.directories[FIRST].id },
             directories: self.directories.ids(),
             role: Role::Metadata,
-            lost: Vec::new(),
+            lost: self.lost.clone(),
             now: self.time(env).wall,
         }
     }

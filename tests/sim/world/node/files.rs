@@ -138,7 +138,7 @@ impl Node {
             }
             FileAction::Rescue(file, bytes) => self.replace(shard, Name::Rescue(file), &bytes),
             FileAction::WriteSnapshot(id, bytes) => self.replace(shard, Name::Snapshot(id), &bytes),
-            FileAction::WriteRegistration(_) => panic!("a single node stores no registration"),
+            FileAction::WriteRegistration(bytes) => self.replace(shard, Name::Registration, &bytes),
             FileAction::RemoveSnapshot(id) => {
                 self.change(shard, |disk| disk.remove(|name| name == Name::Snapshot(id)))
             }

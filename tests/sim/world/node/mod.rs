@@ -14,7 +14,7 @@ use corelog_core::id::{DirectoryIndex, EffectId, Instant, Now, ShardId, Timestam
 use corelog_core::io::effect::{Effects, FileEffect};
 use corelog_core::io::event::{Event, Failure, Outcome};
 use corelog_core::io::setup::ShardSetup;
-use corelog_core::metadata::record::BrokerId;
+use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_core::shard::Shard;
 
 use self::files::Doing;
@@ -26,7 +26,7 @@ use crate::sim::disk::{Cover, Disk, Landing, Name, Op};
 use crate::sim::scenario::Geometry;
 
 /// The time of day at the start of the world, in milliseconds.
-const WALL: i64 = 1_800_000_000_000;
+pub(crate) const WALL: i64 = 1_800_000_000_000;
 
 /// Steps of a shard in a row that nothing but the time has caused: a few logs take no more.
 const MOST_RESTLESS: u32 = 20;
@@ -36,16 +36,16 @@ const ONE_APPEND: u64 = 512;
 
 /// How a node's clocks differ from true time.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Clock {
+pub(crate) struct Clock {
     /// Microseconds that its monotonic clock is ahead.
-    pub(super) ahead_us: u64,
+    pub(crate) ahead_us: u64,
     /// Milliseconds that its time of day is ahead, or behind.
-    pub(super) skew_ms: i64,
+    pub(crate) skew_ms: i64,
 }
 
 /// How a life has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum End {
+pub(crate) enum End {
     /// Everything was written before.
     Clean,
     Sudden,
@@ -53,7 +53,7 @@ pub(super) enum End {
 
 /// Something that will happen on a node.
 #[derive(Debug)]
-pub(super) enum NodeDue {
+pub(crate) enum NodeDue {
     Turn(ShardId),
     Tick(ShardId),
     Arrive(ShardId, Event),
@@ -67,7 +67,7 @@ pub(super) enum NodeDue {
 
 /// A journal or segment write that ends.
 #[derive(Debug)]
-pub(super) struct Written {
+pub(crate) struct Written {
     shard: ShardId,
     id: EffectId,
     op: Op,
@@ -88,8 +88,8 @@ struct Arrived {
 
 /// A shard and what belongs to it.
 #[derive(Debug)]
-pub(super) struct Host {
-    pub(super) shard: Shard,
+pub(crate) struct Host {
+    pub(crate) shard: Shard,
     manifest: ManifestName,
     /// Where the next append to the manifest goes.
     manifest_end: u64,
@@ -106,51 +106,64 @@ pub(super) struct Host {
     journal: Vec<(EffectId, u16, u64, u64)>,
     /// Segments that are being written.
     writing: Vec<Writing>,
-    pub(super) stopped: bool,
+    pub(crate) stopped: bool,
 }
 
 /// A broker and its machine.
 #[derive(Debug)]
-pub(super) struct Node {
-    pub(super) id: BrokerId,
+pub(crate) struct Node {
+    pub(crate) id: BrokerId,
     clock: Clock,
     /// The number of this start, or of the next while the broker is down.
-    pub(super) start: u32,
-    pub(super) geometry: Geometry,
-    pub(super) directories: Directories,
-    pub(super) hosts: Vec<Host>,
+    pub(crate) start: u32,
+    pub(crate) geometry: Geometry,
+    pub(crate) directories: Directories,
+    /// `lost.log.dirs`
+    pub(crate) lost: Vec<DirectoryId>,
+    pub(crate) hosts: Vec<Host>,
     /// When the last message of each pair arrives.
     lines: BTreeMap<(ShardId, ShardId), u64>,
     /// Effects and events until it crashes.
-    pub(super) fuse: Option<u64>,
+    pub(crate) fuse: Option<u64>,
     /// The shards that have heard of a failed barrier of their disk.
     told_of_loss: BTreeSet<ShardId>,
 }
 
 impl Node {
     /// A node that has never been started.
-    pub(super) fn new(
+    pub(crate) fn new(
         id: BrokerId,
         clock: Clock,
         geometry: Geometry,
         directories: Directories,
     ) -> Node {
-        let (hosts, lines, told_of_loss) = Default::default();
-        Node { id, clock, start: 1, geometry, directories, hosts, lines, fuse: None, told_of_loss }
+        let (lost, hosts, lines, told_of_loss) = Default::default();
+        Node {
+            id,
+            clock,
+            start: 1,
+            geometry,
+            directories,
+            lost,
+            hosts,
+            lines,
+            fuse: None,
+            told_of_loss,
+        }
     }
 
     /// The time by its own clocks.
-    pub(super) fn time(&self, env: &Env) -> Now {
+    pub(crate) fn time(&self, env: &Env) -> Now {
         let wall = Timestamp(WALL + self.clock.skew_ms + (env.now / 1000) as i64);
         Now { instant: Instant(env.now + self.clock.ahead_us), wall }
     }
 
     /// `at` is in true time.
-    pub(super) fn schedule(&self, env: &mut Env, at: u64, due: NodeDue) {
+    pub(crate) fn schedule(&self, env: &mut Env, at: u64, due: NodeDue) {
         env.schedule(at, Due::Node(self.id, due));
     }
 
-    pub(super) fn host(&mut self, shard: ShardId) -> &mut Host {
+    pub(crate) fn host(&mut self, shard: ShardId) -> &mut Host {
         &mut self.hosts[usize::from(shard.0)]
     }
 
@@ -158,17 +171,17 @@ impl Node {
         &mut self.directories[shard].disk
     }
 
-    pub(super) fn is_moving(&self) -> bool {
+    pub(crate) fn is_moving(&self) -> bool {
         self.hosts.iter().any(|host| host.shard.is_moving())
     }
 
     /// Whether a barrier has failed since the start.
-    pub(super) fn has_failed_barrier(&self) -> bool {
+    pub(crate) fn has_failed_barrier(&self) -> bool {
         !self.told_of_loss.is_empty()
     }
 
     /// One more effect or event; the world may end here.
-    pub(super) fn burn(&mut self) -> Step<()> {
+    pub(crate) fn burn(&mut self) -> Step<()> {
         match &mut self.fuse {
             Some(0) => Err(Halt::Crash),
             Some(left) => {
@@ -189,7 +202,7 @@ impl Node {
     }
 
     /// Starts the next shard; its effects are the caller's to perform.
-    pub(super) fn start_shard(&mut self, setup: ShardSetup, env: &Env) -> Effects {
+    pub(crate) fn start_shard(&mut self, setup: ShardSetup, env: &Env) -> Effects {
         let (id, start) = (setup.id, self.start);
         let manifest_end = setup.manifest_bytes;
         let mut shard = Shard::new(setup);
@@ -214,9 +227,14 @@ impl Node {
     }
 
     /// Ends the process, and perhaps cuts the power. Events of other nodes stay in the queue.
-    pub(super) fn crash(&mut self, env: &mut Env, end: End) {
-        env.trace.note(env.now, "end", &[u64::from(self.start)], &end);
+    pub(crate) fn crash(&mut self, env: &mut Env, end: End) {
         let is_killed = env.rng.crash.one_in(3);
+        self.end_process(env, end, is_killed);
+    }
+
+    /// Ends the process, and cuts the power unless it `is_killed`.
+    pub(crate) fn end_process(&mut self, env: &mut Env, end: End, is_killed: bool) {
+        env.trace.note(env.now, "end", &[u64::from(self.start)], &end);
         for directory in self.directories.all_mut() {
             let disk = &mut directory.disk;
             if is_killed {
@@ -238,7 +256,7 @@ impl Node {
     }
 
     /// Handles an event of its own. Returns the shard whose turn it is, if that is the event.
-    pub(super) fn on_due(&mut self, env: &mut Env, due: NodeDue) -> Step<Option<ShardId>> {
+    pub(crate) fn on_due(&mut self, env: &mut Env, due: NodeDue) -> Step<Option<ShardId>> {
         match due {
             NodeDue::Turn(shard) => return Ok(Some(shard)),
             NodeDue::Tick(shard) => {
@@ -255,7 +273,7 @@ impl Node {
         Ok(None)
     }
 
-    pub(super) fn arrive(&mut self, env: &mut Env, shard: ShardId, event: Event, reports: Vec<Op>) {
+    pub(crate) fn arrive(&mut self, env: &mut Env, shard: ShardId, event: Event, reports: Vec<Op>) {
         let at = env.later(1, 200);
         let host = self.host(shard);
         host.inbox.push_back(Arrived { event, reports });
@@ -265,7 +283,7 @@ impl Node {
     }
 
     /// A shard takes some events. Returns its effects, and whether all events were ticks.
-    pub(super) fn take_turn(&mut self, env: &mut Env, id: ShardId) -> Step<(Effects, bool)> {
+    pub(crate) fn take_turn(&mut self, env: &mut Env, id: ShardId) -> Step<(Effects, bool)> {
         let now = self.time(env);
         let ready = self.host(id).inbox.len() as u64;
         let count = env.rng.schedule.within(1..=ready.max(1));
@@ -285,7 +303,7 @@ impl Node {
     }
 
     /// Schedules a shard's next tick and turn, after its effects are performed.
-    pub(super) fn end_turn(&mut self, env: &mut Env, id: ShardId, only_time: bool) -> Step<()> {
+    pub(crate) fn end_turn(&mut self, env: &mut Env, id: ShardId, only_time: bool) -> Step<()> {
         let now = self.time(env);
         let again = env.later(1, 200);
         let host = self.host(id);
@@ -326,7 +344,7 @@ impl Node {
         env.trace.note(env.now, what, &facts, event);
     }
 
-    pub(super) fn tell_space(&mut self, env: &mut Env) {
+    pub(crate) fn tell_space(&mut self, env: &mut Env) {
         for shard in (0..self.hosts.len() as u16).map(ShardId) {
             let free = self.disk(shard).free();
             self.arrive(env, shard, Event::DiskFree(free), Vec::new());
@@ -357,7 +375,7 @@ impl Node {
 
     /// Whether every shard beside the metadata has found room for a journal since it started, and
     /// for its name.
-    pub(super) fn has_journals(&self) -> bool {
+    pub(crate) fn has_journals(&self) -> bool {
         let disk = &self.directories[FIRST].disk;
         let bytes = self.geometry.limits.journal_file_bytes;
         // One alone never comes free: the next is begun before.

@@ -1,0 +1,286 @@
+//! The true history of one partition, against which its replicas and their responses are checked.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use corelog_core::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
+use corelog_core::metadata::record::BrokerId;
+use corelog_core::record::{BatchHeader, Sequence};
+use corelog_core::replica::Role;
+
+use super::batch::{Batch, resolve};
+use super::replica::{Replica, View};
+use crate::sim::cluster::controller::{Partition, Source};
+use crate::sim::cluster::ensure;
+use crate::sim::cluster::plan::{EXPIRING, PLAIN, TopicPlan};
+use crate::sim::world::{Step, broken};
+
+/// A batch as its leader has appended it.
+#[derive(Debug)]
+struct Written {
+    batch: Rc<Batch>,
+    /// The batch that ends where it begins, if the leader still had that.
+    parent: Option<Rc<Batch>>,
+}
+
+/// The history of a partition.
+#[derive(Debug)]
+pub(crate) struct Ledger {
+    pub(crate) topic: TopicPlan,
+    /// The controller's committed state.
+    pub(crate) state: Partition,
+    pub(crate) replicas: BTreeMap<BrokerId, Replica>,
+    /// The leader of each epoch, and the start of its process that has taken the role.
+    leaders: BTreeMap<LeaderEpoch, (BrokerId, Option<u32>)>,
+    /// The last partition epoch with at least `min.insync.replicas` in sync.
+    sufficient_epoch: i32,
+    written: BTreeMap<(LeaderEpoch, Offset), Written>,
+    /// The batches below the highest high watermark, which is `end`.
+    pub(super) committed: Vec<Rc<Batch>>,
+    pub(crate) end: Offset,
+    sequences: BTreeMap<ProducerId, (ProducerEpoch, Sequence)>,
+    /// The epoch of the last election that was allowed to lose records. The committed batches are
+    /// those of the history that begins there.
+    pub(crate) unclean_epoch: Option<LeaderEpoch>,
+    /// Candidates for leadership whose disks were wiped.
+    pub(crate) wiped: BTreeSet<BrokerId>,
+}
+
+impl Ledger {
+    pub(super) fn new(topic: TopicPlan, state: Partition) -> Ledger {
+        let (replicas, written, committed, sequences, wiped) = Default::default();
+        Ledger {
+            leaders: [(state.leader_epoch, (state.leader, None))].into(),
+            sufficient_epoch: if state.isr.len() >= topic.min_isr { state.epoch } else { -1 },
+            topic,
+            state,
+            replicas,
+            written,
+            committed,
+            end: Offset::ZERO,
+            sequences,
+            unclean_epoch: None,
+            wiped,
+        }
+    }
+
+    /// Whether no committed record may ever have been lost.
+    pub(crate) fn is_clean(&self) -> bool {
+        self.unclean_epoch.is_none()
+    }
+
+    /// Whether every replica must remember every producer.
+    pub(crate) fn keeps_producers(&self) -> bool {
+        self.is_clean() && self.topic.name != EXPIRING
+    }
+
+    pub(crate) fn takes_transactions(&self) -> bool {
+        self.topic.name == PLAIN || self.topic.is_compacted()
+    }
+
+    /// Whether this broker has taken the role of leader in the current epoch.
+    pub(crate) fn is_led_by(&self, broker: BrokerId) -> bool {
+        let role = Role::Leader { epoch: self.state.leader_epoch };
+        self.replicas.get(&broker).is_some_and(|replica| replica.view.role == role)
+    }
+
+    /// The controller has committed a change.
+    pub(super) fn on_change(&mut self, state: &Partition) {
+        let is_unclean = state.source == Source::AnyReplica || self.wiped.contains(&state.leader);
+        if state.leader != self.state.leader && is_unclean {
+            (self.unclean_epoch, self.end) = (Some(state.leader_epoch), Offset::ZERO);
+            self.committed.clear();
+            self.wiped.remove(&state.leader);
+        }
+        if state.isr.len() >= self.topic.min_isr {
+            self.sufficient_epoch = state.epoch;
+        }
+        self.leaders.entry(state.leader_epoch).or_insert((state.leader, None));
+        self.state = state.clone();
+    }
+
+    /// K2: only one process ever leads an epoch.
+    pub(super) fn check_leader(&mut self, role: Role, broker: BrokerId, start: u32) -> Step<()> {
+        let Role::Leader { epoch } = role else { return Ok(()) };
+        let Some((leader, first)) = self.leaders.get_mut(&epoch) else {
+            return broken(format!("K2: it leads in {epoch:?}, which is not committed"));
+        };
+        ensure!(*leader == broker, "K2: it leads in {epoch:?}, which belongs to {leader:?}");
+        ensure!(*first.get_or_insert(start) == start, "K2: it leads in {epoch:?} after a restart");
+        Ok(())
+    }
+
+    /// K2 and K3: a batch comes from the leader of its epoch, and follows the same batches in every
+    /// log.
+    pub(super) fn append(&mut self, broker: BrokerId, batch: Batch) -> Step<()> {
+        let (batch, is_compacted) = (Rc::new(batch), self.topic.is_compacted());
+        let replica = self.replicas.entry(broker).or_default();
+        let previous = replica.batches.last().cloned();
+        if !self.written.contains_key(&batch.id()) {
+            let is_leader = self.leaders.get(&batch.id().0).is_some_and(|(id, _)| *id == broker);
+            ensure!(is_leader, "K2: the leader of its epoch has not appended {:?}", batch.header);
+            let parent = previous.clone().filter(|previous| previous.end() == batch.base());
+            self.written.insert(batch.id(), Written { batch: batch.clone(), parent });
+        }
+        let original = &self.written[&batch.id()].batch;
+        ensure!(
+            batch.is_copy_of(original, is_compacted),
+            "K2: {batch:?} differs from {original:?}"
+        );
+        if let Some(previous) = previous.filter(|one| one.end() > replica.view.log_start) {
+            let (before, after) = (previous.id(), batch.id());
+            let fits = previous.end() == batch.base() || (is_compacted && before.1 < after.1);
+            ensure!(
+                fits,
+                "K3: batch {after:?} follows {before:?}, which ends at {}",
+                previous.end()
+            );
+            let parent = |batch: &Rc<Batch>| self.written[&batch.id()].parent.clone();
+            let mut ancestors = std::iter::successors(parent(&batch), parent);
+            let expected = ancestors.find(|one| one.base() <= before.1).map(|one| one.id());
+            let is_same = expected.is_none_or(|expected| expected == before);
+            ensure!(is_same, "K3: batch {after:?} follows {before:?}, on its leader {expected:?}");
+        }
+        replica.batches.push(batch);
+        Ok(())
+    }
+
+    /// K4 and K8 for a replica that has changed from `old`; extends the committed batches.
+    /// `partition_epoch` is the one that its shard had applied before.
+    pub(super) fn check_high_watermark(
+        &mut self,
+        broker: BrokerId,
+        old: View,
+        partition_epoch: i32,
+    ) -> Step<()> {
+        let replica = &self.replicas[&broker];
+        let View { role, log_start, high_watermark: high, durable, .. } = replica.view;
+        ensure!(log_start <= high, "K4: log start offset {log_start} is above the high watermark");
+        ensure!(log_start.0 == 0 || self.topic.name == EXPIRING, "K1: the log start has moved");
+        if matches!(role, Role::Leader { .. }) {
+            ensure!(high <= durable, "K8: the high watermark is above the durable end");
+            if role == old.role {
+                ensure!(high >= old.high_watermark, "K4: the high watermark fell from {old:?}");
+                let may_move = self.sufficient_epoch >= partition_epoch;
+                ensure!(may_move || high == old.high_watermark, "K8: too few replicas are in sync");
+            }
+        }
+        let is_current = |since| matches!(role, Role::Leader { epoch } if epoch >= since);
+        if !self.unclean_epoch.is_none_or(is_current) {
+            return Ok(());
+        }
+        if let Some(batch) = replica.last_below(high.min(self.end)) {
+            ensure!(self.has(batch), "K4: {:?} is below the high watermark", batch.header);
+        }
+        if high > self.end {
+            let first = replica.batches.partition_point(|batch| batch.base() < self.end);
+            let new = replica.batches[first..].iter().take_while(|batch| batch.base() < high);
+            for batch in Vec::from_iter(new.cloned()) {
+                self.check_sequence(&batch.header)?;
+                self.committed.push(batch);
+            }
+            self.end = high;
+        }
+        Ok(())
+    }
+
+    /// K1: no batch of an idempotent producer is committed twice or out of order.
+    fn check_sequence(&mut self, header: &BatchHeader) -> Step<()> {
+        let is_checked =
+            self.keeps_producers() && !self.topic.is_internal() && !header.is_control();
+        let Some(producer) = header.producer().filter(|_| is_checked) else { return Ok(()) };
+        let last = self.sequences.insert(producer.id, (producer.epoch, producer.last));
+        let follows = match last {
+            Some((epoch, last)) if epoch >= producer.epoch => {
+                (epoch, last.plus(1)) == (producer.epoch, producer.first)
+            }
+            _ => producer.first == Sequence(0),
+        };
+        ensure!(follows, "K1: {header:?} is committed after {last:?}");
+        Ok(())
+    }
+
+    pub(crate) fn committed_at(&self, base: Offset) -> Option<&Rc<Batch>> {
+        let at = self.committed.binary_search_by_key(&base, |batch| batch.base());
+        at.ok().map(|at| &self.committed[at])
+    }
+
+    /// Whether a batch is committed. The history after an unclean election may begin with gaps.
+    pub(crate) fn has(&self, batch: &Batch) -> bool {
+        match self.committed_at(batch.base()) {
+            Some(committed) => committed.id() == batch.id(),
+            None => !self.is_clean() && (self.topic.is_compacted() || self.topic.name == EXPIRING),
+        }
+    }
+
+    /// Whether some leader has appended this batch.
+    pub(crate) fn was_written(&self, batch: &Batch) -> bool {
+        let original = self.written.get(&batch.id());
+        original.is_some_and(|one| batch.is_copy_of(&one.batch, self.topic.is_compacted()))
+    }
+
+    /// K1 and K6: the leader, and every replica that may be elected, has all committed batches on
+    /// its disk.
+    pub(super) fn check_candidates(&self) -> Step<()> {
+        let Partition { isr, eligible, replicas, leader, .. } = &self.state;
+        let candidates = isr.iter().chain(eligible).filter(|id| replicas.contains(id));
+        for id in candidates.filter(|id| !self.wiped.contains(id)) {
+            let (check, replica) = (if id == leader { "K1" } else { "K6" }, self.replicas.get(id));
+            let (durable, end) = (replica.map_or(Offset::ZERO, |one| one.view.durable), self.end);
+            let state = &self.state;
+            ensure!(durable >= end, "{check}: {id:?} has {durable} of {end} committed: {state:?}");
+            let last = replica.and_then(|replica| replica.last_below(end));
+            let other = last.filter(|batch| !self.has(batch)).map(|batch| batch.header);
+            ensure!(other.is_none(), "{check}: {id:?} has {other:?} in place of a committed batch");
+        }
+        Ok(())
+    }
+
+    /// Why the partition is not at rest, if it is not.
+    pub(crate) fn unrest(&self) -> Option<String> {
+        let state = &self.state;
+        if state.isr.len() < state.replicas.len() || !self.is_led_by(state.leader) {
+            return Some(format!("{state:?}"));
+        }
+        let mut hosted = self.replicas.iter().filter(|(_, replica)| replica.shard.is_some());
+        if let Some((id, _)) = hosted.find(|(id, _)| !state.replicas.contains(id)) {
+            return Some(format!("{id:?} keeps a replica that it has lost"));
+        }
+        let start = self.replicas[&state.leader].view.log_start;
+        for id in &state.replicas {
+            let view = self.replicas.get(id).map(|replica| replica.view).unwrap_or_default();
+            let is_level = view.end.offset == self.end && view.high_watermark == self.end;
+            if !is_level || view.log_start < start || view.role == Role::None {
+                return Some(format!("{id:?} is at {view:?}, the leader at {start}..{}", self.end));
+            }
+        }
+        let (_, open) = resolve(&self.committed);
+        (self.is_clean() && !open.is_empty()).then(|| format!("open transactions: {open:?}"))
+    }
+
+    /// K1 at rest: every replica has the committed records, or the last of each key.
+    pub(super) fn check_equal_logs(&self) -> Step<()> {
+        let is_compacted = self.topic.is_compacted();
+        if !self.is_clean() && is_compacted {
+            return Ok(());
+        }
+        let replicas = || self.state.replicas.iter().map(|id| (id, &self.replicas[id]));
+        let start = replicas().map(|(_, replica)| replica.view.log_start).max().unwrap_or_default();
+        let contents = |log: &[Rc<Batch>]| {
+            let records = resolve(log).0.into_iter().filter(|record| record.offset >= start);
+            let by_key =
+                records.map(|one| (if is_compacted { one.key } else { one.offset.0 as u64 }, one));
+            BTreeMap::from_iter(by_key)
+        };
+        let expected = contents(&self.committed);
+        for (id, replica) in replicas() {
+            let found = contents(&replica.batches);
+            let mut keys = expected.keys().chain(found.keys());
+            if let Some(key) = keys.find(|key| expected.get(key) != found.get(key)) {
+                let (found, expected) = (found.get(key), expected.get(key));
+                return broken(format!("K1: {id:?} has {found:?} in place of {expected:?}"));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,241 @@
+//! The checks. A failure begins with the name of its check; `docs/simulator.md` lists them.
+
+pub(super) mod batch;
+mod ledger;
+pub(super) mod metadata;
+mod replica;
+pub(super) mod transactions;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use corelog_core::id::{Offset, ProducerId, ShardId, TopicPartition};
+use corelog_core::io::peer::ReplicaFetch;
+use corelog_core::log::Log;
+use corelog_core::metadata::record::{BrokerId, DirectoryId};
+use corelog_core::position::Position;
+use corelog_core::replica::Role;
+
+use self::batch::{Batch, resolve};
+pub(super) use self::ledger::Ledger;
+use self::replica::View;
+use self::transactions::Transactions;
+use super::broker::Broker;
+use super::controller::{Controller, Partition, Source, State};
+use super::counters::{Counters, Path};
+use super::ensure;
+use super::plan::{CONSUMER_OFFSETS, EXPIRING};
+use crate::sim::world::env::Env;
+use crate::sim::world::{Halt, Step};
+
+/// Everything that is known to be true.
+#[derive(Debug, Default)]
+pub(super) struct Audit {
+    pub(super) ledgers: BTreeMap<TopicPartition, Ledger>,
+    pub(super) transactions: Transactions,
+    /// Committed batches of the metadata log that the ledgers have seen.
+    applied: usize,
+    /// The first directory of each broker that was wiped.
+    new_disks: BTreeMap<BrokerId, DirectoryId>,
+    pub(super) producer_ids: BTreeSet<ProducerId>,
+    /// The member that owns a partition in an epoch of the consumer group.
+    pub(super) owners: BTreeMap<(i32, TopicPartition), String>,
+}
+
+/// Adds the place to a failure.
+fn within(place: impl FnOnce() -> String, result: Step<()>) -> Step<()> {
+    result.map_err(|halt| match halt {
+        Halt::Broken(why) => Halt::Broken(format!("{why}; {}", place())),
+        Halt::Crash => Halt::Crash,
+    })
+}
+
+impl Audit {
+    /// Takes in the controller's newly committed batches; `note` gets each changed partition.
+    pub(super) fn follow(
+        &mut self,
+        controller: &Controller,
+        counters: &mut Counters,
+        mut note: impl FnMut(TopicPartition, &Partition),
+    ) -> Step<()> {
+        let log = controller.committed();
+        for at in std::mem::replace(&mut self.applied, log.len())..log.len() {
+            if at == 0 || !Rc::ptr_eq(&log[at].state, &log[at - 1].state) {
+                for (id, state) in &log[at].state.partitions {
+                    if self.ledgers.get(id).is_none_or(|ledger| ledger.state != *state) {
+                        note(*id, state);
+                    }
+                }
+                self.on_commit(&log[at].state, counters)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn on_commit(&mut self, state: &State, counters: &mut Counters) -> Step<()> {
+        self.ledgers.retain(|id, _| state.partitions.contains_key(id));
+        let is_registered = |broker: &BrokerId| {
+            let registration = state.brokers.get(broker);
+            registration
+                .is_some_and(|one| one.request.directories.contains(&self.new_disks[broker]))
+        };
+        for (id, new) in &state.partitions {
+            let ledger = self.ledgers.entry(*id).or_insert_with(|| {
+                let mut ledger = Ledger::new(state.topics[&id.topic].clone(), new.clone());
+                ledger.wiped.extend(self.new_disks.keys().filter(|id| !is_registered(id)));
+                ledger
+            });
+            if new.leader != ledger.state.leader && new.leader != BrokerId::NONE {
+                counters.count(match new.source {
+                    Source::Isr => Path::Election,
+                    Source::Eligible => Path::EligibleElection,
+                    Source::LastLeader | Source::AnyReplica => Path::UncleanElection,
+                });
+            }
+            if ledger.state.is_reassigning() && !new.is_reassigning() {
+                counters.count(Path::ReassignmentEnded);
+            }
+            ledger.on_change(new);
+            ledger.wiped.retain(|id| {
+                let is_candidate = new.isr.contains(id) || new.eligible.contains(id);
+                is_candidate || new.last_leader == Some(*id) || !is_registered(id)
+            });
+            within(|| format!("{id:?} of {}", ledger.topic.name), ledger.check_candidates())?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn on_wipe(&mut self, broker: BrokerId, new_disk: DirectoryId) {
+        self.new_disks.insert(broker, new_disk);
+        for ledger in self.ledgers.values_mut() {
+            ledger.replicas.remove(&broker);
+            ledger.wiped.insert(broker);
+        }
+    }
+
+    pub(super) fn on_crash(&mut self, broker: BrokerId) {
+        for replica in self.ledgers.values_mut().filter_map(|one| one.replicas.get_mut(&broker)) {
+            (replica.shard, replica.view.role) = (None, Role::None);
+        }
+    }
+
+    /// Looks at the replicas of a shard after its turn, before the effects.
+    pub(super) fn observe(
+        &mut self,
+        broker: &Broker,
+        shard: ShardId,
+        counters: &mut Counters,
+        env: &mut Env,
+    ) -> Step<()> {
+        let (id, core) = (broker.node.id, broker.shard(shard));
+        for (partition, ledger) in &mut self.ledgers {
+            let Some(log) = core.log(*partition) else {
+                if let Some(gone) = ledger.replicas.get_mut(&id).filter(|r| r.shard == Some(shard))
+                {
+                    (gone.shard, gone.view.role) = (None, Role::None);
+                }
+                continue;
+            };
+            let view = View::of(log, core.role(*partition));
+            if ledger.replicas.get(&id).is_none_or(|replica| replica.view != view) {
+                env.trace.note(env.now, "replica", &[view.end.offset.0 as u64], &(partition, view));
+            }
+            let result = update(ledger, (broker, shard), log, view, counters);
+            let name = ledger.topic.name;
+            within(|| format!("{partition:?} of {name} on {id:?}: {view:?}"), result)?;
+        }
+        Ok(())
+    }
+
+    /// K7: a follower reports only durable offsets.
+    pub(super) fn check_fetch(&self, broker: BrokerId, fetch: &ReplicaFetch) -> Step<()> {
+        for part in &fetch.parts {
+            let Some(ledger) = self.ledgers.get(&part.partition) else { continue };
+            let durable = ledger.replicas.get(&broker).map(|replica| replica.view.durable);
+            ensure!(Some(part.offset) <= durable, "K7: {broker:?} has {durable:?}, sends {part:?}");
+        }
+        Ok(())
+    }
+
+    /// Whether no partition that transactions depend on may have lost records.
+    pub(super) fn are_transactions_safe(&self) -> bool {
+        let mut used = self.ledgers.values().filter(|ledger| ledger.takes_transactions());
+        used.all(Ledger::is_clean)
+    }
+
+    pub(super) fn are_groups_safe(&self) -> bool {
+        self.ledgers.values().all(|one| one.is_clean() || one.topic.name != CONSUMER_OFFSETS)
+    }
+
+    /// The checks of a cluster at rest.
+    pub(super) fn check_rest(&self, brokers: &[Broker]) -> Step<()> {
+        let mut visible = BTreeSet::new();
+        for (partition, ledger) in &self.ledgers {
+            let name = ledger.topic.name;
+            within(|| format!("{partition:?} of {name} at rest"), ledger.check_equal_logs())?;
+            visible.extend(resolve(&ledger.committed).0.iter().map(|record| record.value));
+            for broker in brokers {
+                let id = broker.node.id;
+                let Some(replica) = ledger.replicas.get(&id) else { continue };
+                let log = replica.shard.and_then(|shard| broker.shard(shard).log(*partition));
+                let Some(log) = log else { continue };
+                let result = replica.check_derived_state(log, is_whole(ledger));
+                within(|| format!("{partition:?} of {name} on {id:?} at rest"), result)?;
+            }
+        }
+        if self.are_transactions_safe() { self.transactions.check(&visible) } else { Ok(()) }
+    }
+}
+
+fn is_whole(ledger: &Ledger) -> bool {
+    !ledger.topic.is_compacted() && ledger.topic.name != EXPIRING
+}
+
+/// Updates the copy of a replica, and checks the change.
+fn update(
+    ledger: &mut Ledger,
+    (broker, shard): (&Broker, ShardId),
+    log: &Log,
+    view: View,
+    counters: &mut Counters,
+) -> Step<()> {
+    let (id, partition) = (broker.node.id, log.partition());
+    let replica = ledger.replicas.entry(id).or_default();
+    let is_new = replica.shard.replace(shard) != Some(shard);
+    let old = std::mem::replace(&mut replica.view, view);
+    if view.role == (Role::Leader { epoch: ledger.state.leader_epoch }) {
+        let (maximal, isr) =
+            (broker.shard(shard).maximal_isr(partition).unwrap_or_default(), &ledger.state.isr);
+        let is_superset = isr.iter().all(|member| maximal.contains(member));
+        ensure!(is_superset, "K5: the maximal ISR is {maximal:?}, the controller's ISR {isr:?}");
+    }
+    if view == old && !is_new {
+        return Ok(());
+    }
+    let is_rewritten = is_new
+        || (view.version, view.layout) != (old.version, old.layout)
+        || view.end.position < old.end.position;
+    if !is_new && view.end.offset < old.end.offset {
+        counters.count(Path::Truncation);
+    } else if !is_new && view.log_start > old.end.offset {
+        counters.count(Path::LogReset);
+    }
+    if is_rewritten {
+        replica.batches.clear();
+    }
+    if is_rewritten || view.end != old.end {
+        let from = if is_rewritten { Position::default() } else { old.end.position };
+        let bytes = broker.read(&log.pieces_from(from)).ok_or("a segment is missing".to_owned());
+        let batches = bytes.and_then(|bytes| Batch::parse_all(&bytes));
+        for batch in batches.map_err(|why| Halt::Broken(format!("K3: {why}")))? {
+            ledger.append(id, batch)?;
+        }
+    }
+    if is_rewritten {
+        ledger.replicas[&id].check_derived_state(log, is_whole(ledger))?;
+    }
+    ledger.check_leader(view.role, id, broker.node.start)?;
+    let applied = broker.images[usize::from(shard.0)].partition(partition);
+    ledger.check_high_watermark(id, old, applied.map_or(-1, |state| state.epochs.partition))?;
+    if ledger.end > Offset::ZERO { ledger.check_candidates() } else { Ok(()) }
+}

@@ -1,0 +1,91 @@
+//! A copy of one replica's log and state, updated after every turn of its shard.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use corelog_core::id::{Offset, ProducerId, ShardId};
+use corelog_core::log::Log;
+use corelog_core::position::{Boundary, Layout, LogVersion};
+use corelog_core::record::BatchHeader;
+use corelog_core::replica::Role;
+
+use super::batch::{Batch, resolve};
+use crate::sim::cluster::ensure;
+use crate::sim::world::Step;
+
+/// The state of a replica at the end of a turn.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct View {
+    pub(crate) role: Role,
+    pub(crate) log_start: Offset,
+    pub(crate) high_watermark: Offset,
+    pub(crate) durable: Offset,
+    pub(crate) end: Boundary,
+    /// Positions keep their meaning while these two stay the same.
+    pub(super) version: LogVersion,
+    pub(super) layout: Layout,
+}
+
+/// The copy. It outlives a crash, as the durable part of the log must.
+#[derive(Debug, Default)]
+pub(crate) struct Replica {
+    pub(crate) view: View,
+    /// The shard that has the log online.
+    pub(super) shard: Option<ShardId>,
+    pub(super) batches: Vec<Rc<Batch>>,
+}
+
+impl View {
+    pub(super) fn of(log: &Log, role: Role) -> View {
+        View {
+            role,
+            log_start: log.watermarks().log_start(),
+            high_watermark: log.high_watermark_offset(),
+            durable: log.watermarks().durable().offset,
+            end: log.watermarks().end(),
+            version: log.version(),
+            layout: log.layout(),
+        }
+    }
+}
+
+impl Replica {
+    /// The last batch below an offset, unless it is below the log start.
+    pub(super) fn last_below(&self, offset: Offset) -> Option<&Rc<Batch>> {
+        let below = &self.batches[..self.batches.partition_point(|batch| batch.base() < offset)];
+        below.last().filter(|batch| batch.end() > self.view.log_start)
+    }
+
+    /// K9: the epoch table and the producers are those that a scan of the log finds. `is_whole`:
+    /// neither retention nor compaction removes batches.
+    pub(super) fn check_derived_state(&self, log: &Log, is_whole: bool) -> Step<()> {
+        let mut last = BTreeMap::<ProducerId, (BatchHeader, Option<BatchHeader>)>::new();
+        for batch in self.batches.iter().filter(|batch| batch.base() >= self.view.log_start) {
+            let (header, epoch) = (batch.header, log.epoch_of(batch.base()));
+            ensure!(
+                epoch == header.leader_epoch,
+                "K9: the epoch table has {epoch:?} for {header:?}"
+            );
+            if header.producer_id.0 >= 0 {
+                let (any, data) = last.entry(header.producer_id).or_insert((header, None));
+                *any = header;
+                *data = if header.is_control() { *data } else { Some(header) };
+                data.take_if(|data| data.producer_epoch != header.producer_epoch);
+            }
+        }
+        let (_, open) = resolve(&self.batches);
+        for producer in log.producers().iter() {
+            let newest = producer.last.map(|batch| (batch.last, batch.last_offset));
+            let is_ahead = newest.is_some_and(|(_, offset)| offset >= self.view.end.offset);
+            ensure!(!is_ahead, "K9: {producer:?} is ahead of the log");
+            let scanned = last.remove(&producer.id).map(|(any, data)| {
+                let newest = data.map(|data| (data.last_sequence(), data.last_offset()));
+                (any.producer_epoch, newest, open.get(&producer.id).copied())
+            });
+            let is_same = scanned == Some((producer.epoch, newest, producer.open));
+            ensure!(is_same || !is_whole, "K9: {producer:?}, but a scan finds {scanned:?}");
+        }
+        ensure!(last.is_empty() || !is_whole, "K9: producers are forgotten: {last:?}");
+        Ok(())
+    }
+}

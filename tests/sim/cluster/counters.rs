@@ -1,0 +1,135 @@
+//! Counts of the rare paths that runs have reached.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use corelog_core::io::effect::Notice;
+use corelog_core::io::notice::ClusterNotice;
+use corelog_core::io::notice::lifecycle::{LifecycleNotice, Return};
+use corelog_core::io::notice::observer::ObserverNotice;
+use corelog_core::io::peer::{
+    Channel, LaneClass, MetadataFetched, PeerError, PeerFailure, PeerRequest, PeerResponse,
+};
+
+use super::network::PeerResult;
+
+/// Something that a run may reach.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Path {
+    /// A batch with `acks=all` was acknowledged.
+    Acknowledged,
+    /// A consumer has read records from a follower.
+    FollowerRead,
+    /// A transaction was committed.
+    Transaction,
+    /// A group's offset was committed.
+    OffsetCommit,
+    /// A member of the ISR was elected.
+    Election,
+    /// An eligible leader replica was elected.
+    EligibleElection,
+    /// Another replica was elected.
+    UncleanElection,
+    /// A reassignment was completed or cancelled.
+    ReassignmentEnded,
+    /// The controller has accepted an ISR change.
+    IsrChange,
+    /// It has refused one.
+    IsrChangeRefused,
+    /// A follower has truncated its log.
+    Truncation,
+    /// A follower has dropped its log for the leader's log start.
+    LogReset,
+    /// A fetch was sent on a catch-up lane.
+    CatchUpFetch,
+    /// A leader had evicted a fetch session.
+    SessionEvicted,
+    /// An observer has installed a snapshot.
+    SnapshotInstalled,
+    /// A failover has truncated the quorum's log.
+    QuorumTruncation,
+    /// An observer had fetched batches that the quorum has lost.
+    ObserverDiverged,
+    /// A restarted broker has kept its broker epoch.
+    Resume,
+    /// A new incarnation has claimed a clean shutdown.
+    CleanClaim,
+    /// A broker has assigned replicas to directories.
+    DirectoryAssignment,
+    /// A broker has ended itself.
+    Exit,
+    /// Transaction markers were sent to another broker.
+    RemoteMarker,
+    /// A leader has asked a transaction coordinator on another broker.
+    RemoteVerification,
+    /// A request has arrived after its connection was given up.
+    LateRequest,
+}
+
+/// How often each path was reached.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Counters(BTreeMap<Path, u64>);
+
+impl Counters {
+    /// How often a path was reached.
+    #[must_use]
+    pub fn get(&self, path: Path) -> u64 {
+        self.0.get(&path).copied().unwrap_or(0)
+    }
+
+    /// Adds the counts of another run.
+    pub fn add(&mut self, other: &Counters) {
+        other.0.iter().for_each(|(path, count)| *self.0.entry(*path).or_default() += count);
+    }
+
+    pub(super) fn count(&mut self, path: Path) {
+        *self.0.entry(path).or_default() += 1;
+    }
+
+    pub(super) fn count_request(&mut self, channel: Channel, request: &PeerRequest) {
+        self.count(match (channel, request) {
+            (Channel::Lane(_, LaneClass::CatchUp), PeerRequest::Fetch(_)) => Path::CatchUpFetch,
+            (_, PeerRequest::AssignDirectories(..)) => Path::DirectoryAssignment,
+            (_, PeerRequest::WriteMarkers(_)) => Path::RemoteMarker,
+            (_, PeerRequest::AddPartitions(_)) => Path::RemoteVerification,
+            _ => return,
+        });
+    }
+
+    pub(super) fn count_notice(&mut self, notice: &Notice) {
+        let Notice::Cluster(notice) = notice else { return };
+        self.count(match notice {
+            ClusterNotice::Observer(ObserverNotice::SnapshotInstalled(_)) => {
+                Path::SnapshotInstalled
+            }
+            ClusterNotice::Lifecycle(LifecycleNotice::Registered(_, Return::Resumed)) => {
+                Path::Resume
+            }
+            ClusterNotice::Lifecycle(LifecycleNotice::Registered(_, Return::Clean)) => {
+                Path::CleanClaim
+            }
+            _ => return,
+        });
+    }
+
+    pub(super) fn count_response(&mut self, result: &PeerResult) {
+        self.count(match result {
+            Ok(PeerResponse::FetchMetadata(_, Ok(MetadataFetched::Diverging(_)))) => {
+                Path::ObserverDiverged
+            }
+            Ok(PeerResponse::AlterPartition(all)) if all.iter().all(|(_, one)| one.is_ok()) => {
+                Path::IsrChange
+            }
+            Ok(PeerResponse::AlterPartition(_)) => Path::IsrChangeRefused,
+            Err(PeerFailure::Refused(PeerError::FetchSessionIdNotFound)) => Path::SessionEvicted,
+            _ => return,
+        });
+    }
+}
+
+impl fmt::Display for Counters {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let counts = self.0.iter().map(|(path, count)| format!("{path:?} {count}"));
+        f.write_str(&Vec::from_iter(counts).join(", "))
+    }
+}

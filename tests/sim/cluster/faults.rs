@@ -1,0 +1,148 @@
+//! The faults of a run, and their end.
+
+use corelog_core::metadata::record::BrokerId;
+
+use super::broker::{Ending, Freeze};
+use super::network::{CLIENTS, Weather};
+use super::{Action, Cluster, Path};
+use crate::sim::scenario::{Errors, Faults};
+use crate::sim::world::Step;
+
+/// A kind of fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Fault {
+    /// `kill -9` at one of the next effects.
+    Kill,
+    PowerCut,
+    PowerCutOfAll,
+    Stop,
+    /// A power cut, and a restart with empty disks.
+    Wipe,
+    Pause,
+    HungDisk,
+    SlowDisk,
+    FullDisk,
+    FailingDisk,
+    /// A broker loses all its links, in one direction or both.
+    Isolation,
+    /// One link between two machines is cut, in one direction or both.
+    CutLink,
+    Flapping,
+    Failover,
+}
+
+impl Fault {
+    pub(super) const ALL: [Fault; 14] = [
+        Fault::Kill,
+        Fault::PowerCut,
+        Fault::PowerCutOfAll,
+        Fault::Stop,
+        Fault::Wipe,
+        Fault::Pause,
+        Fault::HungDisk,
+        Fault::SlowDisk,
+        Fault::FullDisk,
+        Fault::FailingDisk,
+        Fault::Isolation,
+        Fault::CutLink,
+        Fault::Flapping,
+        Fault::Failover,
+    ];
+}
+
+impl Cluster {
+    /// Begins one of the run's faults, and schedules the next.
+    pub(super) fn inject(&mut self) -> Step<()> {
+        if self.is_healed {
+            return Ok(());
+        }
+        let rng = &mut self.env.rng.faults;
+        let (fault, id) = (rng.pick(&self.plan.faults), rng.pick(&self.plan.brokers));
+        let (lasts, gap) = (rng.spread(50_000..=3_000_000), rng.below(self.plan.fault_gap_us));
+        let (fuse, room) = (rng.spread(1..=200), rng.spread(1..=64 << 10));
+        self.env.trace.note(self.env.now, "fault", &[id.0 as u64, lasts], &fault);
+        self.after(gap, Action::Fault);
+        match fault {
+            Fault::Kill => self.broker(id).doom(Ending::Kill, fuse),
+            Fault::Wipe if self.plan.wipes > 0 => {
+                self.plan.wipes -= 1;
+                self.broker(id).doom(Ending::Wipe, fuse);
+            }
+            Fault::PowerCut | Fault::Wipe => self.broker(id).doom(Ending::PowerCut, fuse),
+            Fault::PowerCutOfAll => {
+                self.plan.brokers.clone().into_iter().for_each(|id| self.end(id, Ending::PowerCut));
+            }
+            Fault::Stop => self.stop(id),
+            Fault::Pause => self.broker(id).freeze = Freeze::Process,
+            Fault::HungDisk => self.broker(id).freeze = Freeze::Disk,
+            Fault::SlowDisk => self.broker(id).faults.slow = 2,
+            Fault::FullDisk => {
+                let disks = self.broker(id).node.directories.all_mut().map(|one| &mut one.disk);
+                disks.for_each(|disk| disk.capacity = Some(disk.used() + room));
+            }
+            Fault::FailingDisk => {
+                let errors = Errors { journal: 40, segment: 10, ..Errors::default() };
+                self.broker(id).faults.errors = errors;
+            }
+            Fault::Isolation | Fault::CutLink | Fault::Flapping => self.cut_links(fault, id, lasts),
+            Fault::Failover => {
+                if self.controller.fail_over(self.env.now, lasts / 4) {
+                    self.counters.count(Path::QuorumTruncation);
+                }
+                self.after_controller()?;
+            }
+        }
+        if let Fault::Pause
+        | Fault::HungDisk
+        | Fault::SlowDisk
+        | Fault::FullDisk
+        | Fault::FailingDisk = fault
+        {
+            self.after(lasts, Action::Repair(id));
+        }
+        Ok(())
+    }
+
+    fn cut_links(&mut self, fault: Fault, id: BrokerId, lasts: u64) {
+        let (rng, plan) = (&mut self.env.rng.faults, &self.plan);
+        let mut others = match rng.below(4) {
+            0 => plan.brokers.clone(),
+            1 => plan.controller.voters.clone(),
+            2 => [&plan.brokers[..], &plan.controller.voters].concat(),
+            _ => [&plan.brokers[..], &plan.controller.voters, &[CLIENTS]].concat(),
+        };
+        if fault == Fault::CutLink {
+            others = vec![rng.pick(&others)];
+        }
+        let (outward, inward) =
+            rng.pick(&[(true, true), (true, true), (true, false), (false, true)]);
+        let outward = others.iter().filter(|_| outward).map(|other| (id, *other));
+        let inward = others.iter().filter(|_| inward).map(|other| (*other, id));
+        let links = Vec::from_iter(outward.chain(inward));
+        let times = if fault == Fault::Flapping { 5 } else { 1 };
+        let period = lasts / (2 * times - 1);
+        for time in 0..times {
+            self.after(2 * time * period, Action::Cut(links.clone()));
+            self.after((2 * time + 1) * period, Action::Restore(links.clone()));
+        }
+    }
+
+    /// Ends the faults of a broker's machine.
+    pub(super) fn repair(&mut self, id: BrokerId) {
+        let broker = self.broker(id);
+        (broker.freeze, broker.faults) = (Freeze::Nothing, Faults::default());
+        broker.node.directories.all_mut().for_each(|directory| directory.disk.capacity = None);
+        self.thaw(id);
+    }
+
+    /// Ends all faults.
+    pub(super) fn heal(&mut self) {
+        self.env.trace.note(self.env.now, "heal", &[], &());
+        (self.is_healed, self.network.weather) = (true, Weather::CALM);
+        self.restore(None);
+        for id in self.plan.brokers.clone() {
+            self.repair(id);
+            self.broker(id).node.fuse = None;
+        }
+    }
+}

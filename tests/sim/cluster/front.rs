@@ -1,0 +1,355 @@
+//! A broker's request handlers: they turn the requests of peers and clients into those of the core,
+//! and its replies into responses, as the Kafka front does.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use corelog_core::id::{Instant, Now, PartitionIndex, ShardId, Ticket, TopicPartition};
+use corelog_core::io::event::Event;
+use corelog_core::io::peer::{
+    LogBound, OffsetQuestion, PeerError, PeerFailure, PeerRequest, PeerResponse, RemoteAdd,
+    RemoteMarker, ReplicaFetch, ReplicaFetchPart, ReplicaFetched,
+};
+use corelog_core::io::request::{
+    Append, AppendError, Fetch, FetchPart, Fetched, Lookup, LookupReader, Reader, Reply, Request,
+    Target, TransactionCall,
+};
+use corelog_core::log::{Isolation, ReadError};
+use corelog_core::metadata::Image;
+use corelog_core::metadata::name::TRANSACTION_STATE;
+use corelog_core::metadata::record::BrokerId;
+use corelog_core::producer::Decision;
+use corelog_core::record::Marker;
+use corelog_core::transaction::request::{
+    AddRequest, Missing, PartitionName, Reply as Answer, Request as Question, TransactionError,
+};
+
+use super::broker::Freeze;
+use super::clients::coordinator_partition;
+use super::network::{CallId, Packet, PeerResult};
+use super::sessions::{SessionUse, Sessions};
+use super::{Cluster, ensure};
+use crate::sim::world::Step;
+
+/// The tickets of one call differ in so many low bits.
+const TICKET_BITS: u32 = 16;
+
+/// The time that a healed broker may take for a response.
+const PROMPT_US: u64 = 500_000;
+
+/// A request on the network.
+#[derive(Debug)]
+pub(super) enum Ask {
+    Peer(PeerRequest),
+    /// A client's. Its deadline counts from its arrival, and its image is the broker's to fill in.
+    Core(Request),
+}
+
+/// A response on the network.
+#[derive(Debug)]
+pub(super) enum Response {
+    Peer(PeerResult),
+    Core(Reply),
+    /// To a client's fetch of one partition.
+    Fetch(Result<Read, ReadError>),
+}
+
+/// A fetched partition with its bytes.
+#[derive(Debug)]
+pub(super) struct Read {
+    pub(super) fetched: Fetched,
+    pub(super) records: Bytes,
+}
+
+/// The requests that a broker is serving.
+#[derive(Debug, Default)]
+pub(super) struct Front {
+    serving: BTreeMap<CallId, Serving>,
+    sessions: Sessions,
+}
+
+#[derive(Debug)]
+struct Serving {
+    ask: Ask,
+    home: ShardId,
+    since: u64,
+    /// The session and the partitions of a follower's fetch.
+    session: Option<(SessionUse, Vec<ReplicaFetchPart>)>,
+    /// One for each request to the core.
+    replies: Vec<Option<Reply>>,
+}
+
+impl Front {
+    /// A request that has waited for too long.
+    pub(super) fn stuck(&self, now: u64) -> Option<&Ask> {
+        self.serving.values().find(|one| one.since + PROMPT_US < now).map(|one| &one.ask)
+    }
+}
+
+fn ticket(call: CallId, index: usize) -> Ticket {
+    Ticket(call.0 << TICKET_BITS | index as u64)
+}
+
+impl Cluster {
+    /// A request has reached the machine of a broker.
+    pub(super) fn accept(&mut self, packet: Packet) {
+        let (broker, env) = (&mut self.brokers[packet.to.0 as usize - 1], &mut self.env);
+        if broker.node.start != packet.start || !broker.accepts() {
+            return self.reset(packet.call);
+        }
+        if broker.freeze == Freeze::Process {
+            return broker.unread.push(packet);
+        }
+        let Packet { call, from, to, home, ask, .. } = packet;
+        let home = ShardId((home % broker.images.len() as u64) as u16);
+        let (image, now) = (&broker.images[usize::from(home.0)], broker.node.time(env));
+        let mut session = None;
+        let requests = match &ask {
+            Ask::Core(request) => vec![localize(request.clone(), image, now)],
+            Ask::Peer(PeerRequest::Fetch(fetch)) => {
+                let odds = self.network.weather.evictions;
+                match broker.front.sessions.begin(fetch, odds, &mut env.rng.schedule) {
+                    Ok(begun) => vec![follower_fetch(from, fetch, &session.insert(begun).1, now)],
+                    Err(error) => {
+                        return self
+                            .respond(call, Response::Peer(Err(PeerFailure::Refused(error))));
+                    }
+                }
+            }
+            Ask::Peer(PeerRequest::ListOffsets(all)) => {
+                vec![Request::Lookup(all.iter().map(|one| lookup(one, image)).collect())]
+            }
+            Ask::Peer(PeerRequest::WriteMarkers(all)) => {
+                all.iter().map(|one| write_marker(one, image, now)).collect()
+            }
+            Ask::Peer(PeerRequest::AddPartitions(all)) => {
+                all.iter().map(|one| add_partitions(one, image)).collect()
+            }
+            Ask::Peer(other) => panic!("{from:?} sends {other:?} to a broker"),
+        };
+        let (since, replies) = (env.now, vec![None; requests.len()]);
+        broker.front.serving.insert(call, Serving { ask, home, since, session, replies });
+        for (index, request) in requests.into_iter().enumerate() {
+            self.deliver(to, home, Event::Request(ticket(call, index), request));
+        }
+    }
+
+    /// The caller has given up. The broker learns that in one of two cases, so the other requests
+    /// show whether the core replies to all.
+    pub(super) fn abandon(&mut self, call: CallId, to: BrokerId) {
+        if !self.controller.is_voter(to) && self.env.rng.schedule.one_in(2) {
+            self.cancel(to, call);
+        }
+    }
+
+    fn cancel(&mut self, id: BrokerId, call: CallId) {
+        let Some(serving) = self.broker(id).front.serving.remove(&call) else { return };
+        for (index, _) in serving.replies.iter().enumerate().filter(|(_, reply)| reply.is_none()) {
+            self.deliver(id, serving.home, Event::Cancel(ticket(call, index)));
+        }
+    }
+
+    pub(super) fn close_connections(&mut self, id: BrokerId) {
+        for call in Vec::from_iter(self.broker(id).front.serving.keys().copied()) {
+            self.cancel(id, call);
+            self.reset(call);
+        }
+    }
+
+    pub(super) fn on_reply(&mut self, id: BrokerId, ticket: Ticket, reply: Reply) -> Step<()> {
+        self.env.trace.note(self.env.now, "reply", &[ticket.0 >> TICKET_BITS], &reply);
+        let (call, index) = (CallId(ticket.0 >> TICKET_BITS), ticket.0 % (1 << TICKET_BITS));
+        let front = &mut self.broker(id).front;
+        let Some(serving) = front.serving.get_mut(&call) else { return Ok(()) };
+        let earlier = serving.replies[index as usize].replace(reply);
+        ensure!(earlier.is_none(), "K14: {:?} is answered twice", serving.ask);
+        if serving.replies.iter().all(Option::is_some) {
+            let serving = front.serving.remove(&call).expect("it was just found");
+            match self.response(id, serving) {
+                Some(response) => self.respond(call, response),
+                None => self.reset(call),
+            }
+        }
+        Ok(())
+    }
+
+    /// `None` if a file cannot be read, which ends the connection.
+    fn response(&mut self, id: BrokerId, serving: Serving) -> Option<Response> {
+        let (broker, mut replies) = (self.broker(id), serving.replies.into_iter().flatten());
+        let read = |result: Result<Fetched, ReadError>| match result {
+            Ok(mut fetched) => {
+                let records = broker.read(&std::mem::take(&mut fetched.pieces))?;
+                Some(Ok(Read { fetched, records }))
+            }
+            Err(error) => Some(Err(error)),
+        };
+        let response = match serving.ask {
+            Ask::Peer(PeerRequest::WriteMarkers(_)) => {
+                Ok(PeerResponse::WriteMarkers(replies.map(marker_results).collect()))
+            }
+            Ask::Peer(PeerRequest::AddPartitions(all)) => {
+                Ok(PeerResponse::AddPartitions(all.iter().zip(replies).map(add_results).collect()))
+            }
+            ask => match (ask, replies.next()?, serving.session) {
+                (_, Reply::Fetch(results), Some((session, parts))) => {
+                    let reads = results.into_iter().map(read).collect::<Option<Vec<_>>>()?;
+                    let results =
+                        reads.into_iter().map(|one| one.map(replica_fetched).map_err(read_error));
+                    let all = parts.iter().map(|part| part.partition).zip(results).collect();
+                    let news = broker.front.sessions.finish(session, all);
+                    news.map(|news| PeerResponse::Fetch(session.id, news))
+                        .map_err(PeerFailure::Refused)
+                }
+                (_, Reply::Fetch(mut results), None) => {
+                    return read(results.remove(0)).map(Response::Fetch);
+                }
+                (Ask::Peer(_), Reply::Lookup(results), _) => {
+                    let offsets = results.into_iter().map(|result| {
+                        let (offset, _) =
+                            result.map_err(read_error)?.record.expect("a bound exists");
+                        Ok(offset)
+                    });
+                    Ok(PeerResponse::ListOffsets(offsets.collect()))
+                }
+                (_, reply, _) => return Some(Response::Core(reply)),
+            },
+        };
+        Some(Response::Peer(response))
+    }
+}
+
+fn localize(mut request: Request, image: &Arc<Image>, now: Now) -> Request {
+    match &mut request {
+        Request::Fetch(fetch) => fetch.deadline = Instant(now.instant.0 + fetch.deadline.0),
+        Request::Delete(delete) => delete.deadline = Instant(now.instant.0 + delete.deadline.0),
+        Request::Group(call) => call.image = image.clone(),
+        Request::Transaction(call) => call.image = image.clone(),
+        _ => {}
+    }
+    request
+}
+
+/// The partition of this name, or one that does not exist.
+fn named(image: &Image, (topic, index): &PartitionName) -> TopicPartition {
+    let topic = image.topic(topic).map(|topic| topic.id).unwrap_or_default();
+    TopicPartition { topic, index: PartitionIndex(*index as u32) }
+}
+
+fn follower_fetch(
+    id: BrokerId,
+    fetch: &ReplicaFetch,
+    parts: &[ReplicaFetchPart],
+    now: Now,
+) -> Request {
+    let parts = parts.iter().map(|part| FetchPart {
+        partition: part.partition,
+        offset: part.offset,
+        max_bytes: part.max_bytes,
+        epoch: Some(part.epoch),
+        last_epoch: part.last_epoch,
+        log_start: part.log_start,
+    });
+    let wait_ms = if parts.len() == 0 { 0 } else { fetch.max_wait_ms };
+    Request::Fetch(Fetch {
+        max_bytes: fetch.max_bytes,
+        min_bytes: fetch.min_bytes,
+        deadline: now.instant.plus_ms(wait_ms.into()),
+        isolation: Isolation::ReadUncommitted,
+        parts: parts.collect(),
+        reader: Reader::Follower { id, epoch: fetch.broker_epoch },
+    })
+}
+
+fn replica_fetched(Read { fetched, records }: Read) -> ReplicaFetched {
+    let Fetched { high_watermark, log_start, diverging, .. } = fetched;
+    ReplicaFetched { high_watermark, log_start, diverging, records }
+}
+
+fn lookup(question: &OffsetQuestion, image: &Image) -> Lookup {
+    Lookup {
+        partition: named(image, &question.partition),
+        epoch: Some(question.epoch),
+        target: if question.bound == LogBound::Start { Target::Earliest } else { Target::Latest },
+        isolation: Isolation::ReadUncommitted,
+        reader: LookupReader::Follower,
+    }
+}
+
+fn write_marker(remote: &RemoteMarker, image: &Image, now: Now) -> Request {
+    let marker = Marker { end: remote.end, coordinator_epoch: remote.coordinator_epoch };
+    let (header, batch) = marker.batch(remote.producer, remote.epoch, now.wall);
+    let raises_epoch = remote.transaction_version >= 2;
+    let decided = Decision { raises_epoch, is_foreign: true, ..Decision::default() };
+    let append =
+        |name| Append { decided, ..Append::new(named(image, name), header, batch.clone()) };
+    Request::Produce(remote.partitions.iter().map(append).collect())
+}
+
+fn marker_results(reply: Reply) -> Vec<Result<(), PeerError>> {
+    let Reply::Produce(results) = reply else { panic!("markers get {reply:?}") };
+    results.iter().map(|result| result.as_ref().map(|_| ()).map_err(append_error)).collect()
+}
+
+fn add_partitions(add: &RemoteAdd, image: &Arc<Image>) -> Request {
+    let missing =
+        if add.verifies_only { Missing::Told } else { Missing::Added { raises_epoch: true } };
+    let RemoteAdd { id, producer, epoch, partitions, .. } = add.clone();
+    let partition = coordinator_partition(image, TRANSACTION_STATE, &id.0).unwrap_or_default();
+    let request = Question::Add(AddRequest { id, producer, epoch, partitions, missing });
+    Request::Transaction(Box::new(TransactionCall { partition, image: image.clone(), request }))
+}
+
+fn add_results((add, reply): (&RemoteAdd, Reply)) -> Vec<Result<(), PeerError>> {
+    let result = match reply {
+        Reply::Transaction(Ok(Answer::Added(result))) => result,
+        Reply::Transaction(Err(error)) => Err(error),
+        other => panic!("a verification gets {other:?}"),
+    };
+    let each = (0..add.partitions.len() as u32).map(|at| match &result {
+        Ok(added) if added.missing.contains(&at) => Err(PeerError::TransactionAbortable),
+        Ok(_) => Ok(()),
+        Err(error) => Err(transaction_error(*error)),
+    });
+    each.collect()
+}
+
+fn read_error(error: ReadError) -> PeerError {
+    match error {
+        ReadError::UnknownPartition => PeerError::UnknownTopicId,
+        ReadError::Moved | ReadError::Immovable | ReadError::NotLeader => {
+            PeerError::NotLeaderOrFollower
+        }
+        ReadError::OutOfRange { .. } => PeerError::OffsetOutOfRange,
+        ReadError::FencedEpoch => PeerError::FencedLeaderEpoch,
+        ReadError::UnknownEpoch => PeerError::UnknownLeaderEpoch,
+        ReadError::OffsetNotAvailable => PeerError::OffsetNotAvailable,
+        ReadError::Offline | ReadError::Damaged => PeerError::KafkaStorageError,
+    }
+}
+
+fn append_error(error: &AppendError) -> PeerError {
+    match error {
+        AppendError::UnknownPartition => PeerError::UnknownTopicOrPartition,
+        AppendError::Moved | AppendError::NotLeader => PeerError::NotLeaderOrFollower,
+        AppendError::Fenced { .. } => PeerError::InvalidProducerEpoch,
+        AppendError::CoordinatorFenced => PeerError::TransactionCoordinatorFenced,
+        AppendError::Busy | AppendError::NotEnoughReplicas => PeerError::NotEnoughReplicas,
+        AppendError::NotEnoughReplicasAfterAppend => PeerError::NotEnoughReplicasAfterAppend,
+        AppendError::DiskFull | AppendError::Offline => PeerError::KafkaStorageError,
+        _ => PeerError::UnknownServerError,
+    }
+}
+
+fn transaction_error(error: TransactionError) -> PeerError {
+    match error {
+        TransactionError::NotCoordinator => PeerError::NotCoordinator,
+        TransactionError::LoadInProgress => PeerError::CoordinatorLoadInProgress,
+        TransactionError::NotAvailable => PeerError::CoordinatorNotAvailable,
+        TransactionError::InvalidProducerIdMapping => PeerError::InvalidProducerIdMapping,
+        TransactionError::ProducerFenced => PeerError::ProducerFenced,
+        TransactionError::Concurrent => PeerError::ConcurrentTransactions,
+        TransactionError::InvalidState => PeerError::InvalidTxnState,
+        _ => PeerError::UnknownServerError,
+    }
+}

@@ -1,0 +1,181 @@
+//! A cluster under one seed: three to five brokers that run the core on simulated disks, a model of
+//! Kafka's controllers, a network, clients and faults. After the faults everything is healed, and
+//! the cluster must come to rest. `docs/simulator.md` lists the checks.
+//!
+//! - `plan`: the choices of a seed; `faults`: their execution
+//! - `broker`: a process and its machine; `front`, `sessions`: its request handlers
+//! - `controller`, `network`, `clients`
+//! - `audit`: the checks; `run`: the phases of a run; `counters`: the paths that it has reached
+
+mod audit;
+mod broker;
+mod clients;
+mod controller;
+mod counters;
+mod faults;
+mod front;
+mod network;
+mod plan;
+mod run;
+mod sessions;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use corelog_core::io::peer::PeerFailure;
+use corelog_core::metadata::record::BrokerId;
+
+use self::audit::Audit;
+use self::broker::Broker;
+use self::clients::Clients;
+use self::controller::Controller;
+pub use self::counters::{Counters, Path};
+use self::front::Response;
+use self::network::{CallId, Network, Packet};
+use self::plan::Plan;
+pub use self::run::{Summary, run};
+use crate::sim::rng::Rng;
+use crate::sim::scenario::Faults;
+use crate::sim::trace::Detail;
+use crate::sim::world::env::Env;
+use crate::sim::world::{Due, Step};
+
+/// Fails the run unless the condition holds.
+macro_rules! ensure {
+    ($holds:expr, $($why:tt)+) => {
+        let holds: bool = $holds;
+        if !holds {
+            return crate::sim::world::broken(format!($($why)+));
+        }
+    };
+}
+use ensure;
+
+/// The time of an action, and its place among those of that time.
+type Timer = (u64, u64);
+
+/// Something that will happen outside the nodes.
+#[derive(Debug)]
+enum Action {
+    Request(Box<Packet>),
+    Response(CallId, Box<Response>),
+    Fail(CallId, PeerFailure),
+    Client(usize),
+    Start(BrokerId),
+    /// The operator stops this start of a broker.
+    Stop(BrokerId, u32),
+    /// The operator kills this start of a broker, which has not stopped in time.
+    Kill(BrokerId, u32),
+    Fault,
+    Repair(BrokerId),
+    Cut(Vec<(BrokerId, BrokerId)>),
+    Restore(Vec<(BrokerId, BrokerId)>),
+}
+
+/// The state of a run.
+#[derive(Debug)]
+struct Cluster {
+    plan: Plan,
+    /// Has the time and the events of the nodes.
+    env: Env,
+    agenda: BTreeMap<Timer, Action>,
+    actions: u64,
+    events: u64,
+    brokers: Vec<Broker>,
+    controller: Controller,
+    network: Network,
+    clients: Clients,
+    audit: Audit,
+    counters: Counters,
+    is_healed: bool,
+    /// Brokers that stop are not started again.
+    is_over: bool,
+}
+
+impl Cluster {
+    fn new(seed: u64, detail: Detail) -> Cluster {
+        let mut setup = Rng::stream(seed, "cluster");
+        let plan = Plan::draw(&mut setup);
+        Cluster {
+            brokers: plan.brokers.iter().map(|id| Broker::new(*id, &plan, &mut setup)).collect(),
+            controller: Controller::new(plan.controller.clone(), Rng::stream(seed, "controller")),
+            network: Network::new(plan.weather, Rng::stream(seed, "network")),
+            clients: Clients::draw(&plan, Rng::stream(seed, "clients")),
+            env: Env::new(seed, setup, Faults::default(), detail),
+            plan,
+            agenda: BTreeMap::new(),
+            actions: 0,
+            events: 0,
+            audit: Audit::default(),
+            counters: Counters::default(),
+            is_healed: false,
+            is_over: false,
+        }
+    }
+
+    fn broker(&mut self, id: BrokerId) -> &mut Broker {
+        &mut self.brokers[id.0 as usize - 1]
+    }
+
+    fn after(&mut self, delay_us: u64, action: Action) -> Timer {
+        self.actions += 1;
+        let timer = (self.env.now + delay_us, self.actions);
+        self.agenda.insert(timer, action);
+        timer
+    }
+
+    /// Lets the next thing happen: on a node, on the agenda, or in the controller.
+    fn advance(&mut self) -> Step<()> {
+        let node = self.env.queue.first_key_value().map_or(u64::MAX, |((at, _), _)| *at);
+        let agenda = self.agenda.first_key_value().map_or(u64::MAX, |((at, _), _)| *at);
+        let first = node.min(agenda).min(self.controller.deadline);
+        // A recovery takes time of its own, in which other events become due.
+        self.env.now = self.env.now.max(first);
+        self.events += 1;
+        if first == node {
+            let Some((_, Due::Node(id, due))) = self.env.queue.pop_first() else {
+                unreachable!("only nodes schedule in the environment");
+            };
+            self.on_node(id, due)
+        } else if first == agenda {
+            let (_, action) = self.agenda.pop_first().expect("it has a first time");
+            self.act(action)
+        } else {
+            self.controller.tick(self.env.now);
+            self.after_controller()
+        }
+    }
+
+    fn act(&mut self, action: Action) -> Step<()> {
+        match action {
+            Action::Request(packet) => self.on_request(packet)?,
+            Action::Response(call, response) => self.on_response(call, response)?,
+            Action::Fail(call, failure) => self.complete(call, Err(failure))?,
+            Action::Client(number) => self.step_client(number)?,
+            Action::Start(id) => self.start(id)?,
+            Action::Stop(id, start) if self.broker(id).node.start == start => self.stop(id),
+            Action::Kill(id, start) if self.broker(id).node.start == start => {
+                self.kill_stuck(id)?
+            }
+            Action::Fault => self.inject()?,
+            Action::Repair(id) => self.repair(id),
+            Action::Cut(links) if !self.is_healed => self.network.cut(&links),
+            Action::Restore(links) => self.restore(Some(&links)),
+            Action::Stop(..) | Action::Kill(..) | Action::Cut(_) => {}
+        }
+        Ok(())
+    }
+
+    /// Audits the controller's commits, and sends its responses.
+    fn after_controller(&mut self) -> Step<()> {
+        let trace = &mut self.env.trace;
+        self.audit.follow(&self.controller, &mut self.counters, |id, state| {
+            trace.note(self.env.now, "partition", &[state.epoch as u64], &(id, state));
+        })?;
+        for (call, result) in std::mem::take(&mut self.controller.responses) {
+            self.respond(call, Response::Peer(result));
+        }
+        Ok(())
+    }
+}

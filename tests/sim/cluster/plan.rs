@@ -1,0 +1,184 @@
+//! The choices of a seed: the cluster, its settings, its topics and its kinds of faults. Each kind
+//! is on or off for the whole run, so that seeds differ. Times and limits are tiny.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use corelog_core::io::cluster::{ClusterSettings, ReplicationSettings};
+use corelog_core::log::LogConfig;
+use corelog_core::metadata::name::TRANSACTION_STATE;
+use corelog_core::metadata::record::BrokerId;
+
+use super::controller;
+use super::faults::Fault;
+use super::network::{Weather, address};
+use crate::sim::rng::Rng;
+use crate::sim::scenario::{BatchSizes, Geometry};
+
+pub(super) const CONSUMER_OFFSETS: &str = "__consumer_offsets";
+/// Keeps all its records.
+pub(super) const PLAIN: &str = "plain";
+pub(super) const COMPACTED: &str = "compacted";
+/// Loses records to retention and DeleteRecords.
+pub(super) const EXPIRING: &str = "expiring";
+/// Allows unclean elections.
+pub(super) const UNCLEAN: &str = "unclean";
+/// Is deleted and created again.
+pub(super) const TRANSIENT: &str = "transient";
+
+/// One run.
+#[derive(Debug)]
+pub(super) struct Plan {
+    pub(super) brokers: Vec<BrokerId>,
+    pub(super) controller: controller::Settings,
+    pub(super) settings: Arc<ClusterSettings>,
+    pub(super) sizes: BatchSizes,
+    /// The most directories of a broker.
+    pub(super) directories: u64,
+    pub(super) topics: Vec<TopicPlan>,
+    pub(super) weather: Weather,
+    pub(super) faults: Vec<Fault>,
+    /// The wipes that may still happen.
+    pub(super) wipes: u32,
+    /// The longest time between two faults.
+    pub(super) fault_gap_us: u64,
+    /// The time at which everything is healed.
+    pub(super) heal_at: u64,
+}
+
+/// A topic.
+#[derive(Clone, Debug)]
+pub(crate) struct TopicPlan {
+    pub(super) name: &'static str,
+    pub(super) partitions: u32,
+    pub(super) replicas: usize,
+    /// At most `replicas`.
+    pub(super) min_isr: usize,
+    pub(super) configs: BTreeMap<String, String>,
+}
+
+impl Plan {
+    pub(super) fn draw(rng: &mut Rng) -> Plan {
+        let brokers = Vec::from_iter((1..=rng.pick(&[3, 3, 3, 4, 5])).map(BrokerId));
+        let voters = Vec::from_iter((101..=rng.pick(&[101, 103, 103])).map(BrokerId));
+        let settings = Arc::new(draw_settings(&voters, rng));
+        let controller = controller::Settings {
+            voters,
+            has_elr: !rng.one_in(4),
+            session_us: settings.session_timeout_ms * 1000,
+            commit_us: rng.pick(&[2_000, 20_000, 100_000]),
+            idle_us: rng.pick(&[300_000, 1_000_000]),
+            snapshot_records: rng.pick(&[8, 30, i64::MAX]),
+            snapshots: rng.pick(&[1, 2]),
+            producer_id_block: rng.pick(&[300, 1000]),
+        };
+        let mut names = vec![PLAIN];
+        names.extend([COMPACTED, EXPIRING, UNCLEAN, TRANSIENT].iter().filter(|_| rng.one_in(3)));
+        names.extend(rng.pick(&[
+            &[][..],
+            &[],
+            &[CONSUMER_OFFSETS],
+            &[CONSUMER_OFFSETS, TRANSACTION_STATE],
+            &[CONSUMER_OFFSETS, TRANSACTION_STATE],
+        ]));
+        let mut faults = Fault::ALL.to_vec();
+        rng.shuffle(&mut faults);
+        faults.truncate(rng.pick(&[1, 2, 3, 5, 8]));
+        Plan {
+            topics: names.iter().map(|name| TopicPlan::draw(name, rng)).collect(),
+            brokers,
+            controller,
+            settings,
+            sizes: BatchSizes::draw(rng),
+            directories: rng.pick(&[1, 1, 1, 2]),
+            weather: Weather::draw(rng),
+            faults,
+            wipes: rng.pick(&[1, 1, 2, 5]),
+            fault_gap_us: rng.pick(&[200_000, 500_000, 1_000_000]),
+            heal_at: rng.within(1_500_000..=4_500_000),
+        }
+    }
+
+    pub(super) fn topic(&self, name: &str) -> Option<&TopicPlan> {
+        self.topics.iter().find(|topic| topic.name == name)
+    }
+
+    /// The shards and limits of one life of a broker.
+    pub(super) fn draw_geometry(&self, rng: &mut Rng) -> Geometry {
+        let Geometry { mut limits, defaults, .. } = Geometry::draw(self.sizes, rng);
+        limits.cluster = Some(self.settings.clone());
+        limits.metadata.snapshot_bytes = rng.pick(&[1_500, 5_000, 1 << 20]);
+        limits.retention_check_ms = 700;
+        limits.cleaner.backoff_ms = 300;
+        let segment_bytes = rng.spread(2 << 10..=64 << 10);
+        let defaults = Arc::new(LogConfig { segment_bytes, ..LogConfig::clone(&defaults) });
+        Geometry { shards: rng.pick(&[1, 1, 2, 3]), limits, defaults }
+    }
+}
+
+fn draw_settings(voters: &[BrokerId], rng: &mut Rng) -> ClusterSettings {
+    let session_timeout_ms = rng.pick(&[400, 1_000, 2_500]);
+    let fetch_partition_bytes = rng.pick(&[200, 4_000, 1 << 20]);
+    let replication = ReplicationSettings {
+        lag_time_ms: rng.pick(&[400, 400, 1_500]),
+        fetch_wait_ms: 300,
+        fetch_min_bytes: rng.pick(&[1, 1, 1, 500]),
+        fetch_partition_bytes,
+        fetch_response_bytes: fetch_partition_bytes * rng.pick(&[1, 10]),
+        fetch_backoff_ms: rng.pick(&[20, 150]),
+        socket_timeout_ms: rng.pick(&[500, 2_000]),
+        selects_by_rack: rng.one_in(2),
+    };
+    let has_static_voters = rng.one_in(2);
+    let named = voters.iter().filter(|_| has_static_voters).map(|id| (*id, address(*id)));
+    ClusterSettings {
+        voters: named.collect(),
+        heartbeat_interval_ms: session_timeout_ms / 4,
+        session_timeout_ms,
+        quorum_fetch_timeout_ms: rng.pick(&[700, 2_000]),
+        request_timeout_ms: rng.pick(&[600, 2_000]),
+        has_controlled_shutdown: !rng.one_in(5),
+        directory_failure_timeout_ms: 2_000,
+        disk_hang_timeout_ms: rng.pick(&[500, 10_000]),
+        replication,
+        ..ClusterSettings::new(voters.iter().copied().map(address).collect())
+    }
+}
+
+impl TopicPlan {
+    fn draw(name: &'static str, rng: &mut Rng) -> TopicPlan {
+        let (replicas, min_isr) = match name {
+            CONSUMER_OFFSETS | TRANSACTION_STATE => (3, 2),
+            _ => rng.pick(&[(3, 2), (3, 2), (3, 2), (3, 1), (3, 3), (2, 1), (2, 2), (1, 1)]),
+        };
+        let mut configs = vec![("min.insync.replicas", min_isr.to_string())];
+        match name {
+            COMPACTED | CONSUMER_OFFSETS | TRANSACTION_STATE => configs.extend([
+                ("cleanup.policy", "compact".to_owned()),
+                ("min.cleanable.dirty.ratio", "0.1".to_owned()),
+                ("segment.ms", rng.pick(&["300", "2000"]).to_owned()),
+            ]),
+            EXPIRING => configs.extend([
+                ("retention.bytes", rng.pick(&["1000", "10000", "-1"]).to_owned()),
+                ("retention.ms", rng.pick(&["500", "-1"]).to_owned()),
+                ("segment.ms", "300".to_owned()),
+            ]),
+            UNCLEAN => configs.push(("unclean.leader.election.enable", "true".to_owned())),
+            _ => {}
+        }
+        let configs = configs.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
+        TopicPlan { name, partitions: rng.within(1..=2) as u32, replicas, min_isr, configs }
+    }
+
+    pub(super) fn allows_unclean_election(&self) -> bool {
+        self.name == UNCLEAN
+    }
+
+    pub(super) fn is_compacted(&self) -> bool {
+        matches!(self.name, COMPACTED | CONSUMER_OFFSETS | TRANSACTION_STATE)
+    }
+
+    pub(super) fn is_internal(&self) -> bool {
+        matches!(self.name, CONSUMER_OFFSETS | TRANSACTION_STATE)
+    }
+}

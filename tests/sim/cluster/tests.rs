@@ -1,0 +1,47 @@
+//! The simulator itself: it repeats, and it reaches the rare paths.
+
+use super::{Counters, Path, run};
+use crate::sim::trace::Detail;
+
+#[test]
+fn a_seed_repeats() {
+    let summary = || run(1, Detail::Hash).expect("the seed passes");
+    assert_eq!(summary(), summary());
+}
+
+#[test]
+fn a_few_seeds_reach_the_rare_paths() {
+    let mut missing = vec![
+        Path::Acknowledged,
+        Path::FollowerRead,
+        Path::Transaction,
+        Path::OffsetCommit,
+        Path::EligibleElection,
+        Path::UncleanElection,
+        Path::ReassignmentEnded,
+        Path::IsrChangeRefused,
+        Path::Truncation,
+        Path::LogReset,
+        Path::CatchUpFetch,
+        Path::SessionEvicted,
+        Path::SnapshotInstalled,
+        Path::ObserverDiverged,
+        Path::Resume,
+        Path::CleanClaim,
+        Path::DirectoryAssignment,
+        Path::RemoteMarker,
+        Path::RemoteVerification,
+        Path::LateRequest,
+    ];
+    let mut counters = Counters::default();
+    for seed in 0..200 {
+        let summary =
+            run(seed, Detail::Hash).unwrap_or_else(|broken| panic!("{seed}: {}", broken.why));
+        counters.add(&summary.counters);
+        missing.retain(|path| counters.get(*path) == 0);
+        if missing.is_empty() {
+            return;
+        }
+    }
+    panic!("never reached: {missing:?}");
+}
