@@ -99,7 +99,7 @@ impl<C: Coordinator> Coordinators<C> {
         }
     }
 
-    /// Drops a partition's coordinator and its calls. Every request that waits gets NOT_COORDINATOR.
+    /// Drops a partition's coordinator and its calls. Requests that wait get NOT_COORDINATOR.
     pub(crate) fn unload(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
         let Some(host) = self.hosts.remove(&slot) else { return };
         self.deadlines.retain(|(_, other)| *other != slot);

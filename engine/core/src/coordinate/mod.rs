@@ -8,7 +8,8 @@
 //! - `load`: how one comes to know its records
 //! - `backlog`: requests that wait for that
 //! - `replication`: batches that wait for the in-sync replicas
-//! - `elsewhere`: what they want of others; `markers`: for the leaders of a transaction's partitions
+//! - `elsewhere`: what they want of others
+//! - `markers`: for the leaders of a transaction's partitions
 //! - `verify`: a leader's `question` to a coordinator about a client's `write`
 //! - `outbox`: requests to other brokers, for both
 

@@ -1,5 +1,5 @@
-//! A leader's question to a transaction coordinator, and the meaning of the response. Facts: Kafka's
-//! `AddPartitionsToTxnManager` and `ReplicaManager.handleProduceAppend`.
+//! A leader's question to a transaction coordinator, and the meaning of the response. Facts:
+//! Kafka's `AddPartitionsToTxnManager` and `ReplicaManager.handleProduceAppend`.
 
 use crate::coordinate::outbox::{Item, Results};
 use crate::group::name::partition_of;

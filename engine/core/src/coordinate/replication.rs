@@ -1,8 +1,8 @@
 //! A coordinator's batches on their way to the in-sync replicas.
 //!
-//! A batch that is in the log may commit although its write has failed or timed out. So only a batch
-//! that was refused is rolled back in memory. After a timeout the clients get an error and the batch
-//! stays in flight; after a failure the coordinator is loaded again.
+//! A batch that is in the log may commit although its write has failed or timed out. So only a
+//! batch that was refused is rolled back in memory. After a timeout the clients get an error and
+//! the batch stays in flight; after a failure the coordinator is loaded again.
 
 use crate::coordinate::{Coordinator, Coordinators, Host, Refusal, refuse};
 use crate::group::coordinator::BatchNumber;

@@ -1,6 +1,7 @@
 //! A leader asks the coordinator before a producer's first write of a transaction to a partition
 //! (KIP-890), on this broker or on another. The write waits here, and the producer's later writes
-//! wait behind it, so they reach their logs in order. A write to an open transaction passes at once.
+//! wait behind it, so they reach their logs in order. A write to an open transaction passes at
+//! once.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::iter;
@@ -307,7 +308,7 @@ impl Verifier {
 /// The verification of each partition of a write, if the coordinator agrees.
 fn plan(write: &Write, partitions: &Partitions) -> Vec<Verification> {
     let of = |partition| {
-        // The partition refuses the write; should it have become leader by then, the client retries.
+        // The partition refuses the write; if it leads by then, the client retries.
         let Some((slot, _)) = leading(partition, partitions) else { return Verification::PutOff };
         let log = partitions.storage().log(slot).expect("a leader is online");
         let guard = Guard { epoch: log.leader_epoch(), end: log.watermarks().end().offset };

@@ -1,4 +1,4 @@
-//! A client's write to a transaction, while it waits for verification: batches, or an offset commit.
+//! A client's write to a transaction that waits for verification: batches, or an offset commit.
 
 use crate::coordinate::Coordinators;
 use crate::coordinate::leadership::leading;

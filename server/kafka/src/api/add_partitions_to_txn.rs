@@ -38,7 +38,7 @@ impl Handler for AddPartitionsToTxnRequest {
             response.results_by_topic_v3_and_below = respond(broker, topics, codes).await;
             return call.respond(response).await;
         }
-        // A leader sends the transactions of all its producers; they share the coordinators' writes.
+        // A leader sends the transactions of all its producers; they are replicated together.
         let mut rest = self.transactions.into_iter().peekable();
         while rest.peek().is_some() {
             let mut asked = Vec::new();
