@@ -100,11 +100,25 @@ fn snapshot_id(path: &Path) -> Option<SnapshotId> {
     SnapshotId::parse(path.file_name()?.to_str()?)
 }
 
-/// The first offset of a segment, by its name.
+/// The first offset of a segment, by its name. After a snapshot's installation it has a generation.
 fn base(path: &Path) -> Option<Offset> {
-    path.file_name()?.to_str()?.strip_suffix(".log")?.parse().ok().map(Offset)
+    let name = path.file_name()?.to_str()?.strip_suffix(".log")?;
+    name.split('.').next()?.parse().ok().map(Offset)
 }
 
 fn unreadable(path: &Path, why: impl Display) -> Failure {
     Failure::NoMetadata { path: path.to_owned(), why: why.to_string() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn segments_of_every_generation_are_found() {
+        let rows = [("0085.log", Some(85)), ("0085.1.log", Some(85)), ("0085.1.index", None)];
+        for (name, expected) in rows {
+            assert_eq!(base(Path::new(name)), expected.map(Offset), "{name}");
+        }
+    }
 }
