@@ -26,7 +26,8 @@ use fetch::FetchJoin;
 /// What the answers to some calls are put together to.
 #[derive(Debug)]
 enum Join {
-    Produce(Answers<Result<Appended, AppendError>>),
+    /// In a cluster with its calls, which may wait long enough to be cancelled.
+    Produce(Answers<Result<Appended, AppendError>>, Vec<(ShardId, CallId)>),
     Lookup(LookupJoin),
     Describe(Answers<Result<Described, ReadError>>),
     Move(Answers<Result<(), ReadError>>),
@@ -106,7 +107,7 @@ impl Home {
             return cx.reply(ticket, Reply::Produce(Vec::new()));
         }
         let owners = by_owner(parts.iter().map(|part| part.partition), &cx.placement);
-        self.joins.insert(ticket, Join::Produce(Answers::new(parts.len())));
+        let (answers, mut sent) = (Answers::new(parts.len()), Vec::new());
         let mut parts: Vec<Option<Append>> = parts.into_iter().map(Some).collect();
         for (to, indexes) in owners {
             // The batches of a transaction may wait for its coordinator; no others wait with them.
@@ -120,12 +121,15 @@ impl Home {
             for indexes in calls.into_iter().filter(|indexes| !indexes.is_empty()) {
                 let asked = indexes.iter().filter_map(|at| parts[*at as usize].take()).collect();
                 let id = self.calls.open(ticket, indexes, cx);
-                match self.is_in_cluster {
-                    true => cx.send(to, Message::Call(id, Call::Append(asked))),
-                    false => self.calls.send(to, id, Call::Append(asked), cx),
+                if self.is_in_cluster {
+                    sent.push((to, id));
+                    cx.send(to, Message::Call(id, Call::Append(asked)));
+                } else {
+                    self.calls.send(to, id, Call::Append(asked), cx);
                 }
             }
         }
+        self.joins.insert(ticket, Join::Produce(answers, sent));
     }
 
     fn look_up(&mut self, ticket: Ticket, parts: Vec<Lookup>, cx: &mut Context<'_>) {
@@ -239,7 +243,7 @@ impl Home {
     fn join_parts(&mut self, id: CallId, answer: Answer, cx: &mut Context<'_>) {
         let Some(OpenCall { ticket, indexes }) = self.calls.close(id) else { return };
         let reply = match (self.joins.get_mut(&ticket), answer) {
-            (Some(Join::Produce(parts)), Answer::Append(results)) => {
+            (Some(Join::Produce(parts, _)), Answer::Append(results)) => {
                 parts.put_all(&indexes, results).then(|| Reply::Produce(parts.take()))
             }
             (Some(Join::Lookup(LookupJoin { parts, .. })), Answer::Lookup(results)) => {
@@ -271,14 +275,13 @@ impl Home {
     pub(crate) fn cancel(&mut self, ticket: Ticket, cx: &mut Context<'_>) {
         match self.joins.remove(&ticket) {
             Some(Join::Fetch(fetch)) => self.cancel_fetch(ticket, fetch, cx),
-            Some(Join::Lookup(LookupJoin { calls, .. })) => {
+            Some(Join::Lookup(LookupJoin { calls, .. }) | Join::Produce(_, calls)) => {
                 calls.into_iter().for_each(|(to, id)| self.calls.cancel(to, id, cx));
             }
             Some(Join::Metadata(id)) => self.calls.cancel(METADATA_SHARD, id, cx),
             Some(Join::Coordinator(to, id)) => self.calls.cancel(to, id, cx),
             Some(Join::Delete(delete)) => self.end_delete(ticket, &delete, cx),
-            Some(Join::Produce(_) | Join::Describe(_) | Join::Move(_) | Join::Producers) | None => {
-            }
+            Some(Join::Describe(_) | Join::Move(_) | Join::Producers) | None => {}
         }
     }
 

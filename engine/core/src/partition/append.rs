@@ -158,12 +158,29 @@ impl Partitions {
         match level {
             Level::Memory if is_replicated => self.appended(waiter, Ok(answer), cx),
             Level::Memory => {
+                match partition.replicated_acks.back().map(|last| last.end) {
+                    // It does not overtake the batch of a transaction.
+                    Some(end) => partition.replicated_acks.push_back(Ack { end, ..ack }),
+                    None => self.appended(waiter, Ok(answer), cx),
+                }
                 // The high watermark of a sole replica that caches is its log end.
                 self.wake_consumers(slot);
-                self.appended(waiter, Ok(answer), cx);
             }
             Level::Durable => enqueue(&mut partition.acks, ack),
-            Level::Replicated => enqueue(&mut partition.replicated_acks, ack),
+            Level::Replicated => {
+                let acks = &mut partition.replicated_acks;
+                if is_replicated && acks.len() == acks.capacity() {
+                    // Clients that time out and retry must not make it grow without a bound.
+                    acks.retain(|ack| match ack.waiter {
+                        Waiter::Call { call, .. } => {
+                            ack.ends.is_some() || self.appends.contains_key(&call)
+                        }
+                        _ => true,
+                    });
+                    acks.reserve(acks.len());
+                }
+                enqueue(acks, ack);
+            }
         }
         if is_replicated {
             // Followers do not wait for this broker's commit, so that the disk writes overlap.
@@ -197,8 +214,8 @@ impl Partitions {
         }
     }
 
-    /// The ISR is below its minimum, so the high watermark stands still: producers need not wait for
-    /// their timeout. Coordinators and markers do wait, since their batches may yet be committed.
+    /// The ISR is below its minimum, so the high watermark stands still: producers need not wait
+    /// for their timeout. Coordinators and markers do wait: their batches may yet be committed.
     pub(super) fn fail_unreplicated(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
         let is_producers =
             |ack: &Ack| matches!(ack.waiter, Waiter::Call { .. }) && ack.ends.is_none();
@@ -210,7 +227,7 @@ impl Partitions {
         );
     }
 
-    /// The leader has a new epoch. Its coordinator loads again, and must not hear of earlier batches.
+    /// The leader has a new epoch. Its coordinator loads again, without its earlier batches.
     pub(super) fn fail_coordinator(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
         let is_coordinator = |waiter: Waiter| matches!(waiter, Waiter::Coordinator { .. });
         self.fail_replicated_acks(
@@ -255,6 +272,13 @@ impl Partitions {
         open.put(part, result);
         if open.is_whole() {
             self.finish_append(call, cx);
+        }
+    }
+
+    /// Nobody waits for the acknowledgements of a call any more. Its batches stay.
+    pub(super) fn end_append(&mut self, call: OwnerCall, cx: &mut Context<'_>) {
+        if self.appends.remove(&call).is_some() {
+            cx.send(call.from, Message::Answer(call.id, Answer::Append(Vec::new())));
         }
     }
 

@@ -324,6 +324,7 @@ impl Partitions {
 
     /// Nobody waits for a call any more. What it appends is appended all the same.
     pub(crate) fn on_cancel(&mut self, call: OwnerCall, cx: &mut Context<'_>) {
+        self.end_append(call, cx);
         self.end_read(call, cx);
         self.end_lookup(call, cx);
         self.end_delete(call, cx);
