@@ -172,6 +172,34 @@ pub fn snapshot(partition: TopicPartition, image: &LogImage, producers: Bytes) -
             producers,
         }));
     }
-    records.extend(image.committed.up_to(image.end.offset).record(partition));
+    let committed = image.committed.up_to(image.end.offset);
+    records.extend(committed.is_known().then_some(Record::Committed(partition, committed)));
     records
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::id::ShardId;
+    use crate::journal::commit::Incarnation;
+    use crate::manifest::record::{Committed, decode, encode};
+
+    #[test]
+    fn a_start_keeps_the_high_watermark_unless_the_log_ends_below_it() {
+        let offsets = |(high, stable)| Committed {
+            high_watermark: Offset(high),
+            last_stable: Offset(stable),
+        };
+        let header =
+            Header { start: 1, shard: ShardId(0), shards: 1, incarnation: Incarnation([1; 16]) };
+        let (partition, log) =
+            (TopicPartition::METADATA, LogImage::starting(LogVersion::default(), Offset(7)));
+        for (stored, kept) in [((0, 0), (0, 0)), ((7, 5), (7, 5)), ((9, 8), (7, 7))] {
+            let image = LogImage { committed: offsets(stored), ..log.clone() };
+            let mut records = vec![Record::Header(header), Record::Needed(Seq(1))];
+            records.extend(snapshot(partition, &image, Bytes::new()));
+            let state = ManifestState::replay(decode(&encode(&records)).expect("a manifest"));
+            assert_eq!(state.expect("its state").partitions[&partition].committed, offsets(kept));
+        }
+    }
 }

@@ -10,6 +10,8 @@ use crate::position::{Boundary, Position};
 #[derive(Clone, Copy, Debug)]
 pub(super) struct HighWatermark {
     is_replicated: bool,
+    /// Whether the manifest stores it: in a cluster, where a sole replica may gain followers.
+    is_stored: bool,
     /// While it is replicated.
     offset: Offset,
     /// A log that is recovered or truncated does not know where the transactions began that have
@@ -25,6 +27,7 @@ impl HighWatermark {
         let Committed { high_watermark: offset, last_stable } = stored.up_to(end);
         HighWatermark {
             is_replicated: false,
+            is_stored: false,
             offset,
             rebuilt_until: end,
             rebuilt_stable: last_stable,
@@ -61,7 +64,7 @@ impl Log {
 
     /// Makes a log that has just been adopted a replicated one, with its stored high watermark.
     pub fn resume_replicated(&mut self) {
-        self.high.is_replicated = true;
+        (self.high.is_replicated, self.high.is_stored) = (true, true);
     }
 
     /// Changes whether the high watermark depends on other replicas. It does not move back.
@@ -91,7 +94,7 @@ impl Log {
 
     /// The offsets that the manifest stores.
     pub(super) fn committed_offsets(&self) -> Committed {
-        let (high_watermark, last_stable) = match self.high.is_replicated {
+        let (high_watermark, last_stable) = match self.high.is_stored {
             true => (self.high_watermark_offset(), self.last_stable().offset),
             false => (Offset::ZERO, Offset::ZERO),
         };
@@ -100,8 +103,12 @@ impl Log {
 
     /// The high watermark after a truncation to `end`.
     pub(super) fn high_watermark_truncated(&self, end: Offset) -> HighWatermark {
-        let is_replicated = self.high.is_replicated;
-        HighWatermark { is_replicated, ..HighWatermark::new(self.committed_offsets(), end) }
+        let HighWatermark { is_replicated, is_stored, .. } = self.high;
+        HighWatermark {
+            is_replicated,
+            is_stored,
+            ..HighWatermark::new(self.committed_offsets(), end)
+        }
     }
 
     /// An upper bound of the last stable offset, if the producers' state cannot tell it yet.

@@ -2,9 +2,8 @@
 
 use bytes::{BufMut, BytesMut};
 
-use crate::id::{Offset, TopicPartition};
+use crate::id::Offset;
 use crate::little_endian::Fields;
-use crate::manifest::record::Record;
 use crate::position::get_offset;
 
 /// Lower bounds of two offsets. They are written along with other records, and never forced.
@@ -24,10 +23,10 @@ impl Committed {
         Committed { high_watermark, last_stable: self.last_stable.min(high_watermark) }
     }
 
-    /// Its record, unless nothing is known to be committed.
+    /// Whether any record is known to be committed.
     #[must_use]
-    pub fn record(self, partition: TopicPartition) -> Option<Record> {
-        (self.high_watermark > Offset::ZERO).then_some(Record::Committed(partition, self))
+    pub fn is_known(&self) -> bool {
+        self.high_watermark > Offset::ZERO
     }
 
     pub(super) fn put(self, out: &mut BytesMut) {

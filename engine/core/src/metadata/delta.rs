@@ -100,6 +100,7 @@ impl Delta {
         for id in ids {
             match (old.topic_by_id(id), new.topic_by_id(id)) {
                 (Some(old), None) => delta.add(id, 0..old.partitions, Fate::Removed),
+                (Some(old), Some(new)) if Arc::ptr_eq(old, new) && !has_new_defaults => {}
                 (old, Some(new)) => delta.add_topic(old, new, has_new_defaults),
                 (None, None) => {}
             }

@@ -150,8 +150,8 @@ impl Partitions {
         Ok(plan)
     }
 
-    /// Completes the result of a part. A read that has waited for the disk fails if the leader epoch
-    /// has changed meanwhile, since the log may have been truncated.
+    /// Completes the result of a part. A read that has waited for the disk fails if the leader
+    /// epoch has changed meanwhile, since the log may have been truncated.
     pub(super) fn finish_replicated(
         &mut self,
         admitted: Admitted,

@@ -8,46 +8,15 @@ use std::iter::once;
 use crate::id::{BrokerEpoch, Instant, LeaderEpoch, Offset, TopicPartition};
 use crate::io::notice::replica::ReplicaNotice;
 use crate::io::peer::{CommittedIsr, IsrChange, PeerError};
+use crate::io::role::ReplicaCounts;
 use crate::log::ReadError;
-use crate::metadata::Image;
-use crate::metadata::image::{PartitionState, RegisteredBroker};
+use crate::metadata::image::PartitionState;
 use crate::metadata::record::{BrokerId, LeaderRecovery};
-use crate::replica::ReplicaCounts;
 use crate::replica::progress::{FollowerFetch, Progress};
+use crate::replica::view::View;
 
 /// Milliseconds between a failed proposal and the next one.
 pub(super) const BACKOFF_MS: u64 = 250;
-
-/// The registered brokers.
-pub(crate) trait Brokers {
-    fn get(&self, id: BrokerId) -> Option<&RegisteredBroker>;
-}
-
-impl Brokers for Image {
-    fn get(&self, id: BrokerId) -> Option<&RegisteredBroker> {
-        self.broker(id)
-    }
-}
-
-/// The inputs of a decision.
-pub(crate) struct View<'a> {
-    pub(crate) now: Instant,
-    /// `replica.lag.time.max.ms`
-    pub(crate) lag_ms: u64,
-    /// `min.insync.replicas`
-    pub(crate) min_isr: u32,
-    /// The log start offset.
-    pub(crate) start: Offset,
-    /// The high watermark.
-    pub(crate) high: Offset,
-    /// The offset up to which the log is on this broker's disk.
-    pub(crate) durable: Offset,
-    /// The log end offset.
-    pub(crate) end: Offset,
-    /// The epoch of this broker's registration.
-    pub(crate) broker_epoch: BrokerEpoch,
-    pub(crate) brokers: &'a dyn Brokers,
-}
 
 /// A proposal whose outcome is not known.
 #[derive(Debug)]
@@ -227,8 +196,8 @@ impl Leader {
         is_news
     }
 
-    /// Whether a follower must get a response now, for a new log start offset or, if `serves_reads`,
-    /// for a new high watermark. True once for each value.
+    /// Whether a follower must get a response now, for a new log start offset or, if it
+    /// `serves_reads`, for a new high watermark. True once for each value.
     pub(crate) fn take_urgent(
         &mut self,
         fetch: &FollowerFetch,
@@ -367,8 +336,8 @@ impl Leader {
         Some(ReplicaNotice::IsrChangeFailed { partition: self.partition, error })
     }
 
-    /// The follower that a consumer in `rack` should read `offset` from (KIP-392): the most advanced
-    /// member of the ISR in that rack, unless the leader is in it too.
+    /// The follower that a consumer in `rack` should read `offset` from (KIP-392): the most
+    /// advanced member of the ISR in that rack, unless the leader is in it too.
     pub(crate) fn preferred_replica(
         &self,
         rack: &str,

@@ -1,6 +1,7 @@
 //! The replication rules of one partition, as a pure machine.
 //!
 //! - `leader`: the high watermark and the ISR; `progress`: a leader's knowledge of one follower
+//! - `view`: the inputs of every decision
 //! - `report`: the log lines about ISR changes
 
 mod leader;
@@ -8,14 +9,16 @@ mod progress;
 mod report;
 #[cfg(test)]
 mod tests;
+mod view;
 
 use crate::id::{LeaderEpoch, Offset};
 use crate::metadata::record::BrokerId;
 
 pub use crate::io::role::{ReplicaCounts, Role};
-pub(crate) use leader::{Leader, View};
+pub(crate) use leader::Leader;
 pub(crate) use progress::FollowerFetch;
 pub(crate) use report::IsrReport;
+pub(crate) use view::View;
 
 /// A role with its state.
 #[derive(Debug, Default)]

@@ -2,7 +2,7 @@
 
 use crate::id::{BrokerEpoch, Instant, Offset};
 use crate::metadata::record::BrokerId;
-use crate::replica::View;
+use crate::replica::view::View;
 
 /// The progress that a follower's fetch reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 mod model;
 mod rules;
 
-use super::leader::Brokers;
+use super::view::Brokers;
 use super::{FollowerFetch, Leader, View};
 use crate::id::{BrokerEpoch, Instant, LeaderEpoch, Offset, TopicPartition};
 use crate::io::peer::{CommittedIsr, IsrChange};

@@ -1,14 +1,12 @@
 //! Acknowledgements, the ISR, and the work that stays below the high watermark.
 
 use super::*;
-use crate::boot::manifest::ManifestState;
 use crate::id::{ProducerEpoch, ProducerId};
 use crate::io::notice::ClusterNotice;
 use crate::io::notice::replica::ReplicaNotice;
 use crate::io::request::{Delete, DeletedRange, Deletion};
-use crate::journal::commit::{Incarnation, Seq};
-use crate::log::{LogConfig, ManifestEntry, ManifestUpdate};
-use crate::manifest::record::{self as manifest, Header};
+use crate::log::{LogConfig, LogImage, ManifestEntry, ManifestUpdate};
+use crate::manifest::record::Record as Manifest;
 use crate::producer::Decision;
 use crate::record::{Marker, Sequence, TransactionEnd};
 
@@ -175,15 +173,19 @@ fn retention_stays_below_the_high_watermark() {
 fn restarted(mut old: Cluster) -> Cluster {
     let slot = old.world.shard.partitions.slot(own()).expect("it is hosted");
     let log = old.world.shard.partitions.storage_mut().any_log_mut(slot);
-    let header =
-        Header { start: 1, shard: ShardId(1), shards: 2, incarnation: Incarnation([1; 16]) };
-    let mut records = vec![manifest::Record::Header(header), manifest::Record::Needed(Seq(1))];
-    records.extend(log.records(log.recorded(), ManifestUpdate::Whole));
-    let records = manifest::decode(&manifest::encode(&records)).expect("a manifest");
-    let log = ManifestState::replay(records).expect("its state").partitions.remove(&own());
+    let committed =
+        log.records(log.recorded(), ManifestUpdate::Whole).into_iter().find_map(|record| {
+            match record {
+                Manifest::Committed(_, committed) => Some(committed),
+                _ => None,
+            }
+        });
+    let mut log = LogImage { committed: committed.unwrap_or_default(), ..log.image() };
+    // A recovered log does not know the transactions that have ended.
+    log.producers.recorded(log.end.offset);
     old.assign((1, 1), &[1, 2], &[1, 2]);
     let adopted = Adopted {
-        log: log.expect("its log"),
+        log,
         epoch: LeaderEpoch(1),
         entry: ManifestEntry::Present,
         ..Adopted::created(own(), 1, Arc::new(LogConfig::default()))
@@ -217,4 +219,55 @@ fn a_transaction_is_unstable_until_its_marker_is_replicated() {
             cluster.reach(2, 3);
         }
     }
+}
+
+#[test]
+fn a_sole_replica_stores_its_high_watermark_too() {
+    let mut cluster = Cluster::new(&[1], &[1]);
+    (0..2).for_each(|_| _ = cluster.produce(batch(Acks::All, 10)));
+    cluster.world.step(Event::Stop(Ticket(0)));
+    cluster.world.pass(10_000);
+    assert_eq!(restarted(cluster).high(), 2, "it has gained a follower meanwhile");
+}
+
+#[test]
+fn compaction_stays_below_the_high_watermark() {
+    let mut cluster = Cluster::new(&[1, 2], &[1, 2]);
+    for (name, value) in
+        [("segment.bytes", "1"), ("cleanup.policy", "compact"), ("min.cleanable.dirty.ratio", "0")]
+    {
+        cluster.configure(ConfigResource::Topic, name, value);
+    }
+    for _ in 0..6 {
+        let mut builder = BatchBuilder::new(Codec::None);
+        builder.append(NewRecord { key: Some(b"k"), value: Some(b"v"), ..NewRecord::default() });
+        let batch = builder.build().expect("a batch");
+        cluster.produce(Append::new(own(), BatchHeader::parse(&batch).expect("a header"), batch));
+    }
+    for high in [0, 3, 5] {
+        cluster.reach(2, high);
+        cluster.world.pass(40_000);
+        while !cluster.world.jobs.is_empty() {
+            cluster.world.run_job();
+        }
+        cluster.world.pass(10_000);
+        let slot = cluster.world.shard.partitions.slot(own()).expect("it is hosted");
+        let log = cluster.world.shard.partitions.storage().log(slot).expect("it is online");
+        assert_eq!(log.image().cleaned, Offset(high));
+    }
+}
+
+#[test]
+fn abandoned_produces_do_not_pile_up_while_the_high_watermark_stands_still() {
+    let mut cluster = Cluster::new(&[1, 2], &[1, 2]);
+    let patient = cluster.produce(of_producer(false));
+    for _ in 0..200 {
+        let retry = cluster.produce(of_producer(false));
+        cluster.world.step(Event::Cancel(retry));
+    }
+    let holdings = cluster.world.shard.holdings();
+    assert_eq!((holdings.calls, holdings.owed), (1, 1));
+    assert!(holdings.waiters <= 16, "{holdings:?}");
+    cluster.reach(2, 1);
+    assert_eq!(cluster.world.answer(patient), Some(Ok(())));
 }

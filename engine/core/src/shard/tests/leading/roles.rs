@@ -100,9 +100,8 @@ fn an_epoch_starts_after_the_truncation_of_the_previous_role() {
     assert_eq!(cluster.world.produce(fetched_batch(3, 0)), Some(Err(AppendError::NotLeader)));
     let ticket = truncate(&mut cluster);
     let refused = cluster.reply(ticket);
-    assert!(
-        matches!(&refused, Some(Reply::Delete(parts)) if parts[0] == Some(Err(ReadError::NotLeader)))
-    );
+    let Some(Reply::Delete(parts)) = refused else { panic!("{refused:?}") };
+    assert_eq!(parts, [Some(Err(ReadError::NotLeader))]);
     cluster.assign((2, 1), &[1, 2], &[2]);
     cluster.world.disk = Disk::Hangs;
     truncate(&mut cluster);
@@ -133,4 +132,20 @@ fn clearing_the_eligible_leaders_raises_the_epoch_of_the_next_proposal() {
     cluster.publish(&[Record::Other(clear)]);
     cluster.reach(2, 0);
     assert_eq!(cluster.proposals()[0].partition_epoch, 1);
+}
+
+#[test]
+fn a_replica_that_returns_in_another_directory_starts_empty() {
+    let mut plan = plan();
+    plan.directories = [DirectoryId([9; 16]), directory(1)].into();
+    let mut cluster = Cluster::with(plan, &[1], &[1]);
+    for (id, end) in [(DirectoryId([9; 16]), None), (directory(1), Some(Offset(0)))] {
+        cluster.produce(batch(Acks::All, 10));
+        let directories = vec![id];
+        cluster.publish(&[Record::Partition(PartitionRecord {
+            directories,
+            ..state(own(), 1, &[1], &[1])
+        })]);
+        assert_eq!(cluster.world.shard.high_watermark(own()), end);
+    }
 }
