@@ -21,11 +21,11 @@ use crate::producer::{self, AbortedTransaction};
 pub use super::committed::Committed;
 
 /// The format that this broker writes. It reads earlier ones too, which have other kinds of some
-/// records: format 5 has no high watermarks;
-/// format 4 knows of no aborted transactions; format 3 does not say when segments were
-/// appended to, nor does it know of cleaned ones; format 2 knows no generations of segments and no
-/// versions of producers' entries; format 1, besides, does not say which other files there are, and
-/// has all points of the active segment and no word of its index file.
+/// records: format 5 has no high watermarks; format 4 knows of no aborted transactions; format 3
+/// does not say when segments were appended to, nor does it know of cleaned ones; format 2 knows no
+/// generations of segments and no versions of producers' entries; format 1, besides, does not say
+/// which other files there are, and has all points of the active segment and no word of its index
+/// file.
 pub const FORMAT: u32 = 6;
 
 /// The oldest format that this broker reads.
