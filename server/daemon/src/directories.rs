@@ -79,8 +79,9 @@ fn absent(id: DirectoryId, partitions: u64, is_in_cluster: bool) -> Refusal {
     if is_in_cluster {
         return Refusal::new(
             format!("{partitions} replicas are offline: their directory, with id {id}, is missing"),
-            "mount it and restart the broker; if it is lost for good, run `corelog format` for its \
-             replacement or take it out of `log.dirs`, and the replicas are fetched again",
+            "mount it and restart the broker; if it is lost for good, format its replacement \
+             with `corelog format --ignore-formatted` or take it out of `log.dirs`, and the \
+             replicas are fetched again",
         );
     }
     Refusal::new(
