@@ -22,7 +22,7 @@ use corelog_os::process::{Allowance, Limit};
 use glommio::{ExecutorJoinHandle, Placement};
 
 use crate::clock::Clock;
-use crate::connection::accept;
+use crate::connection::accept::{self, ListeningSocket};
 use crate::connection::framing::Framing;
 use crate::connection::registry::ConnectionLimit;
 use crate::connection::service::Service;
@@ -88,13 +88,8 @@ pub fn run<S: Service>(
     accept::check_free(&settings.listen)?;
     let mut recovered =
         directories.recover(|all, at, role| plan(&settings, all, at, role, clock))?;
-
     let mut addresses = settings.listen.clone();
-    let (max_bytes, max_skipped) = (settings.max_frame_bytes, settings.max_skipped_bytes);
-    let framing = Framing::SizePrefix { max_bytes, max_skipped };
-    // A cluster's broker may wait long for its registration, and clients should try another.
-    let opens_later = settings.limits.cluster.is_some();
-    let listeners = accept::listen(&mut addresses, framing, recovered.shards.len(), opens_later)?;
+    let listeners = listen(&settings, &mut addresses, recovered.shards.len())?;
     plan_registration(&settings, &directories, &addresses, &mut recovered)?;
     let (Recovered { shards, image, report }, identity) = (recovered, directories.identity());
     let mailboxes = mailboxes(shards.len()).context("making eventfds for", "the shards")?;
@@ -137,6 +132,18 @@ pub fn run<S: Service>(
         tracing::warn!(%error, "the next start treats this stop as a crash");
     }
     Ok(())
+}
+
+/// Binds the listeners of each shard. A cluster's broker opens them when it has registered: that
+/// may take long, and clients should try another broker meanwhile.
+fn listen(
+    settings: &Settings,
+    addresses: &mut [SocketAddr],
+    shards: usize,
+) -> Result<Vec<Vec<ListeningSocket>>, RunError> {
+    let (max_bytes, max_skipped) = (settings.max_frame_bytes, settings.max_skipped_bytes);
+    let framing = Framing::SizePrefix { max_bytes, max_skipped };
+    accept::listen(addresses, framing, shards, settings.limits.cluster.is_some())
 }
 
 fn helper_setup(

@@ -3,6 +3,7 @@
 use corelog_core::id::{TopicId, TopicPartition};
 use corelog_core::io::notice::lifecycle::{FenceReason, LifecycleNotice, Return};
 use corelog_core::metadata::Image;
+use corelog_core::metadata::image::Address;
 
 use crate::refusal::Refusal;
 use crate::severity::Severity;
@@ -14,15 +15,7 @@ pub(super) fn words(image: &Image, notice: &LifecycleNotice) -> (Severity, Refus
             let what = format!("registered with the controller in broker epoch {}", epoch.0);
             line(Severity::Info, &what, returned(*how))
         }
-        LifecycleNotice::SessionTaken(address) => {
-            let at = address.as_ref().map_or_else(String::new, |at| format!(", at {at}"));
-            let what = format!("the controller has a session for this node id{at}");
-            line(
-                Severity::Warn,
-                &what,
-                "waiting for it to expire, as it does if that process ended",
-            )
-        }
+        LifecycleNotice::SessionTaken(address) => (Severity::Warn, session_taken(address.as_ref())),
         LifecycleNotice::Unregistered => {
             let what = "the controller no longer knows this broker's epoch";
             line(Severity::Warn, what, "registering again")
@@ -71,6 +64,14 @@ pub(super) fn words(image: &Image, notice: &LifecycleNotice) -> (Severity, Refus
     }
 }
 
+fn session_taken(address: Option<&Address>) -> Refusal {
+    let at = address.map_or_else(String::new, |at| format!(", at {at}"));
+    Refusal::new(
+        format!("the controller has a session for this node id{at}"),
+        "waiting for it to expire, as it does if that process has ended",
+    )
+}
+
 fn returned(how: Return) -> &'static str {
     match how {
         Return::Resumed => "it resumes the epoch of its previous run",
@@ -112,7 +113,8 @@ fn awaiting_leaders(image: &Image, count: usize, first: TopicPartition, id: Topi
         ),
         format!(
             "start their other brokers, and if no leader is elected, run `kafka-leader-election \
-             --election-type unclean`; if no replica is left, `lost.log.dirs={id}` starts them empty"
+             --election-type unclean`; if no replica is left, `lost.log.dirs={id}` starts them \
+             empty"
         ),
     )
 }
