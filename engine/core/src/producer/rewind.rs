@@ -85,7 +85,13 @@ impl Sought {
             Transaction::Open(first) => Transaction::Known(Some(first)),
             known => known,
         };
+        if batch.is_control() && batch.count() == 0 {
+            // As in an append, a marker that compaction has emptied adds no producer.
+            return;
+        }
         let latest = Latest { offset: appended.last_offset, timestamp: appended.timestamp };
+        // A marker may follow the last batch that is remembered.
+        self.latest.take_if(|(_, known)| known.offset < latest.offset);
         let (in_epoch, _) = *self.latest.get_or_insert((epoch, latest));
         let is_known = self.batches.last().is_some_and(|b| appended.last_offset >= b.last_offset);
         if is_known || batch.is_control() {
