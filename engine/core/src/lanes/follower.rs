@@ -34,6 +34,12 @@ pub(super) struct LeaderLog {
     pub(super) high_watermark: Offset,
 }
 
+impl LeaderLog {
+    pub(super) fn of(fetched: &ReplicaFetched) -> LeaderLog {
+        LeaderLog { start: fetched.log_start, high_watermark: fetched.high_watermark }
+    }
+}
+
 #[derive(Debug)]
 enum State {
     /// No response counts: the follower waits for a request, a backoff or new metadata.
@@ -160,9 +166,9 @@ impl Follower {
             Ok(ReplicaFetched { diverging: Some(theirs), .. }) => {
                 self.truncate_to(divergence(theirs, log), log)
             }
-            Ok(ReplicaFetched { high_watermark, log_start, records, .. }) => {
-                self.leader = Some(LeaderLog { start: log_start, high_watermark });
-                self.on_records(records, log)
+            Ok(fetched) => {
+                self.leader = Some(LeaderLog::of(&fetched));
+                self.on_records(fetched.records, log)
             }
         }
     }

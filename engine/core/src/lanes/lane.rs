@@ -14,6 +14,9 @@ use crate::storage::Share;
 /// Milliseconds that a leader may hold a request if a partition may soon wait for the next one.
 pub(super) const SHORT_WAIT_MS: u32 = 20;
 
+pub(super) const CLASSES: [LaneClass; 4] =
+    [LaneClass::InSync, LaneClass::Joining, LaneClass::CatchUp, LaneClass::Throttled];
+
 /// Names a lane of a shard. In-sync lanes sort first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct LaneKey {

@@ -10,7 +10,7 @@ use crate::io::notice::lane::{FollowerEvent, FollowerFault, LaneNotice};
 use crate::io::peer::LaneClass;
 use crate::io::request::Deletion;
 use crate::lanes::follower::{Follower, Step};
-use crate::lanes::lane::{Lane, LaneKey};
+use crate::lanes::lane::{CLASSES, Lane, LaneKey};
 use crate::lanes::roster::Turn;
 use crate::lanes::{Lanes, PIECE};
 use crate::metadata::record::BrokerId;
@@ -79,10 +79,11 @@ impl Lanes {
         cx: &mut Context<'_>,
     ) {
         let Role::Follower { leader, epoch } = partitions.role(partition) else {
+            self.revival.note(partition, partitions, cx.now.instant);
             if let Some(member) = self.members.get_mut(&partition) {
                 member.is_retired = true;
-                let epoch = member.follower.epoch();
-                self.start_over(partition, epoch, partitions, cx);
+                let last = (member.leader, member.follower.epoch());
+                self.start_over(partition, last, partitions, cx);
             }
             return;
         };
@@ -92,24 +93,31 @@ impl Lanes {
         if is_same && !is_new && !member.is_retired && member.place != Place::Stopped {
             return self.reclassify(partition, partitions, cx);
         }
-        (member.leader, member.is_retired) = (leader, false);
+        member.is_retired = false;
         // A broker that is elected is probably up again.
-        for class in [LaneClass::InSync, LaneClass::CatchUp] {
+        for class in CLASSES {
             if let Some(lane) = self.lanes.get_mut(&LaneKey { class, leader }) {
                 lane.not_before = Instant::default();
             }
         }
-        self.start_over(partition, epoch, partitions, cx);
+        self.start_over(partition, (leader, epoch), partitions, cx);
     }
 
     fn start_over(
         &mut self,
         partition: TopicPartition,
-        epoch: LeaderEpoch,
+        (leader, epoch): (BrokerId, LeaderEpoch),
         partitions: &mut Partitions,
         cx: &mut Context<'_>,
     ) {
         self.leave_place(partition);
+        // The follower forgets the offsets that the earlier leader's sessions have told it.
+        let earlier = mem::replace(&mut self.member(partition).leader, leader);
+        for class in CLASSES {
+            if let Some(lane) = self.lanes.get_mut(&LaneKey { class, leader: earlier }) {
+                lane.roster.note_ignored(partition, false);
+            }
+        }
         self.set_lag(partition, 0);
         self.set_failed(partition, false);
         let step = self.member(partition).follower.reset(epoch);
@@ -118,6 +126,24 @@ impl Lanes {
 
     /// An append or a truncation is answered.
     pub(crate) fn on_answer(
+        &mut self,
+        call: CallId,
+        answer: Answer,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        self.answers.push_back((call, answer));
+        self.take_answers(partitions, cx);
+    }
+
+    pub(super) fn take_answers(&mut self, partitions: &mut Partitions, cx: &mut Context<'_>) {
+        while let Some((call, answer)) = self.answers.pop_front_if(|_| self.answered < PIECE) {
+            self.answered += 1;
+            self.take_answer(call, answer, partitions, cx);
+        }
+    }
+
+    fn take_answer(
         &mut self,
         call: CallId,
         answer: Answer,
@@ -274,7 +300,7 @@ impl Lanes {
         let lag = leader.high_watermark.0.saturating_sub(log.end.0);
         self.set_lag(partition, u64::try_from(lag).unwrap_or(0));
         let member = self.member(partition);
-        if member.reported_start < leader.start.min(log.high_watermark)
+        if member.reported_start.min(log.start) < leader.start.min(log.high_watermark)
             && !mem::replace(&mut member.checks_start, true)
         {
             self.starts.push_back((cx.now.instant.plus_ms(START_CHECK_MS), partition));

@@ -1,10 +1,11 @@
-//! Fetch lanes: the followers of a shard, by leader and [`LaneClass`]. All batches of a response go
+//! Fetch lanes: the followers of a shard, by leader and class. All batches of a response go
 //! into this shard's commits, so a lane waits for no other core's disk.
 //!
 //! - `follower`, `batches`: the rules of one partition
 //! - `members`: performs a follower's steps, and chooses its lane
 //! - `lane`, `roster`, `session`: the state of one lane
 //! - `requests`, `responses`: its traffic, in bounded pieces
+//! - `revival`: offline replicas that are fetched again
 //! - `notices`: for the operator
 
 mod batches;
@@ -14,6 +15,7 @@ mod members;
 mod notices;
 mod requests;
 mod responses;
+mod revival;
 mod roster;
 mod session;
 #[cfg(test)]
@@ -26,9 +28,8 @@ use crate::id::{CallId, EffectId, Instant, TopicPartition};
 use crate::io::cluster::{ClusterSettings, ReplicationSettings};
 use crate::io::context::Context;
 use crate::io::followers::FollowerFacts;
-use crate::io::message::Message;
-#[cfg(doc)]
-use crate::io::peer::LaneClass;
+use crate::io::message::{Answer, Message};
+use crate::io::notice::lane::LaneNotice;
 use crate::io::setup::ShardSetup;
 use crate::io::throttle::Throttle;
 use crate::map::Map;
@@ -36,6 +37,7 @@ use crate::partition::Partitions;
 use lane::{Lane, LaneKey};
 use members::Member;
 use notices::Notices;
+use revival::Revival;
 
 /// Partitions or batches that one step handles: about a millisecond's worth.
 const PIECE: usize = if cfg!(test) { 4 } else { 1_000 };
@@ -53,6 +55,10 @@ pub(crate) struct Lanes {
     lanes: BTreeMap<LaneKey, Lane>,
     /// Appends and truncations that are not answered.
     calls: Map<CallId, TopicPartition>,
+    /// Answers beyond those that one turn takes in: a commit may hold thousands of partitions.
+    answers: VecDeque<(CallId, Answer)>,
+    /// Answers taken in during this turn.
+    answered: usize,
     /// Members that back off, by the time of their next fetch.
     backoffs: BTreeSet<(Instant, TopicPartition)>,
     /// Members whose log start offset is about to move, by the time of the next check.
@@ -60,6 +66,7 @@ pub(crate) struct Lanes {
     /// The number of members with each lag above 0.
     lags: BTreeMap<u64, u32>,
     throttle: Throttle,
+    revival: Revival,
     notices: Notices,
     facts: FollowerFacts,
     /// When a lane can continue.
@@ -79,6 +86,8 @@ impl Lanes {
             members: BTreeMap::new(),
             lanes: BTreeMap::new(),
             calls: Map::default(),
+            answers: VecDeque::new(),
+            answered: 0,
             backoffs: BTreeSet::new(),
             starts: VecDeque::new(),
             lags: BTreeMap::new(),
@@ -87,6 +96,7 @@ impl Lanes {
                 "follower.replication.throttled.replicas",
                 Message::FollowerThrottle,
             ),
+            revival: Revival::new(setup, cluster.replication.socket_timeout_ms),
             notices: Notices::default(),
             facts: FollowerFacts::default(),
             due: None,
@@ -98,9 +108,11 @@ impl Lanes {
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         let times = [
             self.due,
+            (!self.answers.is_empty()).then(Instant::default),
             self.backoffs.first().map(|(at, _)| *at),
             self.starts.front().map(|(at, _)| *at),
             self.throttle.next_deadline(),
+            self.revival.next_deadline(),
             self.notices.next_deadline(),
         ];
         times.into_iter().flatten().min().filter(|_| !self.is_stopped)
@@ -123,9 +135,13 @@ impl Lanes {
         if self.is_stopped {
             return;
         }
+        self.take_answers(partitions, cx);
         self.end_backoffs(partitions, cx);
         self.check_starts(partitions, cx);
         self.read_next(partitions, cx);
+        for partition in self.revival.on_tick(partitions, cx) {
+            self.notices.give(LaneNotice::Replaced(partition), cx);
+        }
         self.throttle.on_tick(cx);
         self.notices.on_tick(cx);
     }

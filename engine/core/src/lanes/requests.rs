@@ -27,7 +27,7 @@ type Wait = Option<Instant>;
 impl Lanes {
     /// Sends the requests that are due.
     pub(crate) fn end_of_turn(&mut self, partitions: &mut Partitions, cx: &mut Context<'_>) {
-        self.due = None;
+        (self.due, self.answered) = (None, 0);
         if self.is_stopped {
             return;
         }

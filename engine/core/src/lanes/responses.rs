@@ -9,7 +9,7 @@ use crate::io::context::Context;
 use crate::io::message::Call;
 use crate::io::notice::lane::LaneNotice;
 use crate::io::peer::{LaneClass, LogBound, PeerError, PeerFailure, PeerResponse, ReplicaFetched};
-use crate::lanes::follower::Step;
+use crate::lanes::follower::{LeaderLog, Step};
 use crate::lanes::lane::{Activity, LaneKey, Reading};
 use crate::lanes::session::is_session_error;
 use crate::lanes::{Lanes, PIECE};
@@ -170,8 +170,12 @@ impl Lanes {
             return false;
         };
         let before = member.follower.leader();
+        let told = result.as_ref().ok().map(LeaderLog::of);
         let step = member.follower.on_fetched(result, &log);
         let has_news = step != Step::Continue || member.follower.leader() != before;
+        if told.is_some() && member.follower.leader() != told {
+            self.lane(key).roster.note_ignored(partition, true);
+        }
         if !matches!(step, Step::Truncate(_)) {
             self.follow_leader(partition, partitions, cx);
         }

@@ -89,7 +89,7 @@ impl Watch {
             {
                 Health::Offline
             }
-            None if self.offline.remove(&partition) => Health::Online,
+            None | Some(Ok(_)) if self.offline.remove(&partition) => Health::Online,
             _ => return,
         };
         cx.send(METADATA_SHARD, Message::Lifecycle(LifecycleMessage::Partition(partition, health)));

@@ -1,7 +1,11 @@
 //! A follower's view of its log.
 
+use std::sync::Arc;
+
 use crate::id::{LeaderEpoch, Offset, TopicPartition};
-use crate::log::Epochs;
+use crate::io::context::Context;
+use crate::io::event::Adopted;
+use crate::log::{Epochs, Log, LogConfig};
 use crate::partition::Partitions;
 
 /// The facts of a log that the follower rules need.
@@ -34,11 +38,28 @@ impl Partitions {
             waiting.parked.is_empty() && waiting.cuts.is_empty() && self.storage.is_open(slot);
         Some(FollowerLog {
             start: watermarks.log_start(),
-            high_watermark: log.high_watermark().offset,
+            high_watermark: log.high_watermark_offset(),
             end,
             is_durable: is_quiet && end == watermarks.end().offset,
             epochs: log.epochs(),
         })
+    }
+
+    /// The config of a partition whose log is offline while its shard works.
+    pub(crate) fn offline_config(&self, partition: TopicPartition) -> Option<&LogConfig> {
+        self.storage.offline_log(self.slot(partition)?).map(Log::config)
+    }
+
+    /// Deletes an offline log and starts an empty one, as if the replica had left and returned.
+    pub(crate) fn replace_offline(
+        &mut self,
+        partition: TopicPartition,
+        start: u32,
+        cx: &mut Context<'_>,
+    ) {
+        let config = self.offline_config(partition).expect("the log is offline").clone();
+        self.remove(partition, cx);
+        self.create(Adopted::created(partition, start, Arc::new(config)), cx);
     }
 
     /// Drops the epochs in which this replica has led without appending a record (KAFKA-10706).

@@ -7,6 +7,7 @@ use crate::io::effect::{FileAction, Notice};
 use crate::io::event::{Failure, FileName, Health, Outcome};
 use crate::io::message::Message;
 use crate::journal::rescue;
+use crate::log::Log;
 use crate::storage::{LogSlot, Operation, Rescue, Storage, StorageNews};
 
 impl Storage {
@@ -40,6 +41,12 @@ impl Storage {
     /// Whether nothing may be promised any more.
     pub(crate) fn is_offline(&self) -> bool {
         self.health == Health::Offline
+    }
+
+    /// A log that is offline although its shard is not.
+    pub(crate) fn offline_log(&self, slot: LogSlot) -> Option<&Log> {
+        let stored = self.logs.get(&slot).filter(|_| !self.is_offline())?;
+        (stored.health == Health::Offline).then_some(&stored.log)
     }
 
     fn stop_promising(&mut self) {

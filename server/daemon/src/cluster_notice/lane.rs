@@ -1,5 +1,6 @@
 //! Log lines about followers.
 
+use corelog_core::id::TopicPartition;
 use corelog_core::io::notice::lane::{FollowerEvent, FollowerFault, LaneNotice};
 use corelog_core::io::peer::{PeerError, PeerFailure};
 use corelog_core::io::request::AppendError;
@@ -11,12 +12,19 @@ use crate::severity::Severity;
 pub(super) fn words(image: &Image, notice: &LaneNotice) -> (Severity, Refusal) {
     let (severity, what, remedy) = match notice {
         LaneNotice::Follower(partition, leader, event) => {
-            let topic = image.topic_by_id(partition.topic);
-            let topic = topic.map_or_else(|| partition.topic.to_string(), |t| t.name.to_string());
             let (severity, what, remedy) = follower(event);
-            let (index, leader) = (partition.index.0, leader.0);
-            (severity, format!("{topic}-{index}, led by broker {leader}, {what}"), remedy)
+            let (name, leader) = (name(image, *partition), leader.0);
+            (severity, format!("{name}, led by broker {leader}, {what}"), remedy)
         }
+        LaneNotice::Replaced(partition) => (
+            Severity::Warn,
+            format!(
+                "the offline replica of {} was deleted and is fetched again, because other brokers \
+                 have its records",
+                name(image, *partition)
+            ),
+            "check the disk: if the replica fails again, it stays offline until a restart",
+        ),
         LaneNotice::Unreachable(leader, address, failure) => (
             Severity::Warn,
             format!("fetches from broker {} at {address} fail: {failure}", leader.0),
@@ -39,6 +47,13 @@ pub(super) fn words(image: &Image, notice: &LaneNotice) -> (Severity, Refusal) {
         ),
     };
     (severity, Refusal::new(what, remedy))
+}
+
+fn name(image: &Image, partition: TopicPartition) -> String {
+    match image.topic_by_id(partition.topic) {
+        Some(topic) => format!("{}-{}", topic.name, partition.index.0),
+        None => format!("{partition:?}"),
+    }
 }
 
 fn follower(event: &FollowerEvent) -> (Severity, String, &'static str) {
@@ -120,7 +135,7 @@ fn explain(fault: &FollowerFault) -> (String, &'static str) {
 
 #[cfg(test)]
 mod tests {
-    use corelog_core::id::{Offset, TopicPartition};
+    use corelog_core::id::Offset;
     use corelog_core::metadata::record::BrokerId;
 
     use super::*;

@@ -13,6 +13,8 @@ use crate::record::FrameError;
 pub enum LaneNotice {
     /// Something has happened to a follower of this leader.
     Follower(TopicPartition, BrokerId, FollowerEvent),
+    /// An offline replica was deleted, and is fetched again.
+    Replaced(TopicPartition),
     /// Requests to a leader fail.
     Unreachable(BrokerId, Address, PeerFailure),
     /// The metadata have no address of a leader for the inter-broker listener.
