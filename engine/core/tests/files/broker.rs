@@ -14,6 +14,7 @@ use corelog_core::id::{
 use corelog_core::io::effect::{Effects, FileAction, FileEffect, Notice};
 use corelog_core::io::event::{Event, Failure, Outcome};
 use corelog_core::io::job::RunJob;
+use corelog_core::io::message::Message;
 use corelog_core::io::peer::SendToPeer;
 use corelog_core::io::request::{
     Append, AppendError, Delete, DeletedRange, Deletion, Fetch, FetchPart, Fetched, GroupCall,
@@ -25,7 +26,7 @@ use corelog_core::log::{LogConfig, Offsets, Piece, ReadError};
 use corelog_core::metadata::command::{Clamp, CreateTopics, Defaults, Limits, Mode, NewTopic};
 use corelog_core::metadata::record::Broker as Identity;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
-use corelog_core::metadata::{Command, Image};
+use corelog_core::metadata::{Command, Delta, Image, Record};
 use corelog_core::record::{BatchBuilder, BatchHeader, Codec, NewRecord, batch};
 use corelog_core::shard::Shard;
 use corelog_core::shard::registration::Standing;
@@ -246,6 +247,13 @@ impl Broker {
         let ticket = Ticket(self.tickets);
         self.settle([(0, Event::Request(ticket, request))].into());
         self.replies.remove(&ticket)
+    }
+
+    /// Has the shards apply records that are not in the metadata log.
+    pub(crate) fn publish(&mut self, records: &[Record]) {
+        let delta = Arc::new(Delta::from_records(&self.image, records).expect("valid records"));
+        let publish = |at| (at, Event::Message(ShardId(0), Message::Publish(delta.clone())));
+        self.settle((0..self.shards.len()).map(publish).collect());
     }
 
     pub(crate) fn create(&mut self, partitions: i32) {

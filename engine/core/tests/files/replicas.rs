@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use corelog_core::boot::effect::{BootAnswer, BootEffect, BootStep};
 use corelog_core::boot::{Boot, BootPlan, Role};
-use corelog_core::id::{DirectoryIndex, LeaderEpoch, PartitionIndex};
+use corelog_core::id::{DirectoryIndex, LeaderEpoch, Offset, PartitionIndex};
 use corelog_core::metadata::record::{BrokerId, DirectoryId, LeaderRecovery, PartitionRecord};
 use corelog_core::metadata::{Image, Record};
 
@@ -16,27 +16,30 @@ use super::{PARTITIONS, SHARDS};
 const REPLICAS: [&[(i32, u8)]; PARTITIONS as usize] =
     [&[(1, 3), (2, 20)], &[(2, 20), (1, 3)], &[(3, 30), (2, 20), (1, 3)], &[(2, 20), (3, 30)]];
 
+fn state(index: u32, replicas: &[(i32, u8)]) -> Record {
+    let brokers: Vec<_> = replicas.iter().map(|(broker, _)| BrokerId(*broker)).collect();
+    Record::Partition(PartitionRecord {
+        topic: TOPIC,
+        index: PartitionIndex(index),
+        leader: brokers[0],
+        isr: brokers.clone(),
+        replicas: brokers,
+        removing: Vec::new(),
+        adding: Vec::new(),
+        recovery: LeaderRecovery::Recovered,
+        leader_epoch: LeaderEpoch(0),
+        partition_epoch: 0,
+        directories: replicas.iter().map(|(_, id)| DirectoryId([*id; 16])).collect(),
+        eligible_leaders: None,
+        last_eligible_leaders: None,
+    })
+}
+
 fn cluster() -> Arc<Image> {
     let mut image = Image::default();
     image.replay(&Record::Topic { name: "numbers".into(), id: TOPIC }).expect("a new topic");
     for (index, replicas) in (0..).zip(REPLICAS) {
-        let brokers: Vec<_> = replicas.iter().map(|(broker, _)| BrokerId(*broker)).collect();
-        let state = PartitionRecord {
-            topic: TOPIC,
-            index: PartitionIndex(index),
-            leader: brokers[0],
-            isr: brokers.clone(),
-            replicas: brokers,
-            removing: Vec::new(),
-            adding: Vec::new(),
-            recovery: LeaderRecovery::Recovered,
-            leader_epoch: LeaderEpoch(0),
-            partition_epoch: 0,
-            directories: replicas.iter().map(|(_, id)| DirectoryId([*id; 16])).collect(),
-            eligible_leaders: None,
-            last_eligible_leaders: None,
-        };
-        image.replay(&Record::Partition(state)).expect("the next partition");
+        image.replay(&state(index, replicas)).expect("the next partition");
     }
     Arc::new(image)
 }
@@ -76,4 +79,31 @@ fn followed_partitions_are_no_strays() {
     assert_eq!(ends, [(0, 1), (1, 1), (2, 1)]);
     assert_eq!((strays, recovered.report.orphaned_partitions), (vec![3], 1));
     assert_eq!(recovered.report.absent, [], "directories of other brokers are not missing");
+}
+
+#[test]
+fn recovery_replays_nothing_of_the_log_that_a_replica_had_before_it_returned() {
+    let on = |broker: u8| state(0, &[(broker.into(), broker + 2)]);
+    for (is_truncated, is_flushed) in [(false, false), (false, true), (true, false)] {
+        let mut broker = Broker::start(&mut Directory::default(), 1).expect("fresh");
+        broker.create(1);
+        if is_truncated {
+            assert!(broker.append(0, 0));
+            assert_eq!(broker.cut(0, 0), Ok(Offset(0)));
+        }
+        assert!((0..5).all(|number| broker.append(0, number)));
+        broker.pass(if is_flushed { 10_000 } else { 0 });
+        broker.publish(&[on(2)]);
+        broker.publish(&[on(1)]);
+        for count in 0..3 {
+            let mut killed = broker.directory.clone();
+            let mut again = Broker::start(&mut killed, 1).expect("it starts again");
+            assert_eq!(
+                again.read(0),
+                Ok(count),
+                "truncated: {is_truncated}, flushed: {is_flushed}"
+            );
+            assert!(broker.append(0, count));
+        }
+    }
 }

@@ -150,3 +150,27 @@ fn retention_reports_its_first_deletions_and_sums_up_the_others() {
         assert_eq!(std::mem::take(&mut world.notices), [detailed(0), detailed(1), others]);
     }
 }
+
+fn truncate(world: &mut World, range: DeletedRange) -> Option<Result<Offset, ReadError>> {
+    let parts = vec![Deletion { partition: partition(0), range }];
+    let deadline = world.now.instant.plus_ms(1_000);
+    let ticket = world.ask(Request::Delete(Delete { parts, deadline }));
+    world.pass(0);
+    deleted(world, ticket)
+}
+
+#[test]
+fn a_truncation_flushes_only_if_it_removes_records() {
+    for (from, end, writes) in [(5, 3, 0), (3, 3, 0), (2, 2, 1)] {
+        let mut world = World::new(setup(1, 1));
+        (0..3).for_each(|_| assert_eq!(world.produce(append(0, 10)), Some(Ok(()))));
+        let answer = truncate(&mut world, DeletedRange::From(Offset(from)));
+        assert_eq!((answer, world.segment_writes), (Some(Ok(Offset(end))), writes), "{from}");
+        assert_eq!(world.produce(append(0, 10)), Some(Ok(())));
+    }
+}
+
+#[test]
+fn a_truncation_on_an_idle_shard_needs_no_other_event() {
+    assert_eq!(truncate(&mut filled(), DeletedRange::All(Offset(20))), Some(Ok(Offset(20))));
+}

@@ -6,6 +6,7 @@ mod cleaning;
 mod coordinators;
 mod deletion;
 mod disk;
+mod following;
 mod groups;
 mod leading;
 mod leaks;
