@@ -28,7 +28,7 @@ pub(super) fn words(image: &Image, notice: &LaneNotice) -> (Severity, Refusal) {
         LaneNotice::Unreachable(leader, address, failure) => (
             Severity::Warn,
             format!("fetches from broker {} at {address} fail: {failure}", leader.0),
-            "they are retried. If that broker is up, check its advertised.listeners and the network",
+            "they are retried. If it is up, check its advertised.listeners and the network",
         ),
         LaneNotice::NoAddress(leader, listener) => (
             Severity::Error,
