@@ -172,6 +172,11 @@ func (s *saramaClient) consume(ctx context.Context, r request) ([]record, error)
 	defer cancel()
 	config := saramaConfig()
 	config.Consumer.Fetch.Default = r.FetchBytes
+	if len(s.client.Brokers()) > 1 && len(r.Start) > 1 {
+		// Each partition's start sends ListOffsets, which queues behind a long poll for the earlier
+		// partitions. With Java brokers too, 120 partitions would take a minute.
+		config.Consumer.MaxWaitTime = 10 * time.Millisecond
+	}
 	if r.Isolation == readCommitted {
 		config.Consumer.IsolationLevel = sarama.ReadCommitted
 	}

@@ -10,7 +10,7 @@ import subprocess
 from producers import Producer
 from protocol import Record
 from report import eventually, expect
-from scenarios import make, noise
+from scenarios import await_leaders, noise
 
 FETCH, METADATA, FIND_COORDINATOR, DESCRIBE_GROUPS, SASL_HANDSHAKE = 1, 3, 10, 15, 17
 CREATE_TOPICS, INIT_PRODUCER_ID, DESCRIBE_CONFIGS, ALTER_CONFIGS = 19, 22, 32, 33
@@ -43,10 +43,14 @@ class Asker:
     def ask(self, key, version, **body):
         return self.wire.call("ask", key=key, version=version, body=body)
 
+    def create(self, topic, partitions):
+        self.helper.create(topic, partitions)
+
     def made(self, topic, partitions=1):
         """The id of the topic."""
         if topic not in self.topics:
-            make(self.helper, topic, partitions)
+            self.create(topic, partitions)
+            await_leaders(self.helper, topic, partitions)
             found = self.ask(METADATA, 12, Topics=[{"Topic": topic}])["Topics"][0]["TopicID"]
             self.topics[topic] = base64.b64encode(bytes(found)).decode()
         return self.topics[topic]

@@ -6,7 +6,7 @@ import tempfile
 
 from report import expect
 from scenarios import make
-from tools import contains, refusal
+from tools import TOPICS, contains, refusal
 
 LEADER_ELECTION = "org.apache.kafka.tools.LeaderElectionCommand"
 METADATA_QUORUM = "org.apache.kafka.tools.MetadataQuorumCommand"
@@ -43,8 +43,9 @@ def kafka_reassign_partitions(tools, helper, topic):
     """A partition can be told to stay where it is, and not to go where nobody is."""
     make(helper, topic)
     contains(tools.run(REASSIGN, "--list"), "No partition reassignments found.")
-    broker = int(status(tools)["LeaderId"])
-    for replicas, refused in (([broker], None), ([broker + 1], "broker")):
+    described = tools.run(TOPICS, "--describe", "--topic", topic)
+    brokers = [int(one) for one in re.search(r"Replicas: (\S+)", described)[1].split(",")]
+    for replicas, refused in ((brokers, None), ([max(brokers) + 1], "broker")):
         with tempfile.NamedTemporaryFile("w", suffix=".json") as wanted:
             partition = {"topic": topic, "partition": 0, "replicas": replicas}
             json.dump({"partitions": [partition], "version": 1}, wanted)
@@ -66,7 +67,7 @@ def status(tools):
 
 @tool_test
 def kafka_metadata_quorum(tools, helper, topic):
-    """One broker that follows itself without delay."""
+    """One voter that follows itself without delay. The brokers of a cluster are observers."""
     before = status(tools)
     make(helper, topic)
     after = status(tools)
@@ -74,5 +75,8 @@ def kafka_metadata_quorum(tools, helper, topic):
     expect((after["MaxFollowerLag"], after["LeaderEpoch"]), ("0", before["LeaderEpoch"]),
            "lag and epoch")
     contains(after["CurrentVoters"], f'"id": {after["LeaderId"]}')
-    [_, row] = tools.run(METADATA_QUORUM, "describe", "--replication").strip().splitlines()
+    replication = tools.run(METADATA_QUORUM, "describe", "--replication")
+    [_, row, *others] = replication.strip().splitlines()
+    observers = helper.replication if helper.replication > 1 else 0
+    expect([other.split()[-1] for other in others], ["Observer"] * observers, "other replicas")
     expect((row.split()[0], row.split()[-1]), (after["LeaderId"], "Leader"), "replication")

@@ -39,7 +39,7 @@ class Worker:
             "bootstrap.servers": stock.bootstrap, "group.id": name, "listeners": self.url}
         for kind in ("config", "offset", "status"):
             settings[f"{kind}.storage.topic"] = f"{name}-{kind}"
-            settings[f"{kind}.storage.replication.factor"] = 1
+            settings[f"{kind}.storage.replication.factor"] = helper.replication
         properties = directory / "worker.properties"
         properties.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
         self.command, self.process, self.written = [*stock.java, WORKER, properties], None, 0

@@ -147,7 +147,7 @@ def topics_that_go(fetcher):
     expect(fetcher.told({0: 1}), {0: (0, False)}, "it is there")
     helper.delete(fetcher.topic)
     eventually(fetcher.told, {0: (UNKNOWN_TOPIC_OR_PARTITION, False)}, "it is gone")
-    helper.create(fetcher.topic, 4)
+    fetcher.asker.create(fetcher.topic, 4)
     again = (INCONSISTENT_TOPIC_ID if by_id else 1, False)
     eventually(fetcher.told, {0: again}, "it is another one")
     expect(fetcher.told(), {0: again}, "each time")

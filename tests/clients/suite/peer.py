@@ -21,6 +21,9 @@ MIB = 1 << 20
 class Peer:
     """Started by its first request, and again after it hung or died."""
 
+    replication = 1  # of new topics, and also the number of brokers
+    cluster = None  # the `replicated.Brokers`, if there are several
+
     def __init__(self, name, command, log, environment, scenarios=("",), creates_topics=True,
                  groups=(), truncation=False, transactions=()):
         self.name, self.command, self.log, self.environment = name, command, log, environment
@@ -33,12 +36,19 @@ class Peer:
         self.busy = threading.Lock()  # one that several threads use, they use by call() or consume()
         self.owed = False  # an answer that nobody has read yet
 
-    def create(self, topic, partitions=1, replication=1, **configs):
+    def create(self, topic, partitions=1, replication=None, **configs):
+        replication = replication or self.replication
         self.call("create", topic=topic, partitions=partitions, replication=replication,
                   configs=dotted(configs))
+        self.await_metadata(topic, partitions)
 
     def delete(self, topic):
         self.call("delete", topic=topic)
+        self.await_metadata(topic, 0)
+
+    def await_metadata(self, topic, partitions):
+        if self.cluster:
+            self.cluster.await_metadata(topic, partitions)
 
     def partitions(self, topic):
         return self.call("partitions", topic=topic)
@@ -54,6 +64,7 @@ class Peer:
 
     def grow(self, topic, partitions):
         self.call("grow", topic=topic, partitions=partitions)
+        self.await_metadata(topic, partitions)
 
     def trim(self, topic, before, partition=0):
         """Deletes the records before an offset; where the partition starts then."""

@@ -2,6 +2,7 @@
 
 import collections
 import copy
+import fnmatch
 import socket
 import threading
 import time
@@ -20,13 +21,17 @@ checks_timings = False  # set by `run --timings`
 
 
 class Report:
-    """Runs tests whose name contains `only`; counts what came of them. Threads may share it."""
+    """Runs tests whose name contains `only`, or one of a list; counts what came of them.
+
+    Threads may share it.
+    """
 
     def __init__(self, only, bootstrap=None):
-        self.only = only
+        self.only = [only] if isinstance(only, str) else only or [""]
         self.address = bootstrap and bootstrap.rsplit(":", 1)
         self.counting = threading.Lock()
         self.counts = collections.Counter()
+        self.skips = {}  # why the tests whose name matches a pattern are not run
 
     def about(self, broker):
         """A report with the same totals, for the tests of another broker."""
@@ -35,13 +40,16 @@ class Report:
         return other
 
     def wants(self, name):
-        return self.only in name
+        return any(text in name for text in self.only)
 
     def test(self, name, body):
         if not self.wants(name):
             return
         started = time.monotonic()
         try:
+            for pattern, why in self.skips.items():
+                if fnmatch.fnmatch(name, pattern):
+                    raise Unsupported(why)
             body()
         except Unsupported as error:
             self.count("skipped", f"skipped {name}: {error}")

@@ -114,7 +114,8 @@ def create_with_invalid_name(client, topic, variant):
 
 @scenario(partitions=0)
 def create_with_too_many_replicas(client, topic):
-    expect_code(INVALID_REPLICATION_FACTOR, lambda: client.create(topic, 1, replication=3))
+    too_many = client.replication + 2
+    expect_code(INVALID_REPLICATION_FACTOR, lambda: client.create(topic, 1, replication=too_many))
     expect(client.partitions(topic), 0, "partitions of the refused topic")
 
 
@@ -472,5 +473,9 @@ def run_one(one, client, topic):
 def make(helper, topic, partitions=1):
     """Creates a topic and waits until each partition is led, so that nothing is retried."""
     helper.create(topic, partitions)
+    await_leaders(helper, topic, partitions)
+
+
+def await_leaders(helper, topic, partitions):
     wanted = [0] * partitions
     eventually(lambda: helper.led("ends", topic=topic), wanted, "ends of the new partitions")

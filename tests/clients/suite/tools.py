@@ -104,8 +104,8 @@ def kafka_topics(tools, helper, topic):
     tools.run(TOPICS, "--create", "--topic", topic, "--partitions", "3", "--config",
               "retention.ms=12345678")
     found = tools.run(TOPICS, "--describe", "--topic", topic)
-    contains(found, "PartitionCount: 3", "ReplicationFactor: 1", "retention.ms=12345678",
-             "Partition: 2")
+    contains(found, "PartitionCount: 3", f"ReplicationFactor: {helper.replication}",
+             "retention.ms=12345678", "Partition: 2")
     if topic not in tools.run(TOPICS, "--list").split():
         raise AssertionError("the topic is not listed")
     tools.run(TOPICS, "--delete", "--topic", topic)

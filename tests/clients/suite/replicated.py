@@ -1,0 +1,183 @@
+"""Three brokers under an Apache controller, in place of the suites' single node."""
+
+import functools
+import pathlib
+import sys
+from collections.abc import Sequence
+from typing import Any
+
+import answers
+import resuming
+import tools
+from clients import peers
+from peer import Peer
+from report import eventually, expect
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2]))
+
+from cluster.launch import Cluster
+
+BROKERS = (1, 2, 3)
+MIN_ISR = 2
+GROUP, TRANSACTION = 0, 1  # key types of FindCoordinator
+
+# Kafka's defaults, where the fault tests have smaller values.
+SESSIONS = {"broker.session.timeout.ms": 9_000, "broker.heartbeat.interval.ms": 2_000}
+SETTINGS = SESSIONS | {
+    "min.insync.replicas": MIN_ISR,
+    "replica.lag.time.max.ms": 30_000,
+    "replica.socket.timeout.ms": 30_000,
+    "offsets.topic.num.partitions": 50,
+    "transaction.state.log.num.partitions": 50,
+    "group.initial.rebalance.delay.ms": 3_000,
+}
+# Room for the largest records, and Corelog's default journal.
+CORELOG = {"memory.per.core": "2GiB", "journal.file.bytes": "32MiB", "journal.files": 4}
+
+# The tests of `restarts` that are about a single node.
+SKIPS = {
+    "epochs/*": "it expects one broker id, and one leader epoch for each start of that broker",
+    "restart/*/lost": "it needs write.caching and the loss of a partition's only replica",
+    "directories/*": "a broker of a cluster refuses moves between its directories",
+    "settings/*": "it checks the settings of a single node",
+    "telemetry/*": "it reads one broker's /metrics, and a client pushes to any broker",
+}
+
+
+class Brokers:
+    """Stands in for a `broker.Broker`. Clients bootstrap from broker 1.
+
+    Without a binary the brokers are Java's. Each `kill` takes the next broker.
+    """
+
+    def __init__(self, binary: str | None, data: pathlib.Path, log: pathlib.Path,
+                 *settings: str) -> None:
+        self.name, self.log = "Corelog" if binary else "Apache Kafka", log
+        chosen = dict(setting.split("=", 1) for setting in settings)
+        self.cluster = Cluster(
+            binary or "", data, ["corelog" if binary else "java"] * len(BROKERS),
+            settings=SETTINGS | chosen, corelog_settings=CORELOG | chosen,
+            controller_settings=SESSIONS | {"min.insync.replicas": MIN_ISR})
+        self.kills = 0
+        self.observers: dict[int, Peer] = {}
+
+    @property
+    def bootstrap(self) -> str:
+        return self.cluster.broker(1).address
+
+    @property
+    def address(self) -> tuple[str, int]:
+        return self.cluster.broker(1).host, self.cluster.broker(1).port
+
+    @property
+    def data(self) -> pathlib.Path:
+        return self.cluster.broker(1).data
+
+    def start(self) -> None:
+        if self.cluster.nodes:
+            self.cluster.start_all([node for node in self.cluster.brokers if not node.is_running])
+        else:
+            self.cluster.start()
+            self.observers = self.wires()
+            Peer.replication, Peer.cluster = len(BROKERS), self
+        self.gather_logs()
+
+    def stop(self) -> None:
+        for wire in self.observers.values():
+            wire.stop()
+        self.cluster.close()
+        self.gather_logs()
+
+    def gather_logs(self) -> None:
+        """Copies the brokers' logs to `log`, each line after its broker's id."""
+        if nodes := [node for node in self.cluster.brokers if node.log.exists()]:
+            self.log.write_text("".join(
+                f"broker {node.id}: {line}\n" for node in nodes
+                for line in node.log.read_text(errors="replace").splitlines()))
+
+    def restart(self) -> None:
+        """A rolling restart, which moves every leadership."""
+        for node in self.cluster.brokers:
+            self.observers[node.id].stop()  # it would not notice that its connection has closed
+            node.stop()
+            node.start()
+            self.await_full_isrs()
+
+    def kill(self) -> None:
+        self.await_full_isrs()
+        node = self.cluster.brokers[self.kills % len(BROKERS)]
+        self.observers[node.id].stop()
+        node.kill()
+        self.kills += 1
+
+    def await_full_isrs(self) -> None:
+        eventually(lambda: self.cluster.tool(
+            tools.TOPICS, "--bootstrap-server", self.cluster.bootstrap, "--describe",
+            "--under-replicated-partitions").count("Isr:"), 0, "under-replicated partitions")
+
+    def await_metadata(self, topic: str, partitions: int) -> None:
+        """Brokers apply a change after the controller has confirmed it, each in its own time."""
+        def count(wire: Peer) -> int:
+            found = wire.call("ask", key=answers.METADATA, version=12, body={
+                "AllowAutoTopicCreation": False, "Topics": [{"Topic": topic}]})
+            return len(found["Topics"][0]["Partitions"] or [])
+
+        for broker, wire in self.observers.items():
+            eventually(functools.partial(count, wire), partitions,
+                       f"partitions of {topic} on broker {broker}")
+
+    def wires(self) -> dict[int, Peer]:
+        """A new wire client for each broker."""
+        return {node.id: peers(node.address)["wire"] for node in self.cluster.brokers}
+
+
+class Asker(answers.Asker):
+    """Asks broker 1, which leads the topics created here, or else the request's coordinator."""
+
+    def __init__(self, wires: dict[int, Peer], helper: Peer) -> None:
+        super().__init__(wires[1], helper)
+        self.wires = wires
+
+    def ask(self, key: int, version: int, **body: Any) -> Any:
+        if key == answers.DESCRIBE_GROUPS:
+            broker = self.coordinator(GROUP, body["Groups"][0])
+        elif key == answers.CONSUMER_GROUP_HEARTBEAT:
+            broker = self.coordinator(GROUP, body["Group"])
+        elif key == resuming.DESCRIBE_TRANSACTIONS:
+            broker = self.coordinator(TRANSACTION, body["TransactionalIDs"][0])
+        elif body.get("TransactionalID"):
+            broker = self.coordinator(TRANSACTION, body["TransactionalID"])
+        else:
+            broker = 1
+        return self.wires[broker].call("ask", key=key, version=version, body=body)
+
+    def coordinator(self, kind: int, name: str) -> int:
+        def find() -> Any:
+            return self.ask(answers.FIND_COORDINATOR, 4, CoordinatorType=kind,
+                            CoordinatorKeys=[name])["Coordinators"][0]
+
+        return int(resuming.persist(find)["NodeID"])
+
+    def create(self, topic: str, partitions: int) -> None:
+        assignment = [{"Partition": index, "Replicas": BROKERS} for index in range(partitions)]
+        [created] = self.ask(answers.CREATE_TOPICS, 7, TimeoutMillis=30_000, Topics=[{
+            "Topic": topic, "NumPartitions": -1, "ReplicationFactor": -1,
+            "ReplicaAssignment": assignment}])["Topics"]
+        expect(created["ErrorCode"], 0, f"the creation of {topic}")
+        self.helper.await_metadata(topic, partitions)
+
+
+def check_replication(asker: Asker) -> None:
+    """Every topic, the internal ones too, has three in-sync replicas and needs two."""
+    def topics() -> Sequence[Any]:
+        return asker.ask(answers.METADATA, 12, Topics=None)["Topics"] or []
+
+    eventually(lambda: sorted({
+        topic["Topic"] for topic in topics() for partition in topic["Partitions"]
+        if sorted(partition["ISR"]) != list(BROKERS)}), [], "topics without three in-sync replicas")
+    described = asker.ask(answers.DESCRIBE_CONFIGS, 4, Resources=[
+        {"ResourceType": answers.TOPIC, "ResourceName": topic["Topic"],
+         "ConfigNames": ["min.insync.replicas"]} for topic in topics()])
+    for topic in described["Resources"] or []:
+        expect([config["Value"] for config in topic["Configs"]], [str(MIN_ISR)],
+               f"min.insync.replicas of {topic['ResourceName']}")
