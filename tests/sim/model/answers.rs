@@ -249,14 +249,9 @@ impl Model {
         let found = match result {
             Ok(found) => *found,
             Err(error) => {
-                let part = FetchPart {
-                    partition,
-                    offset: Offset::ZERO,
-                    max_bytes: 0,
-                    epoch: lookup.epoch,
-                    last_epoch: None,
-                    log_start: Default::default(),
-                };
+                let (offset, log_start, epoch) = (Offset::ZERO, Offset::ZERO, lookup.epoch);
+                let (max_bytes, last_epoch) = (0, None);
+                let part = FetchPart { partition, offset, max_bytes, epoch, last_epoch, log_start };
                 return self
                     .unread(&part, known, *error)
                     .map_err(|why| format!("{lookup:?}: {why}"));

@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 
 use crate::id::TopicPartition;
 use crate::io::disk::Health;
-use crate::io::event::Failure;
+use crate::io::failure::Failure;
 use crate::io::notice::observer::ObserverFailure;
 use crate::io::peer::{PeerError, PeerFailure};
 use crate::metadata::image::Address;

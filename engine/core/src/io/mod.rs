@@ -7,6 +7,7 @@ pub mod disk;
 pub mod dynamic;
 pub mod effect;
 pub mod event;
+mod failure;
 pub mod followers;
 pub mod job;
 pub mod lifecycle;
