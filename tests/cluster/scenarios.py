@@ -9,10 +9,10 @@ from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from report import say
 
 from . import replicas
-from .admin import Partition, ask, partitions, require, until
+from .admin import PATIENCE_S, Partition, ask, partitions, require, until
 from .faults import OUTAGE_S
 from .stage import Stage
-from .workload import CALL_S, LEDGER, Ledger, client_settings, compare
+from .workload import LEDGER, Ledger, client_settings, compare
 
 LEADER_ELECTION = "org.apache.kafka.tools.LeaderElectionCommand"
 REASSIGN = "org.apache.kafka.tools.reassign.ReassignPartitionsCommand"
@@ -36,7 +36,7 @@ def send(stage: Stage, topic: str, numbers: range, acks: str = "all") -> list[in
     for number in numbers:
         producer.produce(topic, b"", b"%d" % number, 0,
                          on_delivery=lambda error, _: codes.append(error.code() if error else 0))
-    assert producer.flush(CALL_S) == 0, f"records for {topic} get no response"
+    assert producer.flush(PATIENCE_S) == 0, f"records for {topic} get no response"
     return codes
 
 

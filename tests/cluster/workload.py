@@ -5,8 +5,11 @@ import functools
 import itertools
 import logging
 import re
+import sys
 import threading
-from collections.abc import Iterator, Sequence
+import traceback
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import Future
 from typing import Any
 
 from confluent_kafka import (
@@ -43,12 +46,13 @@ LEDGER_REPLICAS = ((1, 2, 3), (1, 3, 2), (1, 2, 3))
 SPREAD_REPLICAS = ((1, 2, 3), (2, 3, 1), (3, 1, 2))
 INDEXES = range(len(LEDGER_REPLICAS))
 
-TICK_S = 0.1
-CALL_S = 30
+CALL_S = 15
 TRANSACTION_TIMEOUT_MS = 10_000
 GROUP_SESSION_MS = 10_000
 TRANSACTION_RECORDS = 300
 ABORT_EVERY = 5
+# So that most faults meet an open transaction with pending offsets.
+OPEN_S = 0.3
 # Above `journal.direct.bytes`, so that both ways to a segment are used.
 LARGE_BYTES, LARGE_EVERY = 70_000, 200
 # No fault excuses these errors.
@@ -66,9 +70,7 @@ def client_settings(cluster: Cluster, name: str) -> dict[str, Any]:
     return {
         "bootstrap.servers": cluster.bootstrap, "client.id": name, "logger": logger,
         "socket.timeout.ms": 5000, "socket.connection.setup.timeout.ms": 3000,
-        "reconnect.backoff.max.ms": 1000, "topic.metadata.refresh.interval.ms": 2000,
-        # Otherwise librdkafka may wait for a coordinator that it has forgotten: its issue 5511.
-        "metadata.recovery.strategy": "none"}
+        "reconnect.backoff.max.ms": 1000, "topic.metadata.refresh.interval.ms": 2000}
 
 
 def coordinated_by(broker: int, prefix: str) -> str:
@@ -86,6 +88,8 @@ def coordinated_by(broker: int, prefix: str) -> str:
 class Client(threading.Thread):
     """Calls `step` until it is stopped. `progress` counts its successes."""
 
+    pause_s = 0.3
+
     def __init__(self, cluster: Cluster, name: str) -> None:
         super().__init__(name=name, daemon=True)
         self.cluster, self.settings = cluster, client_settings(cluster, name)
@@ -95,7 +99,7 @@ class Client(threading.Thread):
 
     def run(self) -> None:
         try:
-            while not self.over.wait(TICK_S):
+            while not self.over.wait(self.pause_s):
                 try:
                     self.step()
                 except (KafkaException, KafkaFailure, RuntimeError, OSError) as error:
@@ -125,13 +129,20 @@ class Client(threading.Thread):
 
         def attempt() -> None:
             self.check_health()
-            require(self.progress >= wanted, f"{self.name} makes no progress")
+            require(self.progress >= wanted, f"{self.name} makes no progress in {self.place()}")
 
         until(attempt)
+
+    def place(self) -> str:
+        """The line that the client's thread executes."""
+        frame = sys._current_frames().get(self.ident or 0)
+        return str(frame and traceback.extract_stack(frame)[-1].line)
 
 
 class Ledger(Client):
     """An idempotent producer with acks=all that never gives up a record, so no send may fail."""
+
+    pause_s = 0.1
 
     def __init__(self, cluster: Cluster, topic: str, partitions: int, per_tick: int = 1) -> None:
         super().__init__(cluster, f"{topic}-writer")
@@ -220,6 +231,23 @@ def poll(consumer: Consumer) -> Iterator[Message]:
         yield message
 
 
+def bounded(call: Callable[..., object], *arguments: object) -> None:
+    """Passes a timeout, and enforces it: librdkafka may hang after its coordinator was fenced."""
+    outcome: Future[object] = Future()
+
+    def run() -> None:
+        try:
+            outcome.set_result(call(*arguments, CALL_S))
+        except KafkaException as error:
+            outcome.set_exception(error)
+
+    threading.Thread(target=run, daemon=True).start()
+    try:
+        outcome.result(CALL_S + 2)
+    except TimeoutError:
+        raise RuntimeError(f"librdkafka ignores the timeout of {call.__name__}") from None
+
+
 class Reader(Client):
     """A member of a classic group. Before each commit it checks the previous one."""
 
@@ -272,6 +300,8 @@ class Copier(Client):
 class RdkafkaCopier(Copier):
     """Uses the transaction protocol before KIP-890, in a classic group."""
 
+    pause_s = 0.05
+
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster, "rdkafka-copy", group_coordinator=1)
         self.producer: Producer | None = None
@@ -281,8 +311,10 @@ class RdkafkaCopier(Copier):
     def open(self) -> None:
         self.producer = Producer(self.settings | {
             "transactional.id": self.transactional_id, "request.timeout.ms": 4000,
-            "transaction.timeout.ms": TRANSACTION_TIMEOUT_MS})
-        self.producer.init_transactions(CALL_S)
+            "transaction.timeout.ms": TRANSACTION_TIMEOUT_MS,
+            # Otherwise it may wait for a coordinator that it has forgotten: its issue 5511.
+            "metadata.recovery.strategy": "none"})
+        bounded(self.producer.init_transactions)
         self.consumer = member(self, self.group)
         self.consumer.subscribe([LEDGER], on_assign=lambda *_: self.batch.clear())
 
@@ -299,15 +331,16 @@ class RdkafkaCopier(Copier):
         for message in self.batch:
             self.producer.produce(self.topic, message.value(), message.key(), message.partition())
         following = {message.partition(): message.offset() + 1 for message in self.batch}
-        self.producer.send_offsets_to_transaction(
-            [TopicPartition(LEDGER, *place) for place in following.items()],
-            self.consumer.consumer_group_metadata(), CALL_S)
+        bounded(self.producer.send_offsets_to_transaction,
+                [TopicPartition(LEDGER, *place) for place in following.items()],
+                self.consumer.consumer_group_metadata())
+        self.over.wait(OPEN_S)
         if next(self.turns) % ABORT_EVERY:
-            self.producer.commit_transaction(CALL_S)
+            bounded(self.producer.commit_transaction)
             self.progress += 1
             return
-        self.producer.flush(CALL_S)
-        self.producer.abort_transaction(CALL_S)
+        bounded(self.producer.flush)
+        bounded(self.producer.abort_transaction)
         firsts = {message.partition(): message.offset() for message in reversed(self.batch)}
         places = [TopicPartition(LEDGER, *place) for place in firsts.items()]
         for place in places:
