@@ -62,16 +62,24 @@ impl PendingTruncations {
     pub(crate) fn run(&mut self, layout: &Layout) {
         self.0.retain(|segment, len| {
             let path = layout.segment(*segment);
-            let truncated = open_evicted(&path).and_then(|file| {
-                segment_file::reaches(&file, *len)?;
-                try_truncate(&file, *len)
-            });
+            let truncated = truncate_if_unread(&path, *len);
             if let Err(error) = &truncated {
                 tracing::warn!(path = %path.display(), %error, "cannot truncate a segment");
             }
             matches!(truncated, Ok(false))
         });
     }
+}
+
+/// Returns whether nothing remains to be done. A truncation is delayed, so the file's partition may
+/// have been deleted or reassigned meanwhile.
+fn truncate_if_unread(path: &Path, len: u64) -> io::Result<bool> {
+    let file = match open_evicted(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(true),
+        opened => opened?,
+    };
+    segment_file::reaches(&file, len)?;
+    try_truncate(&file, len)
 }
 
 #[cfg(test)]
@@ -133,5 +141,11 @@ pub(super) mod tests {
             assert_eq!(fs::metadata(&path).expect("there").len(), expected);
             assert!(pending.is_empty());
         }
+    }
+
+    #[test]
+    fn the_truncation_of_a_removed_file_is_no_error() {
+        let dir = TestDir::new();
+        assert!(matches!(truncate_if_unread(&dir.path().join("removed.log"), 1), Ok(true)));
     }
 }
