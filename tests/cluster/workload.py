@@ -32,6 +32,7 @@ from .admin import (
     TRANSACTIONS_TOPIC,
     Admin,
     Partition,
+    partitions,
     require,
     until,
 )
@@ -144,11 +145,11 @@ class Ledger(Client):
 
     pause_s = 0.1
 
-    def __init__(self, cluster: Cluster, topic: str, partitions: int, per_tick: int = 1) -> None:
+    def __init__(self, cluster: Cluster, topic: str, count: int, per_tick: int = 1) -> None:
         super().__init__(cluster, f"{topic}-writer")
         self.topic, self.per_tick = topic, per_tick
         self.sent = 0
-        self.acknowledged: list[list[Numbered]] = [[] for _ in range(partitions)]
+        self.acknowledged: list[list[Numbered]] = [[] for _ in range(count)]
         self.producer = Producer(self.settings | {
             "enable.idempotence": True, "acks": "all", "message.timeout.ms": 0,
             "request.timeout.ms": 4000, "queue.buffering.max.kbytes": 32 << 10})
@@ -395,9 +396,9 @@ class JavaCopier(Copier):
 def compare(admin: Admin, partition: Partition) -> Replica:
     """Checks that all replicas are equal below the high watermark, and returns one."""
     def high_watermark() -> int:
-        current = admin.await_partitions(partition.topic, lambda one: one.leader >= 0)
-        leader = admin.cluster.broker(current[partition.index].leader)
-        return replicas.high_watermark(leader, partition)
+        current = partitions(admin.any_broker(), partition.topic)[partition.index]
+        require(current.leader >= 0, current.describe())
+        return replicas.high_watermark(admin.cluster.broker(current.leader), partition)
 
     end = until(high_watermark)
     read = [replicas.read(admin.cluster.broker(one), partition, end) for one in partition.replicas]
