@@ -74,6 +74,11 @@ pub(super) enum Failure {
         "partition {partition} of `{topic}` has no offset {offset}, it has {earliest} to {latest}"
     )]
     NoOffset { topic: String, partition: i32, offset: i64, earliest: i64, latest: i64 },
+    #[error(
+        "partition {partition} of `{topic}` was truncated to offset {end}: records from there to \
+         offset {before} are lost, as after an unclean leader election"
+    )]
+    Truncated { topic: String, partition: i32, end: i64, before: i64 },
     #[error("an offset is one of a partition, and `{topic}` has {count} of them: add --partition")]
     WhichPartition { topic: String, count: usize },
     /// What is stored, or came over the network, is not a record batch.
@@ -115,6 +120,11 @@ impl Failure {
     /// For `map_err`: an error of reading this file or directory.
     pub(super) fn reading(path: &Path) -> impl FnOnce(io::Error) -> Failure {
         |error| Failure::Read { path: path.to_owned(), error }
+    }
+
+    /// Whether a broker has responded with this error.
+    pub(super) fn has_code(&self, wanted: ErrorCode) -> bool {
+        matches!(self, Failure::Refused { code, .. } if *code == wanted)
     }
 
     /// Whether the reader of our output has closed the pipe.

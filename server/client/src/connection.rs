@@ -42,6 +42,7 @@ pub struct Connection {
     options: Options,
     stream: Stream,
     served: Vec<ApiVersion>,
+    is_broken: bool,
 }
 
 /// A request that was sent and whose response is to be received.
@@ -62,10 +63,34 @@ impl Connection {
     /// Connects to `HOST:PORT` and asks for the versions it serves.
     pub fn open(address: &str, options: Options) -> Result<Connection, ClientError> {
         let stream = connect(address, options)?;
-        let mut connection =
-            Connection { address: address.to_owned(), options, stream, served: Vec::new() };
+        let mut connection = Connection {
+            address: address.to_owned(),
+            options,
+            stream,
+            served: Vec::new(),
+            is_broken: false,
+        };
         connection.served = connection.api_versions()?;
         Ok(connection)
+    }
+
+    /// Changes the longest wait for one read or write.
+    pub fn set_timeout(&mut self, timeout: Duration) -> Result<(), ClientError> {
+        self.options.timeout = timeout;
+        let result = self.stream.set_patience(timeout);
+        result.map_err(|error| ClientError::Unreachable { address: self.address.clone(), error })
+    }
+
+    /// Whether a read or write has failed, so that responses may no longer match requests.
+    #[must_use]
+    pub fn is_broken(&self) -> bool {
+        self.is_broken
+    }
+
+    /// The address that it was opened with.
+    #[must_use]
+    pub fn address(&self) -> &str {
+        &self.address
     }
 
     /// Sends a request and waits for its response.
@@ -156,14 +181,19 @@ impl Connection {
         self.stream.send(version, request).map_err(|error| self.failed(R::API, error))
     }
 
-    fn decode<R: Request>(&self, frame: Bytes, version: i16) -> Result<R::Response, ClientError> {
+    fn decode<R: Request>(
+        &mut self,
+        frame: Bytes,
+        version: i16,
+    ) -> Result<R::Response, ClientError> {
         match decode_response(frame, version) {
             Ok((_, response)) => Ok(response),
             Err(error) => Err(self.failed(R::API, StreamError::Decode(error))),
         }
     }
 
-    fn failed(&self, api: ApiKey, error: StreamError) -> ClientError {
+    fn failed(&mut self, api: ApiKey, error: StreamError) -> ClientError {
+        self.is_broken |= !matches!(error, StreamError::Encode(_));
         let address = self.address.clone();
         match error {
             StreamError::Io(error) => match error.kind() {

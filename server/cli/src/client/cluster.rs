@@ -7,15 +7,14 @@ use std::time::{Duration, Instant};
 use corelog_client::ClientError;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::metadata::{
-    MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponseBroker,
-    MetadataResponsePartition, MetadataResponseTopic,
+    MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponsePartition,
+    MetadataResponseTopic,
 };
 use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
 use super::connection::{self, Connection};
 use crate::failure::{Failure, check};
-use crate::progress;
 
 /// How long a topic may take to show up: a broker of a cluster learns of a new one with a delay.
 const TOPIC_PATIENCE: Duration = Duration::from_secs(1);
@@ -24,7 +23,14 @@ const TOPIC_PAUSE: Duration = Duration::from_millis(100);
 /// The brokers known so far.
 #[derive(Debug)]
 pub(crate) struct Cluster {
+    /// The addresses of `--bootstrap`.
+    seeds: Vec<String>,
+    /// The broker that is asked for metadata.
     bootstrap: Connection,
+    /// Whether another broker is to take its place.
+    is_suspect: bool,
+    /// Whether metadata have named a second broker.
+    has_several: bool,
     controller: i32,
     /// `HOST:PORT` by number.
     addresses: BTreeMap<i32, String>,
@@ -41,12 +47,15 @@ pub(crate) struct Topic {
     pub(crate) partitions: Vec<Partition>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Partition {
     pub(crate) index: i32,
     pub(crate) leader: Option<i32>,
     pub(crate) replicas: Vec<i32>,
     pub(crate) in_sync: Vec<i32>,
+    /// `None` from brokers that do not report it.
+    pub(crate) leader_epoch: Option<i32>,
+    pub(crate) offline: Vec<i32>,
 }
 
 impl Cluster {
@@ -55,20 +64,21 @@ impl Cluster {
     /// # Errors
     /// That of the last one.
     pub(crate) fn connect(bootstrap: &str) -> Result<Cluster, ClientError> {
-        let mut failure = ClientError::NotAnAddress(bootstrap.to_owned());
-        for address in bootstrap.split(',').map(str::trim) {
-            progress::set(format_args!("waiting for the cluster at {address}"));
-            match connection::open(address) {
-                Ok(bootstrap) => return Ok(Cluster::new(bootstrap)),
-                Err(error) => failure = error,
-            }
-        }
-        Err(failure)
+        let seeds: Vec<String> = bootstrap.split(',').map(|one| one.trim().to_owned()).collect();
+        Ok(Cluster {
+            bootstrap: connection::open_any(&seeds)?,
+            seeds,
+            is_suspect: false,
+            has_several: false,
+            controller: -1,
+            addresses: BTreeMap::new(),
+            connections: BTreeMap::new(),
+        })
     }
 
-    fn new(bootstrap: Connection) -> Cluster {
-        let (addresses, connections) = (BTreeMap::new(), BTreeMap::new());
-        Cluster { bootstrap, controller: -1, addresses, connections }
+    /// Whether metadata have shown more than one broker, so that leaders can change.
+    pub(crate) fn has_several_brokers(&self) -> bool {
+        self.has_several
     }
 
     /// The topic of this name. It is not created.
@@ -78,22 +88,18 @@ impl Cluster {
     pub(crate) fn topic(&mut self, name: &str) -> Result<Topic, Failure> {
         let deadline = Instant::now() + TOPIC_PATIENCE;
         loop {
-            let wanted = MetadataRequestTopic { name: Some(name.into()), ..Default::default() };
-            let found = self.metadata(Some(vec![wanted]))?.topics.into_iter().next();
-            match found {
-                Some(topic) if topic.error_code == ErrorCode::UnknownTopicOrPartition => {
-                    if Instant::now() > deadline {
-                        return Err(Failure::NoTopic(name.to_owned()));
-                    }
-                    thread::sleep(TOPIC_PAUSE);
-                }
-                Some(topic) => {
-                    check(topic.error_code, None, || format!("topic `{name}`"))?;
-                    return Ok(Topic::new(topic));
-                }
-                None => return Err(Failure::NoAnswer { what: format!("topic `{name}`") }),
+            match self.find_topic(name)? {
+                Some(topic) => return Ok(topic),
+                None if Instant::now() > deadline => return Err(Failure::NoTopic(name.to_owned())),
+                None => self.suspect(),
             }
+            thread::sleep(TOPIC_PAUSE);
         }
+    }
+
+    /// The topic of this name, if one broker knows it now.
+    pub(crate) fn find_topic(&mut self, name: &str) -> Result<Option<Topic>, Failure> {
+        named(name, self.metadata(Some(&[name]))?)
     }
 
     /// All topics, by name.
@@ -104,47 +110,60 @@ impl Cluster {
         Ok(topics)
     }
 
-    fn metadata(
-        &mut self,
-        topics: Option<Vec<MetadataRequestTopic>>,
-    ) -> Result<MetadataResponse, ClientError> {
-        // Older brokers create missing topics, whatever the request says.
-        let oldest_without = 4;
-        let can_say = self.bootstrap.version::<MetadataRequest>()? >= oldest_without;
-        let request =
-            MetadataRequest { topics, allow_auto_topic_creation: !can_say, ..Default::default() };
-        let response = self.bootstrap.call(&request)?;
+    /// Tries as many brokers as are known, if connections break.
+    fn metadata(&mut self, topics: Option<&[&str]>) -> Result<MetadataResponse, ClientError> {
+        let mut alternatives = self.candidates().len() - 1;
+        let response = loop {
+            match metadata_of(self.any()?, topics) {
+                Err(_) if alternatives > 0 && self.bootstrap.is_broken() => alternatives -= 1,
+                result => break result?,
+            }
+        };
         self.controller = response.controller_id;
-        let named =
-            |broker: &MetadataResponseBroker| (broker.node_id, address(&broker.host, broker.port));
-        self.addresses = response.brokers.iter().map(named).collect();
+        self.addresses.clear();
+        for broker in &response.brokers {
+            self.learn(broker.node_id, &broker.host, broker.port);
+        }
+        // Fenced brokers are not listed, but keep their replicas.
+        let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+        let mut replicas = partitions.flat_map(|partition| &partition.replica_nodes);
+        self.has_several |= replicas.any(|node| !self.addresses.contains_key(node));
         Ok(response)
     }
 
     /// Where a broker is that metadata may not have named yet.
     pub(super) fn learn(&mut self, node: i32, host: &str, port: i32) {
         self.addresses.insert(node, address(host, port));
+        self.has_several |= self.addresses.len() > 1;
     }
 
     /// The numbers of all brokers.
     pub(crate) fn brokers(&mut self) -> Result<Vec<i32>, ClientError> {
-        self.metadata(Some(Vec::new()))?;
+        self.metadata(Some(&[]))?;
         Ok(self.addresses.keys().copied().collect())
     }
 
-    /// The broker of this number, which another has named.
+    /// Asks for the brokers, unless they are known.
+    pub(super) fn discover(&mut self) -> Result<(), ClientError> {
+        if self.addresses.is_empty() {
+            self.brokers()?;
+        }
+        Ok(())
+    }
+
+    /// The broker of this number, which another has named. A broken connection is replaced.
     pub(crate) fn broker(&mut self, node: i32) -> Result<&mut Connection, ClientError> {
         use std::collections::btree_map::Entry;
+        if self.connections.get(&node).is_some_and(Connection::is_broken) {
+            self.connections.remove(&node);
+        }
         match self.connections.entry(node) {
             Entry::Occupied(connection) => Ok(connection.into_mut()),
             Entry::Vacant(place) => {
                 let address = self.addresses.get(&node).ok_or(ClientError::NoBroker(node))?;
-                let opened =
-                    connection::open(address).map_err(|error| ClientError::Advertised {
-                        node,
-                        address: address.clone(),
-                        error: Box::new(error),
-                    })?;
+                let opened = connection::open(address, self.has_several).map_err(|error| {
+                    ClientError::Advertised { node, address: address.clone(), error: error.into() }
+                })?;
                 Ok(place.insert(opened))
             }
         }
@@ -152,13 +171,72 @@ impl Cluster {
 
     /// The controller, which changes topics.
     pub(crate) fn controller(&mut self) -> Result<&mut Connection, ClientError> {
-        self.metadata(Some(Vec::new()))?;
+        self.metadata(Some(&[]))?;
         self.broker(self.controller)
     }
 
     /// Any broker.
-    pub(crate) fn any(&mut self) -> &mut Connection {
-        &mut self.bootstrap
+    pub(crate) fn any(&mut self) -> Result<&mut Connection, ClientError> {
+        if self.is_suspect || self.bootstrap.is_broken() {
+            self.bootstrap = connection::open_any(&self.candidates())?;
+            self.is_suspect = false;
+        }
+        Ok(&mut self.bootstrap)
+    }
+
+    /// The metadata may be stale: another broker is to give the next.
+    pub(super) fn suspect(&mut self) {
+        self.is_suspect = self.has_several;
+    }
+
+    fn candidates(&self) -> Vec<String> {
+        let listed = self.addresses.values().filter(|_| self.has_several);
+        rotated(listed.cloned().collect(), &self.seeds, self.bootstrap.address())
+    }
+}
+
+/// The listed brokers from the one after `current` on, then the other seeds, and `current` last.
+fn rotated(mut listed: Vec<String>, seeds: &[String], current: &str) -> Vec<String> {
+    let at = listed.iter().position(|address| address == current).unwrap_or(0);
+    listed.rotate_left(at);
+    for seed in seeds {
+        if !listed.contains(seed) {
+            listed.push(seed.clone());
+        }
+    }
+    listed.retain(|address| address != current);
+    listed.push(current.to_owned());
+    listed
+}
+
+fn metadata_of(
+    broker: &mut Connection,
+    topics: Option<&[&str]>,
+) -> Result<MetadataResponse, ClientError> {
+    let wanted =
+        |name: &&str| MetadataRequestTopic { name: Some((*name).into()), ..Default::default() };
+    let topics = topics.map(|names| names.iter().map(wanted).collect());
+    // Older brokers create missing topics, whatever the request says.
+    let oldest_without = 4;
+    let can_say = broker.version::<MetadataRequest>()? >= oldest_without;
+    broker.call(&MetadataRequest {
+        topics,
+        allow_auto_topic_creation: !can_say,
+        ..Default::default()
+    })
+}
+
+/// The topic of this name as one broker knows it.
+pub(crate) fn topic_at(broker: &mut Connection, name: &str) -> Result<Option<Topic>, Failure> {
+    named(name, metadata_of(broker, Some(&[name]))?)
+}
+
+fn named(name: &str, response: MetadataResponse) -> Result<Option<Topic>, Failure> {
+    let what = || format!("topic `{name}`");
+    match response.topics.into_iter().next() {
+        Some(topic) if topic.error_code == ErrorCode::UnknownTopicOrPartition => Ok(None),
+        Some(topic) => check(topic.error_code, None, what).map(|()| Some(Topic::new(topic))),
+        None => Err(Failure::NoAnswer { what: what() }),
     }
 }
 
@@ -210,6 +288,8 @@ impl Partition {
             leader: (partition.leader_id >= 0).then_some(partition.leader_id),
             replicas: partition.replica_nodes,
             in_sync: partition.isr_nodes,
+            leader_epoch: (partition.leader_epoch >= 0).then_some(partition.leader_epoch),
+            offline: partition.offline_replicas,
         }
     }
 }
@@ -234,5 +314,24 @@ fn address(host: &str, port: i32) -> String {
     match host.contains(':') {
         true => format!("[{host}]:{port}"),
         false => format!("{host}:{port}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_current_broker_is_tried_last() {
+        let split = |text: &str| text.chars().map(String::from).collect::<Vec<_>>();
+        for (listed, seeds, current, expected) in [
+            ("", "a", "a", "a"),
+            ("", "abc", "b", "acb"),
+            ("abc", "b", "b", "cab"),
+            ("abc", "xc", "c", "abxc"),
+            ("ab", "xy", "x", "abyx"),
+        ] {
+            assert_eq!(rotated(split(listed), &split(seeds), current).concat(), expected);
+        }
     }
 }

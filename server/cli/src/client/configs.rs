@@ -78,13 +78,7 @@ pub(crate) struct Changes {
 impl Cluster {
     /// All settings of a resource, by name.
     pub(crate) fn configs(&mut self, resource: &Resource) -> Result<Vec<Config>, Failure> {
-        let resources = vec![DescribeConfigsResource {
-            resource_type: resource.kind as i8,
-            resource_name: resource.wire_name(),
-            configuration_keys: None,
-        }];
-        let request = DescribeConfigsRequest { resources, ..Default::default() };
-        described(resource, self.broker_for(resource)?.call(&request)?)
+        self.retrying(|cluster| configs_at(cluster.broker_for(resource)?, resource))
     }
 
     /// Makes all of the changes, or none.
@@ -100,12 +94,21 @@ impl Cluster {
             configs: changes.operations(),
         }];
         let request = IncrementalAlterConfigsRequest { resources, validate_only };
-        let response = self.broker_for(resource)?.call(&request)?;
         let what = || format!("{resource} cannot be altered");
-        match response.responses.into_iter().next() {
-            Some(answer) => check(answer.error_code, answer.error_message, what),
-            None => Err(Failure::NoAnswer { what: what() }),
+        self.retrying(|cluster| {
+            match cluster.broker_for(resource)?.call(&request)?.responses.into_iter().next() {
+                Some(answer) => check(answer.error_code, answer.error_message, what),
+                None => Err(Failure::NoAnswer { what: what() }),
+            }
+        })?;
+        if !validate_only && resource.kind != ResourceType::Logger {
+            let is_own = resource.kind == ResourceType::Broker && !resource.is_all_brokers();
+            self.await_brokers(|node, broker| {
+                let is_unconcerned = is_own && resource.name.parse() != Ok(node);
+                Ok(is_unconcerned || changes.show_in(resource, &configs_at(broker, resource)?))
+            });
         }
+        Ok(())
     }
 
     /// Only a broker itself knows its own settings; any broker knows the others.
@@ -114,7 +117,7 @@ impl Cluster {
             ResourceType::Topic => {
                 // For its words: a broker refuses a topic that does not exist too.
                 self.topic(&resource.name)?;
-                Ok(self.any())
+                Ok(self.any()?)
             }
             ResourceType::Broker | ResourceType::Logger if !resource.is_all_brokers() => {
                 let brokers = self.brokers()?;
@@ -123,9 +126,18 @@ impl Cluster {
                     None => Err(Failure::NoBroker { name: resource.name.clone(), brokers }),
                 }
             }
-            _ => Ok(self.any()),
+            _ => Ok(self.any()?),
         }
     }
+}
+
+fn configs_at(broker: &mut Connection, resource: &Resource) -> Result<Vec<Config>, Failure> {
+    let resources = vec![DescribeConfigsResource {
+        resource_type: resource.kind as i8,
+        resource_name: resource.wire_name(),
+        configuration_keys: None,
+    }];
+    described(resource, broker.call(&DescribeConfigsRequest { resources, ..Default::default() })?)
 }
 
 fn described(
@@ -226,6 +238,24 @@ impl Changes {
             set: set.iter().map(setting).collect::<Result<_, _>>()?,
             unset: unset.to_vec(),
         })
+    }
+
+    /// Whether a broker that reports these configs has applied the changes.
+    fn show_in(&self, resource: &Resource, configs: &[Config]) -> bool {
+        let source = match resource.kind {
+            ResourceType::Topic => "topic",
+            ResourceType::Broker if resource.is_all_brokers() => "all brokers, dynamic",
+            ResourceType::Broker => "broker, dynamic",
+            ResourceType::Logger => "logger",
+            ResourceType::Group => "group",
+        };
+        let own = |name: &str| configs.iter().find(|one| one.name == name && one.source == source);
+        let plain = |value: &str| value.replace(' ', "").to_lowercase();
+        let is_set = |Setting { name, value }: &Setting| {
+            own(name)
+                .is_some_and(|one| one.value.as_ref().is_none_or(|is| plain(is) == plain(value)))
+        };
+        self.set.iter().all(is_set) && self.unset.iter().all(|name| own(name).is_none())
     }
 
     fn operations(&self) -> Vec<AlterableConfig> {

@@ -2,13 +2,37 @@
 
 use std::time::Duration;
 
-pub(super) use corelog_client::Connection;
+pub(crate) use corelog_client::Connection;
 use corelog_client::{ClientError, Options};
+
+use crate::progress;
 
 /// More than any request made here lets a broker wait.
 pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// For the first response of a broker, where others can take its place.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// Connects to `HOST:PORT`.
-pub(super) fn open(address: &str) -> Result<Connection, ClientError> {
-    Connection::open(address, Options::new("corelog-cli", ANSWER_TIMEOUT))
+pub(super) fn open(address: &str, has_alternative: bool) -> Result<Connection, ClientError> {
+    let timeout = if has_alternative { HANDSHAKE_TIMEOUT } else { ANSWER_TIMEOUT };
+    let mut connection = Connection::open(address, Options::new("corelog-cli", timeout))?;
+    connection.set_timeout(ANSWER_TIMEOUT)?;
+    Ok(connection)
+}
+
+/// Connects to the first of these addresses that responds.
+///
+/// # Errors
+/// That of the last one.
+pub(super) fn open_any(addresses: &[String]) -> Result<Connection, ClientError> {
+    let mut failure = ClientError::NotAnAddress(String::new());
+    for address in addresses {
+        progress::set(format_args!("waiting for the cluster at {address}"));
+        match open(address, addresses.len() > 1) {
+            Ok(connection) => return Ok(connection),
+            Err(error) => failure = error,
+        }
+    }
+    Err(failure)
 }

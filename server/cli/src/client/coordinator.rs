@@ -3,13 +3,11 @@
 use std::fmt;
 
 use corelog_wire::api::Request;
-use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::find_coordinator::{
     Coordinator, FindCoordinatorRequest, FindCoordinatorResponse,
 };
 
 use super::cluster::Cluster;
-use super::retries::Retries;
 use crate::failure::{Failure, check};
 
 /// The first version that can name several keys.
@@ -31,17 +29,29 @@ impl Cluster {
         request: impl Fn(i16) -> R,
         take: impl Fn(R::Response) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
+        self.retrying(|cluster| cluster.try_coordinator(group, &request, &take))
+    }
+
+    /// One attempt.
+    pub(crate) fn try_coordinator<R: Request, T>(
+        &mut self,
+        group: &str,
+        request: impl Fn(i16) -> R,
+        take: impl Fn(R::Response) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
         self.ask_coordinator_of(Key::Group(group), request, take)
     }
 
-    /// The same for a transactional id.
+    /// As [`Cluster::ask_coordinator`], for a transactional id.
     pub(crate) fn ask_transaction_coordinator<R: Request, T>(
         &mut self,
         id: &str,
         request: impl Fn(i16) -> R,
         take: impl Fn(R::Response) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
-        self.ask_coordinator_of(Key::TransactionalId(id), request, take)
+        self.retrying(|cluster| {
+            cluster.ask_coordinator_of(Key::TransactionalId(id), &request, &take)
+        })
     }
 
     fn ask_coordinator_of<R: Request, T>(
@@ -50,45 +60,19 @@ impl Cluster {
         request: impl Fn(i16) -> R,
         take: impl Fn(R::Response) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
-        patiently(|| {
-            let node = self.coordinator(key)?;
-            let broker = self.broker(node)?;
-            let version = broker.version::<R>()?;
-            take(broker.call(&request(version))?)
-        })
+        let node = self.coordinator(key)?;
+        let broker = self.broker(node)?;
+        let version = broker.version::<R>()?;
+        take(broker.call(&request(version))?)
     }
 
     fn coordinator(&mut self, key: Key<'_>) -> Result<i32, Failure> {
-        let version = self.any().version::<FindCoordinatorRequest>()?;
-        let response = self.any().call(&request(key, version))?;
+        let version = self.any()?.version::<FindCoordinatorRequest>()?;
+        let response = self.any()?.call(&request(key, version))?;
         let found = found(key, response)?;
         self.learn(found.node_id, &found.host, found.port);
         Ok(found.node_id)
     }
-}
-
-/// Retries while a coordinator is not found, moves or loads, or ends a transaction.
-pub(crate) fn patiently<T>(mut ask: impl FnMut() -> Result<T, Failure>) -> Result<T, Failure> {
-    let mut retries = Retries::new();
-    loop {
-        match ask() {
-            Err(failure) if is_passing(&failure) => retries.pause(failure)?,
-            done => return done,
-        }
-    }
-}
-
-fn is_passing(failure: &Failure) -> bool {
-    use ErrorCode::{
-        ConcurrentTransactions, CoordinatorLoadInProgress, CoordinatorNotAvailable, NotCoordinator,
-    };
-    let passing = [
-        ConcurrentTransactions,
-        CoordinatorLoadInProgress,
-        CoordinatorNotAvailable,
-        NotCoordinator,
-    ];
-    matches!(failure, Failure::Refused { code, .. } if passing.contains(code))
 }
 
 fn request(key: Key<'_>, version: i16) -> FindCoordinatorRequest {
@@ -124,12 +108,10 @@ impl fmt::Display for Key<'_> {
 
 #[cfg(test)]
 mod tests {
+    use corelog_wire::error_code::ErrorCode;
+
     use super::*;
     use corelog_wire::header::encode_request;
-
-    fn refused(code: ErrorCode) -> Failure {
-        check(code, None, String::new).expect_err("an error code")
-    }
 
     #[test]
     fn every_version_can_name_what_it_has_coordinators_of() {
@@ -166,18 +148,5 @@ mod tests {
             let told = format!("coordinator of group `g`: {ours} (GROUP_AUTHORIZATION_FAILED)");
             assert_eq!(text, told);
         }
-    }
-
-    #[test]
-    fn only_what_passes_is_waited_for() {
-        let mut answers = vec![Ok(7), Err(refused(ErrorCode::NotCoordinator))];
-        assert_eq!(patiently(|| answers.pop().expect("no more than two")).expect("at last"), 7);
-        let mut asked = 0;
-        let failure = patiently::<()>(|| {
-            asked += 1;
-            Err(refused(ErrorCode::UnknownTopicOrPartition))
-        });
-        assert!(failure.is_err());
-        assert_eq!(asked, 1);
     }
 }

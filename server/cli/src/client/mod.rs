@@ -7,6 +7,7 @@
 //! - [`offsets`]: where a partition begins and ends
 //! - [`producers`]: who has written to it
 //! - [`fetch`]: its records
+//! - [`propagation`]: when all brokers know of a change
 //! - [`retries`]: when to retry
 //! - [`units`]: config values such as `7d`
 
@@ -17,14 +18,16 @@ mod coordinator;
 mod fetch;
 mod offsets;
 mod producers;
+mod propagation;
 mod retries;
 mod units;
 
-pub(super) use cluster::{Cluster, Partition, Topic, by_leader};
+pub(super) use cluster::{Cluster, Partition, Topic};
 pub(super) use configs::{Changes, Config, Resource};
-pub(super) use coordinator::patiently;
+pub(super) use connection::Connection;
 pub(super) use fetch::{Refusal, Start, records};
-pub(super) use offsets::{EARLIEST, Found, LATEST};
+pub(super) use offsets::{EARLIEST, Found, LATEST, log_end_offsets};
+pub(super) use producers::producers_at;
 pub(super) use retries::Retries;
 pub(super) use units::plain_value;
 

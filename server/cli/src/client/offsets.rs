@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic,
 };
 
-use super::cluster::{Cluster, Topic, by_leader};
-use super::connection::ANSWER_TIMEOUT;
+use super::cluster::{Cluster, Topic};
+use super::connection::{ANSWER_TIMEOUT, Connection};
 use crate::failure::{Failure, check};
 
 /// Stands for the first offset, where a timestamp is asked for.
@@ -16,6 +17,8 @@ pub(crate) const EARLIEST: i64 = -2;
 pub(crate) const LATEST: i64 = -1;
 
 const CONSUMER: i32 = -1;
+/// The replica id to which any replica reports its log end offset.
+const DEBUGGING: i32 = -2;
 
 /// Whether the records of open transactions count.
 const UNCOMMITTED: i8 = 0;
@@ -56,20 +59,32 @@ impl Cluster {
         isolation: i8,
     ) -> Result<Found, Failure> {
         let mut found = Found::new();
-        for (leader, partitions) in by_leader(topic, partitions.iter().copied(), |index| *index)? {
-            let broker = self.broker(leader)?;
-            let mut request = request(topic, &partitions, timestamp);
+        self.ask_leaders(topic, partitions, |broker, partitions| {
+            let mut request = request(topic, partitions, timestamp);
             if broker.version::<ListOffsetsRequest>()? >= ISOLATION_FROM {
                 request.isolation_level = isolation;
             }
             let response = broker.call(&request)?;
-            take(topic, response, &mut found)?;
-        }
+            take(topic, response, &mut found)
+        })?;
         match partitions.iter().find(|index| !found.contains_key(index)) {
             None => Ok(found),
             Some(index) => Err(Failure::NoAnswer { what: name(topic, *index) }),
         }
     }
+}
+
+/// The log end offsets of a broker's replicas, leaders or not; without those that are offline.
+pub(crate) fn log_end_offsets(
+    broker: &mut Connection,
+    topic: &Topic,
+    partitions: &[i32],
+) -> Result<BTreeMap<i32, i64>, Failure> {
+    let request =
+        ListOffsetsRequest { replica_id: DEBUGGING, ..request(topic, partitions, LATEST) };
+    let all = broker.call(&request)?.topics.into_iter().flat_map(|topic| topic.partitions);
+    let known = all.filter(|one| one.error_code == ErrorCode::None && one.offset >= 0);
+    Ok(known.map(|one| (one.partition_index, one.offset)).collect())
 }
 
 fn request(topic: &Topic, partitions: &[i32], timestamp: i64) -> ListOffsetsRequest {

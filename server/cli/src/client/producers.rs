@@ -6,7 +6,8 @@ use corelog_wire::messages::describe_producers::{
     DescribeProducersRequest, DescribeProducersResponse, ProducerState, TopicRequest,
 };
 
-use super::cluster::{Cluster, Topic, by_leader};
+use super::cluster::{Cluster, Topic};
+use super::connection::Connection;
 use crate::failure::{Failure, check};
 
 /// By partition.
@@ -20,14 +21,25 @@ impl Cluster {
         partitions: &[i32],
     ) -> Result<Producers, Failure> {
         let mut found = Producers::new();
-        for (leader, partitions) in by_leader(topic, partitions.iter().copied(), |index| *index)? {
-            let topics =
-                vec![TopicRequest { name: topic.wire_name(), partition_indexes: partitions }];
-            let response = self.broker(leader)?.call(&DescribeProducersRequest { topics })?;
-            take(topic, response, &mut found)?;
-        }
+        self.ask_leaders(topic, partitions, |broker, partitions| {
+            found.extend(producers_at(broker, topic, partitions)?);
+            Ok(())
+        })?;
         Ok(found)
     }
+}
+
+/// The same from one leader, without a retry.
+pub(crate) fn producers_at(
+    leader: &mut Connection,
+    topic: &Topic,
+    partitions: &[i32],
+) -> Result<Producers, Failure> {
+    let topics =
+        vec![TopicRequest { name: topic.wire_name(), partition_indexes: partitions.to_vec() }];
+    let mut found = Producers::new();
+    take(topic, leader.call(&DescribeProducersRequest { topics })?, &mut found)?;
+    Ok(found)
 }
 
 fn take(

@@ -99,13 +99,34 @@ pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
     let mut positions = Positions::find(&mut cluster, &topic, arguments)?;
     let mut printer = Printer::new(output::stream(), arguments.text_style(), &arguments.filters);
     let total = positions.remaining();
-    let mut retries = Retries::new();
+    let mut retries = Retries::of_records();
+    // While one leader has records, the others must not hold up the next round.
+    let mut is_idle = true;
     while !positions.are_finished() {
-        let fetched = cluster.fetch(&topic, positions.unfinished(), PARTITION_MAX_BYTES)?;
-        let mut refused = None;
-        for (partition, answer) in fetched {
+        let fetched =
+            cluster.fetch(&topic, positions.unfinished(), PARTITION_MAX_BYTES, is_idle)?;
+        let mut refused = fetched.outage;
+        is_idle = true;
+        for (partition, answer) in fetched.partitions {
+            let high_watermark = answer.high_watermark;
             match records(&topic, partition, answer) {
-                Ok(records) => positions.take(partition, &records, &mut printer)?,
+                Ok(records) if records.is_empty() => {
+                    refused =
+                        refused.or(positions.shortfall(&topic.name, partition, high_watermark));
+                }
+                Ok(records) => {
+                    is_idle = !cluster.has_several_brokers();
+                    positions.take(partition, &records, &mut printer)?;
+                }
+                Err(Refusal::Diverged { epoch, end }) => {
+                    match positions.rewind(&topic.name, partition, epoch, end) {
+                        Some(loss) if arguments.follow => {
+                            output::print_error(format_args!("warning: {loss}"))
+                        }
+                        Some(loss) => return Err(loss),
+                        None => {}
+                    }
+                }
                 Err(Refusal::OutOfRange) => {
                     return Err(positions.out_of_range(&mut cluster, &topic, partition));
                 }
@@ -123,10 +144,7 @@ pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
         }
         match refused {
             None => retries.reset(),
-            Some(failure) => {
-                retries.pause(failure)?;
-                topic = cluster.topic(&topic.name)?;
-            }
+            Some(failure) => topic = retries.refresh(&mut cluster, &topic.name, failure)?,
         }
     }
     Ok(())

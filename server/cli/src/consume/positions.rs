@@ -26,6 +26,8 @@ pub(super) struct Position {
     pub(super) next: i64,
     /// Where to stop, if anywhere.
     pub(super) end: Option<i64>,
+    /// The leader epoch of the last batch that was read.
+    last_epoch: Option<i32>,
 }
 
 impl Position {
@@ -70,7 +72,7 @@ impl Positions {
             let next =
                 arguments.from.offset(earliest, latest, offset(&from_time, partition, latest));
             let end = arguments.to.offset(earliest, latest, offset(&to_time, partition, latest));
-            Position { partition, next, end: (!arguments.follow).then_some(end) }
+            Position { partition, next, end: (!arguments.follow).then_some(end), last_epoch: None }
         };
         Ok(Positions {
             positions: partitions.iter().map(position).collect(),
@@ -92,8 +94,11 @@ impl Positions {
     /// The partitions to fetch next.
     pub(super) fn unfinished(&self) -> Vec<Start> {
         let unfinished = self.positions.iter().filter(|position| !position.is_finished());
-        let start =
-            |position: &Position| Start { partition: position.partition, offset: position.next };
+        let start = |position: &Position| Start {
+            partition: position.partition,
+            offset: position.next,
+            last_epoch: position.last_epoch,
+        };
         let follows = self.positions.iter().any(|position| position.end.is_none());
         unfinished
             .take(if follows { usize::MAX } else { PARTITIONS_PER_FETCH })
@@ -126,6 +131,41 @@ impl Positions {
             }
         }
         Ok(())
+    }
+
+    /// The log's records of `epoch` end at `end`: goes back there, and returns the loss.
+    pub(super) fn rewind(
+        &mut self,
+        topic: &str,
+        partition: i32,
+        epoch: i32,
+        end: i64,
+    ) -> Option<Failure> {
+        let at = self.positions.binary_search_by_key(&partition, |one| one.partition).ok()?;
+        let position = &mut self.positions[at];
+        let before = position.next;
+        position.next = before.min(end);
+        position.last_epoch = Some(epoch).filter(|epoch| *epoch >= 0);
+        (end < before).then(|| Failure::Truncated {
+            topic: topic.to_owned(),
+            partition,
+            end,
+            before,
+        })
+    }
+
+    /// A failure if the partition no longer reaches the offset at which reading is to end. A new
+    /// leader's high watermark may be lower for a moment.
+    pub(super) fn shortfall(
+        &self,
+        topic: &str,
+        partition: i32,
+        high_watermark: i64,
+    ) -> Option<Failure> {
+        let at = self.positions.binary_search_by_key(&partition, |one| one.partition).ok()?;
+        let Position { next, end, .. } = self.positions[at];
+        let before = end.filter(|end| (0..=next).contains(&high_watermark) && next < *end)?;
+        Some(Failure::Truncated { topic: topic.to_owned(), partition, end: high_watermark, before })
     }
 
     /// In words: what the partition has in place of the offset that was asked for.
@@ -181,6 +221,7 @@ impl Position {
             }
         }
         self.next = self.next.max(header.next_offset().0);
+        self.last_epoch = Some(header.leader_epoch.0).filter(|epoch| *epoch >= 0);
         Ok(())
     }
 

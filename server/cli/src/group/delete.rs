@@ -41,7 +41,10 @@ pub(super) fn run(names: &[String], client: &ClientArguments) -> Result<(), Fail
 
 fn delete(cluster: &mut Cluster, name: &str) -> Result<(), Failure> {
     let request = |_| DeleteGroupsRequest { groups_names: vec![name.into()] };
-    cluster.ask_coordinator(name, request, |response| outcome(name, response))
+    let attempt = |cluster: &mut Cluster| {
+        cluster.try_coordinator(name, request, |response| outcome(name, response))
+    };
+    cluster.changing(|failure| matches!(failure, Failure::NoGroup(_)), attempt).map(drop)
 }
 
 fn outcome(name: &str, response: DeleteGroupsResponse) -> Result<(), Failure> {

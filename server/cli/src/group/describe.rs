@@ -119,7 +119,7 @@ impl PartitionLag {
     /// Where what is not read begins.
     fn unread(&self) -> Option<Start> {
         let offset = self.committed.filter(|_| self.lag.is_some_and(|lag| lag > 0))?;
-        Some(Start { partition: self.partition, offset })
+        Some(Start { partition: self.partition, offset, last_epoch: None })
     }
 
     fn waits_since(&mut self, since: Option<Timestamp>, now: Timestamp) {
@@ -336,8 +336,7 @@ mod tests {
 
     #[test]
     fn only_partitions_with_a_leader_are_asked() {
-        let partition =
-            |index, leader| Partition { index, leader, replicas: Vec::new(), in_sync: Vec::new() };
+        let partition = |index, leader| Partition { index, leader, ..Default::default() };
         let topic = Topic {
             name: "t".to_owned(),
             id: Uuid::ZERO,

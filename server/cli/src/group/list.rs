@@ -8,7 +8,7 @@ use corelog_wire::messages::list_groups::{ListGroupsRequest, ListedGroup};
 use serde::Serialize;
 
 use super::{some, word};
-use crate::client::{ClientArguments, Cluster, patiently};
+use crate::client::{ClientArguments, Cluster};
 use crate::failure::{Failure, check};
 use crate::output::{Table, print};
 
@@ -71,8 +71,7 @@ pub(super) fn run(arguments: &ListArguments) -> Result<(), Failure> {
     let mut cluster = Cluster::connect(&arguments.client.bootstrap)?;
     // By name: a group that moves meanwhile is told of by two brokers.
     let mut groups = BTreeMap::new();
-    for node in cluster.brokers()? {
-        let listed = patiently(|| groups_of(&mut cluster, node, arguments))?;
+    for listed in cluster.ask_all(|cluster, node| groups_of(cluster, node, arguments))? {
         groups.extend(
             listed.into_iter().map(|group| (group.group_id.clone(), GroupListing::new(&group))),
         );

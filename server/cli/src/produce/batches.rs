@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use corelog_core::id::{ProducerEpoch, ProducerId};
 use corelog_core::record::builder::BatchTooLarge;
-use corelog_core::record::{BatchBuilder, Codec, NewRecord};
+use corelog_core::record::{BatchBuilder, Codec, NewRecord, Sequence};
 
 /// Bytes of a batch, before compression: half of what brokers take by default.
 const BATCH_BYTES: usize = 512 << 10;
@@ -28,6 +29,10 @@ pub(super) struct Batches {
     codec: Codec,
     builders: BTreeMap<i32, BatchBuilder>,
     bytes: usize,
+    /// `None` unless the batches are idempotent.
+    producer: Option<(ProducerId, ProducerEpoch)>,
+    /// The next sequence of each partition.
+    sequences: BTreeMap<i32, Sequence>,
 }
 
 /// Ready to be sent.
@@ -39,8 +44,8 @@ pub(super) struct Batch {
 }
 
 impl Batches {
-    pub(super) fn new(codec: Codec) -> Batches {
-        Batches { codec, builders: BTreeMap::new(), bytes: 0 }
+    pub(super) fn new(codec: Codec, producer: Option<(ProducerId, ProducerEpoch)>) -> Batches {
+        Batches { codec, builders: BTreeMap::new(), bytes: 0, producer, sequences: BTreeMap::new() }
     }
 
     /// Whether a record of `len` bytes can be added before what there is is sent. A record that is
@@ -63,15 +68,24 @@ impl Batches {
     /// All batches; none are left.
     pub(super) fn take(&mut self) -> Result<Vec<Batch>, BatchTooLarge> {
         self.bytes = 0;
-        let built = std::mem::take(&mut self.builders).into_iter().map(|(partition, builder)| {
-            Ok(Batch { partition, records: builder.count(), bytes: builder.build()? })
-        });
+        let built =
+            std::mem::take(&mut self.builders).into_iter().map(|(partition, mut builder)| {
+                let records = builder.count();
+                if let Some((id, epoch)) = self.producer {
+                    let next = self.sequences.entry(partition).or_insert(Sequence(0));
+                    builder = builder.producer(id, epoch, *next);
+                    *next = next.plus(i32::try_from(records).map_err(|_| BatchTooLarge)?);
+                }
+                Ok(Batch { partition, records, bytes: builder.build()? })
+            });
         built.collect()
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use corelog_core::record::BatchHeader;
+
     use super::*;
 
     fn add(batches: &mut Batches, partition: i32, len: usize) {
@@ -81,7 +95,7 @@ mod tests {
 
     #[test]
     fn a_batch_is_full_before_it_is_too_large() {
-        let mut batches = Batches::new(Codec::None);
+        let mut batches = Batches::new(Codec::None, None);
         assert!(batches.has_room(0, 2 * BATCH_BYTES), "alone it may be larger");
         while batches.has_room(0, 1000) {
             add(&mut batches, 0, 1000);
@@ -96,8 +110,20 @@ mod tests {
     }
 
     #[test]
+    fn each_partition_has_its_own_sequence() {
+        let mut batches = Batches::new(Codec::None, Some((ProducerId(7), ProducerEpoch(0))));
+        for (partitions, expected) in [(&[0, 0, 1][..], &[0, 0][..]), (&[0, 1, 2], &[2, 1, 0])] {
+            partitions.iter().for_each(|partition| add(&mut batches, *partition, 1));
+            let header = |batch: &Batch| BatchHeader::parse(&batch.bytes).expect("a header");
+            let headers: Vec<_> = batches.take().expect("small").iter().map(header).collect();
+            assert!(headers.iter().all(|header| header.producer_id == ProducerId(7)));
+            assert_eq!(Vec::from_iter(headers.iter().map(|one| one.base_sequence.0)), expected);
+        }
+    }
+
+    #[test]
     fn all_batches_together_are_limited_too() {
-        let mut batches = Batches::new(Codec::None);
+        let mut batches = Batches::new(Codec::None, None);
         let mut partition = 0;
         while batches.has_room(partition, BATCH_BYTES / 2) {
             add(&mut batches, partition, BATCH_BYTES / 2);

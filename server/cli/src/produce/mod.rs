@@ -107,14 +107,15 @@ pub(super) fn run(arguments: &ProduceArguments) -> Result<(), Failure> {
         Some(index) => Partitioner::Fixed(topic.partition(index)?.index),
         None => Partitioner::by_key(&topic, RandomState::new().hash_one(())),
     };
+    let id = send::producer_id(&mut cluster, arguments.acks)?;
     let plain = || InputFormat::plain(arguments.key_separator.as_deref());
     let mut producer = Producer {
         arguments,
         format: arguments.format.clone().unwrap_or_else(plain),
         partitioner,
-        batches: Batches::new(arguments.compression),
+        batches: Batches::new(arguments.compression, id),
         summary: Summary::new(&topic.name),
-        sender: Sender { cluster, topic, acks: arguments.acks },
+        sender: Sender { cluster, topic, acks: arguments.acks, is_idempotent: id.is_some() },
     };
     match io::stdin().is_terminal() {
         true => progress::stop(),

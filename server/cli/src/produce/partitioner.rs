@@ -64,6 +64,7 @@ mod tests {
             leader: *leader,
             replicas: vec![1],
             in_sync: vec![1],
+            ..Default::default()
         };
         Topic {
             name: "t".to_owned(),

@@ -1,17 +1,20 @@
-//! Sends batches to the leaders of their partitions. A batch is only sent again if its broker has
-//! certainly not written it; else the command fails, so that nothing is written twice.
+//! Sends batches to the leaders of their partitions. A batch is only sent again if it is
+//! idempotent or its broker has certainly not written it; else the command fails, so that nothing
+//! is written twice.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use corelog_client::ClientError;
+use corelog_core::id::{ProducerEpoch, ProducerId};
 use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::init_producer_id::InitProducerIdRequest;
 use corelog_wire::messages::metadata::MetadataRequest;
 use corelog_wire::messages::produce::{
-    PartitionProduceData, PartitionProduceResponse, ProduceRequest, ProduceResponse,
-    TopicProduceData,
+    PartitionProduceData, PartitionProduceResponse, ProduceRequest, TopicProduceData,
 };
 
 use super::batches::Batch;
-use crate::client::{Cluster, Retries, Topic, by_leader};
+use crate::client::{Cluster, Retries, Topic};
 use crate::failure::{Failure, check};
 
 const TIMEOUT_MS: i32 = 20_000;
@@ -42,20 +45,44 @@ pub(super) struct Sender {
     pub(super) cluster: Cluster,
     pub(super) topic: Topic,
     pub(super) acks: Acks,
+    pub(super) is_idempotent: bool,
+}
+
+/// The id for idempotent batches. `None` where no leader can change, without `acks=all`, and if the
+/// brokers give none to this client.
+pub(super) fn producer_id(
+    cluster: &mut Cluster,
+    acks: Acks,
+) -> Result<Option<(ProducerId, ProducerEpoch)>, Failure> {
+    if acks != Acks::All || !cluster.has_several_brokers() {
+        return Ok(None);
+    }
+    let result = cluster.retrying(|cluster| {
+        let response = cluster.any()?.call(&InitProducerIdRequest::default())?;
+        check(response.error_code, None, || "no producer id is available".to_owned())?;
+        Ok((ProducerId(response.producer_id), ProducerEpoch(response.producer_epoch)))
+    });
+    match result {
+        Err(Failure::Client(ClientError::Versions { .. })) => Ok(None),
+        Err(failure) if failure.has_code(ErrorCode::ClusterAuthorizationFailed) => Ok(None),
+        result => result.map(Some),
+    }
 }
 
 impl Sender {
     /// Sends batches, at most one for each partition, until their brokers have them.
     pub(super) fn send(&mut self, batches: Vec<Batch>) -> Result<Vec<Written>, Failure> {
-        let mut retries = Retries::new();
+        let mut retries = Retries::of_records();
         let (mut left, mut written) = (batches, Vec::new());
         while !left.is_empty() {
-            let answers = self.exchange(&left)?;
-            let (again, failure) = settle(&self.topic.name, left, &answers, &mut written)?;
-            left = again;
-            if let Some(failure) = failure {
-                retries.pause(failure)?;
-                self.topic = self.cluster.topic(&self.topic.name)?;
+            let Round { answers, missed, outage } = self.exchange(&left)?;
+            let (missed, sent) =
+                left.into_iter().partition(|batch| missed.contains(&batch.partition));
+            let (again, failure) =
+                settle(&self.topic.name, sent, &answers, self.is_idempotent, &mut written)?;
+            left = [missed, again].concat();
+            if let Some(failure) = failure.or(outage) {
+                self.topic = retries.refresh(&mut self.cluster, &self.topic.name, failure)?;
             }
         }
         Ok(written)
@@ -77,29 +104,71 @@ impl Sender {
     }
 
     /// One request to each leader, all at once; the answers by partition.
-    fn exchange(&mut self, batches: &[Batch]) -> Result<Answers, Failure> {
-        let by_leader = by_leader(&self.topic, batches, |batch| batch.partition)?;
-        let mut sent = Vec::new();
-        for (leader, batches) in by_leader {
-            let request = request(&self.topic, &batches, self.acks);
-            let broker = self.cluster.broker(leader)?;
-            match self.acks {
-                Acks::Nobody => broker.send_one_way(&request)?,
-                Acks::Leader | Acks::All => sent.push((leader, broker.send(&request)?)),
+    fn exchange(&mut self, batches: &[Batch]) -> Result<Round, Failure> {
+        let mut round = Round::default();
+        let mut leaders: BTreeMap<i32, Vec<&Batch>> = BTreeMap::new();
+        for batch in batches {
+            match self.topic.leader(batch.partition) {
+                Ok(leader) => leaders.entry(leader).or_default().push(batch),
+                Err(failure) => round.miss(&self.cluster, &[batch], failure)?,
             }
         }
-        let mut answers = Answers::new();
-        if self.acks == Acks::Nobody {
-            let unknown = |batch: &Batch| (batch.partition, no_answer(batch.partition));
-            return Ok(batches.iter().map(unknown).collect());
+        let mut sent = Vec::new();
+        for (leader, batches) in leaders {
+            let request = request(&self.topic, &batches, self.acks);
+            // A request that was not sent completely has no effect.
+            let pending = self.cluster.broker(leader).and_then(|broker| match self.acks {
+                Acks::Nobody => broker.send_one_way(&request).map(|()| None),
+                Acks::Leader | Acks::All => broker.send(&request).map(Some),
+            });
+            match pending {
+                Ok(Some(pending)) => sent.push((leader, batches, pending)),
+                Ok(None) => round.answers.extend(
+                    batches.iter().map(|batch| (batch.partition, no_answer(batch.partition))),
+                ),
+                Err(error) => round.miss(&self.cluster, &batches, error.into())?,
+            }
         }
-        for (leader, pending) in sent {
-            let response: ProduceResponse = self.cluster.broker(leader)?.receive(pending)?;
-            let topics = response.responses.into_iter();
-            let partitions = topics.flat_map(|topic| topic.partition_responses);
-            answers.extend(partitions.map(|answer| (answer.index, answer)));
+        for (leader, batches, pending) in sent {
+            match self.cluster.broker(leader)?.receive(pending) {
+                Ok(response) => {
+                    let topics = response.responses.into_iter();
+                    let partitions = topics.flat_map(|topic| topic.partition_responses);
+                    round.answers.extend(partitions.map(|answer| (answer.index, answer)));
+                }
+                Err(error) if self.is_idempotent => {
+                    round.miss(&self.cluster, &batches, error.into())?
+                }
+                Err(error) => return Err(error.into()),
+            }
         }
-        Ok(answers)
+        Ok(round)
+    }
+}
+
+/// The results of one request to each leader.
+#[derive(Default)]
+struct Round {
+    answers: Answers,
+    /// Partitions without a response, whose batches are to be sent again.
+    missed: BTreeSet<i32>,
+    /// The reason for the last of them.
+    outage: Option<Failure>,
+}
+
+impl Round {
+    fn miss(
+        &mut self,
+        cluster: &Cluster,
+        batches: &[&Batch],
+        failure: Failure,
+    ) -> Result<(), Failure> {
+        if !cluster.is_transient(&failure) {
+            return Err(failure);
+        }
+        self.missed.extend(batches.iter().map(|batch| batch.partition));
+        self.outage = Some(failure);
+        Ok(())
     }
 }
 
@@ -132,6 +201,7 @@ fn settle(
     topic: &str,
     batches: Vec<Batch>,
     answers: &Answers,
+    is_idempotent: bool,
     written: &mut Vec<Written>,
 ) -> Result<(Vec<Batch>, Option<Failure>), Failure> {
     let (mut again, mut failure) = (Vec::new(), None);
@@ -139,13 +209,17 @@ fn settle(
         let what = || format!("partition {} of `{topic}`", batch.partition);
         let answer =
             answers.get(&batch.partition).ok_or_else(|| Failure::NoAnswer { what: what() })?;
-        match check(answer.error_code, answer.error_message.clone(), what) {
+        let code = match answer.error_code {
+            ErrorCode::DuplicateSequenceNumber if is_idempotent => ErrorCode::None,
+            code => code,
+        };
+        match check(code, answer.error_message.clone(), what) {
             Ok(()) => written.push(Written {
                 partition: batch.partition,
                 records: batch.records,
                 first_offset: (answer.base_offset >= 0).then_some(answer.base_offset),
             }),
-            Err(refused) if certainly_not_written(answer.error_code) => {
+            Err(refused) if certainly_not_written(code) || is_idempotent && code.retriable() => {
                 again.push(batch);
                 failure = Some(refused);
             }
@@ -186,7 +260,7 @@ mod tests {
             [answer(0, ErrorCode::None), answer(1, ErrorCode::NotLeaderOrFollower)].into();
         let mut written = Vec::new();
         let (again, failure) =
-            settle("t", vec![batch(0), batch(1)], &answers, &mut written).expect("goes on");
+            settle("t", vec![batch(0), batch(1)], &answers, false, &mut written).expect("goes on");
         assert_eq!(written, [Written { partition: 0, records: 2, first_offset: Some(7) }]);
         assert_eq!(again.len(), 1);
         assert_eq!(again[0].partition, 1);
@@ -203,18 +277,40 @@ mod tests {
             (ErrorCode::NotEnoughReplicas, true),
             (ErrorCode::KafkaStorageError, true),
         ] {
-            let settled = settle("t", vec![batch(0)], &[answer(0, code)].into(), &mut Vec::new());
+            let settled =
+                settle("t", vec![batch(0)], &[answer(0, code)].into(), false, &mut Vec::new());
             assert_eq!(settled.is_ok(), goes_on, "{code:?}");
         }
-        let silent = settle("t", vec![batch(0)], &Answers::new(), &mut Vec::new());
+        let silent = settle("t", vec![batch(0)], &Answers::new(), false, &mut Vec::new());
         assert!(matches!(silent, Err(Failure::NoAnswer { .. })));
+    }
+
+    #[test]
+    fn an_idempotent_batch_is_sent_again_unless_it_is_refused_for_good() {
+        // Batches to send again, and written ones.
+        for (code, expected) in [
+            (ErrorCode::RequestTimedOut, Some((1, 0))),
+            (ErrorCode::NotEnoughReplicasAfterAppend, Some((1, 0))),
+            (ErrorCode::DuplicateSequenceNumber, Some((0, 1))),
+            (ErrorCode::OutOfOrderSequenceNumber, None),
+            (ErrorCode::MessageTooLarge, None),
+        ] {
+            let mut written = Vec::new();
+            let settled =
+                settle("t", vec![batch(0)], &[answer(0, code)].into(), true, &mut written);
+            assert_eq!(
+                settled.ok().map(|(again, _)| (again.len(), written.len())),
+                expected,
+                "{code:?}"
+            );
+        }
     }
 
     #[test]
     fn an_offset_that_nobody_told_is_unknown() {
         let mut written = Vec::new();
         let answers = [(0, no_answer(0))].into();
-        settle("t", vec![batch(0)], &answers, &mut written).expect("written");
+        settle("t", vec![batch(0)], &answers, false, &mut written).expect("written");
         assert_eq!(written[0].first_offset, None);
     }
 }

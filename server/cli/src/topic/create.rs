@@ -3,13 +3,14 @@
 use std::fmt;
 
 use clap::Args;
+use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::create_topics::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest, CreateTopicsResponse,
 };
 use serde::Serialize;
 
 use super::TIMEOUT_MS;
-use crate::client::{ClientArguments, Cluster, plain_value};
+use crate::client::{ClientArguments, Cluster, Topic, plain_value};
 use crate::failure::{Failure, check};
 use crate::output::{counted, print};
 use crate::separator::pair;
@@ -43,8 +44,19 @@ struct Created {
 pub(super) fn run(arguments: &CreateArguments) -> Result<(), Failure> {
     let request = request(arguments)?;
     let mut cluster = Cluster::connect(&arguments.client.bootstrap)?;
-    let response = cluster.controller()?.call(&request)?;
-    print(arguments.client.output, &created(&arguments.name, response)?)
+    let name = arguments.name.as_str();
+    cluster.brokers()?;
+    let is_new = cluster.has_several_brokers() && matches!(cluster.find_topic(name), Ok(None));
+    let done = cluster.changing(
+        |failure| is_new && failure.has_code(ErrorCode::TopicAlreadyExists),
+        |cluster| created(name, cluster.controller()?.call(&request)?),
+    )?;
+    cluster.await_topic(name, |topic| topic.is_some());
+    let done = match done {
+        Some(done) => done,
+        None => Created::found(cluster.topic(name)?),
+    };
+    print(arguments.client.output, &done)
 }
 
 /// -1 leaves the choice to the broker.
@@ -78,6 +90,20 @@ fn created(name: &str, response: CreateTopicsResponse) -> Result<Created, Failur
         partitions: (topic.num_partitions > 0).then_some(topic.num_partitions),
         replication_factor: (topic.replication_factor > 0).then_some(topic.replication_factor),
     })
+}
+
+impl Created {
+    fn found(topic: Topic) -> Created {
+        Created {
+            id: (!topic.id.is_zero()).then(|| topic.id.to_string()),
+            partitions: topic.partitions.len().try_into().ok(),
+            replication_factor: topic
+                .partitions
+                .first()
+                .and_then(|one| one.replicas.len().try_into().ok()),
+            name: topic.name,
+        }
+    }
 }
 
 impl fmt::Display for Created {

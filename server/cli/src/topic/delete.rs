@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_topics::{
     DeleteTopicState, DeleteTopicsRequest, DeleteTopicsResponse,
 };
@@ -23,11 +24,22 @@ struct DeletedTopic {
 pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
     let mut cluster = Cluster::connect(&client.bootstrap)?;
     // For its words: a broker refuses a topic that does not exist too.
-    cluster.topic(name)?;
-    let controller = cluster.controller()?;
-    let version = controller.version::<DeleteTopicsRequest>()?;
-    let response = controller.call(&request(name, version))?;
-    print(client.output, &deleted(name, response)?)
+    let id = cluster.topic(name)?.id;
+    cluster.changing(
+        |failure| matches!(failure, Failure::NoTopic(_)),
+        |cluster| {
+            let controller = cluster.controller()?;
+            let version = controller.version::<DeleteTopicsRequest>()?;
+            let result = deleted(name, controller.call(&request(name, version))?);
+            // Kafka calls it retriable, but the controller's metadata are never stale.
+            result.map_err(|failure| match failure.has_code(ErrorCode::UnknownTopicOrPartition) {
+                true => Failure::NoTopic(name.to_owned()),
+                false => failure,
+            })
+        },
+    )?;
+    cluster.await_topic(name, |topic| topic.is_none_or(|topic| topic.id != id));
+    print(client.output, &DeletedTopic { name: name.to_owned() })
 }
 
 fn request(name: &str, version: i16) -> DeleteTopicsRequest {

@@ -1,5 +1,6 @@
 //! `corelog topic delete-records`
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use clap::Args;
@@ -10,7 +11,7 @@ use corelog_wire::messages::delete_records::{
 use serde::Serialize;
 
 use super::TIMEOUT_MS;
-use crate::client::{ClientArguments, Cluster, EARLIEST, Found, LATEST, Topic, by_leader};
+use crate::client::{ClientArguments, Cluster, EARLIEST, Found, LATEST, Topic};
 use crate::failure::{Failure, check};
 use crate::output::{Table, print};
 use crate::place::Place;
@@ -54,12 +55,18 @@ pub(super) fn run(arguments: &DeleteRecordsArguments) -> Result<(), Failure> {
         None => topic.partitions.iter().map(|partition| partition.index).collect(),
     };
     let wanted = offsets(&mut cluster, &topic, &partitions, arguments.before)?;
-    let mut starts = Vec::new();
-    for (leader, some) in by_leader(&topic, wanted, |(index, _)| *index)? {
-        let response = cluster.broker(leader)?.call(&request(&topic, &some))?;
-        starts.extend(taken(&topic, response)?);
-    }
-    starts.sort_by_key(|start| start.partition);
+    let mut starts = BTreeMap::new();
+    cluster.ask_leaders(&topic, &partitions, |leader, some| {
+        let left = some.iter().filter(|index| !starts.contains_key(*index));
+        let left: Vec<_> =
+            left.map(|index| (*index, wanted.get(index).copied().flatten())).collect();
+        if !left.is_empty() {
+            let done = taken(&topic, leader.call(&request(&topic, &left))?)?;
+            starts.extend(done.into_iter().map(|start| (start.partition, start)));
+        }
+        Ok(())
+    })?;
+    let starts = starts.into_values().collect();
     print(arguments.client.output, &Shortened { name: topic.name, partitions: starts })
 }
 

@@ -5,6 +5,7 @@ use std::fmt;
 use serde::Serialize;
 
 use super::open::{self, OpenTransaction};
+use super::replicas::{self, Replicas, Survey};
 use crate::client::{
     ClientArguments, Cluster, Config, EARLIEST, Found, LATEST, Partition, Resource, Topic,
 };
@@ -21,6 +22,9 @@ struct TopicDescription {
     open_transactions: Vec<OpenTransaction>,
     /// Those that are not default.
     configs: Vec<Config>,
+    /// Whether the table has the columns of replication.
+    #[serde(skip)]
+    is_in_cluster: bool,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -33,23 +37,30 @@ struct PartitionRow {
     earliest: Option<i64>,
     /// The offset of the next record.
     latest: Option<i64>,
+    #[serde(flatten)]
+    replication: Replicas,
 }
 
 pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
     let mut cluster = Cluster::connect(&client.bootstrap)?;
     let topic = cluster.topic(name)?;
-    let led: Vec<i32> = led_partitions(&topic);
+    let survey = Survey::take(&mut cluster, &topic)?;
+    let led: Vec<i32> = led_partitions(&topic, &survey.silent);
     let earliest = cluster.offsets(&topic, &led, EARLIEST)?;
     let latest = cluster.offsets(&topic, &led, LATEST)?;
     let mut configs = cluster.configs(&Resource::topic(name))?;
     configs.retain(|config| !config.is_default());
-    let mut description = TopicDescription::new(&topic, &earliest, &latest, configs);
+    let mut description = TopicDescription::new(&topic, &earliest, &latest, configs, &survey);
+    description.is_in_cluster = cluster.has_several_brokers();
     description.open_transactions = open::find(&mut cluster, &topic, &latest)?;
     print(client.output, &description)
 }
 
-fn led_partitions(topic: &Topic) -> Vec<i32> {
-    let led = topic.partitions.iter().filter(|partition| partition.leader.is_some());
+fn led_partitions(topic: &Topic, silent: &[i32]) -> Vec<i32> {
+    let led = topic
+        .partitions
+        .iter()
+        .filter(|partition| partition.leader.is_some_and(|leader| !silent.contains(&leader)));
     led.map(|partition| partition.index).collect()
 }
 
@@ -59,6 +70,7 @@ impl TopicDescription {
         earliest: &Found,
         latest: &Found,
         configs: Vec<Config>,
+        survey: &Survey,
     ) -> TopicDescription {
         let row = |partition: &Partition| PartitionRow {
             partition: partition.index,
@@ -67,6 +79,7 @@ impl TopicDescription {
             in_sync: partition.in_sync.clone(),
             earliest: earliest.get(&partition.index).copied().flatten(),
             latest: latest.get(&partition.index).copied().flatten(),
+            replication: survey.replicas(partition),
         };
         TopicDescription {
             name: topic.name.clone(),
@@ -75,6 +88,7 @@ impl TopicDescription {
             partitions: topic.partitions.iter().map(row).collect(),
             open_transactions: Vec::new(),
             configs,
+            is_in_cluster: false,
         }
     }
 }
@@ -87,6 +101,12 @@ impl fmt::Display for TopicDescription {
         let head = ["partition", "leader", "replicas", "in sync", "earliest", "latest"];
         let mut rows = vec![head.map(str::to_owned).to_vec()];
         rows.extend(self.partitions.iter().map(PartitionRow::words));
+        if self.is_in_cluster {
+            rows[0].extend(replicas::HEAD.map(str::to_owned));
+            for (row, partition) in rows[1..].iter_mut().zip(&self.partitions) {
+                row.extend(partition.replication.words());
+            }
+        }
         Table(rows).fmt(f)?;
         if !self.open_transactions.is_empty() {
             write!(f, "\n\nopen transactions:\n{}", open::table(&self.open_transactions))?;
@@ -120,7 +140,7 @@ mod tests {
     use corelog_wire::uuid::Uuid;
 
     fn partition(index: i32, leader: Option<i32>) -> Partition {
-        Partition { index, leader, replicas: vec![1, 2], in_sync: vec![1] }
+        Partition { index, leader, replicas: vec![1, 2], in_sync: vec![1], ..Default::default() }
     }
 
     fn described(configs: Vec<Config>) -> TopicDescription {
@@ -130,8 +150,15 @@ mod tests {
             internal: false,
             partitions: vec![partition(0, Some(1)), partition(1, None)],
         };
-        assert_eq!(led_partitions(&topic), [0]);
-        TopicDescription::new(&topic, &[(0, Some(3))].into(), &[(0, Some(12))].into(), configs)
+        assert_eq!(led_partitions(&topic, &[]), [0]);
+        assert!(led_partitions(&topic, &[1]).is_empty());
+        TopicDescription::new(
+            &topic,
+            &[(0, Some(3))].into(),
+            &[(0, Some(12))].into(),
+            configs,
+            &Survey::default(),
+        )
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use clap::Args;
+use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::create_partitions::{
     CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsTopic,
 };
@@ -34,15 +35,21 @@ pub(super) fn run(arguments: &GrowArguments) -> Result<(), Failure> {
     let GrowArguments { name, partitions, client } = arguments;
     let mut cluster = Cluster::connect(&client.bootstrap)?;
     // For its words: a broker refuses a topic that does not exist too.
-    cluster.topic(name)?;
+    let before = cluster.topic(name)?.partitions.len();
+    let wanted = partitions.unsigned_abs() as usize;
     let topic =
         CreatePartitionsTopic { name: name.as_str().into(), count: *partitions, assignments: None };
-    let response = cluster.controller()?.call(&CreatePartitionsRequest {
+    let request = CreatePartitionsRequest {
         topics: vec![topic],
         timeout_ms: TIMEOUT_MS,
         validate_only: false,
-    })?;
-    print(client.output, &grown(name, *partitions, response)?)
+    };
+    cluster.changing(
+        |failure| before < wanted && failure.has_code(ErrorCode::InvalidPartitions),
+        |cluster| grown(name, *partitions, cluster.controller()?.call(&request)?),
+    )?;
+    cluster.await_topic(name, |topic| topic.is_none_or(|topic| topic.partitions.len() >= wanted));
+    print(client.output, &GrownTopic { name: name.clone(), partitions: *partitions })
 }
 
 fn grown(

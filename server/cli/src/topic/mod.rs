@@ -9,6 +9,7 @@ mod describe;
 mod grow;
 mod list;
 mod open;
+mod replicas;
 mod retention;
 
 use clap::Subcommand;

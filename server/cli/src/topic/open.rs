@@ -55,7 +55,11 @@ pub(super) fn find(
 fn starts(latest: &Found, stable: &Found) -> Vec<Start> {
     let start = |(partition, latest): (&i32, &Option<i64>)| {
         let offset = stable.get(partition).copied().flatten()?;
-        (Some(offset) < *latest).then_some(Start { partition: *partition, offset })
+        (Some(offset) < *latest).then_some(Start {
+            partition: *partition,
+            offset,
+            last_epoch: None,
+        })
     };
     latest.iter().filter_map(start).collect()
 }
@@ -90,7 +94,7 @@ mod tests {
     fn what_is_committed_may_end_before_the_log() {
         let latest = Found::from([(0, Some(9)), (1, Some(9)), (2, Some(9)), (3, None)]);
         let stable = Found::from([(0, Some(9)), (1, Some(4)), (2, Some(10)), (3, Some(0))]);
-        assert_eq!(starts(&latest, &stable), [Start { partition: 1, offset: 4 }]);
+        assert_eq!(starts(&latest, &stable), [Start { partition: 1, offset: 4, last_epoch: None }]);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! `corelog topic retention`. Only Corelog reports most of this, in a field that other brokers
 //! ignore.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::fmt;
 
 use corelog_wire::error_code::ErrorCode;
@@ -11,7 +11,7 @@ use corelog_wire::messages::describe_log_dirs::{
 };
 use serde::Serialize;
 
-use crate::client::{ClientArguments, Cluster, Topic, by_leader};
+use crate::client::{ClientArguments, Cluster, Topic};
 use crate::failure::{Failure, check};
 use crate::output::{Table, duration, print, size};
 
@@ -56,16 +56,16 @@ pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
     let mut cluster = Cluster::connect(&client.bootstrap)?;
     let topic = cluster.topic(name)?;
     let led = topic.partitions.iter().filter(|partition| partition.leader.is_some());
-    let indexes = led.map(|partition| partition.index);
-    let mut partitions = Vec::new();
-    for (leader, partitions_there) in by_leader(&topic, indexes, |index| *index)? {
-        let response = cluster.broker(leader)?.call(&request(&topic, partitions_there))?;
-        partitions.extend(rows(name, response)?);
-    }
-    let told: BTreeSet<i32> = partitions.iter().map(|row| row.partition).collect();
-    let untold = topic.partitions.iter().map(|partition| partition.index);
-    partitions.extend(untold.filter(|index| !told.contains(index)).map(LogRow::offline));
-    partitions.sort_by_key(|row| row.partition);
+    let indexes: Vec<i32> = led.map(|partition| partition.index).collect();
+    let mut told = BTreeMap::new();
+    cluster.ask_leaders(&topic, &indexes, |leader, some| {
+        let rows = rows(name, leader.call(&request(&topic, some.to_vec()))?)?;
+        told.extend(rows.into_iter().map(|row| (row.partition, row)));
+        Ok(())
+    })?;
+    let all = topic.partitions.iter().map(|partition| partition.index);
+    let partitions =
+        all.map(|index| told.remove(&index).unwrap_or(LogRow::offline(index))).collect();
     print(client.output, &TopicRetention { name: name.to_owned(), partitions })
 }
 

@@ -12,7 +12,7 @@ use corelog_wire::messages::write_txn_markers::{
 use serde::Serialize;
 
 use super::describe;
-use crate::client::{ClientArguments, Cluster, Topic};
+use crate::client::{ClientArguments, Cluster, Connection, Topic, producers_at};
 use crate::failure::{Failure, check};
 use crate::output::{partitions_words, print};
 
@@ -86,7 +86,7 @@ fn fence(cluster: &mut Cluster, id: &str) -> Result<Aborted, Failure> {
 /// Tells a partition that a transaction was aborted, in the coordinator's place.
 fn end(cluster: &mut Cluster, hanging: &Hanging) -> Result<Aborted, Failure> {
     let topic = cluster.topic(&hanging.topic)?;
-    let leader = topic.leader(hanging.partition)?;
+    topic.partition(hanging.partition)?;
     let producers = cluster.producers(&topic, &[hanging.partition])?.remove(&hanging.partition);
     let producers = producers.unwrap_or_default();
     let open = producers.iter().find(|one| one.current_txn_start_offset == hanging.start_offset);
@@ -97,10 +97,21 @@ fn end(cluster: &mut Cluster, hanging: &Hanging) -> Result<Aborted, Failure> {
             offset: hanging.start_offset,
         });
     };
-    let response = cluster.broker(leader)?.call(&markers(&topic, hanging.partition, producer))?;
-    outcome(&topic, hanging.partition, response)?;
+    let request = markers(&topic, hanging.partition, producer);
+    cluster.ask_leaders(&topic, &[hanging.partition], |leader, _| {
+        // A repeated marker must not abort the producer's next transaction.
+        if !is_open(leader, &topic, hanging)? {
+            return Ok(());
+        }
+        outcome(&topic, hanging.partition, leader.call(&request)?)
+    })?;
     let partitions = BTreeMap::from([(topic.name, vec![hanging.partition])]);
     Ok(Aborted { producer_id: producer.producer_id, partitions })
+}
+
+fn is_open(leader: &mut Connection, topic: &Topic, hanging: &Hanging) -> Result<bool, Failure> {
+    let producers = producers_at(leader, topic, &[hanging.partition])?.into_values();
+    Ok(producers.flatten().any(|one| one.current_txn_start_offset == hanging.start_offset))
 }
 
 fn markers(topic: &Topic, partition: i32, producer: &ProducerState) -> WriteTxnMarkersRequest {

@@ -7,7 +7,7 @@ use clap::Args;
 use corelog_wire::messages::list_transactions::{ListTransactionsRequest, TransactionState};
 use serde::Serialize;
 
-use crate::client::{ClientArguments, Cluster, patiently};
+use crate::client::{ClientArguments, Cluster};
 use crate::failure::{Failure, check};
 use crate::output::{Table, print};
 use corelog_config::setting::Unit;
@@ -66,8 +66,7 @@ pub(super) fn run(arguments: &ListArguments) -> Result<(), Failure> {
     let mut cluster = Cluster::connect(&arguments.client.bootstrap)?;
     // By id: one whose coordinator moves meanwhile is told of by two brokers.
     let mut transactions = BTreeMap::new();
-    for node in cluster.brokers()? {
-        let listed = patiently(|| transactions_of(&mut cluster, node, arguments))?;
+    for listed in cluster.ask_all(|cluster, node| transactions_of(cluster, node, arguments))? {
         transactions.extend(
             listed.iter().map(|one| (one.transactional_id.clone(), TransactionListing::new(one))),
         );

@@ -1,6 +1,6 @@
 //! What is printed of batches, and where reading goes on.
 
-use corelog_core::id::Offset;
+use corelog_core::id::{LeaderEpoch, Offset};
 use corelog_core::record::{BatchBuilder, Codec, NewRecord};
 use corelog_wire::uuid::Uuid;
 
@@ -30,7 +30,7 @@ fn batch(first: i64, count: i64) -> Bytes {
 }
 
 fn positions(next: i64, end: Option<i64>, left: Option<u64>) -> Positions {
-    Positions { positions: vec![Position { partition: 0, next, end }], left }
+    Positions { positions: vec![Position { partition: 0, next, end, last_epoch: None }], left }
 }
 
 /// What is printed of `batches`, and what is read next.
@@ -124,7 +124,12 @@ fn one_offset_is_for_one_partition_that_has_it() {
 fn a_fetch_names_a_bounded_number_of_partitions_unless_it_follows() {
     let count = PARTITIONS_PER_FETCH + 2;
     for (end, fetches) in [(Some(1), [PARTITIONS_PER_FETCH, 2]), (None, [count, count])] {
-        let all = (0..).take(count).map(|partition| Position { partition, next: 0, end });
+        let all = (0..).take(count).map(|partition| Position {
+            partition,
+            next: 0,
+            end,
+            last_epoch: None,
+        });
         let mut positions = Positions { positions: all.collect(), left: None };
         let (mut printed, batch) = (Printed::default(), batch(0, 1));
         for expected in fetches {
@@ -135,5 +140,28 @@ fn a_fetch_names_a_bounded_number_of_partitions_unless_it_follows() {
             }
         }
         assert_eq!(printed.0.len(), count);
+    }
+}
+
+#[test]
+fn a_truncation_moves_the_position_back_and_is_reported() {
+    let batch = builder(10, 5).leader_epoch(LeaderEpoch(3)).build().expect("small");
+    for (end, next, is_lost) in [(12, 12, true), (15, 15, false), (20, 15, false)] {
+        let mut positions = positions(10, None, None);
+        positions.take(0, &batch, &mut Printed::default()).expect("readable");
+        assert_eq!(positions.unfinished()[0].last_epoch, Some(3));
+        assert_eq!(positions.rewind("t", 0, 2, end).is_some(), is_lost);
+        let start = Start { partition: 0, offset: next, last_epoch: Some(2) };
+        assert_eq!(positions.unfinished(), [start]);
+    }
+}
+
+#[test]
+fn an_end_that_the_log_no_longer_reaches_is_reported() {
+    for (end, high_watermark, is_short) in
+        [(Some(9), 5, true), (Some(9), 6, false), (Some(5), 5, false), (None, 5, false)]
+    {
+        let shortfall = positions(5, end, None).shortfall("t", 0, high_watermark);
+        assert_eq!(shortfall.is_some(), is_short, "{end:?} {high_watermark}");
     }
 }
