@@ -39,7 +39,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     ("server/config", &["corelog-core"], &["glommio", "io-uring", "tokio"]),
     (
         "server/metrics",
-        &["corelog-config", "corelog-core", "corelog-drive", "corelog-wire"],
+        &["corelog-client", "corelog-config", "corelog-core", "corelog-drive", "corelog-wire"],
         &["glommio", "io-uring"],
     ),
     (

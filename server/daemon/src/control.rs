@@ -17,7 +17,11 @@ use corelog_metrics::monitor::Monitor;
 /// machine, which is no reason not to start.
 pub(super) fn start(config: &Config, monitor: Arc<Monitor>) -> Result<(), Refusal> {
     let Some(address) = config.http_listener else { return Ok(()) };
-    match corelog_http::serve(address, Collector::new(monitor, OFFSETS_TOPIC, config.max_series)) {
+    let mut collector = Collector::new(monitor, OFFSETS_TOPIC, config.max_series);
+    if let Some(cluster) = &config.cluster {
+        collector = collector.in_cluster(cluster.inter_broker_listener.clone());
+    }
+    match corelog_http::serve(address, collector) {
         Ok(address) => tracing::info!("metrics and health are at http://{address}"),
         Err(error) => {
             let what = format!("metrics and health cannot be served on {address}: {error}");

@@ -55,6 +55,11 @@ pub(super) struct Totals {
     pub(super) rebalances: u64,
     pub(super) damaged_batches: u64,
     pub(super) late_transactions: u64,
+    /// Bytes of batches in responses to followers.
+    pub(super) replicated_bytes: u64,
+    pub(super) isr_shrinks: u64,
+    pub(super) isr_expansions: u64,
+    pub(super) failed_isr_updates: u64,
     /// The index of its directory, while that is full. The first shard of a directory knows.
     pub(super) full_directory: Option<usize>,
 }

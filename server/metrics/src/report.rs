@@ -84,6 +84,64 @@ pub struct Summary {
     pub directories: Vec<Directory>,
     /// The groups that are furthest behind in records, the furthest first.
     pub lag: Vec<GroupLag>,
+    /// `None` on a single node.
+    #[serde(default)]
+    pub replication: Option<Replication>,
+}
+
+/// The broker's part in its cluster.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Replication {
+    /// The address of the active controller; `None` without contact.
+    pub controller: Option<String>,
+    /// The offset of the last metadata record that was applied.
+    pub metadata_offset: Option<i64>,
+    pub is_fenced: bool,
+    /// The number of unfenced brokers.
+    pub brokers: u64,
+    /// The ids of the others that are registered.
+    pub fenced_brokers: Vec<i32>,
+    /// Partitions that are assigned to this broker.
+    pub replicas: u64,
+    /// Partitions that it leads.
+    pub leaders: u64,
+    /// Of those: with fewer in-sync replicas than their replication factor.
+    pub under_replicated: Affected,
+    /// With fewer than `min.insync.replicas`.
+    pub under_min_isr: Affected,
+    /// With exactly that many.
+    pub at_min_isr: u64,
+    /// With a reassignment in progress.
+    pub reassigning: u64,
+    /// Partitions of the whole cluster without a leader.
+    pub leaderless: Affected,
+    /// Followers that have had a fault, and no progress since.
+    pub failed_followers: u64,
+    /// The most offsets by which a follower here is below its leader's high watermark.
+    pub max_follower_lag: u64,
+    /// Leaders from which one shard cannot fetch; the most of any shard.
+    pub unreachable_leaders: u64,
+    /// Bytes of batches that its followers have received since the start.
+    pub bytes_in: u64,
+    /// Bytes of batches that it has sent to followers.
+    pub bytes_out: u64,
+    /// Truncations of its followers' logs.
+    pub truncations: u64,
+}
+
+/// The partitions that are in some state.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Affected {
+    pub count: u64,
+    /// One of them, as `TOPIC-PARTITION`.
+    pub example: Option<String>,
+}
+
+impl Affected {
+    pub(super) fn add(&mut self, topic: &str, partition: u32) {
+        self.count += 1;
+        self.example.get_or_insert_with(|| format!("{topic}-{partition}"));
+    }
 }
 
 /// A data directory of the settings.

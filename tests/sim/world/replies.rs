@@ -52,6 +52,7 @@ impl World {
             Reply::Move(results) => Answer::Move(results),
             Reply::Describe(_)
             | Reply::Survey(..)
+            | Reply::ClusterFacts(_)
             | Reply::Producers(_)
             | Reply::Forward(_)
             | Reply::Directories(_) => {

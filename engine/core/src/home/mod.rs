@@ -83,6 +83,7 @@ impl Home {
                 cx.reply(ticket, Reply::Directories(partitions.storage().directories().to_vec()))
             }
             Request::Survey(from) => cx.reply(ticket, partitions.survey(from, cx)),
+            Request::ClusterFacts => unreachable!("the shard reports its facts"),
             Request::Producers(partition) => self.list_producers(ticket, partition, cx),
             Request::Delete(delete) => self.delete(ticket, &delete, cx),
             Request::Metadata(command) => self.command(ticket, command, cx),

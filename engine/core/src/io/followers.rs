@@ -1,5 +1,19 @@
 //! Facts about the followers of a shard, for metrics.
 
+use crate::id::Offset;
+use crate::metadata::image::Address;
+
+/// The part of one shard in a cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ClusterFacts {
+    /// Its followers.
+    pub followers: FollowerFacts,
+    /// The active controller, if it is known. Only shard 0 of a cluster's broker knows it.
+    pub controller: Option<Address>,
+    /// The offset of the last metadata record that every shard has applied; likewise.
+    pub metadata_offset: Option<Offset>,
+}
+
 /// The followers of one shard. Counters start with the process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FollowerFacts {

@@ -12,6 +12,7 @@ use crate::id::{
     Timestamp, TopicPartition,
 };
 use crate::io::disk::Health;
+use crate::io::followers::ClusterFacts;
 use crate::io::peer::{Envelope, PeerFailure};
 use crate::io::role::{ReplicaCounts, Role};
 use crate::log::{EpochEnd, Isolation, LogDescription, Offsets, Piece, ReadError};
@@ -39,6 +40,8 @@ pub enum Request {
     /// Which logs does this very shard serve, from a place on? 0 is the first. Answered
     /// [`Reply::Survey`].
     Survey(u64),
+    /// This shard's followers and controller; answered [`Reply::ClusterFacts`].
+    ClusterFacts,
     /// Move partitions to other directories; answered [`Reply::Move`] when that has been noted.
     Move(Vec<Move>),
     /// Which directories have failed? Answered [`Reply::Directories`].
@@ -94,6 +97,8 @@ pub enum Reply {
     Describe(Vec<Result<Described, ReadError>>),
     /// To [`Request::Survey`]: some of them, and the place of the next if there are more.
     Survey(Vec<Surveyed>, Option<u64>),
+    /// To [`Request::ClusterFacts`].
+    ClusterFacts(Box<ClusterFacts>),
     /// To [`Request::Move`], part by part.
     Move(Vec<Result<(), ReadError>>),
     /// To [`Request::Directories`], by their indexes.

@@ -97,7 +97,7 @@ impl Request {
             Request::Describe(parts) => Label::at("a description", parts.first().copied()),
             Request::Producers(partition) => Label::at("a list of producers", Some(*partition)),
             Request::Move(_) => Label::of("a request to move partitions"),
-            Request::Survey(_) => Label::of("a survey of logs"),
+            Request::Survey(_) | Request::ClusterFacts => Label::of("a survey of logs"),
             Request::Directories => Label::of("a list of directories"),
             Request::Metadata(_) => Label::of("a command to the metadata"),
             Request::Forward(_) => Label::of("a forwarded request"),

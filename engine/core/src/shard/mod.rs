@@ -36,6 +36,7 @@ use crate::io::context::{Context, Names};
 use crate::io::effect::Effects;
 use crate::io::event::Event;
 use crate::io::message::{Message, Pressure};
+use crate::io::request::Request;
 use crate::io::setup::ShardSetup;
 use crate::lanes::Lanes;
 use crate::lifecycle::{Lifecycle, Watch};
@@ -140,6 +141,7 @@ impl Shard {
     /// Takes in one event.
     pub fn step(&mut self, now: Now, event: Event, effects: &mut Effects) {
         self.within(now, effects, |shard, cx| match event {
+            Event::Request(ticket, Request::ClusterFacts) => shard.report_facts(ticket, cx),
             Event::Request(ticket, request) => {
                 assert!(!cx.is_fenced, "a request has come before the broker is registered");
                 shard.home.on_request(ticket, request, &shard.partitions, cx);

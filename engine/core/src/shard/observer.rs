@@ -1,9 +1,11 @@
 //! Connects the metadata observer and the controller channel to the rest of shard 0.
 
-use crate::id::{EffectId, Offset};
+use crate::id::{EffectId, Offset, Ticket};
 use crate::io::context::Context;
+use crate::io::followers::ClusterFacts;
 use crate::io::notice::observer::ObserverFailure;
 use crate::io::peer::{PeerFailure, PeerResponse};
+use crate::io::request::Reply;
 use crate::metadata::image::Address;
 use crate::shard::Shard;
 
@@ -30,6 +32,16 @@ impl Shard {
             is_caught_up: observer.is_caught_up(),
             failure: observer.failure().cloned(),
         })
+    }
+
+    pub(super) fn report_facts(&self, ticket: Ticket, cx: &mut Context<'_>) {
+        let observer = self.observer_status();
+        let facts = ClusterFacts {
+            followers: self.followers(),
+            metadata_offset: observer.as_ref().map(|status| status.offset),
+            controller: observer.and_then(|status| status.controller),
+        };
+        cx.reply(ticket, Reply::ClusterFacts(Box::new(facts)));
     }
 
     /// Runs at the end of every turn, before the partitions build their commit.

@@ -25,6 +25,70 @@ groups:
           summary: '{{ $labels.instance }} has found a damaged batch'
           description: 'Its log names the file. See `dmesg` for the disk.'
 
+      - alert: CorelogPartitionsLeaderless
+        expr: corelog_partitions_leaderless > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} sees {{ $value }} partitions without a leader'
+          description: 'Start their brokers. `corelog status` names a partition.'
+
+      - alert: CorelogUnderMinIsr
+        expr: >-
+          kafka_server_replicamanager_underminisrpartitioncount > 0
+          and on (job, instance) corelog_info
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $value }} partitions of {{ $labels.instance }} refuse acks=all'
+          description: 'Too few replicas are in sync. `corelog status` names the fenced brokers.'
+
+      - alert: CorelogNoController
+        expr: corelog_controller_connected == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} has no contact with an active controller'
+          description: 'No leader can fail over. Check that a majority of the controllers runs.'
+
+      - alert: CorelogUnderReplicated
+        expr: >-
+          kafka_server_replicamanager_underreplicatedpartitions > 0
+          and on (job, instance) corelog_info
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value }} partitions of {{ $labels.instance }} are under-replicated'
+          description: '`corelog topic describe` shows the missing replicas and their lag.'
+
+      - alert: CorelogIsrFlapping
+        expr: >-
+          changes(kafka_server_replicamanager_isrshrinks_total[30m]) > 3
+          and on (job, instance) corelog_info
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Followers of {{ $labels.instance }} keep leaving the ISR'
+          description: 'Its log names them. Check their disks and the network.'
+
+      - alert: CorelogLeaderUnreachable
+        expr: corelog_leaders_unreachable > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} cannot fetch from {{ $value }} leaders'
+          description: 'Its log names them. Check their advertised.listeners and the network.'
+
+      - alert: CorelogFollowersFailed
+        expr: >-
+          kafka_server_replicafetchermanager_failedpartitionscount > 0
+          and on (job, instance) corelog_info
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} cannot replicate {{ $value }} partitions'
+          description: 'Its log says which, and why.'
+
       - alert: CorelogDiskNearlyFull
         expr: corelog_disk_free_bytes / corelog_disk_size_bytes < 0.1
         for: 5m

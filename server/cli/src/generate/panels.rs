@@ -42,6 +42,65 @@ pub(super) const ROWS: &[(&str, [Panel; 4])] = &[
         ],
     ),
     (
+        "Replication",
+        [
+            Panel {
+                title: "Under-replicated partitions",
+                unit: "short",
+                legend: "led by this broker",
+                query: "kafka_server_replicamanager_underreplicatedpartitions{@}",
+            },
+            Panel {
+                title: "Partitions under min ISR",
+                unit: "short",
+                legend: "led by this broker",
+                query: "kafka_server_replicamanager_underminisrpartitioncount{@}",
+            },
+            Panel {
+                title: "ISR changes",
+                unit: "cps",
+                legend: "shrinks and expansions",
+                query: "rate(kafka_server_replicamanager_isrshrinks_total{@}[]) \
+                        + rate(kafka_server_replicamanager_isrexpands_total{@}[])",
+            },
+            Panel {
+                title: "Follower lag",
+                unit: "short",
+                legend: "largest on this broker",
+                query: "kafka_server_replicafetchermanager_maxlag{@}",
+            },
+        ],
+    ),
+    (
+        "Cluster",
+        [
+            Panel {
+                title: "Leaders",
+                unit: "short",
+                legend: "on this broker",
+                query: "kafka_server_replicamanager_leadercount{@}",
+            },
+            Panel {
+                title: "Replication in",
+                unit: "Bps",
+                legend: "from leaders",
+                query: "rate(kafka_server_brokertopicmetrics_replicationbytesin_total{@}[])",
+            },
+            Panel {
+                title: "Replication out",
+                unit: "Bps",
+                legend: "to followers",
+                query: "rate(kafka_server_brokertopicmetrics_replicationbytesout_total{@}[])",
+            },
+            Panel {
+                title: "Contact with the controller",
+                unit: "short",
+                legend: "connected",
+                query: "corelog_controller_connected{@}",
+            },
+        ],
+    ),
+    (
         "Traffic",
         [
             Panel {

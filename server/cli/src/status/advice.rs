@@ -3,6 +3,7 @@
 use corelog_wire::api::ApiKey;
 
 use super::activity::{ROWS, latencies};
+use super::replication;
 use crate::output::{counted, duration, size};
 use crate::rates::printable;
 use corelog_metrics::report::Summary;
@@ -16,9 +17,9 @@ const SLOW_PRODUCE_MS: f64 = 250.0;
 const SMALL_BATCH_BYTES: u64 = 1024;
 const MANY_BATCHES_PER_SECOND: f64 = 1000.0;
 
-/// On disks and groups.
+/// On replication, disks and groups.
 pub(super) fn of_broker(broker: &Summary) -> Vec<String> {
-    let mut advice = Vec::new();
+    let mut advice = broker.replication.as_ref().map(replication::advice).unwrap_or_default();
     for directory in &broker.directories {
         if let Some(space) = directory.space
             && space.free_bytes < space.total_bytes / 100 * LEAST_FREE_PERCENT

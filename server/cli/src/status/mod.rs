@@ -3,6 +3,7 @@
 mod activity;
 mod advice;
 mod page;
+mod replication;
 
 use std::process::ExitCode;
 

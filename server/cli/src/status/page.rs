@@ -5,7 +5,7 @@ use std::fmt::{self, Formatter};
 use serde::Serialize;
 
 use super::activity::{Activity, ROWS};
-use super::advice;
+use super::{advice, replication};
 use crate::escape::Escaped;
 use crate::output::{Table, counted, duration, size};
 use crate::rates::{printable, table};
@@ -57,6 +57,11 @@ fn write_broker(f: &mut Formatter<'_>, broker: &Summary) -> fmt::Result {
     writeln!(f, "\n\ncorelog {version} on {on}, node {node_id} of cluster {cluster_id}, up {up}")?;
     let has = [(topics, "topic"), (partitions, "partition"), (groups, "group")];
     f.write_str(&has.map(|(count, noun)| counted(*count as usize, noun)).join(", "))?;
+    if let Some(state) = &broker.replication {
+        replication::summary(state)
+            .lines()
+            .try_for_each(|line| write!(f, "\n{}", Escaped(line)))?;
+    }
     for directory in &broker.directories {
         let state = if directory.online { "online" } else { "offline" };
         write!(f, "\n{}: {state}", Escaped(&directory.path))?;

@@ -274,8 +274,9 @@ impl FetchDraft {
                     }
                     let (id, len) = (bodies.len() as u32, fetched.len() as u32);
                     data.records = Some(Records::Hole { id, len });
-                    if !matches!(self.reader, Reader::Follower { .. }) {
-                        call.meter.fetched(part.partition.topic, len.into());
+                    match self.reader {
+                        Reader::Follower { .. } => call.meter.replicated(len.into()),
+                        _ => call.meter.fetched(part.partition.topic, len.into()),
                     }
                     bodies.push(fetched.pieces);
                 }

@@ -6,8 +6,9 @@ use std::iter;
 use std::time::Duration;
 
 use corelog_core::id::{Instant, Offset, ProducerId, Timestamp, TopicPartition};
-use corelog_core::io::request::{Fetch, FetchPart, Reply, Request};
+use corelog_core::io::request::{Fetch, FetchPart, Reader, Reply, Request};
 use corelog_core::log::Isolation;
+use corelog_core::metadata::Image;
 use corelog_core::record::BatchHeader;
 use corelog_core::record::batch::HEADER_LEN;
 use corelog_drive::peek;
@@ -15,6 +16,7 @@ use tokio::time::timeout;
 
 use super::disk;
 use super::groups::{Lag, PartitionLag};
+use super::leaders::Leaders;
 use crate::monitor::Shards;
 
 /// How long a scrape reads headers. The next one need not read the same ones again.
@@ -64,8 +66,22 @@ pub(super) struct Ages(HashMap<(TopicPartition, Offset), Progress>);
 
 impl Ages {
     /// Fills in the seconds of partitions and groups.
-    pub(super) async fn fill(&mut self, shards: &Shards, now: Timestamp, lag: &mut Lag) {
-        let filled = timeout(PATIENCE, self.fill_partitions(shards, now, &mut lag.partitions));
+    pub(super) async fn fill(
+        &mut self,
+        shards: &Shards,
+        leaders: Option<(&mut Leaders, &Image)>,
+        now: Timestamp,
+        lag: &mut Lag,
+    ) {
+        let searches = self.resume(now, &mut lag.partitions).into_iter();
+        let (remote, local) = searches.partition(|search| search.lag.is_remote);
+        let filled = timeout(PATIENCE, async {
+            let mut is_complete = self.search_here(shards, now, local).await;
+            if let Some((leaders, image)) = leaders {
+                is_complete &= self.search_at_leaders(leaders, image, now, remote).await;
+            }
+            is_complete
+        });
         lag.is_complete &= filled.await == Ok(true);
         let mut oldest: HashMap<&str, f64> = HashMap::new();
         for partition in lag.partitions.iter().filter(|partition| partition.records > 0) {
@@ -80,13 +96,32 @@ impl Ages {
     }
 
     /// Says whether all batches could be read.
-    async fn fill_partitions(
+    async fn search_at_leaders(
+        &mut self,
+        leaders: &mut Leaders,
+        image: &Image,
+        now: Timestamp,
+        mut searches: VecDeque<Search<'_>>,
+    ) -> bool {
+        let mut is_complete = true;
+        while let Some(search) = searches.pop_front() {
+            if let Some(unread) = unread_at_leader(leaders, image, &search).await {
+                searches.extend(self.advance(search, &unread, now));
+            } else {
+                self.0.remove(&(search.lag.partition, search.lag.next));
+                is_complete = false;
+            }
+        }
+        is_complete
+    }
+
+    /// Says whether all batches could be read.
+    async fn search_here(
         &mut self,
         shards: &Shards,
         now: Timestamp,
-        all: &mut [PartitionLag],
+        mut searches: VecDeque<Search<'_>>,
     ) -> bool {
-        let mut searches = self.resume(now, all);
         let mut is_complete = true;
         while !searches.is_empty() {
             let some: Vec<_> = searches.drain(..AT_ONCE.min(searches.len())).collect();
@@ -183,7 +218,7 @@ fn request(search: &Search<'_>) -> Request {
         deadline: Instant::default(),
         isolation,
         parts: [part].into(),
-        reader: Default::default(),
+        reader: Reader::AnyReplica { rack: None },
     })
 }
 
@@ -198,13 +233,32 @@ async fn unread(shards: &Shards, reply: Reply, search: &Search<'_>) -> Option<Un
     }
     let (identity, most) = (shards.identity.clone(), search.max_bytes as usize);
     let bytes = disk::call(move || peek(&identity, &fetched.pieces, most).ok()).await?;
-    let mut rest = &bytes[..];
-    let headers = iter::from_fn(|| {
+    first_unread(headers(&bytes), search.at, fetched.aborted)
+}
+
+async fn unread_at_leader(
+    leaders: &mut Leaders,
+    image: &Image,
+    search: &Search<'_>,
+) -> Option<Unread> {
+    let Search { at, max_bytes, isolation, .. } = *search;
+    let data = leaders.fetch(image, (search.lag.partition, at), max_bytes, isolation).await?;
+    if isolation == Isolation::ReadCommitted && search.lag.next.0 > data.last_stable_offset {
+        return Some(Unread::Unstable);
+    }
+    let bytes = data.records.as_ref().and_then(|records| records.as_bytes());
+    let Some(bytes) = bytes.filter(|bytes| !bytes.is_empty()) else { return Some(Unread::Nothing) };
+    let aborted = data.aborted_transactions.iter().flatten();
+    let aborted = aborted.map(|one| (ProducerId(one.producer_id), Offset(one.first_offset)));
+    first_unread(headers(bytes), at, aborted.collect())
+}
+
+fn headers(mut rest: &[u8]) -> impl Iterator<Item = BatchHeader> {
+    iter::from_fn(move || {
         let header = BatchHeader::parse(rest).ok()?;
         rest = rest.get(header.total_len()..).unwrap_or_default();
         Some(header)
-    });
-    first_unread(headers, search.at, fetched.aborted)
+    })
 }
 
 /// Finds the first batch with records to read from `offset` on. `aborted` has the producer and the

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::report::Replication;
 use crate::traffic::{Counts, Traffic};
 
 /// Kafka's name of a meter, and what it counts.
@@ -24,31 +25,45 @@ pub(crate) struct Average {
     pub(crate) fifteen_minutes: f64,
 }
 
+impl Average {
+    /// After `passed` seconds, in which the meter has reached `count`.
+    fn advanced(self, count: u64, passed: f64) -> Average {
+        let rate = count.saturating_sub(self.count) as f64 / passed;
+        Average {
+            count,
+            one_minute: moved(self.one_minute, rate, passed / 60.0),
+            fifteen_minutes: moved(self.fifteen_minutes, rate, passed / 900.0),
+        }
+    }
+}
+
 /// Of all meters.
 #[derive(Default)]
 pub(crate) struct Averages {
     seconds: f64,
     /// By topic; the broker's have an empty name.
     all: BTreeMap<String, [Average; METERS.len()]>,
+    pub(crate) replication_in: Average,
+    pub(crate) replication_out: Average,
 }
 
 impl Averages {
-    pub(super) fn until(&self, now: &Traffic) -> Averages {
+    pub(super) fn until(&self, now: &Traffic, replication: &Replication) -> Averages {
         let passed = (now.seconds - self.seconds).max(1e-6);
         let next = |(topic, counts): (&String, &Counts)| {
             let mut averages = self.all.get(topic).copied().unwrap_or_default();
             for (average, (_, count)) in averages.iter_mut().zip(METERS) {
-                let rate = count(counts).saturating_sub(average.count) as f64 / passed;
-                *average = Average {
-                    count: count(counts),
-                    one_minute: moved(average.one_minute, rate, passed / 60.0),
-                    fifteen_minutes: moved(average.fifteen_minutes, rate, passed / 900.0),
-                };
+                *average = average.advanced(count(counts), passed);
             }
             (topic.clone(), averages)
         };
         let all = now.topics.iter().chain([(&String::new(), &now.total())]).map(next).collect();
-        Averages { seconds: now.seconds, all }
+        Averages {
+            seconds: now.seconds,
+            all,
+            replication_in: self.replication_in.advanced(replication.bytes_in, passed),
+            replication_out: self.replication_out.advanced(replication.bytes_out, passed),
+        }
     }
 
     /// Each with the name of its meter; none for a topic without traffic.
@@ -72,7 +87,10 @@ mod tests {
             let averages = seconds.iter().fold(Averages::default(), |before, second| {
                 let counts = Counts { bytes_in: 1000 * second, ..Counts::default() };
                 let topics = [("t".to_owned(), counts)].into();
-                before.until(&Traffic { seconds: *second as f64, topics, ..Traffic::default() })
+                before.until(
+                    &Traffic { seconds: *second as f64, topics, ..Traffic::default() },
+                    &Replication::default(),
+                )
             });
             let (_, bytes_in) = averages.of("t").next().expect("a meter");
             assert_eq!(

@@ -7,11 +7,12 @@ use tokio::sync::Mutex;
 use super::ages::Ages;
 use super::averages::Averages;
 use super::groups::{self, Lag};
+use super::leaders::Leaders;
 use super::logs::{self, Logs};
 use super::process::Process;
 use super::request_times::RequestTimes;
-use super::{counters, disk, health};
-use crate::monitor::{Monitor, Snapshot};
+use super::{counters, disk, health, replication};
+use crate::monitor::{Monitor, Shards, Snapshot};
 use crate::report::{Problem, Summary};
 use crate::telemetry::Pushed;
 use crate::traffic::Traffic;
@@ -32,10 +33,18 @@ pub struct Scrape {
     pub idle: f64,
 }
 
+impl Scrape {
+    pub(crate) fn is_single_node(&self) -> bool {
+        self.summary.replication.is_none()
+    }
+}
+
 /// What a scrape leaves for the next.
 #[derive(Default)]
 struct Previous {
     ages: Ages,
+    /// `None` on a single node.
+    leaders: Option<Leaders>,
     averages: Arc<Averages>,
     request_times: RequestTimes,
     /// Seconds that all shards together have run, and could have.
@@ -47,6 +56,7 @@ pub struct Collector {
     monitor: Arc<Monitor>,
     offsets_topic: &'static str,
     max_series: usize,
+    is_clustered: bool,
     /// Locked during a scrape: there is one at a time.
     previous: Mutex<Previous>,
 }
@@ -54,7 +64,21 @@ pub struct Collector {
 impl Collector {
     /// Groups are in `offsets_topic`. No list of a scrape is longer than `max_series`.
     pub fn new(monitor: Arc<Monitor>, offsets_topic: &'static str, max_series: usize) -> Self {
-        Collector { monitor, offsets_topic, max_series, previous: Mutex::default() }
+        Collector {
+            monitor,
+            offsets_topic,
+            max_series,
+            is_clustered: false,
+            previous: Mutex::default(),
+        }
+    }
+
+    /// For a broker of a cluster, which reaches the others on this listener.
+    #[must_use]
+    pub fn in_cluster(mut self, listener: Arc<str>) -> Self {
+        self.is_clustered = true;
+        self.previous.get_mut().leaders = Some(Leaders::new(listener));
+        self
     }
 
     /// Sees whether each shard answers.
@@ -66,7 +90,7 @@ impl Collector {
     pub async fn problems(&self) -> Result<Vec<Problem>, Problem> {
         let shards = self.monitor.shards()?;
         let snapshots = shards.snapshots().await?;
-        let logs = logs::survey(shards, &snapshots[0].image, 0).await?;
+        let logs = logs::survey(shards, &snapshots[0].image, self.is_clustered, 0).await?;
         let directories = health::directories(shards).await?;
         Ok(health::problems(shards.identity.node_id, &snapshots, &directories, &logs))
     }
@@ -84,10 +108,9 @@ impl Collector {
         let snapshots = shards.snapshots().await?;
         let Snapshot { image, now, .. } = &snapshots[0];
         let traffic = counters::traffic(shards, &snapshots).await?;
-        let logs = logs::survey(shards, image, self.max_series).await?;
-        let mut lag =
-            groups::survey(shards, image, &logs, self.offsets_topic, self.max_series).await?;
-        previous.ages.fill(shards, now.wall, &mut lag).await;
+        let mut logs = logs::survey(shards, image, self.is_clustered, self.max_series).await?;
+        replication::complete(shards, &snapshots, &mut logs.replication).await?;
+        let lag = self.lag(shards, &snapshots[0], &logs, &mut previous).await?;
         let mut directories = health::directories(shards).await?;
         for directory in &mut directories {
             if directory.online {
@@ -106,10 +129,11 @@ impl Collector {
             groups: lag.groups.len() as u64 + lag.omitted_groups,
             directories,
             lag: lag.groups.iter().filter(|group| group.records > 0).cloned().collect(),
+            replication: self.is_clustered.then(|| logs.replication.clone()),
         };
         let (process, idle) = (Process::now(), previous.idle_until(&traffic));
         let pushed = self.monitor.telemetry.pushed(now.instant);
-        let averages = Arc::new(previous.averages.until(&traffic));
+        let averages = Arc::new(previous.averages.until(&traffic, &logs.replication));
         previous.averages = averages.clone();
         previous.request_times.advance(traffic.seconds, snapshots.iter().map(|one| &one.totals));
         Ok(Scrape {
@@ -125,6 +149,22 @@ impl Collector {
             pushed,
             idle,
         })
+    }
+
+    async fn lag(
+        &self,
+        shards: &Shards,
+        Snapshot { image, now, .. }: &Snapshot,
+        logs: &Logs,
+        Previous { ages, leaders, .. }: &mut Previous,
+    ) -> Result<Lag, Problem> {
+        if let Some(leaders) = leaders {
+            leaders.prune(image);
+        }
+        let (topic, most) = (self.offsets_topic, self.max_series);
+        let mut lag = groups::survey(shards, image, logs, leaders.as_mut(), topic, most).await?;
+        ages.fill(shards, leaders.as_mut().zip(Some(&**image)), now.wall, &mut lag).await;
+        Ok(lag)
     }
 }
 

@@ -8,9 +8,11 @@ use corelog_core::group::request::{self as group, FetchRequest, GroupState, List
 use corelog_core::id::{Offset, PartitionIndex, TopicPartition};
 use corelog_core::io::request::{GroupCall, Reply, Request};
 use corelog_core::metadata::Image;
+use corelog_core::metadata::record::BrokerId;
 use tokio::time::timeout;
 
 use super::largest::Largest;
+use super::leaders::{Leaders, Ranges};
 use super::logs::Logs;
 use crate::label::shortened;
 use crate::monitor::Shards;
@@ -31,6 +33,8 @@ pub struct PartitionLag {
     pub committed: Offset,
     /// What it reads next: not what was deleted.
     pub(super) next: Offset,
+    /// Whether this broker has no in-sync replica of the partition.
+    pub(super) is_remote: bool,
     pub records: u64,
     pub seconds: Option<f64>,
 }
@@ -59,6 +63,10 @@ struct Survey<'a> {
     shards: &'a Shards,
     image: &'a Arc<Image>,
     logs: &'a Logs,
+    /// `None` on a single node.
+    leaders: Option<&'a mut Leaders>,
+    /// The offsets that they have reported.
+    remote: Ranges,
     groups: Largest<u64, GroupLag>,
     topics: Largest<u64, TopicLag>,
     /// The worst partition of each group comes before all others, so that each group has an age.
@@ -66,16 +74,19 @@ struct Survey<'a> {
     is_complete: bool,
 }
 
-/// Asks the coordinators of all groups, and lists at most so many groups, topics and partitions.
+/// Asks this broker's coordinators, and lists at most so many groups, topics and partitions.
 pub(super) async fn survey(
     shards: &Shards,
     image: &Arc<Image>,
     logs: &Logs,
+    leaders: Option<&mut Leaders>,
     offsets_topic: &str,
     most: usize,
 ) -> Result<Lag, Problem> {
     let (groups, topics, partitions) = (Largest::new(most), Largest::new(most), Largest::new(most));
-    let mut survey = Survey { shards, image, logs, groups, topics, partitions, is_complete: true };
+    let (remote, is_complete) = (Ranges::new(), true);
+    let mut survey =
+        Survey { shards, image, logs, leaders, remote, groups, topics, partitions, is_complete };
     let in_time = timeout(PATIENCE, survey.add_all(offsets_topic)).await.ok().transpose()?;
     Ok(Lag {
         omitted_groups: survey.groups.omitted(),
@@ -93,7 +104,13 @@ impl Survey<'_> {
         let Some(topic) = self.image.topic(offsets_topic) else { return Ok(()) };
         // Each is asked on its own shard, so that no other one is woken for it.
         let mut lists = vec![Vec::new(); self.shards.count()];
+        let own = Some(BrokerId(self.shards.identity.node_id));
         for coordinator in topic.partitions_from(0) {
+            let leader = topic.partition(coordinator.index).map(|state| state.leader);
+            if self.leaders.is_some() && leader != own {
+                self.is_complete &= leader != Some(BrokerId::NONE);
+                continue;
+            }
             let shard = self.logs.owners.get(&coordinator).copied().unwrap_or(0);
             lists[shard].push((coordinator, group::Request::List(None)));
         }
@@ -136,12 +153,25 @@ impl Survey<'_> {
             (*coordinator, group::Request::Fetch(all))
         });
         let requests = requests.collect();
+        let mut found = Vec::new();
         for (reply, (_, listing)) in self.ask(shard, requests).await?.into_iter().zip(groups) {
             if let Some(group::Reply::Fetch(Ok(topics))) = reply {
-                self.add(listing, &topics);
+                found.push((listing, commits(self.image, &topics)));
             }
         }
+        let all = found.iter().flat_map(|(_, commits)| commits).map(|(_, partition, _)| *partition);
+        let unknown: Vec<_> = all.filter(|partition| self.range(partition).is_none()).collect();
+        if let Some(leaders) = &mut self.leaders {
+            self.remote.extend(leaders.ranges(self.image, unknown).await);
+        }
+        for (listing, commits) in found {
+            self.add(listing, commits);
+        }
         Ok(())
+    }
+
+    fn range(&self, partition: &TopicPartition) -> Option<(Offset, Offset)> {
+        self.logs.current.get(partition).or(self.remote.get(partition)).copied()
     }
 
     async fn ask(
@@ -160,19 +190,28 @@ impl Survey<'_> {
         Ok(answers)
     }
 
-    fn add(&mut self, of: &Listing, topics: &[group::TopicOffsets]) {
+    fn add(&mut self, of: &Listing, commits: Vec<(Arc<str>, TopicPartition, Offset)>) {
         let group: Arc<str> = shortened(of.group.as_str()).into();
-        let commits = commits(self.image, topics);
         // Of a partition that is offline nobody knows how much is unread.
-        let is_known = commits.iter().all(|(_, at, _)| self.logs.served.contains_key(at));
+        let is_known = commits.iter().all(|(_, at, _)| self.range(at).is_some());
         self.is_complete &= is_known;
         let mut lags = Vec::new();
         for (topic, partition, committed) in commits {
-            let Some(log) = self.logs.served.get(&partition) else { continue };
-            let next = committed.max(log.start);
-            let records = u64::try_from(log.end.0 - committed.0).unwrap_or(0);
+            let Some((start, end)) = self.range(&partition) else { continue };
+            let next = committed.max(start);
+            let is_remote = self.remote.contains_key(&partition);
+            let records = u64::try_from(end.0 - committed.0).unwrap_or(0);
             let (group, seconds) = (group.clone(), (records == 0).then_some(0.0));
-            lags.push(PartitionLag { group, topic, partition, committed, next, records, seconds });
+            lags.push(PartitionLag {
+                group,
+                topic,
+                partition,
+                committed,
+                next,
+                is_remote,
+                records,
+                seconds,
+            });
         }
         for of_topic in lags.chunk_by(|a, b| a.partition.topic == b.partition.topic) {
             let sum = |value: fn(&PartitionLag) -> u64| {

@@ -36,7 +36,9 @@ pub(super) fn problems(
     let mut problems = Vec::new();
     if shards[0].image.broker(BrokerId(node_id)).is_none_or(|own| own.is_fenced) {
         let reason = "the broker is fenced, and leads no partition";
-        problems.push(Problem::new(Check::Unfenced, reason, "the broker's log has the reason"));
+        let remedy = "the broker's log has the reason: check its disks and its network path to \
+                      the controllers";
+        problems.push(Problem::new(Check::Unfenced, reason, remedy));
     }
     for Directory { path, .. } in directories.iter().filter(|directory| !directory.online) {
         problems.push(Problem::new(Check::Directories, format!("{path} is offline"), REPAIR));

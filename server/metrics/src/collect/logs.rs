@@ -6,19 +6,24 @@ use std::sync::Arc;
 use corelog_core::id::{Offset, TopicPartition};
 use corelog_core::io::request::{Reply, Request, Surveyed};
 use corelog_core::log::ReadError;
+use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::{Image, Topic};
 
 use super::largest::Largest;
+use super::leaders::Ranges;
+use super::replication::Leadership;
 use crate::monitor::Shards;
-use crate::report::Problem;
+use crate::report::{Problem, Replication};
 
 /// Partitions of one request to the engine: a fraction of a millisecond.
 const AT_ONCE: usize = 500;
 
-/// All partitions of a topic.
+/// The replicas of a topic on this broker.
 pub struct TopicLogs {
     pub topic: Arc<Topic>,
     pub bytes: u64,
+    /// Whether this broker exports the series that a cluster has once for the topic.
+    pub is_reporter: bool,
 }
 
 /// A partition that is online.
@@ -28,6 +33,8 @@ pub struct PartitionLog {
     pub bytes: u64,
     pub start: Offset,
     pub end: Offset,
+    /// `None` unless this broker leads it.
+    pub leadership: Option<Leadership>,
 }
 
 /// The logs of the broker.
@@ -37,6 +44,11 @@ pub struct Logs {
     pub(super) served: HashMap<TopicPartition, Surveyed>,
     /// The shard of each of those.
     pub(super) owners: HashMap<TopicPartition, usize>,
+    /// The log start offset and the high watermark of leaders and in-sync followers.
+    pub(super) current: Ranges,
+    /// Topics with a replica here.
+    pub(crate) topic_count: u64,
+    pub(crate) replication: Replication,
     /// The largest.
     pub topics: Vec<TopicLogs>,
     /// The largest.
@@ -49,29 +61,62 @@ pub struct Logs {
 }
 
 /// Looks at all logs, and lists at most so many topics and partitions.
-pub(super) async fn survey(shards: &Shards, image: &Image, most: usize) -> Result<Logs, Problem> {
+pub(super) async fn survey(
+    shards: &Shards,
+    image: &Image,
+    is_clustered: bool,
+    most: usize,
+) -> Result<Logs, Problem> {
     let mut logs = served(shards).await?;
+    let own = BrokerId(shards.identity.node_id);
     let (mut topics, mut partitions, mut missing) =
         (Largest::new(most), Largest::new(most), vec![]);
     for topic in image.topics() {
-        let before = logs.bytes;
+        let (before, replicas_before) = (logs.bytes, logs.replication.replicas);
+        let mut is_reporter = !is_clustered;
         for partition in topic.partitions_from(0) {
+            let Some(state) = topic.partition(partition.index) else { continue };
+            is_reporter |= partition.index.0 == 0 && state.leader == own;
+            if state.leader == BrokerId::NONE {
+                logs.replication.leaderless.add(&topic.name, partition.index.0);
+            }
+            if is_clustered && !state.replicas.contains(&own) {
+                continue;
+            }
+            logs.replication.replicas += 1;
             let Some(log) = logs.served.get(&partition) else {
                 missing.push((&*topic.name, partition));
                 continue;
             };
             let Surveyed { bytes, start, end, is_uncleanable, .. } = *log;
+            let leadership = Leadership::of(log, &state);
+            if let Some(leadership) = &leadership {
+                leadership.count(&topic.name, partition.index.0, &mut logs.replication);
+            }
+            if !is_clustered || state.isr.contains(&own) {
+                logs.current.insert(partition, (start, end));
+            }
             logs.bytes += bytes;
             logs.uncleanable += u64::from(is_uncleanable);
-            partitions.add(
-                bytes,
-                PartitionLog { topic: topic.name.clone(), partition, bytes, start, end },
-            );
+            let topic = topic.name.clone();
+            partitions.add(bytes, PartitionLog { topic, partition, bytes, start, end, leadership });
         }
-        let bytes = logs.bytes - before;
-        topics.add(bytes, TopicLogs { topic: topic.clone(), bytes });
+        if logs.replication.replicas > replicas_before {
+            let bytes = logs.bytes - before;
+            logs.topic_count += 1;
+            topics.add(bytes, TopicLogs { topic: topic.clone(), bytes, is_reporter });
+        }
     }
     (logs.topics, logs.partitions) = (topics.into_vec(), partitions.into_vec());
+    count_offline(shards, &missing, &mut logs).await?;
+    Ok(logs)
+}
+
+async fn count_offline(
+    shards: &Shards,
+    missing: &[(&str, TopicPartition)],
+    logs: &mut Logs,
+) -> Result<(), Problem> {
     // Offline, or deleted or moved just now.
     for some in missing.chunks(AT_ONCE) {
         let request = Request::Describe(some.iter().map(|(_, partition)| *partition).collect());
@@ -85,7 +130,7 @@ pub(super) async fn survey(shards: &Shards, image: &Image, most: usize) -> Resul
             }
         }
     }
-    Ok(logs)
+    Ok(())
 }
 
 async fn served(shards: &Shards) -> Result<Logs, Problem> {

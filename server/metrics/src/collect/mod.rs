@@ -8,12 +8,15 @@ mod disk;
 mod groups;
 mod health;
 mod largest;
+mod leaders;
 mod logs;
 mod process;
+mod replication;
 mod request_times;
 
 pub(super) use averages::Average;
 pub use collector::{Collector, Scrape};
 pub(super) use groups::{PartitionLag, TopicLag};
 pub(super) use logs::{PartitionLog, TopicLogs};
+pub(super) use replication::Leadership;
 pub(super) use request_times::Times;

@@ -15,7 +15,7 @@ pub(super) const FAMILIES: &[Family] = &[
         .of(|s, out| out.traffic_and_total(s, |counts| counts.bytes_in)),
     counter("kafka_server_brokertopicmetrics_bytesout_total", &["topic"])
         .alias("kafka_server_brokertopicmetrics_bytesoutpersec_total")
-        .help("Bytes of batches in responses to Fetch.")
+        .help("Bytes of batches in responses to consumers.")
         .of(|s, out| out.traffic_and_total(s, |counts| counts.bytes_out)),
     counter("kafka_server_brokertopicmetrics_messagesin_total", &["topic"])
         .alias("kafka_server_brokertopicmetrics_messagesinpersec_total")
@@ -69,26 +69,67 @@ pub(super) const FAMILIES: &[Family] = &[
             out.add(&[&"RequestQueueSize"], queued.sum::<u64>());
         }),
     gauge("kafka_server_replicamanager_partitioncount", &[])
-        .help("Partitions.")
-        .of(|s, out| out.add(&[], s.summary.partitions)),
+        .help("Partitions with a replica on this broker.")
+        .of(|s, out| out.add(&[], s.logs.replication.replicas)),
     gauge("kafka_server_replicamanager_leadercount", &[])
-        .help("Partitions that are online.")
-        .of(|s, out| out.add(&[], s.summary.partitions.saturating_sub(s.logs.offline))),
+        .help("Partitions that it leads.")
+        .of(|s, out| out.add(&[], s.logs.replication.leaders)),
     gauge("kafka_server_replicamanager_underreplicatedpartitions", &[])
-        .help("0: a partition has one replica.")
-        .of(|_, out| out.add(&[], 0)),
+        .help("Those of them whose ISR is smaller than their replication factor.")
+        .of(|s, out| out.add(&[], s.logs.replication.under_replicated.count)),
     gauge("kafka_server_replicamanager_underminisrpartitioncount", &[])
-        .help("0: no produce is refused for a lack of replicas.")
-        .of(|_, out| out.add(&[], 0)),
-    gauge("kafka_controller_kafkacontroller_activecontrollercount", &[])
-        .help("1: the broker is its own controller.")
-        .of(|_, out| out.add(&[], 1)),
-    gauge("kafka_controller_kafkacontroller_offlinepartitionscount", &[])
-        .help("Partitions that are not served.")
+        .help("Those whose ISR is smaller than min.insync.replicas: acks=all is refused.")
+        .of(|s, out| out.add(&[], s.logs.replication.under_min_isr.count)),
+    gauge("kafka_server_replicamanager_atminisrpartitioncount", &[])
+        .help("Those whose ISR has exactly min.insync.replicas members.")
+        .of(|s, out| out.add(&[], s.logs.replication.at_min_isr)),
+    gauge("kafka_server_replicamanager_reassigningpartitions", &[])
+        .help("Those with a reassignment in progress.")
+        .of(|s, out| out.add(&[], s.logs.replication.reassigning)),
+    gauge("kafka_server_replicamanager_offlinereplicacount", &[])
+        .help("Replicas on this broker that are offline.")
         .of(|s, out| out.add(&[], s.logs.offline)),
+    counter("kafka_server_replicamanager_isrshrinks_total", &[])
+        .alias("kafka_server_replicamanager_isrshrinkspersec_total")
+        .help("Times that this broker, as leader, has had lagging followers removed from an ISR.")
+        .of(|s, out| out.sum(s, |shard| shard.totals.isr_shrinks)),
+    counter("kafka_server_replicamanager_isrexpands_total", &[])
+        .alias("kafka_server_replicamanager_isrexpandspersec_total")
+        .help("Times that it has had a follower added to an ISR.")
+        .of(|s, out| out.sum(s, |shard| shard.totals.isr_expansions)),
+    counter("kafka_server_replicamanager_failedisrupdates_total", &[])
+        .alias("kafka_server_replicamanager_failedisrupdatespersec_total")
+        .help("Changes of an ISR that the controller has refused.")
+        .of(|s, out| out.sum(s, |shard| shard.totals.failed_isr_updates)),
+    gauge("kafka_server_replicafetchermanager_maxlag", &["clientId"])
+        .help("The most offsets by which a follower here is below its leader's high watermark.")
+        .of(|s, out| out.add(&[&"Replica"], s.logs.replication.max_follower_lag)),
+    gauge("kafka_server_replicafetchermanager_failedpartitionscount", &["clientId"])
+        .help("Followers here that have had a fault, and no progress since.")
+        .of(|s, out| out.add(&[&"Replica"], s.logs.replication.failed_followers)),
+    counter("kafka_server_brokertopicmetrics_replicationbytesin_total", &[])
+        .alias("kafka_server_brokertopicmetrics_replicationbytesinpersec_total")
+        .help("Bytes of batches received from leaders.")
+        .of(|s, out| out.add(&[], s.logs.replication.bytes_in)),
+    counter("kafka_server_brokertopicmetrics_replicationbytesout_total", &[])
+        .alias("kafka_server_brokertopicmetrics_replicationbytesoutpersec_total")
+        .help("Bytes of batches sent to followers.")
+        .of(|s, out| out.add(&[], s.logs.replication.bytes_out)),
+    gauge("kafka_server_kafkaserver_brokerstate", &[])
+        .help("3 (RUNNING), or 2 (RECOVERY) while the broker is fenced.")
+        .of(|s, out| out.add(&[], if s.logs.replication.is_fenced { 2 } else { 3 })),
+    gauge("kafka_server_brokermetadatametrics_last_applied_record_offset", &[])
+        .help("In a cluster: the offset of the last metadata record that was applied.")
+        .of(|s, out| out.add_known(&[], s.logs.replication.metadata_offset)),
+    gauge("kafka_controller_kafkacontroller_activecontrollercount", &[])
+        .help("Only on a single node: 1, since it is its own controller.")
+        .of(|s, out| out.controller(s, 1)),
+    gauge("kafka_controller_kafkacontroller_offlinepartitionscount", &[])
+        .help("Only on a single node: partitions that are not served.")
+        .of(|s, out| out.controller(s, s.logs.offline)),
     counter("kafka_controller_controllerstats_uncleanleaderelections_total", &[])
-        .help("0: there is no other replica to elect.")
-        .of(|_, out| out.add(&[], 0)),
+        .help("Only on a single node: 0, since there is no other replica to elect.")
+        .of(|s, out| out.controller(s, 0)),
     gauge("kafka_log_logmanager_offlinelogdirectorycount", &[])
         .help("Data directories that are not in use.")
         .of(|s, out| out.add(&[], s.summary.directories.iter().filter(|one| !one.online).count())),
@@ -116,43 +157,51 @@ pub(super) const FAMILIES: &[Family] = &[
         .help("Bytes that the process has written to disks.")
         .of(|s, out| out.add_known(&[], s.process.written_bytes)),
     gauge("kafka_log_log_size", PARTITION)
-        .help("Bytes of the partition.")
+        .help("Bytes of this broker's replica.")
         .of(|s, out| out.partitions(s, |log| Some(log.bytes))),
     gauge("kafka_cluster_partition_underminisr", PARTITION)
-        .help("0: no produce is refused for a lack of replicas.")
-        .of(|s, out| out.partitions(s, |_| Some(0))),
+        .help("At the leader: 1 if the ISR is smaller than min.insync.replicas.")
+        .of(|s, out| out.leaders(s, |one| u8::from(one.is_under_min_isr()))),
     gauge("kafka_cluster_partition_atminisr", PARTITION)
-        .help("1: a partition has no replica to spare.")
-        .of(|s, out| out.partitions(s, |_| Some(1))),
-    gauge("kafka_brokers", &[]).help("1: there is one broker.").of(|_, out| out.add(&[], 1)),
+        .help("At the leader: 1 if the ISR has exactly min.insync.replicas members.")
+        .of(|s, out| out.leaders(s, |one| u8::from(one.is_at_min_isr()))),
+    gauge("kafka_brokers", &[])
+        .help("Unfenced brokers of the cluster.")
+        .of(|s, out| out.add(&[], s.logs.replication.brokers)),
     gauge("kafka_broker_info", &["id", "address"])
         .help("Always 1; the address is that of the first listener.")
         .of(|s, out| out.add(&[&s.summary.node_id, &s.summary.addresses[0]], 1)),
     gauge("kafka_topic_partitions", &["topic"])
-        .help("Partitions of the topic.")
-        .of(|s, out| out.topics(s, |logs| logs.topic.partitions.into())),
+        .help("At the leader of its first partition: partitions of the topic.")
+        .of(|s, out| {
+            for logs in s.logs.topics.iter().filter(|logs| logs.is_reporter) {
+                out.add(&[&logs.topic.name], logs.topic.partitions);
+            }
+        }),
     gauge("kafka_topic_partition_current_offset", PARTITION)
-        .help("The high watermark.")
-        .of(|s, out| out.partitions(s, |log| Some(log.end.0))),
+        .help("At the leader: the high watermark.")
+        .of(|s, out| out.partitions(s, |log| log.leadership.map(|_| log.end.0))),
     gauge("kafka_topic_partition_oldest_offset", PARTITION)
-        .help("The log start.")
-        .of(|s, out| out.partitions(s, |log| Some(log.start.0))),
+        .help("At the leader: the log start offset.")
+        .of(|s, out| out.partitions(s, |log| log.leadership.map(|_| log.start.0))),
     gauge("kafka_topic_partition_leader", PARTITION)
-        .help("This broker's node.id.")
-        .of(|s, out| out.partitions(s, |_| Some(s.summary.node_id))),
+        .help("At the leader: its node.id.")
+        .of(|s, out| out.partitions(s, |log| log.leadership.map(|_| s.summary.node_id))),
     gauge("kafka_topic_partition_leader_is_preferred", PARTITION)
-        .help("1: the only replica is the preferred leader.")
-        .of(|s, out| out.partitions(s, |_| Some(1))),
+        .help("At the leader: 1 if it is the first replica.")
+        .of(|s, out| out.leaders(s, |one| u8::from(one.is_preferred))),
     gauge("kafka_topic_partition_replicas", PARTITION)
         .alias("kafka_cluster_partition_replicascount")
-        .help("1: a partition has one replica.")
-        .of(|s, out| out.partitions(s, |_| Some(1))),
+        .help("At the leader: the number of replicas.")
+        .of(|s, out| out.leaders(s, |one| one.counts.replicas)),
     gauge("kafka_topic_partition_in_sync_replica", PARTITION)
-        .help("1: a partition has one replica.")
-        .of(|s, out| out.partitions(s, |_| Some(1))),
+        .alias("kafka_cluster_partition_insyncreplicascount")
+        .help("At the leader: the size of the ISR.")
+        .of(|s, out| out.leaders(s, |one| one.counts.isr)),
     gauge("kafka_topic_partition_under_replicated_partition", PARTITION)
-        .help("0: a partition has one replica.")
-        .of(|s, out| out.partitions(s, |_| Some(0))),
+        .alias("kafka_cluster_partition_underreplicated")
+        .help("At the leader: 1 if the ISR is smaller than the replication factor.")
+        .of(|s, out| out.leaders(s, |one| u8::from(one.is_under_replicated()))),
     gauge("kafka_consumergroup_current_offset", COMMIT)
         .help("The committed offset.")
         .of(|s, out| out.commits(s, |lag| Some(lag.committed.0))),

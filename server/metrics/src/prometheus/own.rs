@@ -36,7 +36,7 @@ pub(super) const FAMILIES: &[Family] = &[
         .help("Acknowledged batches.")
         .of(|s, out| out.shards(s, |shard| shard.totals.counts.batches_in)),
     counter("corelog_fetched_bytes_total", &["shard"])
-        .help("Bytes of batches in responses to Fetch.")
+        .help("Bytes of batches in responses to consumers.")
         .of(|s, out| out.shards(s, |shard| shard.totals.counts.bytes_out)),
     gauge("corelog_connections", &["shard"])
         .help("Open connections.")
@@ -72,17 +72,39 @@ pub(super) const FAMILIES: &[Family] = &[
         .help("Size of its file system.")
         .of(|s, out| out.directories(s, |one| Some(one.space?.total_bytes))),
     gauge("corelog_log_size_bytes", &[])
-        .help("Size of all partitions.")
+        .help("Size of all replicas on this broker.")
         .of(|s, out| out.add(&[], s.logs.bytes)),
     gauge("corelog_topics", &[])
-        .help("Topics, internal ones included.")
+        .help("Topics of the cluster, internal ones included.")
         .of(|s, out| out.add(&[], s.summary.topics)),
     gauge("corelog_partitions", &[])
         .help("Their partitions.")
         .of(|s, out| out.add(&[], s.summary.partitions)),
     gauge("corelog_partitions_offline", &[])
-        .help("Partitions that are not served.")
+        .help("Replicas on this broker that are offline.")
         .of(|s, out| out.add(&[], s.logs.offline)),
+    gauge("corelog_partitions_leaderless", &[])
+        .help("Partitions of the cluster that have no leader.")
+        .of(|s, out| out.add(&[], s.logs.replication.leaderless.count)),
+    gauge("corelog_controller_connected", &[])
+        .help("1 while the broker follows the active controller's log, and on a single node.")
+        .of(|s, out| {
+            out.add(&[], u8::from(s.is_single_node() || s.logs.replication.controller.is_some()))
+        }),
+    gauge("corelog_leaders_unreachable", &[])
+        .help("Brokers from which this broker's followers cannot fetch.")
+        .of(|s, out| out.add(&[], s.logs.replication.unreachable_leaders)),
+    counter("corelog_follower_truncations_total", &[])
+        .help("Times that a follower has truncated its log, or restarted it at the leader's start.")
+        .of(|s, out| out.add(&[], s.logs.replication.truncations)),
+    gauge("corelog_partition_follower_lag_records", &["topic", "partition"])
+        .help("At the leader: offsets by which the slowest follower is behind the log end offset.")
+        .of(|s, out| {
+            out.partitions(s, |log| {
+                let counts = log.leadership?.counts;
+                (counts.replicas > 1).then_some(counts.max_lag)
+            })
+        }),
     gauge("corelog_partitions_uncleanable", &[])
         .help("Partitions whose last compaction has failed.")
         .of(|s, out| out.add(&[], s.logs.uncleanable)),
@@ -93,7 +115,7 @@ pub(super) const FAMILIES: &[Family] = &[
         .help("Times that a transaction was found open for longer than any may be.")
         .of(|s, out| out.sum(s, |shard| shard.totals.late_transactions)),
     gauge("corelog_topic_size_bytes", &["topic"])
-        .help("Size of the topic's partitions.")
+        .help("Size of the topic's replicas on this broker.")
         .of(|s, out| out.topics(s, |logs| logs.bytes)),
     counter("corelog_topic_produced_bytes_total", &["topic"])
         .help("Bytes of its acknowledged batches.")
@@ -102,9 +124,11 @@ pub(super) const FAMILIES: &[Family] = &[
         .help("Records of its acknowledged batches.")
         .of(|s, out| out.traffic(s, |counts| counts.records_in)),
     counter("corelog_topic_fetched_bytes_total", &["topic"])
-        .help("Bytes of its batches in responses to Fetch.")
+        .help("Bytes of its batches in responses to consumers.")
         .of(|s, out| out.traffic(s, |counts| counts.bytes_out)),
-    gauge("corelog_groups", &[]).help("Groups.").of(|s, out| out.add(&[], s.summary.groups)),
+    gauge("corelog_groups", &[])
+        .help("Groups that this broker coordinates.")
+        .of(|s, out| out.add(&[], s.summary.groups)),
     counter("corelog_rebalances_total", &[])
         .help("Rebalances of all groups.")
         .of(|s, out| out.sum(s, |shard| shard.totals.rebalances)),
@@ -144,7 +168,7 @@ fn info(scrape: &Scrape, out: &mut Samples<'_>) {
 
 /// While one of the others fails there is no scrape.
 fn checks(scrape: &Scrape, out: &mut Samples<'_>) {
-    for check in [Check::Directories, Check::Disk, Check::Partitions] {
+    for check in [Check::Unfenced, Check::Directories, Check::Disk, Check::Partitions] {
         let fails = scrape.problems.iter().any(|problem| problem.check == check);
         out.add(&[&check.name()], u8::from(fails));
     }
@@ -176,9 +200,9 @@ fn memory(scrape: &Scrape, out: &mut Samples<'_>, value: fn(&MemoryUsage) -> u64
     }
 }
 
-fn omitted(Scrape { summary, logs, lag, pushed, .. }: &Scrape, out: &mut Samples<'_>) {
-    out.add(&[&"topics"], summary.topics.saturating_sub(logs.topics.len() as u64));
-    let online = summary.partitions.saturating_sub(logs.offline);
+fn omitted(Scrape { logs, lag, pushed, .. }: &Scrape, out: &mut Samples<'_>) {
+    out.add(&[&"topics"], logs.topic_count.saturating_sub(logs.topics.len() as u64));
+    let online = logs.replication.replicas.saturating_sub(logs.offline);
     out.add(&[&"partitions"], online.saturating_sub(logs.partitions.len() as u64));
     out.add(&[&"groups"], lag.omitted_groups);
     out.add(&[&"group_topics"], lag.omitted_topics);

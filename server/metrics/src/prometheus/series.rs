@@ -3,7 +3,9 @@
 use std::fmt::Display;
 
 use super::family::Samples;
-use crate::collect::{Average, PartitionLag, PartitionLog, Scrape, Times, TopicLag, TopicLogs};
+use crate::collect::{
+    Average, Leadership, PartitionLag, PartitionLog, Scrape, Times, TopicLag, TopicLogs,
+};
 use crate::monitor::Snapshot;
 use crate::report::{Directory, GroupLag};
 use crate::traffic::Counts;
@@ -42,13 +44,12 @@ impl Samples<'_> {
         self.traffic(scrape, value);
     }
 
-    /// Likewise, of each meter. Nothing is replicated.
+    /// Likewise, of each meter.
     pub(super) fn averages(&mut self, scrape: &Scrape, value: fn(&Average) -> f64) {
         let shown = |average| format!("{:.6}", value(average));
         scrape.averages.of("").for_each(|(meter, average)| self.add(&[&meter], shown(average)));
-        for meter in ["ReplicationBytesInPerSec", "ReplicationBytesOutPerSec"] {
-            self.add(&[&meter], 0);
-        }
+        self.add(&[&"ReplicationBytesInPerSec"], shown(&scrape.averages.replication_in));
+        self.add(&[&"ReplicationBytesOutPerSec"], shown(&scrape.averages.replication_out));
         for topic in scrape.logs.topics.iter().map(|logs| &logs.topic.name) {
             for (meter, average) in scrape.averages.of(topic) {
                 self.add(&[&meter, topic], shown(average));
@@ -73,6 +74,16 @@ impl Samples<'_> {
         for log in &scrape.logs.partitions {
             self.add_known(&[&log.topic, &log.partition.index.0], value(log));
         }
+    }
+
+    /// Of the partitions that this broker leads, so that a sum over brokers counts each once.
+    pub(super) fn leaders<T: Display>(&mut self, scrape: &Scrape, value: fn(&Leadership) -> T) {
+        self.partitions(scrape, |log| log.leadership.as_ref().map(value));
+    }
+
+    /// A series that only a controller has.
+    pub(super) fn controller(&mut self, scrape: &Scrape, value: u64) {
+        self.add_known(&[], scrape.is_single_node().then_some(value));
     }
 
     pub(super) fn groups<T: Display>(

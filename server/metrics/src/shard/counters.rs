@@ -4,6 +4,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use corelog_core::io::effect::Notice;
+use corelog_core::io::notice::ClusterNotice;
+use corelog_core::io::notice::replica::ReplicaNotice;
 use corelog_drive::ShardHandle;
 
 use super::clients::ClientCounters;
@@ -33,7 +35,23 @@ impl ShardCounters {
             Notice::Rebalanced(..) => totals.rebalances += 1,
             Notice::Damaged(..) => totals.damaged_batches += 1,
             Notice::LateTransaction(_) => totals.late_transactions += 1,
+            Notice::Cluster(ClusterNotice::Replica(notice)) => {
+                count_isr_change(&mut totals, notice)
+            }
             _ => {}
+        }
+    }
+}
+
+fn count_isr_change(totals: &mut Totals, notice: &ReplicaNotice) {
+    match notice {
+        ReplicaNotice::IsrShrunk { .. } => totals.isr_shrinks += 1,
+        ReplicaNotice::IsrExpanded { .. } => totals.isr_expansions += 1,
+        ReplicaNotice::IsrChangeFailed { .. } => totals.failed_isr_updates += 1,
+        ReplicaNotice::MoreIsrChanges { shrinks, expansions, failures } => {
+            totals.isr_shrinks += shrinks;
+            totals.isr_expansions += expansions;
+            totals.failed_isr_updates += failures;
         }
     }
 }

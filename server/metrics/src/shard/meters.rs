@@ -92,6 +92,11 @@ impl RequestMeter {
         self.add(Some(topic), Counts { bytes_out, reads: 1, ..Counts::default() });
     }
 
+    /// A follower has read so many bytes of a partition.
+    pub fn replicated(&self, bytes: u64) {
+        self.counters.totals.borrow_mut().replicated_bytes += bytes;
+    }
+
     /// A partition of a produce or a fetch is answered with an error. The topic, if it exists.
     pub fn failed(&self, topic: Option<TopicId>, error: ErrorCode) {
         *self.counters.totals.borrow_mut().errors.entry((self.api, error)).or_default() += 1;

@@ -61,7 +61,7 @@ fn dashboard_and_alerts_read_only_series_that_there_are() {
         printed(run(command, b""))
     });
     assert_eq!(serde_json::from_str::<Value>(&dashboard).expect("JSON")["title"], "Corelog");
-    let names = Regex::new(r"(corelog|process)_\w+").expect("a pattern");
+    let names = Regex::new(r"(corelog|process|kafka)_\w+").expect("a pattern");
     for text in [dashboard, alerts] {
         assert!(names.is_match(&text));
         for name in names.find_iter(&text).map(|found| found.as_str()) {
