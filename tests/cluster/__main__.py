@@ -14,7 +14,7 @@ from pathlib import Path
 
 from report import Report, say
 
-from . import faults, joining, machine, scenarios, selftest
+from . import faults, joining, machine, operating, scenarios, selftest
 from .launch import ARRANGEMENTS, Cluster, install
 from .nodes import CorelogBroker
 from .stage import Options, Stage
@@ -113,6 +113,7 @@ def run_scenarios(report: Report, options: Options, chosen: argparse.Namespace) 
                 # A killed Java broker may have lost records, and Kafka then elects uncleanly.
                 if scenario != "all-killed" or "java" not in ARRANGEMENTS[name]:
                     stage.test(scenario, body)
+        operating.run(report, options, name)
     joining.run_refusals(report, options)
     joining.run_snapshot(report, options)
 

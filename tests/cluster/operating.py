@@ -1,0 +1,288 @@
+"""Corelog's commands and metrics, while brokers and the controller fail."""
+
+import json
+import signal
+import subprocess
+import threading
+import time
+from pathlib import Path
+from typing import Any
+from urllib.request import ProxyHandler, build_opener
+
+from confluent_kafka import Producer
+from report import Report
+
+from .admin import GROUP, TRANSACTION, require, until
+from .launch import ARRANGEMENTS
+from .nodes import CorelogBroker, Node
+from .stage import Options, Stage
+
+COMMAND_S = 150
+MANAGER = "kafka_server_replicamanager_"
+REPLICATION = "kafka_server_brokertopicmetrics_replicationbytes"
+
+
+def command(stage: Stage, words: str, *first: Node) -> list[str]:
+    """The brokers of `first` lead the bootstrap list."""
+    brokers = [*first, *(node for node in stage.cluster.brokers if node not in first)]
+    bootstrap = ",".join(node.address for node in brokers)
+    return [str(stage.cluster.binary), *words.split(), "--bootstrap", bootstrap]
+
+
+def corelog(stage: Stage, words: str, *first: Node, given: str = "") -> str:
+    done = subprocess.run(command(stage, words, *first), input=given, text=True, check=False,
+                          capture_output=True, timeout=COMMAND_S)
+    assert done.returncode == 0, f"corelog {words}: {done.stderr}"
+    return done.stdout
+
+
+def ask(stage: Stage, words: str, *first: Node) -> Any:
+    return json.loads(corelog(stage, f"{words} -o json", *first))
+
+
+def lines(numbers: range) -> str:
+    return "".join(f"{number}\n" for number in numbers)
+
+
+def scrape(node: Node) -> dict[str, float]:
+    assert isinstance(node, CorelogBroker)
+    opener = build_opener(ProxyHandler({}))
+    with opener.open(f"http://{node.http_address}/metrics", timeout=30) as response:
+        samples = [line.rsplit(" ", 1) for line in response.read().decode().splitlines()]
+    return {name.replace('"', ""): float(value) for name, value in samples if name[0] != "#"}
+
+
+def await_metrics(node: Node, expected: dict[str, float | None]) -> None:
+    """None stands for an absent series."""
+    def attempt() -> None:
+        scraped = scrape(node)
+        found = {name: scraped.get(name) for name in expected}
+        require(found == expected, f"{node} has {found}, not {expected}")
+
+    until(attempt)
+
+
+def await_advice(stage: Stage, node: Node, *parts: str) -> None:
+    assert isinstance(node, CorelogBroker)
+    words = [str(stage.cluster.binary), "status", "--since-start", "--http", node.http_address]
+
+    def attempt() -> None:
+        page = subprocess.run(words, text=True, capture_output=True, check=False).stdout
+        require(all(part in page for part in parts), f"{parts} are not all in {page}")
+
+    until(attempt)
+
+
+def metrics(stage: Stage) -> None:
+    """Broker 1 leads `watched`, and the coordinator of the group has no replica of `remote`."""
+    first, second, third = stage.cluster.brokers
+    stage.admin.create("watched", [(1, 2, 3)], min_insync_replicas=3)
+    corelog(stage, "produce watched", given=lines(range(5)))
+    labels = "{topic=watched,partition=0}"
+    end, size = f"kafka_topic_partition_current_offset{labels}", f"kafka_log_log_size{labels}"
+    await_metrics(first, {
+        end: 5, f"{MANAGER}leadercount": 1, f"{MANAGER}atminisrpartitioncount": 1,
+        "kafka_brokers": 3, "corelog_controller_connected": 1, "corelog_lag_complete": 1,
+        "kafka_controller_kafkacontroller_activecontrollercount": None})
+    stored = scrape(first)[size]
+    await_metrics(first, {f"{REPLICATION}out_total": 2 * stored})
+    await_metrics(second, {end: None, size: stored, f"{REPLICATION}in_total": stored,
+                           f"{MANAGER}leadercount": 0, f"{MANAGER}partitioncount": 1})
+
+    coordinator = stage.admin.coordinator("lagging", GROUP)
+    stage.admin.settle()
+    other = next(node for node in stage.cluster.brokers if node is not coordinator)
+    for topic, replicas in {"remote": (other.id,), "followed": (other.id, coordinator.id)}.items():
+        stage.admin.create(topic, [replicas])
+        corelog(stage, f"produce {topic} --timestamp @-1h", given=lines(range(7)))
+        corelog(stage, f"group reset lagging --topic {topic} --to 3")
+        lag = f"{{group=lagging,topic={topic},partition=0}}"
+        await_metrics(coordinator, {f"corelog_group_partition_lag_records{lag}": 4,
+                                    "corelog_lag_complete": 1})
+        assert scrape(coordinator)[f"corelog_group_partition_lag_seconds{lag}"] >= 3600
+        await_metrics(other, {f"corelog_group_partition_lag_records{lag}": None})
+        stage.admin.delete(topic)
+
+    third.stop()
+    await_metrics(first, {f"kafka_cluster_partition_underreplicated{labels}": 1,
+                          f"{MANAGER}underminisrpartitioncount": 1, "kafka_brokers": 2})
+    await_advice(stage, first, "under min.insync.replicas", "under-replicated, such as",
+                 "broker 3 is fenced")
+    row, = ask(stage, "topic describe watched", third)["partitions"]
+    assert (row["offline_replicas"], row["eligible_leaders"]) == ([3], [3]), row
+    assert [one["lag"] for one in row["followers"]] == [0, None], row
+    stage.admin.create("moving", [(1,)])
+    stage.admin.reassign("moving", [(1, 3)])
+    await_metrics(first, {f"{MANAGER}reassigningpartitions": 1})
+    assert corelog(stage, "topic describe moving").splitlines()[3].endswith(" +3")
+    third.start()
+    await_metrics(first, {f"{MANAGER}underreplicatedpartitions": 0,
+                          f"{MANAGER}reassigningpartitions": 0})
+    assert scrape(first)[f"{MANAGER}isrexpands_total"] > 0
+
+
+def no_controller(stage: Stage) -> None:
+    broker = stage.cluster.broker(1)
+    stage.admin.create("adrift", [(1, 2, 3)])
+    for node in stage.cluster.controllers:
+        node.kill()
+    await_metrics(broker, {"corelog_controller_connected": 0})
+    await_advice(stage, broker, "no contact with an active controller")
+    corelog(stage, "produce adrift", given=lines(range(3)))
+    row, = ask(stage, "topic describe adrift")["partitions"]
+    assert (row["latest"], row["adding_replicas"]) == (3, None), row
+    stage.cluster.start_all(stage.cluster.controllers)
+    await_metrics(broker, {"corelog_controller_connected": 1})
+
+
+def sequences(stage: Stage) -> None:
+    """Each command finds the change of the one before it at another broker."""
+    brokers = stage.cluster.brokers
+    for turn in range(len(brokers)):
+        one, two, three = brokers[turn:] + brokers[:turn]
+        corelog(stage, "topic create chain --partitions 2", one)
+        assert "chain" in corelog(stage, "topic list", two)
+        corelog(stage, "topic grow chain --partitions 4", three)
+        corelog(stage, "produce chain -p 3", one, given=lines(range(5)))
+        corelog(stage, "topic alter chain --config retention.ms=1d", two)
+        assert "= 86400000" in corelog(stage, "config get topic chain", three)
+        corelog(stage, f"config set broker all message.max.bytes={2_000_000 + turn}", one)
+        assert f"= {2_000_000 + turn}" in corelog(stage, "config get broker all", two)
+        corelog(stage, "topic delete-records chain --before 2 --partition 3", two)
+        assert corelog(stage, "consume chain", three) == lines(range(2, 5))
+        corelog(stage, "topic retention chain", one)
+        corelog(stage, "topic delete chain", three)
+        assert "chain" not in corelog(stage, "topic list", one)
+
+
+class Follow:
+    """`consume --follow` into files."""
+
+    def __init__(self, stage: Stage, topic: str) -> None:
+        self.output = Path(stage.cluster.directory) / f"{topic}.out"
+        self.errors = self.output.with_suffix(".err")
+        with open(self.output, "w") as output, open(self.errors, "w") as errors:
+            self.process = subprocess.Popen(
+                command(stage, f"consume {topic} --follow"), stdout=output, stderr=errors)
+
+    def await_output(self, expected: str) -> None:
+        def attempt() -> None:
+            assert self.process.poll() is None, self.errors.read_text()
+            found = self.output.read_text()
+            require(found == expected, f"{len(found)} bytes were printed, not {len(expected)}")
+
+        until(attempt)
+
+    def close(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+
+def records(stage: Stage) -> None:
+    """Two leaders in turn are killed under one producer and one consumer."""
+    stage.admin.create("stream", [(1, 2, 3)], min_insync_replicas=2)
+    follow, over, sent = Follow(stage, "stream"), threading.Event(), [0]
+    producer = subprocess.Popen(command(stage, "produce stream"), text=True, stdin=subprocess.PIPE,
+                                stdout=subprocess.DEVNULL)
+
+    def feed() -> None:
+        assert producer.stdin is not None
+        with producer.stdin as pipe:
+            while not over.wait(0.002):
+                pipe.write(lines(range(sent[0], sent[0] + 5)))
+                pipe.flush()
+                sent[0] += 5
+
+    feeder = threading.Thread(target=feed)
+    feeder.start()
+    try:
+        for _ in range(2):
+            time.sleep(1)
+            partition, = stage.admin.await_partitions("stream", lambda one: len(one.isr) == 3)
+            leader = stage.cluster.broker(partition.leader)
+            leader.kill()
+            assert corelog(stage, "consume stream -n 3", leader) == lines(range(3))
+            leader.start()
+        over.set()
+        assert producer.wait(COMMAND_S) == 0, "the producer has failed"
+        assert corelog(stage, "consume stream") == lines(range(sent[0])), "the records differ"
+        follow.await_output(lines(range(sent[0])))
+    finally:
+        over.set()
+        producer.kill()
+        feeder.join()
+        follow.close()
+
+
+def paused(stage: Stage) -> None:
+    """The first bootstrap address is a leader that accepts connections and does not respond."""
+    leader = stage.cluster.broker(1)
+    stage.admin.create("stalled", [(1, 2, 3)])
+    leader.send(signal.SIGSTOP)
+    try:
+        corelog(stage, "produce stalled", leader, given=lines(range(3)))
+        assert corelog(stage, "consume stalled", leader) == lines(range(3))
+    finally:
+        leader.send(signal.SIGCONT)
+
+
+def truncation(stage: Stage) -> None:
+    """After an unclean election the consumer warns, and reads the records that replace its own."""
+    first, second, _ = stage.cluster.brokers
+    stage.admin.create("lossy", [(1, 2)], unclean_leader_election_enable="true")
+    corelog(stage, "produce lossy", given=lines(range(3)))
+    second.stop()
+    corelog(stage, "produce lossy", given=lines(range(3, 6)))
+    follow = Follow(stage, "lossy")
+    try:
+        follow.await_output(lines(range(6)))
+        first.stop()
+        second.start()
+        corelog(stage, "produce lossy", given=lines(range(100, 105)))
+        follow.await_output(lines(range(6)) + lines(range(100, 105)))
+        assert "was truncated to offset 3" in follow.errors.read_text()
+    finally:
+        follow.close()
+    stage.expect_errors(first, "lossy-0.*below its high watermark")
+    first.start()
+
+
+def coordinators(stage: Stage) -> None:
+    """Each command starts just after the broker that it needs was killed."""
+    stage.admin.create("work", [(1, 2, 3), (2, 3, 1), (3, 1, 2)])
+    corelog(stage, "produce work -p 0", given=lines(range(5)))
+    corelog(stage, "group reset readers --topic work --to earliest")
+    producer = Producer({"bootstrap.servers": stage.cluster.bootstrap, "transactional.id": "open",
+                         "transaction.timeout.ms": 600_000, "log_level": 0})
+    producer.init_transactions(COMMAND_S)
+    producer.begin_transaction()
+    producer.produce("work", b"", b"", 1)
+    assert producer.flush(COMMAND_S) == 0
+    group, transaction = ("readers", GROUP), ("open", TRANSACTION)
+    for key, words, expected in [
+        (group, "group list", "readers"),
+        (group, "group reset readers --topic work --partition 0 --by 2", "0       2"),
+        (group, "group describe readers", "2          5       3"),
+        (group, "group delete readers", "deleted"),
+        (transaction, "transaction list", "Ongoing"),
+        (transaction, "transaction abort --id open", "aborted"),
+        (transaction, "topic delete-records work --before end", "0          5"),
+        (transaction, "topic create late --replication-factor 2", "created"),
+    ]:
+        stage.admin.settle()
+        victim = stage.admin.coordinator(*key)
+        victim.kill()
+        printed = corelog(stage, words, victim)
+        assert expected in printed, f"corelog {words} prints {printed}"
+        victim.start()
+    assert "Ongoing" not in corelog(stage, "transaction describe open")
+
+
+def run(report: Report, options: Options, arrangement: str) -> None:
+    bodies = [sequences, records, paused, truncation, coordinators]
+    if arrangement == "corelog":
+        bodies = [metrics, *bodies, no_controller]
+    with Stage(report, options, f"{arrangement}/operating", kinds=ARRANGEMENTS[arrangement],
+               is_loaded=False, is_isolated=False) as stage:
+        for body in bodies:
+            stage.test(body.__name__.replace("_", "-"), body)
