@@ -158,6 +158,8 @@ mod tests {
             ("produce --topic-config flush.messages", false),
             ("open --rate 2000 --order random --warm-up 500ms --acks -1", true),
             ("open --rate 0", false),
+            ("open --replicas 3", true),
+            ("open --replicas 0", false),
             ("fetch --fill 1GB --max-bytes 8MiB --check-crc --seconds 5", true),
             ("tail --rate 100 --record-size 16", true),
             ("groups --members 50 --groups 5 --rebalancing 10 --rebalances 3 --seconds 1s", true),

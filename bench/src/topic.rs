@@ -37,6 +37,9 @@ pub(crate) struct TopicArgs {
     /// Partitions of the topic; 1 if it is made, any number if it exists
     #[arg(long)]
     pub(crate) partitions: Option<u32>,
+    /// Replication factor of a new topic; the load waits until every ISR has this many replicas
+    #[arg(long, value_parser = clap::value_parser!(i16).range(1..))]
+    pub(crate) replicas: Option<i16>,
     /// Settings of the topic if it is made, as name=value
     #[arg(long = "topic-config", value_parser = name_and_value)]
     pub(crate) configs: Vec<(String, String)>,
@@ -49,6 +52,7 @@ impl TopicArgs {
             bootstrap: bootstrap.clone(),
             topic: topic.to_owned(),
             partitions: Some(partitions),
+            replicas: None,
             configs: Vec::new(),
         }
     }
@@ -203,7 +207,16 @@ fn find(connection: &mut Connection, args: &TopicArgs) -> Result<Topic, ClientEr
     let refused = |code| ClientError::Refused { api: ApiKey::Metadata, code };
     let found = response.topics.first().ok_or(refused(UNKNOWN))?;
     accepted(ApiKey::Metadata, found.error_code)?;
+    if args.replicas.is_some_and(|replicas| !is_in_sync(found, replicas)) {
+        return Err(refused(ErrorCode::NotEnoughReplicas));
+    }
     with_leaders(&response, found).ok_or(refused(ErrorCode::LeaderNotAvailable))
+}
+
+/// Whether every partition's ISR has at least `replicas` members.
+fn is_in_sync(topic: &MetadataResponseTopic, replicas: i16) -> bool {
+    let wanted = usize::from(replicas.unsigned_abs());
+    topic.partitions.iter().all(|partition| partition.isr_nodes.len() >= wanted)
 }
 
 fn with_leaders(response: &MetadataResponse, found: &MetadataResponseTopic) -> Option<Topic> {
@@ -229,7 +242,7 @@ pub(crate) fn create(connection: &mut Connection, args: &TopicArgs) -> Result<()
     let topic = CreatableTopic {
         name: args.topic.as_str().into(),
         num_partitions: args.partitions.map_or(1, |count| i32::try_from(count).unwrap_or(i32::MAX)),
-        replication_factor: -1,
+        replication_factor: args.replicas.unwrap_or(-1),
         configs: configs.collect(),
         ..CreatableTopic::default()
     };
@@ -306,6 +319,17 @@ mod tests {
         assert_eq!(told, [(1, 3), (2, 2), (1, 3)]);
         assert!(two.whole_shares(1).is_err());
         assert!(matches!(two.shares(1), Err(TopicError::Connections { leaders: 2, .. })));
+    }
+
+    #[test]
+    fn the_smallest_isr_decides_whether_a_topic_is_in_sync() {
+        let partition = |isr_nodes| MetadataResponsePartition { isr_nodes, ..Default::default() };
+        let partitions = vec![partition(vec![1, 2, 3]), partition(vec![2, 3])];
+        let topic = MetadataResponseTopic { partitions, ..MetadataResponseTopic::default() };
+        for (replicas, expected) in [(1, true), (2, true), (3, false)] {
+            assert_eq!(is_in_sync(&topic, replicas), expected, "{replicas} replicas");
+        }
+        assert!(ErrorCode::NotEnoughReplicas.retriable(), "the load must wait for the ISR");
     }
 
     #[test]
