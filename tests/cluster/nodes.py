@@ -54,6 +54,7 @@ class Node:
         self.properties = directory / "server.properties"
         self.host, self.port = "127.0.0.1", free_port()
         self.settings: Settings = {}
+        self.jvm = java("256m", "info")
         self.process: subprocess.Popen[bytes] | None = None
         self.log_start = 0
         self.link: Link | Unsupported = Unsupported("the node is on loopback")
@@ -84,7 +85,7 @@ class Node:
             self.disk = why
 
     def command(self) -> list[str]:
-        return [*java("256m", "info"), "kafka.Kafka", str(self.properties)]
+        return [*self.jvm, "kafka.Kafka", str(self.properties)]
 
     def write_properties(self) -> None:
         lines = (f"{name}={value}\n" for name, value in self.settings.items())

@@ -1,0 +1,1 @@
+"""Compares three Corelog brokers with three Kafka brokers. See "Clusters" in bench/METHOD.md."""

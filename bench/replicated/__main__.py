@@ -1,0 +1,168 @@
+"""The command line of `scripts/compare --cluster`."""
+
+import argparse
+import json
+import math
+import os
+import resource
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from dataclasses import asdict
+from pathlib import Path
+
+from cluster.launch import Cluster
+
+from .scenarios import IDLE, LOADS, SCENARIOS, Driver
+from .systems import BROKERS, CORES, MIN_CORE_MIB, SYSTEMS, BenchCluster, Setup, default_memory_mib
+from .table import GOAL_PARTITIONS, Result, table
+
+ROOT = Path(__file__).resolve().parents[2]
+OUT = ROOT / "target/compare"
+STARTED = time.monotonic()
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        prog="scripts/compare --cluster",
+        description="Compares three Corelog brokers with three Kafka brokers, with replication"
+        " factor 3 and acks=all. Relative paths start at the repository's root.")
+    add = parser.add_argument
+    add("scenarios", nargs="*", metavar="SCENARIO", help=f"{', '.join(SCENARIOS)} (default: all)")
+    add("--system", choices=SYSTEMS, help="measure only this system")
+    add("--corelog", type=Path, metavar="BINARY", help="the broker (default: a release build)")
+    add("--bench", type=Path, metavar="BINARY", help="corelog-bench (default: a release build)")
+    add("--scale", type=float, default=1, help="factor for all durations (default: 1)")
+    add("--jvm-warm-up", type=int, default=60, metavar="SECONDS",
+        help="Kafka's extra warm-up, before scaling (default: %(default)s)")
+    add("--rounds", type=int, default=1, help="repetitions (default: 1)")
+    add("--idle-partitions", type=int, default=GOAL_PARTITIONS, metavar="N",
+        help="replicas on each idle broker (default: %(default)s)")
+    add("--memory", type=int, default=default_memory_mib(), metavar="MIB",
+        help="each Kafka broker's heap and each Corelog broker's memory (default: %(default)s)")
+    add("--corelog-set", action="append", default=[], metavar="KEY=VALUE",
+        help="a setting of the Corelog brokers")
+    options = parser.parse_intermixed_args()
+
+    for name in options.scenarios:
+        if name not in SCENARIOS:
+            parser.error(f"unknown scenario {name!r}; choose from {', '.join(SCENARIOS)}")
+    minimums = {"scale": 0.01, "jvm_warm_up": 1, "rounds": 1, "idle_partitions": 1,
+                "memory": MIN_CORE_MIB * CORES}
+    for name, minimum in minimums.items():
+        if not minimum <= getattr(options, name) < math.inf:
+            parser.error(f"--{name.replace('_', '-')} must be a number of at least {minimum}")
+    for binary in filter(None, (options.corelog, options.bench)):
+        if not (binary.is_file() and os.access(binary, os.X_OK)):
+            parser.error(f"{binary} is not an executable file")
+    for setting in options.corelog_set:
+        if "=" not in setting:
+            parser.error(f"--corelog-set needs KEY=VALUE, not {setting!r}")
+    return options
+
+
+def release_build(package: str) -> Path:
+    try:
+        subprocess.run(["cargo", "build", "--quiet", "--release", "--package", package], check=True)
+    except (OSError, subprocess.CalledProcessError) as error:
+        sys.exit(f"cannot build {package}: {error}")
+    return ROOT / "target/release" / package
+
+
+def log(message: str) -> None:
+    print(f"[{time.monotonic() - STARTED:4.0f} s] {message}", file=sys.stderr, flush=True)
+
+
+class Comparison:
+    def __init__(self, options: argparse.Namespace) -> None:
+        self.options = options
+        self.systems = [options.system] if options.system else list(SYSTEMS)
+        self.bench = (options.bench or release_build("corelog-bench")).resolve()
+        needs_build = options.corelog is None and "corelog" in self.systems
+        corelog = release_build("corelog") if needs_build else options.corelog or Path()
+        settings = dict(setting.split("=", 1) for setting in options.corelog_set)
+        self.setup = Setup(corelog, options.memory, settings)
+        self.results: list[Result] = []
+        self.failures: list[str] = []
+
+    def run(self) -> None:
+        chosen = self.options.scenarios or SCENARIOS
+        # The idle brokers are new ones, whose memory no load has filled.
+        groups = [[name for name in group if name in chosen] for group in (LOADS, [IDLE])]
+        for number in range(1, self.options.rounds + 1):
+            for names in filter(None, groups):
+                for system in self.systems if number % 2 else reversed(self.systems):
+                    self.run_cluster(system, names, number)
+
+    def run_cluster(self, system: str, names: list[str], number: int) -> None:
+        """Deletes the cluster's data afterwards, and its logs too unless it failed."""
+        directory = Path(tempfile.mkdtemp(prefix=f"cluster-{system}-", dir=OUT))
+        cluster = BenchCluster(system, self.setup, directory, is_idle=IDLE in names)
+        earlier_failures = len(self.failures)
+        log(f"round {number}: starting {system}")
+        try:
+            with cluster:
+                self.measure(Driver(self.bench, cluster, self.options.scale), system, names, number)
+        # The launcher reports a node that does not start as an AssertionError.
+        except (AssertionError, OSError, subprocess.CalledProcessError) as error:
+            self.fail(f"{system}, round {number}: {error}", cluster)
+        finally:
+            has_failed = len(self.failures) > earlier_failures
+            for path in [node.data for node in cluster.nodes] if has_failed else [directory]:
+                shutil.rmtree(path, ignore_errors=True)
+
+    def measure(self, driver: Driver, system: str, names: list[str], number: int) -> None:
+        if system == "kafka" and IDLE not in names:
+            log(f"{system}: warming the JVMs")
+            driver.warm_jvms(self.options.jvm_warm_up)
+        for name in names:
+            log(f"{system}: {name}")
+            try:
+                readings = (driver.measure_idle(self.options.idle_partitions) if name == IDLE
+                            else driver.measure_load(name))
+            except ChildProcessError as error:
+                self.fail(f"{system}, {name}, round {number}: {error}", driver.cluster)
+            else:
+                self.results.append(Result(name, system, number, readings))
+
+    def fail(self, message: str, cluster: Cluster) -> None:
+        self.failures.append(f"{message}; logs are in {cluster.directory}")
+        log(self.failures[-1])
+
+    def report(self) -> None:
+        if self.results:
+            options = self.options
+            text = (
+                f"{BROKERS} brokers with {options.memory} MiB each"
+                f"{''.join(f', Corelog with `{setting}`' for setting in options.corelog_set)},"
+                f" replication factor {BROKERS}, acks=all; {CORES} cores,"
+                f" Linux {os.uname().release}, scale {options.scale:g}.\n\n"
+                f"{table(self.results, options.idle_partitions)}\n")
+            (OUT / "cluster.md").write_text(text)
+            (OUT / "cluster.jsonl").write_text(
+                "".join(f"{json.dumps(asdict(result))}\n" for result in self.results))
+            print(text)
+            log(f"the table is in {OUT / 'cluster.md'}")
+        for failure in self.failures:
+            print(f"failed: {failure}", file=sys.stderr)
+
+
+def main() -> int:
+    comparison = Comparison(parse_options())
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, lambda received, _: sys.exit(128 + received))
+    # Kafka keeps a file open for each replica.
+    _, open_files = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (open_files, open_files))
+    OUT.mkdir(parents=True, exist_ok=True)
+    try:
+        comparison.run()
+    finally:
+        comparison.report()
+    return 1 if comparison.failures else 0
+
+
+sys.exit(main())

@@ -1,0 +1,134 @@
+"""The scenarios, and their measurement on a running cluster."""
+
+import json
+import math
+import os
+import subprocess
+import time
+from dataclasses import dataclass
+from pathlib import Path
+
+from cluster.launch import Cluster
+
+from .systems import BROKERS
+from .usage import Meter, resident_mib
+
+# By metric: one value, or one for each broker.
+Readings = dict[str, list[float]]
+
+
+@dataclass(frozen=True)
+class Load:
+    title: str
+    command: str
+    warm_up_s: float
+
+
+# Bulk is last, so that its writeback and deletions disturb no other load.
+LOADS = {
+    "small": Load(
+        "170 bytes, 16 in flight",
+        "produce --partitions 12 --connections 12 --in-flight 16 --record-size 40"
+        " --records-per-batch 1", 10),
+    "latency": Load(
+        "1,000 requests/s of 1 KiB",
+        "open --partitions 12 --connections 12 --rate 1000 --record-size 1KiB", 5),
+    "tail": Load(
+        "Producer to consumer, 500/s", "tail --partitions 1 --rate 500 --record-size 1KiB", 5),
+    "bulk": Load(
+        "100 KiB batches",
+        "produce --partitions 12 --connections 12 --in-flight 5 --batch-bytes 100KiB"
+        " --topic-config segment.bytes=67108864 --topic-config retention.bytes=134217728", 10),
+}
+IDLE = "idle"
+SCENARIOS = (*LOADS, IDLE)
+
+MEASURE_S = 10
+SETTLE_S = 20
+# A controller refuses an operation of more than 10,000 records.
+PARTITIONS_PER_TOPIC = 1000
+FILL_CONNECTIONS = 10 * BROKERS
+# At least the size of a batch with one record of 1 KiB.
+FILL_BATCH_BYTES = 1100
+
+IDLE_CPU = "CPU per broker, % of a core"
+IDLE_RESIDENT = "resident size per broker, MiB"
+STEAL = "steal, %"
+DRIFT = "requests, second half ÷ first"
+PERCENTILES = {"p50": "p50_us", "p99": "p99_us", "p99.9": "p999_us"}
+
+
+@dataclass(frozen=True)
+class Driver:
+    """Runs the load generator against a cluster. `scale` multiplies all durations."""
+
+    bench: Path
+    cluster: Cluster
+    scale: float
+
+    def run(self, topic: str, command: str, *flags: str) -> None:
+        done = subprocess.run(
+            [str(self.bench), *command.split(), *flags, "--topic", topic, "--no-errors",
+             "--bootstrap", self.cluster.brokers[0].address, "--acks", "all",
+             "--replicas", str(BROKERS), "--topic-config", "min.insync.replicas=2"],
+            capture_output=True, text=True, check=False)
+        if done.returncode != 0:
+            raise ChildProcessError(f"the load on topic {topic} failed: {done.stderr.strip()}")
+
+    def run_for(self, name: str, seconds: float, *flags: str) -> None:
+        self.run(name, LOADS[name].command, "--warm-up", "0s",
+                 "--seconds", f"{seconds * self.scale:.3f}s", *flags)
+
+    def warm_jvms(self, seconds: int) -> None:
+        self.run_for("small", seconds)
+
+    def measure_load(self, name: str) -> Readings:
+        os.sync()
+        self.run_for(name, LOADS[name].warm_up_s)
+        path = self.cluster.directory / f"{name}.json"
+        meter = Meter(self.cluster.brokers)
+        self.run_for(name, MEASURE_S, "--json", str(path))
+        usage = meter.read()
+
+        report = json.loads(path.read_text())
+        reported = {reading["name"]: reading["value"] for reading in report["readings"]}
+        latencies = dict(report["latencies"])
+        values = {"requests/s": reported.get("requests") or reported["achieved rate"]}
+        if report["test"] == "produce":
+            values["MB/s"] = reported["throughput"]
+        for kind in ("answer", "receipt"):
+            if kind in latencies:
+                for label, key in PERCENTILES.items():
+                    values[f"{kind} {label}, ms"] = latencies[kind][key] / 1000
+        values["CPU of all brokers per request, µs"] = (
+            sum(usage.cpu_seconds) * 1e6 / latencies["answer"]["count"])
+        events = [second["events"] for second in report["timeline"]]
+        half = len(events) // 2
+        if report["test"] == "produce" and sum(events[:half]) > 0:
+            values[DRIFT] = sum(events[-half:]) / sum(events[:half])
+        values[STEAL] = usage.steal_percent
+        return {metric: [value] for metric, value in values.items()}
+
+    def measure_idle(self, partitions: int) -> Readings:
+        for first in range(0, partitions, PARTITIONS_PER_TOPIC):
+            self.fill(f"idle-{first}", min(PARTITIONS_PER_TOPIC, partitions - first))
+        os.sync()
+        time.sleep(SETTLE_S * self.scale)
+        meter = Meter(self.cluster.brokers)
+        time.sleep(MEASURE_S * self.scale)
+        usage = meter.read()
+        readings = {
+            IDLE_CPU: [100 * cpu / usage.seconds for cpu in usage.cpu_seconds],
+            IDLE_RESIDENT: [resident_mib(broker) for broker in self.cluster.brokers],
+            STEAL: [usage.steal_percent],
+        }
+        # A cluster that has stopped replicating would look idle too.
+        self.run("idle-0", f"produce --connections {BROKERS} --records-per-batch 1 --bytes 1")
+        return readings
+
+    def fill(self, topic: str, partitions: int) -> None:
+        """Creates the topic, and replicates at least one record to each partition."""
+        requests = math.ceil(partitions / FILL_CONNECTIONS) * FILL_CONNECTIONS
+        self.run(topic, "produce --records-per-batch 1 --record-size 1KiB",
+                 "--partitions", str(partitions), "--connections", str(FILL_CONNECTIONS),
+                 "--bytes", str(requests * FILL_BATCH_BYTES))

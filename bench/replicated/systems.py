@@ -1,0 +1,81 @@
+"""The compared clusters: the cluster tests' launcher, with production settings."""
+
+import os
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from cluster import CACHE
+from cluster.launch import Cluster
+from cluster.nodes import Controller, JavaBroker, Node, Settings, java
+
+SYSTEMS = ("corelog", "kafka")
+BROKERS = 3
+CORES = len(os.sched_getaffinity(0))
+# Corelog's smallest memory.per.core.
+MIN_CORE_MIB = 64
+
+# The launcher's other settings shorten timeouts and shrink pools and journals for tests.
+WIRING = {
+    "process.roles", "node.id", "log.dirs", "listeners", "advertised.listeners", "http.listener",
+    "controller.listener.names", "controller.quorum.bootstrap.servers",
+    "listener.security.protocol.map",
+}
+# Prompt retention bounds the disk space of the bulk load.
+RETENTION: Settings = {"log.retention.check.interval.ms": 1000, "log.segment.delete.delay.ms": 1000}
+# As in bench/rivals/kafka/start.
+PRODUCTION_JVM = [
+    "java", "-XX:MetaspaceSize=96m", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
+    "-XX:InitiatingHeapOccupancyPercent=35", "-XX:G1HeapRegionSize=16M",
+    "-XX:MinMetaspaceFreeRatio=50", "-XX:MaxMetaspaceFreeRatio=80",
+    "-XX:+ExplicitGCInvokesConcurrent", "-Djava.awt.headless=true",
+    "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", f"{CACHE}/jars/*",
+]
+LOG_READY_LINE = "-Dorg.slf4j.simpleLogger.log.kafka.server.KafkaRaftServer=info"
+
+
+def default_memory_mib() -> int:
+    """A quarter of a broker's share of the machine, and at most Kafka's recommended heap."""
+    machine_mib = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") >> 20
+    return max(min(machine_mib // BROKERS // 4, 6144), MIN_CORE_MIB * CORES)
+
+
+@dataclass(frozen=True)
+class Setup:
+    corelog: Path
+    memory_mib: int
+    corelog_settings: Settings
+
+
+class BenchCluster(Cluster):
+    """One Apache controller and three brokers of one system, on loopback."""
+
+    def __init__(self, system: str, setup: Setup, directory: Path, *, is_idle: bool) -> None:
+        kind = "java" if system == "kafka" else "corelog"
+        super().__init__(setup.corelog, directory, [kind] * BROKERS)
+        self.setup, self.is_idle = setup, is_idle
+
+    def start(self) -> None:
+        super().start()
+        self.tool_host.stop()
+
+    def start_all(self, nodes: Sequence[Node]) -> None:
+        for node in nodes:
+            self.configure(node)
+        super().start_all(nodes)
+
+    def configure(self, node: Node) -> None:
+        node.settings = {name: value for name, value in node.settings.items() if name in WIRING}
+        if isinstance(node, Controller):
+            node.jvm = [*java("512m", "warn"), LOG_READY_LINE]
+            return
+        mib = self.setup.memory_mib
+        if not self.is_idle:
+            node.settings |= RETENTION
+        if isinstance(node, JavaBroker):
+            # A fixed heap would decide an idle broker's resident size.
+            initial_heap = [] if self.is_idle else [f"-Xms{mib}m"]
+            node.jvm = [*PRODUCTION_JVM, *initial_heap, f"-Xmx{mib}m", LOG_READY_LINE]
+        else:
+            node.settings["memory.per.core"] = f"{mib // CORES}MiB"
+            node.settings |= self.setup.corelog_settings

@@ -1,0 +1,49 @@
+"""CPU time, resident size and steal, from /proc."""
+
+import os
+import time
+from dataclasses import dataclass
+from pathlib import Path
+
+from cluster.nodes import Node
+
+
+def proc_file(node: Node, name: str) -> str:
+    if node.process is None or not node.is_running:
+        raise ChildProcessError(f"{node} has exited; see {node.log}")
+    return Path(f"/proc/{node.process.pid}/{name}").read_text()
+
+
+def cpu_seconds(node: Node) -> float:
+    # utime and stime are fields 14 and 15. Field 2, the name, may contain spaces.
+    fields = proc_file(node, "stat").rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def resident_mib(node: Node) -> float:
+    return int(proc_file(node, "statm").split()[1]) * os.sysconf("SC_PAGE_SIZE") / 2**20
+
+
+def machine_ticks() -> list[int]:
+    """User, nice, system, idle, iowait, irq, softirq and steal, summed over all cores."""
+    return [int(field) for field in Path("/proc/stat").read_text().split()[1:9]]
+
+
+@dataclass(frozen=True)
+class Usage:
+    seconds: float
+    cpu_seconds: list[float]
+    steal_percent: float
+
+
+class Meter:
+    """Measures the nodes and the machine from its creation on."""
+
+    def __init__(self, nodes: list[Node]) -> None:
+        self.nodes, self.started = nodes, time.monotonic()
+        self.cpu, self.ticks = [cpu_seconds(node) for node in nodes], machine_ticks()
+
+    def read(self) -> Usage:
+        cpu = [cpu_seconds(node) - then for node, then in zip(self.nodes, self.cpu, strict=True)]
+        ticks = [now - then for now, then in zip(machine_ticks(), self.ticks, strict=True)]
+        return Usage(time.monotonic() - self.started, cpu, 100 * ticks[-1] / max(sum(ticks), 1))
