@@ -9,7 +9,7 @@ use crate::io::job::{Job, RunJob};
 use crate::io::request::{Append, AppendError, Appended};
 use crate::journal::commit::largest_batch;
 use crate::limits::Limit;
-use crate::log::{CopiedBatch, CopyBatch, Log, Offsets, PreparedAppend};
+use crate::log::{CopiedBatch, CopyBatch, Log, Offsets, PreparedAppend, ReadError};
 use crate::producer::{Verdict, Verification};
 use crate::record::batch::crc_matches;
 use crate::storage::{LogSlot, Operation, Queued, Rescue, Share, Storage, StorageNews};
@@ -55,7 +55,12 @@ impl Storage {
         cx: &mut Context<'_>,
     ) -> Result<Option<Appending>, AppendError> {
         let result = match append.decided.verification {
-            Verification::PutOff => Err(AppendError::Undecided),
+            // No coordinator is asked about a log that takes no batch.
+            Verification::PutOff => Err(match self.log(slot) {
+                Err(ReadError::Offline) => AppendError::Offline,
+                Err(ReadError::Moved) => AppendError::Moved,
+                _ => AppendError::Undecided,
+            }),
             Verification::Failed(why) => Err(AppendError::Unverified(why)),
             _ => self.admit_and_append(slot, append, source, cx),
         };

@@ -54,6 +54,15 @@ fn a_batch_that_is_refused_for_the_moment_is_not_overtaken() {
 }
 
 #[test]
+fn a_transaction_is_told_that_its_partition_is_offline() {
+    let mut world = World::new(setup(1, 1));
+    world.act(|shard, cx| shard.partitions.storage_mut().go_offline(cx));
+    let transaction = Some(TransactionalId("x".into()));
+    let append = Append { transaction, decided: Decision::default(), ..within(0, 1) };
+    assert_eq!(world.produce(append), Some(Err(AppendError::Offline)));
+}
+
+#[test]
 fn transactions_wait_for_the_disk_though_other_records_do_not() {
     let mut plan = setup(1, 1);
     let cached = LogConfig { acknowledge: Acknowledge::Cached, ..LogConfig::default() };
