@@ -268,7 +268,7 @@ impl Verifier {
     /// Takes some results and timers; the rest is due in the next turn.
     pub(crate) fn on_tick(&mut self, to: &mut Writers<'_>, cx: &mut Context<'_>) {
         self.remote.on_tick(cx);
-        let mut bytes = 0;
+        let (mut bytes, mut expired) = (0, BTreeSet::new());
         for _ in 0..RELEASED {
             let due = self.timers.first().filter(|(at, _)| *at <= cx.now.instant);
             bytes += match (self.remote.next_done(), due) {
@@ -276,14 +276,18 @@ impl Verifier {
                     self.on_results((add.producer, call), results, to, cx)
                 }
                 (None, Some(&(_, producer))) => {
-                    self.queue(producer).asked = None;
+                    expired.extend(self.queue(producer).asked.take().map(|asked| asked.call));
                     self.advance(producer, to, cx)
                 }
-                (None, None) => return,
+                (None, None) => break,
             };
             if bytes >= RELEASED_BYTES {
-                return;
+                break;
             }
+        }
+        if !expired.is_empty() {
+            // The questions of the retries would wait behind these, and time out in turn.
+            self.remote.withdraw(|question| expired.contains(&question.call));
         }
     }
 

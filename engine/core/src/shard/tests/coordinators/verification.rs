@@ -193,6 +193,22 @@ fn a_silent_coordinator_is_given_up_and_its_late_response_is_ignored() {
     assert_eq!(cluster.world.produce(batch(6, 0, 0, true, 1)), Some(Err(AppendError::Undecided)));
 }
 
+/// Each would take a request of its own, while the producer's retry times out behind them.
+#[test]
+fn the_questions_of_writes_that_have_timed_out_are_not_sent() {
+    let mut cluster = Cluster::new();
+    for first in 0..3 {
+        cluster.send(batch(5, 0, first, true, 1));
+        cluster.world.pass(1);
+    }
+    cluster.world.pass(5_000);
+    let retry = cluster.send(batch(5, 0, 0, true, 1));
+    cluster.verify(Err(PeerError::CoordinatorNotAvailable));
+    cluster.verify(Ok(()));
+    assert_eq!(cluster.world.answer(retry), Some(Ok(())));
+    assert_eq!(cluster.world.shard.holdings().postponed, 0);
+}
+
 #[test]
 fn offsets_are_verified_and_count_with_the_marker() {
     let (id, producer) = (id_of(5).0, ProducerId(5));
