@@ -59,6 +59,11 @@ pub(crate) trait Coordinator: fmt::Debug {
     fn loaded(&mut self, now: Now) -> Output;
     /// Somebody asks; the answer may come with any later output.
     fn request(&mut self, now: Now, asker: Asker, request: Self::Request) -> Output;
+    /// Drops the requests up to this asker's that wait behind batches: they have timed out.
+    fn drop_requests(&mut self, last: Asker);
+    /// The number of requests that wait behind batches.
+    #[cfg(test)]
+    fn requests_behind_batches(&self) -> usize;
     /// A batch is durable, and all before it.
     fn durable(&mut self, now: Now, number: BatchNumber) -> Output;
     /// A batch, and all behind it, will not be appended.

@@ -72,20 +72,31 @@ impl<C: Coordinator> Coordinators<C> {
         self.follow(slot, output, partitions, cx);
     }
 
-    /// Refuses the requests that have waited too long behind a batch.
+    #[cfg(test)]
+    pub(crate) fn requests_behind_batches(&self) -> usize {
+        self.hosts.values().map(|host| host.coordinator.requests_behind_batches()).sum()
+    }
+
+    /// Refuses the requests that have waited too long behind a batch. The coordinator drops them,
+    /// or the retries of its clients would pile up for as long as the ISR is too small.
     pub(super) fn time_out(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
         let Some(timeout_ms) = self.write_timeout_ms() else { return };
         let Some(host) = self.hosts.get_mut(&slot) else { return };
+        let mut last = None;
         for _ in 0..TIMEOUTS {
             if host.timeout(Some(timeout_ms)).is_none_or(|at| at > cx.now.instant) {
-                return;
+                break;
             }
-            let (_, (call, _)) = host.askers.pop_first().expect("a request has timed out");
+            let (asker, (call, _)) = host.askers.pop_first().expect("a request has timed out");
+            last = Some(asker);
             refuse::<C>(call, Refusal::TimedOut, cx);
             if !std::mem::replace(&mut host.has_timed_out, true) {
                 let notice = CoordinatorNotice::WriteTimedOut(host.partition, timeout_ms);
                 cx.notice(Notice::Cluster(ClusterNotice::Coordinator(notice)));
             }
+        }
+        if let Some(last) = last {
+            host.coordinator.drop_requests(last);
         }
     }
 }

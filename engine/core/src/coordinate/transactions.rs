@@ -68,6 +68,15 @@ impl Coordinator for TransactionCoordinator {
         self.request(now, asker, request).into()
     }
 
+    fn drop_requests(&mut self, last: Asker) {
+        self.drop_requests(last);
+    }
+
+    #[cfg(test)]
+    fn requests_behind_batches(&self) -> usize {
+        self.requests_behind_batches()
+    }
+
     fn durable(&mut self, now: Now, number: BatchNumber) -> Output {
         self.durable(now, number).into()
     }

@@ -49,6 +49,23 @@ impl GroupCoordinator {
         }
     }
 
+    /// Drops the requests up to this asker's that only wait for the batches of others. A request
+    /// with a batch of its own stays with it.
+    pub(crate) fn drop_requests(&mut self, last: Asker) {
+        let is_dropped = |then: &mut Then| match then {
+            Then::Answer(asker, _) | Then::Fetch(asker, _) => *asker <= last,
+            Then::Assigned(..) | Then::Replaced(..) | Then::Created(_) => false,
+        };
+        for batch in &mut self.in_flight {
+            batch.then.extract_if(batch.own.., is_dropped).for_each(drop);
+        }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn requests_behind_batches(&self) -> usize {
+        self.in_flight.iter().map(|batch| batch.then.len() - batch.own).sum()
+    }
+
     fn join(&mut self, now: Now, asker: Asker, request: &JoinRequest) -> Output {
         let session = self.settings.min_session_ms..=self.settings.max_session_ms;
         let exists = match self.groups.get(&request.group) {

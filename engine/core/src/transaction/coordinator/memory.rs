@@ -2,7 +2,8 @@
 
 use crate::limits::Limit;
 use crate::metadata::name::TRANSACTION_STATE;
-use crate::transaction::coordinator::{Held, TransactionCoordinator, Turn};
+use crate::transaction::coordinator::{Held, Then, TransactionCoordinator, Turn};
+use crate::transaction::request::Asker;
 use crate::transaction::state::{PartitionName, Transaction, TransactionError, TransactionalId};
 
 /// Bytes that a shared string takes beside its text: reference counts and the allocator's header.
@@ -45,6 +46,29 @@ impl TransactionCoordinator {
         }
         turn.output.limits.push(Limit::TransactionalIds(self.memory_share()));
         Err(TransactionError::NotAvailable)
+    }
+
+    /// Drops the requests up to this asker's that wait for a batch, or for a prepared end.
+    pub(crate) fn drop_requests(&mut self, last: Asker) {
+        for batch in &mut self.in_flight {
+            batch.then.retain(|then| match then {
+                Then::Answer(asker, ..) => *asker > last,
+                Then::Mark(id) => {
+                    let held = self.held.get_mut(id).expect("an ending transaction keeps its id");
+                    held.ending.waiting.retain(|(asker, _)| *asker > last);
+                    true
+                }
+            });
+        }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn requests_behind_batches(&self) -> usize {
+        let requests = |then: &Then| match then {
+            Then::Answer(..) => 1,
+            Then::Mark(id) => self.held[id].ending.waiting.len(),
+        };
+        self.in_flight.iter().flat_map(|batch| &batch.then).map(requests).sum()
     }
 
     /// The bytes from which this coordinator refuses new ids. Ids are hashed to the partitions of

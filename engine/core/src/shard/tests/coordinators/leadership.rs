@@ -91,6 +91,25 @@ fn a_write_times_out_for_its_client_and_commits_later() {
     assert_eq!(cluster.offset(), Some(Ok(5)));
 }
 
+/// Clients retry for as long as the batch is stuck, which may be hours.
+#[test]
+fn requests_that_have_timed_out_behind_a_batch_are_not_kept() {
+    let mut cluster = Cluster::coordinating();
+    cluster.commit(2, None);
+    let fetch = group::FetchRequest { group: "g".into(), member: None, stable: true, topics: None };
+    let mut tickets = Vec::new();
+    for _ in 0..4 {
+        cluster.world.pass(3_000);
+        cluster.ask_group(group::Request::List(None));
+        tickets.push(cluster.ask_group(group::Request::Fetch(fetch.clone())));
+    }
+    assert_eq!(cluster.world.shard.groups.requests_behind_batches(), 4);
+    cluster.replicate(OFFSETS);
+    let (late, served) = (Some(Err(CoordinatorNotAvailable)), Some(Ok(2)));
+    let results: Vec<_> = tickets.into_iter().map(|one| cluster.fetched_offset(one)).collect();
+    assert_eq!(results, [late, late, served, served]);
+}
+
 #[test]
 fn memory_and_log_agree_after_the_isr_was_too_small() {
     let mut cluster = Cluster::coordinating();
@@ -105,11 +124,9 @@ fn memory_and_log_agree_after_the_isr_was_too_small() {
     let refused = cluster.commit(3, None);
     cluster.world.pass(5_000);
     for ticket in [appended, refused] {
-        let error = cluster.commit_result(ticket).and_then(Result::err);
-        let is_retriable =
-            matches!(error, Some(CoordinatorNotAvailable | NotCoordinator | LoadInProgress));
-        assert!(is_retriable, "{error:?}");
+        assert_eq!(cluster.commit_result(ticket), Some(Err(CoordinatorNotAvailable)));
     }
+    assert_eq!(cluster.offset(), Some(Ok(1)), "the coordinator stays loaded");
     cluster.set_isr(&[1, 2]);
     cluster.replicate(OFFSETS);
     cluster.world.pass(600);

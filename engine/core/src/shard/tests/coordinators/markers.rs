@@ -103,6 +103,32 @@ fn no_marker_precedes_the_replicated_decision() {
 }
 
 #[test]
+fn retries_that_have_timed_out_behind_a_batch_are_not_kept() {
+    let mut cluster = Cluster::with_transactions(&[5, 6], &[2]);
+    cluster.elect(STATE, 1, &[1, 2]);
+    let add = transaction::Request::Add(AddRequest {
+        id: id_of(6),
+        producer: ProducerId(6),
+        epoch: EPOCH,
+        partitions: vec![("t".into(), 0)],
+        missing: Missing::Added { raises_epoch: true },
+    });
+    let mut tickets = Vec::new();
+    for _ in 0..4 {
+        cluster.world.pass(3_000);
+        tickets.extend([cluster.end(5), cluster.ask_coordinator(add.clone())]);
+    }
+    assert_eq!(cluster.world.shard.transactions.requests_behind_batches(), 4);
+    cluster.replicate(STATE);
+    for (at, ticket) in tickets.into_iter().enumerate() {
+        let Some(Reply::Transaction(reply)) = cluster.reply(ticket) else { panic!("request {at}") };
+        assert_eq!(reply.err(), (at < 4).then_some(TransactionError::NotAvailable));
+    }
+    cluster.write_markers(2, Ok(()));
+    assert_eq!(cluster.stage(5), ENDED);
+}
+
+#[test]
 fn a_marker_is_retried_unless_the_transaction_is_over_there() {
     let each = |error| Ok(PeerResponse::WriteMarkers(vec![vec![Err(error)]]));
     for (response, is_retried) in [
