@@ -60,6 +60,22 @@ impl ClusterFault {
     }
 }
 
+/// Whether a single node ignores this setting with any value: it takes no part in the choice of
+/// the mode.
+pub(super) fn is_only_for_clusters(name: &str) -> bool {
+    ![ROLES, SERVERS, VOTERS].contains(&name) && CLUSTER.iter().any(|row| row.name == name)
+}
+
+/// A single node's notice for a setting of clusters.
+pub(super) fn ignored(origin: Origin, name: &str) -> Notice {
+    let why = "ignored: a single node has no controllers and no other brokers".to_owned();
+    let detail = match origin {
+        Origin::File { .. } | Origin::Environment(_) => Detail::Name,
+        _ => Detail::Whole,
+    };
+    Notice { origin, name: name.to_owned(), why, detail }
+}
+
 /// Gives a cluster's broker Kafka's defaults, or removes a single node's cluster settings.
 pub(super) fn choose_mode(settings: &mut Settings, notices: &mut Vec<Notice>) {
     let warning = single_node_warning(settings);
@@ -68,15 +84,9 @@ pub(super) fn choose_mode(settings: &mut Settings, notices: &mut Vec<Notice>) {
         return;
     }
     let warning = warning.map(|why| Notice::warning(settings.origin(ROLES), ROLES, why));
-    let ignored = CLUSTER.iter().filter_map(|row| {
-        let (origin, name) = (settings.unassign(row.name)?.origin, row.name.to_owned());
-        let why = "ignored: a single node has no controllers and no other brokers".to_owned();
-        let detail = match origin {
-            Origin::File { .. } | Origin::Environment(_) => Detail::Name,
-            _ => Detail::Whole,
-        };
-        Some(Notice { origin, name, why, detail })
-    });
+    let ignored = CLUSTER
+        .iter()
+        .filter_map(|row| Some(ignored(settings.unassign(row.name)?.origin, row.name)));
     let line = |notice: &Notice| match notice.origin {
         Origin::File { line, .. } => (0, line),
         _ => (1, 0),

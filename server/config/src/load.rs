@@ -10,6 +10,7 @@ pub use super::file::ConfigFile;
 use super::file::FileFormat;
 use super::kafka_environment::{self, is_service_link};
 use super::kafka_only::{self, Unsupported};
+use super::listener::is_cluster_broker;
 use super::notice::{Detail, Notice};
 use super::origin::Origin;
 use super::origin::Source;
@@ -98,7 +99,8 @@ pub fn load(sources: &Sources) -> Result<Loaded, Rejected> {
     // A comma would split the path into two directories.
     let is_usable = |path: &String| path.starts_with('/') && !path.contains(',');
     let home = home.map(|(_, path)| path.clone()).filter(is_usable);
-    let mut loader = Loader { settings, home, notices: Vec::new(), problems: Vec::new() };
+    let (notices, problems, cluster_problems) = Default::default();
+    let mut loader = Loader { settings, home, notices, problems, cluster_problems };
     if sources.mode == Mode::Dev {
         loader.level(vec![dev_entry()], Names::Ours);
     }
@@ -149,6 +151,8 @@ struct Loader {
     home: Option<String>,
     notices: Vec<Notice>,
     problems: Vec<Problem>,
+    /// Bad values in Kafka's sources that only stop a cluster's broker, by setting.
+    cluster_problems: Vec<(&'static str, Problem)>,
 }
 
 impl Loader {
@@ -215,7 +219,11 @@ impl Loader {
             let value = match self.value(setting, &mut entry) {
                 Ok(value) => value,
                 Err(wrong) => {
-                    self.problems.push(Problem { origin: entry.origin, wrong });
+                    let problem = Problem { origin: entry.origin, wrong };
+                    match names.is_for_kafka() && cluster::is_only_for_clusters(setting.name) {
+                        true => self.cluster_problems.push((setting.name, problem)),
+                        false => self.problems.push(problem),
+                    }
                     continue;
                 }
             };
@@ -352,6 +360,12 @@ impl Loader {
 
     fn finish(mut self, sources: &Sources) -> Result<Loaded, Rejected> {
         cluster::choose_mode(&mut self.settings, &mut self.notices);
+        for (name, problem) in std::mem::take(&mut self.cluster_problems) {
+            match is_cluster_broker(&self.settings) {
+                true => self.problems.push(problem),
+                false => self.notices.push(cluster::ignored(problem.origin, name)),
+            }
+        }
         self.notice_what_has_no_effect();
         let host_name = match sources.mode {
             Mode::Production => &sources.host_name,

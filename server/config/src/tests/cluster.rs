@@ -66,3 +66,21 @@ fn settings_that_cannot_join_are_refused() {
         assert!(said.contains(words), "{text}: {said}");
     }
 }
+
+#[test]
+fn only_a_cluster_broker_refuses_a_bad_value_of_a_cluster_setting() {
+    let table = [
+        "replica.socket.timeout.ms=0",
+        "offsets.topic.replication.factor=",
+        "transaction.state.log.min.isr=two",
+        "controlled.shutdown.enable=maybe",
+    ];
+    for line in table {
+        let (name, _) = line.split_once('=').expect("a pair");
+        let notices = properties(line).notices;
+        assert!(notices.iter().any(|one| one.name == name && one.why.starts_with("ignored")));
+        let said =
+            refused(loaded((Some(("server.properties", &format!("{BROKER}{line}"))), &[], &[])));
+        assert!(said.contains(name), "{line}: {said}");
+    }
+}
