@@ -48,6 +48,8 @@ pub(super) struct Directories {
     /// The version of the metadata that `cordoned` is from.
     configured: Option<u64>,
     offline: BTreeSet<TopicPartition>,
+    /// The placement at the start, until every replica has its directory.
+    recovered: Option<Placement>,
     work: Work,
     /// The version of the topics in the last pass; `None` if another is needed anyway.
     surveyed: Option<u64>,
@@ -65,6 +67,7 @@ impl Directories {
         setup: &Arc<MembershipSetup>,
         lost: Vec<DirectoryId>,
         min_isr: u32,
+        recovered: Option<Placement>,
     ) -> Directories {
         Directories {
             setup: setup.clone(),
@@ -75,6 +78,7 @@ impl Directories {
             cordoned: Vec::new(),
             configured: None,
             offline: setup.offline.iter().copied().collect(),
+            recovered,
             work: Work::Idle(Instant::default()),
             surveyed: None,
             chosen: BTreeMap::new(),
@@ -148,6 +152,7 @@ impl Directories {
                 lost: &self.lost,
                 min_isr: self.min_isr,
                 has_unusable_directories,
+                recovered: self.recovered.as_ref(),
             };
             if !survey.next_piece(local) {
                 return step.wake_at(step.now);
@@ -170,6 +175,7 @@ impl Directories {
         self.is_dispensable = Some(survey.is_dispensable);
         if survey.misplaced.is_empty() {
             self.chosen.clear();
+            self.recovered.take_if(|_| survey.waiting.is_none());
         }
         let [replaced, waiting, _] = &mut self.told;
         if !std::mem::replace(replaced, survey.replaced > 0) && *replaced {

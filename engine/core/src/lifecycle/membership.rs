@@ -297,6 +297,12 @@ impl Membership {
         is_current
     }
 
+    /// Returns whether the file is up to date, or cannot be written. A run that leaves it as the
+    /// previous run has written it makes the next start unclean.
+    pub(super) fn store_before_stop(&mut self, step: &mut Step) -> bool {
+        (self.file.failed.is_some() && self.file.writing.is_none()) || self.store(step)
+    }
+
     pub(super) fn on_stored(&mut self, outcome: &Outcome, now: Instant) {
         let written = self.file.writing.take();
         (self.file.durable, self.file.failed) = match outcome {

@@ -109,11 +109,12 @@ impl Lifecycle {
     pub(crate) fn new(setup: &ShardSetup) -> Option<Lifecycle> {
         let membership = setup.membership.as_ref().filter(|_| setup.id == METADATA_SHARD)?;
         let settings = setup.limits.cluster.as_ref().expect("only a cluster has members");
-        let directories = setup.directories.clone();
+        let (directories, lost) = (setup.directories.clone(), setup.lost.clone());
+        let (min_isr, recovered) = (setup.defaults.min_isr, Some(setup.placement()));
         Some(Lifecycle {
             membership: Membership::new(setup.broker, settings, membership, directories),
             health: ShardHealth::new(settings, setup.shards),
-            directories: Directories::new(membership, setup.lost.clone(), setup.defaults.min_isr),
+            directories: Directories::new(membership, lost, min_isr, recovered),
             request: None,
             write: None,
             call: None,
@@ -200,7 +201,9 @@ impl Lifecycle {
             self.decide(image, observer, partitions, cx, &mut step);
         }
         if self.membership.has_left() {
-            self.tickets.drain(..).for_each(|ticket| cx.reply(ticket, Reply::Stopped));
+            if !self.tickets.is_empty() && self.membership.store_before_stop(&mut step) {
+                self.tickets.drain(..).for_each(|ticket| cx.reply(ticket, Reply::Stopped));
+            }
             step.wake = None;
         }
         for action in mem::take(&mut step.actions) {

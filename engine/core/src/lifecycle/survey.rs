@@ -24,6 +24,16 @@ pub(super) struct Local<'a> {
     pub(super) has_unusable_directories: bool,
     /// The static `min.insync.replicas`.
     pub(super) min_isr: u32,
+    /// The placement by which recovery has opened the logs.
+    pub(super) recovered: Option<&'a Placement>,
+}
+
+impl Local<'_> {
+    /// The directory in which recovery has opened a log of the partition.
+    fn recovered_in(&self, partition: TopicPartition) -> Option<DirectoryId> {
+        let placement = self.recovered.filter(|placement| placement.image().has(partition))?;
+        Some(placement.directories()[usize::from(placement.directory(partition)?.0)])
+    }
 }
 
 /// A pass and its findings.
@@ -107,8 +117,11 @@ impl Survey {
                 if !is_given_up && local.has_unusable_directories {
                     // Its directory may come back.
                 } else if is_given_up || may_start_empty(broker, state) {
-                    self.misplaced.push((partition, None));
-                    self.replaced += 1;
+                    // A run on other directories, such as the mount points of absent disks, may
+                    // have had the replica since. The log that is still here is then used again.
+                    let kept = local.recovered_in(partition);
+                    self.misplaced.push((partition, kept));
+                    self.replaced += usize::from(kept.is_none());
                 } else {
                     self.waiting.get_or_insert((0, partition, id)).0 += 1;
                 }

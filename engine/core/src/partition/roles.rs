@@ -237,8 +237,9 @@ impl Partitions {
         let (image, broker) = (placement.image(), placement.broker());
         let is_current = image.broker(broker).is_some_and(|one| one.epoch == cx.broker_epoch);
         let Some(state) = image.partition(partition) else { return Role::None };
-        let is_hosted =
-            state.replicas.contains(&broker) && placement.directory(partition).is_some();
+        // A log stays open if its replica returns from an unknown directory to another than this.
+        let is_hosted = state.replicas.contains(&broker)
+            && placement.directory(partition) == Some(placement.directory_of(cx.shard));
         let (leader, epoch) = (state.leader, state.epochs.leader);
         if !is_current || !is_hosted || leader == BrokerId::NONE || epoch < log.leader_epoch() {
             return Role::None;

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use super::{Disk, World, append};
-use crate::id::{Instant, LeaderEpoch, Offset, ShardId, Ticket, Timestamp, TopicPartition};
-use crate::io::event::{Adopted, Event, Failure};
+use crate::id::{Instant, LeaderEpoch, Now, Offset, ShardId, Ticket, Timestamp, TopicPartition};
+use crate::io::effect::{Effects, FileAction};
+use crate::io::event::{Adopted, Event, Failure, Outcome};
 use crate::io::lifecycle::{ClusterFailure, MembershipSetup};
 use crate::io::message::Message;
 use crate::io::peer::{MetadataFetched, PeerRequest, PeerResponse, QuorumLeader, SendToPeer};
@@ -16,6 +17,8 @@ use crate::lifecycle::tests::controller::{
 use crate::metadata::batch;
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::placement::{UNASSIGNED, offline_id, owner};
+use crate::replica::Role;
+use crate::shard::Shard;
 use crate::shard::registration::Standing;
 
 const SECOND: DirectoryId = DirectoryId([4; 16]);
@@ -29,18 +32,21 @@ struct Broker {
     is_stalled: bool,
 }
 
+fn setups(membership: MembershipSetup, ids: &[DirectoryId]) -> [ShardSetup; 2] {
+    let membership = Some(Arc::new(membership));
+    [0, 1].map(|id| {
+        let metadata = (id == 0).then_some(TopicPartition::METADATA);
+        let mut setup = ShardSetup { id: ShardId(id), shards: 2, ..ShardSetup::small(metadata) };
+        setup.partitions.iter_mut().for_each(|one: &mut Adopted| one.epoch = LeaderEpoch(0));
+        (setup.is_fenced, setup.membership) = (true, membership.clone());
+        (setup.limits.cluster, setup.directories) = (Some(settings().into()), ids.into());
+        setup
+    })
+}
+
 impl Broker {
     fn start(controller: Controller, membership: MembershipSetup, ids: &[DirectoryId]) -> Broker {
-        let membership = Some(Arc::new(membership));
-        let shards = [0, 1].map(|id| {
-            let metadata = (id == 0).then_some(TopicPartition::METADATA);
-            let mut setup =
-                ShardSetup { id: ShardId(id), shards: 2, ..ShardSetup::small(metadata) };
-            setup.partitions.iter_mut().for_each(|one: &mut Adopted| one.epoch = LeaderEpoch(0));
-            (setup.is_fenced, setup.membership) = (true, membership.clone());
-            (setup.limits.cluster, setup.directories) = (Some(settings().into()), ids.into());
-            World::new(setup)
-        });
+        let shards = setups(membership, ids).map(World::new);
         let mut broker = Broker { shards, controller, polls: Vec::new(), is_stalled: false };
         broker.pass(200);
         broker
@@ -232,4 +238,39 @@ fn an_acl_excludes_the_broker_after_its_leaderships_have_moved() {
     broker.pass(600);
     let excluded = Standing::Excluded(ClusterFailure::Acls(address("controller")).into());
     assert_eq!(broker.standings(), [&excluded, &Standing::Registered]);
+}
+
+#[test]
+fn a_log_that_stays_in_another_directory_takes_no_role() {
+    let mut controller = Controller::new();
+    controller.add_partition(SECOND, &[2, 1], &[2]);
+    let mut broker = Broker::start(controller, first_start(), &[DIRECTORY, SECOND]);
+    let have_roles = |broker: &Broker| {
+        broker.shards.each_ref().map(|world| world.shard.role(partition(0)) != Role::None)
+    };
+    assert_eq!(have_roles(&broker), [false, true]);
+    broker.controller.assign(&[(partition(0), DirectoryId([5; 16]))]);
+    broker.pass(100);
+    // Any change of a broker makes every shard check the roles of all its logs.
+    broker.controller.admit(BrokerId(3), [3; 16], &[DirectoryId([30; 16])]);
+    broker.pass(100);
+    assert_eq!(have_roles(&broker), [true, false]);
+}
+
+#[test]
+fn a_stop_during_recovery_waits_for_the_registration_file() {
+    let [setup, _] = setups(first_start(), &[DIRECTORY]);
+    let (mut shard, mut fx, now) = (Shard::new(setup), Effects::default(), Now::default());
+    shard.start(now, &mut fx);
+    shard.step(now, Event::Leave(Ticket(99)), &mut fx);
+    for has_failed in [false, true] {
+        shard.end_of_turn(now, &mut fx);
+        assert_eq!(fx.replies.len(), usize::from(has_failed));
+        let mut writes = std::mem::take(&mut fx.files).into_iter();
+        let write = writes.find(|file| matches!(file.action, FileAction::WriteRegistration(_)));
+        assert_eq!(write.is_none(), has_failed);
+        if let Some(write) = write {
+            shard.step(now, Event::Done(write.id, Outcome::Failed(Failure::Full)), &mut fx);
+        }
+    }
 }
