@@ -160,36 +160,50 @@ impl Applying {
                 is_here().then(|| Change::Configured(partition, config(configs)))
             }
             Fate::Moved(configs) => {
-                match (self.before.directory(partition), after.directory(partition)) {
-                    (_, None) if after.location(partition) == Location::NotHosted => {
-                        let was_hosted = self.before.location(partition) != Location::NotHosted;
-                        (was_hosted && was_here()).then_some(Change::Removed(partition))
-                    }
-                    // Only replicas of other brokers have changed.
-                    (from, to) if from == to => None,
-                    // Nothing comes along from a directory that was given up, or another broker.
-                    (None, _) => is_here().then(|| Change::Created(partition, config(configs))),
-                    (Some(_), None) => {
-                        let location = after.location(partition);
-                        // In a cluster, a broker reports a failed replica's directory as lost.
-                        invariant::check(partition, self.limits.cluster.is_some(), || {
-                            format!("its log is open, and the metadata move it to {location:?}")
-                        });
-                        was_here().then_some(Change::Altered(partition))
-                    }
-                    // A broker in a cluster moves nothing: the replica was removed, and added again
-                    // in another directory, within this one delta.
-                    (Some(_), Some(_)) if after.is_clustered() => match is_here() {
-                        true => Some(Change::Created(partition, config(configs))),
-                        false => was_here().then_some(Change::Removed(partition)),
-                    },
-                    (Some(_), Some(_)) if is_here() => {
-                        Some(Change::Arrived(partition, config(configs)))
-                    }
-                    (Some(_), Some(_)) => was_here().then_some(Change::Departed(partition)),
-                }
+                let (placements, here) = ((&self.before, after), (was_here(), is_here()));
+                moved(partition, placements, here, || config(configs))
             }
         }
+    }
+}
+
+/// The change to a shard's partition whose replicas or directories are new.
+fn moved(
+    partition: TopicPartition,
+    (before, after): (&Placement, &Placement),
+    (was_here, is_here): (bool, bool),
+    config: impl FnOnce() -> Arc<LogConfig>,
+) -> Option<Change> {
+    match (before.directory(partition), after.directory(partition)) {
+        (_, None) if after.location(partition) == Location::NotHosted => {
+            let was_hosted = before.location(partition) != Location::NotHosted;
+            (was_hosted && was_here).then_some(Change::Removed(partition))
+        }
+        // Only replicas of other brokers have changed.
+        (from, to) if from == to => None,
+        // Nothing comes along from a directory that was given up, or another broker.
+        (None, _) if is_here => Some(Change::Created(partition, config())),
+        // A log that was open when its directory became unknown must not stay beside the new one.
+        (None, _) => {
+            let was_lost = matches!(before.location(partition), Location::Offline(_));
+            (was_lost && after.is_clustered()).then_some(Change::Removed(partition))
+        }
+        (Some(_), None) => {
+            let location = after.location(partition);
+            // In a cluster, a broker reports a failed replica's directory as lost.
+            invariant::check(partition, after.is_clustered(), || {
+                format!("its log is open, and the metadata move it to {location:?}")
+            });
+            was_here.then_some(Change::Altered(partition))
+        }
+        // A broker in a cluster moves nothing: the replica was removed, and added again
+        // in another directory, within this one delta.
+        (Some(_), Some(_)) if after.is_clustered() => match is_here {
+            true => Some(Change::Created(partition, config())),
+            false => was_here.then_some(Change::Removed(partition)),
+        },
+        (Some(_), Some(_)) if is_here => Some(Change::Arrived(partition, config())),
+        (Some(_), Some(_)) => was_here.then_some(Change::Departed(partition)),
     }
 }
 

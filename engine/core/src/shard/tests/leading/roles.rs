@@ -149,3 +149,20 @@ fn a_replica_that_returns_in_another_directory_starts_empty() {
         assert_eq!(cluster.world.shard.high_watermark(own()), end);
     }
 }
+
+#[test]
+fn a_log_takes_no_role_once_its_replica_is_in_another_directory() {
+    let mut plan = plan();
+    plan.directories = [DirectoryId([9; 16]), directory(1)].into();
+    let mut cluster = Cluster::with(plan, &[1, 2], &[1, 2]);
+    for id in [DirectoryId([8; 16]), DirectoryId([9; 16])] {
+        let directories = vec![id, directory(2)];
+        cluster.publish(&[Record::Partition(PartitionRecord {
+            directories,
+            ..state(own(), 1, &[1, 2], &[1, 2])
+        })]);
+        // All roles are checked again.
+        cluster.register(3, id.0[0].into());
+        assert_eq!(cluster.world.shard.role(own()), Role::None, "{id:?}");
+    }
+}
