@@ -14,6 +14,8 @@ pub(super) struct HighWatermark {
     is_stored: bool,
     /// While it is replicated.
     offset: Offset,
+    /// The offset in the last manifest record.
+    stored: Offset,
     /// A log that is recovered or truncated does not know where the transactions began that have
     /// ended below this offset, its log end at that time.
     rebuilt_until: Offset,
@@ -29,6 +31,7 @@ impl HighWatermark {
             is_replicated: false,
             is_stored: false,
             offset,
+            stored: offset,
             rebuilt_until: end,
             rebuilt_stable: last_stable,
         }
@@ -99,6 +102,24 @@ impl Log {
             false => (Offset::ZERO, Offset::ZERO),
         };
         Committed { high_watermark, last_stable }.up_to(self.watermarks.durable().offset)
+    }
+
+    /// The same for the next manifest record.
+    pub(super) fn store_committed_offsets(&mut self) -> Committed {
+        let committed = self.committed_offsets();
+        self.high.stored = committed.high_watermark;
+        committed
+    }
+
+    /// Whether the high watermark has reached the log end only after the manifest did. No further
+    /// manifest record would store it while the log is idle.
+    #[must_use]
+    pub fn has_late_high_watermark(&self) -> bool {
+        let end = self.watermarks.end().offset;
+        self.high.is_stored
+            && self.recorded.sync.boundary.offset == end
+            && self.high.stored < end
+            && self.high_watermark_offset() == end
     }
 
     /// The high watermark after a truncation to `end`.

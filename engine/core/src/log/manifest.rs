@@ -47,7 +47,7 @@ impl Log {
         }
         records.extend(self.closed_between(since.map(|sync| sync.position.segment), sync.position));
         records.extend(self.progress(since, sync, producers.into()));
-        let committed = self.committed_offsets();
+        let committed = self.store_committed_offsets();
         records
             .extend(committed.is_known().then_some(Record::Committed(self.partition, committed)));
         records.extend(self.next_start());

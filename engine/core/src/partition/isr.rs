@@ -28,6 +28,7 @@ impl Partitions {
             self.replication.timers.extend(leader.set_timer(&view).map(|at| (at, slot)));
             is_under_min_isr = leader.is_under_min_isr(&view);
         }
+        self.storage.store_high_watermark(slot);
         if has_moved {
             self.wake_consumers(slot);
             if self.replication.selects_by_rack() {

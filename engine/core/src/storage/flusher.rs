@@ -35,6 +35,8 @@ pub(crate) struct Flusher {
     pub(super) unsynced: BTreeSet<LogSlot>,
     /// Logs that are to start elsewhere, or were cut, of which the manifest has not been told.
     pub(super) starts: BTreeSet<LogSlot>,
+    /// Idle logs whose high watermark is above the one in the manifest.
+    pub(super) high_watermarks: BTreeSet<LogSlot>,
     /// Logs that are to have nothing under way.
     pub(super) settling: BTreeSet<LogSlot>,
     pub(super) flushed_since_barrier: u64,
@@ -80,6 +82,7 @@ impl Flusher {
             look_from: None,
             unsynced: BTreeSet::new(),
             starts: BTreeSet::new(),
+            high_watermarks: BTreeSet::new(),
             settling: BTreeSet::new(),
             flushed_since_barrier: 0,
             direct_since_barrier: 0,
@@ -116,6 +119,7 @@ impl Flusher {
         self.worthwhile.clear();
         self.unsynced.clear();
         self.starts.clear();
+        self.high_watermarks.clear();
         self.settling.clear();
         self.housekeeping = None;
     }

@@ -17,7 +17,7 @@ use crate::io::effect::{FileAction, Notice};
 use crate::io::event::{Failure, FileName, Outcome};
 use crate::journal::commit::Seq;
 use crate::limits::{BARRIER_INDEX_BYTES, BARRIER_LOGS, ManifestLimits};
-use crate::log::{ManifestUpdate, SyncPoint};
+use crate::log::{Log, ManifestUpdate, SyncPoint};
 use crate::manifest::parts::Part;
 use crate::manifest::record::{Header, Record};
 use crate::storage::{LogSlot, Operation, Storage};
@@ -198,7 +198,8 @@ impl Storage {
     /// elsewhere.
     fn record_names(&mut self, cx: &mut Context<'_>) {
         let unnamed = self.commits.is_unnamed() || !self.flusher.releasing.unnamed.is_empty();
-        if unnamed || self.has_starts() {
+        let has_high_watermarks = !self.flusher.high_watermarks.is_empty() && !self.lacks_disk();
+        if unnamed || has_high_watermarks || self.has_starts() {
             self.tell_manifest(Vec::new(), cx);
         }
     }
@@ -220,8 +221,35 @@ impl Storage {
     fn tell_manifest(&mut self, logs: Vec<(LogSlot, SyncPoint)>, cx: &mut Context<'_>) {
         let way = self.flusher.releasing.way(self.limits.manifest);
         let logs = self.add_starts(logs);
+        let logs = self.add_high_watermarks(logs);
         let writing = Writing { logs, way, bytes: Bytes::new(), needed: None };
         self.tell_on(writing, cx);
+    }
+
+    /// Queues a manifest record for a log's high watermark, if no other record will store it.
+    pub(crate) fn store_high_watermark(&mut self, slot: LogSlot) {
+        if self.log(slot).is_ok_and(Log::has_late_high_watermark) {
+            self.flusher.high_watermarks.insert(slot);
+        }
+    }
+
+    /// Adds the queued logs to those of a manifest write, in order of slots.
+    fn add_high_watermarks(
+        &mut self,
+        logs: Vec<(LogSlot, SyncPoint)>,
+    ) -> Vec<(LogSlot, SyncPoint)> {
+        if self.flusher.high_watermarks.is_empty() {
+            return logs;
+        }
+        let mut all = BTreeMap::new();
+        for _ in logs.len()..BARRIER_LOGS {
+            let Some(slot) = self.flusher.high_watermarks.pop_first() else { break };
+            let log = self.log(slot).ok().filter(|_| self.is_open(slot));
+            let late = log.filter(|log| log.has_late_high_watermark());
+            all.extend(late.map(|log| (slot, log.recorded())));
+        }
+        all.extend(logs);
+        all.into_iter().collect()
     }
 
     /// Builds the next part and has it written.
@@ -375,6 +403,7 @@ impl Storage {
             }
             self.release_rescued(*slot);
             self.delete_recorded(*slot, cx);
+            self.store_high_watermark(*slot);
         }
     }
 

@@ -99,6 +99,8 @@ struct World {
     /// Bytes of segments.
     stored: std::collections::BTreeMap<crate::file::SegmentId, Vec<u8>>,
     segment_writes: u64,
+    /// The appends to the manifest.
+    manifest: Vec<Bytes>,
     replies: Vec<(Ticket, Reply)>,
     notices: Vec<Notice>,
 }
@@ -124,6 +126,7 @@ impl World {
             jobs: VecDeque::new(),
             stored: std::collections::BTreeMap::new(),
             segment_writes: 0,
+            manifest: Vec::new(),
             replies: Vec::new(),
             notices: Vec::new(),
         };
@@ -170,6 +173,10 @@ impl World {
         let files = fx.files.drain(..).map(|FileEffect { id, action }| match action {
             FileAction::FormatJournal(_) => (id, Act::Format),
             FileAction::RemoveSegment(segment) => (id, Act::Remove(segment)),
+            FileAction::AppendManifest(bytes) => {
+                self.manifest.push(bytes);
+                (id, Act::File)
+            }
             _ => (id, Act::File),
         });
         self.open.extend(files);

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::io::request::{Delete, DeletedRange, Deletion};
+use crate::manifest::record::{Record as ManifestRecord, append_at, decode_body};
 use crate::replica::{ReplicaCounts, Role};
 
 fn leads(epoch: i32) -> Role {
@@ -164,5 +165,30 @@ fn a_log_takes_no_role_once_its_replica_is_in_another_directory() {
         // All roles are checked again.
         cluster.register(3, id.0[0].into());
         assert_eq!(cluster.world.shard.role(own()), Role::None, "{id:?}");
+    }
+}
+
+#[test]
+fn the_manifest_stores_the_high_watermark_of_an_idle_log() {
+    let stored = |cluster: &Cluster| -> Vec<i64> {
+        let appends = cluster.world.manifest.iter().filter_map(|bytes| append_at(bytes, 0));
+        let records = appends.flat_map(|(body, _)| decode_body(body).expect("records"));
+        let offsets = records.filter_map(|record| match record {
+            ManifestRecord::Committed(_, committed) => Some(committed.high_watermark.0),
+            _ => None,
+        });
+        offsets.collect()
+    };
+    // The follower has the record before the leader has flushed it, or afterwards.
+    for delay_ms in [0, LAG_MS / 2] {
+        let mut cluster = Cluster::new(&[1, 2], &[1, 2]);
+        cluster.produce(batch(Acks::All, 10));
+        cluster.world.pass(delay_ms);
+        assert_eq!(cluster.world.stored.is_empty(), delay_ms == 0);
+        for _ in 0..3 {
+            cluster.reach(2, 1);
+            cluster.world.pass(LAG_MS / 2);
+            assert_eq!(stored(&cluster), [1], "after {delay_ms} ms");
+        }
     }
 }
