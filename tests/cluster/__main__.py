@@ -23,7 +23,7 @@ from .stage import Options, Stage
 QUICK = {
     "corelog": (
         [("kill", "leader"), ("wipe", "coordinator"), ("partition", "leader")],
-        ["rack-fetch", "rolling-restart", "min-isr", "reassignment"]),
+        ["rack-fetch", "rolling-restart"]),
     "corelog-leads": ([("kill", "leader")], []),
     "java-leads": ([("stop", "coordinator")], []),
 }
@@ -47,7 +47,8 @@ def parse_arguments() -> argparse.Namespace:
         one.add_argument("--seed", type=int, default=random.randrange(1 << 32))
         one.add_argument("--arrangement", action="append", choices=ARRANGEMENTS)
         one.add_argument("--only", default="", metavar="TEXT", help="tests whose name contains it")
-        one.add_argument("--long", action="store_true", help="pauses of 20 s; moves of 5 GB")
+        one.add_argument("--long", action="store_true", help="pauses of 20 s; a judged throttle")
+        one.add_argument("--move-mb", type=int, help="MB to reassign: 12, or 5000 if long")
         one.add_argument("--rate", type=int, default=30, help="ledger records per second")
         one.add_argument("--keep", action="store_true", help="keep the files of passed tests too")
         return one
@@ -142,7 +143,8 @@ def main() -> int:
     machine.enter_private_namespaces()
     chosen.arrangement = chosen.arrangement or list(ARRANGEMENTS)
     options = Options(chosen.corelog, chosen.dir, chosen.seed, chosen.controllers,
-                      max(1, chosen.rate // 30), chosen.long, chosen.keep)
+                      max(1, chosen.rate // 30), chosen.long, chosen.keep,
+                      (chosen.move_mb or (5000 if chosen.long else 12)) * 1_000_000)
     report = Report(chosen.only)
     say(f"seed {options.seed}")
     selftest.run(report)

@@ -18,8 +18,8 @@ LEADER_ELECTION = "org.apache.kafka.tools.LeaderElectionCommand"
 REASSIGN = "org.apache.kafka.tools.reassign.ReassignPartitionsCommand"
 UNCLEAN = "using an unclean election"
 RECORD_BYTES = 100_000
-# Bytes to move, and the throttle in bytes per second.
-SHORT_MOVE, LONG_MOVE = (12_000_000, 4_000_000), (5_000_000_000, 25_000_000)
+# The throttle is 1/200 of the bytes to move per second, and at least this.
+MOVE_S, LEAST_THROTTLE = 200, 4_000_000
 THROTTLE_TOLERANCE = 0.2
 
 
@@ -183,7 +183,8 @@ def hosted(stage: Stage, broker: int, topic: str) -> int:
 def reassignment(stage: Stage) -> None:
     """Moves a topic off broker 1 and onto broker 3; cancels the way back; then moves it back."""
     topic, count, admin = "moved", 4, stage.admin
-    size, throttle = LONG_MOVE if stage.options.is_long else SHORT_MOVE
+    size = stage.options.move_bytes
+    throttle = max(LEAST_THROTTLE, size // MOVE_S)
     admin.create(topic, [(1, 2)] * count)
     ledger = Ledger(stage.cluster, topic, count)
     for _ in range(size // RECORD_BYTES // count):

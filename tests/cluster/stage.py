@@ -41,6 +41,7 @@ class Options:
     per_tick: int
     is_long: bool
     keeps_files: bool
+    move_bytes: int
 
 
 class Stage:
