@@ -19,12 +19,10 @@ use corelog_wire::messages::list_offsets::{
 };
 use corelog_wire::uuid::Uuid;
 use tokio::sync::oneshot;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Timeout, timeout};
 
 /// How long a scrape waits for one broker.
 const TIMEOUT: Duration = Duration::from_secs(1);
-/// How long a broker that has not responded is left alone.
-const BACKOFF: Duration = Duration::from_secs(3);
 
 const EARLIEST: i64 = -2;
 const LATEST: i64 = -1;
@@ -43,14 +41,14 @@ pub(super) struct Leaders {
 struct Peer {
     /// Locked during a request.
     connection: Arc<Mutex<Option<Connection>>>,
-    failed_at: Option<Instant>,
+    /// Then this scrape does not ask it again.
+    has_failed: bool,
 }
 
 /// A request in flight.
 struct Call<T> {
     address: Address,
-    deadline: Instant,
-    result: oneshot::Receiver<T>,
+    result: Timeout<oneshot::Receiver<T>>,
 }
 
 impl Leaders {
@@ -58,8 +56,9 @@ impl Leaders {
         Leaders { listener, peers: BTreeMap::new() }
     }
 
-    /// Closes the connections to addresses that no unfenced broker has.
+    /// Begins a scrape, and closes the connections to addresses that no unfenced broker has.
     pub(super) fn prune(&mut self, image: &Image) {
+        self.peers.values_mut().for_each(|peer| peer.has_failed = false);
         self.peers.retain(|address, _| {
             image
                 .brokers()
@@ -136,7 +135,7 @@ impl Leaders {
     ) -> Option<Call<T>> {
         let peer = self.peers.entry(address.clone()).or_default();
         let is_busy = Arc::strong_count(&peer.connection) > 1;
-        if is_busy || peer.failed_at.is_some_and(|at| at.elapsed() < BACKOFF) {
+        if is_busy || peer.has_failed {
             return None;
         }
         let (connection, target) = (peer.connection.clone(), address.to_string());
@@ -151,13 +150,12 @@ impl Leaders {
             }
         };
         thread::Builder::new().name("metrics-lag".to_owned()).spawn(work).ok()?;
-        Some(Call { address, deadline: Instant::now() + TIMEOUT, result })
+        Some(Call { address, result: timeout(TIMEOUT, result) })
     }
 
     async fn finish<T>(&mut self, call: Call<T>) -> Option<T> {
-        let response = timeout_at(call.deadline, call.result).await.ok().and_then(Result::ok);
-        self.peers.entry(call.address).or_default().failed_at =
-            response.is_none().then(Instant::now);
+        let response = call.result.await.ok().and_then(Result::ok);
+        self.peers.entry(call.address).or_default().has_failed = response.is_none();
         response
     }
 }
