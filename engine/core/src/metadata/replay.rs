@@ -42,6 +42,10 @@ pub struct Replayed {
     /// stop between two of them: inside a transaction, or while a replica that returns to this
     /// broker is away.
     pub needs_snapshot: bool,
+    /// Whether a snapshot has neither this broker's registration nor any of the earlier topics.
+    /// Controllers that were formatted again with the same cluster id have such a snapshot, and
+    /// installing it would delete every log.
+    pub is_unrelated: bool,
 }
 
 impl Replay {
@@ -56,7 +60,8 @@ impl Replay {
             Input::Snapshot(id, pieces) => {
                 let image = self.decode_snapshot(*id, &pieces.concat());
                 let image = image.map_err(|why| format!("snapshot {}: {why}", id.name()))?;
-                Ok(Replayed { image: Arc::new(image), needs_snapshot: true })
+                let is_unrelated = self.is_unrelated(&image);
+                Ok(Replayed { image: Arc::new(image), needs_snapshot: true, is_unrelated })
             }
         }
     }
@@ -69,7 +74,14 @@ impl Replay {
             })?;
             needs_snapshot |= image.is_in_transaction();
         }
-        Ok(Replayed { image: Arc::new(image), needs_snapshot })
+        Ok(Replayed { image: Arc::new(image), needs_snapshot, is_unrelated: false })
+    }
+
+    fn is_unrelated(&self, snapshot: &Image) -> bool {
+        let was_member = self.stored.broker(self.broker).is_some() && self.stored.topic_count() > 0;
+        was_member
+            && snapshot.broker(self.broker).is_none()
+            && self.stored.topics().all(|topic| snapshot.topic_by_id(topic.id).is_none())
     }
 
     fn decode_snapshot(&self, id: SnapshotId, file: &[u8]) -> Result<Image, String> {

@@ -272,6 +272,7 @@ impl Observer {
                 let (last, _) = batches.last().expect("a replay has batches");
                 self.update.add(replayed, last.leader_epoch, batches);
             }
+            (_, Ok(Replayed { is_unrelated: true, .. })) => return Err(ObserverFailure::Unrelated),
             (Replaying::Snapshot(id), Ok(replayed)) => {
                 self.update.add(replayed, id.epoch, Vec::new());
                 self.fetcher.restart_at(id);

@@ -69,6 +69,8 @@ pub enum ObserverFailure {
         /// The offset from which the controllers' log differs.
         leaders: Offset,
     },
+    /// The controllers know neither this broker nor any of its topics.
+    Unrelated,
     /// The local copy of the log cannot be written, for this reason.
     Unwritten(String),
 }
@@ -84,7 +86,7 @@ impl ObserverFailure {
             ObserverFailure::Unreadable(_) => {
                 "run a Corelog release that supports the cluster's metadata.version"
             }
-            ObserverFailure::Diverged { .. } => {
+            ObserverFailure::Diverged { .. } | ObserverFailure::Unrelated => {
                 "restore the controllers' metadata log; if they were formatted again on purpose, \
                  start this broker with empty data directories"
             }
@@ -106,6 +108,10 @@ impl fmt::Display for ObserverFailure {
                 f,
                 "the controllers' metadata log diverges from this broker's at offset {leaders}, \
                  below the committed offset {committed}"
+            ),
+            ObserverFailure::Unrelated => f.write_str(
+                "the controllers' metadata have neither this broker nor any of its topics; no log \
+                 was deleted",
             ),
             ObserverFailure::Unwritten(why) => {
                 write!(f, "the local copy of the metadata log cannot be written: {why}")

@@ -13,7 +13,9 @@ fn snapshots(directory: &Directory) -> usize {
 fn compact(controller: &mut Controller) {
     controller.elect();
     (0..10).for_each(|_| controller.commit(&[marker(NO_OP)]));
-    controller.compact(&[&[feature(7)][..], &topic("other", TopicId([8; 16]), 3)].concat());
+    controller.compact(
+        &[&[registration(), feature(7)][..], &topic("other", TopicId([8; 16]), 3)].concat(),
+    );
 }
 
 #[test]
@@ -55,6 +57,18 @@ fn a_snapshot_keeps_the_logs_of_the_topics_that_it_has() {
     controller.compact(&[&[registration(), feature(1)][..], &topic("numbers", TOPIC, 3)].concat());
     broker.follow(&controller);
     assert_eq!([0, 1, 2].map(|index| broker.read(index)), [Ok(2), Ok(2), Ok(0)]);
+}
+
+#[test]
+fn a_snapshot_of_controllers_that_were_formatted_again_deletes_nothing() {
+    let (_, mut directory) = with_records();
+    let mut formatted = Controller::new();
+    compact(&mut formatted);
+    formatted.compact(&topic("numbers", TopicId([9; 16]), 3));
+    let mut broker = Broker::join(&mut directory, &formatted);
+    broker.pass(70_000);
+    assert_eq!(broker.status().failure, Some(ObserverFailure::Unrelated));
+    assert_eq!(stored(&broker.directory), [0, 1]);
 }
 
 #[test]
