@@ -99,9 +99,16 @@ impl Cluster {
         if let Some((id, _)) = ids.find(|(id, is_healthy)| !is_healthy || !state.is_active(*id)) {
             return Some(format!("{id:?} does not serve"));
         }
+        // A late request may delete a topic.
+        if state.topics.len() < self.plan.topics.len() {
+            self.recall_operator();
+            return Some("a topic is missing".to_owned());
+        }
         self.elect_where_records_are_lost();
+        let is_safe = self.audit.are_transactions_safe();
         let mut ledgers = self.audit.ledgers.iter();
-        let partition = ledgers.find_map(|(id, one)| Some((id, one.topic.name, one.unrest()?)));
+        let partition =
+            ledgers.find_map(|(id, one)| Some((id, one.topic.name, one.unrest(is_safe)?)));
         if let Some((id, name, why)) = partition {
             return Some(format!("{id:?} of {name} is not at rest: {why}"));
         }
@@ -120,8 +127,7 @@ impl Cluster {
         let mut restarts = Vec::new();
         for (id, ledger) in &self.audit.ledgers {
             let state = &ledger.state;
-            let has_left = state.eligible.iter().any(|id| !state.replicas.contains(id));
-            if state.leader == BrokerId::NONE && (has_left || !ledger.wiped.is_empty()) {
+            if state.leader == BrokerId::NONE && !ledger.wiped.is_empty() {
                 self.controller.execute_directly(self.env.now, Admin::ElectUnclean(*id));
                 let mut replicas = state.replicas.iter().zip(&state.directories);
                 if replicas

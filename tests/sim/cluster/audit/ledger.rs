@@ -42,7 +42,7 @@ pub(crate) struct Ledger {
     /// The epoch of the last election that was allowed to lose records. The committed batches are
     /// those of the history that begins there.
     pub(crate) unclean_epoch: Option<LeaderEpoch>,
-    /// Candidates for leadership whose disks were wiped.
+    /// Candidates for leadership whose logs are gone.
     pub(crate) wiped: BTreeSet<BrokerId>,
 }
 
@@ -84,14 +84,25 @@ impl Ledger {
         self.replicas.get(&broker).is_some_and(|replica| replica.view.role == role)
     }
 
-    /// The controller has committed a change.
-    pub(super) fn on_change(&mut self, state: &Partition) {
-        let is_unclean = state.source == Source::AnyReplica || self.wiped.contains(&state.leader);
+    /// The controller has committed a change. `is_registered`: it knows a broker's current disk.
+    pub(super) fn on_change(
+        &mut self,
+        state: &Partition,
+        is_registered: impl Fn(&BrokerId) -> bool,
+    ) {
+        let is_empty = self.wiped.contains(&state.leader) && is_registered(&state.leader);
+        let is_unclean = state.source == Source::AnyReplica || is_empty;
         if state.leader != self.state.leader && is_unclean {
             (self.unclean_epoch, self.end) = (Some(state.leader_epoch), Offset::ZERO);
             self.committed.clear();
-            self.wiped.remove(&state.leader);
+            self.wiped.retain(|id| *id != state.leader || !is_empty);
         }
+        // Kafka keeps a replica eligible that a reassignment removes, although its log is deleted.
+        self.wiped.extend(state.eligible.iter().filter(|id| !state.replicas.contains(id)));
+        self.wiped.retain(|id| {
+            let is_candidate = state.isr.contains(id) || state.eligible.contains(id);
+            is_candidate || state.last_leader == Some(*id) || !is_registered(id)
+        });
         if state.isr.len() >= self.topic.min_isr {
             self.sufficient_epoch = state.epoch;
         }
@@ -222,9 +233,8 @@ impl Ledger {
     /// K1 and K6: the leader, and every replica that may be elected, has all committed batches on
     /// its disk.
     pub(super) fn check_candidates(&self) -> Step<()> {
-        let Partition { isr, eligible, replicas, leader, .. } = &self.state;
-        let candidates = isr.iter().chain(eligible).filter(|id| replicas.contains(id));
-        for id in candidates.filter(|id| !self.wiped.contains(id)) {
+        let Partition { isr, eligible, leader, .. } = &self.state;
+        for id in isr.iter().chain(eligible).filter(|id| !self.wiped.contains(id)) {
             let (check, replica) = (if id == leader { "K1" } else { "K6" }, self.replicas.get(id));
             let (durable, end) = (replica.map_or(Offset::ZERO, |one| one.view.durable), self.end);
             let state = &self.state;
@@ -237,7 +247,7 @@ impl Ledger {
     }
 
     /// Why the partition is not at rest, if it is not.
-    pub(crate) fn unrest(&self) -> Option<String> {
+    pub(crate) fn unrest(&self, ends_transactions: bool) -> Option<String> {
         let state = &self.state;
         if state.isr.len() < state.replicas.len() || !self.is_led_by(state.leader) {
             return Some(format!("{state:?}"));
@@ -255,7 +265,7 @@ impl Ledger {
             }
         }
         let (_, open) = resolve(&self.committed);
-        (self.is_clean() && !open.is_empty()).then(|| format!("open transactions: {open:?}"))
+        (ends_transactions && !open.is_empty()).then(|| format!("open transactions: {open:?}"))
     }
 
     /// K1 at rest: every replica has the committed records, or the last of each key.

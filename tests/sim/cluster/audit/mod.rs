@@ -74,10 +74,12 @@ impl Audit {
 
     fn on_commit(&mut self, state: &State, counters: &mut Counters) -> Step<()> {
         self.ledgers.retain(|id, _| state.partitions.contains_key(id));
+        // With its current disk.
         let is_registered = |broker: &BrokerId| {
-            let registration = state.brokers.get(broker);
-            registration
-                .is_some_and(|one| one.request.directories.contains(&self.new_disks[broker]))
+            let (disk, registration) = (self.new_disks.get(broker), state.brokers.get(broker));
+            disk.is_none_or(|disk| {
+                registration.is_some_and(|one| one.request.directories.contains(disk))
+            })
         };
         for (id, new) in &state.partitions {
             let ledger = self.ledgers.entry(*id).or_insert_with(|| {
@@ -95,11 +97,7 @@ impl Audit {
             if ledger.state.is_reassigning() && !new.is_reassigning() {
                 counters.count(Path::ReassignmentEnded);
             }
-            ledger.on_change(new);
-            ledger.wiped.retain(|id| {
-                let is_candidate = new.isr.contains(id) || new.eligible.contains(id);
-                is_candidate || new.last_leader == Some(*id) || !is_registered(id)
-            });
+            ledger.on_change(new, is_registered);
             within(|| format!("{id:?} of {}", ledger.topic.name), ledger.check_candidates())?;
         }
         Ok(())
@@ -169,11 +167,12 @@ impl Audit {
 
     /// The checks of a cluster at rest.
     pub(super) fn check_rest(&self, brokers: &[Broker]) -> Step<()> {
-        let mut visible = BTreeSet::new();
+        let mut visible = BTreeMap::new();
         for (partition, ledger) in &self.ledgers {
             let name = ledger.topic.name;
             within(|| format!("{partition:?} of {name} at rest"), ledger.check_equal_logs())?;
-            visible.extend(resolve(&ledger.committed).0.iter().map(|record| record.value));
+            let records = resolve(&ledger.committed).0.into_iter();
+            visible.extend(records.map(|record| (record.value, (*partition, record.offset))));
             for broker in brokers {
                 let id = broker.node.id;
                 let Some(replica) = ledger.replicas.get(&id) else { continue };

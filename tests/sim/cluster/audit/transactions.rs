@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use corelog_core::id::{ProducerEpoch, ProducerId};
+use corelog_core::id::{Offset, ProducerEpoch, ProducerId, TopicPartition};
 use corelog_core::io::peer::RemoteMarker;
 
 use crate::sim::cluster::ensure;
@@ -52,15 +52,15 @@ impl Transactions {
     }
 
     /// K1 and K4: a transaction is visible whole or not at all, as its writer was told.
-    pub(super) fn check(&self, visible: &BTreeSet<u64>) -> Step<()> {
+    pub(super) fn check(&self, visible: &BTreeMap<u64, (TopicPartition, Offset)>) -> Step<()> {
         for one in self.all.iter().filter(|one| !self.is_exposed(one.identity)) {
-            let count = one.values.iter().filter(|value| visible.contains(value)).count();
-            let is_whole = count == one.values.len() && one.may_be_committed;
-            let is_right = is_whole || (count == 0 && !one.is_committed);
-            ensure!(is_right, "K1: {count} records are visible of {one:?}");
+            let found = Vec::from_iter(one.values.iter().filter_map(|value| visible.get(value)));
+            let is_whole = found.len() == one.values.len() && one.may_be_committed;
+            let is_right = is_whole || (found.is_empty() && !one.is_committed);
+            ensure!(is_right, "K1: {found:?} are visible of {one:?}");
         }
         for (value, is_delivered) in &self.read {
-            let is_right = visible.contains(value) == *is_delivered;
+            let is_right = visible.contains_key(value) == *is_delivered;
             ensure!(
                 is_right,
                 "K4: record {value} was delivered: {is_delivered}; the log disagrees"

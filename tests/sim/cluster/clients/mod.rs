@@ -133,6 +133,13 @@ impl Cluster {
         act(client.as_mut(), cx)
     }
 
+    /// The operator, who is the first client, goes on if it has finished.
+    pub(super) fn recall_operator(&mut self) {
+        if std::mem::take(&mut self.clients.slots[0].is_finished) {
+            self.after(0, Action::Client(0));
+        }
+    }
+
     pub(super) fn step_client(&mut self, number: usize) -> Step<()> {
         let Clients { slots, rng, .. } = &mut self.clients;
         let (slot, source) = (&mut slots[number], rng.below(2 * self.brokers.len() as u64));
@@ -204,7 +211,7 @@ impl Context<'_> {
         let mut values = Vec::new();
         for _ in 0..self.rng.within(1..=3) {
             *self.serial += 1;
-            let most = if self.rng.one_in(20) { 6_000 } else { 200 };
+            let most = if self.rng.one_in(20) { 2_500 } else { 200 };
             let value = self.serial.to_be_bytes().repeat(self.rng.spread(4..=most) as usize / 4);
             let key = [self.rng.below(8) as u8];
             builder.append(NewRecord {
