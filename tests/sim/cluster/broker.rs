@@ -214,8 +214,8 @@ impl Cluster {
         let (broker, env) = (&mut self.brokers[id.0 as usize - 1], &mut self.env);
         env.trace.note(env.now, "down", &[id.0 as u64], &ending);
         let kernel_runs = matches!(ending, Ending::Stopped | Ending::Kill);
-        let is_clean = ending == Ending::Stopped && !broker.has_had_disk_faults;
-        broker.node.end_process(env, if is_clean { End::Clean } else { End::Sudden }, kernel_runs);
+        // Even after a stop: the append of a closed connection may reach a shard that has stopped.
+        broker.node.end_process(env, End::Sudden, kernel_runs);
         (broker.phase, broker.node.fuse, broker.front) = (Phase::Down, None, Front::default());
         (broker.is_ill, broker.has_had_disk_faults) = (false, false);
         (broker.frozen, broker.unread) = (Vec::new(), Vec::new());

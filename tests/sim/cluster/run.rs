@@ -121,8 +121,8 @@ impl Cluster {
     }
 
     /// The operator's part: an unclean election for a partition whose last candidate was wiped, or
-    /// was reassigned away while it was eligible. If all replicas are wiped, one broker is restarted
-    /// with its old directory in `lost.log.dirs`.
+    /// was reassigned away while it was eligible. If all replicas are wiped, one broker is
+    /// restarted with its old directory in `lost.log.dirs`.
     fn elect_where_records_are_lost(&mut self) {
         let mut restarts = Vec::new();
         for (id, ledger) in &self.audit.ledgers {

@@ -23,6 +23,8 @@ pub(super) struct Producer {
     id: Option<ProducerId>,
     sequences: BTreeMap<TopicPartition, Sequence>,
     unacknowledged: Option<Append>,
+    /// Whether it was sent to the current leader. A deposed one may lack earlier batches.
+    is_fresh: bool,
 }
 
 impl Producer {
@@ -33,6 +35,7 @@ impl Producer {
             id: None,
             sequences: BTreeMap::new(),
             unacknowledged: None,
+            is_fresh: false,
         }
     }
 
@@ -60,7 +63,9 @@ impl Client for Producer {
             self.unacknowledged = self.batch(cx);
         }
         let append = self.unacknowledged.as_ref()?;
-        Some((cx.leader(append.partition)?, Ask::Core(Request::Produce(vec![append.clone()]))))
+        let leader = cx.leader(append.partition)?;
+        self.is_fresh = cx.is_current(leader, append.partition);
+        Some((leader, Ask::Core(Request::Produce(vec![append.clone()]))))
     }
 
     fn on_response(&mut self, response: Option<Response>, cx: &mut Context<'_>) -> Step<bool> {
@@ -78,7 +83,7 @@ impl Client for Producer {
                     self.unacknowledged = None;
                     return Ok(true);
                 }
-                Err(error) if is_retriable(error) => {}
+                Err(error) if is_retriable(error) || !self.is_fresh => {}
                 Err(error) => {
                     let ledger = cx.audit.ledgers.get(&append.partition);
                     if ledger.is_some_and(|ledger| ledger.keeps_producers()) {

@@ -40,14 +40,15 @@ pub(super) struct Writer {
     committed_offset: Option<usize>,
     /// A request of this epoch may still arrive, so the old protocol needs a new epoch.
     has_abandoned: bool,
+    /// Whether the last write or offset fetch went to the current leader of its partition.
+    is_fresh: bool,
 }
 
 #[derive(Clone, Debug)]
 enum Phase {
     Init,
     Idle,
-    /// With whether the current coordinator was asked.
-    FetchOffset(bool),
+    FetchOffset,
     /// The old protocol adds the partition of a write first.
     Add(Write),
     Write(Write),
@@ -74,6 +75,7 @@ impl Writer {
             has_offset: false,
             committed_offset: None,
             has_abandoned: false,
+            is_fresh: false,
         }
     }
 
@@ -83,7 +85,7 @@ impl Writer {
         let partition = cx.any_partition(topic).or_else(|| cx.any_partition(PLAIN))?;
         let all = &mut cx.audit.transactions.all;
         let write = match (&self.phase, cx.rng.below(8)) {
-            (Phase::Idle, 6..) => return Some(Phase::FetchOffset(false)),
+            (Phase::Idle, 6..) => return Some(Phase::FetchOffset),
             (Phase::Idle, _) => {
                 (self.number, self.has_offset) = (all.len(), false);
                 let (identity, values) = (self.identity, Vec::new());
@@ -130,7 +132,7 @@ impl Writer {
         Some(AddRequest { id: self.id(), producer, epoch, partitions: vec![name], missing })
     }
 
-    fn write(&self, write: &Write, cx: &Context<'_>) -> Option<(BrokerId, Ask)> {
+    fn write(&mut self, write: &Write, cx: &Context<'_>) -> Option<(BrokerId, Ask)> {
         let ((producer, epoch), raises_epoch) = (self.identity, self.raises_epoch);
         let Write::Records(append) = write else {
             let within = Within { id: self.id().0, producer, epoch, raises_epoch, guard: None };
@@ -140,7 +142,9 @@ impl Writer {
         };
         let decided = Decision { raises_epoch, ..Decision::default() };
         let append = Append { transaction: Some(self.id()), decided, ..Append::clone(append) };
-        Some((cx.leader(append.partition)?, Ask::Core(Request::Produce(vec![append]))))
+        let leader = cx.leader(append.partition)?;
+        self.is_fresh = cx.is_current(leader, append.partition);
+        Some((leader, Ask::Core(Request::Produce(vec![append]))))
     }
 
     /// The coordinator has answered an `Init` or an `End`.
@@ -162,11 +166,11 @@ impl Writer {
     }
 
     /// K13: the group's offset is that of the last committed transaction.
-    fn check_offset(&self, found: i64, is_fresh: bool, cx: &mut Context<'_>) -> Step<()> {
+    fn check_offset(&self, found: i64, cx: &mut Context<'_>) -> Step<()> {
         let (found, is_safe) = (usize::try_from(found).ok(), cx.audit.are_transactions_safe());
         let transactions = &mut cx.audit.transactions;
         let is_exposed = |at: usize| transactions.is_exposed(transactions.all[at].identity);
-        if is_fresh && is_safe && !self.committed_offset.is_some_and(is_exposed) {
+        if self.is_fresh && is_safe && !self.committed_offset.is_some_and(is_exposed) {
             ensure!(found >= self.committed_offset, "K13: {self:?} reads offset {found:?}");
         }
         found.into_iter().for_each(|number| transactions.all[number].is_committed = true);
@@ -192,11 +196,11 @@ impl Client for Writer {
             Phase::End(end) => {
                 Question::End(EndRequest { id, producer, epoch, end: *end, raises_epoch })
             }
-            Phase::Write(write) => return self.write(write, cx),
-            Phase::FetchOffset(_) => {
+            Phase::Write(write) => return self.write(&write.clone(), cx),
+            Phase::FetchOffset => {
                 let (broker, call, is_fresh) =
                     groups::ask(&self.name, groups::fetch(&self.name), cx)?;
-                self.phase = Phase::FetchOffset(is_fresh);
+                self.is_fresh = is_fresh;
                 return Some((broker, Ask::Core(Request::Group(Box::new(call)))));
             }
             Phase::Idle | Phase::Open => unreachable!("a step was chosen"),
@@ -239,7 +243,7 @@ impl Client for Writer {
                 }
                 Err(error) if is_retriable(error) => {}
                 Err(error) => {
-                    let is_lost = matches!(error, AppendError::OutOfOrder { .. });
+                    let is_lost = self.is_fresh && matches!(error, AppendError::OutOfOrder { .. });
                     ensure!(
                         !is_lost || !cx.audit.are_transactions_safe(),
                         "K1: {error:?} for {self:?}"
@@ -247,11 +251,11 @@ impl Client for Writer {
                     self.abort();
                 }
             },
-            (Phase::FetchOffset(is_fresh), reply) => {
+            (Phase::FetchOffset, reply) => {
                 if let Reply::Group(Ok(GroupReply::Fetch(Ok(topics)))) = reply
                     && let Some(found) = groups::fetched(&topics)
                 {
-                    self.check_offset(found, is_fresh, cx)?;
+                    self.check_offset(found, cx)?;
                 }
                 self.phase = Phase::Idle;
             }
