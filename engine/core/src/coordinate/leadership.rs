@@ -104,6 +104,7 @@ impl<C: Coordinator> Coordinators<C> {
         let Some(host) = self.hosts.remove(&slot) else { return };
         self.deadlines.retain(|(_, other)| *other != slot);
         self.unfinished.retain(|other| *other != slot);
+        self.due.take_if(|_| self.unfinished.is_empty());
         self.abandon_calls(slot);
         if !host.writes.is_empty() {
             *self.orphaned_writes.entry(slot).or_default() += host.writes.len();

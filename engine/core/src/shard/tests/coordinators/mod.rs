@@ -1,5 +1,6 @@
 //! Groups and transactions on broker 1 of a cluster, whose brokers 2 and 3 are scripted.
 
+mod deadlines;
 mod leadership;
 mod markers;
 mod verification;
