@@ -166,6 +166,15 @@ impl Follower {
             Ok(ReplicaFetched { diverging: Some(theirs), .. }) => {
                 self.truncate_to(divergence(theirs, log), log)
             }
+            // The leader has deleted all records below this offset, and their epochs with them, so
+            // it cannot confirm those above the high watermark.
+            Ok(ReplicaFetched { log_start, .. })
+                if self.leader.is_none()
+                    && log_start == log.end
+                    && log.high_watermark.max(log.start) < log.end =>
+            {
+                self.truncate(DeletedRange::All(log_start), None, log)
+            }
             Ok(fetched) => {
                 self.leader = Some(LeaderLog::of(&fetched));
                 self.on_records(fetched.records, log)

@@ -105,6 +105,23 @@ fn a_response_counts_only_for_the_offset_and_epoch_asked() {
 }
 
 #[test]
+fn records_that_the_leader_cannot_confirm_are_dropped() {
+    let epochs = epochs(&[(3, 0)]);
+    let rows = [
+        ("the leader starts at the log end", 10, 7, Step::Truncate(DeletedRange::All(Offset(10)))),
+        ("all are committed", 10, 10, Step::Continue),
+        ("the leader has the last record", 9, 7, Step::Continue),
+    ];
+    for (name, leaders_start, high_watermark, expected) in rows {
+        let log = FollowerLog { high_watermark: Offset(high_watermark), ..log(&epochs, 0, 10) };
+        let response = ReplicaFetched { log_start: Offset(leaders_start), ..fetched(Vec::new()) };
+        let mut follower = fetching(&log);
+        assert_eq!(follower.on_fetched(Ok(response), &log), expected, "{name}");
+        assert_eq!(follower.leader().is_some(), expected == Step::Continue, "{name}");
+    }
+}
+
+#[test]
 fn batches_are_taken_up_to_the_first_that_cannot_follow() {
     let misplaced = |end, base, last, epoch| {
         let (end, base, last, epoch) =
