@@ -165,7 +165,7 @@ impl Cluster {
     /// Runs a step of a broker's process, which may crash in it.
     fn run_on(&mut self, id: BrokerId, step: impl FnOnce(&mut Cluster) -> Step<()>) -> Step<()> {
         let broker = self.broker(id);
-        let is_full = broker.node.directories[FIRST].disk.capacity.is_some();
+        let is_full = broker.node.directories.all_mut().any(|one| one.disk.capacity.is_some());
         broker.has_had_disk_faults |= is_full || broker.faults.errors.any();
         self.env.faults = broker.faults;
         self.env.trace.actor = id.0;
@@ -308,6 +308,9 @@ impl Cluster {
                 ClusterFailure::UnreportedFailure(_)
                 | ClusterFailure::MetadataOffline
                 | ClusterFailure::Unstored(..) => broker.has_had_disk_faults,
+                // The delayed registration of an earlier life is accepted until this one has sent
+                // its first heartbeat.
+                ClusterFailure::TakenOver(..) => broker.node.start > 1,
                 _ => false,
             };
             ensure!(is_excused, "K14: {id:?} exits: {failure:?}");

@@ -122,7 +122,7 @@ fn draw_settings(voters: &[BrokerId], rng: &mut Rng) -> ClusterSettings {
     let replication = ReplicationSettings {
         lag_time_ms: rng.pick(&[400, 400, 1_500]),
         fetch_wait_ms: 300,
-        fetch_min_bytes: rng.pick(&[1, 1, 1, 500]),
+        fetch_min_bytes: rng.pick(&[1, 1, 1, 500]).min(fetch_partition_bytes / 8),
         fetch_partition_bytes,
         fetch_response_bytes: fetch_partition_bytes * rng.pick(&[1, 10]),
         fetch_backoff_ms: rng.pick(&[20, 150]),
