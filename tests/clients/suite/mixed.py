@@ -4,7 +4,7 @@ import functools
 
 from members import Group, places, span
 from protocol import Record
-from report import expect, side_by_side
+from report import side_by_side
 from scenarios import make
 
 PARTITIONS = 12
@@ -42,8 +42,11 @@ def run_one(name, members, helper):
         for client, protocol in members:
             group.open(group.own_process(client), [name], protocol=protocol)
         group.settle(places(name, PARTITIONS))
-        shares = {len(member.held) for member in group.members}
-        expect(shares, {PARTITIONS // len(members)}, "partitions of each member")
+        # Under KIP-848 each member gives up its surplus at its own heartbeat.
+        share = PARTITIONS // len(members)
+        group.until(lambda: all(len(member.held) == share for member in group.members),
+                    lambda: f"{share} partitions for each member")
+        group.settle(places(name, PARTITIONS))
         for offset in range(len(members)):
             helper.produce(name, [
                 Record(b"%d" % offset, partition=partition) for partition in range(PARTITIONS)])
