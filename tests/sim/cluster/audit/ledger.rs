@@ -211,9 +211,25 @@ impl Ledger {
         Ok(())
     }
 
-    pub(crate) fn committed_at(&self, base: Offset) -> Option<&Rc<Batch>> {
+    fn committed_at(&self, base: Offset) -> Option<&Rc<Batch>> {
         let at = self.committed.binary_search_by_key(&base, |batch| batch.base());
         at.ok().map(|at| &self.committed[at])
+    }
+
+    /// The batch at an offset that may be acknowledged. A leader can commit a batch and lose its
+    /// log in one turn, unseen; then every member of the ISR has that batch on its disk.
+    pub(crate) fn acknowledgeable(&self, base: Offset) -> Option<&Rc<Batch>> {
+        let on_disk = |id| {
+            let replica = self.replicas.get(id)?;
+            let batch = replica.batches.iter().find(|batch| batch.base() == base)?;
+            (batch.end() <= replica.view.durable).then_some(batch)
+        };
+        self.committed_at(base).or_else(|| {
+            let batch = on_disk(self.state.isr.first()?)?;
+            let has_it = |id| on_disk(id).is_some_and(|other| other.id() == batch.id());
+            let author = self.replicas.get(&self.leaders.get(&batch.id().0)?.0)?;
+            (author.shard.is_none() && self.state.isr.iter().all(has_it)).then_some(batch)
+        })
     }
 
     /// Whether a batch is committed. The history after an unclean election may begin with gaps.

@@ -106,7 +106,7 @@ pub(super) fn check_acknowledged(
 ) -> Step<()> {
     let ledger = cx.audit.ledgers.get(&append.partition);
     if let Some(ledger) = ledger.filter(|ledger| append.acks == Acks::All && ledger.is_clean()) {
-        let found = ledger.committed_at(appended.base).map(|batch| batch.header);
+        let found = ledger.acknowledgeable(appended.base).map(|batch| batch.header);
         let (partition, is_same) =
             (append.partition, found.is_some_and(|h| h.crc == append.header.crc));
         ensure!(
