@@ -17,6 +17,9 @@ use corelog_wire::messages::offset_fetch::{
 use corelog_wire::messages::txn_offset_commit::{
     TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
+use corelog_wire::messages::write_txn_markers::{
+    WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
+};
 
 use crate::broker::{BrokerProcess, Directory};
 use crate::transactions::{numbered, send, write};
@@ -275,4 +278,26 @@ fn a_partition_waits_for_a_batch_whose_coordinator_could_not_be_asked() {
     // Outside of a transaction, since there is still no coordinator.
     let behind = send(&mut connection, 11, numbered(&producer, 1));
     assert_eq!(behind, ErrorCode::OutOfOrderSequenceNumber);
+}
+
+/// Kafka's coordinators keep only one of a producer's results.
+#[test]
+fn the_markers_of_one_producer_share_a_result() {
+    let marker = |producer_id, partition_indexes| WritableTxnMarker {
+        producer_id,
+        topics: vec![WritableTxnMarkerTopic { name: "t".into(), partition_indexes }],
+        ..Default::default()
+    };
+    // More than are appended together.
+    let mut markers: Vec<_> = (100..350).map(|id| marker(id, vec![0])).collect();
+    markers.push(marker(100, vec![9, 1]));
+    let response = Producer::start().connection.call(1, &WriteTxnMarkersRequest { markers });
+    assert!(response.markers.iter().map(|result| result.producer_id).eq(100..350));
+    for result in response.markers {
+        let partitions = result.topics.iter().flat_map(|topic| &topic.partitions);
+        let found: Vec<_> = partitions.map(|one| (one.partition_index, one.error_code)).collect();
+        let all =
+            [(0, ErrorCode::None), (9, ErrorCode::UnknownTopicOrPartition), (1, ErrorCode::None)];
+        assert_eq!(found, all[..if result.producer_id == 100 { 3 } else { 1 }]);
+    }
 }

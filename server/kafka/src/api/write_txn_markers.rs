@@ -38,7 +38,7 @@ impl Handler for WriteTxnMarkersRequest {
             let mut submitted = Vec::with_capacity(some.len());
             for marker in some {
                 broker.shard.yield_if_needed().await;
-                submitted.push(submit(broker, marker).await);
+                submitted.push(submit(broker, marker, deadline).await);
             }
             for one in submitted {
                 let result = one.result(broker, deadline).await;
@@ -62,7 +62,11 @@ struct Submitted {
     pending: PendingReply,
 }
 
-async fn submit(broker: &Broker, marker: &WritableTxnMarker) -> Submitted {
+async fn submit(
+    broker: &Broker,
+    marker: &WritableTxnMarker,
+    deadline: Option<Instant>,
+) -> Submitted {
     let (image, mut appends, mut places) = (broker.image(), Vec::new(), Vec::new());
     let mut topics = Vec::with_capacity(marker.topics.len());
     for topic in &marker.topics {
@@ -82,6 +86,10 @@ async fn submit(broker: &Broker, marker: &WritableTxnMarker) -> Submitted {
             partitions.push(WritableTxnMarkerPartitionResult { partition_index, error_code });
         }
         topics.push(WritableTxnMarkerTopicResult { name: topic.name.clone(), partitions });
+    }
+    // The sender may have retried by now, and a late marker could end the next transaction.
+    if deadline.is_some_and(|deadline| deadline <= broker.shard.instant()) {
+        appends.clear();
     }
     let result = WritableTxnMarkerResult { producer_id: marker.producer_id, topics };
     Submitted { result, places, pending: broker.shard.submit(Request::Produce(appends)) }
