@@ -180,7 +180,8 @@ fn an_empty_log_restarts_at_a_first_batch_that_spans_its_start() {
 #[test]
 fn a_diverging_epoch_truncates_to_the_end_of_the_common_epoch() {
     // The follower's epochs in a log that ends at 30, and the leader's epoch with its end offset.
-    let rows: &[(&str, Starts, (i32, i64), Option<i64>)] = &[
+    type Row = (&'static str, Starts<'static>, (i32, i64), Option<i64>);
+    let rows: &[Row] = &[
         ("the last epoch ends earlier there", &[(1, 0), (3, 20)], (3, 25), Some(25)),
         ("an epoch ends earlier there", &[(1, 0), (3, 20)], (1, 15), Some(15)),
         ("an epoch ends earlier here", &[(1, 0), (3, 20)], (1, 25), Some(20)),

@@ -223,7 +223,8 @@ fn the_low_watermark_waits_for_live_replicas() {
 #[test]
 fn a_consumer_is_sent_to_a_member_of_the_isr_in_its_rack() {
     // Broker 2 has the offsets up to 6, and broker 3 up to 8. The consumer is in rack a.
-    let rows: &[(&str, &str, &[i32], i64, Option<i32>)] = &[
+    type Row = (&'static str, &'static str, &'static [i32], i64, Option<i32>);
+    let rows: &[Row] = &[
         ("the leader is there", "aaa", &[1, 2, 3], 5, None),
         ("one follower is", "bab", &[1, 2, 3], 5, Some(2)),
         ("the more advanced", "baa", &[1, 2, 3], 5, Some(3)),

@@ -82,7 +82,7 @@ fn the_coordinators_errors_are_mapped_as_in_kafka() {
             refused(Unverified::NotAdded),
         ),
         (Ok(PeerResponse::AddPartitions(Vec::new())), refused(Unverified::Unknown)),
-        (Ok(PeerResponse::WriteMarkers(Vec::new())), retry.clone()),
+        (Ok(PeerResponse::WriteMarkers(Vec::new())), retry),
     ] {
         let mut cluster = Cluster::new();
         let ticket = cluster.send(batch(5, 0, 0, false, 1));

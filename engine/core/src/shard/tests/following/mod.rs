@@ -249,7 +249,8 @@ impl Pair {
             let ours = Bytes::from(ours);
             let ours = crate::record::split(&ours).map(|batch| batch.expect(case).1);
             let is_live = |batch: &Bytes| header(batch).next_offset() > theirs.start;
-            let same = ours.filter(is_live).eq(theirs.batches.iter().cloned().filter(is_live));
+            let live = theirs.batches.iter().filter(|batch| is_live(batch)).cloned();
+            let same = ours.filter(is_live).eq(live);
             assert!(same, "{case}: {one:?} differs");
             assert_eq!(log.watermarks().end().offset, theirs.end, "{case}");
         }
