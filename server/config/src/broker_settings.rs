@@ -427,7 +427,9 @@ const fn share(name: &'static str) -> Setting {
 
 /// A rate that `kafka-reassign-partitions --throttle` sets.
 const fn replication_rate(name: &'static str) -> Setting {
-    row(name, long(0, LONG_MAX).of(Unit::Bytes)).live()
+    row(name, long(0, LONG_MAX).of(Unit::Bytes))
+        .effect(Effect::Partly("as in Kafka, only a dynamic config counts"))
+        .live()
 }
 
 /// The broker-wide default of a topic setting: live, and the same in all but its name.
