@@ -78,7 +78,7 @@ fn what_is_newer_or_not_ours_is_left_alone() {
     let original = fs::read_to_string(&meta).expect("readable");
     edit(&meta, "corelog.format=6", "corelog.format=9");
     let error = refused(settings(dir.path(), 1));
-    assert!(matches!(error, RunError::NewerFormat { found: 9, known: 5, .. }), "{error}");
+    assert!(matches!(error, RunError::NewerFormat { found: 9, known: 6, .. }), "{error}");
     edit(&meta, "corelog.format=9\n", "version=1\n");
     assert!(matches!(refused(settings(dir.path(), 1)), RunError::NotOurs { .. }));
     fs::remove_file(&meta).expect("removable");
