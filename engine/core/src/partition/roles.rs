@@ -239,6 +239,7 @@ impl Partitions {
         let Some(state) = image.partition(partition) else { return Role::None };
         // A log stays open if its replica returns from an unknown directory to another than this.
         let is_hosted = state.replicas.contains(&broker)
+            && placement.owner(partition) == cx.shard
             && placement.directory(partition) == Some(placement.directory_of(cx.shard));
         let (leader, epoch) = (state.leader, state.epochs.leader);
         if !is_current || !is_hosted || leader == BrokerId::NONE || epoch < log.leader_epoch() {
