@@ -59,6 +59,9 @@ def stop(stage: Stage, node: Node) -> None:
 def wipe(stage: Stage, node: Node) -> None:
     node.kill()
     stage.cluster.replace_disk(node)
+    if isinstance(node, Controller):
+        # Apache's controller exits if it starts empty while the others still name it their leader.
+        serve_without(stage, node)
     restart(stage, node)
 
 
