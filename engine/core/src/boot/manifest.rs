@@ -2,8 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bytes::Bytes;
-
 use crate::file::{RescueFile, SegmentId};
 use crate::id::{Offset, TopicPartition};
 use crate::journal::commit::Seq;
@@ -149,39 +147,14 @@ impl LogImage {
     }
 }
 
-/// The records that say all of a log at once.
-#[must_use]
-pub fn snapshot(partition: TopicPartition, image: &LogImage, producers: Bytes) -> Vec<Record> {
-    let (version, log_start) = (image.version, image.log_start);
-    let cleaned = image.cleaned;
-    let mut records = vec![Record::Partition { partition, version, log_start, cleaned }];
-    records.extend(image.segments.iter().filter_map(|segment| segment.closed(partition)));
-    if let Some(active) = image.segments.last() {
-        records.push(Record::Synced(Synced {
-            partition,
-            generation: active.generation,
-            position: image.synced,
-            boundary: image.end,
-            max_timestamp: active.max_timestamp,
-            first_timestamp: active.first_timestamp,
-            appended: active.appended,
-            indexed: active.index.stored(),
-            points: active.index.recent().all().to_vec(),
-            epochs: image.epochs.all().to_vec(),
-            aborted: image.aborted.all().to_vec(),
-            producers,
-        }));
-    }
-    let committed = image.committed.up_to(image.end.offset);
-    records.extend(committed.is_known().then_some(Record::Committed(partition, committed)));
-    records
-}
-
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
+
     use super::*;
     use crate::id::ShardId;
     use crate::journal::commit::Incarnation;
+    use crate::log::snapshot;
     use crate::manifest::record::{Committed, decode, encode};
 
     #[test]

@@ -8,7 +8,6 @@ use std::sync::Arc;
 
 use crate::boot::effect::{BootAnswer, BootEffect};
 use crate::boot::inventory::Inventory;
-use crate::boot::manifest::snapshot;
 use crate::boot::metadata::Loaded;
 use crate::boot::partitions::{LogState, Replayed, payload, read_entry};
 use crate::boot::replay::Offline;
@@ -24,7 +23,9 @@ use crate::journal::commit::Seq;
 use crate::journal::rescue;
 use crate::journal::ring::FileSlot;
 use crate::journal::scan::FoundEntry;
-use crate::log::{Acknowledge, Compaction, LogConfig, LogImage, ManifestEntry, Retention};
+use crate::log::{
+    Acknowledge, Compaction, LogConfig, LogImage, ManifestEntry, Retention, snapshot,
+};
 use crate::manifest::parts::Part;
 use crate::manifest::record::{Header, Record};
 use crate::metadata::{Controller, Image};

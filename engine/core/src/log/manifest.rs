@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
-use crate::id::Offset;
-use crate::log::{Log, ManifestEntry, Recorded, SyncPoint};
+use crate::id::{Offset, TopicPartition};
+use crate::log::{Log, LogImage, ManifestEntry, Recorded, SyncPoint};
 use crate::manifest::record::{Record, Synced};
 use crate::position::Position;
 
@@ -14,6 +14,34 @@ pub enum ManifestUpdate {
     Changes,
     /// All, for a manifest that starts anew.
     Whole,
+}
+
+/// The records that say all of a log at once.
+#[must_use]
+pub fn snapshot(partition: TopicPartition, image: &LogImage, producers: Bytes) -> Vec<Record> {
+    let (version, log_start) = (image.version, image.log_start);
+    let cleaned = image.cleaned;
+    let mut records = vec![Record::Partition { partition, version, log_start, cleaned }];
+    records.extend(image.segments.iter().filter_map(|segment| segment.closed(partition)));
+    if let Some(active) = image.segments.last() {
+        records.push(Record::Synced(Synced {
+            partition,
+            generation: active.generation,
+            position: image.synced,
+            boundary: image.end,
+            max_timestamp: active.max_timestamp,
+            first_timestamp: active.first_timestamp,
+            appended: active.appended,
+            indexed: active.index.stored(),
+            points: active.index.recent().all().to_vec(),
+            epochs: image.epochs.all().to_vec(),
+            aborted: image.aborted.all().to_vec(),
+            producers,
+        }));
+    }
+    let committed = image.committed.up_to(image.end.offset);
+    records.extend(committed.is_known().then_some(Record::Committed(partition, committed)));
+    records
 }
 
 impl Log {

@@ -71,7 +71,7 @@ pub use index_file::{
     is_sound_first_format_index, whole_index,
 };
 pub use journaling::Journaling;
-pub use manifest::ManifestUpdate;
+pub use manifest::{ManifestUpdate, snapshot};
 pub use moving::{Copies, Difference};
 pub use plan::{Found, Oversize, Plan, Want, Window};
 pub use points::{POINT_SPACING, Points};

@@ -5,8 +5,6 @@
 //! commits are needed. Nothing else is told meanwhile. Where the manifest has grown too long, the
 //! parts are of one that replaces it, which is no manifest before it is whole.
 
-use std::ops::Bound;
-
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
@@ -199,7 +197,7 @@ impl Storage {
     fn record_names(&mut self, cx: &mut Context<'_>) {
         let unnamed = self.commits.is_unnamed() || !self.flusher.releasing.unnamed.is_empty();
         let has_high_watermarks = !self.flusher.high_watermarks.is_empty() && !self.lacks_disk();
-        if unnamed || has_high_watermarks || self.has_starts() {
+        if unnamed || has_high_watermarks || self.departed.has_unrecorded() || self.has_starts() {
             self.tell_manifest(Vec::new(), cx);
         }
     }
@@ -270,15 +268,16 @@ impl Storage {
             update += 1;
         }
         writing.way = Way::Append { told, update };
-        if update == writing.logs.len() {
+        if update == writing.logs.len() && self.departed.fill(&mut part, self.version.start) {
             self.end_part(writing, &mut part);
         }
         part
     }
 
-    fn replacing_part(&mut self, writing: &mut Writing, written: u64, next: LogSlot) -> Part {
+    fn replacing_part(&mut self, writing: &mut Writing, written: u64, mut next: LogSlot) -> Part {
         let mut part = Part::new(self.limits.manifest);
         if written == 0 {
+            self.departed.record_all();
             part.record(Record::Header(Header {
                 start: self.version.start,
                 shard: self.shard,
@@ -286,8 +285,7 @@ impl Storage {
                 incarnation: self.commits.incarnation(),
             }));
         }
-        let mut from = Bound::Included(next);
-        while let Some((slot, partition)) = self.logs.range((from, Bound::Unbounded)).next() {
+        while let Some((slot, partition)) = self.logs.range(next..).next() {
             let slot = *slot;
             if part.is_full() {
                 writing.way = Way::Replace { written, next: slot };
@@ -296,9 +294,12 @@ impl Storage {
             let fresh = writing.logs.binary_search_by_key(&slot, |(slot, _)| *slot).ok();
             let sync = fresh.map_or_else(|| partition.log.recorded(), |at| writing.logs[at].1);
             self.tell_log(slot, sync, ManifestUpdate::Whole, &mut part);
-            from = Bound::Excluded(slot);
+            next = LogSlot(slot.0 + 1);
         }
-        self.end_part(writing, &mut part);
+        writing.way = Way::Replace { written, next };
+        if self.departed.fill(&mut part, self.version.start) {
+            self.end_part(writing, &mut part);
+        }
         part
     }
 
@@ -388,6 +389,7 @@ impl Storage {
         match writing.needed {
             Some(needed) => {
                 self.commits.ring().reclaim(needed);
+                self.departures_recorded(cx);
                 self.journal_named(cx);
             }
             None => self.tell_on(writing, cx),

@@ -1,13 +1,22 @@
 //! Logs that leave a shard. A reassignment may bring a replica back within the same run, while the
 //! journal and the manifest still describe its earlier log. So the new log begins like a truncated
 //! one: with a later version and file generation, which the manifest records before any append.
+//!
+//! The manifest records that empty log before the files are removed. Otherwise a recovery whose
+//! metadata have the replica again would find the earlier log's files missing.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
 
 use crate::id::TopicPartition;
 use crate::io::context::Context;
 use crate::io::effect::FileAction;
 use crate::io::event::Adopted;
-use crate::log::{Life, Log};
+use crate::log::{Life, Log, snapshot};
+use crate::manifest::parts::Part;
 use crate::map::Map;
+use crate::placement::Location;
 use crate::storage::cut::Cutting;
 use crate::storage::{LogSlot, Operation, Rescue, Storage};
 
@@ -17,6 +26,45 @@ pub(super) struct Departed {
     lives: Map<TopicPartition, Life>,
     /// The removals of their directories that are in flight.
     removals: Map<TopicPartition, u32>,
+    /// The replicas that were reassigned and have not returned. Every manifest has an empty log for
+    /// them, which overrides their entries in the journal.
+    reassigned: BTreeSet<TopicPartition>,
+    /// Those whose empty log is in no manifest write yet, and those in the write in flight.
+    unrecorded: BTreeSet<TopicPartition>,
+    recording: BTreeSet<TopicPartition>,
+    /// The directories whose removal waits for the manifest.
+    deferred: BTreeSet<TopicPartition>,
+}
+
+impl Departed {
+    pub(super) fn has_unrecorded(&self) -> bool {
+        !self.unrecorded.is_empty()
+    }
+
+    /// A manifest is replaced from its start.
+    pub(super) fn record_all(&mut self) {
+        self.unrecorded.append(&mut self.recording);
+        self.unrecorded.extend(&self.reassigned);
+    }
+
+    /// Adds empty logs to a part until it is full. Returns whether all are added.
+    ///
+    /// A replica that has returned meanwhile has recorded no more than that same empty log.
+    pub(super) fn fill(&mut self, part: &mut Part, start: u32) -> bool {
+        while !part.is_full() {
+            let Some(partition) = self.unrecorded.pop_first() else { break };
+            self.recording.insert(partition);
+            // A partition that was deleted meanwhile may have been pruned.
+            if let Some(life) = self.lives.get(&partition) {
+                part.log(&snapshot(partition, &life.successor(start), Bytes::new()));
+            }
+        }
+        self.unrecorded.is_empty()
+    }
+
+    fn is_recorded(&self, partition: TopicPartition) -> bool {
+        !self.unrecorded.contains(&partition) && !self.recording.contains(&partition)
+    }
 }
 
 impl Storage {
@@ -26,6 +74,7 @@ impl Storage {
             return self.insert(adopted);
         };
         adopted.log = earlier.successor(self.version.start);
+        self.departed.reassigned.remove(&adopted.partition);
         let slot = self.insert(adopted);
         self.logs.get_mut(&slot).expect("it was inserted").cutting = Cutting::Begun(Vec::new());
         self.flusher.starts.insert(slot);
@@ -43,19 +92,38 @@ impl Storage {
     }
 
     pub(super) fn note_departure(&mut self, log: &Log, cx: &Context<'_>) {
-        let (lives, image) = (&mut self.departed.lives, cx.placement.image());
+        let Departed { lives, reassigned, unrecorded, .. } = &mut self.departed;
+        let image = cx.placement.image();
         if !image.has(log.partition()) {
             return;
         }
         if lives.len() == lives.capacity() {
             lives.retain(|partition, _| image.has(*partition));
+            reassigned.retain(|partition| image.has(*partition));
             lives.reserve(lives.len());
         }
         let life = lives.entry(log.partition()).or_default();
         *life = life.latest(log.life());
+        if cx.placement.location(log.partition()) == Location::NotHosted {
+            reassigned.insert(log.partition());
+            unrecorded.insert(log.partition());
+            self.wants_turn = true;
+        }
+    }
+
+    /// A manifest write is durable in all its parts.
+    pub(super) fn departures_recorded(&mut self, cx: &mut Context<'_>) {
+        self.departed.recording.clear();
+        for partition in std::mem::take(&mut self.departed.deferred) {
+            self.remove_directory(partition, cx);
+        }
     }
 
     pub(super) fn remove_directory(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
+        if !self.departed.is_recorded(partition) {
+            self.departed.deferred.insert(partition);
+            return;
+        }
         let mut operation = Operation::Nothing;
         if self.departed.lives.contains_key(&partition) {
             *self.departed.removals.entry(partition).or_default() += 1;
@@ -76,7 +144,9 @@ impl Storage {
 
     /// Whether a partition's directory is about to be removed, with any file written to it now.
     pub(super) fn awaits_removal(&self, partition: TopicPartition) -> bool {
-        self.deleted_files.has_log(partition) || self.departed.removals.contains_key(&partition)
+        self.deleted_files.has_log(partition)
+            || self.departed.deferred.contains(&partition)
+            || self.departed.removals.contains_key(&partition)
     }
 
     /// Lets go of a log, but not of its files.

@@ -107,3 +107,23 @@ fn recovery_replays_nothing_of_the_log_that_a_replica_had_before_it_returned() {
         }
     }
 }
+
+#[test]
+fn a_replica_that_returns_during_a_crash_starts_online() {
+    // The published metadata are not stored, so each start finds the replica assigned again.
+    for (is_flushed, is_manifest_replaced) in [(false, false), (true, false), (true, true)] {
+        let mut broker = Broker::start(&mut Directory::default(), 1).expect("fresh");
+        broker.create(2);
+        assert!((0..5).all(|number| broker.append(0, number)));
+        broker.pass(if is_flushed { 10_000 } else { 0 });
+        assert!(broker.append(0, 5));
+        broker.publish(&[state(0, &[(2, 4)])]);
+        for number in 0..if is_manifest_replaced { 50 } else { 1 } {
+            let mut killed = broker.directory.clone();
+            let mut again = Broker::start(&mut killed, 1).expect("it starts again");
+            assert_eq!(again.read(0), Ok(0), "flushed: {is_flushed}, after {number} appends");
+            assert!(broker.append(1, number));
+            broker.pass(10_000);
+        }
+    }
+}

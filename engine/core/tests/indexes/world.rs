@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use corelog_core::boot::manifest::{ManifestState, snapshot};
+use corelog_core::boot::manifest::ManifestState;
 use corelog_core::file::SegmentId;
 use corelog_core::id::{
     EffectId, LeaderEpoch, Now, Offset, PartitionIndex, ShardId, Ticket, Timestamp, TopicId,
@@ -19,7 +19,7 @@ use corelog_core::io::request::{
 use corelog_core::io::setup::{ShardLimits, ShardSetup};
 use corelog_core::journal::commit::Seq;
 use corelog_core::limits::ManifestLimits;
-use corelog_core::log::{LogConfig, LogImage, ManifestEntry, Piece};
+use corelog_core::log::{LogConfig, LogImage, ManifestEntry, Piece, snapshot};
 use corelog_core::manifest::record::{Header, Record, decode, encode};
 use corelog_core::metadata::Delta;
 use corelog_core::metadata::delta::{Change, Fate};
