@@ -30,7 +30,9 @@ pub fn format(
         };
         return Err(refuse(Refusal::new(fact, remedy)));
     }
-    corelog_drive::format(&settings).map_err(|error| messages(remedy::of_run(&error)))
+    let is_in_cluster = config.cluster.is_some();
+    corelog_drive::format(&settings)
+        .map_err(|error| messages(remedy::of_run(&error, is_in_cluster)))
 }
 
 fn check_id(config: &Config, id: &str) -> Result<(), Refusal> {

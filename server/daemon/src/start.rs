@@ -52,14 +52,15 @@ pub fn start(loaded: Loaded) -> ExitCode {
     if let Err(refusal) = join::prepare(&mut settings, &stop) {
         return refuse(&[refusal], FAILED);
     }
-    if settings.limits.cluster.is_some() && stop.is_requested() {
+    let is_in_cluster = settings.limits.cluster.is_some();
+    if is_in_cluster && stop.is_requested() {
         tracing::info!("stopped");
         return ExitCode::SUCCESS;
     }
     let service = corelog_kafka::service(Arc::new(config), monitor.clone(), super::notice::log);
     let ended = run(settings, stop, &monitor, service);
     match ended {
-        Err(error) => refuse(&remedy::of_run(&error), FAILED),
+        Err(error) => refuse(&remedy::of_run(&error, is_in_cluster), FAILED),
         Ok(()) if received.at_once() => ExitCode::from(signals::NOT_GRACEFUL),
         Ok(()) => {
             tracing::info!("stopped");

@@ -15,10 +15,10 @@ pub(super) use system::listen_remedy;
 
 /// Why the broker did not start or could not go on; one refusal for each cause, at least one.
 #[must_use]
-pub(super) fn of_run(error: &RunError) -> Vec<Refusal> {
+pub(super) fn of_run(error: &RunError, is_in_cluster: bool) -> Vec<Refusal> {
     match error {
         RunError::Preflight(obstacles) => obstacles.iter().map(host::of_obstacle).collect(),
-        RunError::Refused(refusal) => vec![recovery::of_refusal(refusal)],
+        RunError::Refused(refusal) => vec![recovery::of_refusal(refusal, is_in_cluster)],
         RunError::Cluster(failure) => vec![cluster::of_failure(failure)],
         RunError::Bind { address, error } => vec![system::of_bind(*address, error)],
         RunError::Io { path, doing, error } => vec![system::of_file(path, doing, error)],

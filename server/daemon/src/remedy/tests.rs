@@ -26,7 +26,7 @@ const EIO: i32 = 5;
 
 /// The only refusal of `error` says `what`, and what to do.
 fn check(error: &RunError, what: &str, remedy: &str) {
-    let refusals = of_run(error);
+    let refusals = of_run(error, false);
     assert_eq!(refusals.len(), 1, "{refusals:?}");
     assert!(refusals[0].what.contains(what), "{} lacks {what}", refusals[0]);
     assert!(refusals[0].remedy.contains(remedy), "{} lacks {remedy}", refusals[0]);
@@ -56,7 +56,7 @@ fn hosts() {
 #[test]
 fn every_obstacle_is_told() {
     let obstacles = vec![Obstacle::IoUringTooOld, Obstacle::IoUringForbidden];
-    assert_eq!(of_run(&RunError::Preflight(obstacles)).len(), 2);
+    assert_eq!(of_run(&RunError::Preflight(obstacles), false).len(), 2);
 }
 
 #[test]
@@ -192,5 +192,22 @@ fn recoveries() {
         (BootRefusal::Metadata("no such topic".into()), "no such topic", "copy the directory"),
     ] {
         check(&RunError::Refused(refusal), what, remedy);
+    }
+}
+
+#[test]
+fn only_a_damaged_broker_of_a_cluster_is_told_to_start_empty() {
+    let newer = Newer { what: "records", version: 9 };
+    for (refusal, is_damage) in [
+        (BootRefusal::Metadata("no such topic".into()), true),
+        (BootRefusal::UnclaimedJournal(Damage { seq: Seq(7), durable: Seq(9), near: None }), true),
+        (BootRefusal::NoManifests { settled: 7, found: None }, true),
+        (BootRefusal::Io("Input/output error".into()), false),
+        (BootRefusal::Newer { file: "manifest/7-s0.manifest".into(), newer }, false),
+    ] {
+        let error = RunError::Refused(refusal);
+        let is_told =
+            |is_in_cluster| of_run(&error, is_in_cluster)[0].remedy.contains("empty ones");
+        assert_eq!((is_told(false), is_told(true)), (false, is_damage), "{error}");
     }
 }
