@@ -83,6 +83,8 @@ pub(super) struct Broker {
     is_ill: bool,
     /// Whether this life has seen a full or failing disk.
     has_had_disk_faults: bool,
+    /// Whether this life has been unfenced.
+    has_served: bool,
     /// It was told to stop while nothing was wrong.
     must_stop: bool,
 }
@@ -104,6 +106,7 @@ impl Broker {
             boot_id: 0,
             is_ill: false,
             has_had_disk_faults: false,
+            has_served: false,
             must_stop: false,
         }
     }
@@ -217,7 +220,7 @@ impl Cluster {
         // Even after a stop: the append of a closed connection may reach a shard that has stopped.
         broker.node.end_process(env, End::Sudden, kernel_runs);
         (broker.phase, broker.node.fuse, broker.front) = (Phase::Down, None, Front::default());
-        (broker.is_ill, broker.has_had_disk_faults) = (false, false);
+        (broker.is_ill, broker.has_had_disk_faults, broker.has_served) = (false, false, false);
         (broker.frozen, broker.unread) = (Vec::new(), Vec::new());
         broker.boot_id += u128::from(!kernel_runs);
         if env.rng.crash.one_in(2) {
@@ -302,15 +305,16 @@ impl Cluster {
     }
 
     fn end_if_over(&mut self, id: BrokerId) -> Step<()> {
-        let broker = &self.brokers[id.0 as usize - 1];
+        let broker = &mut self.brokers[id.0 as usize - 1];
+        broker.has_served |= *broker.shard(ShardId(0)).standing() == Standing::Registered;
         if let Standing::Excluded(failure) = broker.shard(ShardId(0)).standing() {
             let is_excused = match **failure {
                 ClusterFailure::UnreportedFailure(_)
                 | ClusterFailure::MetadataOffline
                 | ClusterFailure::Unstored(..) => broker.has_had_disk_faults,
-                // The delayed registration of an earlier life is accepted until this one has sent
-                // its first heartbeat.
-                ClusterFailure::TakenOver(..) => broker.node.start > 1,
+                // The delayed registration of an earlier life is also accepted after this one's
+                // session has expired.
+                ClusterFailure::TakenOver(..) => broker.node.start > 1 && broker.has_served,
                 _ => false,
             };
             ensure!(is_excused, "K14: {id:?} exits: {failure:?}");

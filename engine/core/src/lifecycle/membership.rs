@@ -222,8 +222,10 @@ impl Membership {
         match (&mut self.phase, &self.link.error) {
             (Phase::Member(session), _) => {
                 let limit_ms = self.settings.directory_failure_timeout_ms;
-                let other = view.image.broker(self.broker).filter(|one| one.epoch > session.epoch);
-                if other.is_some() {
+                // Before the first heartbeat no session protects the id, so the controller accepts
+                // the delayed registration of an earlier run. That one stays fenced.
+                let other = session.successor(self.broker, view.image);
+                if other.is_some_and(|other| self.has_served || !other.is_fenced) {
                     return Some(ClusterFailure::TakenOver(self.broker, self.holder(view.image)));
                 }
                 let is_overdue = session.is_failure_overdue(view, limit_ms, step);

@@ -8,6 +8,7 @@ use crate::io::peer::{Heartbeat, HeartbeatReply, PeerError, PeerFailure};
 use crate::lifecycle::membership::View;
 use crate::lifecycle::{Action, Step};
 use crate::metadata::Image;
+use crate::metadata::image::RegisteredBroker;
 use crate::metadata::record::BrokerId;
 
 /// Milliseconds between heartbeats while the broker waits to be unfenced and its metadata advance.
@@ -62,6 +63,15 @@ impl Session {
             && image.is_none_or(|image| self.fencing_in(broker, image) != Some(false))
     }
 
+    /// The registration that has replaced this one.
+    pub(super) fn successor<'a>(
+        &self,
+        broker: BrokerId,
+        image: &'a Image,
+    ) -> Option<&'a RegisteredBroker> {
+        image.broker(broker).filter(|other| other.epoch > self.epoch)
+    }
+
     /// Whether the broker must register again. It first lets the metadata show why its epoch is
     /// stale: a registration could take the id back from a process that has just taken it over.
     pub(super) fn is_gone(
@@ -72,7 +82,9 @@ impl Session {
         step: &mut Step,
     ) -> bool {
         let is_unregistered = self.is_announced && image.broker(broker).is_none();
-        is_unregistered || self.stale_since.is_some_and(|at| step.is_due(at.plus_ms(patience_ms)))
+        is_unregistered
+            || self.successor(broker, image).is_some()
+            || self.stale_since.is_some_and(|at| step.is_due(at.plus_ms(patience_ms)))
     }
 
     /// Whether the controller has not heard of a failed directory for `limit_ms`.

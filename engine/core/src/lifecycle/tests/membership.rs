@@ -289,6 +289,32 @@ fn a_running_broker_leaves_for_acls_a_takeover_and_an_unreported_failure() {
 }
 
 #[test]
+fn a_starting_broker_takes_its_id_back_only_from_a_fenced_registration_without_a_session() {
+    // Whether the broker has served, whether the other registration is fenced and has a session,
+    // and whether the broker registers again.
+    let rows = [
+        ("an earlier run's", false, true, false, true),
+        ("a process that starts", false, true, true, false),
+        ("a process that has served", false, false, false, false),
+        ("after serving", true, true, false, false),
+    ];
+    for (name, has_served, is_fenced, has_session, returns) in rows {
+        let mut run = Run::new(Controller::new(), first_start(), settings());
+        run.frozen = (!has_served).then(|| run.controller.image.clone());
+        run.pass(100);
+        assert_eq!(run.machine.has_served(), has_served, "{name}");
+        run.controller.admit(ME, [4; 16], &[DIRECTORY]);
+        run.controller.set_fenced(is_fenced);
+        (run.controller.session, run.frozen) = (has_session.then_some(Instant(u64::MAX)), None);
+        run.pass(1_000);
+        let taken = ClusterFailure::TakenOver(ME, Some(address("broker")));
+        assert_eq!(run.machine.failure(), (!returns).then_some(&taken), "{name}");
+        let own = run.controller.own();
+        assert_eq!(own.incarnation == INCARNATION && !own.is_fenced, returns, "{name}");
+    }
+}
+
+#[test]
 fn an_unregistered_broker_registers_again_and_announces_its_new_epoch() {
     let mut run = Run::serving(settings());
     let old = run.controller.own().epoch;
