@@ -34,6 +34,7 @@ pub use corelog_os::memory::Memory as MachineMemory;
 pub use corelog_os::preflight::Obstacle;
 pub use error::RunError;
 pub use memory::budget::Charge;
+pub use memory::budgets::Payer;
 pub use peek::peek;
 pub use peer::link::PeerLink;
 pub use peer::protocol::{PeerFuture, PeerProtocol, PeerSession};

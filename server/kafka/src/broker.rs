@@ -56,7 +56,7 @@ pub(crate) struct Broker {
     pub(crate) limits: LimitLog,
     /// The active controller's API versions, on all shards.
     pub(crate) controller_versions: Arc<ControllerVersions>,
-    /// Whether this is the shard's second view, for the fetches of followers. It has memory and
+    /// Whether this is the shard's view for the fetches of followers. It has memory and
     /// fetch sessions that clients cannot take.
     pub(crate) serves_followers: bool,
     pub(crate) creations: Arc<Creations>,

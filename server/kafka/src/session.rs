@@ -9,8 +9,9 @@ use bytes::Bytes;
 use corelog_core::id::ProducerId;
 use corelog_core::io::effect::Notice;
 use corelog_core::metadata::command::ProducerIdBlock;
+use corelog_core::metadata::record::BrokerId;
 use corelog_drive::{
-    Close, ConnectionContext, Execution, LogRate, PeerProtocol, Response, Service, Session,
+    Close, ConnectionContext, Execution, LogRate, Payer, PeerProtocol, Response, Service, Session,
     ShardHandle,
 };
 use corelog_wire::api::ApiKey;
@@ -19,7 +20,7 @@ use corelog_wire::match_api;
 use corelog_wire::reader::Reader;
 
 use crate::admission::UndecodedRequest;
-use crate::api::{Dispatch, api_versions};
+use crate::api::{Dispatch, add_partitions_to_txn, api_versions};
 use crate::broker::Broker;
 use crate::client::Client;
 use crate::creations::Creations;
@@ -52,10 +53,17 @@ pub(crate) struct Shared {
     controller_versions: Arc<ControllerVersions>,
 }
 
+/// A shard's views of the broker for the requests of other brokers.
+#[derive(Clone)]
+struct PeerViews {
+    transactions: Rc<Broker>,
+    followers: Rc<Broker>,
+}
+
 /// One shard's broker.
 pub struct BrokerService {
     broker: Rc<Broker>,
-    for_followers: Rc<Broker>,
+    for_peers: PeerViews,
     /// What clients have used of their quotas, on all shards.
     buckets: Arc<Buckets>,
     counters: Rc<ShardCounters>,
@@ -73,10 +81,11 @@ impl BrokerService {
     ) -> BrokerService {
         let counters = ShardCounters::new(shard.clone());
         let live = Rc::new(LiveConfig::new(config.clone(), &shard));
-        let view = |serves_followers| {
-            let (shard, limits) = match serves_followers {
-                true => (shard.for_followers(), follower_session_limits(&config, shard.shards())),
-                false => (shard.clone(), session_limits(&config, shard.shards())),
+        let view = |payer: Payer| {
+            let (shard, serves_followers) = (shard.paid_by(payer), payer == Payer::Followers);
+            let limits = match serves_followers {
+                true => follower_session_limits(&config, shard.shards()),
+                false => session_limits(&config, shard.shards()),
             };
             Rc::new(Broker {
                 config: config.clone(),
@@ -94,8 +103,12 @@ impl BrokerService {
                 shard,
             })
         };
-        let (broker, for_followers) = (view(false), view(true));
-        BrokerService { broker, for_followers, buckets: shared.buckets, counters, monitor, log }
+        let broker = view(Payer::Clients);
+        let for_peers = PeerViews {
+            transactions: view(Payer::Transactions),
+            followers: view(Payer::Followers),
+        };
+        BrokerService { broker, for_peers, buckets: shared.buckets, counters, monitor, log }
     }
 }
 
@@ -105,9 +118,9 @@ impl Service for BrokerService {
     fn connect(&self, context: &ConnectionContext) -> ClientConnection {
         let throttle = Throttle::new(&self.broker, self.buckets.clone(), context);
         let client = Rc::new(Client::new(&self.broker.config, context, throttle, &self.counters));
-        let for_followers =
-            self.broker.is_inter_broker(&client.listener).then(|| self.for_followers.clone());
-        ClientConnection { broker: self.broker.clone(), for_followers, is_follower: false, client }
+        let for_peers =
+            self.broker.is_inter_broker(&client.listener).then(|| self.for_peers.clone());
+        ClientConnection { broker: self.broker.clone(), for_peers, payer: Payer::Clients, client }
     }
 
     fn notice(&self, notice: &Notice) {
@@ -127,23 +140,44 @@ impl Service for BrokerService {
 /// One connection.
 pub struct ClientConnection {
     broker: Rc<Broker>,
-    /// On the inter-broker listener, the broker for the fetches of followers.
-    for_followers: Option<Rc<Broker>>,
-    /// Whether the latest request was one.
-    is_follower: bool,
+    /// Only on the inter-broker listener.
+    for_peers: Option<PeerViews>,
+    /// The payer of the latest request.
+    payer: Payer,
     client: Rc<Client>,
 }
 
 impl ClientConnection {
-    /// The broker for a request. A follower must be a registered broker.
+    /// The broker for a request.
     fn broker_for(&mut self, header: &RequestHeader, body: &[u8]) -> Rc<Broker> {
-        let for_followers = self.for_followers.as_ref().filter(|broker| {
-            header.api == ApiKey::Fetch
-                && peek_follower(header.version, body)
-                    .is_some_and(|id| broker.image().broker(id).is_some())
-        });
-        self.is_follower = for_followers.is_some();
-        for_followers.unwrap_or(&self.broker).clone()
+        let Some(views) = &self.for_peers else { return self.broker.clone() };
+        let is_registered = |id: BrokerId| self.broker.image().broker(id).is_some();
+        self.payer = payer_of(header.api, header.version, body, is_registered);
+        match self.payer {
+            Payer::Clients => self.broker.clone(),
+            Payer::Transactions => views.transactions.clone(),
+            Payer::Followers => views.followers.clone(),
+        }
+    }
+}
+
+/// The payer of a request on the inter-broker listener. A follower must be a registered broker.
+fn payer_of(
+    api: ApiKey,
+    version: i16,
+    body: &[u8],
+    is_registered: impl FnOnce(BrokerId) -> bool,
+) -> Payer {
+    match api {
+        ApiKey::Fetch => match peek_follower(version, body).is_some_and(is_registered) {
+            true => Payer::Followers,
+            false => Payer::Clients,
+        },
+        ApiKey::AddPartitionsToTxn if version >= add_partitions_to_txn::BROKERS_FROM => {
+            Payer::Transactions
+        }
+        ApiKey::WriteTxnMarkers => Payer::Transactions,
+        _ => Payer::Clients,
     }
 }
 
@@ -161,8 +195,8 @@ impl Session for ClientConnection {
         self.client.throttle.muted_ms()
     }
 
-    fn is_follower(&self) -> bool {
-        self.is_follower
+    fn payer(&self) -> Payer {
+        self.payer
     }
 
     fn oversized(&mut self, head: Bytes, size: usize) -> Result<Response, Close> {
@@ -226,4 +260,26 @@ async fn dispatch(undecoded: UndecodedRequest) -> Result<Response, Close> {
     match_api!(api,
         Request => <Request as Dispatch>::dispatch(undecoded).await,
         else => Err(Close(format!("{api} is not served").into())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_requests_of_brokers_take_reserved_memory() {
+        // The body begins with this number. Broker 2 is registered.
+        for (api, version, first, payer) in [
+            (ApiKey::Fetch, 12, 2_i32, Payer::Followers),
+            (ApiKey::Fetch, 12, 3, Payer::Clients),
+            (ApiKey::Fetch, 12, -1, Payer::Clients),
+            (ApiKey::AddPartitionsToTxn, 3, 2, Payer::Clients),
+            (ApiKey::AddPartitionsToTxn, 4, 0, Payer::Transactions),
+            (ApiKey::WriteTxnMarkers, 1, 0, Payer::Transactions),
+            (ApiKey::Produce, 12, 2, Payer::Clients),
+        ] {
+            let found = payer_of(api, version, &first.to_be_bytes(), |id| id == BrokerId(2));
+            assert_eq!(found, payer, "{api} {version} {first}");
+        }
+    }
 }

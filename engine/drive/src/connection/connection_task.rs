@@ -20,6 +20,7 @@ use crate::connection::response_sender::{ConnectionEnd, ResponseSender};
 use crate::connection::service::{Close, Execution, Session};
 use crate::connection::state::{ConnectionState, Receiving};
 use crate::memory::budget::Budget;
+use crate::memory::budgets::Payer;
 use crate::runtime::oneshot;
 use crate::runtime::timers::Timers;
 
@@ -39,9 +40,8 @@ pub(crate) const BUFFER_BYTES: usize = 64 << 10;
 pub(crate) struct ConnectionTask<S> {
     pub(crate) session: S,
     pub(crate) sender: ResponseSender,
-    pub(crate) budget: Arc<Budget>,
-    /// The budget for the frames of followers.
-    pub(crate) reserve: Arc<Budget>,
+    /// The budgets for frames, in the order of [`Payer`].
+    pub(crate) budgets: [Arc<Budget>; 3],
     pub(crate) framing: Framing,
     pub(crate) timers: Rc<Timers>,
     pub(crate) receive_buffer: Rc<RefCell<Vec<u8>>>,
@@ -50,18 +50,17 @@ pub(crate) struct ConnectionTask<S> {
 impl<S: Session> ConnectionTask<S> {
     /// Serves the connection to its end. An error is worth a log line.
     pub(crate) async fn serve(self) -> Result<(), ConnectionEnd> {
-        let ConnectionTask { session, sender, budget, reserve, framing, timers, receive_buffer } =
-            self;
+        let ConnectionTask { session, sender, budgets, framing, timers, receive_buffer } = self;
         let state = sender.state.clone();
         let responses = ResponseQueue::new(state.clone());
         let reader = RequestReader {
-            frames: FrameReader::new(budget.clone(), framing),
+            frames: FrameReader::new(budgets[Payer::Clients as usize].clone(), framing),
             readable: None,
             hang_up: None,
             hung_up: false,
             emptied: false,
             state: state.clone(),
-            budgets: [budget, reserve],
+            budgets,
             timers,
             receive_buffer,
             responses: &responses,
@@ -98,8 +97,7 @@ struct RequestReader<'a> {
     /// Whether the last receive took all bytes that there were.
     emptied: bool,
     state: Rc<ConnectionState>,
-    /// Those for the frames of clients and of followers.
-    budgets: [Arc<Budget>; 2],
+    budgets: [Arc<Budget>; 3],
     receive_buffer: Rc<RefCell<Vec<u8>>>,
     timers: Rc<Timers>,
     responses: &'a ResponseQueue,
@@ -151,7 +149,7 @@ impl RequestReader<'_> {
                 } else if let Some(response) = session.request(frame).await? {
                     self.responses.push(execution, response);
                 }
-                self.frames.set_budget(&self.budgets[usize::from(session.is_follower())]);
+                self.frames.set_budget(&self.budgets[session.payer() as usize]);
             }
             bad?;
             self.wait_until_wanted(sender).await;

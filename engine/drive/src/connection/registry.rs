@@ -151,9 +151,9 @@ impl Connections {
         let memory = |budget: &Budget| {
             if budget.was_short() { Availability::Short } else { Availability::Ample }
         };
-        let Budgets { frames, work, records, shortages, reserve, .. } = &self.budgets;
-        let frames = memory(frames).min(memory(&reserve.frames));
-        let work = memory(work).min(memory(&reserve.work));
+        let Budgets { frames, work, records, shortages, reserve, transactions, .. } = &self.budgets;
+        let frames = memory(frames).min(memory(&reserve.frames)).min(memory(&transactions.frames));
+        let work = memory(work).min(memory(&reserve.work)).min(memory(&transactions.work));
         let records = memory(records).min(memory(&reserve.records));
         if frames.min(work) == Availability::Short {
             // Requests that only wait are replaced by their fallback (`submit_with_fallback`).

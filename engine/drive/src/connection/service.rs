@@ -12,6 +12,7 @@ use corelog_core::log::Piece;
 
 use crate::connection::context::ConnectionContext;
 use crate::memory::budget::Charge;
+use crate::memory::budgets::Payer;
 use crate::peer::protocol::PeerProtocol;
 
 /// One for each shard, on the shard's thread.
@@ -72,10 +73,9 @@ pub trait Session: 'static {
         Ok(0)
     }
 
-    /// Whether the latest request was a follower's fetch. The next frame then takes memory that
-    /// clients cannot use up.
-    fn is_follower(&self) -> bool {
-        false
+    /// The payer of the latest request, whose memory the next frame takes.
+    fn payer(&self) -> Payer {
+        Payer::Clients
     }
 }
 

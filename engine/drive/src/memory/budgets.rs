@@ -6,6 +6,17 @@ use std::sync::Arc;
 
 use crate::memory::budget::Budget;
 
+/// Whose memory a request takes. Each kind waits only for later kinds, on any broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Payer {
+    /// The requests of clients.
+    Clients,
+    /// Other brokers' verifications and markers, which transactional producers wait for.
+    Transactions,
+    /// The fetches of followers.
+    Followers,
+}
+
 /// One for each class of memory. Who waits for one holds nothing of a later one, so there is no
 /// deadlock.
 #[derive(Clone)]
@@ -24,6 +35,16 @@ pub(crate) struct Budgets {
     /// The followers' part of each class. Producers hold memory until followers have fetched, so a
     /// follower must never wait for a client's memory.
     pub(crate) reserve: Reserve,
+    /// A transactional producer holds memory until another broker has verified its write. That
+    /// waits for followers in turn, so it must not use up their reserve.
+    pub(crate) transactions: TransactionReserve,
+}
+
+/// Memory that only [`Payer::Transactions`] uses.
+#[derive(Clone)]
+pub(crate) struct TransactionReserve {
+    pub(crate) frames: Arc<Budget>,
+    pub(crate) work: Arc<Budget>,
 }
 
 /// Memory that only the fetches of followers use.
@@ -38,19 +59,35 @@ impl Budgets {
     /// Divides the bytes for frames, work and records. Only a cluster's broker has a reserve.
     pub(crate) fn new(bytes: [u64; 3], has_followers: bool) -> Budgets {
         let [frames, work, records] = bytes;
-        let split = |bytes: u64, share: u64| {
-            let reserved = if has_followers { bytes / share } else { 0 };
-            (Budget::new(bytes - reserved), Budget::new(reserved))
-        };
-        let (frames, work, records) = (split(frames, 16), split(work, 4), split(records, 4));
+        let part = |bytes: u64, share: u64| if has_followers { bytes / share } else { 0 };
+        let followers = [part(frames, 16), part(work, 4), part(records, 4)];
+        let transactions = [part(frames, 32), part(work, 32)];
         Budgets {
-            frames: frames.0,
-            work: work.0,
-            records: records.0,
+            frames: Budget::new(frames - followers[0] - transactions[0]),
+            work: Budget::new(work - followers[1] - transactions[1]),
+            records: Budget::new(records - followers[2]),
             permits: Budget::new(0),
             shortages: Rc::default(),
-            reserve: Reserve { frames: frames.1, work: work.1, records: records.1 },
+            reserve: Reserve {
+                frames: Budget::new(followers[0]),
+                work: Budget::new(followers[1]),
+                records: Budget::new(followers[2]),
+            },
+            transactions: TransactionReserve {
+                frames: Budget::new(transactions[0]),
+                work: Budget::new(transactions[1]),
+            },
         }
+    }
+
+    /// The budgets for frames, in the order of [`Payer`].
+    pub(crate) fn all_frames(&self) -> [&Arc<Budget>; 3] {
+        [&self.frames, &self.transactions.frames, &self.reserve.frames]
+    }
+
+    /// The same for work.
+    pub(crate) fn all_work(&self) -> [&Arc<Budget>; 3] {
+        [&self.work, &self.transactions.work, &self.reserve.work]
     }
 }
 
@@ -59,19 +96,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clients_that_use_up_a_class_leave_the_reserve() {
-        for (has_followers, reserved) in [(false, [0, 0, 0]), (true, [4, 16, 16])] {
-            let Budgets { frames, work, records, reserve, .. } =
-                Budgets::new([64; 3], has_followers);
-            let classes =
-                [(frames, reserve.frames), (work, reserve.work), (records, reserve.records)];
-            for ((clients, followers), reserved) in classes.into_iter().zip(reserved) {
-                let (mut all, mut exempt) = (clients.charge(0), clients.charge(0));
-                assert!(all.grow_within(64 - reserved) && exempt.grow(1));
-                assert!(!clients.charge(0).grow(1));
-                let mut follower = followers.charge(0);
-                assert!(follower.grow_within(reserved) && !follower.grow_within(1));
+    fn a_payer_that_uses_up_a_class_leaves_the_reserves() {
+        // The limits for frames, work and records, in the order of the payers.
+        let rows: [(bool, [u64; 8]); 2] =
+            [(false, [64, 0, 0, 64, 0, 0, 64, 0]), (true, [58, 2, 4, 46, 2, 16, 48, 16])];
+        for (has_followers, limits) in rows {
+            let all = Budgets::new([64; 3], has_followers);
+            let budgets = all.all_frames().into_iter().chain(all.all_work());
+            let mut held = Vec::new();
+            for (budget, limit) in budgets.chain([&all.records, &all.reserve.records]).zip(limits) {
+                let (mut whole, mut exempt) = (budget.charge(0), budget.charge(0));
+                assert!(whole.grow_within(limit) && !whole.grow_within(1), "{limit}");
+                assert!(exempt.grow(1) && !budget.charge(0).grow(1), "{limit}");
+                held.push((whole, exempt));
             }
+            assert_eq!(held.len(), limits.len());
         }
     }
 }

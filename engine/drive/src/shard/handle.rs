@@ -17,6 +17,7 @@ use corelog_os::process::thread_cpu_time;
 use futures_lite::future;
 
 use crate::memory::budget::{Budget, Charge};
+use crate::memory::budgets::Payer;
 use crate::memory::response_memory::response_memory;
 use crate::shard::state::ShardState;
 use crate::shard::usage::{MemoryUsage, Usage};
@@ -26,34 +27,24 @@ use crate::storage::identity::{Identity, random};
 #[derive(Clone)]
 pub struct ShardHandle(Rc<ShardState>, Payer);
 
-/// The budgets that a handle charges.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Payer {
-    Clients,
-    Followers,
-}
-
 impl ShardHandle {
     pub(crate) fn new(state: Rc<ShardState>) -> ShardHandle {
         ShardHandle(state, Payer::Clients)
     }
 
-    /// The same shard for the fetches of followers, which have memory of their own.
+    /// The same shard with the memory of another payer.
     #[must_use]
-    pub fn for_followers(&self) -> ShardHandle {
-        ShardHandle(self.0.clone(), Payer::Followers)
+    pub fn paid_by(&self, payer: Payer) -> ShardHandle {
+        ShardHandle(self.0.clone(), payer)
     }
 
     fn work_budget(&self) -> &Arc<Budget> {
-        match self.1 {
-            Payer::Clients => &self.0.budgets.work,
-            Payer::Followers => &self.0.budgets.reserve.work,
-        }
+        self.0.budgets.all_work()[self.1 as usize]
     }
 
     fn records_budget(&self) -> &Arc<Budget> {
         match self.1 {
-            Payer::Clients => &self.0.budgets.records,
+            Payer::Clients | Payer::Transactions => &self.0.budgets.records,
             Payer::Followers => &self.0.budgets.reserve.records,
         }
     }
@@ -114,19 +105,20 @@ impl ShardHandle {
     #[must_use]
     pub fn usage(&self) -> Usage {
         let all = &self.0.budgets;
-        let classes = [
-            ("frames", &all.frames, &all.reserve.frames),
-            ("work", &all.work, &all.reserve.work),
-            ("fetches", &all.records, &all.reserve.records),
-        ];
+        let sum = |class: &'static str, budgets: &[&Arc<Budget>]| MemoryUsage {
+            class,
+            used: budgets.iter().map(|budget| budget.usage().0).sum(),
+            limit: budgets.iter().map(|budget| budget.usage().1).sum(),
+        };
         Usage {
             cpu_time: thread_cpu_time(),
             stalls: self.0.tasks.stalls(),
             holds_back_appends: self.0.pressure.get() == Pressure::Full,
-            memory: classes.map(|(class, budget, reserve)| {
-                let ((used, limit), reserve) = (budget.usage(), reserve.usage());
-                MemoryUsage { class, used: used + reserve.0, limit: limit + reserve.1 }
-            }),
+            memory: [
+                sum("frames", &all.all_frames()),
+                sum("work", &all.all_work()),
+                sum("fetches", &[&all.records, &all.reserve.records]),
+            ],
         }
     }
 
@@ -171,6 +163,13 @@ impl ShardHandle {
     /// [`work_released`](Self::work_released), and ask again.
     #[must_use]
     pub fn charge_work(&self, bytes: u64) -> Option<Charge> {
+        if self.1 == Payer::Transactions {
+            // Markers can wait long for their ISR, so the small reserve is the last resort.
+            let mut charge = self.0.budgets.work.charge(bytes);
+            if charge.grow_within(bytes) {
+                return Some(charge);
+            }
+        }
         let mut charge = self.work_budget().charge(bytes);
         charge.grow(bytes).then_some(charge)
     }

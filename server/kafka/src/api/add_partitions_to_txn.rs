@@ -18,7 +18,7 @@ use crate::{topics, translate};
 /// From this version on there is `PRODUCER_FENCED`.
 const FENCED_FROM: i16 = 2;
 /// From this version on brokers ask, for several transactions at once.
-const BROKERS_FROM: i16 = 4;
+pub(crate) const BROKERS_FROM: i16 = 4;
 /// Transactions of a request that wait for their coordinators at the same time.
 const TOGETHER: usize = 200;
 

@@ -2,7 +2,7 @@
 
 mod acls;
 mod add_offsets_to_txn;
-mod add_partitions_to_txn;
+pub(crate) mod add_partitions_to_txn;
 mod alter_client_quotas;
 mod alter_configs;
 mod alter_partition_reassignments;
