@@ -228,8 +228,8 @@ fn inter_broker_listener(settings: &Settings) -> String {
 }
 
 fn address(text: &str) -> Option<Address> {
-    let listener::Address { host, port } = ListenerSpec::parse(text)?.address;
-    (!host.is_empty() && port > 0).then(|| Address { host: host.into(), port })
+    let address = ListenerSpec::parse(text)?.address;
+    (!address.host.is_empty() && address.port > 0).then_some(address)
 }
 
 fn voter(text: &str) -> Option<(BrokerId, Address)> {

@@ -6,7 +6,7 @@ use std::path::{self, PathBuf};
 
 use corelog_core::id::TopicId;
 
-use super::listener::{Address, ListenerSpec};
+use super::listener::ListenerSpec;
 use super::setting::Form;
 use super::value::Invalid;
 
@@ -132,11 +132,7 @@ fn is_replica(text: &str) -> bool {
 
 fn listener(text: &str) -> Option<String> {
     let spec = ListenerSpec::parse(text)?;
-    let Address { host, port } = spec.address;
-    match host.contains(':') {
-        true => Some(format!("{}://[{host}]:{port}", spec.name)),
-        false => Some(format!("{}://{host}:{port}", spec.name)),
-    }
+    Some(format!("{}://{}", spec.name, spec.address))
 }
 
 #[cfg(test)]

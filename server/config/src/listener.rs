@@ -1,35 +1,14 @@
 //! Listeners and the addresses that they advertise.
 
-use std::fmt;
+use corelog_core::metadata::image::Address;
 
 use super::notice::Notice;
 use super::origin::Origin;
 use super::settings::Settings;
 
-/// A host and a port.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Address {
-    /// A name or an IP address without brackets; empty for every address of the machine.
-    pub host: String,
-    /// 0 for a free port. When it is opened, the real one is advertised.
-    pub port: u16,
-}
-
-impl Address {
-    /// Stands for all addresses of the machine, so that it cannot be advertised.
-    #[must_use]
-    pub(crate) fn is_wildcard(&self) -> bool {
-        matches!(self.host.as_str(), "" | "0.0.0.0" | "::")
-    }
-}
-
-impl fmt::Display for Address {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.host.contains(':') {
-            true => write!(f, "[{}]:{}", self.host, self.port),
-            false => write!(f, "{}:{}", self.host, self.port),
-        }
-    }
+/// Whether an address stands for all those of the machine, so that it cannot be advertised.
+fn is_wildcard(address: &Address) -> bool {
+    matches!(&*address.host, "" | "0.0.0.0" | "::")
 }
 
 /// A listener that the broker opens.
@@ -37,9 +16,9 @@ impl fmt::Display for Address {
 pub struct Listener {
     /// Its name, upper case.
     pub name: String,
-    /// Where it listens.
+    /// Where it listens: an empty host is every address of the machine, and port 0 a free port.
     pub bind: Address,
-    /// The address that clients connect to.
+    /// The address that clients connect to. Port 0 stands for the port that is opened.
     pub advertised: Address,
 }
 
@@ -64,7 +43,7 @@ impl ListenerSpec {
         if name.is_empty() || !name.chars().all(is_name) || !host.chars().all(is_host) {
             return None;
         }
-        let address = Address { host: host.to_owned(), port: port.parse().ok()? };
+        let address = Address { host: host.into(), port: port.parse().ok()? };
         Some(ListenerSpec { name: name.to_ascii_uppercase(), address })
     }
 }
@@ -221,7 +200,7 @@ fn advertised_faults(advertised: &[ListenerSpec], opened: &[ListenerSpec]) -> Ve
         if !opened.iter().any(|other| other.name == spec.name) {
             faults.push(ListenerFault::NotOpened(spec.name.clone()));
         }
-        if spec.address.is_wildcard() {
+        if is_wildcard(&spec.address) {
             faults.push(ListenerFault::NotRoutable(spec.name.clone()));
         }
     }
@@ -251,8 +230,8 @@ fn listener(spec: ListenerSpec, advertised: &[ListenerSpec], host_name: &str) ->
     let named = advertised.iter().find(|other| other.name == spec.name);
     let advertised = match named {
         Some(other) => other.address.clone(),
-        None if spec.address.is_wildcard() => {
-            Address { host: host_name.to_owned(), port: spec.address.port }
+        None if is_wildcard(&spec.address) => {
+            Address { host: host_name.into(), port: spec.address.port }
         }
         None => spec.address.clone(),
     };

@@ -14,7 +14,7 @@ use corelog_core::io::setup::{CleanerLimits, ShardLimits};
 use corelog_core::limits::{COPY_SLAB_BYTES, DirectLimits, ManifestLimits};
 use corelog_core::log::{Acknowledge, Compaction, LogConfig, ProducerMemory, Retention};
 use corelog_core::metadata::image::{
-    GROUP_VERSION, GROUP_VERSIONS, TRANSACTION_VERSION, TRANSACTION_VERSIONS,
+    Address, GROUP_VERSION, GROUP_VERSIONS, TRANSACTION_VERSION, TRANSACTION_VERSIONS,
 };
 use corelog_core::metadata::registration::{Endpoint, Registration};
 use corelog_drive::Settings;
@@ -22,7 +22,7 @@ use rustix::thread::{CpuSet, sched_getaffinity};
 
 use super::refusal::Refusal;
 use corelog_config::broker::{Cleaner, Config, Cores};
-use corelog_config::listener::{Address, Listener};
+use corelog_config::listener::Listener;
 use corelog_config::origin::Source;
 use corelog_config::topic::{self, Cleanup, TopicConfig};
 
@@ -110,7 +110,7 @@ fn with(config: &Config, cores: Vec<usize>, listen: Vec<SocketAddr>) -> Settings
 fn registration(config: &Config) -> Registration {
     let endpoints = config.listeners.iter().cloned().map(|listener| {
         let Address { host, port } = listener.advertised;
-        Endpoint { name: listener.name, host, port }
+        Endpoint { name: listener.name, host: host.to_string(), port }
     });
     Registration { endpoints: endpoints.collect(), rack: config.rack.clone() }
 }
@@ -165,7 +165,7 @@ fn address(bind: &Address, any: IpAddr) -> io::Result<SocketAddr> {
     if bind.host.is_empty() {
         return Ok(SocketAddr::new(any, bind.port));
     }
-    let found: Vec<SocketAddr> = (bind.host.as_str(), bind.port).to_socket_addrs()?.collect();
+    let found: Vec<SocketAddr> = (&*bind.host, bind.port).to_socket_addrs()?.collect();
     let first = found.iter().find(|address| address.is_ipv4()).or(found.first());
     first.copied().ok_or_else(|| io::ErrorKind::NotFound.into())
 }

@@ -59,7 +59,7 @@ impl Call {
         let advertised = &self.client.advertised;
         NodeEndpoint {
             node_id: self.broker.id(),
-            host: Str::from(advertised.host.clone()),
+            host: Str::from(&*advertised.host),
             port: i32::from(advertised.port),
             rack: self.broker.config.rack.clone().map(Str::from),
         }

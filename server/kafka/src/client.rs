@@ -5,12 +5,13 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use corelog_core::metadata::image::Address;
 use corelog_drive::ConnectionContext;
 
 use crate::follower_session::FollowerSession;
 use crate::quotas::throttle::Throttle;
 use corelog_config::broker::Config;
-use corelog_config::listener::{Address, Listener};
+use corelog_config::listener::Listener;
 use corelog_metrics::shard::{ConnectionMeter, ShardCounters};
 
 /// Who the client is, and the address that it is to connect to.

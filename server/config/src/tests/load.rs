@@ -2,8 +2,10 @@
 
 use std::path::PathBuf;
 
+use corelog_core::metadata::image::Address;
+
 use super::super::broker::{Config, Cores, LogLevel, TooManyReplicas};
-use super::super::listener::{Address, Listener};
+use super::super::listener::Listener;
 use super::super::load::{ConfigFile, Flags, Mode, load};
 use super::super::origin::Origin;
 use super::{accepted, loaded, map, properties, refused, sources, toml, value};
@@ -13,7 +15,7 @@ fn nothing_written_is_the_defaults() {
     let found = accepted(loaded((None, &[], &[])));
     assert_eq!(found.notices, []);
     let config = found.config;
-    let at = |host: &str, port| Address { host: host.to_owned(), port };
+    let at = |host: &str, port| Address { host: host.into(), port };
     let listener = Listener {
         name: "PLAINTEXT".to_owned(),
         bind: at("127.0.0.1", 9092),

@@ -39,7 +39,7 @@ impl Handler for DescribeQuorumRequest {
         let (advertised, node_id) = (&call.client.advertised, call.broker.id());
         let listener = Listener {
             name: Str::from_static("PLAINTEXT"),
-            host: Str::from(advertised.host.clone()),
+            host: Str::from(&*advertised.host),
             port: advertised.port,
         };
         let nodes = vec![Node { node_id, listeners: vec![listener] }];
