@@ -42,7 +42,7 @@ pub(crate) fn route(api: ApiKey) -> Option<fn(UndecodedRequest) -> Response> {
         ApiKey::CreateTopics => |undecoded| Box::pin(create_topics(undecoded)),
         ApiKey::DeleteTopics => whole::<delete_topics::DeleteTopicsRequest>,
         ApiKey::CreatePartitions => whole::<create_partitions::CreatePartitionsRequest>,
-        ApiKey::CreateAcls => whole::<acls::CreateAclsRequest>,
+        // CreateAcls is refused here: one ACL would stop every Corelog broker of the cluster.
         ApiKey::DeleteAcls => whole::<acls::DeleteAclsRequest>,
         ApiKey::ElectLeaders => whole::<elect_leaders::ElectLeadersRequest>,
         ApiKey::AlterPartitionReassignments => whole::<AlterPartitionReassignmentsRequest>,

@@ -2,10 +2,7 @@
 //! element, as Kafka's `getErrorResponse` gives it.
 
 use corelog_wire::api::Request;
-use corelog_wire::messages::acls::{
-    AclCreationResult, CreateAclsRequest, CreateAclsResponse, DeleteAclsFilterResult,
-    DeleteAclsRequest, DeleteAclsResponse,
-};
+use corelog_wire::messages::acls::{DeleteAclsFilterResult, DeleteAclsRequest, DeleteAclsResponse};
 use corelog_wire::messages::alter_client_quotas::{
     AlterClientQuotasRequest, AlterClientQuotasResponse, EntryResult,
 };
@@ -76,13 +73,6 @@ impl Refuse for CreatePartitionsRequest {
         let names = self.topics.into_iter().map(|topic| topic.name);
         let results = names.map(|name| failed!(CreatePartitionsTopicResult, error, name: name));
         CreatePartitionsResponse { results: results.collect(), throttle_time_ms: 0 }
-    }
-}
-
-impl Refuse for CreateAclsRequest {
-    fn refuse(self, error: ApiError) -> CreateAclsResponse {
-        let results = vec![failed!(AclCreationResult, error); self.creations.len()];
-        CreateAclsResponse { results, throttle_time_ms: 0 }
     }
 }
 
