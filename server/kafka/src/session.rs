@@ -240,7 +240,9 @@ fn refuse_header(
 /// Begins a request, and counts it for the quotas of its client.
 async fn begin(undecoded: UndecodedRequest) -> Result<Response, Close> {
     let UndecodedRequest { broker, client, header, body } = &undecoded;
-    match broker.serves_followers {
+    let is_marker =
+        header.api == ApiKey::WriteTxnMarkers && broker.is_inter_broker(&client.listener);
+    match broker.serves_followers || is_marker {
         true => client.throttle.select_none(),
         false => client.throttle.select(&header.client_id),
     }
