@@ -61,7 +61,10 @@ pub(crate) fn prepare(settings: &mut Settings, stop: &Stop) -> Result<(), Refusa
     let directories = check_roles(settings)?;
     let Some(cluster) = &settings.limits.cluster else { return Ok(()) };
     let known = settings.cluster_id.as_ref().or(directories.first().map(|one| &one.cluster_id));
-    let Some((controller, id)) = ask_controllers(cluster, known, stop)? else { return Ok(()) };
+    let Some((controller, id)) = ask_controllers(cluster, known.is_some(), stop)? else {
+        settings.cluster_id = known.cloned();
+        return Ok(());
+    };
     let theirs = format!("the controller at {controller} belongs to cluster {id}");
     if let Some(other) = directories.iter().find(|one| one.cluster_id != id) {
         let (path, ours) = (other.path.display(), &other.cluster_id);
@@ -81,10 +84,11 @@ pub(crate) fn prepare(settings: &mut Settings, stop: &Stop) -> Result<(), Refusa
     Ok(())
 }
 
-/// Asks all controllers at once, so that a silent one delays nothing. `None` after a stop.
+/// Asks all controllers at once, so that a silent one delays nothing. `None` after a stop, and
+/// if a controller withholds an id that this broker knows.
 fn ask_controllers(
     cluster: &ClusterSettings,
-    known: Option<&String>,
+    is_known: bool,
     stop: &Stop,
 ) -> Result<Option<(Address, String)>, Refusal> {
     let (sender, probes) = mpsc::channel();
@@ -101,11 +105,9 @@ fn ask_controllers(
     let mut failures: BTreeMap<_, _> = cluster.controllers.iter().map(silent).collect();
     let (started, mut has_warned) = (Instant::now(), false);
     while !stop.is_requested() {
-        match (probes.recv_timeout(RETRY_PAUSE).ok(), known) {
+        match (probes.recv_timeout(RETRY_PAUSE).ok(), is_known) {
             (Some((address, Probe::ClusterId(id))), _) => return Ok(Some((address, id))),
-            (Some((address, Probe::Withheld(_))), Some(id)) => {
-                return Ok(Some((address, id.clone())));
-            }
+            (Some((_, Probe::Withheld(_))), true) => return Ok(None),
             (Some((address, Probe::Withheld(why) | Probe::Failed(why))), _) => {
                 failures.insert(address, why);
             }
