@@ -19,10 +19,11 @@ use crate::separator::pair;
 pub(crate) struct CreateArguments {
     /// Letters, digits, `.`, `_` and `-`
     name: String,
-    /// How many partitions [default: the broker's num.partitions]
+    /// How many partitions [default: num.partitions of the node or the controllers]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
     partitions: Option<i32>,
-    /// How many brokers have a copy [default: the broker's default.replication.factor]
+    /// How many brokers have a copy [default: default.replication.factor of the node or the
+    /// controllers]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
     replication_factor: Option<i16>,
     /// A setting of the topic, such as retention.ms=7d or segment.bytes=1GiB; may be repeated
