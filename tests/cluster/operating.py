@@ -1,5 +1,6 @@
 """Corelog's commands and metrics, while brokers and the controller fail."""
 
+import contextlib
 import json
 import signal
 import subprocess
@@ -278,8 +279,30 @@ def coordinators(stage: Stage) -> None:
     assert "Ongoing" not in corelog(stage, "transaction describe open")
 
 
+def unknown_end(stage: Stage) -> None:
+    """A leader under its minimum ISR starts an epoch above its high watermark."""
+    first, second, _ = stage.cluster.brokers
+    stage.admin.create("short", [(1, 2), (3,)], min_insync_replicas=2)
+    corelog(stage, "produce short -p 0", given=lines(range(3)))
+    corelog(stage, "group reset waiting --topic short --to 1")
+    second.stop()
+    stage.admin.await_partitions("short", lambda one: 2 not in one.isr)
+    corelog(stage, "produce short -p 0 --acks 1", given=lines(range(3, 6)))
+    first.stop()
+    first.start()
+    stage.admin.await_partitions("short", lambda one: one.leader == one.replicas[0])
+    rows = ask(stage, "topic describe short")["partitions"]
+    assert [(row["earliest"], row["latest"]) for row in rows] == [(0, None), (0, 0)], rows
+    rows = ask(stage, "group describe waiting")["partitions"]
+    assert [(row["committed"], row["lag"]) for row in rows] == [(1, None), (0, 0)], rows
+    with contextlib.closing(Follow(stage, "short")) as follow:
+        follow.await_output(lines(range(3)))
+        second.start()
+        follow.await_output(lines(range(6)))
+
+
 def run(report: Report, options: Options, arrangement: str) -> None:
-    bodies = [sequences, records, paused, truncation, coordinators]
+    bodies = [sequences, records, paused, truncation, coordinators, unknown_end]
     if arrangement == "corelog":
         bodies = [metrics, *bodies, no_controller]
     with Stage(report, options, f"{arrangement}/operating", kinds=ARRANGEMENTS[arrangement],

@@ -26,8 +26,16 @@ const COMMITTED: i8 = 1;
 /// The first version that makes a difference: brokers with older ones have no transactions.
 const ISOLATION_FROM: i16 = 2;
 
-/// The offset found in each partition; none where no record is so late.
+/// The offset found in each partition; none where no record is so late, or the end is unknown.
 pub(crate) type Found = BTreeMap<i32, Option<i64>>;
+
+/// What to do about OFFSET_NOT_AVAILABLE: a new leader reports no end until its high watermark has
+/// reached the start of its epoch (KIP-207). Under `min.insync.replicas` that can take any time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Unavailable {
+    Retry,
+    Skip,
+}
 
 impl Cluster {
     /// The offsets of the first records that are not before `timestamp` (milliseconds, or
@@ -38,17 +46,26 @@ impl Cluster {
         partitions: &[i32],
         timestamp: i64,
     ) -> Result<Found, Failure> {
-        self.isolated_offsets(topic, partitions, timestamp, UNCOMMITTED)
+        self.isolated_offsets(topic, partitions, timestamp, UNCOMMITTED, Unavailable::Retry)
+    }
+
+    /// The offsets of the next records, without waiting for those that a new leader withholds.
+    pub(crate) fn known_ends(
+        &mut self,
+        topic: &Topic,
+        partitions: &[i32],
+    ) -> Result<Found, Failure> {
+        self.isolated_offsets(topic, partitions, LATEST, UNCOMMITTED, Unavailable::Skip)
     }
 
     /// Where those have to stop who read only what is committed: at the first record of an open
-    /// transaction, or at the end.
+    /// transaction, or at the end. None where a new leader withholds it.
     pub(crate) fn stable_offsets(
         &mut self,
         topic: &Topic,
         partitions: &[i32],
     ) -> Result<Found, Failure> {
-        self.isolated_offsets(topic, partitions, LATEST, COMMITTED)
+        self.isolated_offsets(topic, partitions, LATEST, COMMITTED, Unavailable::Skip)
     }
 
     fn isolated_offsets(
@@ -57,6 +74,7 @@ impl Cluster {
         partitions: &[i32],
         timestamp: i64,
         isolation: i8,
+        unavailable: Unavailable,
     ) -> Result<Found, Failure> {
         let mut found = Found::new();
         self.ask_leaders(topic, partitions, |broker, partitions| {
@@ -65,7 +83,7 @@ impl Cluster {
                 request.isolation_level = isolation;
             }
             let response = broker.call(&request)?;
-            take(topic, response, &mut found)
+            take(topic, response, unavailable, &mut found)
         })?;
         match partitions.iter().find(|index| !found.contains_key(index)) {
             None => Ok(found),
@@ -104,9 +122,19 @@ fn request(topic: &Topic, partitions: &[i32], timestamp: i64) -> ListOffsetsRequ
     }
 }
 
-fn take(topic: &Topic, response: ListOffsetsResponse, found: &mut Found) -> Result<(), Failure> {
+fn take(
+    topic: &Topic,
+    response: ListOffsetsResponse,
+    unavailable: Unavailable,
+    found: &mut Found,
+) -> Result<(), Failure> {
     for partition in response.topics.into_iter().flat_map(|topic| topic.partitions) {
         let index = partition.partition_index;
+        if unavailable == Unavailable::Skip && partition.error_code == ErrorCode::OffsetNotAvailable
+        {
+            found.insert(index, None);
+            continue;
+        }
         check(partition.error_code, None, || name(topic, index))?;
         found.insert(index, (partition.offset >= 0).then_some(partition.offset));
     }
@@ -115,4 +143,40 @@ fn take(topic: &Topic, response: ListOffsetsResponse, found: &mut Found) -> Resu
 
 fn name(topic: &Topic, partition: i32) -> String {
     format!("offsets of partition {partition} of `{}`", topic.name)
+}
+
+#[cfg(test)]
+mod tests {
+    use corelog_wire::messages::list_offsets::{
+        ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
+    };
+    use corelog_wire::uuid::Uuid;
+
+    use super::*;
+
+    #[test]
+    fn only_an_unavailable_offset_is_skipped() {
+        let topic =
+            Topic { name: "t".to_owned(), id: Uuid::ZERO, internal: false, partitions: Vec::new() };
+        let skipped = Found::from([(0, None), (1, Some(7))]);
+        for (error_code, unavailable, expected) in [
+            (ErrorCode::OffsetNotAvailable, Unavailable::Skip, Some(skipped)),
+            (ErrorCode::OffsetNotAvailable, Unavailable::Retry, None),
+            (ErrorCode::NotLeaderOrFollower, Unavailable::Skip, None),
+        ] {
+            let partitions = vec![
+                ListOffsetsPartitionResponse { error_code, ..Default::default() },
+                ListOffsetsPartitionResponse {
+                    partition_index: 1,
+                    offset: 7,
+                    ..Default::default()
+                },
+            ];
+            let topics = vec![ListOffsetsTopicResponse { name: topic.wire_name(), partitions }];
+            let response = ListOffsetsResponse { topics, ..Default::default() };
+            let mut found = Found::new();
+            let result = take(&topic, response, unavailable, &mut found);
+            assert_eq!(result.ok().map(|()| found), expected, "{error_code:?} {unavailable:?}");
+        }
+    }
 }

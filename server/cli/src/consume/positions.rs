@@ -56,7 +56,11 @@ impl Positions {
             Some(index) => vec![topic.partition(index)?.index],
             None => topic.partitions.iter().map(|partition| partition.index).collect(),
         };
-        let latest = cluster.offsets(topic, &partitions, LATEST)?;
+        // A new leader serves committed records before it reports an end (KIP-207).
+        let latest = match arguments.follow && arguments.from == Bound::At(Place::Start) {
+            true => Found::new(),
+            false => cluster.offsets(topic, &partitions, LATEST)?,
+        };
         let earliest = cluster.offsets(topic, &partitions, EARLIEST)?;
         if let Bound::At(Place::Offset(offset)) = arguments.from {
             check_offset(topic, offset, &earliest, &latest)?;

@@ -10,7 +10,7 @@ use super::committed::{self, Committed};
 use super::members::{self, Group, Member};
 use super::rebalances::{self, Rebalance};
 use super::{number, word};
-use crate::client::{ClientArguments, Cluster, LATEST, Start, Topic};
+use crate::client::{ClientArguments, Cluster, Start, Topic};
 use crate::clock;
 use crate::escape::Escaped;
 use crate::failure::Failure;
@@ -34,7 +34,7 @@ struct PartitionLag {
     partition: i32,
     /// The offset of the next record that the group will read.
     committed: Option<i64>,
-    /// The offset of the next record that will be written; null without a leader to ask.
+    /// The offset of the next record that will be written; null unless a leader reports it.
     latest: Option<i64>,
     /// In records.
     lag: Option<i64>,
@@ -87,7 +87,7 @@ fn look(cluster: &mut Cluster, topic: &Topic, rows: &mut [PartitionLag]) -> Resu
         return Ok(());
     }
     let partitions: Vec<i32> = rows.iter().map(|row| row.partition).collect();
-    let latest = cluster.offsets(topic, &partitions, LATEST)?;
+    let latest = cluster.known_ends(topic, &partitions)?;
     for row in &mut rows {
         row.reaches(latest.get(&row.partition).copied().flatten());
     }

@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::open::{self, OpenTransaction};
 use super::replicas::{self, Replicas, Survey};
 use crate::client::{
-    ClientArguments, Cluster, Config, EARLIEST, Found, LATEST, Partition, Resource, Topic,
+    ClientArguments, Cluster, Config, EARLIEST, Found, Partition, Resource, Topic,
 };
 use crate::escape::Escaped;
 use crate::failure::Failure;
@@ -35,7 +35,7 @@ struct PartitionRow {
     in_sync: Vec<i32>,
     /// Null without a leader to ask.
     earliest: Option<i64>,
-    /// The offset of the next record.
+    /// The offset of the next record; also null while a new leader withholds it.
     latest: Option<i64>,
     #[serde(flatten)]
     replication: Replicas,
@@ -47,7 +47,7 @@ pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
     let survey = Survey::take(&mut cluster, &topic)?;
     let led: Vec<i32> = led_partitions(&topic, &survey.silent);
     let earliest = cluster.offsets(&topic, &led, EARLIEST)?;
-    let latest = cluster.offsets(&topic, &led, LATEST)?;
+    let latest = cluster.known_ends(&topic, &led)?;
     let mut configs = cluster.configs(&Resource::topic(name))?;
     configs.retain(|config| !config.is_default());
     let mut description = TopicDescription::new(&topic, &earliest, &latest, configs, &survey);
