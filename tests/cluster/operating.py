@@ -6,6 +6,7 @@ import signal
 import subprocess
 import threading
 import time
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 from urllib.request import ProxyHandler, build_opener
@@ -13,8 +14,10 @@ from urllib.request import ProxyHandler, build_opener
 from confluent_kafka import Producer
 from report import Report
 
-from .admin import GROUP, TRANSACTION, require, until
+from .admin import GROUP, TRANSACTION, partitions, require, until
+from .faults import hosts
 from .launch import ARRANGEMENTS
+from .machine import Link
 from .nodes import CorelogBroker, Node
 from .stage import Options, Stage
 
@@ -301,6 +304,44 @@ def unknown_end(stage: Stage) -> None:
         follow.await_output(lines(range(6)))
 
 
+@contextlib.contextmanager
+def cut_off(stage: Stage, node: Node, topic: str) -> Iterator[None]:
+    """Only clients reach the node, and another broker has taken over the topic."""
+    if not isinstance(node.link, Link):
+        raise node.link
+    other = next(broker for broker in stage.cluster.brokers if broker is not node)
+
+    def attempt() -> None:
+        for one in partitions(other, topic):
+            require(one.leader not in (node.id, -1), one.describe())
+
+    node.link.cut(hosts(stage.cluster.nodes, node))
+    try:
+        until(attempt)
+        yield
+    finally:
+        node.link.heal()
+
+
+def stale_bootstrap(stage: Stage) -> None:
+    """The first bootstrap broker still names itself leader and coordinator, and fails slowly."""
+    first, second, _ = stage.cluster.brokers
+    stage.admin.create("severed", [(1, 2, 3)], min_insync_replicas=2)
+    corelog(stage, "produce severed", given=lines(range(3)))
+    stage.admin.coordinator("any", GROUP)
+    stage.admin.settle()
+    names = (f"severed-{number}" for number in range(100))
+    group = next(name for name in names if stage.admin.coordinator(name, GROUP) is first)
+    with cut_off(stage, first, "severed"):
+        corelog(stage, "produce severed", first, given=lines(range(3, 6)))
+        corelog(stage, f"group reset {group} --topic severed --to 2", first)
+        corelog(stage, "topic delete-records severed --before 2", first)
+        corelog(stage, "topic create meanwhile --replication-factor 2", first)
+        assert corelog(stage, "consume severed", second) == lines(range(2, 6))
+        row, = ask(stage, f"group describe {group}", second)["partitions"]
+        assert (row["committed"], row["latest"]) == (2, 6), row
+
+
 def run(report: Report, options: Options, arrangement: str) -> None:
     bodies = [sequences, records, paused, truncation, coordinators, unknown_end]
     if arrangement == "corelog":
@@ -309,3 +350,6 @@ def run(report: Report, options: Options, arrangement: str) -> None:
                is_loaded=False, is_isolated=False) as stage:
         for body in bodies:
             stage.test(body.__name__.replace("_", "-"), body)
+    with Stage(report, options, f"{arrangement}/operating/cut-off", kinds=ARRANGEMENTS[arrangement],
+               is_loaded=False, is_isolated=True) as stage:
+        stage.test("stale-bootstrap", stale_bootstrap)

@@ -26,17 +26,25 @@ const RECORDS_PATIENCE: Duration = Duration::from_secs(120);
 /// A broker that has not yet taken over a lost one's coordinators omits them without an error.
 const TAKEOVER: Duration = Duration::from_secs(1);
 
+/// An attempt that fails after this long has probably waited for servers that its broker cannot
+/// reach.
+const SLOW_ATTEMPT: Duration = Duration::from_secs(1);
+/// Of quick failures, so many in a row make the metadata suspect.
+const FAILURES_PER_BROKER: u32 = 10;
+
 /// The failures since the last success.
 #[derive(Debug)]
 pub(crate) struct Retries {
     patience: Duration,
     failures: u32,
     since: Option<Instant>,
+    /// When the current attempt began.
+    began: Instant,
 }
 
 impl Retries {
     fn new(patience: Duration) -> Retries {
-        Retries { patience, failures: 0, since: None }
+        Retries { patience, failures: 0, since: None, began: Instant::now() }
     }
 
     pub(crate) fn of_records() -> Retries {
@@ -62,11 +70,11 @@ impl Retries {
         if is_over {
             return Err(failure);
         }
-        // A broker that is cut off from the controllers keeps naming the old leaders.
-        if self.failures.is_multiple_of(10) {
+        if suggests_stale_metadata(self.failures, self.began.elapsed()) {
             cluster.suspect();
         }
         thread::sleep(PAUSE);
+        self.began = Instant::now();
         Ok(())
     }
 
@@ -171,6 +179,11 @@ impl Cluster {
     }
 }
 
+/// A broker that is cut off from the controllers keeps naming the old leaders.
+fn suggests_stale_metadata(failures: u32, last_attempt: Duration) -> bool {
+    last_attempt > SLOW_ATTEMPT || failures.is_multiple_of(FAILURES_PER_BROKER)
+}
+
 fn is_transient(failure: &Failure, has_several_brokers: bool) -> bool {
     use ErrorCode::{
         ConcurrentTransactions, CoordinatorLoadInProgress, CoordinatorNotAvailable, NotCoordinator,
@@ -218,6 +231,16 @@ mod tests {
     use corelog_wire::api::ApiKey;
 
     use super::*;
+
+    #[test]
+    fn one_slow_failure_or_ten_quick_ones_change_the_broker() {
+        for (failures, ms, expected) in
+            [(1, 5, false), (9, 900, false), (10, 5, true), (11, 5, false), (1, 5_000, true)]
+        {
+            let found = suggests_stale_metadata(failures, Duration::from_millis(ms));
+            assert_eq!(found, expected, "{failures} {ms}");
+        }
+    }
 
     #[test]
     fn only_a_cluster_outlasts_the_loss_of_a_broker() {
