@@ -253,6 +253,26 @@ impl Topic {
         }
     }
 
+    /// Takes from `known` the partitions that it has in a later leader epoch (KIP-320), and those
+    /// that were added. Returns whether there were any. Epochs count only within one topic id.
+    pub(super) fn keep_later(&mut self, known: &Topic) -> bool {
+        if self.id != known.id || self.id.is_zero() {
+            return false;
+        }
+        let mut is_stale = false;
+        for kept in &known.partitions {
+            match self.partitions.binary_search_by_key(&kept.index, |one| one.index) {
+                Ok(at) if kept.is_later_than(&self.partitions[at]) => {
+                    self.partitions[at].clone_from(kept);
+                }
+                Ok(_) => continue,
+                Err(at) => self.partitions.insert(at, kept.clone()),
+            }
+            is_stale = true;
+        }
+        is_stale
+    }
+
     pub(crate) fn wire_name(&self) -> Str {
         Str::from(self.name.as_str())
     }
@@ -292,6 +312,10 @@ impl Partition {
             offline: partition.offline_replicas,
         }
     }
+
+    fn is_later_than(&self, other: &Partition) -> bool {
+        self.leader_epoch.zip(other.leader_epoch).is_some_and(|(own, other)| own > other)
+    }
 }
 
 /// Gathers what belongs to partitions by their leaders.
@@ -320,6 +344,37 @@ fn address(host: &str, port: i32) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Each partition has a leader and a leader epoch.
+    fn topic(id: u8, partitions: &[(i32, Option<i32>)]) -> Topic {
+        let partition = |(index, &(leader, leader_epoch)): (i32, &(i32, Option<i32>))| Partition {
+            index,
+            leader: Some(leader),
+            leader_epoch,
+            ..Default::default()
+        };
+        let partitions = (0..).zip(partitions).map(partition).collect();
+        Topic { name: "t".to_owned(), id: Uuid([id; 16]), internal: false, partitions }
+    }
+
+    #[test]
+    fn a_stale_broker_does_not_bring_back_an_old_leader() {
+        let known = topic(1, &[(2, Some(5)), (2, Some(5)), (2, Some(0))]);
+        let mut found = topic(1, &[(1, Some(4)), (3, Some(6))]);
+        assert!(found.keep_later(&known));
+        assert_eq!(found, topic(1, &[(2, Some(5)), (3, Some(6)), (2, Some(0))]));
+    }
+
+    #[test]
+    fn metadata_that_are_not_provably_older_are_accepted() {
+        for (known_id, id, epoch) in
+            [(1, 1, Some(5)), (1, 1, Some(6)), (1, 1, None), (1, 2, Some(0)), (0, 0, Some(0))]
+        {
+            let mut found = topic(id, &[(1, epoch)]);
+            assert!(!found.keep_later(&topic(known_id, &[(2, Some(5))])), "{id} {epoch:?}");
+            assert_eq!(found, topic(id, &[(1, epoch)]));
+        }
+    }
 
     #[test]
     fn the_current_broker_is_tried_last() {

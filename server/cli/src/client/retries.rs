@@ -78,18 +78,24 @@ impl Retries {
         Ok(())
     }
 
-    /// Waits a moment, and looks up the topic's leaders again.
+    /// Waits a moment, and looks up the topic's leaders again. No leader epoch goes back.
     pub(crate) fn refresh(
         &mut self,
         cluster: &mut Cluster,
-        topic: &str,
+        known: &Topic,
         mut failure: Failure,
     ) -> Result<Topic, Failure> {
         loop {
             self.pause(cluster, failure)?;
-            match cluster.topic(topic) {
+            match cluster.topic(&known.name) {
                 Err(next) if cluster.is_transient(&next) => failure = next,
-                result => return result,
+                Err(next) => return Err(next),
+                Ok(mut found) => {
+                    if found.keep_later(known) {
+                        cluster.suspect();
+                    }
+                    return Ok(found);
+                }
             }
         }
     }
@@ -171,7 +177,7 @@ impl Cluster {
             });
             match result {
                 Err(failure) if self.is_transient(&failure) => {
-                    refreshed = Some(retries.refresh(self, &topic.name, failure)?);
+                    refreshed = Some(retries.refresh(self, current, failure)?);
                 }
                 done => return done,
             }

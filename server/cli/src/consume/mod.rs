@@ -144,7 +144,7 @@ pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
         }
         match refused {
             None => retries.reset(),
-            Some(failure) => topic = retries.refresh(&mut cluster, &topic.name, failure)?,
+            Some(failure) => topic = retries.refresh(&mut cluster, &topic, failure)?,
         }
     }
     Ok(())

@@ -82,7 +82,7 @@ impl Sender {
                 settle(&self.topic.name, sent, &answers, self.is_idempotent, &mut written)?;
             left = [missed, again].concat();
             if let Some(failure) = failure.or(outage) {
-                self.topic = retries.refresh(&mut self.cluster, &self.topic.name, failure)?;
+                self.topic = retries.refresh(&mut self.cluster, &self.topic, failure)?;
             }
         }
         Ok(written)
