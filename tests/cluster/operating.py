@@ -342,6 +342,18 @@ def stale_bootstrap(stage: Stage) -> None:
         assert (row["committed"], row["latest"]) == (2, 6), row
 
 
+def stale_leader(stage: Stage) -> None:
+    """A consumer leaves a deposed leader whose fetches are empty and have no error."""
+    first, second, _ = stage.cluster.brokers
+    stage.admin.create("quiet", [(1, 2, 3)], min_insync_replicas=2)
+    corelog(stage, "produce quiet", given=lines(range(3)))
+    with contextlib.closing(Follow(stage, "quiet")) as follow:
+        follow.await_output(lines(range(3)))
+        with cut_off(stage, first, "quiet"):
+            corelog(stage, "produce quiet", second, given=lines(range(3, 6)))
+            follow.await_output(lines(range(6)))
+
+
 def run(report: Report, options: Options, arrangement: str) -> None:
     bodies = [sequences, records, paused, truncation, coordinators, unknown_end]
     if arrangement == "corelog":
@@ -353,3 +365,4 @@ def run(report: Report, options: Options, arrangement: str) -> None:
     with Stage(report, options, f"{arrangement}/operating/cut-off", kinds=ARRANGEMENTS[arrangement],
                is_loaded=False, is_isolated=True) as stage:
         stage.test("stale-bootstrap", stale_bootstrap)
+        stage.test("stale-leader", stale_leader)

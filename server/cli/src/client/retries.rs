@@ -107,6 +107,22 @@ impl Cluster {
         is_transient(failure, self.has_several_brokers())
     }
 
+    /// The topic with the leaders that the next broker knows, if it responds. A deposed leader
+    /// that is cut off from the controllers returns empty fetches, and no error.
+    pub(crate) fn cross_check(&mut self, known: Topic) -> Topic {
+        if !self.has_several_brokers() {
+            return known;
+        }
+        self.suspect();
+        match self.find_topic(&known.name) {
+            Ok(Some(mut found)) if found.id == known.id => {
+                found.keep_later(&known);
+                found
+            }
+            _ => known,
+        }
+    }
+
     /// Repeats an attempt that does no harm if it takes effect twice.
     pub(crate) fn retrying<T>(
         &mut self,

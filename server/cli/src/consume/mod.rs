@@ -6,6 +6,9 @@ mod positions;
 mod printer;
 pub(super) mod short_flag;
 
+use std::fmt::Display;
+use std::time::{Duration, Instant};
+
 use clap::Args;
 
 use super::client::{ClientArguments, Cluster, Refusal, Retries, records};
@@ -92,6 +95,8 @@ impl ConsumeArguments {
 
 /// Of a partition, in one answer.
 const PARTITION_MAX_BYTES: i32 = 4 << 20;
+/// How often `--follow` asks another broker for the leaders.
+const METADATA_MAX_AGE: Duration = Duration::from_secs(10);
 
 pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
     let mut cluster = Cluster::connect(&arguments.client.bootstrap)?;
@@ -100,6 +105,7 @@ pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
     let mut printer = Printer::new(output::stream(), arguments.text_style(), &arguments.filters);
     let total = positions.remaining();
     let mut retries = Retries::of_records();
+    let mut checked = Instant::now();
     // While one leader has records, the others must not hold up the next round.
     let mut is_idle = true;
     while !positions.are_finished() {
@@ -135,12 +141,10 @@ pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
             }
         }
         printer.flush()?;
-        match positions.remaining().zip(total) {
-            Some((remaining, total)) => {
-                let percent = progress::percent(total - remaining, total);
-                progress::set(format_args!("{percent} %, {}", printer.counts()));
-            }
-            None => progress::set(printer.counts()),
+        show_progress(positions.remaining().zip(total), printer.counts());
+        if arguments.follow && checked.elapsed() > METADATA_MAX_AGE {
+            topic = cluster.cross_check(topic);
+            checked = Instant::now();
         }
         match refused {
             None => retries.reset(),
@@ -148,4 +152,15 @@ pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
         }
     }
     Ok(())
+}
+
+/// `offsets` are the remaining ones and all, if there is an end.
+fn show_progress(offsets: Option<(u64, u64)>, counts: impl Display) {
+    match offsets {
+        Some((remaining, total)) => {
+            let percent = progress::percent(total - remaining, total);
+            progress::set(format_args!("{percent} %, {counts}"));
+        }
+        None => progress::set(counts),
+    }
 }
