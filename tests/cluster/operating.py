@@ -354,8 +354,44 @@ def stale_leader(stage: Stage) -> None:
             follow.await_output(lines(range(6)))
 
 
+def idle_producer(stage: Stage, acks: int) -> None:
+    """The leader restarts between two lines, and one that got no record is gone at the end."""
+    first, _, third = stage.cluster.brokers
+    topic = f"idle-{acks}"
+    stage.admin.create(topic, [(1,), (3,)])
+
+    def await_records(count: int) -> None:
+        until(lambda: require(corelog(stage, f"consume {topic} -p 0") == lines(range(count)),
+                              f"{topic} does not have {count} records"))
+
+    # With acks=0, a leader that has not yet taken its role would drop the record.
+    await_records(0)
+    with subprocess.Popen(command(stage, f"produce {topic} -p 0 --acks {acks}"), text=True,
+                          stdin=subprocess.PIPE, stdout=subprocess.DEVNULL) as producer:
+        try:
+            print(0, file=producer.stdin, flush=True)
+            await_records(1)
+            first.stop()
+            first.start()
+            stage.admin.await_partitions(topic, lambda one: one.leader >= 0)
+            await_records(1)
+            print(1, file=producer.stdin, flush=True)
+            await_records(2)
+            third.stop()
+            producer.communicate(timeout=COMMAND_S)
+            assert producer.returncode == 0, "the producer has failed"
+        finally:
+            producer.kill()
+    third.start()
+
+
+def idle_producers(stage: Stage) -> None:
+    for acks in (0, 1):
+        idle_producer(stage, acks)
+
+
 def run(report: Report, options: Options, arrangement: str) -> None:
-    bodies = [sequences, records, paused, truncation, coordinators, unknown_end]
+    bodies = [sequences, records, paused, truncation, coordinators, unknown_end, idle_producers]
     if arrangement == "corelog":
         bodies = [metrics, *bodies, no_controller]
     with Stage(report, options, f"{arrangement}/operating", kinds=ARRANGEMENTS[arrangement],

@@ -87,6 +87,12 @@ impl Connection {
         self.is_broken
     }
 
+    /// Fails if the broker has closed this idle connection, on which `api` is to be sent next. A
+    /// write would still succeed, and leave in doubt whether the request has arrived.
+    pub fn check_open(&mut self, api: ApiKey) -> Result<(), ClientError> {
+        self.stream.check_open().map_err(|error| self.failed(api, StreamError::Io(error)))
+    }
+
     /// The address that it was opened with.
     #[must_use]
     pub fn address(&self) -> &str {

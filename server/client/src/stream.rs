@@ -174,6 +174,19 @@ impl Stream {
         self.receive::<R>(version)
     }
 
+    /// Finds out, without waiting or consuming anything, whether the broker has closed the
+    /// connection.
+    pub(crate) fn check_open(&self) -> io::Result<()> {
+        self.stream.set_nonblocking(true)?;
+        let peeked = self.stream.peek(&mut [0; 1]);
+        self.stream.set_nonblocking(false)?;
+        match peeked {
+            Ok(0) => Err(io::ErrorKind::UnexpectedEof.into()),
+            Err(error) if error.kind() != io::ErrorKind::WouldBlock => Err(error),
+            _ => Ok(()),
+        }
+    }
+
     /// Sends bytes as they are.
     ///
     /// # Errors

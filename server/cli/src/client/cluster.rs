@@ -169,6 +169,11 @@ impl Cluster {
         }
     }
 
+    /// The connection to this broker, if there is one that is not known to be broken.
+    pub(crate) fn connected(&mut self, node: i32) -> Option<&mut Connection> {
+        self.connections.get_mut(&node).filter(|connection| !connection.is_broken())
+    }
+
     /// The controller, which changes topics.
     pub(crate) fn controller(&mut self) -> Result<&mut Connection, ClientError> {
         self.metadata(Some(&[]))?;

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use corelog_client::ClientError;
 use corelog_core::id::{ProducerEpoch, ProducerId};
+use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::init_producer_id::InitProducerIdRequest;
 use corelog_wire::messages::metadata::MetadataRequest;
@@ -96,9 +97,10 @@ impl Sender {
         let leaders: BTreeSet<i32> =
             self.topic.partitions.iter().filter_map(|partition| partition.leader).collect();
         for leader in leaders {
+            let Some(broker) = self.cluster.connected(leader) else { continue };
             // Requests of a connection are worked on in order.
             let nothing = MetadataRequest { topics: Some(Vec::new()), ..Default::default() };
-            self.cluster.broker(leader)?.call(&nothing)?;
+            broker.call(&nothing)?;
         }
         Ok(())
     }
@@ -117,9 +119,13 @@ impl Sender {
         for (leader, batches) in leaders {
             let request = request(&self.topic, &batches, self.acks);
             // A request that was not sent completely has no effect.
-            let pending = self.cluster.broker(leader).and_then(|broker| match self.acks {
-                Acks::Nobody => broker.send_one_way(&request).map(|()| None),
-                Acks::Leader | Acks::All => broker.send(&request).map(Some),
+            let pending = self.cluster.broker(leader).and_then(|broker| {
+                // Reconnecting is not enough: with `acks=0`, a former leader refuses by closing.
+                broker.check_open(ApiKey::Produce)?;
+                match self.acks {
+                    Acks::Nobody => broker.send_one_way(&request).map(|()| None),
+                    Acks::Leader | Acks::All => broker.send(&request).map(Some),
+                }
             });
             match pending {
                 Ok(Some(pending)) => sent.push((leader, batches, pending)),

@@ -133,3 +133,20 @@ fn a_buffer_is_reused_and_grows_for_a_longer_response() {
         assert_eq!((frame.len(), &frame[..size]), (after, &metadata(id)[4..]));
     }
 }
+
+#[test]
+fn a_closed_connection_is_noticed_before_a_request_is_sent() {
+    let newest = ApiVersionsRequest::SERVED.max;
+    let metadata = response(5, 1, &MetadataResponse::default());
+    let (address, server) = serve(vec![versions(newest, 0, (0, 5)), metadata]);
+    let mut connection = Connection::open(&address, OPTIONS).expect("understood");
+    connection.check_open(ApiKey::Metadata).expect("open");
+    connection.call(&MetadataRequest::default()).expect("reads block again");
+    server.join().expect("served");
+    let error = (0..1_000).find_map(|_| {
+        thread::sleep(Duration::from_millis(5));
+        connection.check_open(ApiKey::Metadata).err()
+    });
+    assert!(matches!(error, Some(ClientError::Closed { .. })), "{error:?}");
+    assert!(connection.is_broken());
+}
