@@ -42,6 +42,8 @@ struct Batch {
     number: u64,
     /// Whether it was refused only to see it again.
     is_unconfirmed: bool,
+    /// The first sequence of the earliest later batch that was refused for this unconfirmed one.
+    behind: Option<Sequence>,
 }
 
 impl Awaited {
@@ -60,7 +62,8 @@ impl Awaited {
         self.forget(batch.id);
         let number = self.order.last_key_value().map_or(0, |(number, _)| number + 1);
         let (epoch, first) = (batch.epoch, batch.first);
-        self.batches.insert(batch.id, Batch { epoch, first, refused, number, is_unconfirmed });
+        let awaited = Batch { epoch, first, refused, number, is_unconfirmed, behind: None };
+        self.batches.insert(batch.id, awaited);
         self.order.insert(number, batch.id);
         if self.order.len() > MOST
             && let Some((_, oldest)) = self.order.pop_first()
@@ -80,10 +83,21 @@ impl Awaited {
 
     /// Whether an unknown producer must send this batch again before it is accepted.
     pub(super) fn needs_retry(&mut self, batch: &ProducerFields, now: Now) -> bool {
-        match self.batches.get(&batch.id).filter(|known| known.epoch == batch.epoch) {
+        match self.batches.get_mut(&batch.id).filter(|known| known.epoch == batch.epoch) {
             Some(known) if known.first == batch.first => return false,
+            // The awaited batch is not retried: a deposed leader has acknowledged it.
+            Some(known) if known.behind == Some(batch.first) => {
+                (known.first, known.behind) = (batch.first, None);
+                return false;
+            }
             // Not OUT_OF_ORDER_SEQUENCE_NUMBER, for which librdkafka aborts its transaction.
-            Some(known) if known.first.precedes(batch.first) => return known.is_unconfirmed,
+            Some(known) if known.first.precedes(batch.first) => {
+                let is_earliest = known.behind.is_none_or(|other| batch.first.precedes(other));
+                if known.is_unconfirmed && is_earliest {
+                    known.behind = Some(batch.first);
+                }
+                return known.is_unconfirmed;
+            }
             _ => {}
         }
         let is_recent = self.takeover.is_some_and(|(_, at)| now.instant.ms_since(at) < TAKEOVER_MS);

@@ -219,10 +219,20 @@ fn after_a_takeover_an_unknown_producer_retries_once() {
     const LATE: u64 = awaited::TAKEOVER_MS;
     // Sequence, leader epoch, time, and whether the batch must be retried.
     type Row<'a> = (&'a str, &'a [(i32, i32, u64, bool)]);
-    let table: [Row<'_>; 6] = [
+    let table: [Row<'_>; 7] = [
         ("a new producer", &[(5, 1, 0, true), (10, 1, 0, true), (0, 1, 0, false)]),
         ("a forgotten one", &[(5, 1, 0, true), (10, 1, 0, true), (5, 1, 0, false)]),
         ("an earlier batch", &[(10, 1, 0, true), (5, 1, 0, true), (10, 1, 0, true)]),
+        (
+            "a deposed leader has acknowledged the first",
+            &[
+                (5, 1, 0, true),
+                (15, 1, 0, true),
+                (10, 1, 0, true),
+                (15, 1, 0, true),
+                (10, 1, 0, false),
+            ],
+        ),
         ("another leader in between", &[(5, 1, 0, true), (5, 3, LATE, true), (5, 3, LATE, false)]),
         ("long after the takeover", &[(0, 1, 0, false), (5, 1, LATE, false)]),
         ("across the end of that time", &[(5, 1, 0, true), (10, 1, LATE, true)]),
