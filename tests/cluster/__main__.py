@@ -2,6 +2,7 @@
 
 import argparse
 import contextlib
+import functools
 import itertools
 import os
 import random
@@ -14,16 +15,16 @@ from pathlib import Path
 
 from report import Report, say
 
-from . import faults, joining, machine, operating, scenarios, selftest
+from . import faults, joining, listeners, machine, operating, parking, scenarios, selftest
 from .launch import ARRANGEMENTS, Cluster, install
 from .nodes import CorelogBroker
 from .stage import Options, Stage
 
-# The short form: faults and scenarios of each arrangement.
+# The short form: faults and scenarios of each arrangement. Scenarios joined by + share one check.
 QUICK = {
     "corelog": (
         [("kill", "leader"), ("wipe", "coordinator"), ("partition", "leader")],
-        ["rack-fetch", "rolling-restart"]),
+        ["rack-fetch", "leader-hints+quota", "rolling-restart"]),
     "corelog-leads": ([("kill", "leader")], []),
     "java-leads": ([("stop", "coordinator")], []),
 }
@@ -115,8 +116,16 @@ def run_scenarios(report: Report, options: Options, chosen: argparse.Namespace) 
                 if scenario != "all-killed" or "java" not in ARRANGEMENTS[name]:
                     stage.test(scenario, body)
         operating.run(report, options, name)
+        parking.run(report, options, name)
+        listeners.run(report, options, name)
+    joining.run_static(report, options)
     joining.run_refusals(report, options)
     joining.run_snapshot(report, options)
+
+
+def play(names: list[str], stage: Stage) -> None:
+    for name in names:
+        scenarios.SCENARIOS[name](stage)
 
 
 def run_quick(report: Report, options: Options, chosen: argparse.Namespace) -> None:
@@ -125,7 +134,7 @@ def run_quick(report: Report, options: Options, chosen: argparse.Namespace) -> N
         with Stage(report, options, name, kinds=ARRANGEMENTS[name]) as stage:
             faults.run(stage, pairs)
             for scenario in names:
-                stage.test(scenario, scenarios.SCENARIOS[scenario])
+                stage.test(scenario, functools.partial(play, scenario.split("+")))
     joining.run_refusals(report, options)
 
 

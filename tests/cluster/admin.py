@@ -19,6 +19,7 @@ T = TypeVar("T")
 
 PATIENCE_S = 120
 REQUEST_S = 10
+CLIENT_ID = "cluster-tests"
 MESSAGES = {
     name: message for module in (admin, metadata, producer, fetch, group, offsets)
     for name, message in vars(module).items() if name.endswith(("Request", "Response"))}
@@ -50,7 +51,7 @@ def until(attempt: Callable[[], T], seconds: float = PATIENCE_S) -> T:
 
 def ask(node: Node, api: str, version: int, **fields: object) -> Any:
     request = built(MESSAGES[f"{api}Request"], version, fields)
-    request.with_header(1, "cluster-tests")
+    request.with_header(1, CLIENT_ID)
     try:
         with socket.create_connection((node.host, node.port), timeout=REQUEST_S) as connection:
             connection.sendall(request.encode(version=version, header=True, framed=True))

@@ -1,12 +1,13 @@
-"""Brokers that join a cluster: from a snapshot, or not at all."""
+"""Brokers that join a cluster: by its voters, formatted, from a snapshot, or not at all."""
 
 import re
 import shlex
+import subprocess
 
 from report import Report
 
 from .admin import ask, partitions, require, until
-from .nodes import Node
+from .nodes import START_S, Node, random_id
 from .scenarios import expect_numbers, send_all
 from .stage import Options, Stage
 
@@ -16,6 +17,11 @@ AUTHORIZER = {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users": "User:ANONYMOUS",
 }
+# User:alice may read the topic `secret` from any host.
+ACL = {"resource_type": 2, "resource_name": "secret", "resource_pattern_type": 3,
+       "principal": "User:alice", "host": "*", "operation": 3, "permission_type": 3}
+SECURITY_DISABLED = 54
+CONTROLLERS = 2
 TRIMMING = {
     "metadata.log.max.record.bytes.between.snapshots": 4096,
     "metadata.log.segment.ms": 2000,
@@ -50,8 +56,13 @@ def first_broker(stage: Stage) -> Node:
 
 
 def acls(stage: Stage) -> None:
-    """A running broker exits at the first ACL, and starts only once there is none."""
+    """A broker creates no ACL, exits at one of the controllers, and starts only without any."""
     broker = first_broker(stage)
+    result, = until(lambda: ask(broker, "CreateAcls", 3, creations=[ACL])).results
+    assert result.error_code == SECURITY_DISABLED, f"{broker} responds to CreateAcls with {result}"
+    # The topic follows any ACL in the metadata log, so a broker that lists it has met none.
+    stage.admin.create("unguarded", [(broker.id,)])
+    assert broker.is_running, f"{broker} has ended: {broker.output()[-400:]}"
     rule = ["--bootstrap-controller", stage.cluster.quorum, "--allow-principal", "User:alice",
             "--operation", "Read", "--topic", "secret"]
     stage.cluster.tool(ACLS, "--add", *rule)
@@ -110,6 +121,65 @@ def trimmed_metadata(stage: Stage) -> None:
         assert until(lambda broker=broker: partitions(broker)) == expected
         assert all(one.topic != "deleted" for one in expected)
     expect_numbers(stage, "kept", list(range(6)))
+
+
+def voters(stage: Stage) -> None:
+    """Brokers find the leader of a static quorum, and its successor."""
+    cluster, admin = stage.cluster, stage.admin
+    brokers = [cluster.add_broker("corelog") for _ in range(2)]
+    cluster.start_all(brokers)
+    first, second = (broker.id for broker in brokers)
+    admin.create("voted", [(first,)])
+    send_all(stage, "voted", range(3))
+    active = admin.active_controller()
+    active.kill()
+    admin.reassign("voted", [(second, first)])
+    expect_numbers(stage, "voted", list(range(3)))
+    active.start()
+
+
+def format_directory(stage: Stage, node: Node, cluster_id: str) -> str:
+    """Returns the `meta.properties` that `corelog format` writes."""
+    node.write_properties()
+    done = subprocess.run(
+        [stage.cluster.binary, "format", "--cluster-id", cluster_id, "--config", node.properties],
+        text=True, capture_output=True, check=False, timeout=START_S)
+    assert done.returncode == 0, f"corelog format: {done.stderr}"
+    return (node.data / "meta.properties").read_text()
+
+
+def formatted(stage: Stage) -> None:
+    """`corelog format` pins the cluster id: the broker joins that cluster and no other."""
+    broker, other = stage.cluster.add_broker("corelog"), random_id()
+    meta = broker.data / "meta.properties"
+
+    def tell_id() -> None:
+        """A controller that has just started refuses this until it has the metadata."""
+        for node in stage.cluster.controllers:
+            response = ask(node, "DescribeCluster", 1, endpoint_type=CONTROLLERS)
+            require(response.error_code == 0, f"{node} responds with {response}")
+
+    until(tell_id)
+    written = format_directory(stage, broker, other)
+    broker.launch()
+    refusal(stage, broker, other)
+    assert meta.read_text() == written, f"the refused {broker} has changed {meta}"
+    broker.wipe()
+    written = format_directory(stage, broker, stage.cluster.id)
+    broker.start()
+    stage.admin.create("formatted", [(broker.id,)])
+    send_all(stage, "formatted", range(3))
+    expect_numbers(stage, "formatted", list(range(3)))
+    ids = re.findall(r"(?m)^(?:cluster|node|directory)\.id=.*", written)
+    assert len(ids) == 3, f"corelog format has written {written}"
+    assert set(ids) <= set(meta.read_text().splitlines()), f"{broker} has changed one of {ids}"
+
+
+def run_static(report: Report, options: Options) -> None:
+    with Stage(report, options, "static", is_loaded=False, kinds=(), controllers=3,
+               is_static=True) as stage:
+        stage.test("voters", voters)
+        stage.test("formatted", formatted)
 
 
 def run_refusals(report: Report, options: Options) -> None:

@@ -73,7 +73,8 @@ class Cluster:
 
     `settings` go to all brokers, `corelog_settings` to Corelog's, and `controller_settings` to the
     controllers. A node's own `settings` take effect at its next start. With `is_isolated` each node
-    has its own network namespace and disk where the machine allows it; see machine.py.
+    has its own network namespace and disk where the machine allows it; see machine.py. With
+    `is_static` all nodes have `controller.quorum.voters`, and no controller's disk is replaceable.
     """
 
     def __init__(
@@ -81,11 +82,12 @@ class Cluster:
             kinds: Sequence[str] = ARRANGEMENTS["corelog"], *, controllers: int = 1,
             settings: Settings | None = None, corelog_settings: Settings | None = None,
             controller_settings: Settings | None = None, features: Sequence[str] = FEATURES,
-            is_isolated: bool = False) -> None:
+            is_isolated: bool = False, is_static: bool = False) -> None:
         self.binary, self.directory = Path(binary).resolve(), Path(directory).resolve()
         self.kinds, self.quorum_size, self.features = kinds, controllers, features
         self.settings, self.corelog_settings = settings or {}, corelog_settings or {}
         self.controller_settings, self.is_isolated = controller_settings or {}, is_isolated
+        self.is_static = is_static
         self.id = random_id()
         self.controllers: list[Controller] = []
         self.brokers: list[Node] = []
@@ -135,24 +137,27 @@ class Cluster:
             if self.is_isolated:
                 self.controllers[-1].isolate()
         voters = ",".join(f"{node.id}@{node.address}:{random_id()}" for node in self.controllers)
+        initial = [] if self.is_static else ["--initial-controllers", voters]
         features = [word for feature in self.features for word in ("--feature", feature)]
         for node in self.controllers:
             node.settings = self.base_settings(node, "CONTROLLER") | JAVA | {
                 "process.roles": "controller",
                 "auto.leader.rebalance.enable": "false",
                 # A controller with a new disk replaces its earlier self among the voters.
-                "controller.quorum.auto.join.enable": "true",
+                "controller.quorum.auto.join.enable": str(not self.is_static).lower(),
             } | self.controller_settings
-            self.format_controller(node, "--initial-controllers", voters, *features)
+            self.format_controller(node, *initial, *features)
         self.start_all(self.controllers)
 
     def base_settings(self, node: Node, listener: str) -> Settings:
-        return COMMON | {
+        voters = ",".join(f"{one.id}@{one.address}" for one in self.controllers)
+        quorum: Settings = ({"controller.quorum.voters": voters} if self.is_static
+                            else {"controller.quorum.bootstrap.servers": self.quorum})
+        return COMMON | quorum | {
             "node.id": node.id,
             "log.dirs": node.data,
             "listeners": f"{listener}://{node.address}",
             "advertised.listeners": f"{listener}://{node.address}",
-            "controller.quorum.bootstrap.servers": self.quorum,
         }
 
     def add_broker(self, kind: str, node_id: int | None = None) -> Node:

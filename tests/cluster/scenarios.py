@@ -4,13 +4,16 @@ import json
 import signal
 import time
 from collections.abc import Callable
+from typing import Any
 
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
+from kafka.record import MemoryRecordsBuilder
 from report import say
 
 from . import replicas
-from .admin import PATIENCE_S, Partition, ask, partitions, require, until
+from .admin import CLIENT_ID, PATIENCE_S, Partition, ask, partitions, require, until
 from .faults import OUTAGE_S
+from .nodes import Node
 from .stage import Stage
 from .workload import LEDGER, Ledger, client_settings, compare
 
@@ -173,6 +176,76 @@ def rack_fetch(stage: Stage) -> None:
     assert numbers == list(range(len(numbers))), "the follower serves other records"
 
 
+def produce(node: Node, topic: str, size: int) -> Any:
+    """The response to one Produce 10 request, with a record of that size for partition 0."""
+    batch = MemoryRecordsBuilder(magic=2, compression_type=0, batch_size=2 * RECORD_BYTES)
+    batch.append(timestamp=None, key=b"0", value=bytes(size))
+    batch.close()
+    parts = [{"index": 0, "records": bytes(batch.buffer())}]
+    return ask(node, "Produce", 10, transactional_id=None, acks=-1, timeout_ms=8000,
+               topic_data=[{"name": topic, "partition_data": parts}])
+
+
+def leader_hints(stage: Stage) -> None:
+    """A Produce to a follower and a Fetch with an old epoch get the current leader (KIP-951)."""
+    topic, leader = "hinted", stage.cluster.broker(2)
+    stage.admin.create(topic, [(1, 2, 3)])
+    stage.admin.reassign(topic, [(2, 1, 3)])
+    stage.admin.settle()
+    described, = until(lambda: ask(leader, "Metadata", 12, topics=[{"name": topic}])).topics
+    epoch = described.partitions[0].leader_epoch
+    stale = [{"topic_id": str(described.topic_id), "partitions": [{
+        "partition": 0, "current_leader_epoch": epoch - 1, "fetch_offset": 0,
+        "last_fetched_epoch": -1, "log_start_offset": -1, "partition_max_bytes": RECORD_BYTES}]}]
+
+    def require_hint(node: Node, response: Any, part: Any, code: int) -> None:
+        hint = part.current_leader
+        found = (part.error_code, hint and (hint.leader_id, hint.leader_epoch), [
+            (one.node_id, one.host, one.port, one.rack) for one in response.node_endpoints or ()])
+        expected = (code, (leader.id, epoch), [(leader.id, leader.host, leader.port, "rack-2")])
+        require(found == expected, f"{node} responds with {found}, not {expected}")
+
+    def attempt() -> None:
+        for node in stage.cluster.brokers:
+            response = ask(node, "Fetch", 16, max_bytes=RECORD_BYTES, session_epoch=-1,
+                           topics=stale)
+            require_hint(node, response, response.responses[0].partitions[0],
+                         KafkaError.FENCED_LEADER_EPOCH)
+            if node is not leader:
+                response = produce(node, topic, 1)
+                require_hint(node, response, response.responses[0].partition_responses[0],
+                             KafkaError.NOT_LEADER_FOR_PARTITION)
+
+    until(attempt)
+    stage.admin.delete(topic)
+
+
+def quota(stage: Stage) -> None:
+    """A quota that is set through broker 1 throttles a producer at broker 2 until it is removed."""
+    topic, first, second = "throttled", stage.cluster.broker(1), stage.cluster.broker(2)
+    stage.admin.create(topic, [(2,)])
+
+    def alter(is_removed: bool) -> None:
+        entity = [{"entity_type": "client-id", "entity_name": CLIENT_ID}]
+        ops = [{"key": "producer_byte_rate", "value": 1000.0, "remove": is_removed}]
+        result, = ask(first, "AlterClientQuotas", 1, validate_only=False,
+                      entries=[{"entity": entity, "ops": ops}]).entries
+        require(result.error_code == 0, f"altering the quota: {result}")
+
+    def attempt(is_throttled: bool) -> None:
+        response = produce(second, topic, RECORD_BYTES)
+        code = response.responses[0].partition_responses[0].error_code
+        require(code == 0 and (response.throttle_time_ms > 0) == is_throttled,
+                f"{second} responds with error {code} and throttle {response.throttle_time_ms}")
+
+    until(lambda: attempt(is_throttled=False))
+    until(lambda: alter(is_removed=False))
+    until(lambda: attempt(is_throttled=True))
+    until(lambda: alter(is_removed=True))
+    until(lambda: attempt(is_throttled=False))
+    stage.admin.delete(topic)
+
+
 def hosted(stage: Stage, broker: int, topic: str) -> int:
     """The number of the topic's replicas in the broker's directories."""
     response = ask(stage.cluster.broker(broker), "DescribeLogDirs", 2, topics=None)
@@ -237,6 +310,8 @@ def reassignment(stage: Stage) -> None:
 
 SCENARIOS: dict[str, Callable[[Stage], None]] = {
     "rack-fetch": rack_fetch,
+    "leader-hints": leader_hints,
+    "quota": quota,
     "rolling-restart": rolling_restart,
     "preferred-election": preferred_election,
     "min-isr": min_isr,

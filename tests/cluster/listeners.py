@@ -1,0 +1,91 @@
+"""Brokers with one listener for clients and one for each other, as in docs/cluster.md."""
+
+from collections.abc import Callable, Sequence
+
+from broker import free_port
+from confluent_kafka import Producer
+from report import Report
+
+from .admin import PATIENCE_S, ask, require, until
+from .launch import ARRANGEMENTS
+from .nodes import CorelogBroker, Node
+from .operating import scrape
+from .scenarios import leader_hints
+from .stage import Options, Stage
+from .workload import SPREAD_REPLICAS, Workload, client_settings, compare
+
+CONNECTIONS = "kafka_server_socket_server_metrics_connection_count"
+
+
+def start_brokers(stage: Stage, kinds: Sequence[str]) -> None:
+    """A node's `address` is that of its listener for clients."""
+    if stage.cluster.brokers:
+        return
+    for node in map(stage.cluster.add_broker, kinds):
+        listeners = f"CLIENTS://{node.address},BROKERS://{node.host}:{free_port()}"
+        node.settings |= {
+            "listeners": listeners,
+            "advertised.listeners": listeners,
+            "listener.security.protocol.map":
+                "CLIENTS:PLAINTEXT,BROKERS:PLAINTEXT,CONTROLLER:PLAINTEXT",
+            "inter.broker.listener.name": "BROKERS",
+        }
+    stage.cluster.start_all(stage.cluster.brokers)
+
+
+def connections(node: Node, listener: str) -> float:
+    prefix = f"{CONNECTIONS}{{listener={listener},"
+    return sum(count for name, count in scrape(node).items() if name.startswith(prefix))
+
+
+def commit_one_record_each(stage: Stage, topic: str) -> None:
+    """The producer disconnects on return."""
+    producer = Producer(client_settings(stage.cluster, topic) | {"transactional.id": topic})
+    producer.init_transactions(PATIENCE_S)
+    producer.begin_transaction()
+    for index in range(len(SPREAD_REPLICAS)):
+        producer.produce(topic, b"", b"0", index)
+    producer.commit_transaction(PATIENCE_S)
+
+
+def separation(stage: Stage) -> None:
+    """Clients learn only their listener, and records and markers travel over the other."""
+    topic, brokers = "spread", stage.cluster.brokers
+    stage.admin.create(topic, SPREAD_REPLICAS, min_insync_replicas=3)
+    commit_one_record_each(stage, topic)
+
+    def attempt() -> None:
+        for partition in stage.admin.await_partitions(topic, lambda one: len(one.isr) == 3):
+            records = compare(stage.admin, partition).committed()
+            require(records == [(0, 0)], f"{partition} has the committed records {records}")
+        for node in brokers:
+            listed = {one.port for one in ask(node, "Metadata", 9, topics=[]).brokers}
+            require(listed == {one.port for one in brokers}, f"{node} lists the ports {listed}")
+            if isinstance(node, CorelogBroker):
+                clients, peers = connections(node, "CLIENTS"), connections(node, "BROKERS")
+                require(clients == 0 and peers >= len(brokers) - 1,
+                        f"{node} has {clients} connections of clients and {peers} of brokers")
+
+    until(attempt)
+    leader_hints(stage)
+
+
+def workload(stage: Stage) -> None:
+    """Groups, and transactions in both protocols."""
+    load = Workload(stage.admin, stage.options.per_tick)
+    try:
+        load.start()
+        load.finish()
+    finally:
+        load.close()
+
+
+def run(report: Report, options: Options, arrangement: str) -> None:
+    with Stage(report, options, f"{arrangement}/listeners", kinds=(), is_loaded=False,
+               is_isolated=False) as stage:
+        for body in (separation, workload):
+            def started(stage: Stage, body: Callable[[Stage], None] = body) -> None:
+                start_brokers(stage, ARRANGEMENTS[arrangement])
+                body(stage)
+
+            stage.test(body.__name__, started)
