@@ -243,7 +243,10 @@ impl Leader {
         let has_committed = follower.offset()? >= view.high.max(self.epoch_start);
         // A high watermark that stands still says nothing about lag (KAFKA-19996).
         let keeps_up = !self.is_under_min_isr(view) || follower.is_caught_up(view);
-        if !(has_committed && keeps_up && follower.is_eligible(view)) {
+        // Below the log start offset no epoch can confirm a record, so the follower drops those.
+        let fetch = follower.fetch()?;
+        let is_confirmed = fetch.offset > view.start || fetch.log_start >= view.start;
+        if !(has_committed && keeps_up && is_confirmed && follower.is_eligible(view)) {
             return None;
         }
         self.propose(|follower| follower.is_in_isr || follower.id == id, view)

@@ -100,6 +100,19 @@ fn a_follower_joins_when_it_has_all_committed_records() {
 }
 
 #[test]
+fn a_follower_joins_only_without_records_that_the_leader_cannot_confirm() {
+    // The log ends at 10. The log start offsets of the leader and of broker 3.
+    for (start, theirs, joins) in [(10, 4, false), (10, 10, true), (9, 4, true)] {
+        let mut rig = Rig::new(&[1, 2], 2, 4, 10);
+        rig.fetch(2, 10);
+        rig.facts.start = start;
+        rig.receive(FollowerFetch { log_start: Offset(theirs), ..fetch(3, 10, 10) })
+            .expect("current");
+        assert_eq!(!rig.proposed().is_empty(), joins, "{start} {theirs}");
+    }
+}
+
+#[test]
 fn one_proposal_is_pending_and_it_names_the_broker_epochs() {
     let mut rig = Rig::new(&[1, 2], 2, 0, 10);
     (0..2).for_each(|_| rig.fetch(3, 10));
