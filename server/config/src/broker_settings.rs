@@ -121,14 +121,14 @@ const MACHINE: &[Setting] = &[
 ];
 
 const TOPICS: &[Setting] = &[
-    row("num.partitions", int(1, INT_MAX).of(Unit::Count))
-        .default("1")
-        .doc("How many partitions a topic gets whose creator does not say. In a cluster, only for \
-         automatic creation; otherwise the controllers' value counts."),
-    row("default.replication.factor", int(1, i16::MAX as i64).of(Unit::Count))
-        .default("1")
-        .doc("How many replicas a topic gets whose creator does not say. In a cluster, only for \
-         automatic creation; otherwise the controllers' value counts."),
+    row("num.partitions", int(1, INT_MAX).of(Unit::Count)).default("1").doc(
+        "How many partitions a topic gets whose creator does not say. In a cluster, only for \
+         automatic creation; otherwise the controllers' value counts.",
+    ),
+    row("default.replication.factor", int(1, i16::MAX as i64).of(Unit::Count)).default("1").doc(
+        "How many replicas a topic gets whose creator does not say. In a cluster, only for \
+         automatic creation; otherwise the controllers' value counts.",
+    ),
     row("clamp.replication.factor", Kind::Bool).default("false").doc(
         "Create a topic with as many replicas as there are brokers when more are asked for, \
          instead of refusing it. On under `--dev`.",
@@ -136,10 +136,10 @@ const TOPICS: &[Setting] = &[
     row("auto.create.topics.enable", Kind::Bool)
         .default("true")
         .doc("Create a topic when a client asks for one that does not exist and wants it created."),
-    row("delete.topic.enable", Kind::Bool)
-        .default("true")
-        .doc("Let clients delete topics; otherwise they are refused. In a cluster the controllers' \
-         value counts."),
+    row("delete.topic.enable", Kind::Bool).default("true").doc(
+        "Let clients delete topics; otherwise they are refused. In a cluster the controllers' \
+         value counts.",
+    ),
     row("log.retention.check.interval.ms", long(1, LONG_MAX).of(Unit::Millis))
         .default("5m")
         .doc("How often to look for segments that are too old or too many."),
