@@ -20,6 +20,8 @@ const CONTROLLERS: i8 = 2;
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// The time after which a start says that it waits.
 const QUIET: Duration = Duration::from_secs(2);
+/// The time for which a formatted broker waits for controllers without metadata to elect a leader.
+const ELECTION: Duration = Duration::from_secs(15);
 
 /// The result of one question to a controller.
 #[derive(Debug)]
@@ -27,6 +29,8 @@ enum Probe {
     ClusterId(String),
     /// It answers, but withholds the id: it is older than Kafka 3.7, or has an authorizer.
     Withheld(String),
+    /// The controller may tell the id once its quorum has a leader.
+    Early(String),
     Failed(String),
 }
 
@@ -108,7 +112,8 @@ fn ask_controllers(
         match (probes.recv_timeout(RETRY_PAUSE).ok(), is_known) {
             (Some((address, Probe::ClusterId(id))), _) => return Ok(Some((address, id))),
             (Some((_, Probe::Withheld(_))), true) => return Ok(None),
-            (Some((address, Probe::Withheld(why) | Probe::Failed(why))), _) => {
+            (Some((_, Probe::Early(_))), true) if started.elapsed() >= ELECTION => return Ok(None),
+            (Some((address, Probe::Withheld(why) | Probe::Early(why) | Probe::Failed(why))), _) => {
                 failures.insert(address, why);
             }
             (None, _) => {}
@@ -147,6 +152,10 @@ fn probe(address: &Address, timeout: Duration) -> Probe {
             ErrorCode::MismatchedEndpointType => {
                 Probe::Failed(format!("{address} is a broker's listener, not a controller's"))
             }
+            ErrorCode::UnsupportedVersion => Probe::Early(format!(
+                "{address} has no metadata yet (with a metadata.version below 3.7, run \
+                 `corelog format` first)"
+            )),
             code => withheld(&code),
         },
         Err(ClientError::Versions { .. } | ClientError::Request { .. }) => {
