@@ -126,6 +126,7 @@ def inflict(fault: str, target: str, stage: Stage) -> None:
     time.sleep(stage.chance.random())
     node = TARGETS[target](stage)
     stage.note(f"{fault}: {node}")
+    stage.workload.reader.may_read_stale = fault in ("pause", "partition")
     FAULTS[fault](stage, node)
 
 

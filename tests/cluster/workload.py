@@ -250,7 +250,11 @@ def bounded(call: Callable[..., object], *arguments: object) -> None:
 
 
 class Reader(Client):
-    """A member of a classic group. Before each commit it checks the previous one."""
+    """A member of a classic group. Before each commit it checks the previous one.
+
+    A deposed coordinator, Kafka's too, serves old offsets until it learns of its successor. While
+    `may_read_stale` the reader asks again without committing, so a lost commit stops its progress.
+    """
 
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster, "reader")
@@ -258,6 +262,7 @@ class Reader(Client):
         self.seen: list[set[Numbered]] = [set() for _ in INDEXES]
         self.positions = [-1 for _ in INDEXES]
         self.committed = list(self.positions)
+        self.may_read_stale = False
         self.consumer = member(self, self.group)
         self.consumer.subscribe([LEDGER])
 
@@ -271,6 +276,9 @@ class Reader(Client):
         for one in self.consumer.committed([TopicPartition(LEDGER, n) for n in INDEXES], CALL_S):
             if one.error is None and self.committed[one.partition] >= 0:
                 name = f"{self.group} in {LEDGER}-{one.partition}"
+                if self.may_read_stale and one.offset < self.committed[one.partition]:
+                    self.settings["logger"].warning("reads a stale offset of %s", name)
+                    return
                 checks.check_offset(name, self.committed[one.partition], one.offset)
         offsets = [TopicPartition(LEDGER, *place) for place in enumerate(self.positions)]
         for one in self.consumer.commit(offsets=offsets, asynchronous=False):
