@@ -63,8 +63,8 @@ def server(*command):
             process.terminate()
 
 
-def prometheus(folder):
-    (folder / "alerts.yml").write_text(run(BINARY, "generate", "alerts"))
+def prometheus(folder, rules=None):
+    (folder / "alerts.yml").write_text(rules or run(BINARY, "generate", "alerts"))
     print(run("promtool", "check", "rules", folder / "alerts.yml").strip())
     config = {
         "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
@@ -91,10 +91,11 @@ def rules_are_evaluated():
     return groups and all(rule["health"] == "ok" for rule in groups[0]["rules"])
 
 
-def check_running_broker():
+def check_running_broker(topic_flags=""):
     expect("the broker is ready", lambda: get(f"{HTTP}/readyz"))
-    client("topic create events --partitions 4")
-    client("group reset readers --topic events --to earliest")
+    client(f"topic create events --partitions 4 {topic_flags}")
+    for number in range(3):  # one for each broker of a cluster to coordinate
+        client(f"group reset readers-{number} --topic events --to earliest")
     for panel in json.loads(run(BINARY, "generate", "dashboard"))["panels"]:
         for target in panel.get("targets", []):
             expect(f"panel: {panel['title']}", lambda: has_data(target["expr"]), traffic)
@@ -116,4 +117,5 @@ def main():
         expect("the broker is missed", lambda: has_data('ALERTS{alertname="CorelogDown"}'))
 
 
-main()
+if __name__ == "__main__":
+    main()
