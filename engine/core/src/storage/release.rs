@@ -109,6 +109,11 @@ impl Releasing {
         logs.binary_search_by_key(&slot, |(slot, _)| *slot).is_ok()
     }
 
+    /// Whether the disk had no room for the last manifest write.
+    pub(super) fn lacks_room(&self) -> bool {
+        matches!(self.stage, Stage::Waiting(_))
+    }
+
     pub(crate) fn is_idle(&self) -> bool {
         matches!(self.stage, Stage::Idle)
     }
@@ -361,6 +366,7 @@ impl Storage {
         match outcome {
             Outcome::Failed(Failure::Full) => {
                 self.flusher.releasing.stage = Stage::Waiting(writing);
+                self.remove_deferred(cx);
                 return self.disk_full();
             }
             Outcome::Failed(failure) => {

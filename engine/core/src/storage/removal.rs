@@ -114,13 +114,18 @@ impl Storage {
     /// A manifest write is durable in all its parts.
     pub(super) fn departures_recorded(&mut self, cx: &mut Context<'_>) {
         self.departed.recording.clear();
+        self.remove_deferred(cx);
+    }
+
+    pub(super) fn remove_deferred(&mut self, cx: &mut Context<'_>) {
         for partition in std::mem::take(&mut self.departed.deferred) {
             self.remove_directory(partition, cx);
         }
     }
 
     pub(super) fn remove_directory(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
-        if !self.departed.is_recorded(partition) {
+        // On a full disk, the manifest may need the space of these files.
+        if !self.departed.is_recorded(partition) && !self.flusher.releasing.lacks_room() {
             self.departed.deferred.insert(partition);
             return;
         }
