@@ -85,8 +85,12 @@ impl Awaited {
     pub(super) fn needs_retry(&mut self, batch: &ProducerFields, now: Now) -> bool {
         match self.batches.get_mut(&batch.id).filter(|known| known.epoch == batch.epoch) {
             Some(known) if known.first == batch.first => return false,
-            // The awaited batch is not retried: a deposed leader has acknowledged it.
-            Some(known) if known.behind == Some(batch.first) => {
+            // The awaited batch is not retried: a deposed leader has acknowledged it. Until its
+            // retry is overdue, this one may be a delayed copy from a closed connection.
+            Some(known)
+                if known.behind == Some(batch.first)
+                    && !(0..RETRY_MS).contains(&now.wall.ms_since(known.refused)) =>
+            {
                 (known.first, known.behind) = (batch.first, None);
                 return false;
             }

@@ -205,7 +205,7 @@ fn a_first_batch_is_not_overtaken_outside_of_transactions_either() {
 
 /// Whether a batch of `ID` must be retried, so many milliseconds after the start.
 fn needs_retry(producers: &mut Producers, first: i32, leader: i32, ms: u64) -> bool {
-    let now = Now { instant: Instant(0).plus_ms(ms), wall: NOW };
+    let now = Now { instant: Instant(0).plus_ms(ms), wall: Timestamp(NOW.0 + ms as i64) };
     producers.needs_retry(
         &batch(ID.0, 0, first, 5, 0),
         Decision::default(),
@@ -230,7 +230,8 @@ fn after_a_takeover_an_unknown_producer_retries_once() {
                 (15, 1, 0, true),
                 (10, 1, 0, true),
                 (15, 1, 0, true),
-                (10, 1, 0, false),
+                (10, 1, 0, true),
+                (10, 1, 5_000, false),
             ],
         ),
         ("another leader in between", &[(5, 1, 0, true), (5, 3, LATE, true), (5, 3, LATE, false)]),
