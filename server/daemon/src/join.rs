@@ -108,18 +108,19 @@ fn ask_controllers(
     let silent = |address: &Address| (address.clone(), format!("{address} has not answered"));
     let mut failures: BTreeMap<_, _> = cluster.controllers.iter().map(silent).collect();
     let (started, mut has_warned) = (Instant::now(), false);
+    let limit = Duration::from_millis(cluster.registration_timeout_ms);
+    let election = ELECTION.min(limit / 2);
     while !stop.is_requested() {
         match (probes.recv_timeout(RETRY_PAUSE).ok(), is_known) {
             (Some((address, Probe::ClusterId(id))), _) => return Ok(Some((address, id))),
             (Some((_, Probe::Withheld(_))), true) => return Ok(None),
-            (Some((_, Probe::Early(_))), true) if started.elapsed() >= ELECTION => return Ok(None),
+            (Some((_, Probe::Early(_))), true) if started.elapsed() >= election => return Ok(None),
             (Some((address, Probe::Withheld(why) | Probe::Early(why) | Probe::Failed(why))), _) => {
                 failures.insert(address, why);
             }
             (None, _) => {}
         }
         let causes = || failures.values().cloned().collect::<Vec<_>>().join(", ");
-        let limit = Duration::from_millis(cluster.registration_timeout_ms);
         if started.elapsed() >= limit {
             return Err(Refusal::new(
                 format!("no controller has answered within {limit:?}: {}", causes()),
