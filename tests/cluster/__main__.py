@@ -17,7 +17,7 @@ from report import Report, say
 
 from . import faults, joining, listeners, machine, operating, parking, scenarios, selftest
 from .launch import ARRANGEMENTS, Cluster, install
-from .nodes import CorelogBroker
+from .nodes import CorelogBroker, kill_all
 from .stage import Options, Stage
 
 # The short form: faults and scenarios of each arrangement. Scenarios joined by + share one check.
@@ -173,6 +173,9 @@ def on_signal(*_: object) -> None:
 
 
 if __name__ == "__main__":
-    status = main()
+    try:
+        status = main()
+    finally:
+        kill_all()
     sys.stdout.flush()
     os._exit(status)  # librdkafka's destructors would wait for the brokers

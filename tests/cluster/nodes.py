@@ -28,6 +28,14 @@ JVM = [
     "-Dorg.slf4j.simpleLogger.showDateTime=true",
     "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS"]
 
+LAUNCHED: list[subprocess.Popen[bytes]] = []
+
+
+def kill_all() -> None:
+    """For the nodes that a signal has left behind, by interrupting their cluster's `close`."""
+    for process in LAUNCHED:
+        process.kill()
+
 
 def java(heap: str, log_level: str) -> list[str]:
     """The command of a JVM with Kafka's jars and the classes of tests/clients/java."""
@@ -100,6 +108,7 @@ class Node:
             self.process = subprocess.Popen(
                 [*enter, *self.command()], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                 env=os.environ | {"TZ": "UTC"})
+        LAUNCHED.append(self.process)
 
     def output(self) -> str:
         """The log since the latest launch."""
