@@ -285,7 +285,7 @@ def coordinators(stage: Stage) -> None:
 def unknown_end(stage: Stage) -> None:
     """A leader under its minimum ISR starts an epoch above its high watermark."""
     first, second, _ = stage.cluster.brokers
-    stage.admin.create("short", [(1, 2), (3,)], min_insync_replicas=2)
+    stage.admin.create("short", [(1, 2), (3, 1)], min_insync_replicas=2)
     corelog(stage, "produce short -p 0", given=lines(range(3)))
     corelog(stage, "group reset waiting --topic short --to 1")
     second.stop()
