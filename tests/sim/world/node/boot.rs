@@ -81,7 +81,11 @@ impl Node {
                 BootStep::Perform(effects) => answers = self.carry_out(env, on, &effects)?,
                 BootStep::Ready(recovered) => {
                     let report = &recovered.report;
-                    if report.offline.iter().any(|(_, why)| !self.is_injected(env, on, why)) {
+                    let is_excused = |(partition, why): &(_, String)| {
+                        self.is_injected(env, on, why)
+                            || self.removed_unrecorded.contains(partition)
+                    };
+                    if !report.offline.iter().all(is_excused) {
                         return broken(format!("offline: {report:?}"));
                     }
                     if report

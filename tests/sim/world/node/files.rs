@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use corelog_core::file::{JournalFile, ManifestName};
-use corelog_core::id::{EffectId, ShardId};
+use corelog_core::id::{EffectId, ShardId, TopicPartition};
 use corelog_core::io::effect::FileAction;
 use corelog_core::io::event::{Event, Failure, Outcome};
 use corelog_core::log::Allocation;
@@ -134,6 +134,7 @@ impl Node {
                 disk.remove(|name| name == Name::Segment(segment) || name == Name::Index(segment))
             }),
             FileAction::RemovePartition(partition) => {
+                self.note_removal(shard, partition);
                 self.change(shard, |disk| disk.remove(|name| name.partition() == Some(partition)))
             }
             FileAction::Rescue(file, bytes) => self.replace(shard, Name::Rescue(file), &bytes),
@@ -142,6 +143,13 @@ impl Node {
             FileAction::RemoveSnapshot(id) => {
                 self.change(shard, |disk| disk.remove(|name| name == Name::Snapshot(id)))
             }
+        }
+    }
+
+    fn note_removal(&mut self, shard: ShardId, partition: TopicPartition) {
+        let host = self.host(shard);
+        if (host.manifest_refused || host.draft_refused) && self.geometry.limits.cluster.is_some() {
+            self.removed_unrecorded.insert(partition);
         }
     }
 
@@ -174,7 +182,11 @@ impl Node {
                 self.end_allocation(env, shard, op, name, until, fails)
             }
             Act::Missing => Outcome::Failed(Failure::Missing),
-            Act::Draft { manifest, grows } => self.end_draft(shard, manifest, grows, fails),
+            Act::Draft { manifest, grows } => {
+                let outcome = self.end_draft(shard, manifest, grows, fails);
+                self.host(shard).draft_refused = matches!(outcome, Outcome::Failed(Failure::Full));
+                outcome
+            }
             Act::Format { op, name, grows } => {
                 let outcome = self.end_change(env, shard, op, Landing::Durable, grows, fails);
                 reports = vec![op];

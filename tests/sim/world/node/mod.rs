@@ -10,7 +10,9 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use corelog_core::file::{JournalFile, ManifestName};
-use corelog_core::id::{DirectoryIndex, EffectId, Instant, Now, ShardId, Timestamp};
+use corelog_core::id::{
+    DirectoryIndex, EffectId, Instant, Now, ShardId, Timestamp, TopicPartition,
+};
 use corelog_core::io::effect::{Effects, FileEffect};
 use corelog_core::io::event::{Event, Failure, Outcome};
 use corelog_core::io::setup::ShardSetup;
@@ -95,6 +97,8 @@ pub(crate) struct Host {
     manifest_end: u64,
     /// The disk had no room for the last append: a journal file may wait for its name there.
     manifest_refused: bool,
+    /// The same for the last draft of a manifest.
+    draft_refused: bool,
     inbox: VecDeque<Arrived>,
     turn: bool,
     tick: Option<Instant>,
@@ -127,6 +131,8 @@ pub(crate) struct Node {
     pub(crate) fuse: Option<u64>,
     /// The shards that have heard of a failed barrier of their disk.
     told_of_loss: BTreeSet<ShardId>,
+    /// The replicas whose files were removed while the manifest had no room to record that.
+    removed_unrecorded: BTreeSet<TopicPartition>,
 }
 
 impl Node {
@@ -149,6 +155,7 @@ impl Node {
             lines,
             fuse: None,
             told_of_loss,
+            removed_unrecorded: BTreeSet::new(),
         }
     }
 
@@ -213,6 +220,7 @@ impl Node {
             manifest: ManifestName { start, shard: id },
             manifest_end,
             manifest_refused: false,
+            draft_refused: false,
             inbox: VecDeque::new(),
             turn: false,
             tick: None,
