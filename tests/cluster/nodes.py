@@ -128,6 +128,9 @@ class Node:
     def send(self, number: signal.Signals) -> None:
         assert self.process and self.is_running, f"{self} has ended; {last_lines(self.log)}"
         self.process.send_signal(number)
+        if number == signal.SIGSTOP:
+            # The other threads run on until one has been scheduled to take the signal.
+            os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
     def await_exit(self) -> int:
         assert self.process is not None

@@ -36,7 +36,8 @@ class IdleTopic:
         self.written = [0 for _ in ALL]
         self.admin.create(name, [(1, 2, 3)] * COUNT, min_insync_replicas=2)
         self.producer = Producer(client_settings(stage.cluster, name) | {
-            "enable.idempotence": True, "request.timeout.ms": 4000})
+            "enable.idempotence": True, "request.timeout.ms": 4000,
+            "allow.auto.create.topics": False})
         self.write(ALL[::2])
 
     def write(self, indexes: Iterable[int]) -> None:
