@@ -66,6 +66,10 @@ pub(crate) struct Broker {
     now: Now,
     /// Partitions whose segments fail.
     pub(crate) failing: BTreeSet<TopicPartition>,
+    /// How often a manifest was replaced since the boot.
+    pub(crate) replaced_manifests: u32,
+    /// If appends to manifests wait for the test: those that do, with their shards.
+    pub(crate) held_appends: Option<Vec<(usize, FileEffect)>>,
     dead: bool,
 }
 
@@ -101,6 +105,7 @@ pub(crate) fn plan(directory: &Directory, shards: u16) -> BootPlan {
         incarnations: (0..shards).map(incarnation).collect(),
         limits: ShardLimits {
             journal_file_bytes: journal_bytes(directory),
+            manifest: directory.manifest_limits,
             cluster: directory.cluster.clone(),
             ..limits()
         },
@@ -124,8 +129,7 @@ impl Broker {
             match boot.step(std::mem::take(&mut answers)) {
                 BootStep::Perform(effects) => {
                     for effect in &effects {
-                        let answer = directory.carry_out(effect);
-                        answers.push(answer.ok_or(NotStarted::Killed)?);
+                        answers.push(directory.carry_out(effect).ok_or(NotStarted::Killed)?);
                     }
                 }
                 BootStep::Ready(mut recovered) => {
@@ -143,7 +147,6 @@ impl Broker {
                             ..Default::default()
                         }),
                     }
-                    let shards = recovered.shards.into_iter().map(Shard::new).collect();
                     let mut broker = Broker {
                         directory: directory.clone(),
                         report: recovered.report,
@@ -151,11 +154,13 @@ impl Broker {
                         peers: Vec::new(),
                         notices: Vec::new(),
                         stalled: None,
-                        shards,
+                        shards: recovered.shards.into_iter().map(Shard::new).collect(),
                         replies: BTreeMap::new(),
                         tickets: 0,
                         now: Now::default(),
                         failing: BTreeSet::new(),
+                        replaced_manifests: 0,
+                        held_appends: None,
                         dead: false,
                     };
                     broker.begin();
@@ -469,7 +474,7 @@ impl Broker {
                 events.push((at, Event::Done(write.id, Outcome::Done)));
             }
         }
-        for FileEffect { id, action } in files {
+        for FileEffect { id, action } in self.hold_appends(at, files) {
             if self.file(shard, action) {
                 events.push((at, Event::Done(id, Outcome::Done)));
             }
@@ -493,6 +498,26 @@ impl Broker {
         }
         self.replies.extend(replies);
         if self.dead { Vec::new() } else { events }
+    }
+
+    /// Keeps the appends to a manifest if they are held, and returns the other effects.
+    fn hold_appends(&mut self, at: usize, files: Vec<FileEffect>) -> Vec<FileEffect> {
+        let Some(held) = &mut self.held_appends else { return files };
+        let is_append = |file: &FileEffect| matches!(file.action, FileAction::AppendManifest(_));
+        let (appends, others): (Vec<_>, Vec<_>) = files.into_iter().partition(is_append);
+        held.extend(appends.into_iter().map(|append| (at, append)));
+        others
+    }
+
+    /// Ends the last held append to a manifest: it fails, or else it is written.
+    pub(crate) fn end_held_append(&mut self, failure: Option<Failure>) {
+        let held = self.held_appends.as_mut().and_then(Vec::pop);
+        let (at, FileEffect { id, action }) = held.expect("an append to a manifest");
+        if failure.is_none() {
+            assert!(self.file(ShardId(at as u16), action), "no kill");
+        }
+        let outcome = failure.map_or(Outcome::Done, Outcome::Failed);
+        self.settle([(at, Event::Done(id, outcome))].into());
     }
 
     fn found(&self, name: Name, at: u64, len: u64) -> Outcome {
@@ -527,6 +552,7 @@ impl Broker {
             }),
             FileAction::DraftManifest(at, bytes) => self.change(|d| d.draft(manifest, at, &bytes)),
             FileAction::ReplaceManifest(at, bytes) => {
+                self.replaced_manifests += 1;
                 self.change(|d| d.draft(manifest, at, &bytes))
                     && self.change(|d| d.replace_by_draft(manifest))
             }

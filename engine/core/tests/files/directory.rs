@@ -9,6 +9,7 @@ use corelog_core::boot::effect::{BootAnswer, BootEffect};
 use corelog_core::file::{EntryFile, JournalFile, ManifestName, RescueFile, SegmentId, SnapshotId};
 use corelog_core::id::{LeaderEpoch, TopicPartition};
 use corelog_core::io::cluster::ClusterSettings;
+use corelog_core::limits::ManifestLimits;
 
 /// A file of the core's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -51,6 +52,8 @@ pub(crate) struct Directory {
     pub(crate) fuse: Option<u32>,
     /// The size of a journal file, if it is not the default.
     pub(crate) journal_bytes: Option<u64>,
+    /// How manifests are written.
+    pub(crate) manifest_limits: ManifestLimits,
     /// `None` for a single node.
     pub(crate) cluster: Option<Arc<ClusterSettings>>,
 }

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use corelog_core::boot::effect::{BootAnswer, BootEffect, BootStep};
 use corelog_core::boot::{Boot, BootPlan, Role};
 use corelog_core::id::{DirectoryIndex, LeaderEpoch, Offset, PartitionIndex};
+use corelog_core::io::event::Failure;
 use corelog_core::metadata::record::{BrokerId, DirectoryId, LeaderRecovery, PartitionRecord};
 use corelog_core::metadata::{Image, Record};
 
 use super::broker::{Broker, TOPIC, partition, plan};
-use super::directory::Directory;
+use super::directory::{Directory, Name};
 use super::{PARTITIONS, SHARDS};
 
 /// Of each partition its replicas, as broker and directory. Directory 3 of broker 1 is recovered.
@@ -112,18 +113,74 @@ fn recovery_replays_nothing_of_the_log_that_a_replica_had_before_it_returned() {
 fn a_replica_that_returns_during_a_crash_starts_online() {
     // The published metadata are not stored, so each start finds the replica assigned again.
     for (is_flushed, is_manifest_replaced) in [(false, false), (true, false), (true, true)] {
-        let mut broker = Broker::start(&mut Directory::default(), 1).expect("fresh");
+        let mut directory = Directory::default();
+        if is_manifest_replaced {
+            // Whenever it has doubled.
+            directory.manifest_limits.least_bytes = 0;
+        }
+        let mut broker = Broker::start(&mut directory, 1).expect("fresh");
         broker.create(2);
         assert!((0..5).all(|number| broker.append(0, number)));
         broker.pass(if is_flushed { 10_000 } else { 0 });
         assert!(broker.append(0, 5));
         broker.publish(&[state(0, &[(2, 4)])]);
+        let (before, mut has_read_replacement) = (broker.replaced_manifests, false);
         for number in 0..if is_manifest_replaced { 50 } else { 1 } {
+            has_read_replacement |= broker.replaced_manifests > before;
             let mut killed = broker.directory.clone();
             let mut again = Broker::start(&mut killed, 1).expect("it starts again");
             assert_eq!(again.read(0), Ok(0), "flushed: {is_flushed}, after {number} appends");
             assert!(broker.append(1, number));
             broker.pass(10_000);
         }
+        assert_eq!(has_read_replacement, is_manifest_replaced, "flushed: {is_flushed}");
     }
+}
+
+#[test]
+fn the_removal_of_a_replica_waits_for_the_manifest_unless_the_disk_is_full() {
+    enum Step {
+        Reassign(u32),
+        /// The append to the manifest ends, with this failure.
+        End(Option<Failure>),
+    }
+    use Step::{End, Reassign};
+    const FULL: Option<Failure> = Some(Failure::Full);
+    // Each step, and whether partitions 0 and 1 have segments after it.
+    type Row<'a> = (&'a str, &'a [(Step, [bool; 2])]);
+    let table: [Row<'_>; 3] = [
+        ("with room", &[(Reassign(0), [true, true]), (End(None), [false, true])]),
+        (
+            "its own append finds no room",
+            &[(Reassign(0), [true, true]), (End(FULL), [false, true])],
+        ),
+        (
+            "an earlier append has found none",
+            &[
+                (Reassign(1), [true, true]),
+                (End(FULL), [true, false]),
+                (Reassign(0), [false, false]),
+            ],
+        ),
+    ];
+    for (name, steps) in table {
+        let mut broker = Broker::start(&mut Directory::default(), 1).expect("fresh");
+        broker.create(2);
+        assert!((0..2).all(|index| broker.append(index, 0)));
+        broker.pass(10_000);
+        broker.held_appends = Some(Vec::new());
+        for (number, (step, expected)) in steps.iter().enumerate() {
+            match step {
+                Reassign(index) => broker.publish(&[state(*index, &[(2, 4)])]),
+                End(failure) => broker.end_held_append(*failure),
+            }
+            let found = [0, 1].map(|index| has_segments(&broker.directory, index));
+            assert_eq!(found, *expected, "{name}, step {number}");
+        }
+    }
+}
+
+fn has_segments(directory: &Directory, index: u32) -> bool {
+    let mut names = directory.files.keys();
+    names.any(|name| matches!(name, Name::Segment(id) if id.partition == partition(index)))
 }
