@@ -171,3 +171,77 @@ fn probe(address: &Address, timeout: Duration) -> Probe {
 pub(crate) fn is_storable(id: &str) -> bool {
     !id.is_empty() && id.trim() == id && !id.chars().any(char::is_control)
 }
+
+#[cfg(test)]
+mod tests {
+    use std::io::{Read, Write};
+    use std::net::TcpListener;
+
+    use super::*;
+
+    /// DescribeCluster's error codes: none, CLUSTER_AUTHORIZATION_FAILED and UNSUPPORTED_VERSION.
+    const TELLS: u8 = 0;
+    const WITHHOLDS: u8 = 31;
+    const EARLY: u8 = 35;
+
+    /// A controller of cluster `theirs` that answers each connection with the next of these error
+    /// codes, and then always with the last.
+    fn mock_controller(codes: &'static [u8]) -> Address {
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+        let port = listener.local_addr().expect("its address").port();
+        thread::spawn(move || {
+            for (number, mut socket) in listener.incoming().map_while(Result::ok).enumerate() {
+                let mut described = *b"\0\0\0\0\0\0\0\0\x02\x07theirs\0\0\0\x01\x01\0\0\0\0\0";
+                described[6] = codes[number.min(codes.len() - 1)];
+                let mut size = [0; 4];
+                while socket.read_exact(&mut size).is_ok() {
+                    let mut frame = vec![0; u32::from_be_bytes(size) as usize];
+                    socket.read_exact(&mut frame).expect("a whole frame");
+                    let body: &[u8] = match (frame[1], frame[3]) {
+                        (18, 3..) => b"\0\0\x02\0\x3c\0\x01\0\x01\0\0\0\0\0\0",
+                        (60, 1) => &described,
+                        other => panic!("API and version {other:?}"),
+                    };
+                    let size = (4 + body.len() as u32).to_be_bytes();
+                    socket.write_all(&[&size, &frame[4..8], body].concat()).expect("it is read");
+                }
+            }
+        });
+        Address { host: "127.0.0.1".into(), port }
+    }
+
+    /// The cluster id that a broker learns from such a controller.
+    fn ask(codes: &'static [u8], is_known: bool, limit_ms: u64) -> Result<Option<String>, Refusal> {
+        let cluster = ClusterSettings {
+            registration_timeout_ms: limit_ms,
+            quorum_fetch_timeout_ms: 300_000,
+            ..ClusterSettings::new(vec![mock_controller(codes)])
+        };
+        Ok(ask_controllers(&cluster, is_known, &Stop::new())?.map(|(_, id)| id))
+    }
+
+    #[test]
+    fn a_controller_without_metadata_is_asked_again() {
+        // The controller's answers, whether the broker knows an id, and the id that it learns.
+        let table: [(&[u8], bool, Option<&str>); 4] = [
+            (&[EARLY, EARLY, TELLS], true, Some("theirs")),
+            (&[EARLY, EARLY, TELLS], false, Some("theirs")),
+            (&[EARLY, WITHHOLDS, TELLS], true, None),
+            (&[EARLY, WITHHOLDS, TELLS], false, Some("theirs")),
+        ];
+        for (codes, is_known, id) in table {
+            let found = ask(codes, is_known, 300_000);
+            assert_eq!(found, Ok(id.map(String::from)), "{codes:?}, known: {is_known}");
+        }
+    }
+
+    #[test]
+    fn the_wait_for_an_election_ends_within_the_registration_timeout() {
+        let limit_ms = ELECTION.as_millis() as u64 / 3;
+        for (is_known, expected) in [(true, Ok(None)), (false, Err(true))] {
+            let found = ask(&[EARLY], is_known, limit_ms);
+            let says_why = |refusal: Refusal| refusal.what.contains("has no metadata yet");
+            assert_eq!(found.clone().map_err(says_why), expected, "known: {is_known}, {found:?}");
+        }
+    }
+}
