@@ -27,7 +27,7 @@ mod transport;
 #[path = "../tests/common/dir.rs"]
 mod testdir;
 
-pub use connection::context::{ConnectionContext, Listener};
+pub use connection::context::{ConnectionContext, Listener, Liveness};
 pub use connection::service::{Answer, Close, Execution, Response, Service, Session};
 pub use corelog_os::allocations::peak_heap_bytes;
 pub use corelog_os::memory::Memory as MachineMemory;

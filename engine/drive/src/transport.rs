@@ -80,6 +80,11 @@ impl Transport {
         net::is_writable(self.socket())
     }
 
+    /// Whether the peer has closed or reset the connection.
+    pub(crate) fn has_hung_up(&self) -> bool {
+        net::has_hung_up(self.socket())
+    }
+
     /// Ends the connection for everybody who has a clone.
     pub(crate) fn shut_down(&self) {
         // The peer may have been faster.

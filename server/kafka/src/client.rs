@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use corelog_core::metadata::image::Address;
-use corelog_drive::ConnectionContext;
+use corelog_drive::{ConnectionContext, Liveness};
 
 use crate::follower_session::FollowerSession;
 use crate::quotas::throttle::Throttle;
@@ -23,6 +23,7 @@ pub(crate) struct Client {
     /// The client's address as Java prints it (`/127.0.0.1`), for descriptions of groups.
     pub(crate) host: Arc<str>,
     pub(crate) peer: SocketAddr,
+    pub(crate) liveness: Liveness,
     /// Its quotas.
     pub(crate) throttle: Throttle,
     pub(crate) meter: ConnectionMeter,
@@ -49,6 +50,7 @@ impl Client {
             follower_session: RefCell::default(),
             host: format!("/{}", peer.ip()).into(),
             peer,
+            liveness: context.liveness.clone(),
             meter: ConnectionMeter::new(counters, &listener.name),
             throttle,
             id: RefCell::default(),

@@ -16,7 +16,7 @@ use rustix::net::{Shutdown, shutdown};
 
 use crate::clock::Clock;
 use crate::connection::connection_task::{BUFFER_BYTES, ConnectionTask};
-use crate::connection::context::{ConnectionContext, Listener};
+use crate::connection::context::{ConnectionContext, Listener, Liveness};
 use crate::connection::framing::Framing;
 use crate::connection::registry::Connections;
 use crate::connection::response_sender::{ConnectionEnd, ResponseSender};
@@ -203,9 +203,11 @@ impl<S: Service> Acceptor<S> {
         peer: SocketAddr,
     ) -> io::Result<bool> {
         net::set_nodelay(&socket)?;
-        let context = ConnectionContext { listener, peer, local: net::local_address(&socket)? };
+        let local = net::local_address(&socket)?;
         let transport = Transport::plain(socket);
         let state = Rc::new(ConnectionState::new(transport.clone(), self.clock));
+        let liveness = Liveness(Rc::downgrade(&state));
+        let context = ConnectionContext { listener, peer, local, liveness };
         let Some(registered) = self.connections.register(state.clone()) else { return Ok(false) };
         let connection = ConnectionTask {
             session: self.service.connect(&context),

@@ -2,9 +2,11 @@
 
 use std::fmt;
 use std::net::SocketAddr;
+use std::rc::Weak;
 use std::sync::Arc;
 
 use crate::connection::framing::Framing;
+use crate::connection::state::ConnectionState;
 
 /// Something that clients connect to: an address, and the protocol that is spoken there.
 #[derive(Debug, PartialEq, Eq)]
@@ -17,7 +19,7 @@ pub struct Listener {
 }
 
 /// A connection's listener and its two ends. Displayed as the log names a connection.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct ConnectionContext {
     /// What accepted it.
     pub listener: Arc<Listener>,
@@ -25,6 +27,21 @@ pub struct ConnectionContext {
     pub peer: SocketAddr,
     /// The address that the client has reached: one of this host's when the listener's is any.
     pub local: SocketAddr,
+    /// Tells whether the client still waits for responses.
+    pub liveness: Liveness,
+}
+
+/// A view of a connection that does not keep it open.
+#[derive(Clone, Debug)]
+pub struct Liveness(pub(crate) Weak<ConnectionState>);
+
+impl Liveness {
+    /// Whether the client has hung up after a second or more without a response. It may then have
+    /// retried its requests on another connection. Costs a system call on such a silent connection.
+    #[must_use]
+    pub fn is_abandoned(&self) -> bool {
+        self.0.upgrade().is_none_or(|state| state.is_abandoned())
+    }
 }
 
 impl fmt::Display for ConnectionContext {

@@ -19,6 +19,9 @@ const STALLED_WHEN_SHORT_MS: u64 = 1_000;
 /// Milliseconds that the requests of a peer that has hung up still have.
 const HUNG_UP_MS: u64 = 1_000;
 
+/// Milliseconds without a response after which a peer that hangs up may have timed out.
+const ABANDONED_MS: u64 = 1_000;
+
 /// What a connection's receiving half does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Receiving {
@@ -125,6 +128,8 @@ pub(crate) struct ConnectionState {
     in_flight: Cell<usize>,
     received_flow: Flow,
     sent_flow: Flow,
+    /// Whether it was found abandoned. A later response does not reach the peer.
+    was_abandoned: Cell<bool>,
     /// Bytes sent by the bulk thread, and their number at the last check.
     transferred: TransferProgress,
     transferred_before: Cell<u64>,
@@ -143,6 +148,7 @@ impl ConnectionState {
             in_flight: Cell::new(0),
             received_flow: Flow::new(now),
             sent_flow: Flow::new(now),
+            was_abandoned: Cell::new(false),
             transferred: TransferProgress::default(),
             transferred_before: Cell::new(0),
             lifecycle: RefCell::new(Lifecycle::Open),
@@ -171,8 +177,10 @@ impl ConnectionState {
     }
 
     pub(crate) fn set_sending(&self, sending: Sending) {
+        let now = self.clock.instant();
+        self.note_abandonment(now);
         self.sending.set(sending);
-        self.sent_flow.begin(self.clock.instant());
+        self.sent_flow.begin(now);
     }
 
     /// The peer has taken bytes.
@@ -230,6 +238,19 @@ impl ConnectionState {
     /// Shuts the socket down, so that a transfer in flight fails.
     pub(crate) fn shut_down(&self) {
         self.transport.shut_down();
+    }
+
+    /// Whether the peer has hung up, and was sent nothing for long enough to have timed out.
+    pub(crate) fn is_abandoned(&self) -> bool {
+        self.note_abandonment(self.clock.instant());
+        self.was_abandoned.get()
+    }
+
+    fn note_abandonment(&self, now: Instant) {
+        let silent_ms = now.ms_since(self.sent_flow.moved_at.get());
+        if silent_ms >= ABANDONED_MS && self.transport.has_hung_up() {
+            self.was_abandoned.set(true);
+        }
     }
 
     /// Why the connection is to be closed, if its peer has been silent for too long.

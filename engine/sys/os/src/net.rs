@@ -159,6 +159,13 @@ pub fn is_writable(socket: impl AsFd) -> bool {
     poll(&mut asked, Some(&Timespec::default())).is_ok_and(|ready| ready > 0)
 }
 
+/// Whether the peer has closed or reset the connection, even if bytes are still to be received.
+#[must_use]
+pub fn has_hung_up(socket: impl AsFd) -> bool {
+    let mut asked = [PollFd::new(&socket, PollFlags::RDHUP)];
+    poll(&mut asked, Some(&Timespec::default())).is_ok_and(|ready| ready > 0)
+}
+
 /// Receives what has arrived; 0 when the peer has finished sending.
 ///
 /// # Errors

@@ -1,6 +1,7 @@
 //! The error codes of transactions: each version gets the one that Kafka gives it.
 
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::add_offsets_to_txn::AddOffsetsToTxnRequest;
@@ -20,6 +21,7 @@ use corelog_wire::messages::txn_offset_commit::{
 use corelog_wire::messages::write_txn_markers::{
     WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
 };
+use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 
 use crate::broker::{BrokerProcess, Directory};
 use crate::transactions::{numbered, send, write};
@@ -38,7 +40,8 @@ type Row = (&'static str, fn(&mut Producer, i16) -> ErrorCode, RangeInclusive<i1
 struct Producer {
     connection: RawConnection,
     identity: InitProducerIdResponse,
-    _broker: (BrokerProcess, Directory),
+    broker: BrokerProcess,
+    _directory: Directory,
 }
 
 fn begins(transaction_timeout_ms: i32) -> InitProducerIdRequest {
@@ -57,7 +60,7 @@ impl Producer {
         refused(&broker.ask(&["transaction", "describe", ID]), 1, &["there is no"]);
         let identity = connection.call(4, &begins(MAX_TIMEOUT_MS));
         assert_eq!(identity.error_code, ErrorCode::None);
-        Producer { connection, identity, _broker: (broker, directory) }
+        Producer { connection, identity, broker, _directory: directory }
     }
 
     #[track_caller]
@@ -299,5 +302,36 @@ fn the_markers_of_one_producer_share_a_result() {
         let all =
             [(0, ErrorCode::None), (9, ErrorCode::UnknownTopicOrPartition), (1, ErrorCode::None)];
         assert_eq!(found, all[..if result.producer_id == 100 { 3 } else { 1 }]);
+    }
+}
+
+#[test]
+fn a_delayed_end_from_an_abandoned_connection_does_not_end_a_later_transaction() {
+    for requests_ahead in [0, 1] {
+        let mut producer = Producer::start();
+        let mut abandoned = RawConnection::open(producer.broker.address());
+        abandoned.call(0, &ApiVersionsRequest::default());
+        let InitProducerIdResponse { producer_id, producer_epoch, .. } = producer.identity;
+        let end = |committed| {
+            let transactional_id = ID.into();
+            EndTxnRequest { transactional_id, producer_id, producer_epoch, committed }
+        };
+        assert_eq!(producer.add(3), ErrorCode::None);
+        std::thread::sleep(Duration::from_millis(1_500));
+
+        // The requests and the hang-up arrive together, as after a network partition.
+        let pid = Pid::from_raw(producer.broker.pid() as i32).expect("a pid");
+        kill_process(pid, Signal::STOP).expect("it runs");
+        waitpid(Some(pid), WaitOptions::UNTRACED).expect("it stops");
+        for _ in 0..requests_ahead {
+            abandoned.send("test", 0, &ApiVersionsRequest::default());
+        }
+        abandoned.send("test", 3, &end(true));
+        let mut socket = abandoned.hang_up();
+        kill_process(pid, Signal::CONT).expect("it runs");
+
+        std::io::copy(&mut socket, &mut std::io::sink()).expect("the broker closes it");
+        let aborted = producer.connection.call(3, &end(false)).error_code;
+        assert_eq!(aborted, ErrorCode::None, "{requests_ahead} requests ahead");
     }
 }

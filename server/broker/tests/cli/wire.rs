@@ -1,5 +1,6 @@
 //! A connection to a broker.
 
+use std::net::{Shutdown, TcpStream};
 use std::time::Duration;
 
 use corelog_client::Stream;
@@ -25,6 +26,13 @@ impl RawConnection {
     pub(crate) fn send<R: Request>(&mut self, client_id: &str, version: i16, request: &R) {
         self.0.set_client_id(client_id);
         self.0.send(version, request).expect("a reader");
+    }
+
+    /// Ends the sending half, and returns the socket.
+    pub(crate) fn hang_up(self) -> TcpStream {
+        let socket = self.0.into_socket();
+        socket.shutdown(Shutdown::Write).expect("it is connected");
+        socket
     }
 
     /// The next response, unless the connection is closed.

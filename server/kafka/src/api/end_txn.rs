@@ -23,6 +23,11 @@ impl Handler for EndTxnRequest {
             return call.respond(EndTxnResponse { error_code, ..Default::default() }).await;
         }
         let version = call.header.version;
+        // Without a new epoch for each transaction, a request that the network has delayed beyond
+        // its retry would end a later transaction.
+        if version < RAISES_FROM && call.client.liveness.is_abandoned() {
+            return Err(Close::because("the client hung up before its EndTxn arrived"));
+        }
         let question = Request::End(EndRequest {
             id: transactions::id(&self.transactional_id),
             producer: ProducerId(self.producer_id),
