@@ -49,11 +49,17 @@ def until(attempt: Callable[[], T], seconds: float = PATIENCE_S) -> T:
         time.sleep(0.2)
 
 
-def ask(node: Node, api: str, version: int, **fields: object) -> Any:
+def connect(node: Node) -> socket.socket:
+    return socket.create_connection((node.host, node.port), timeout=REQUEST_S)
+
+
+def ask(node: Node, api: str, version: int, *, over: socket.socket | None = None,
+        **fields: object) -> Any:
+    """Sends one request over the given connection, or over a new one."""
     request = built(MESSAGES[f"{api}Request"], version, fields)
     request.with_header(1, CLIENT_ID)
     try:
-        with socket.create_connection((node.host, node.port), timeout=REQUEST_S) as connection:
+        with contextlib.nullcontext(over) if over else connect(node) as connection:
             connection.sendall(request.encode(version=version, header=True, framed=True))
             with connection.makefile("rb") as stream:
                 size, = struct.unpack(">i", stream.read(4))

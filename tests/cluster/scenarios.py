@@ -2,6 +2,7 @@
 
 import json
 import signal
+import socket
 import time
 from collections.abc import Callable
 from typing import Any
@@ -11,9 +12,9 @@ from kafka.record import MemoryRecordsBuilder
 from report import say
 
 from . import replicas
-from .admin import CLIENT_ID, PATIENCE_S, Partition, ask, partitions, require, until
+from .admin import CLIENT_ID, PATIENCE_S, Partition, ask, connect, partitions, require, until
 from .faults import OUTAGE_S
-from .nodes import Node
+from .nodes import CorelogBroker, Node
 from .stage import Stage
 from .workload import LEDGER, Ledger, client_settings, compare
 
@@ -176,13 +177,14 @@ def rack_fetch(stage: Stage) -> None:
     assert numbers == list(range(len(numbers))), "the follower serves other records"
 
 
-def produce(node: Node, topic: str, size: int) -> Any:
+def produce(node: Node, topic: str, size: int, over: socket.socket | None = None,
+            **producer: int) -> Any:
     """The response to one Produce 10 request, with a record of that size for partition 0."""
-    batch = MemoryRecordsBuilder(magic=2, compression_type=0, batch_size=2 * RECORD_BYTES)
+    batch = MemoryRecordsBuilder(2, 0, batch_size=2 * RECORD_BYTES, **producer)
     batch.append(timestamp=None, key=b"0", value=bytes(size))
     batch.close()
     parts = [{"index": 0, "records": bytes(batch.buffer())}]
-    return ask(node, "Produce", 10, transactional_id=None, acks=-1, timeout_ms=8000,
+    return ask(node, "Produce", 10, over=over, transactional_id=None, acks=-1, timeout_ms=8000,
                topic_data=[{"name": topic, "partition_data": parts}])
 
 
@@ -217,6 +219,30 @@ def leader_hints(stage: Stage) -> None:
                              KafkaError.NOT_LEADER_FOR_PARTITION)
 
     until(attempt)
+    stage.admin.delete(topic)
+
+
+def pipelined_takeover(stage: Stage) -> None:
+    """A broker becomes the leader between two batches of one connection."""
+    topic, old, new = "pipelined", stage.cluster.broker(1), stage.cluster.broker(2)
+    stage.admin.create(topic, [(1, 2, 3)])
+    redirected, gap = KafkaError.NOT_LEADER_FOR_PARTITION, KafkaError.OUT_OF_ORDER_SEQUENCE_NUMBER
+
+    def expect(node: Node, over: socket.socket | None, sequence: int, code: int) -> None:
+        response = produce(node, topic, 1, over, producer_id=1 << 40, producer_epoch=0,
+                           base_sequence=sequence)
+        found = response.responses[0].partition_responses[0].error_code
+        require(found == code, f"{node} responds to sequence {sequence} with {found}, not {code}")
+
+    until(lambda: expect(old, None, 0, 0))
+    with connect(new) as connection:
+        until(lambda: expect(new, connection, 1, redirected))
+        stage.admin.reassign(topic, [(2, 1, 3)])
+        stage.admin.settle()
+        until(lambda: expect(new, None, 2, gap))
+        expect(new, connection, 2, redirected if isinstance(new, CorelogBroker) else gap)
+        for sequence, code in [(1, 0), (2, 0), (4, gap)]:
+            expect(new, connection, sequence, code)
     stage.admin.delete(topic)
 
 
@@ -311,6 +337,7 @@ def reassignment(stage: Stage) -> None:
 SCENARIOS: dict[str, Callable[[Stage], None]] = {
     "rack-fetch": rack_fetch,
     "leader-hints": leader_hints,
+    "pipelined-takeover": pipelined_takeover,
     "quota": quota,
     "rolling-restart": rolling_restart,
     "preferred-election": preferred_election,

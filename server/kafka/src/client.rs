@@ -9,6 +9,7 @@ use corelog_core::metadata::image::Address;
 use corelog_drive::{ConnectionContext, Liveness};
 
 use crate::follower_session::FollowerSession;
+use crate::pipelined_refusals::PipelinedRefusals;
 use crate::quotas::throttle::Throttle;
 use corelog_config::broker::Config;
 use corelog_config::listener::Listener;
@@ -24,6 +25,7 @@ pub(crate) struct Client {
     pub(crate) host: Arc<str>,
     pub(crate) peer: SocketAddr,
     pub(crate) liveness: Liveness,
+    pub(crate) refusals: RefCell<PipelinedRefusals>,
     /// Its quotas.
     pub(crate) throttle: Throttle,
     pub(crate) meter: ConnectionMeter,
@@ -51,6 +53,7 @@ impl Client {
             host: format!("/{}", peer.ip()).into(),
             peer,
             liveness: context.liveness.clone(),
+            refusals: RefCell::default(),
             meter: ConnectionMeter::new(counters, &listener.name),
             throttle,
             id: RefCell::default(),

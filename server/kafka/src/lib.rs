@@ -36,6 +36,7 @@ mod offsets;
 mod oversized;
 mod peer_versions;
 mod peers;
+mod pipelined_refusals;
 mod portions;
 mod quotas;
 mod remedy;

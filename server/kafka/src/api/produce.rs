@@ -9,7 +9,7 @@ use corelog_core::io::request::{
     Acks, Append, AppendError, Appended, Lookup, Reply, Request, Target,
 };
 use corelog_core::log::Isolation;
-use corelog_core::record::{Compression, Invalid, Rules, TimestampType};
+use corelog_core::record::{Compression, Invalid, Rules, Sequence, TimestampType};
 use corelog_drive::{Answer, Close, Response};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::produce::{
@@ -67,8 +67,8 @@ struct RefusedBatch {
 #[derive(Default)]
 struct ProduceDraft {
     response: ProduceResponse,
-    /// For each append, the indexes of its topic and partition in the response.
-    places: Vec<(usize, usize, Batch)>,
+    /// For each append, the indexes of its topic and partition in the response, and its sequence.
+    places: Vec<(usize, usize, Batch, Option<Sequence>)>,
     /// Rejected records that are listed.
     rejections: usize,
     /// The places of refusals that are to tell where their logs start.
@@ -163,7 +163,9 @@ async fn draft(
             match append {
                 Ok(append) => {
                     let batch = Batch::of(&append);
-                    draft.places.push((draft.response.responses.len(), partitions.len(), batch));
+                    let sequence = append.header.producer().map(|producer| producer.first);
+                    let at = draft.response.responses.len();
+                    draft.places.push((at, partitions.len(), batch, sequence));
                     appends.push(Append { acks: level, ..append });
                 }
                 Err(refused) => {
@@ -294,7 +296,7 @@ impl ProduceDraft {
     fn leave_out(&mut self, call: &Call, refused: Vec<(usize, ApiError)>) {
         let mut left_out = Vec::with_capacity(refused.len());
         for (place, error) in refused {
-            let (topic, partition, batch) = self.places[place];
+            let (topic, partition, batch, _) = self.places[place];
             call.meter.failed(Some(batch.topic), error.code);
             let answer = &mut self.response.responses[topic].partition_responses[partition];
             RefusedBatch::from(error).write_to(answer);
@@ -311,11 +313,17 @@ impl ProduceDraft {
         results: impl IntoIterator<Item = Option<Result<Appended, AppendError>>>,
     ) {
         let mut hints = LeaderHints::default();
-        for ((at, partition, batch), result) in self.places.iter().zip(results) {
+        for ((at, partition, batch, sequence), mut result) in self.places.iter().zip(results) {
             call.broker.shard.yield_if_needed().await;
             let topic = &mut self.response.responses[*at];
             let by_id = !topic.topic_id.is_zero();
             let answer = &mut topic.partition_responses[*partition];
+            let log = partition_of(batch.topic, answer.index);
+            if call.broker.is_clustered()
+                && let Some((result, sequence)) = result.as_mut().zip(*sequence)
+            {
+                call.client.refusals.borrow_mut().apply(log, sequence, result);
+            }
             match result {
                 None => RefusedBatch::from(translate::unreplicated()).write_to(answer),
                 Some(Ok(appended)) => {
@@ -328,7 +336,6 @@ impl ProduceDraft {
                 }
                 Some(Err(error)) => {
                     if is_of_producer(&error) {
-                        let log = partition_of(batch.topic, answer.index);
                         self.starts.push((*at, *partition, log));
                     }
                     let refusal = transactional_appends::refusal(call, &error);
@@ -348,7 +355,7 @@ impl ProduceDraft {
                 && call.header.version >= LEADER_HINTS_FROM
                 && let Some(view) = call.cluster_view()
             {
-                answer.current_leader = hints.of(&view, partition_of(batch.topic, answer.index));
+                answer.current_leader = hints.of(&view, log);
             }
         }
         self.response.node_endpoints = hints.endpoints();
@@ -426,7 +433,8 @@ mod tests {
 
     #[test]
     fn partitions_are_charged_for() {
-        let response = size_of::<PartitionProduceResponse>() + size_of::<(usize, usize, Batch)>();
+        let place = size_of::<(usize, usize, Batch, Option<Sequence>)>();
+        let response = size_of::<PartitionProduceResponse>() + place;
         let partition = response + size_of::<Append>() + size_of::<Appended>();
         assert!(partition as u64 <= COST.per_element, "{partition}");
     }
