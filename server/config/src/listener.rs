@@ -200,7 +200,7 @@ fn advertised_faults(advertised: &[ListenerSpec], opened: &[ListenerSpec]) -> Ve
         if !opened.iter().any(|other| other.name == spec.name) {
             faults.push(ListenerFault::NotOpened(spec.name.clone()));
         }
-        if is_wildcard(&spec.address) {
+        if is_wildcard(&spec.address) && !spec.address.host.is_empty() {
             faults.push(ListenerFault::NotRoutable(spec.name.clone()));
         }
     }
@@ -228,12 +228,10 @@ fn collide(left: &Address, right: &Address) -> bool {
 
 fn listener(spec: ListenerSpec, advertised: &[ListenerSpec], host_name: &str) -> Listener {
     let named = advertised.iter().find(|other| other.name == spec.name);
-    let advertised = match named {
-        Some(other) => other.address.clone(),
-        None if is_wildcard(&spec.address) => {
-            Address { host: host_name.into(), port: spec.address.port }
-        }
-        None => spec.address.clone(),
+    let address = &named.unwrap_or(&spec).address;
+    let advertised = match is_wildcard(address) {
+        true => Address { host: host_name.into(), port: address.port },
+        false => address.clone(),
     };
     Listener { name: spec.name, bind: spec.address, advertised }
 }

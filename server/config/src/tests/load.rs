@@ -249,6 +249,10 @@ fn listeners_are_advertised() {
         ("listeners=A://h:1\nlistener.security.protocol.map=A:PLAINTEXT", "A h:1 h:1"),
         ("listeners=PLAINTEXT://[::1]:1", "PLAINTEXT [::1]:1 [::1]:1"),
         ("listeners=PLAINTEXT://[::]:1", "PLAINTEXT [::]:1 machine:1"),
+        (
+            "listeners=PLAINTEXT://h:1\nadvertised.listeners=PLAINTEXT://:2",
+            "PLAINTEXT h:1 machine:2",
+        ),
         ("listeners=PLAINTEXT://0.0.0.0:0", "PLAINTEXT 0.0.0.0:0 machine:0"),
         (
             "listeners=PLAINTEXT://:1,B://h:2\nadvertised.listeners=B://x:3\n\
