@@ -33,6 +33,22 @@ pub(super) struct FormatArguments {
     /// How to print
     #[arg(short, long, value_enum, default_value_t = OutputFormat::Text)]
     output: OutputFormat,
+    #[command(flatten)]
+    _for_controllers: ControllerFlags,
+}
+
+/// Flags of `kafka-storage format` that have no effect on a broker's directories in Kafka either.
+#[derive(Debug, Args)]
+struct ControllerFlags {
+    /// No effect: a broker is no voter
+    #[arg(short = 'N', long)]
+    no_initial_controllers: bool,
+    /// No effect: the controllers set the metadata version
+    #[arg(short, long, value_name = "VERSION")]
+    release_version: Option<String>,
+    /// No effect: the controllers set the features
+    #[arg(short, long, value_name = "NAME=LEVEL")]
+    feature: Vec<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -62,7 +78,8 @@ impl fmt::Display for Report {
 }
 
 pub(super) fn run(arguments: FormatArguments) -> Result<ExitCode, Failure> {
-    let FormatArguments { cluster_id, config, ignore_formatted, data_dir, set, output } = arguments;
+    let FormatArguments { cluster_id, config, ignore_formatted, data_dir, set, output, .. } =
+        arguments;
     let flags = Flags { set, data_dir, ..Flags::default() };
     let sources = start::read_sources(config.as_deref(), flags);
     let config = match sources.and_then(|sources| load(&sources)) {

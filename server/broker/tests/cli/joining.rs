@@ -57,7 +57,8 @@ fn mock_controller() -> String {
 fn formatted_directories_keep_their_ids_and_more_can_be_added() {
     let root = Directory::new();
     let first = Directory(root.0.join("a"));
-    assert!(printed(run(format(&first, &["-t", ID]), b"")).contains(ID));
+    let as_for_kafka = ["-t", ID, "-N", "--release-version", "4.3", "-f", "share.version=0"];
+    assert!(printed(run(format(&first, &as_for_kafka), b"")).contains(ID));
     let broker = BrokerProcess::start(&first);
     printed(broker.ask(&["topic", "create", "t"]));
     refused(&run(format(&first, &["-g", "-t", ID]), b""), 1, &["stop that process"]);
