@@ -22,6 +22,13 @@ pub(super) fn of_run(error: &RunError, is_in_cluster: bool) -> Vec<Refusal> {
         RunError::Cluster(failure) => vec![cluster::of_failure(failure)],
         RunError::Bind { address, error } => vec![system::of_bind(*address, error)],
         RunError::Io { path, doing, error } => vec![system::of_file(path, doing, error)],
+        RunError::NotOurs { .. } if is_in_cluster => vec![Refusal::new(
+            directory_fact(error),
+            "nothing was changed: give this broker an empty directory, which needs no \
+             `kafka-storage format`. With a Java broker's node.id it fetches that broker's \
+             replicas, so each needs another one in sync. If Corelog made the directory, restore \
+             the file",
+        )],
         other => vec![of_directory(other)],
     }
 }
