@@ -245,6 +245,27 @@ const REFUSED: [(&str, &str); 4] = [
     ("client.quota.callback.class", "no Java class is loaded to limit clients"),
 ];
 
+/// The ignored settings that Java brokers take from the cluster's dynamic defaults.
+const CLUSTER_WIDE: &str = "log.cleaner.io.buffer.load.factor metric.reporters config.providers \
+    transaction.partition.verification.enable follower.fetch.last.tiered.offset.enable \
+    group.coordinator.cached.buffer.max.bytes share.coordinator.cached.buffer.max.bytes \
+    group.streams.assignment.interval.ms remote.log.index.file.cache.total.size.bytes \
+    remote.fetch.max.wait.ms remote.list.offsets.request.timeout.ms remote.log.reader.threads \
+    remote.log.manager.copy.max.bytes.per.second remote.log.manager.fetch.max.bytes.per.second \
+    remote.log.manager.copier.thread.pool.size remote.log.manager.expiration.thread.pool.size \
+    remote.log.manager.follower.thread.pool.size";
+
+/// Whether Kafka has this setting, but refuses it as a dynamic default of the cluster.
+pub(super) fn is_not_cluster_wide(name: &str) -> bool {
+    let is_known = name.starts_with("ssl.") || names().any(|known| known == name);
+    is_known && CLUSTER_WIDE.split_ascii_whitespace().all(|dynamic| dynamic != name)
+}
+
+/// Whether a refused setting names a class that only Kafka's controllers load.
+pub(super) fn is_policy(name: &str) -> bool {
+    name.ends_with(".policy.class.name")
+}
+
 /// What happens with `name = value`; `None` if Kafka does not have it either.
 pub(super) fn unsupported(name: &str, value: &str) -> Option<Unsupported> {
     let value = value.trim();

@@ -99,8 +99,8 @@ pub fn load(sources: &Sources) -> Result<Loaded, Rejected> {
     // A comma would split the path into two directories.
     let is_usable = |path: &String| path.starts_with('/') && !path.contains(',');
     let home = home.map(|(_, path)| path.clone()).filter(is_usable);
-    let (notices, problems, cluster_problems) = Default::default();
-    let mut loader = Loader { settings, home, notices, problems, cluster_problems };
+    let (notices, problems, cluster_problems, policies) = Default::default();
+    let mut loader = Loader { settings, home, notices, problems, cluster_problems, policies };
     if sources.mode == Mode::Dev {
         loader.level(vec![dev_entry()], Names::Ours);
     }
@@ -153,6 +153,8 @@ struct Loader {
     problems: Vec<Problem>,
     /// Bad values in Kafka's sources that only stop a cluster's broker, by setting.
     cluster_problems: Vec<(&'static str, Problem)>,
+    /// Policy classes, which only stop a single node, by setting.
+    policies: Vec<(String, Problem)>,
 }
 
 impl Loader {
@@ -287,6 +289,10 @@ impl Loader {
                 return self.notices.push(Notice { origin, name, why, detail: Detail::Name });
             }
             Some(Unsupported::Ignored(why)) => Wrong::KafkaOnly { name: name.clone(), why },
+            Some(Unsupported::Refused(why)) if kafka_only::is_policy(&name) => {
+                let wrong = Wrong::Refused { name: name.clone(), why };
+                return self.policies.push((name, Problem { origin, wrong }));
+            }
             Some(Unsupported::Refused(why)) => Wrong::Refused { name: name.clone(), why },
             Some(Unsupported::Replaced(instead)) => Wrong::Replaced { name: name.clone(), instead },
             None => unknown(name.clone(), names),
@@ -364,6 +370,13 @@ impl Loader {
             match is_cluster_broker(&self.settings) {
                 true => self.problems.push(problem),
                 false => self.notices.push(cluster::ignored(problem.origin, name)),
+            }
+        }
+        for (name, problem) in std::mem::take(&mut self.policies) {
+            let why = "ignored: a policy applies only where the controllers' files name it";
+            match is_cluster_broker(&self.settings) {
+                true => self.notices.push(Notice::warning(problem.origin, &name, why.to_owned())),
+                false => self.problems.push(problem),
             }
         }
         self.notice_what_has_no_effect();

@@ -2,7 +2,8 @@
 
 use super::broker_settings::BROKER;
 use super::group_settings::GROUP;
-use super::setting::{self, Setting};
+use super::kafka_only;
+use super::setting::{self, Effect, Setting, UpdateMode};
 use super::topic_settings::TOPIC;
 
 /// The broker's settings, in the groups of the documentation.
@@ -24,6 +25,18 @@ pub fn topic() -> impl Iterator<Item = &'static Setting> {
 /// Every setting of a group, by name.
 pub fn group() -> impl Iterator<Item = &'static Setting> {
     GROUP.iter()
+}
+
+/// Whether a cluster-wide config means nothing to Corelog, but may to the cluster's Java brokers.
+#[must_use]
+pub fn is_for_java_brokers(name: &str) -> bool {
+    match find_broker(name) {
+        None => !kafka_only::is_not_cluster_wide(name),
+        Some(setting) => {
+            setting.change == UpdateMode::AtStart
+                && matches!(setting.effect, Effect::Later(_) | Effect::Never(_))
+        }
+    }
 }
 
 /// The broker setting of this name or alias.

@@ -28,7 +28,7 @@ use crate::translate::{self, ApiError, invalid_request};
 use corelog_config::alteration::{self, AlterOp};
 use corelog_config::broker::Config;
 use corelog_config::client_metrics::{self, Subscription, SubscriptionError};
-use corelog_config::setting::{Effect, Setting, UpdateMode};
+use corelog_config::setting::{Effect, Setting};
 use corelog_config::topic::{self, TopicConfig};
 use corelog_config::{group, table};
 
@@ -128,23 +128,14 @@ pub(crate) async fn check_in_cluster(
             let id = (!resource_name.is_empty()).then_some(BrokerId(config.node_id));
             match &mut changes {
                 _ if id.is_some() => {}
-                Changes::Some(some) => some.retain(|(name, _)| !is_for_other_brokers(name)),
-                Changes::All(all) => all.retain(|(name, _)| !is_for_other_brokers(name)),
+                Changes::Some(some) => some.retain(|(name, _)| !table::is_for_java_brokers(name)),
+                Changes::All(all) => all.retain(|(name, _)| !table::is_for_java_brokers(name)),
             }
             result = broker_alteration(&config, &image, id, &changes).err().map(Err);
         }
         LocalResult { resource_type, resource_name, result }
     };
     call.broker.shard.map(resources, local).await
-}
-
-/// Whether a cluster-wide config means nothing to Corelog. It is stored unchecked, for the Java
-/// brokers of the cluster.
-fn is_for_other_brokers(name: &str) -> bool {
-    table::find_broker(name).is_none_or(|setting| {
-        setting.change == UpdateMode::AtStart
-            && matches!(setting.effect, Effect::Later(_) | Effect::Never(_))
-    })
 }
 
 /// The answer has no place for it, so the log says it, as of the settings of a start.

@@ -84,3 +84,31 @@ fn only_a_cluster_broker_refuses_a_bad_value_of_a_cluster_setting() {
         assert!(said.contains(name), "{line}: {said}");
     }
 }
+
+#[test]
+fn only_a_single_node_refuses_a_policy_class() {
+    for name in ["create.topic.policy.class.name", "alter.config.policy.class.name"] {
+        let line = format!("{name}=a.B");
+        let said = refused(loaded((Some(("server.properties", &line)), &[], &[])));
+        assert!(said.contains(name), "{said}");
+        let notices = properties(&format!("{BROKER}{line}")).notices;
+        assert!(notices.iter().any(|one| one.name == name && one.why.contains("controllers")));
+    }
+}
+
+#[test]
+fn defaults_are_stored_for_java_brokers_only_if_kafka_accepts_them() {
+    let table = [
+        ("transaction.partition.verification.enable", true),
+        ("remote.fetch.max.wait.ms", true),
+        ("listener.name.clients.max.connections", true),
+        ("a.plugin.setting", true),
+        ("auto.leader.rebalance.enable", false),
+        ("socket.send.buffer.bytes", false),
+        ("ssl.keystore.password", false),
+        ("log.retention.ms", false),
+    ];
+    for (name, expected) in table {
+        assert_eq!(crate::table::is_for_java_brokers(name), expected, "{name}");
+    }
+}
