@@ -390,22 +390,3 @@ pub(crate) fn response(
     let (error_code, error_message) = ApiError::fields(error);
     AlterConfigsResourceResponse { error_code, error_message, resource_type, resource_name }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_configs_that_corelog_does_not_take_are_forwarded_unchecked() {
-        for (name, is_unchecked) in [
-            ("ssl.protocol", true),
-            ("num.io.threads", false),
-            ("a.plugins.config", true),
-            ("min.insync.replicas", false),
-            ("leader.replication.throttled.rate", false),
-            ("log.dirs", false),
-        ] {
-            assert_eq!(is_for_other_brokers(name), is_unchecked, "{name}");
-        }
-    }
-}

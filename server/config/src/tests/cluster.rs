@@ -106,7 +106,10 @@ fn defaults_are_stored_for_java_brokers_only_if_kafka_accepts_them() {
         ("auto.leader.rebalance.enable", false),
         ("socket.send.buffer.bytes", false),
         ("ssl.keystore.password", false),
-        ("log.retention.ms", false),
+        ("num.io.threads", false),
+        ("min.insync.replicas", false),
+        ("leader.replication.throttled.rate", false),
+        ("log.dirs", false),
     ];
     for (name, expected) in table {
         assert_eq!(crate::table::is_for_java_brokers(name), expected, "{name}");

@@ -214,7 +214,7 @@ fn only_a_damaged_broker_of_a_cluster_is_told_to_start_empty() {
 
 #[test]
 fn only_a_single_node_is_told_to_mirror_a_kafka_brokers_directory() {
-    let error = RunError::NotOurs { path: path(), why: "no corelog.format" };
+    let error = RunError::NotOurs { path: "data".into(), why: "no corelog.format" };
     for (is_in_cluster, words) in [(false, "mirrored"), (true, "fetches that broker's replicas")] {
         let remedy = &of_run(&error, is_in_cluster)[0].remedy;
         assert!(remedy.contains(words), "{remedy}");
