@@ -27,8 +27,9 @@ mod transport;
 #[path = "../tests/common/dir.rs"]
 mod testdir;
 
+pub use connection::close::Close;
 pub use connection::context::{ConnectionContext, Listener, Liveness};
-pub use connection::service::{Answer, Close, Execution, Response, Service, Session};
+pub use connection::service::{Answer, Execution, Response, Service, Session};
 pub use corelog_os::allocations::peak_heap_bytes;
 pub use corelog_os::memory::Memory as MachineMemory;
 pub use corelog_os::preflight::Obstacle;

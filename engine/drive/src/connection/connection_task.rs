@@ -13,11 +13,12 @@ use std::task::{Context, Poll};
 use corelog_os::ring::Readiness;
 use futures_lite::future;
 
+use crate::connection::close::Close;
 use crate::connection::frame_reader::{FramePosition, FrameReader};
 use crate::connection::framing::{BadSize, Framing};
 use crate::connection::response_queue::ResponseQueue;
 use crate::connection::response_sender::{ConnectionEnd, ResponseSender};
-use crate::connection::service::{Close, Execution, Session};
+use crate::connection::service::{Execution, Session};
 use crate::connection::state::{ConnectionState, Receiving};
 use crate::memory::budget::Budget;
 use crate::memory::budgets::Payer;

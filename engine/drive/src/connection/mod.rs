@@ -1,6 +1,7 @@
 //! Clients: accepting them, reading their requests, sending the responses.
 
 pub(crate) mod accept;
+pub(crate) mod close;
 pub(crate) mod connection_task;
 pub(crate) mod context;
 pub(crate) mod frame_reader;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::clock::Clock;
-use crate::connection::service::Close;
+use crate::connection::close::Close;
 use crate::connection::state::{Availability, ConnectionState, MemoryAvailability};
 use crate::memory::budget::Budget;
 use crate::memory::budgets::Budgets;

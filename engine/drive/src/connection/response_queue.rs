@@ -9,7 +9,8 @@ use std::task::{Context, Poll};
 
 use corelog_core::log::Piece;
 
-use crate::connection::service::{Answer, Close, Execution, Response};
+use crate::connection::close::Close;
+use crate::connection::service::{Answer, Execution, Response};
 use crate::connection::state::ConnectionState;
 use crate::memory::budget::Charge;
 use crate::runtime::notify::Notify;

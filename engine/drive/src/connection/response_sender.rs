@@ -15,7 +15,7 @@ use corelog_os::SharedFd;
 use corelog_os::net::Rest;
 use corelog_os::ring::Readiness;
 
-use crate::connection::service::Close;
+use crate::connection::close::Close;
 use crate::connection::state::{ConnectionState, Sending};
 use crate::memory::response_memory::{MAX_READ_BYTES, MIN_SPLICE_BYTES};
 use crate::ring::ShardRing;

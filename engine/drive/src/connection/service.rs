@@ -1,7 +1,6 @@
 //! What the broker implements: a protocol on top of frames. It runs on the shard's thread and
 //! awaits only what its [`ShardHandle`](crate::ShardHandle) gives it.
 
-use std::borrow::Cow;
 use std::future::Future;
 use std::pin::Pin;
 use std::rc::Rc;
@@ -10,6 +9,7 @@ use bytes::Bytes;
 use corelog_core::io::effect::Notice;
 use corelog_core::log::Piece;
 
+use crate::connection::close::Close;
 use crate::connection::context::ConnectionContext;
 use crate::memory::budget::Charge;
 use crate::memory::budgets::Payer;
@@ -104,16 +104,5 @@ pub struct Answer {
 impl From<Vec<Piece>> for Answer {
     fn from(pieces: Vec<Piece>) -> Answer {
         Answer { pieces, charge: None }
-    }
-}
-
-/// Why a connection is closed: one line for the log.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Close(pub Cow<'static, str>);
-
-impl Close {
-    /// For this reason.
-    pub fn because(why: impl Into<Cow<'static, str>>) -> Close {
-        Close(why.into())
     }
 }

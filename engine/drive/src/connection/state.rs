@@ -8,7 +8,7 @@ use std::task::{Poll, Waker};
 use corelog_core::id::Instant;
 
 use crate::clock::Clock;
-use crate::connection::service::Close;
+use crate::connection::close::Close;
 use crate::threads::bulk::progress::{MIN_PROGRESS, TransferProgress};
 use crate::transport::Transport;
 
