@@ -24,10 +24,12 @@ from .stage import Options, Stage
 QUICK = {
     "corelog": (
         [("kill", "leader"), ("wipe", "coordinator"), ("partition", "leader")],
-        ["rack-fetch", "leader-hints+quota", "rolling-restart"]),
+        ["rack-fetch", "leader-hints+pipelined-takeover+quota", "rolling-restart"]),
     "corelog-leads": ([("kill", "leader")], []),
     "java-leads": ([("stop", "coordinator")], []),
 }
+# Every node syncs and replays each NoOp record, which Kafka writes twice a second.
+FEW_NO_OPS = {"metadata.max.idle.interval.ms": 10_000}
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -103,7 +105,8 @@ def run_faults(report: Report, options: Options, chosen: argparse.Namespace) -> 
     pairs = list(itertools.product(chosen.fault or faults.FAULTS, chosen.target or faults.TARGETS))
     for number, name in itertools.product(range(1, chosen.rounds + 1), chosen.arrangement):
         order = random.Random(f"{options.seed} {number} {name}").sample(pairs, len(pairs))
-        with Stage(report, options, f"round-{number}/{name}", kinds=ARRANGEMENTS[name]) as stage:
+        with Stage(report, options, f"round-{number}/{name}", kinds=ARRANGEMENTS[name],
+                   controller_settings=FEW_NO_OPS) as stage:
             faults.run(stage, order)
 
 
