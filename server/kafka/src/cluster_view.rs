@@ -44,6 +44,14 @@ impl ClusterView {
         self.image.brokers().filter_map(|broker| Some((self.endpoint(broker)?, broker.is_fenced)))
     }
 
+    /// The brokers of a Metadata response: the unfenced ones, or else this one. For an empty list
+    /// librdkafka drops all its connections, and may not bootstrap again.
+    pub(crate) fn listed_brokers(&self, own: &NodeEndpoint) -> Vec<NodeEndpoint> {
+        let live = self.brokers().filter(|(_, is_fenced)| !is_fenced);
+        let live: Vec<_> = live.map(|(endpoint, _)| endpoint).collect();
+        if live.is_empty() { vec![own.clone()] } else { live }
+    }
+
     /// The endpoint of a broker that is not fenced.
     pub(crate) fn live_endpoint(&self, id: BrokerId) -> Option<NodeEndpoint> {
         self.endpoint(self.live(id)?)

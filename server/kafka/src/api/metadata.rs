@@ -206,8 +206,8 @@ impl Query {
         };
         let (brokers, controller_id) = match &leaders.cluster {
             Some(view) => {
-                let live = view.brokers().filter(|(_, is_fenced)| !is_fenced);
-                (live.map(|(at, _)| broker(at)).collect(), view.controller_id(self.own.node_id))
+                let listed = view.listed_brokers(&self.own).into_iter().map(broker);
+                (listed.collect(), view.controller_id(self.own.node_id))
             }
             None => (vec![broker(self.own.clone())], self.own.node_id),
         };

@@ -68,6 +68,22 @@ fn brokers_are_those_of_the_listener() {
 }
 
 #[test]
+fn a_fenced_broker_lists_itself_only_if_all_are_fenced() {
+    let own = NodeEndpoint { node_id: 1, ..NodeEndpoint::default() };
+    let rows: [([bool; 2], &[i32]); 3] =
+        [([false, false], &[1, 2]), ([true, false], &[2]), ([true, true], &[1])];
+    for (fenced, expected) in rows {
+        let mut image = Image::default();
+        for (id, is_fenced) in (1..).zip(fenced) {
+            image.replay(&registration(id, b'A', is_fenced)).expect("a new broker");
+        }
+        let view = ClusterView { image: image.into(), listener: "A".into() };
+        let listed = Vec::from_iter(view.listed_brokers(&own).iter().map(|one| one.node_id));
+        assert_eq!(listed, expected, "fenced: {fenced:?}");
+    }
+}
+
+#[test]
 fn a_replica_is_offline_without_its_broker_listener_or_directory() {
     let rows: [(&[i32], &[u128], &[i32]); 6] = [
         (&[1, 2], &[], &[]),
