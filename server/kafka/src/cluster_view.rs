@@ -44,12 +44,12 @@ impl ClusterView {
         self.image.brokers().filter_map(|broker| Some((self.endpoint(broker)?, broker.is_fenced)))
     }
 
-    /// The brokers of a Metadata response: the unfenced ones, or else this one. For an empty list
+    /// The brokers of a Metadata response: the unfenced ones, or else all. For an empty list
     /// librdkafka drops all its connections, and may not bootstrap again.
-    pub(crate) fn listed_brokers(&self, own: &NodeEndpoint) -> Vec<NodeEndpoint> {
-        let live = self.brokers().filter(|(_, is_fenced)| !is_fenced);
-        let live: Vec<_> = live.map(|(endpoint, _)| endpoint).collect();
-        if live.is_empty() { vec![own.clone()] } else { live }
+    pub(crate) fn listed_brokers(&self) -> impl Iterator<Item = NodeEndpoint> {
+        let all_fenced = self.brokers().all(|(_, is_fenced)| is_fenced);
+        let listed = self.brokers().filter(move |(_, is_fenced)| all_fenced || !is_fenced);
+        listed.map(|(endpoint, _)| endpoint)
     }
 
     /// The endpoint of a broker that is not fenced.

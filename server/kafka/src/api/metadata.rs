@@ -206,8 +206,7 @@ impl Query {
         };
         let (brokers, controller_id) = match &leaders.cluster {
             Some(view) => {
-                let listed = view.listed_brokers(&self.own).into_iter().map(broker);
-                (listed.collect(), view.controller_id(self.own.node_id))
+                (view.listed_brokers().map(broker).collect(), view.controller_id(self.own.node_id))
             }
             None => (vec![broker(self.own.clone())], self.own.node_id),
         };

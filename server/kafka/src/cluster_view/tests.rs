@@ -68,17 +68,16 @@ fn brokers_are_those_of_the_listener() {
 }
 
 #[test]
-fn a_fenced_broker_lists_itself_only_if_all_are_fenced() {
-    let own = NodeEndpoint { node_id: 1, ..NodeEndpoint::default() };
+fn fenced_brokers_are_listed_only_if_all_are_fenced() {
     let rows: [([bool; 2], &[i32]); 3] =
-        [([false, false], &[1, 2]), ([true, false], &[2]), ([true, true], &[1])];
+        [([false, false], &[1, 2]), ([true, false], &[2]), ([true, true], &[1, 2])];
     for (fenced, expected) in rows {
         let mut image = Image::default();
         for (id, is_fenced) in (1..).zip(fenced) {
             image.replay(&registration(id, b'A', is_fenced)).expect("a new broker");
         }
         let view = ClusterView { image: image.into(), listener: "A".into() };
-        let listed = Vec::from_iter(view.listed_brokers(&own).iter().map(|one| one.node_id));
+        let listed = Vec::from_iter(view.listed_brokers().map(|one| one.node_id));
         assert_eq!(listed, expected, "fenced: {fenced:?}");
     }
 }
