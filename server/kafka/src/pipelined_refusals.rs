@@ -11,7 +11,7 @@ use corelog_core::io::request::AppendError;
 use corelog_core::record::Sequence;
 
 /// Partitions that one connection remembers. A further one evicts another.
-const MAX_PARTITIONS: usize = 1_000;
+const MAX_PARTITIONS: usize = 256;
 
 /// An idempotent producer has at most five batches of a partition in flight.
 const MAX_PIPELINED: u8 = 4;
@@ -35,9 +35,9 @@ impl PipelinedRefusals {
         sequence: Sequence,
         result: &mut Result<T, AppendError>,
     ) {
-        use AppendError::{Busy, DiskFull, NotEnoughReplicas, NotLeader, OutOfOrder};
+        use AppendError::{Busy, DiskFull, NotEnoughReplicas, NotLeader, OutOfOrder, Undecided};
         let refusal = match (&*result, self.0.remove(&partition)) {
-            (Err(error @ (NotLeader | NotEnoughReplicas | Busy | DiskFull)), _) => {
+            (Err(error @ (NotLeader | NotEnoughReplicas | Busy | DiskFull | Undecided)), _) => {
                 Refusal { error: error.clone(), sequence, pipelined: 0 }
             }
             (Err(OutOfOrder { .. }), Some(earlier))
@@ -65,11 +65,12 @@ mod tests {
         TopicPartition { topic: TopicId::default(), index: PartitionIndex(index) }
     }
 
-    /// Results as letters: not leader, busy, gap, accepted.
+    /// Results as letters: not leader, busy, undecided, gap, accepted.
     fn result(letter: char) -> Result<(), AppendError> {
         match letter {
             'n' => Err(AppendError::NotLeader),
             'b' => Err(AppendError::Busy),
+            'u' => Err(AppendError::Undecided),
             'g' => Err(AppendError::OutOfOrder { expected: Sequence(0), got: Sequence(0) }),
             _ => Ok(()),
         }
@@ -77,9 +78,10 @@ mod tests {
 
     #[test]
     fn only_a_gap_behind_a_refused_batch_gets_its_error() {
-        let rows: [(&str, &[i32], &str, &str); 8] = [
+        let rows: [(&str, &[i32], &str, &str); 9] = [
             ("a takeover between batches", &[1, 2, 3, 4], "nngg", "nnnn"),
             ("a takeover without memory", &[1, 2, 3], "nbg", "nbb"),
+            ("the coordinator moves", &[1, 2], "ug", "uu"),
             ("sequences wrap", &[i32::MAX, 0], "ng", "nn"),
             ("no refusal", &[1, 3], "ag", "ag"),
             ("the refused batch is out of order", &[5, 6, 5, 6], "nggg", "nngg"),
