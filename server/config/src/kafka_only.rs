@@ -257,7 +257,8 @@ const CLUSTER_WIDE: &str = "log.cleaner.io.buffer.load.factor metric.reporters c
 
 /// Whether Kafka has this setting, but refuses it as a dynamic default of the cluster.
 pub(super) fn is_not_cluster_wide(name: &str) -> bool {
-    let is_known = name.starts_with("ssl.") || names().any(|known| known == name);
+    let is_known =
+        name.starts_with("ssl.") || name.starts_with("sasl.") || names().any(|known| known == name);
     is_known && CLUSTER_WIDE.split_ascii_whitespace().all(|dynamic| dynamic != name)
 }
 

@@ -20,7 +20,7 @@ pub(super) const NETWORK: &[Setting] = &[
     row("advertised.listeners", Kind::List(Form::Listener)).doc(
         "The addresses that clients are told to connect to, by listener name. A listener that is \
          not named here advertises its own address, or the machine's name where it listens on \
-         every address.",
+         every address. An empty host is the machine's name too.",
     ),
     row("listener.security.protocol.map", Kind::Text(Form::ProtocolMap))
         .default("SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT")

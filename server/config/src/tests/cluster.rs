@@ -97,7 +97,7 @@ fn only_a_single_node_refuses_a_policy_class() {
 }
 
 #[test]
-fn defaults_are_stored_for_java_brokers_only_if_kafka_accepts_them() {
+fn static_and_security_settings_are_not_stored_for_java_brokers() {
     let table = [
         ("transaction.partition.verification.enable", true),
         ("remote.fetch.max.wait.ms", true),
@@ -106,6 +106,7 @@ fn defaults_are_stored_for_java_brokers_only_if_kafka_accepts_them() {
         ("auto.leader.rebalance.enable", false),
         ("socket.send.buffer.bytes", false),
         ("ssl.keystore.password", false),
+        ("sasl.jaas.config", false),
         ("num.io.threads", false),
         ("min.insync.replicas", false),
         ("leader.replication.throttled.rate", false),
