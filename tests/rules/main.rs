@@ -47,6 +47,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
         &["corelog-config", "corelog-core", "corelog-drive", "corelog-metrics", "corelog-wire"],
         &["glommio", "io-uring", "tokio"],
     ),
+    ("server/quorum", &["corelog-core"], &["glommio", "io-uring", "serde"]),
     ("server/http", &["corelog-drive", "corelog-metrics"], &["glommio", "io-uring"]),
     (
         "server/daemon",
@@ -58,6 +59,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
             "corelog-http",
             "corelog-kafka",
             "corelog-metrics",
+            "corelog-quorum",
             "corelog-wire",
         ],
         &["glommio", "io-uring"],
@@ -86,7 +88,14 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     ("bench/streams", &["corelog-measure"], &["glommio"]),
     (
         "tests",
-        &["corelog-client", "corelog-core", "corelog-mem", "corelog-wire", "corelog-drive"],
+        &[
+            "corelog-client",
+            "corelog-core",
+            "corelog-mem",
+            "corelog-wire",
+            "corelog-drive",
+            "corelog-quorum",
+        ],
         &["glommio", "tokio"],
     ),
 ];
@@ -129,6 +138,8 @@ const CLOCKS: &[&str] = &[
     // Time-outs of the command line's client, and the time in front of log lines.
     "server/cli/src/",
     "server/daemon/src/",
+    // The quorum's threads.
+    "server/quorum/src/host/",
     "bench/",
 ];
 
@@ -137,6 +148,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "engine/core/src/",
         &[
+            "quorum",
             "boot",
             "shard",
             "home",
@@ -206,6 +218,7 @@ const WITHOUT_CIRCLES: &[&str] = &[
     "server/config/src/",
     "server/metrics/src/",
     "server/kafka/src/",
+    "server/quorum/src/",
     "server/http/src/",
     "server/daemon/src/",
     "server/cli/src/",

@@ -29,6 +29,7 @@ pub mod position;
 pub mod producer;
 mod publisher;
 mod queue;
+pub mod quorum;
 pub mod record;
 pub mod replica;
 pub mod shard;

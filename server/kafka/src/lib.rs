@@ -19,6 +19,7 @@ mod client;
 mod cluster_view;
 mod config_changes;
 mod config_resource;
+pub mod controller;
 mod cost;
 mod creations;
 mod fetch_context;

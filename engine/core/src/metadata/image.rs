@@ -21,7 +21,7 @@ use crate::metadata::record::{
 };
 use crate::metadata::sorted::Sorted;
 
-pub use brokers::{Address, RegisteredBroker, RegisteredController};
+pub use brokers::{Address, Features, RegisteredBroker, RegisteredController};
 pub use error::{LoadError, LoadFault, ReplayError};
 use kept::Kept;
 pub use quotas::{ClientQuotas, Quotas};

@@ -120,6 +120,8 @@ impl Controller {
 
     fn next(&self, id: BrokerId, incarnation: [u8; 16], ids: &[DirectoryId]) -> RegisteredBroker {
         RegisteredBroker {
+            cordoned_directories: None,
+            features: Vec::new(),
             id,
             epoch: BrokerEpoch(self.log.len() as i64),
             incarnation,

@@ -2,6 +2,7 @@
 //! at every fetch.
 
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use crate::id::BrokerEpoch;
@@ -44,7 +45,14 @@ pub struct RegisteredBroker {
     pub is_shutting_down: bool,
     /// Its online directories; empty before `metadata.version` 17.
     pub directories: Vec<DirectoryId>,
+    /// Those of them that take no new replicas; `None` until the broker has reported them.
+    pub cordoned_directories: Option<Vec<DirectoryId>>,
+    /// The features that it supports.
+    pub features: Features,
 }
+
+/// Supported features, with their levels.
+pub type Features = Vec<(Arc<str>, RangeInclusive<i16>)>;
 
 impl RegisteredBroker {
     /// The address that it advertises for a listener.
@@ -62,7 +70,11 @@ impl RegisteredBroker {
     /// Parses a `RegisterBrokerRecord`.
     pub(super) fn of(record: &AnyRecord) -> RegisteredBroker {
         let is_set = |name| *record.get(name) == Value::Bool(true);
-        let directories = list(record.get("log_dirs")).iter();
+        let directories = |all: &[Value]| all.iter().map(|id| DirectoryId(uuid(id))).collect();
+        let cordoned = record.fields().iter().find_map(|field| match field {
+            ("cordoned_log_dirs", Value::List(all)) => Some(directories(all)),
+            _ => None,
+        });
         RegisteredBroker {
             id: broker_id(record),
             epoch: BrokerEpoch(int(record.get("broker_epoch"))),
@@ -71,7 +83,9 @@ impl RegisteredBroker {
             rack: text(record.get("rack")),
             is_fenced: is_set("fenced"),
             is_shutting_down: is_set("in_controlled_shutdown"),
-            directories: directories.map(|id| DirectoryId(uuid(id))).collect(),
+            directories: directories(list(record.get("log_dirs"))),
+            cordoned_directories: cordoned,
+            features: features(record),
         }
     }
 }
@@ -83,6 +97,8 @@ pub struct RegisteredController {
     pub id: BrokerId,
     /// Its advertised listeners, by name.
     pub endpoints: Vec<(Arc<str>, Address)>,
+    /// The features that it supports.
+    pub features: Features,
 }
 
 impl RegisteredController {
@@ -95,7 +111,7 @@ impl RegisteredController {
     /// Parses a `RegisterControllerRecord`.
     pub(super) fn of(record: &AnyRecord) -> RegisteredController {
         let endpoints = list(record.get("end_points")).iter().filter_map(endpoint).collect();
-        RegisteredController { id: broker_id(record), endpoints }
+        RegisteredController { id: broker_id(record), endpoints, features: features(record) }
     }
 }
 
@@ -105,9 +121,22 @@ pub(super) fn broker_id(record: &AnyRecord) -> BrokerId {
     BrokerId(int(id) as i32)
 }
 
+fn field<'a>(value: &'a Value, name: &str) -> Option<&'a Value> {
+    let Value::Struct(fields) = value else { panic!("a struct is {value:?}") };
+    fields.iter().find(|(other, _)| *other == name).map(|(_, value)| value)
+}
+
+fn features(record: &AnyRecord) -> Features {
+    let feature = |value| {
+        let level = |name| field(value, name).map(|level| int(level) as i16);
+        let levels = level("min_supported_version")?..=level("max_supported_version")?;
+        Some((text(field(value, "name")?)?, levels))
+    };
+    list(record.get("features")).iter().filter_map(feature).collect()
+}
+
 fn endpoint(value: &Value) -> Option<(Arc<str>, Address)> {
-    let Value::Struct(fields) = value else { panic!("an endpoint is {value:?}") };
-    let get = |name| fields.iter().find(|(other, _)| *other == name).map(|(_, value)| value);
+    let get = |name| field(value, name);
     let address = Address { host: text(get("host")?)?, port: int(get("port")?) as u16 };
     Some((text(get("name")?)?, address))
 }

@@ -92,6 +92,8 @@ impl Rig {
     /// All brokers have epoch 10. The log is durable up to `end`, and committed up to 0.
     fn new(isr: &[i32], min_isr: u32, epoch_start: i64, end: i64) -> Rig {
         let broker = |id| RegisteredBroker {
+            cordoned_directories: None,
+            features: Vec::new(),
             id,
             epoch: BrokerEpoch(10),
             incarnation: [0; 16],

@@ -1,0 +1,100 @@
+//! The records of one decision, each replayed as it is written, so that later parts of the decision
+//! see the earlier ones.
+
+use crate::id::Offset;
+use crate::metadata::image::ReplayError;
+use crate::metadata::{Image, Record};
+use crate::quorum::notice::ControllerNotice;
+use crate::quorum::settings::ControllerSettings;
+
+/// A decision in the making.
+#[derive(Debug)]
+pub struct Draft<'a> {
+    settings: &'a ControllerSettings,
+    image: Image,
+    batches: Vec<Vec<Record>>,
+    notices: Vec<ControllerNotice>,
+    unclean_elections: u64,
+    contradiction: Option<ReplayError>,
+}
+
+/// A finished decision.
+#[derive(Debug)]
+pub struct Drafted {
+    /// The image after the records.
+    pub image: Image,
+    /// The records. A new leader may have only the first batches.
+    pub batches: Vec<Vec<Record>>,
+    /// Lines for the log.
+    pub notices: Vec<ControllerNotice>,
+    /// Leaders among the records that may lack acknowledged records.
+    pub unclean_elections: u64,
+}
+
+impl<'a> Draft<'a> {
+    /// A decision that follows `image`.
+    #[must_use]
+    pub fn new(settings: &'a ControllerSettings, image: Image) -> Draft<'a> {
+        let (batches, notices) = (Vec::new(), Vec::new());
+        Draft { settings, image, batches, notices, unclean_elections: 0, contradiction: None }
+    }
+
+    /// The controller's settings.
+    #[must_use]
+    pub fn settings(&self) -> &'a ControllerSettings {
+        self.settings
+    }
+
+    /// The image after the records so far.
+    #[must_use]
+    pub fn image(&self) -> &Image {
+        &self.image
+    }
+
+    /// The offset of the next record.
+    #[must_use]
+    pub fn next_offset(&self) -> Offset {
+        Offset(self.image.version().cast_signed())
+    }
+
+    /// Writes a record that is valid without the ones after it.
+    pub fn write(&mut self, record: Record) {
+        self.write_together([record]);
+    }
+
+    /// Writes records that are committed all or not at all.
+    pub fn write_together(&mut self, records: impl IntoIterator<Item = Record>) {
+        let mut records = records.into_iter().peekable();
+        let is_full = |batch: &Vec<Record>| batch.len() >= self.settings.batch_records;
+        if records.peek().is_some() && self.batches.last().is_none_or(is_full) {
+            self.batches.push(Vec::new());
+        }
+        for record in records {
+            if let Err(error) = self.image.replay(&record) {
+                self.contradiction.get_or_insert(error);
+            }
+            self.batches.last_mut().expect("a batch is open").push(record);
+        }
+    }
+
+    /// Adds a line for the log.
+    pub fn notice(&mut self, notice: ControllerNotice) {
+        self.notices.push(notice);
+    }
+
+    /// Counts a leader that may lack acknowledged records.
+    pub fn count_unclean_election(&mut self) {
+        self.unclean_elections += 1;
+    }
+
+    /// Ends the decision.
+    ///
+    /// # Errors
+    ///
+    /// A record contradicts the metadata. It would stop every node that replays it, so the whole
+    /// decision is dropped.
+    pub fn finish(self) -> Result<Drafted, ReplayError> {
+        let Draft { image, batches, notices, unclean_elections, contradiction, .. } = self;
+        contradiction.map_or(Ok(Drafted { image, batches, notices, unclean_elections }), Err)
+    }
+}

@@ -1,0 +1,25 @@
+//! The controller of a cluster, as one voter of its quorum runs it. The consensus library orders
+//! the batches; this machine decides them, replays the committed ones, and serves them to brokers.
+//!
+//! Modules, lowest first:
+//!
+//! - [`voters`], [`settings`], [`request`], [`notice`], [`io`]: the machine's inputs and outputs
+//! - [`draft`]: the records of one decision, and the image after them
+//! - [`partitions`]: leaders, ISRs and reassignments
+//! - [`admin`]: topics and their placement, configs, quotas and features
+//! - [`seed`]: the snapshot with which a quorum begins
+//! - [`machine`]: activation, sessions, commits and the log for observers
+#![allow(unused_variables, dead_code)]
+
+pub mod admin;
+pub mod draft;
+pub mod io;
+pub mod machine;
+pub mod notice;
+pub mod partitions;
+pub mod request;
+pub mod seed;
+pub mod settings;
+pub mod voters;
+
+pub use machine::QuorumController;

@@ -1,0 +1,32 @@
+//! Events of a controller that an operator should know of.
+
+use std::fmt;
+
+/// One line of the log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ControllerNotice {}
+
+/// How serious a notice is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Severity {
+    /// Part of normal operation.
+    Info,
+    /// The cluster is degraded, or a request was refused.
+    Warning,
+    /// Records may be lost, or this program has a bug.
+    Error,
+}
+
+impl ControllerNotice {
+    /// How serious it is.
+    #[must_use]
+    pub fn severity(&self) -> Severity {
+        match *self {}
+    }
+}
+
+impl fmt::Display for ControllerNotice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {}
+    }
+}

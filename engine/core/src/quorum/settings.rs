@@ -1,0 +1,56 @@
+//! The settings of a controller.
+
+/// The feature that Corelog's controllers register with, and the brokers under them. It is never
+/// finalized.
+pub const CORELOG_VERSION: &str = "corelog.version";
+
+/// The longest time between two heartbeats of a broker that registers with [`CORELOG_VERSION`].
+pub const SHORT_HEARTBEAT_MS: u64 = 500;
+
+/// The dynamic config of all brokers that lists the ids of drained nodes.
+pub const DRAINED_NODES: &str = "drained.nodes";
+
+/// How the active controller decides, and when a voter writes a snapshot.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ControllerSettings {
+    /// The session of a broker that registers with [`CORELOG_VERSION`].
+    pub short_session_ms: u64,
+    /// The session of other brokers.
+    pub session_ms: u64,
+    /// `leader.imbalance.check.interval.seconds`; `None` without `auto.leader.rebalance.enable`.
+    pub balance_interval_ms: Option<u64>,
+    /// `unclean.leader.election.interval.ms`
+    pub unclean_interval_ms: u64,
+    /// `metadata.max.idle.interval.ms`; `None` writes no NoOp.
+    pub idle_interval_ms: Option<u64>,
+    /// `metadata.log.max.record.bytes.between.snapshots`
+    pub snapshot_bytes: u64,
+    /// `metadata.log.max.snapshot.interval.ms`
+    pub snapshot_ms: Option<u64>,
+    /// `min.insync.replicas` of this controller's file.
+    pub min_insync_replicas: u32,
+    /// `unclean.leader.election.enable` of this controller's file.
+    pub allows_unclean_election: bool,
+    /// Producer ids in a block.
+    pub producer_id_block: u32,
+    /// Records after which a decision that need not be atomic continues in another batch.
+    pub batch_records: usize,
+}
+
+impl Default for ControllerSettings {
+    fn default() -> ControllerSettings {
+        ControllerSettings {
+            short_session_ms: 3_000,
+            session_ms: 9_000,
+            balance_interval_ms: Some(10_000),
+            unclean_interval_ms: 300_000,
+            idle_interval_ms: Some(500),
+            snapshot_bytes: 20 << 20,
+            snapshot_ms: Some(3_600_000),
+            min_insync_replicas: 1,
+            allows_unclean_election: false,
+            producer_id_block: 1_000,
+            batch_records: 10_000,
+        }
+    }
+}

@@ -1,0 +1,27 @@
+//! The members of a controller quorum (KIP-853).
+
+use std::sync::Arc;
+
+use crate::metadata::image::Address;
+use crate::metadata::record::{BrokerId, DirectoryId};
+
+/// A voter's identity. A node that has lost its votes or its log returns with another one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct VoterId {
+    /// Its `node.id`.
+    pub node: BrokerId,
+    /// The id of its quorum directory.
+    pub directory: DirectoryId,
+}
+
+/// A voter and its controller listeners.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Voter {
+    /// Its identity.
+    pub id: VoterId,
+    /// Its advertised listeners, by name. Not empty; other voters connect to the first.
+    pub endpoints: Vec<(Arc<str>, Address)>,
+}
+
+/// The voters of a quorum, by ascending node id, each node once.
+pub type VoterSet = Arc<[Voter]>;

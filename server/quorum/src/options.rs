@@ -1,0 +1,42 @@
+//! The settings of one controller node.
+
+use std::sync::Arc;
+
+use corelog_core::metadata::image::Address;
+use corelog_core::metadata::record::{BrokerId, DirectoryId};
+use corelog_core::quorum::settings::ControllerSettings;
+
+/// The settings of one controller node.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// Its `node.id`.
+    pub node: BrokerId,
+    /// Its advertised controller listeners, by name. Not empty.
+    pub endpoints: Vec<(Arc<str>, Address)>,
+    /// The id of `meta.properties` or of `cluster.id`, if there is one.
+    pub cluster_id: Option<Arc<str>>,
+    /// The `directory.id` of `meta.properties`, if there is one.
+    pub data_directory: Option<DirectoryId>,
+    /// `controller.quorum.voters`: the nodes that form a new quorum together.
+    pub voters: Vec<(BrokerId, Address)>,
+    /// `controller.quorum.bootstrap.servers`: more controllers to ask for an existing quorum.
+    pub bootstrap: Vec<Address>,
+    /// `controller.quorum.election.timeout.ms`: a follower campaigns after at least this time
+    /// without a leader, and at most about twice that.
+    pub election_timeout_ms: u64,
+    /// The settings of the machine.
+    pub controller: ControllerSettings,
+}
+
+/// The way in which a formatted directory gets its first quorum.
+#[derive(Clone, Debug)]
+pub enum Founding {
+    /// Together with [`Options::voters`], if none of them has a quorum.
+    Together,
+    /// Together with these nodes, whatever [`Options::voters`] says (`--initial-controllers`).
+    Listed(Vec<(BrokerId, Address)>),
+    /// At once, as the only voter (`--standalone`).
+    Alone,
+    /// Only by being added to an existing one (`--no-initial-controllers`).
+    Never,
+}
