@@ -48,6 +48,8 @@ pub enum Job {
     Replay(Box<Replay>),
     /// The delta from the first image to the second.
     Compare(Arc<Image>, Arc<Image>),
+    /// Drops a replaced image.
+    Free(Arc<Image>),
 }
 
 /// What a job has come to.
@@ -69,6 +71,8 @@ pub enum Finished {
     Replayed(Result<Replayed, String>),
     /// To [`Job::Compare`].
     Compared(Arc<Delta>),
+    /// To [`Job::Free`].
+    Freed,
 }
 
 impl Job {
@@ -86,6 +90,7 @@ impl Job {
             }
             Job::Replay(replay) => Finished::Replayed(replay.run()),
             Job::Compare(old, new) => Finished::Compared(Delta::from_snapshot(&old, &new).into()),
+            Job::Free(_) => Finished::Freed,
         }
     }
 }

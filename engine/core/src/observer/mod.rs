@@ -13,8 +13,11 @@ mod buffer;
 mod download;
 mod fetcher;
 mod quorum;
+mod retired;
 pub(crate) mod retry;
 mod store;
+
+use std::sync::Arc;
 
 use crate::file::SnapshotId;
 use crate::id::{CallId, EffectId, Instant, Offset, ShardId};
@@ -26,10 +29,12 @@ use crate::io::notice::observer::ObserverFailure;
 use crate::io::peer::{MetadataFetch, PeerFailure, PeerResponse};
 use crate::io::request::AppendError;
 use crate::io::setup::ShardSetup;
+use crate::metadata::Image;
 use crate::metadata::image::Address;
 use crate::metadata::replay::{Input, Replay, Replayed};
 use crate::observer::buffer::Batch;
 use crate::observer::fetcher::Fetcher;
+use crate::observer::retired::Retired;
 use crate::observer::store::{Store, Update};
 use crate::partition::Partitions;
 use crate::publisher::Publisher;
@@ -55,8 +60,9 @@ pub(crate) struct Observer {
     /// changes, or a busy quorum would hold them back for ever.
     target: Option<Offset>,
     store: Store,
-    /// The job that compares images, and the shards that get its delta.
-    comparing: Option<(EffectId, Vec<ShardId>)>,
+    /// The job that compares images, the earlier of them, and the shards that get its delta.
+    comparing: Option<(EffectId, Arc<Image>, Vec<ShardId>)>,
+    retired: Retired,
     /// The end of the records that every shard has applied, or that change nothing.
     applied: Offset,
     /// The first high watermark of this start.
@@ -78,6 +84,7 @@ impl Observer {
             target: None,
             store,
             comparing: None,
+            retired: Retired::default(),
             applied: end.end,
             first_target: None,
             failure: None,
@@ -132,7 +139,8 @@ impl Observer {
 
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         let fetch = self.fetcher.next_request().filter(|_| self.may_fetch());
-        fetch.into_iter().chain(self.store.next_deadline()).min().filter(|_| self.is_running())
+        let all = [fetch, self.store.next_deadline(), self.retired.next_deadline()];
+        all.into_iter().flatten().min().filter(|_| self.is_running())
     }
 
     pub(crate) fn awaits_peer(&self, id: EffectId) -> bool {
@@ -146,7 +154,8 @@ impl Observer {
     /// Whether this job or file effect is the observer's.
     pub(crate) fn awaits_effect(&self, id: EffectId) -> bool {
         self.replaying.as_ref().is_some_and(|(own, _)| *own == id)
-            || self.comparing.as_ref().is_some_and(|(own, _)| *own == id)
+            || self.comparing.as_ref().is_some_and(|(own, ..)| *own == id)
+            || self.retired.awaits(id)
             || self.store.awaits_effect(id)
     }
 
@@ -167,6 +176,7 @@ impl Observer {
         let stored = self.advance_store(partitions, cx);
         self.check(stored);
         self.compare(publisher, cx);
+        self.retired.advance(publisher.applied().version(), cx);
         let (applied, buffer) = (publisher.applied().version().cast_signed(), &self.fetcher.buffer);
         let is_current = Offset(applied) >= buffer.last_change();
         let end = if is_current { buffer.committed_end().end } else { Offset(applied) };
@@ -223,7 +233,7 @@ impl Observer {
             && let Some((old, shards)) = publisher.behind(new.version())
         {
             let id = cx.next_effect();
-            self.comparing = Some((id, shards));
+            self.comparing = Some((id, old.clone(), shards));
             cx.fx.jobs.push(RunJob { id, job: Job::Compare(old, new.clone()) });
         }
     }
@@ -255,10 +265,15 @@ impl Observer {
             Finished::Replayed(replayed) => self.on_replayed(replayed),
             Finished::Snapshot(encoded) => self.store.on_encoded(encoded, partitions, cx),
             Finished::Compared(delta) => {
-                let (_, shards) = self.comparing.take().expect("images are being compared");
+                let (_, old, shards) = self.comparing.take().expect("images are being compared");
+                self.retired.add(old, &delta, cx.now.instant);
                 if !self.is_stopped {
                     publisher.publish_to(shards, &delta, cx);
                 }
+                Ok(())
+            }
+            Finished::Freed => {
+                self.retired.on_freed();
                 Ok(())
             }
             other => panic!("the observer's job has ended with {other:?}"),
