@@ -1,6 +1,7 @@
 //! Tells the controller the directories of replicas (KIP-858), in the order of the commands.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 
 use crate::channel::answer;
 use crate::channel::link::{Link, mismatch};
@@ -35,7 +36,7 @@ pub(super) struct Directories {
 }
 
 impl Directories {
-    pub(super) fn new(settings: &ClusterSettings) -> Directories {
+    pub(super) fn new(settings: &Arc<ClusterSettings>) -> Directories {
         let link = Link::new("AssignReplicasToDirs", Channel::Directories, settings);
         Directories { link, unsent: VecDeque::new(), sent: Vec::new(), open: BTreeMap::new() }
     }

@@ -6,6 +6,8 @@
 
 use bytes::Bytes;
 
+use std::sync::Arc;
+
 use crate::channel::link::{Link, is_lost, mismatch};
 use crate::id::{Instant, Offset};
 use crate::io::cluster::ClusterSettings;
@@ -52,7 +54,7 @@ pub(super) struct Forwarding {
 }
 
 impl Forwarding {
-    pub(super) fn new(settings: &ClusterSettings) -> Forwarding {
+    pub(super) fn new(settings: &Arc<ClusterSettings>) -> Forwarding {
         Forwarding {
             link: Link::new("Envelope", Channel::Forwarding, settings),
             waiting: Queue::default(),

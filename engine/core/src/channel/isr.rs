@@ -1,6 +1,7 @@
 //! Leaders' ISR changes. They are sent together, and retried until the controller decides them.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use crate::channel::link::{Link, mismatch};
 use crate::id::{ShardId, TopicPartition};
@@ -24,7 +25,7 @@ pub(super) struct IsrChanges {
 }
 
 impl IsrChanges {
-    pub(super) fn new(settings: &ClusterSettings) -> IsrChanges {
+    pub(super) fn new(settings: &Arc<ClusterSettings>) -> IsrChanges {
         let link = Link::new("AlterPartition", Channel::Controller, settings);
         IsrChanges { link, unsent: Queue::default(), sent: Vec::new() }
     }

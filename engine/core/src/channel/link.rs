@@ -1,6 +1,8 @@
 //! One kind of request to the active controller: at most one in flight, and a backoff after a
 //! failure.
 
+use std::sync::Arc;
+
 use crate::id::{EffectId, Instant};
 use crate::io::cluster::ClusterSettings;
 use crate::io::context::Context;
@@ -16,21 +18,19 @@ pub(super) struct Link {
     /// The name of the API.
     api: &'static str,
     channel: Channel,
-    timeout_ms: u64,
+    settings: Arc<ClusterSettings>,
     in_flight: Option<(EffectId, Address)>,
     retry: Retry,
 }
 
 impl Link {
-    pub(super) fn new(api: &'static str, channel: Channel, settings: &ClusterSettings) -> Link {
-        // A controller that has vanished must not hold a request much longer than its election
-        // takes. Forwarded requests are not idempotent, so they get their full time.
-        let timeout_ms = match channel {
-            Channel::Forwarding => settings.request_timeout_ms,
-            _ => settings.request_timeout_ms.min(settings.session_timeout_ms),
-        };
+    pub(super) fn new(
+        api: &'static str,
+        channel: Channel,
+        settings: &Arc<ClusterSettings>,
+    ) -> Link {
         let retry = Retry::new(settings.quorum_backoff_ms);
-        Link { api, channel, timeout_ms, in_flight: None, retry }
+        Link { api, channel, settings: settings.clone(), in_flight: None, retry }
     }
 
     pub(super) fn awaits(&self, id: EffectId) -> bool {
@@ -55,7 +55,14 @@ impl Link {
     }
 
     pub(super) fn send(&mut self, to: &Address, request: PeerRequest, cx: &mut Context<'_>) {
-        let id = cx.send_to_peer(self.channel, to.clone(), self.timeout_ms, request);
+        // A controller that has vanished must not hold a request much longer than its election
+        // takes. Forwarded requests are not idempotent, so they get their full time.
+        let full_ms = self.settings.request_timeout_ms;
+        let timeout_ms = match self.channel {
+            Channel::Forwarding => full_ms,
+            _ => full_ms.min(self.settings.pace(cx.placement.image()).session_ms),
+        };
+        let id = cx.send_to_peer(self.channel, to.clone(), timeout_ms, request);
         assert!(self.in_flight.replace((id, to.clone())).is_none(), "two {} requests", self.api);
     }
 

@@ -4,6 +4,7 @@
 use std::collections::VecDeque;
 use std::num::NonZeroU32;
 use std::ops::Range;
+use std::sync::Arc;
 
 use crate::channel::link::{Link, mismatch};
 use crate::channel::{TRY_AGAIN, answer};
@@ -38,7 +39,7 @@ pub(super) struct ProducerIds {
 }
 
 impl ProducerIds {
-    pub(super) fn new(settings: &ClusterSettings) -> ProducerIds {
+    pub(super) fn new(settings: &Arc<ClusterSettings>) -> ProducerIds {
         let link = Link::new("AllocateProducerIds", Channel::Controller, settings);
         ProducerIds { link, blocks: VecDeque::new(), waiting: Queue::default() }
     }

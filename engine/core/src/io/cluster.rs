@@ -2,8 +2,41 @@
 
 use std::sync::Arc;
 
+use crate::metadata::Image;
 use crate::metadata::image::Address;
 use crate::metadata::record::BrokerId;
+
+/// The feature that Corelog's controllers register with, and the brokers under them. It is never
+/// finalized.
+pub const CORELOG_VERSION: &str = "corelog.version";
+
+/// The longest time between two heartbeats of a broker that registers with [`CORELOG_VERSION`].
+pub const SHORT_HEARTBEAT_MS: u64 = 500;
+
+/// Kafka's defaults.
+const KAFKA: Pace = Pace { heartbeat_ms: 2_000, session_ms: 9_000, fetch_timeout_ms: 2_000 };
+
+/// The defaults under Corelog's controllers. A broker must find the successor of a silent
+/// controller within one session.
+const SHORT: Pace =
+    Pace { heartbeat_ms: SHORT_HEARTBEAT_MS, session_ms: 3_000, fetch_timeout_ms: 1_000 };
+
+/// The times that depend on the kind of the controllers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Pace {
+    /// The time between two heartbeats.
+    pub heartbeat_ms: u64,
+    /// The session that the controllers are taken to give.
+    pub session_ms: u64,
+    /// The timeout of a fetch of the metadata log.
+    pub fetch_timeout_ms: u64,
+}
+
+/// Whether one of Corelog's controllers has registered.
+#[must_use]
+pub fn has_corelog_controllers(image: &Image) -> bool {
+    image.controllers().flat_map(|one| &one.features).any(|(name, _)| **name == *CORELOG_VERSION)
+}
 
 /// How a broker finds its controllers and its peers, and how long it waits for them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,10 +103,10 @@ impl ClusterSettings {
             voters: Vec::new(),
             controller_listener: "CONTROLLER".into(),
             inter_broker_listener: "PLAINTEXT".into(),
-            heartbeat_interval_ms: 2_000,
-            session_timeout_ms: 9_000,
+            heartbeat_interval_ms: KAFKA.heartbeat_ms,
+            session_timeout_ms: KAFKA.session_ms,
             registration_timeout_ms: 60_000,
-            quorum_fetch_timeout_ms: 2_000,
+            quorum_fetch_timeout_ms: KAFKA.fetch_timeout_ms,
             quorum_backoff_ms: 20,
             request_timeout_ms: 30_000,
             commit_timeout_ms: 5_000,
@@ -81,6 +114,28 @@ impl ClusterSettings {
             directory_failure_timeout_ms: 30_000,
             disk_hang_timeout_ms: 10_000,
             replication: ReplicationSettings::default(),
+        }
+    }
+
+    /// The configured times. Under Corelog's controllers, shorter ones replace Kafka's defaults.
+    #[must_use]
+    pub fn pace(&self, image: &Image) -> Pace {
+        let configured = Pace {
+            heartbeat_ms: self.heartbeat_interval_ms,
+            session_ms: self.session_timeout_ms,
+            fetch_timeout_ms: self.quorum_fetch_timeout_ms,
+        };
+        if !has_corelog_controllers(image) {
+            return configured;
+        }
+        let choose = |time: fn(&Pace) -> u64| match time(&configured) == time(&KAFKA) {
+            true => time(&SHORT),
+            false => time(&configured),
+        };
+        Pace {
+            heartbeat_ms: configured.heartbeat_ms.min(SHORT.heartbeat_ms),
+            session_ms: choose(|pace| pace.session_ms),
+            fetch_timeout_ms: choose(|pace| pace.fetch_timeout_ms),
         }
     }
 }

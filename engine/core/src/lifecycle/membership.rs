@@ -10,7 +10,7 @@ mod session;
 use std::sync::Arc;
 
 use crate::id::{BrokerEpoch, Instant, Offset};
-use crate::io::cluster::ClusterSettings;
+use crate::io::cluster::{CORELOG_VERSION, ClusterSettings, Pace, has_corelog_controllers};
 use crate::io::event::{Failure, Outcome};
 use crate::io::lifecycle::{ClusterFailure, MembershipSetup};
 use crate::io::notice::lifecycle::{LifecycleNotice, Return};
@@ -83,6 +83,8 @@ struct Link {
 pub(super) struct Membership {
     broker: BrokerId,
     settings: Arc<ClusterSettings>,
+    /// By the latest metadata.
+    pace: Pace,
     setup: Arc<MembershipSetup>,
     directories: Arc<[DirectoryId]>,
     /// The contents that the file should have.
@@ -110,6 +112,7 @@ impl Membership {
         Membership {
             broker,
             settings: settings.clone(),
+            pace: settings.pace(&Image::default()),
             setup: setup.clone(),
             directories,
             stored: setup.stored.clone(),
@@ -163,7 +166,7 @@ impl Membership {
     fn hand_over(&mut self, now: Instant) {
         if self.leaving == Leaving::No {
             // After that, the session has expired, or no controller is active.
-            let until = self.link.contact.unwrap_or(now).plus_ms(self.settings.session_timeout_ms);
+            let until = self.link.contact.unwrap_or(now).plus_ms(self.pace.session_ms);
             self.leaving = match &self.phase {
                 Phase::Member(session) if self.has_served || session.may_be_unfenced => {
                     Leaving::Fencing(until)
@@ -182,6 +185,7 @@ impl Membership {
     }
 
     pub(super) fn advance(&mut self, view: &View<'_>, step: &mut Step) {
+        self.pace = self.settings.pace(view.image);
         if self.failure.is_none()
             && let Some(failure) = self.find_failure(view, step)
         {
@@ -321,10 +325,12 @@ impl Membership {
             step.notice(LifecycleNotice::SessionTaken(self.holder(view.image)));
         }
         let Some(controller) = self.free_link(view, step) else { return };
+        // It asks for a short session. Apache's controllers would warn of it.
+        let short = has_corelog_controllers(view.image).then_some((CORELOG_VERSION, 0..=1));
         let register = Register {
             registration: self.setup.registration.clone(),
             incarnation: self.stored.incarnation,
-            features: cluster_features().collect(),
+            features: cluster_features().chain(short).collect(),
             directories: self.directories.to_vec(),
             previous_epoch: self.stored.epoch.filter(|_| self.stored.state != RunState::Damaged),
         };
@@ -340,8 +346,12 @@ impl Membership {
 
     fn send(&self, controller: Address, request: PeerRequest, step: &mut Step) {
         // A controller that has vanished must leave time to find the next within one session.
-        let ClusterSettings { session_timeout_ms, heartbeat_interval_ms, .. } = *self.settings;
-        let timeout_ms = heartbeat_interval_ms.max(session_timeout_ms / 3);
+        // Every attempt to register waits for a commit of its own, and has no session to lose.
+        let Pace { session_ms, heartbeat_ms, .. } = match request {
+            PeerRequest::Heartbeat(_) => self.pace,
+            _ => self.settings.pace(&Image::default()),
+        };
+        let timeout_ms = heartbeat_ms.max(session_ms / 3);
         step.actions.push(Action::Send(controller, timeout_ms, request));
     }
 
@@ -349,7 +359,7 @@ impl Membership {
         let controller = self.free_link(view, step);
         let Phase::Member(session) = &mut self.phase else { return };
         let is_leaving = self.leaving != Leaving::No;
-        if session.is_gone(self.broker, view.image, self.settings.session_timeout_ms, step) {
+        if session.is_gone(self.broker, view.image, self.pace.session_ms, step) {
             step.notice(LifecycleNotice::Unregistered);
             self.phase = Phase::Registering;
             if is_leaving {
@@ -360,7 +370,7 @@ impl Membership {
         let wants_fence = is_leaving || view.is_unfit;
         self.has_served |= session.follow(self.broker, view.image, wants_fence, step);
         let Some(controller) = controller else { return };
-        let interval_ms = self.settings.heartbeat_interval_ms;
+        let interval_ms = self.pace.heartbeat_ms;
         if let Some(heartbeat) = session.next_heartbeat(view, wants_fence, interval_ms, step) {
             self.link.in_flight = Some((controller.clone(), Some(heartbeat.clone())));
             self.send(controller, PeerRequest::Heartbeat(heartbeat), step);
@@ -368,7 +378,7 @@ impl Membership {
     }
 
     fn watch_contact(&mut self, step: &mut Step) {
-        let timeout_ms = self.settings.session_timeout_ms;
+        let timeout_ms = self.pace.session_ms;
         let contact = *self.link.contact.get_or_insert(step.now);
         if !self.link.is_lost && step.is_due(contact.plus_ms(timeout_ms)) {
             self.link.is_lost = true;

@@ -119,7 +119,7 @@ impl Fetcher {
         if self.next_request().is_none_or(|due| due > cx.now.instant) {
             return;
         }
-        let timeout_ms = self.settings.quorum_fetch_timeout_ms;
+        let timeout_ms = self.settings.pace(cx.placement.image()).fetch_timeout_ms;
         // Other channels wait until the leader is confirmed.
         let wait_ms = self.quorum.active().map_or(0, |_| MAX_WAIT_MS.min(timeout_ms / 4) as u32);
         let request = match &self.download {

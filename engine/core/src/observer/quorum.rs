@@ -129,7 +129,8 @@ impl Quorum {
             return None;
         }
         self.leader.take_if(|leader| *leader == from);
-        if !was_leader {
+        // A silent leader must not cost a second timeout as a bootstrap server.
+        if !was_leader || self.settings.controllers[self.next] == from {
             self.next = (self.next + 1) % self.settings.controllers.len();
         }
         let ms = self.retry.fail(now)?;
@@ -213,12 +214,7 @@ mod tests {
             (
                 "no endpoint",
                 &[],
-                &[
-                    (1, Names(2, 4, 0)),
-                    (1, Names(2, 4, 0)),
-                    (1, Names(2, 4, 0)),
-                    (2, Serves(2, 4, 0)),
-                ],
+                &[(1, Names(2, 4, 0)), (1, Names(2, 4, 0)), (2, Serves(2, 4, 0))],
                 Some(2),
             ),
             (
@@ -234,6 +230,7 @@ mod tests {
                 ],
                 Some(3),
             ),
+            ("a silent leader", &[], &[(1, Serves(1, 0, 1)), (1, Silence), (2, Silence)], None),
             (
                 "the leader returns in its epoch",
                 &[],

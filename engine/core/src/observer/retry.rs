@@ -3,7 +3,7 @@
 use crate::id::Instant;
 
 /// Milliseconds up to which a backoff doubles. A new leader is found no later.
-const LONGEST_BACKOFF_MS: u64 = 250;
+const LONGEST_BACKOFF_MS: u64 = 100;
 
 /// Milliseconds of failures before the first notice: longer than an election takes.
 const FIRST_NOTICE_MS: u64 = 5_000;
@@ -84,7 +84,7 @@ mod tests {
             backoffs.push(until.ms_since(now));
             now = until;
         }
-        assert_eq!(backoffs[..6], [20, 40, 80, 160, 250, 250]);
+        assert_eq!(backoffs[..6], [20, 40, 80, 100, 100, 100]);
         assert_eq!(notices, [5, 65, 125]);
         assert!(retry.succeed() && !retry.succeed());
         assert_eq!((retry.fail(now), retry.until()), (None, Some(now.plus_ms(20))));

@@ -1,11 +1,6 @@
 //! The settings of a controller.
 
-/// The feature that Corelog's controllers register with, and the brokers under them. It is never
-/// finalized.
-pub const CORELOG_VERSION: &str = "corelog.version";
-
-/// The longest time between two heartbeats of a broker that registers with [`CORELOG_VERSION`].
-pub const SHORT_HEARTBEAT_MS: u64 = 500;
+pub use crate::io::cluster::{CORELOG_VERSION, SHORT_HEARTBEAT_MS};
 
 /// The dynamic config of all brokers that lists the ids of drained nodes.
 pub const DRAINED_NODES: &str = "drained.nodes";

@@ -93,6 +93,12 @@ impl Controller {
         self.append(raw(18, 0, &[&[5; 16], &[2], b"\x02t", &[3], b"\x02u", b"\x02*", &[3, 3, 0]]));
     }
 
+    /// Registers a controller without endpoints that supports this feature.
+    pub(crate) fn register_controller(&mut self, feature: &str) {
+        let name = [&[feature.len() as u8 + 1], feature.as_bytes()].concat();
+        self.append(raw(27, 0, &[&[0, 0, 0, 9], &[9; 16], &[0, 1, 2], &name, &[0, 0, 0, 1, 0, 0]]));
+    }
+
     pub(crate) fn unregister(&mut self) {
         let epoch = self.own().epoch.0.to_be_bytes();
         self.append(raw(1, 0, &[&ME.0.to_be_bytes(), &epoch, &[0]]));

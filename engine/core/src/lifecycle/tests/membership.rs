@@ -6,7 +6,7 @@ use super::controller::{
     Controller, DIRECTORY, INCARNATION, ME, SESSION_MS, address, first_start, settings,
 };
 use crate::id::{BrokerEpoch, Instant, Offset};
-use crate::io::cluster::ClusterSettings;
+use crate::io::cluster::{CORELOG_VERSION, ClusterSettings};
 use crate::io::event::{Failure, Outcome};
 use crate::io::lifecycle::{ClusterFailure, MembershipSetup, UnsupportedFeature};
 use crate::io::message::Message;
@@ -400,4 +400,35 @@ fn a_stop_hands_over_lingers_and_is_bounded() {
     waiting.pass(1_000);
     waiting.machine.leave(waiting.now);
     assert_eq!((waiting.time_to_leave(), waiting.machine.failure()), (0, None));
+}
+
+#[test]
+fn the_kind_of_the_controllers_sets_the_pace() {
+    // The controller's feature; the configured interval and session; then the heartbeats in 10 s,
+    // and the longest wait for the handover without a controller.
+    for (feature, (interval, session), heartbeats, handover_ms) in [
+        ("kraft.version", (2_000, 9_000), 5, 9_000),
+        (CORELOG_VERSION, (2_000, 9_000), 20, 3_000),
+        (CORELOG_VERSION, (5_000, 18_000), 20, 18_000),
+        (CORELOG_VERSION, (250, 1_000), 40, 1_000),
+    ] {
+        let mut controller = Controller::new();
+        controller.register_controller(feature);
+        let settings = ClusterSettings {
+            heartbeat_interval_ms: interval,
+            session_timeout_ms: session,
+            ..settings()
+        };
+        let mut run = Run::new(controller, first_start(), settings);
+        run.pass(100);
+        let features = &run.controller.registrations[0].features;
+        let is_short = features.contains(&(CORELOG_VERSION, 0..=1));
+        run.controller.heartbeats.clear();
+        run.pass(10_000);
+        let found = (is_short, run.controller.heartbeats.len());
+        assert_eq!(found, (feature == CORELOG_VERSION, heartbeats), "{feature} {interval}");
+        run.controller.error = Some(PeerFailure::TimedOut);
+        run.machine.leave(run.now);
+        assert!(run.time_to_leave().abs_diff(handover_ms) <= 100, "{feature} {session}");
+    }
 }
