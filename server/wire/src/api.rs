@@ -1,8 +1,8 @@
 //! The one table of Kafka's APIs: which are served, in which versions, by which messages.
 //!
 //! The table at the end of this file is what `ApiVersions` answers with, what a request header is
-//! checked against, and what ties a message to its API. Rows marked `sent` have messages for the
-//! broker's requests to controllers, and are neither served nor advertised.
+//! checked against, and what ties a message to its API. Brokers serve a row unless it is marked
+//! `controller`; controller listeners serve those and the rows marked `both`.
 
 use std::fmt;
 
@@ -114,9 +114,9 @@ macro_rules! apis {
         $key:literal $name:ident $(
             $min:literal..=$max:literal $((advertised from $advertised:literal))?,
             flexible $flexible:literal,
-            $module:ident::{$request:ident, $response:ident}
+            $module:ident::{$request:ident, $response:ident} $(, $both:ident)?
         )? $(
-            sent $sent_min:literal..=$sent_max:literal, flexible $sent_flexible:literal,
+            controller $sent_min:literal..=$sent_max:literal, flexible $sent_flexible:literal,
             $sent_module:ident::{$sent_request:ident, $sent_response:ident}
         )?;
     )*) => {
@@ -158,6 +158,16 @@ macro_rules! apis {
                     $(ApiKey::$name => option!($($module::$request::SERVED)?),)*
                 }
             }
+
+            /// The versions that a controller listener serves, if any.
+            #[must_use]
+            pub const fn served_by_controller(self) -> Option<Served> {
+                match self {
+                    $($($(ApiKey::$name => $both!($module::$request::SERVED),)?)?)*
+                    $($(ApiKey::$name => Some($sent_module::$sent_request::SERVED),)?)*
+                    _ => None,
+                }
+            }
         }
 
         $($(
@@ -184,7 +194,7 @@ macro_rules! apis {
             $($(visitor.api::<$module::$request>();)?)*
         }
 
-        /// Calls the visitor for every API that is sent but not served, by key.
+        /// Calls the visitor for every API that only controllers serve, by key.
         #[cfg(feature = "populate")]
         pub fn each_sent_api(visitor: &mut impl EachApi) {
             $($(visitor.api::<$sent_module::$sent_request>();)?)*
@@ -214,6 +224,26 @@ macro_rules! apis {
                 }
             };
         }
+
+        /// As [`match_api`], for the APIs of a controller listener.
+        #[macro_export]
+        macro_rules! match_controller_api {
+            ($dollar api:expr, $dollar request:ident => $dollar served:expr,
+                else => $dollar other:expr) => {
+                match $dollar api {
+                    $($($($crate::api::ApiKey::$name => {
+                        #[doc = stringify!($both)]
+                        type $dollar request = $crate::messages::$module::$request;
+                        $dollar served
+                    })?)?)*
+                    $($($crate::api::ApiKey::$name => {
+                        type $dollar request = $crate::messages::$sent_module::$sent_request;
+                        $dollar served
+                    })?)*
+                    _ => $dollar other,
+                }
+            };
+        }
     };
 }
 
@@ -223,6 +253,12 @@ macro_rules! option {
     };
     ($some:expr) => {
         Some($some)
+    };
+}
+
+macro_rules! both {
+    ($versions:expr) => {
+        Some($versions)
     };
 }
 
@@ -252,12 +288,12 @@ impl fmt::Display for ApiKey {
     }
 }
 
-// A row is an API's key and name and, where it is served or sent, its versions, its first flexible
+// A row is an API's key and name and, where it is served, its versions, its first flexible
 // version (32767 for none) and its messages.
 #[rustfmt::skip]
 apis! { $
      0 Produce 3..=13 (advertised from 0), flexible 9, produce::{ProduceRequest, ProduceResponse};
-     1 Fetch 4..=18, flexible 12, fetch::{FetchRequest, FetchResponse};
+     1 Fetch 4..=18, flexible 12, fetch::{FetchRequest, FetchResponse}, both;
      2 ListOffsets 1..=11, flexible 6, list_offsets::{ListOffsetsRequest, ListOffsetsResponse};
      3 Metadata 0..=13, flexible 9, metadata::{MetadataRequest, MetadataResponse};
      4 LeaderAndIsr;
@@ -278,10 +314,12 @@ apis! { $
         describe_groups::{DescribeGroupsRequest, DescribeGroupsResponse};
     16 ListGroups 0..=5, flexible 3, list_groups::{ListGroupsRequest, ListGroupsResponse};
     17 SaslHandshake 0..=1, flexible 32767,
-        sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
-    18 ApiVersions 0..=4, flexible 3, api_versions::{ApiVersionsRequest, ApiVersionsResponse};
-    19 CreateTopics 2..=7, flexible 5, create_topics::{CreateTopicsRequest, CreateTopicsResponse};
-    20 DeleteTopics 1..=6, flexible 4, delete_topics::{DeleteTopicsRequest, DeleteTopicsResponse};
+        sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse}, both;
+    18 ApiVersions 0..=4, flexible 3, api_versions::{ApiVersionsRequest, ApiVersionsResponse}, both;
+    19 CreateTopics 2..=7, flexible 5,
+        create_topics::{CreateTopicsRequest, CreateTopicsResponse}, both;
+    20 DeleteTopics 1..=6, flexible 4,
+        delete_topics::{DeleteTopicsRequest, DeleteTopicsResponse}, both;
     21 DeleteRecords 0..=2, flexible 2,
         delete_records::{DeleteRecordsRequest, DeleteRecordsResponse};
     22 InitProducerId 0..=5, flexible 2,
@@ -297,19 +335,20 @@ apis! { $
         write_txn_markers::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
     28 TxnOffsetCommit 0..=5, flexible 3,
         txn_offset_commit::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
-    29 DescribeAcls 1..=3, flexible 2, acls::{DescribeAclsRequest, DescribeAclsResponse};
-    30 CreateAcls 1..=3, flexible 2, acls::{CreateAclsRequest, CreateAclsResponse};
-    31 DeleteAcls 1..=3, flexible 2, acls::{DeleteAclsRequest, DeleteAclsResponse};
+    29 DescribeAcls 1..=3, flexible 2, acls::{DescribeAclsRequest, DescribeAclsResponse}, both;
+    30 CreateAcls 1..=3, flexible 2, acls::{CreateAclsRequest, CreateAclsResponse}, both;
+    31 DeleteAcls 1..=3, flexible 2, acls::{DeleteAclsRequest, DeleteAclsResponse}, both;
     32 DescribeConfigs 1..=4, flexible 4,
-        describe_configs::{DescribeConfigsRequest, DescribeConfigsResponse};
-    33 AlterConfigs 0..=2, flexible 2, alter_configs::{AlterConfigsRequest, AlterConfigsResponse};
+        describe_configs::{DescribeConfigsRequest, DescribeConfigsResponse}, both;
+    33 AlterConfigs 0..=2, flexible 2,
+        alter_configs::{AlterConfigsRequest, AlterConfigsResponse}, both;
     34 AlterReplicaLogDirs 1..=2, flexible 2,
         alter_replica_log_dirs::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse};
     35 DescribeLogDirs 1..=5, flexible 2,
         describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResponse};
     36 SaslAuthenticate;
     37 CreatePartitions 0..=3, flexible 2,
-        create_partitions::{CreatePartitionsRequest, CreatePartitionsResponse};
+        create_partitions::{CreatePartitionsRequest, CreatePartitionsResponse}, both;
     38 CreateDelegationToken;
     39 RenewDelegationToken;
     40 ExpireDelegationToken;
@@ -317,25 +356,25 @@ apis! { $
     42 DeleteGroups 0..=2, flexible 2,
         delete_groups::{DeleteGroupsRequest, DeleteGroupsResponse};
     43 ElectLeaders 0..=2, flexible 2,
-        elect_leaders::{ElectLeadersRequest, ElectLeadersResponse};
+        elect_leaders::{ElectLeadersRequest, ElectLeadersResponse}, both;
     44 IncrementalAlterConfigs 0..=1, flexible 1,
         incremental_alter_configs::{
             IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse
-        };
+        }, both;
     45 AlterPartitionReassignments 0..=1, flexible 0,
         alter_partition_reassignments::{
             AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse
-        };
+        }, both;
     46 ListPartitionReassignments 0..=0, flexible 0,
         list_partition_reassignments::{
             ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse
-        };
+        }, both;
     47 OffsetDelete 0..=0, flexible 32767,
         offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
     48 DescribeClientQuotas 0..=1, flexible 1,
         describe_client_quotas::{DescribeClientQuotasRequest, DescribeClientQuotasResponse};
     49 AlterClientQuotas 0..=1, flexible 1,
-        alter_client_quotas::{AlterClientQuotasRequest, AlterClientQuotasResponse};
+        alter_client_quotas::{AlterClientQuotasRequest, AlterClientQuotasResponse}, both;
     50 DescribeUserScramCredentials 0..=0, flexible 0,
         describe_user_scram_credentials::{
             DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse
@@ -345,29 +384,29 @@ apis! { $
     53 BeginQuorumEpoch;
     54 EndQuorumEpoch;
     55 DescribeQuorum 0..=2, flexible 0,
-        describe_quorum::{DescribeQuorumRequest, DescribeQuorumResponse};
-    56 AlterPartition sent 2..=3, flexible 0,
+        describe_quorum::{DescribeQuorumRequest, DescribeQuorumResponse}, both;
+    56 AlterPartition controller 2..=3, flexible 0,
         alter_partition::{AlterPartitionRequest, AlterPartitionResponse};
     57 UpdateFeatures 0..=2, flexible 0,
-        update_features::{UpdateFeaturesRequest, UpdateFeaturesResponse};
-    58 Envelope sent 0..=0, flexible 0, envelope::{EnvelopeRequest, EnvelopeResponse};
-    59 FetchSnapshot sent 0..=1, flexible 0,
+        update_features::{UpdateFeaturesRequest, UpdateFeaturesResponse}, both;
+    58 Envelope controller 0..=0, flexible 0, envelope::{EnvelopeRequest, EnvelopeResponse};
+    59 FetchSnapshot controller 0..=1, flexible 0,
         fetch_snapshot::{FetchSnapshotRequest, FetchSnapshotResponse};
     60 DescribeCluster 0..=2, flexible 0,
-        describe_cluster::{DescribeClusterRequest, DescribeClusterResponse};
+        describe_cluster::{DescribeClusterRequest, DescribeClusterResponse}, both;
     61 DescribeProducers 0..=0, flexible 0,
         describe_producers::{DescribeProducersRequest, DescribeProducersResponse};
-    62 BrokerRegistration sent 0..=4, flexible 0,
+    62 BrokerRegistration controller 0..=4, flexible 0,
         broker_registration::{BrokerRegistrationRequest, BrokerRegistrationResponse};
-    63 BrokerHeartbeat sent 0..=2, flexible 0,
+    63 BrokerHeartbeat controller 0..=2, flexible 0,
         broker_heartbeat::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
     64 UnregisterBroker 0..=0, flexible 0,
-        unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
+        unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse}, both;
     65 DescribeTransactions 0..=0, flexible 0,
         describe_transactions::{DescribeTransactionsRequest, DescribeTransactionsResponse};
     66 ListTransactions 0..=2, flexible 0,
         list_transactions::{ListTransactionsRequest, ListTransactionsResponse};
-    67 AllocateProducerIds sent 0..=0, flexible 0,
+    67 AllocateProducerIds controller 0..=0, flexible 0,
         allocate_producer_ids::{AllocateProducerIdsRequest, AllocateProducerIdsResponse};
     68 ConsumerGroupHeartbeat 0..=1, flexible 0,
         consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
@@ -380,7 +419,7 @@ apis! { $
         };
     72 PushTelemetry 0..=0, flexible 0,
         push_telemetry::{PushTelemetryRequest, PushTelemetryResponse};
-    73 AssignReplicasToDirs sent 0..=0, flexible 0,
+    73 AssignReplicasToDirs controller 0..=0, flexible 0,
         assign_replicas_to_dirs::{AssignReplicasToDirsRequest, AssignReplicasToDirsResponse};
     74 ListConfigResources 0..=1, flexible 0,
         list_config_resources::{ListConfigResourcesRequest, ListConfigResourcesResponse};
@@ -392,8 +431,10 @@ apis! { $
     77 ShareGroupDescribe;
     78 ShareFetch;
     79 ShareAcknowledge;
-    80 AddRaftVoter;
-    81 RemoveRaftVoter;
+    80 AddRaftVoter controller 0..=1, flexible 0,
+        add_raft_voter::{AddRaftVoterRequest, AddRaftVoterResponse};
+    81 RemoveRaftVoter controller 0..=0, flexible 0,
+        remove_raft_voter::{RemoveRaftVoterRequest, RemoveRaftVoterResponse};
     82 UpdateRaftVoter;
     83 InitializeShareGroupState;
     84 ReadShareGroupState;
@@ -437,6 +478,19 @@ mod tests {
             (ApiKey::BrokerHeartbeat, 0, false),
         ] {
             assert_eq!(api.serves(version), serves, "{api} {version}");
+        }
+    }
+
+    #[test]
+    fn the_table_says_which_listener_serves_an_api() {
+        for (api, by_broker, by_controller) in [
+            (ApiKey::Metadata, true, false),
+            (ApiKey::Fetch, true, true),
+            (ApiKey::AddRaftVoter, false, true),
+            (ApiKey::Vote, false, false),
+        ] {
+            let found = (api.served().is_some(), api.served_by_controller().is_some());
+            assert_eq!(found, (by_broker, by_controller), "{api}");
         }
     }
 

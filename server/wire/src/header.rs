@@ -71,12 +71,26 @@ impl RequestHeader {
     /// # Errors
     /// The header is malformed, or the API or version is not served.
     pub fn decode(reader: &mut Reader) -> Result<RequestHeader, HeaderError> {
+        Self::read(reader, ApiKey::served)
+    }
+
+    /// As [`decode`](Self::decode), on a controller listener.
+    ///
+    /// # Errors
+    /// The header is malformed, or controllers do not serve the API or version.
+    pub fn decode_for_controller(reader: &mut Reader) -> Result<RequestHeader, HeaderError> {
+        Self::read(reader, ApiKey::served_by_controller)
+    }
+
+    fn read(
+        reader: &mut Reader,
+        versions: impl FnOnce(ApiKey) -> Option<Served>,
+    ) -> Result<RequestHeader, HeaderError> {
         let key = i16::from_be_bytes(reader.take()?);
         let version = i16::from_be_bytes(reader.take()?);
         let correlation_id = i32::from_be_bytes(reader.take()?);
         let api = ApiKey::from_i16(key).ok_or(HeaderError::UnknownApi(key))?;
-        let served = api
-            .served()
+        let served = versions(api)
             .filter(|served| served.contains(version))
             .ok_or(HeaderError::NotServed { api, version, correlation_id })?;
         let client_id = match reader.short_len()? {

@@ -7,6 +7,7 @@ use corelog_wire::frame;
 use corelog_wire::header::{
     HeaderError, RequestHeader, correlation_id, decode_response, encode_request, encode_response,
 };
+use corelog_wire::messages::add_raft_voter::*;
 use corelog_wire::messages::api_versions::*;
 use corelog_wire::messages::broker_heartbeat::*;
 use corelog_wire::messages::fetch::*;
@@ -377,6 +378,28 @@ fn broker_heartbeat_2_tells_no_cordoned_directories_from_unknown_ones() {
     }
     let body = BrokerHeartbeatResponse { is_caught_up: true, ..Default::default() };
     check_response(&hex("00000005 00 00000000 0000 01 01 00 00"), 2, 5, &body);
+}
+
+#[test]
+fn add_raft_voter_has_its_acknowledgement_from_version_1() {
+    let body = AddRaftVoterRequest {
+        timeout_ms: 16,
+        voter_id: 3,
+        voter_directory_id: Uuid([7; 16]),
+        listeners: vec![Listener { name: "C".into(), host: "h".into(), port: 0x9000 }],
+        ..Default::default()
+    };
+    for (version, acknowledgement) in [(0, ""), (1, "01")] {
+        let digits = format!(
+            "0050 {version:04x} 00000005 0001 63 00
+            00 00000010 00000003 07070707070707070707070707070707
+            02 0243 0268 9000 00 {acknowledgement} 00"
+        );
+        check_sent(&digits, version, &body);
+    }
+    let error_code = ErrorCode::DuplicateVoter;
+    let body = AddRaftVoterResponse { error_code, ..Default::default() };
+    check_response(&hex("00000005 00 00000000 007e 00 00"), 1, 5, &body);
 }
 
 #[test]

@@ -28,6 +28,7 @@ const NOT_IN_ORACLE: &[(ApiKey, i16)] = &[
     (ApiKey::WriteTxnMarkers, 2),
     (ApiKey::DescribeLogDirs, 5),
     (ApiKey::BrokerHeartbeat, 2),
+    (ApiKey::AddRaftVoter, 1),
 ];
 
 /// Messages with tagged fields that the oracle does not have, and these fields.
@@ -50,6 +51,7 @@ const OURS: &[&str] = &[
     // Of versions that the oracle does not have.
     "transaction_version",
     "is_cordoned",
+    "ack_when_committed",
 ];
 
 type TheirKey = theirs::ApiKey;
@@ -227,16 +229,17 @@ fn request_header<R: Request>(version: i16, client_id: Option<&str>) {
     assert_eq!((header.correlation_id, header.client_id.as_deref()), (-2, client_id));
     assert_eq!(rest, ours(&body, version));
 
-    let mut reader = Reader::new(frame);
-    let header = RequestHeader::decode(&mut reader);
-    if R::API.served().is_none() {
-        let refused = HeaderError::NotServed { api: R::API, version, correlation_id: -2 };
-        return assert_eq!(header, Err(refused));
-    }
     let client_id = client_id.unwrap_or_default().into();
     let expected = RequestHeader { api: R::API, version, correlation_id: -2, client_id };
-    assert_eq!(header, Ok(expected));
-    assert_eq!(reader.remaining(), rest.len());
+    let refused = HeaderError::NotServed { api: R::API, version, correlation_id: -2 };
+    for (decode, served) in [
+        (RequestHeader::decode as fn(&mut Reader) -> _, R::API.served()),
+        (RequestHeader::decode_for_controller, R::API.served_by_controller()),
+    ] {
+        let mut reader = Reader::new(frame.clone());
+        let found = decode(&mut reader).map(|header| (header, reader.remaining()));
+        assert_eq!(found, served.map(|_| (expected.clone(), rest.len())).ok_or(refused));
+    }
 }
 
 fn response_header<R: corelog_wire::api::Response>(version: i16) {
