@@ -10,9 +10,9 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use serde::Serialize;
 
-use corelog_metrics::collect::{Collector, Scrape};
+use corelog_metrics::collect::Collector;
 use corelog_metrics::prometheus;
-use corelog_metrics::report::{Check, Health, Problem, Status};
+use corelog_metrics::report::{Check, Health, Problem};
 use corelog_metrics::version::{VERSION, commit};
 
 const PATHS: &str = "Corelog serves /metrics, /healthz, /readyz, /version, /status and /traffic.\n";
@@ -32,13 +32,17 @@ pub(super) fn router(collector: Collector) -> Router {
 }
 
 async fn metrics(State(collector): Shared) -> Result<Response, Unhealthy> {
-    let text = prometheus::text(&collector.scrape().await?);
+    let text = prometheus::text(&collector.scrape_node().await?);
     Ok(([(CONTENT_TYPE, prometheus::CONTENT_TYPE)], text).into_response())
 }
 
 /// Fails only for what a restart may cure: a long recovery or stop must not be cut short.
 async fn alive(State(collector): Shared) -> Response {
-    let stuck = collector.ping().await.err().filter(|problem| problem.check == Check::Shards);
+    let stuck = collector
+        .ping()
+        .await
+        .err()
+        .filter(|problem| matches!(problem.check, Check::Shards | Check::Controller));
     verdict(stuck.into_iter().collect())
 }
 
@@ -57,11 +61,7 @@ async fn version() -> Response {
 }
 
 async fn status(State(collector): Shared) -> Response {
-    let (problems, broker) = match collector.scrape().await {
-        Ok(Scrape { problems, summary, .. }) => (problems, Some(summary)),
-        Err(problem) => (vec![problem], None),
-    };
-    json(StatusCode::OK, &Status { health: Health::of(problems), broker })
+    json(StatusCode::OK, &collector.status().await)
 }
 
 async fn traffic(State(collector): Shared) -> Result<Response, Unhealthy> {

@@ -2,13 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use corelog_core::id::{Now, ShardId, TopicId};
 use corelog_core::io::request::{Reply, Request};
 use corelog_core::metadata::Image;
+use corelog_core::quorum::request::ControllerStatus;
 use corelog_drive::{Identity, Ready, Stop, Usage};
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
@@ -24,7 +26,7 @@ use super::traffic::Counts;
 const QUEUE: usize = 16;
 
 /// How long a shard has for an answer.
-const PATIENCE: Duration = Duration::from_secs(5);
+pub(super) const PATIENCE: Duration = Duration::from_secs(5);
 
 /// Topics of one answer.
 pub(super) const TOPICS: usize = 4_000;
@@ -78,12 +80,18 @@ pub struct Snapshot {
     pub(super) image: Arc<Image>,
 }
 
+/// Asks the controller of this process for its status; `None` once it has stopped.
+pub type ControllerSource =
+    Arc<dyn Fn() -> Pin<Box<dyn Future<Output = Option<ControllerStatus>> + Send>> + Send + Sync>;
+
 /// Where the shards of a run and the control thread meet.
 pub struct Monitor {
     pub(super) stop: Stop,
     pub telemetry: Arc<Telemetry>,
     registered: Mutex<BTreeMap<ShardId, mpsc::Sender<Question>>>,
     shards: OnceLock<Shards>,
+    pub(super) controller: OnceLock<ControllerSource>,
+    is_controller_only: AtomicBool,
 }
 
 impl Monitor {
@@ -93,7 +101,23 @@ impl Monitor {
             telemetry: Arc::default(),
             registered: Mutex::default(),
             shards: OnceLock::new(),
+            controller: OnceLock::new(),
+            is_controller_only: AtomicBool::new(false),
         })
+    }
+
+    /// The controller of this process has started.
+    pub fn set_controller(&self, source: ControllerSource) {
+        assert!(self.controller.set(source).is_ok(), "a process has one controller");
+    }
+
+    /// This process runs no broker, so its health is that of its controller.
+    pub fn set_controller_only(&self) {
+        self.is_controller_only.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_controller_only(&self) -> bool {
+        self.is_controller_only.load(Ordering::Relaxed)
     }
 
     /// The questions to a shard that is starting.
@@ -116,6 +140,9 @@ impl Monitor {
 
     /// The shards, once they have started.
     pub(super) fn shards(&self) -> Result<&Shards, Problem> {
+        if self.is_controller_only() {
+            return Err(Problem::new(Check::Running, "this node runs no broker", "ask a broker"));
+        }
         let reason = "the broker is starting, and recovers its data";
         self.shards.get().ok_or_else(|| Problem::new(Check::Running, reason, "wait"))
     }

@@ -18,6 +18,10 @@ pub enum Check {
     Partitions,
     /// The controller has not fenced the broker.
     Unfenced,
+    /// The controller of a node without a broker responds.
+    Controller,
+    /// That controller knows the leader of its quorum.
+    Quorum,
 }
 
 impl Check {
@@ -29,6 +33,8 @@ impl Check {
             Check::Disk => "disk",
             Check::Partitions => "partitions",
             Check::Unfenced => "unfenced",
+            Check::Controller => "controller",
+            Check::Quorum => "quorum",
         }
     }
 }

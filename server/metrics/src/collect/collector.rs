@@ -1,21 +1,38 @@
 //! Puts together what each path of the HTTP listener answers with.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::Mutex;
 
 use super::ages::Ages;
 use super::averages::Averages;
+use super::controller::{self, ControllerScrape};
 use super::groups::{self, Lag};
 use super::leaders::Leaders;
 use super::logs::{self, Logs};
 use super::process::Process;
 use super::request_times::RequestTimes;
 use super::{counters, disk, health, replication};
-use crate::monitor::{Monitor, Shards, Snapshot};
-use crate::report::{Problem, Summary};
+use crate::monitor::{Monitor, PATIENCE, Shards, Snapshot};
+use crate::report::{Check, Health, Problem, Status, Summary};
 use crate::telemetry::Pushed;
 use crate::traffic::Traffic;
+
+/// How long a scrape waits for the controller. The broker's metrics are served without it.
+const CONTROLLER_WAIT: Duration = Duration::from_secs(2);
+
+/// A scrape of the whole process.
+pub struct NodeScrape {
+    /// `None` if the node runs no broker, or runs a controller while its broker starts or stops.
+    pub(crate) broker: Option<Scrape>,
+    pub(crate) has_controller: bool,
+    /// `None` also if the controller has not responded.
+    pub(crate) controller: Option<ControllerScrape>,
+    /// While `broker` is `None`: the checks that fail.
+    pub(crate) problems: Vec<Problem>,
+    pub(crate) process: Process,
+}
 
 /// All that a scrape has found.
 pub struct Scrape {
@@ -27,7 +44,6 @@ pub struct Scrape {
     pub(crate) request_times: RequestTimes,
     pub logs: Logs,
     pub lag: Lag,
-    pub process: Process,
     pub(crate) pushed: Vec<Arc<Pushed>>,
     /// The share of the time since the scrape before in which shards did not run.
     pub idle: f64,
@@ -83,11 +99,17 @@ impl Collector {
 
     /// Sees whether each shard answers.
     pub async fn ping(&self) -> Result<(), Problem> {
+        if self.monitor.is_controller_only() {
+            return controller::status(&self.monitor, PATIENCE).await.map(drop);
+        }
         self.monitor.shards()?.snapshots().await.map(drop)
     }
 
     /// The checks that fail.
     pub async fn problems(&self) -> Result<Vec<Problem>, Problem> {
+        if self.monitor.is_controller_only() {
+            return Ok(controller::problems(&controller::status(&self.monitor, PATIENCE).await?));
+        }
         let shards = self.monitor.shards()?;
         let snapshots = shards.snapshots().await?;
         let logs = logs::survey(shards, &snapshots[0].image, self.is_clustered, 0).await?;
@@ -102,7 +124,35 @@ impl Collector {
         counters::with_clients(shards, traffic).await
     }
 
-    pub async fn scrape(&self) -> Result<Scrape, Problem> {
+    /// The health, and the summary of a broker whose shards can be asked.
+    pub async fn status(&self) -> Status {
+        let found = match self.monitor.is_controller_only() {
+            true => self.problems().await.map(|problems| (problems, None)),
+            false => self.scrape().await.map(|scrape| (scrape.problems, Some(scrape.summary))),
+        };
+        let (problems, broker) = found.unwrap_or_else(|problem| (vec![problem], None));
+        Status { health: Health::of(problems), broker }
+    }
+
+    /// The metrics of the broker and the controller. A broker does not start without a quorum, so
+    /// its controller is scraped meanwhile.
+    pub async fn scrape_node(&self) -> Result<NodeScrape, Problem> {
+        let has_controller = self.monitor.controller.get().is_some();
+        let status = controller::status(&self.monitor, CONTROLLER_WAIT).await;
+        let (broker, problems) = match (self.monitor.is_controller_only(), &status) {
+            (true, Ok(status)) => (None, controller::problems(status)),
+            (true, Err(problem)) => (None, vec![problem.clone()]),
+            (false, _) => match self.scrape().await {
+                Ok(scrape) => (Some(scrape), Vec::new()),
+                Err(why) if has_controller && why.check == Check::Running => (None, vec![why]),
+                Err(why) => return Err(why),
+            },
+        };
+        let controller = status.ok().map(ControllerScrape::of);
+        Ok(NodeScrape { broker, has_controller, controller, problems, process: Process::now() })
+    }
+
+    async fn scrape(&self) -> Result<Scrape, Problem> {
         let shards = self.monitor.shards()?;
         let mut previous = self.previous.lock().await;
         let snapshots = shards.snapshots().await?;
@@ -131,7 +181,7 @@ impl Collector {
             lag: lag.groups.iter().filter(|group| group.records > 0).cloned().collect(),
             replication: self.is_clustered.then(|| logs.replication.clone()),
         };
-        let (process, idle) = (Process::now(), previous.idle_until(&traffic));
+        let idle = previous.idle_until(&traffic);
         let pushed = self.monitor.telemetry.pushed(now.instant);
         let averages = Arc::new(previous.averages.until(&traffic, &logs.replication));
         previous.averages = averages.clone();
@@ -145,7 +195,6 @@ impl Collector {
             traffic,
             logs,
             lag,
-            process,
             pushed,
             idle,
         })

@@ -3,6 +3,7 @@
 mod ages;
 mod averages;
 mod collector;
+mod controller;
 mod counters;
 mod disk;
 mod groups;
@@ -15,7 +16,8 @@ mod replication;
 mod request_times;
 
 pub(super) use averages::Average;
-pub use collector::{Collector, Scrape};
+pub use collector::{Collector, NodeScrape, Scrape};
+pub(super) use controller::ClusterCounts;
 pub(super) use groups::{PartitionLag, TopicLag};
 pub(super) use logs::{PartitionLog, TopicLogs};
 pub(super) use replication::Leadership;

@@ -6,11 +6,11 @@ use std::fs::read_to_string;
 const TICKS_PER_SECOND: f64 = 100.0;
 
 /// Each is `None` where `/proc` does not have it.
-pub struct Process {
-    pub cpu_seconds: Option<f64>,
+pub(crate) struct Process {
+    pub(crate) cpu_seconds: Option<f64>,
     pub(crate) resident_bytes: Option<f64>,
     pub(crate) read_bytes: Option<f64>,
-    pub written_bytes: Option<f64>,
+    pub(crate) written_bytes: Option<f64>,
 }
 
 impl Process {

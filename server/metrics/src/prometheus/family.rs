@@ -2,7 +2,7 @@
 
 use std::fmt::{Display, Write};
 
-use crate::collect::Scrape;
+use crate::collect::{NodeScrape, Scrape};
 use crate::histogram::{BOUNDS_US, Histogram};
 use crate::label;
 
@@ -18,10 +18,20 @@ pub(super) struct Family {
     pub(super) labels: Labels,
     pub(super) help: &'static str,
     samples: fn(&Scrape, &mut Samples<'_>),
+    /// Writes the series that need no broker.
+    node_samples: Option<fn(&NodeScrape, &mut Samples<'_>)>,
 }
 
 pub(super) const fn gauge(name: &'static str, labels: Labels) -> Family {
-    Family { name, alias: None, kind: "gauge", labels, help: "", samples: |_, _| {} }
+    Family {
+        name,
+        alias: None,
+        kind: "gauge",
+        labels,
+        help: "",
+        samples: |_, _| {},
+        node_samples: None,
+    }
 }
 
 pub(super) const fn counter(name: &'static str, labels: Labels) -> Family {
@@ -45,10 +55,23 @@ impl Family {
         Family { samples, ..self }
     }
 
-    pub(super) fn write(&self, scrape: &Scrape, text: &mut String) {
+    pub(super) const fn of_node(self, samples: fn(&NodeScrape, &mut Samples<'_>)) -> Family {
+        Family { node_samples: Some(samples), ..self }
+    }
+
+    pub(super) fn write(&self, node: &NodeScrape, text: &mut String) {
+        if node.broker.is_none() && self.node_samples.is_none() {
+            return;
+        }
         for name in [self.name].into_iter().chain(self.alias) {
             let _ = writeln!(text, "# HELP {name} {}\n# TYPE {name} {}", self.help, self.kind);
-            (self.samples)(scrape, &mut Samples { name, labels: self.labels, text });
+            let out = &mut Samples { name, labels: self.labels, text };
+            if let Some(scrape) = &node.broker {
+                (self.samples)(scrape, out);
+            }
+            if let Some(samples) = self.node_samples {
+                samples(node, out);
+            }
         }
     }
 }

@@ -122,14 +122,17 @@ pub(super) const FAMILIES: &[Family] = &[
         .help("In a cluster: the offset of the last metadata record that was applied.")
         .of(|s, out| out.add_known(&[], s.logs.replication.metadata_offset)),
     gauge("kafka_controller_kafkacontroller_activecontrollercount", &[])
-        .help("Only on a single node: 1, since it is its own controller.")
-        .of(|s, out| out.controller(s, 1)),
+        .help("On a controller: 1 while it is the active one. A single node has 1.")
+        .of(|s, out| out.controller(s, 1))
+        .of_node(|n, out| out.status(n, |c| u8::from(c.is_active))),
     gauge("kafka_controller_kafkacontroller_offlinepartitionscount", &[])
-        .help("Only on a single node: partitions that are not served.")
-        .of(|s, out| out.controller(s, s.logs.offline)),
+        .help("On a controller: partitions without a leader. On a single node: those not served.")
+        .of(|s, out| out.controller(s, s.logs.offline))
+        .of_node(|n, out| out.counts(n, |all| all.offline)),
     counter("kafka_controller_controllerstats_uncleanleaderelections_total", &[])
-        .help("Only on a single node: 0, since there is no other replica to elect.")
-        .of(|s, out| out.controller(s, 0)),
+        .help("On a controller: unclean elections that it has decided. A single node has 0.")
+        .of(|s, out| out.controller(s, 0))
+        .of_node(|n, out| out.status(n, |c| c.counters.unclean_elections)),
     gauge("kafka_log_logmanager_offlinelogdirectorycount", &[])
         .help("Data directories that are not in use.")
         .of(|s, out| out.add(&[], s.summary.directories.iter().filter(|one| !one.online).count())),
@@ -152,10 +155,10 @@ pub(super) const FAMILIES: &[Family] = &[
         }),
     gauge("kafka_server_kafkaserver_linux_disk_read_bytes", &[])
         .help("Bytes that the process has read from disks.")
-        .of(|s, out| out.add_known(&[], s.process.read_bytes)),
+        .of_node(|n, out| out.add_known(&[], n.process.read_bytes)),
     gauge("kafka_server_kafkaserver_linux_disk_write_bytes", &[])
         .help("Bytes that the process has written to disks.")
-        .of(|s, out| out.add_known(&[], s.process.written_bytes)),
+        .of_node(|n, out| out.add_known(&[], n.process.written_bytes)),
     gauge("kafka_log_log_size", PARTITION)
         .help("Bytes of this broker's replica.")
         .of(|s, out| out.partitions(s, |log| Some(log.bytes))),

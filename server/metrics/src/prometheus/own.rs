@@ -5,21 +5,24 @@ use std::collections::BTreeMap;
 use corelog_drive::{MemoryUsage, peak_heap_bytes};
 
 use super::family::{Family, Labels, Samples, counter, gauge, histogram};
-use crate::collect::Scrape;
+use crate::collect::{NodeScrape, Scrape};
 use crate::report::{Check, Summary};
+use crate::version::VERSION;
 
 const COMMIT: Labels = &["group", "topic", "partition"];
 
 pub(super) const FAMILIES: &[Family] = &[
     gauge("corelog_info", &["version", "cluster", "node"])
-        .help("Always 1; the labels say which broker this is.")
-        .of(info),
+        .help("Always 1; the labels say which node this is. `cluster` is empty without a broker.")
+        .of(info)
+        .of_node(info_without_broker),
     gauge("corelog_uptime_seconds", &[])
         .help("Time since the start.")
         .of(|s, out| out.add(&[], s.summary.uptime_seconds)),
     gauge("corelog_check_failing", &["check"])
         .help("1 while this check of /readyz fails.")
-        .of(checks),
+        .of(checks)
+        .of_node(checks_without_broker),
     histogram("corelog_request_duration_seconds", &["shard", "api"])
         .help("Time from taking up a request until its response is made, waiting included.")
         .of(durations),
@@ -155,15 +158,30 @@ pub(super) const FAMILIES: &[Family] = &[
         .of(omitted),
     counter("process_cpu_seconds_total", &[])
         .help("Processor time of all threads.")
-        .of(|s, out| out.add_known(&[], s.process.cpu_seconds)),
+        .of_node(|n, out| out.add_known(&[], n.process.cpu_seconds)),
     gauge("process_resident_memory_bytes", &[])
         .help("Resident memory.")
-        .of(|s, out| out.add_known(&[], s.process.resident_bytes)),
+        .of_node(|n, out| out.add_known(&[], n.process.resident_bytes)),
 ];
 
 fn info(scrape: &Scrape, out: &mut Samples<'_>) {
     let Summary { version, cluster_id, node_id, .. } = &scrape.summary;
     out.add(&[version, cluster_id, node_id], 1);
+}
+
+fn info_without_broker(node: &NodeScrape, out: &mut Samples<'_>) {
+    if let (None, Some(controller)) = (&node.broker, &node.controller) {
+        out.add(&[&VERSION, &"", &controller.status.id.node.0], 1);
+    }
+}
+
+fn checks_without_broker(node: &NodeScrape, out: &mut Samples<'_>) {
+    if node.broker.is_none() {
+        for check in [Check::Running, Check::Controller, Check::Quorum] {
+            let fails = node.problems.iter().any(|problem| problem.check == check);
+            out.add(&[&check.name()], u8::from(fails));
+        }
+    }
 }
 
 /// While one of the others fails there is no scrape.

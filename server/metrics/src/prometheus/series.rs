@@ -2,9 +2,12 @@
 
 use std::fmt::Display;
 
+use corelog_core::quorum::request::ControllerStatus;
+
 use super::family::Samples;
 use crate::collect::{
-    Average, Leadership, PartitionLag, PartitionLog, Scrape, Times, TopicLag, TopicLogs,
+    Average, ClusterCounts, Leadership, NodeScrape, PartitionLag, PartitionLog, Scrape, Times,
+    TopicLag, TopicLogs,
 };
 use crate::monitor::Snapshot;
 use crate::report::{Directory, GroupLag};
@@ -84,6 +87,23 @@ impl Samples<'_> {
     /// A series that only a controller has.
     pub(super) fn controller(&mut self, scrape: &Scrape, value: u64) {
         self.add_known(&[], scrape.is_single_node().then_some(value));
+    }
+
+    /// A series from the status of a cluster's controller.
+    pub(super) fn status<T: Display>(
+        &mut self,
+        node: &NodeScrape,
+        value: fn(&ControllerStatus) -> T,
+    ) {
+        self.add_known(&[], node.controller.as_ref().map(|one| value(&one.status)));
+    }
+
+    /// A series from that controller's metadata.
+    pub(super) fn counts(&mut self, node: &NodeScrape, value: fn(&ClusterCounts) -> u64) {
+        self.add_known(
+            &[],
+            node.controller.as_ref().and_then(|one| one.counts.as_ref()).map(value),
+        );
     }
 
     pub(super) fn groups<T: Display>(

@@ -1,0 +1,59 @@
+//! The metrics of a node that runs a controller of a cluster. Names that a single node has too are
+//! in the other tables.
+
+use super::family::{Family, Samples, counter, gauge};
+use crate::collect::NodeScrape;
+
+pub(super) const FAMILIES: &[Family] = &[
+    gauge("corelog_controller_responding", &[])
+        .help("1 if the controller has responded to this scrape; else its other series are absent.")
+        .of_node(|n, out| {
+            out.add_known(&[], n.has_controller.then_some(u8::from(n.controller.is_some())))
+        }),
+    gauge("corelog_quorum_voter", &[])
+        .help("1 while this node is a voter.")
+        .of_node(|n, out| out.status(n, |c| u8::from(c.voters.iter().any(|one| one.id == c.id)))),
+    gauge("corelog_quorum_voters", &[])
+        .help("Voters of the quorum; 0 until this node has joined one.")
+        .of_node(|n, out| out.status(n, |c| c.voters.len())),
+    counter("corelog_quorum_leader_changes_total", &[])
+        .help("New leaders of the quorum that this node has seen.")
+        .of_node(|n, out| out.status(n, |c| c.counters.leader_changes)),
+    counter("corelog_broker_fencings_total", &["cause"])
+        .help("Brokers that this controller has fenced: session_expired or connection_refused.")
+        .of_node(fencings),
+    gauge("kafka_server_raftmetrics_current_leader", &[])
+        .help("The node.id of the quorum's leader; -1 if this node knows none.")
+        .of_node(|n, out| out.status(n, |c| c.leader.voter.as_ref().map_or(-1, |v| v.id.node.0))),
+    gauge("kafka_server_raftmetrics_current_epoch", &[])
+        .help("The highest epoch of the quorum that this node knows.")
+        .of_node(|n, out| out.status(n, |c| c.leader.epoch.0)),
+    gauge("kafka_server_raftmetrics_high_watermark", &[])
+        .help("The end of the committed metadata log on this node.")
+        .of_node(|n, out| out.counts(n, |all| all.high_watermark)),
+    gauge("kafka_controller_kafkacontroller_lastcommittedrecordoffset", &[])
+        .help("The offset of its last record.")
+        .of_node(|n, out| out.counts(n, |all| all.high_watermark.saturating_sub(1))),
+    gauge("kafka_controller_kafkacontroller_activebrokercount", &[])
+        .help("Unfenced brokers.")
+        .of_node(|n, out| out.counts(n, |all| all.active_brokers)),
+    gauge("kafka_controller_kafkacontroller_fencedbrokercount", &[])
+        .help("Registered brokers that are fenced.")
+        .of_node(|n, out| out.counts(n, |all| all.fenced_brokers)),
+    gauge("kafka_controller_kafkacontroller_globaltopiccount", &[])
+        .help("Topics of the cluster, internal ones included.")
+        .of_node(|n, out| out.counts(n, |all| all.topics)),
+    gauge("kafka_controller_kafkacontroller_globalpartitioncount", &[])
+        .help("Their partitions.")
+        .of_node(|n, out| out.counts(n, |all| all.partitions)),
+    gauge("kafka_controller_kafkacontroller_preferredreplicaimbalancecount", &[])
+        .help("Partitions that their first replica does not lead.")
+        .of_node(|n, out| out.counts(n, |all| all.imbalanced)),
+];
+
+fn fencings(node: &NodeScrape, out: &mut Samples<'_>) {
+    if let Some(controller) = &node.controller {
+        out.add(&[&"session_expired"], controller.status.counters.expired_sessions);
+        out.add(&[&"connection_refused"], controller.status.counters.dead_brokers);
+    }
+}
