@@ -11,17 +11,18 @@ use corelog_core::group::settings::{ConsumerSettings, ConsumerTimes, Migration, 
 use corelog_core::io::cluster::ClusterSettings;
 use corelog_core::io::dynamic::LEAST_PIECE_BYTES;
 use corelog_core::io::setup::MetadataLimits;
-use corelog_core::log::Retention;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::transaction::TransactionSettings;
 
 use super::batch_limit::BatchLimit;
 use super::cluster;
 use super::conflict;
+use super::controller::{self, ControllerConfig};
 use super::cordon;
 use super::form;
 use super::listener::{self, Listener};
 use super::memory::{Journal, Memory};
+use super::metadata_log;
 use super::notice::Notice;
 use super::origin::Origin;
 use super::problem::Problem;
@@ -41,9 +42,11 @@ pub struct Config {
     pub cluster_id: Option<String>,
     /// `None` for a single node.
     pub cluster: Option<Arc<ClusterSettings>>,
+    /// `None` unless this node runs a controller of a cluster.
+    pub controller: Option<Arc<ControllerConfig>>,
     /// `broker.rack`
     pub rack: Option<String>,
-    /// Where to listen; at least one.
+    /// Where the broker listens; at least one, unless this node is only a controller.
     pub listeners: Vec<Listener>,
     /// Limits on connections.
     pub connections: Connections,
@@ -248,7 +251,8 @@ impl Config {
         let conflicts: Vec<Problem> = conflicts.collect();
         match listener::resolve(&settings, host_name) {
             Ok((listeners, mut notices)) if conflicts.is_empty() => {
-                let config = Config::assemble(settings, listeners);
+                let controller = controller::parse(&settings, host_name, &mut notices);
+                let config = Config::assemble(settings, listeners, controller.map(Arc::new));
                 notices.extend(config.smaller_requests());
                 notices.extend(config.smaller_batches());
                 Ok((config, notices))
@@ -258,7 +262,11 @@ impl Config {
         }
     }
 
-    pub(super) fn assemble(settings: Settings, listeners: Vec<Listener>) -> Config {
+    pub(super) fn assemble(
+        settings: Settings,
+        listeners: Vec<Listener>,
+        controller: Option<Arc<ControllerConfig>>,
+    ) -> Config {
         let s = &settings;
         let memory = Memory::of(s);
         let move_rate = s.number("replica.alter.log.dirs.io.max.bytes.per.second");
@@ -266,6 +274,7 @@ impl Config {
             node_id: i32::try_from(s.number("node.id")).unwrap_or(i32::MAX),
             cluster_id: s.optional_text("cluster.id"),
             cluster: cluster::parse(s).map(Arc::new),
+            controller,
             rack: s.optional_text("broker.rack"),
             listeners,
             connections: connections(s, memory),
@@ -298,7 +307,7 @@ impl Config {
             },
             logs_json: s.text("log.format") == "json",
             metadata_version: i16::try_from(s.number("feature.metadata.version")).unwrap_or(0),
-            metadata_log: metadata_log(s),
+            metadata_log: metadata_log::parse(s),
             record_path: s.optional_text("record.path").map(PathBuf::from),
             settings,
         }
@@ -470,20 +479,5 @@ fn log_level(text: &str) -> LogLevel {
         "debug" => LogLevel::Debug,
         "trace" => LogLevel::Trace,
         _ => LogLevel::Info,
-    }
-}
-
-fn metadata_log(s: &Settings) -> MetadataLimits {
-    let limit = |name| u64::try_from(s.number(name)).ok();
-    MetadataLimits {
-        snapshot_bytes: s.count("metadata.log.max.record.bytes.between.snapshots"),
-        snapshot_ms: limit("metadata.log.max.snapshot.interval.ms").filter(|ms| *ms > 0),
-        segment_bytes: s.count("metadata.log.segment.bytes"),
-        segment_ms: s.count("metadata.log.segment.ms"),
-        retention: Retention {
-            deletes: true,
-            ms: limit("metadata.max.retention.ms"),
-            bytes: limit("metadata.max.retention.bytes"),
-        },
     }
 }

@@ -1,7 +1,7 @@
 //! The rows for the broker, in the groups of the documentation: Kafka's names that Corelog honours
 //! or that tools read, and Corelog's own.
 
-use super::cluster_settings::CLUSTER;
+use super::cluster_settings::{CLUSTER, CONTROLLER};
 use super::metadata_settings::METADATA;
 use super::network_settings::NETWORK;
 use super::setting::{
@@ -20,6 +20,7 @@ pub const DEFAULT_HTTP_LISTENER: &str = "127.0.0.1:9404";
 pub(super) const BROKER: &[SettingGroup] = &[
     SettingGroup { title: "Identity and network", rows: NETWORK },
     SettingGroup { title: "A broker in a cluster", rows: CLUSTER },
+    SettingGroup { title: "A controller", rows: CONTROLLER },
     SettingGroup { title: "Cores, memory and disk", rows: MACHINE },
     SettingGroup { title: "Topics", rows: TOPICS },
     SettingGroup { title: "Defaults of topic settings", rows: TOPIC_DEFAULTS },

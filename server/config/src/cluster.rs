@@ -1,30 +1,29 @@
-//! Decides whether the settings make a single node or a broker of a cluster, and parses the latter.
-
-use std::fs;
+//! Checks and parses the settings of a node in a cluster.
 
 use corelog_core::io::cluster::{ClusterSettings, ReplicationSettings};
 use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::BrokerId;
 
-use super::cluster_settings::{CLUSTER, CLUSTER_DEFAULTS};
-use super::form;
-use super::listener::{self, ListenerSpec, is_cluster_broker};
-use super::notice::{Detail, Notice};
+use super::listener::{self, ListenerSpec};
 use super::origin::Origin;
+use super::roles::{self, ROLES, SERVERS, VOTERS};
 use super::settings::Settings;
 
-const ROLES: &str = "process.roles";
-const SERVERS: &str = "controller.quorum.bootstrap.servers";
-const VOTERS: &str = "controller.quorum.voters";
 const SELECTOR: &str = "replica.selector.class";
 const RACK_AWARE: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 
-/// Why a broker cannot join a cluster with its settings.
+/// Why a node cannot join a cluster with its settings.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ClusterFault {
     #[error("{name} has `{item}`, which is not of the form {form}")]
     Malformed { name: &'static str, item: String, form: &'static str },
-    #[error("a broker in a cluster needs a node.id")]
+    #[error("process.roles has `{0}`, which is not a role")]
+    UnknownRole(String),
+    #[error("a controller needs {VOTERS} or {SERVERS}")]
+    NoControllers,
+    #[error("{VOTERS} has `{0}`, whose id or address another voter has too")]
+    SameVoter(String),
+    #[error("a node in a cluster needs a node.id")]
     NoNodeId,
     #[error("node.id {0} is also the id of a controller in controller.quorum.voters")]
     IdOfController(i32),
@@ -32,6 +31,12 @@ pub enum ClusterFault {
     NoControllerListener,
     #[error("the controllers' listener {name} uses {protocol}, and only PLAINTEXT is supported")]
     SecuredController { name: String, protocol: String },
+    #[error("the controller listener {0} is not in `listeners`")]
+    ControllerNotOpened(String),
+    #[error("the controller listener {0} has port 0")]
+    NoControllerPort(String),
+    #[error("listener {0} is not in controller.listener.names, and this node is no broker")]
+    NoBrokerRole(String),
     #[error("the listener for other brokers is {0}, which is not in `listeners`")]
     NoBrokerListener(String),
     #[error("replica.selector.class is `{0}`, and no Java class is loaded")]
@@ -44,9 +49,23 @@ impl ClusterFault {
     pub(super) fn remedy(&self) -> String {
         match self {
             ClusterFault::Malformed { .. } => "correct it; an IPv6 address goes in brackets",
-            ClusterFault::NoNodeId | ClusterFault::IdOfController(_) => {
-                "set node.id to a number that no other broker or controller has"
+            ClusterFault::UnknownRole(_) => "use `broker`, `controller` or both",
+            ClusterFault::NoControllers => {
+                "list all voters in the first, as id@host:port, or some in the second"
             }
+            ClusterFault::SameVoter(_) => "give each voter its own id and address",
+            ClusterFault::NoNodeId => "set node.id to a number that no other node has",
+            ClusterFault::IdOfController(_) => {
+                "set node.id to a number that no other node has; if this node is a voter no \
+                 longer, remove it from the list"
+            }
+            ClusterFault::ControllerNotOpened(name) => {
+                return format!(
+                    "add {name}://:9093 there; a node that is no voter has process.roles=broker"
+                );
+            }
+            ClusterFault::NoControllerPort(_) => "give it a fixed port, which other nodes store",
+            ClusterFault::NoBrokerRole(_) => "remove it, or set process.roles=broker,controller",
             ClusterFault::NoControllerListener => "name the controllers' listener",
             ClusterFault::SecuredController { .. } => {
                 "give the controllers a PLAINTEXT listener, on a network that is safe without \
@@ -60,95 +79,14 @@ impl ClusterFault {
     }
 }
 
-/// Whether a single node ignores this setting with any value: it takes no part in the choice of
-/// the mode.
-pub(super) fn is_only_for_clusters(name: &str) -> bool {
-    ![ROLES, SERVERS, VOTERS].contains(&name) && CLUSTER.iter().any(|row| row.name == name)
-}
-
-/// A single node's notice for a setting of clusters.
-pub(super) fn ignored(origin: Origin, name: &str) -> Notice {
-    let why = "ignored: a single node has no controllers and no other brokers".to_owned();
-    let detail = match origin {
-        Origin::File { .. } | Origin::Environment(_) => Detail::Name,
-        _ => Detail::Whole,
-    };
-    Notice { origin, name: name.to_owned(), why, detail }
-}
-
-/// Gives a cluster's broker Kafka's defaults, or removes a single node's cluster settings.
-pub(super) fn choose_mode(settings: &mut Settings, notices: &mut Vec<Notice>) {
-    let warning = single_node_warning(settings);
-    if warning.is_none() && is_cluster_broker(settings) {
-        CLUSTER_DEFAULTS.iter().for_each(|(name, value)| settings.assign_default(name, *value));
-        return;
-    }
-    let warning = warning.map(|why| Notice::warning(settings.origin(ROLES), ROLES, why));
-    let ignored = CLUSTER
-        .iter()
-        .filter_map(|row| Some(ignored(settings.unassign(row.name)?.origin, row.name)));
-    let line = |notice: &Notice| match notice.origin {
-        Origin::File { line, .. } => (0, line),
-        _ => (1, 0),
-    };
-    for notice in warning.into_iter().chain(ignored) {
-        let later = notices.iter().position(|other| line(other) > line(&notice));
-        notices.insert(later.unwrap_or(notices.len()), notice);
-    }
-}
-
-/// Why settings that look like a cluster's make a single node.
-fn single_node_warning(settings: &Settings) -> Option<String> {
-    let has_controllers = [SERVERS, VOTERS].iter().any(|name| !settings.list(name).is_empty());
-    if !is_cluster_broker(settings) {
-        let has_other_voters = [SERVERS, VOTERS].iter().any(|name| settings.list(name).len() > 1);
-        return has_other_voters.then(|| {
-            "this runs as a single node, since Corelog cannot be a voter of a quorum; to join \
-             Apache Kafka's controllers, set it to `broker`"
-                .to_owned()
-        });
-    }
-    if !has_controllers {
-        return Some(format!("this runs as a single node; to join a cluster, set {SERVERS}"));
-    }
-    let directories = form::directories(settings.text("data.dir")).unwrap_or_default();
-    let earlier = directories.iter().find(|directory| {
-        let meta = fs::read_to_string(directory.join("meta.properties")).unwrap_or_default();
-        let has = |key: &str| meta.lines().any(|line| line.starts_with(key));
-        has("corelog.format=") && !has("process.roles=")
-    })?;
-    Some(format!(
-        "this runs as a single node, since {} was created by a release that ignored cluster \
-         settings; to join the cluster, use an empty directory",
-        earlier.display()
-    ))
-}
-
-/// Every fault of the settings of a cluster's broker, with the place to look at first.
+/// Every fault of the settings of a cluster's node, with the place to look at first.
 pub(super) fn check(settings: &Settings) -> Vec<(Origin, ClusterFault)> {
-    if !is_cluster_broker(settings) {
+    if !roles::is_in_cluster(settings) {
         return Vec::new();
     }
     let mut faults = Vec::new();
     let mut add = |name, fault| faults.push((settings.origin(name), fault));
-    for item in settings.list(SERVERS).iter().filter(|item| address(item).is_none()) {
-        let (item, form) = (item.clone(), "host:port");
-        add(SERVERS, ClusterFault::Malformed { name: SERVERS, item, form });
-    }
-    let node_id = settings.count32("node.id").cast_signed();
-    for item in settings.list(VOTERS) {
-        match voter(item) {
-            Some((id, _)) if id.0 == node_id => add(VOTERS, ClusterFault::IdOfController(node_id)),
-            Some(_) => {}
-            None => {
-                let (item, form) = (item.clone(), "id@host:port");
-                add(VOTERS, ClusterFault::Malformed { name: VOTERS, item, form });
-            }
-        }
-    }
-    if settings.origin("node.id") == Origin::Default {
-        add(ROLES, ClusterFault::NoNodeId);
-    }
+    quorum_faults(settings, &mut add);
     if let Some(class) = settings.optional_text(SELECTOR).filter(|class| class != RACK_AWARE) {
         add(SELECTOR, ClusterFault::UnknownSelector(class));
     }
@@ -161,20 +99,55 @@ pub(super) fn check(settings: &Settings) -> Vec<(Origin, ClusterFault)> {
     faults
 }
 
-fn listener_faults(settings: &Settings, mut add: impl FnMut(&'static str, ClusterFault)) {
-    match controller_listener(settings) {
-        None => add("controller.listener.names", ClusterFault::NoControllerListener),
-        Some(name) => {
-            let protocol = listener::protocol(settings, &name);
-            if let Some(protocol) = protocol.filter(|protocol| protocol != "PLAINTEXT") {
-                let fault = ClusterFault::SecuredController { name, protocol };
-                add("listener.security.protocol.map", fault);
-            }
+fn quorum_faults(settings: &Settings, mut add: impl FnMut(&'static str, ClusterFault)) {
+    let is_unknown = |role: &&String| !["broker", "controller"].contains(&role.as_str());
+    for role in settings.list(ROLES).iter().filter(is_unknown) {
+        add(ROLES, ClusterFault::UnknownRole(role.clone()));
+    }
+    if !roles::lists_controllers(settings) {
+        add(ROLES, ClusterFault::NoControllers);
+    }
+    for item in settings.list(SERVERS).iter().filter(|item| address(item).is_none()) {
+        let (item, form) = (item.clone(), "host:port");
+        add(SERVERS, ClusterFault::Malformed { name: SERVERS, item, form });
+    }
+    for item in settings.list(VOTERS).iter().filter(|item| voter(item).is_none()) {
+        let (item, form) = (item.clone(), "id@host:port");
+        add(VOTERS, ClusterFault::Malformed { name: VOTERS, item, form });
+    }
+    let (node_id, voters) = (settings.count32("node.id").cast_signed(), voters(settings));
+    for (index, (id, address)) in voters.iter().enumerate() {
+        if voters[..index].iter().any(|other| other.0 == *id || other.1 == *address) {
+            add(VOTERS, ClusterFault::SameVoter(format!("{}@{address}", id.0)));
+        } else if id.0 == node_id && !roles::has(settings, "controller") {
+            add(VOTERS, ClusterFault::IdOfController(node_id));
         }
+    }
+    if settings.origin("node.id") == Origin::Default {
+        add(ROLES, ClusterFault::NoNodeId);
+    }
+}
+
+fn listener_faults(settings: &Settings, mut add: impl FnMut(&'static str, ClusterFault)) {
+    let names = listener::controller_names(settings);
+    if names.is_empty() {
+        add("controller.listener.names", ClusterFault::NoControllerListener);
+    }
+    // A broker uses only the first.
+    let used = if roles::has(settings, "controller") { names.len() } else { 1 };
+    for name in names.iter().take(used).cloned() {
+        let protocol = listener::protocol(settings, &name);
+        if let Some(protocol) = protocol.filter(|protocol| protocol != "PLAINTEXT") {
+            let fault = ClusterFault::SecuredController { name, protocol };
+            add("listener.security.protocol.map", fault);
+        }
+    }
+    if !roles::has(settings, "broker") {
+        return;
     }
     let name = inter_broker_listener(settings);
     let mut listeners = settings.list("listeners").iter().filter_map(|it| ListenerSpec::parse(it));
-    let is_controllers = controller_listener(settings).as_ref() == Some(&name);
+    let is_controllers = names.contains(&name);
     if is_controllers || !listeners.any(|spec| spec.name == name) {
         add("listeners", ClusterFault::NoBrokerListener(name));
     }
@@ -182,18 +155,20 @@ fn listener_faults(settings: &Settings, mut add: impl FnMut(&'static str, Cluste
 
 /// `None` for a single node.
 pub(super) fn parse(s: &Settings) -> Option<ClusterSettings> {
-    if !is_cluster_broker(s) {
+    if !roles::is_in_cluster(s) {
         return None;
     }
-    let voters: Vec<_> = s.list(VOTERS).iter().filter_map(|item| voter(item)).collect();
-    let mut controllers: Vec<_> = s.list(SERVERS).iter().filter_map(|it| address(it)).collect();
+    let (voters, mut controllers) = (voters(s), bootstrap_servers(s));
     if controllers.is_empty() {
         controllers.extend(voters.iter().map(|(_, address)| address.clone()));
     }
     Some(ClusterSettings {
         controllers,
         voters,
-        controller_listener: controller_listener(s).unwrap_or_default().into(),
+        controller_listener: listener::controller_names(s)
+            .first()
+            .map_or("", String::as_str)
+            .into(),
         inter_broker_listener: inter_broker_listener(s).into(),
         heartbeat_interval_ms: s.count("broker.heartbeat.interval.ms"),
         session_timeout_ms: s.count("broker.session.timeout.ms"),
@@ -218,8 +193,12 @@ pub(super) fn parse(s: &Settings) -> Option<ClusterSettings> {
     })
 }
 
-fn controller_listener(settings: &Settings) -> Option<String> {
-    settings.list("controller.listener.names").first().map(|name| name.to_ascii_uppercase())
+pub(super) fn voters(settings: &Settings) -> Vec<(BrokerId, Address)> {
+    settings.list(VOTERS).iter().filter_map(|item| voter(item)).collect()
+}
+
+pub(super) fn bootstrap_servers(settings: &Settings) -> Vec<Address> {
+    settings.list(SERVERS).iter().filter_map(|item| address(item)).collect()
 }
 
 fn inter_broker_listener(settings: &Settings) -> String {
@@ -232,7 +211,8 @@ fn address(text: &str) -> Option<Address> {
     (!address.host.is_empty() && address.port > 0).then_some(address)
 }
 
-fn voter(text: &str) -> Option<(BrokerId, Address)> {
+/// Parses `id@host:port`.
+pub fn voter(text: &str) -> Option<(BrokerId, Address)> {
     let (id, rest) = text.split_once('@')?;
     Some((BrokerId(id.parse().ok().filter(|id| *id >= 0)?), address(rest)?))
 }

@@ -1,34 +1,45 @@
-//! The rows for a broker in a cluster. A single node ignores them.
+//! The rows for the nodes of a cluster. A single node ignores them.
 
 use super::setting::{Form, INT_MAX, Kind, LONG_MAX, Setting, Unit, int, long, row, short};
 
 pub(super) const CLUSTER: &[Setting] = &[
     row("process.roles", Kind::List(Form::Any)).default("broker,controller").doc(
-        "With `broker` and the controllers' addresses, this is a broker of their cluster. \
-         Otherwise it is a single node, which ignores the settings of this section.",
+        "One or both of `broker` and `controller`. A node with both and no other controller is a \
+         single node, which ignores the settings of this section and the next \
+         (`docs/directories.md`).",
     ),
     row("controller.quorum.bootstrap.servers", Kind::List(Form::Any))
         .default("")
         .doc("Controllers to ask for the quorum's leader, as `host:port`."),
-    row("controller.quorum.voters", Kind::List(Form::Any))
-        .default("")
-        .doc("The controllers of a static quorum, as `id@host:port`."),
+    row("controller.quorum.voters", Kind::List(Form::Any)).default("").doc(
+        "The controllers that form a new quorum together, as `id@host:port`. Once it exists, \
+             the quorum stores its voters, and this list only says where to find them.",
+    ),
+    row("drained.nodes", Kind::List(Form::NodeId)).live().doc(
+        "Nodes that Corelog's controllers keep free of leaderships and of new replicas, as far as \
+         other nodes suffice. It counts only as a dynamic config of all brokers, which `corelog \
+         cluster drain` sets.",
+    ),
     row("security.inter.broker.protocol", Kind::Text(Form::Any)).default("PLAINTEXT").doc(
         "The name of the listener for other brokers, unless `inter.broker.listener.name` is set.",
     ),
-    millis("initial.broker.registration.timeout.ms")
-        .default("1m")
-        .doc("A start fails if no controller has accepted the broker within this time."),
-    millis("broker.heartbeat.interval.ms")
-        .default("2s")
-        .doc("The time between two heartbeats to the active controller."),
+    millis("initial.broker.registration.timeout.ms").default("1m").doc(
+        "A start fails if no controller has accepted the broker within this time. A node with \
+             the controller role waits without a limit.",
+    ),
+    millis("broker.heartbeat.interval.ms").default("2s").doc(
+        "The time between two heartbeats to the active controller; at most 500 ms under \
+             Corelog's controllers.",
+    ),
     millis("broker.session.timeout.ms").default("9s").doc(
         "The time without a heartbeat after which the controllers fence a broker. Their own \
-         setting decides; give the broker the same value.",
+         setting decides; give the broker the same value. Unless it is set, Corelog's \
+         controllers give Corelog's brokers 3 s.",
     ),
-    millis("controller.quorum.fetch.timeout.ms")
-        .default("2s")
-        .doc("After this time without a response the broker asks another controller."),
+    millis("controller.quorum.fetch.timeout.ms").default("2s").doc(
+        "After this time without a response the broker asks another controller. Under \
+             Corelog's controllers the default is 1 s.",
+    ),
     row("controller.quorum.retry.backoff.ms", int(0, INT_MAX).of(Unit::Millis))
         .default("20")
         .doc("The pause after a failed fetch of the metadata log."),
@@ -82,6 +93,28 @@ pub(super) const CLUSTER: &[Setting] = &[
     row("transaction.state.log.min.isr", int(1, INT_MAX).of(Unit::Count)).default("1").doc(
         "The `min.insync.replicas` of `__transaction_state` when it is created. The default in a \
          cluster is 2.",
+    ),
+];
+
+/// The rows that only a node with the controller role has.
+pub(super) const CONTROLLER: &[Setting] = &[
+    millis("controller.quorum.election.timeout.ms").default("500").doc(
+        "A voter that has not heard from a leader campaigns after this time, or up to twice as \
+         long. Kafka's default is 1 s.",
+    ),
+    row("auto.leader.rebalance.enable", Kind::Bool)
+        .default("true")
+        .doc("Give each partition's leadership back to its first replica once that is in sync."),
+    row("leader.imbalance.check.interval.seconds", long(1, LONG_MAX).of(Unit::Count))
+        .default("10")
+        .doc("The seconds between two checks for such partitions. Kafka's default is 300."),
+    row("unclean.leader.election.interval.ms", long(1, LONG_MAX).of(Unit::Millis))
+        .default("5m")
+        .doc(
+            "The time between two checks for leaderless partitions that allow an unclean election.",
+        ),
+    row("metadata.max.idle.interval.ms", int(0, INT_MAX).of(Unit::Millis)).default("500").doc(
+        "The active controller writes a NoOp record after this time without one; 0 for never.",
     ),
 ];
 

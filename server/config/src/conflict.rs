@@ -1,10 +1,12 @@
 //! Conflicts between settings that are valid by themselves.
 
 use super::cluster::{self, ClusterFault};
+use super::controller;
 use super::cordon;
 use super::form;
 use super::memory::{MEMORY_RESERVE_PERCENT, Memory};
 use super::origin::Origin;
+use super::roles;
 use super::setting::Unit;
 use super::settings::Settings;
 use super::units::pretty;
@@ -127,8 +129,13 @@ pub(super) fn check(settings: &Settings) -> Vec<(Origin, Conflict)> {
     let placed = |(conflict, names): (Option<Conflict>, &[&str])| {
         conflict.map(|conflict| (blame(settings, names), conflict))
     };
-    let of_cluster = cluster::check(settings).into_iter();
-    let of_cluster = of_cluster.map(|(origin, fault)| (origin, Conflict::Cluster(fault)));
+    let mut of_cluster = cluster::check(settings);
+    if roles::is_controller(settings) {
+        let faults = controller::check(settings).into_iter();
+        of_cluster.extend(faults.map(|(name, fault)| (settings.origin(name), fault)));
+    }
+    let of_cluster =
+        of_cluster.into_iter().map(|(origin, fault)| (origin, Conflict::Cluster(fault)));
     found.into_iter().chain(bounded).filter_map(placed).chain(of_cluster).collect()
 }
 

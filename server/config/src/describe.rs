@@ -12,15 +12,16 @@ use super::client_metrics;
 use super::config_type::ConfigType;
 use super::fixed::FIXED;
 use super::origin::Source;
+use super::roles;
 use super::setting::{Scope, Setting, UpdateMode};
 use super::settings::Settings;
 use super::table;
 use super::topic_values::{TopicValues, inherited};
 use super::value::Value;
 
-/// Kafka has these only as dynamic configs, and describes them only while they are set.
-pub(super) const ONLY_WHEN_SET: [&str; 2] =
-    ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
+/// These exist only as dynamic configs. Kafka describes those only while they are set.
+pub(super) const ONLY_WHEN_SET: [&str; 3] =
+    ["leader.replication.throttled.rate", "follower.replication.throttled.rate", roles::DRAINED];
 
 /// One entry of a DescribeConfigs response.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,7 +60,10 @@ pub struct SynonymValue {
 pub fn describe_broker(config: &Config) -> Vec<ConfigEntry> {
     let settings = config.settings();
     let mut entries = Vec::new();
-    for setting in table::broker() {
+    let is_controller = config.controller.is_some();
+    for setting in
+        table::broker().filter(|row| is_controller || !roles::is_for_controllers(row.name))
+    {
         let value = settings.effective(setting.name).map(|assigned| &assigned.value);
         if value.is_none() && ONLY_WHEN_SET.contains(&setting.name) {
             continue;
@@ -69,7 +73,8 @@ pub fn describe_broker(config: &Config) -> Vec<ConfigEntry> {
             entries.push(entry(setting, name, value, synonyms));
         }
     }
-    entries.extend(FIXED.iter().map(|&(name, config_type, value, why)| ConfigEntry {
+    let fixed = FIXED.iter().filter(|row| !(is_controller && roles::is_for_controllers(row.0)));
+    entries.extend(fixed.map(|&(name, config_type, value, why)| ConfigEntry {
         name,
         value: Some(value.to_owned()),
         read_only: true,

@@ -79,8 +79,8 @@ why of each, and nothing else happens. A name that ends in a dot stands for all 
 const REFUSED: &str = "
 ## Kafka's settings that are refused
 
-The broker does not start with these, because their absence would be missed. A cluster's broker only
-warns of the two policies, which its controllers apply.
+The broker does not start with these, because their absence would be missed. A node that is only a
+broker just warns of the two policies, which Apache's controllers apply.
 ";
 
 const DESCRIBED: &str = "

@@ -10,6 +10,7 @@ use super::cordon;
 use super::kafka_only::{self, Unsupported};
 use super::origin::Origin;
 use super::problem::{Problem, Wrong};
+use super::roles::{self, DRAINED};
 use super::setting::{Effect, UpdateMode};
 use super::settings::{Assigned, Settings};
 use super::table;
@@ -29,7 +30,7 @@ impl Config {
             problems.extend(conflict::check(&settings).into_iter().map(Problem::from));
         }
         match problems.is_empty() {
-            true => Ok(Config::assemble(settings, self.listeners.clone())),
+            true => Ok(Config::assemble(settings, self.listeners.clone(), self.controller.clone())),
             false => Err(problems),
         }
     }
@@ -38,7 +39,7 @@ impl Config {
     /// static settings of this start do not allow are left out, and returned as problems.
     pub fn restore_dynamic(&self, all: &Entries, this: &Entries) -> (Config, Vec<Problem>) {
         let (settings, problems) = self.layered(all, this);
-        (Config::assemble(settings, self.listeners.clone()), problems)
+        (Config::assemble(settings, self.listeners.clone(), self.controller.clone()), problems)
     }
 
     /// Whether this may be set over the protocol, without regard to what else is.
@@ -56,6 +57,9 @@ impl Config {
                     Ok((cordon::NAME, _)) if origin == Origin::DynamicDefault => {
                         problems.push(Problem { origin, wrong: Wrong::PerBroker(cordon::NAME) });
                     }
+                    Ok((DRAINED, _)) if origin == Origin::DynamicBroker => {
+                        problems.push(Problem { origin, wrong: Wrong::ClusterWide(DRAINED) });
+                    }
                     Ok((name, value)) => settings.assign(name, Assigned { value, origin }),
                     Err(wrong) => problems.push(Problem { origin, wrong }),
                 }
@@ -72,6 +76,9 @@ fn parse(settings: &Settings, name: &str, text: &str) -> Result<(&'static str, V
             Effect::Later(why) | Effect::Never(why) => Wrong::Refused { name: name.into(), why },
             Effect::Full | Effect::Partly(_) => Wrong::NotLive(setting.name),
         });
+    }
+    if name == DRAINED && !roles::is_in_cluster(settings) {
+        return Err(Wrong::Refused { name: name.into(), why: "a single node cannot be drained" });
     }
     let raw = Raw::Plain(text.to_owned());
     let value = setting

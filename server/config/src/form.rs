@@ -37,6 +37,7 @@ impl Form {
             Form::Path => !text.contains(',') && !text.contains('\0'),
             Form::Directories => directories(text).is_some(),
             Form::DirectoryId => id(text).is_some(),
+            Form::NodeId => text.parse::<i32>().is_ok_and(|id| id >= 0 && id.to_string() == text),
             Form::ClusterId => {
                 text.len() <= 64
                     && text.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_".contains(&b))
@@ -62,6 +63,7 @@ impl Form {
             Form::Path => "one path, without commas",
             Form::Directories => "1 to 256 paths, comma-separated, none twice or within another",
             Form::DirectoryId => "the 22 characters of a directory.id",
+            Form::NodeId => "a node.id",
             Form::ClusterId => "at most 64 letters, digits, - and _",
         }
     }

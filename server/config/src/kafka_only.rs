@@ -35,20 +35,18 @@ impl Ignored {
 pub(super) const IGNORED: &[Ignored] = &[
     Ignored {
         why: "it is for Kafka's controllers",
-        names: "sasl.mechanism.controller.protocol controller.quorum.election.timeout.ms \
+        names: "sasl.mechanism.controller.protocol \
                 controller.quorum.election.backoff.max.ms controller.quorum.append.linger.ms \
                 controller.quorum.request.timeout.ms controller.quorum.auto.join.enable \
                 controller.quorum.fetch.snapshot.max.bytes controller.quorum.fetch.max.bytes \
                 controller.socket.timeout.ms controller.performance.sample.period.ms \
                 controller.performance.always.log.threshold.ms server.max.startup.time.ms \
-                early.start.listeners auto.leader.rebalance.enable \
-                leader.imbalance.check.interval.seconds unclean.leader.election.interval.ms \
-                eligible.leader.replicas.enable",
+                early.start.listeners eligible.leader.replicas.enable",
     },
     Ignored {
-        why: "the metadata log is in the first data directory, and is written only for a change",
+        why: "the metadata log is in the first data directory",
         names: "metadata.log.dir metadata.log.segment.min.bytes \
-                metadata.max.idle.interval.ms internal.metadata.log.segment.bytes \
+                internal.metadata.log.segment.bytes \
                 internal.metadata.max.batch.size.in.bytes internal.metadata.delete.delay.millis",
     },
     Ignored {

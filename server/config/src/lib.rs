@@ -7,9 +7,9 @@
 //!
 //! `load` reads the static sources and checks every entry against the table; what comes out is a
 //! `broker::Config`, the parsed settings. No other module reads a file of settings or the
-//! environment, and only `file`, `paths`, `host_names` and `providers` do I/O. A topic's settings
-//! are the broker's defaults with the topic's own entries over them (`topic::TopicConfig`), a
-//! group's likewise (`group`).
+//! environment, and only `file`, `paths`, `mode`, `host_names` and `providers` do I/O. A topic's
+//! settings are the broker's defaults with the topic's own entries over them
+//! (`topic::TopicConfig`), a group's likewise (`group`).
 
 #![allow(missing_docs, reason = "public only to the other crates of the server")]
 
@@ -46,11 +46,16 @@ mod toml_file;
 
 pub mod batch_limit;
 mod cluster;
+pub use cluster::voter as parse_voter;
 pub(crate) mod conflict;
+pub mod controller;
 mod cordon;
 pub mod listener;
 mod memory;
+mod metadata_log;
+mod mode;
 pub mod problem;
+mod roles;
 
 pub mod load;
 

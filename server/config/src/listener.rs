@@ -4,6 +4,7 @@ use corelog_core::metadata::image::Address;
 
 use super::notice::Notice;
 use super::origin::Origin;
+use super::roles;
 use super::settings::Settings;
 
 /// Whether an address stands for all those of the machine, so that it cannot be advertised.
@@ -102,7 +103,7 @@ impl ListenerFault {
 /// Faults, each with the place that it was read from.
 type PlacedFaults = Vec<(Origin, ListenerFault)>;
 
-/// The listeners to open. `host_name` is advertised for those that listen on every address.
+/// The broker's listeners. `host_name` is advertised for those that listen on every address.
 ///
 /// # Errors
 /// Every fault of `listeners` and `advertised.listeners`, with its place.
@@ -110,9 +111,8 @@ pub(super) fn resolve(
     settings: &Settings,
     host_name: &str,
 ) -> Result<(Vec<Listener>, Vec<Notice>), PlacedFaults> {
-    let controllers: Vec<String> =
-        settings.list("controller.listener.names").iter().map(|n| n.to_ascii_uppercase()).collect();
-    let (for_controllers, mut opened): (Vec<_>, Vec<_>) =
+    let controllers = controller_names(settings);
+    let (mut for_controllers, mut opened): (Vec<_>, Vec<_>) =
         specs(settings, "listeners").into_iter().partition(|spec| controllers.contains(&spec.name));
     let protocols = protocol_map(settings.text("listener.security.protocol.map"));
     let is_secured = |name: &String| {
@@ -120,7 +120,7 @@ pub(super) fn resolve(
     };
     let closed = settings.optional_text("inter.broker.listener.name").map(|name| upper(&name));
     let closed = closed.filter(|name| is_secured(name) && opened.len() > 1);
-    let closed = closed.filter(|_| !is_cluster_broker(settings));
+    let closed = closed.filter(|_| !roles::is_in_cluster(settings));
     let is_closed = |spec: &ListenerSpec| closed.as_ref() == Some(&spec.name);
     let for_brokers: Vec<_> = opened.extract_if(.., |spec| is_closed(spec)).collect();
     let advertised: Vec<ListenerSpec> = specs(settings, "advertised.listeners")
@@ -128,10 +128,19 @@ pub(super) fn resolve(
         .filter(|spec| !controllers.contains(&spec.name) && !is_closed(spec))
         .collect();
 
-    let faults = [
+    let mut faults = vec![
         ("listeners", opened_faults(&opened, &protocols)),
         ("advertised.listeners", advertised_faults(&advertised, &opened)),
     ];
+    if !roles::has(settings, "broker") {
+        faults.clear();
+        opened.clear();
+    }
+    if roles::is_controller(settings) {
+        let lists = ["listeners", "advertised.listeners"];
+        faults.extend(lists.map(|name| (name, controller_faults(settings, name))));
+        for_controllers.clear();
+    }
     let placed = faults
         .into_iter()
         .flat_map(|(name, faults)| faults.into_iter().map(|fault| (settings.origin(name), fault)));
@@ -148,9 +157,25 @@ pub(super) fn resolve(
     Ok((listeners, for_controllers.into_iter().chain(for_brokers).map(notice).collect()))
 }
 
-/// Whether `process.roles` is `broker` alone.
-pub(super) fn is_cluster_broker(settings: &Settings) -> bool {
-    settings.list("process.roles") == ["broker"]
+/// `controller.listener.names`, upper case.
+pub(super) fn controller_names(settings: &Settings) -> Vec<String> {
+    settings.list("controller.listener.names").iter().map(|name| upper(name)).collect()
+}
+
+/// The faults of a node's own controller listeners, in the setting `name`.
+fn controller_faults(settings: &Settings, name: &'static str) -> Vec<ListenerFault> {
+    let (names, all) = (controller_names(settings), specs(settings, name));
+    let (own, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|it| names.contains(&it.name));
+    if name != "listeners" {
+        return advertised_faults(&own, &own);
+    }
+    let mut faults = same_names(&own);
+    for (index, spec) in own.iter().enumerate() {
+        if own[..index].iter().chain(&others).any(|other| collide(&spec.address, &other.address)) {
+            faults.push(ListenerFault::SamePort(spec.address.port));
+        }
+    }
+    faults
 }
 
 /// The security protocol of a listener, if the map has it.
@@ -169,7 +194,7 @@ fn upper(text: &str) -> String {
     text.trim().to_ascii_uppercase()
 }
 
-fn specs(settings: &Settings, name: &'static str) -> Vec<ListenerSpec> {
+pub(super) fn specs(settings: &Settings, name: &'static str) -> Vec<ListenerSpec> {
     settings.list(name).iter().filter_map(|item| ListenerSpec::parse(item)).collect()
 }
 
@@ -226,7 +251,11 @@ fn collide(left: &Address, right: &Address) -> bool {
     left.port == right.port && left.port != 0 && !apart
 }
 
-fn listener(spec: ListenerSpec, advertised: &[ListenerSpec], host_name: &str) -> Listener {
+pub(super) fn listener(
+    spec: ListenerSpec,
+    advertised: &[ListenerSpec],
+    host_name: &str,
+) -> Listener {
     let named = advertised.iter().find(|other| other.name == spec.name);
     let address = &named.unwrap_or(&spec).address;
     let advertised = match is_wildcard(address) {

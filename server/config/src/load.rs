@@ -4,17 +4,17 @@
 use std::collections::BTreeMap;
 
 use super::broker::Config;
-use super::cluster;
 use super::entry::Entry;
 pub use super::file::ConfigFile;
 use super::file::FileFormat;
 use super::kafka_environment::{self, is_service_link};
 use super::kafka_only::{self, Unsupported};
-use super::listener::is_cluster_broker;
+use super::mode::{self, Intent};
 use super::notice::{Detail, Notice};
 use super::origin::Origin;
 use super::origin::Source;
 use super::problem::{Problem, Rejected, Wrong};
+use super::roles::{ROLES, is_controller, is_in_cluster};
 use super::setting::{Effect, Setting};
 use super::settings::{Assigned, Settings};
 use super::value::{Dialect, Raw, Value};
@@ -87,6 +87,8 @@ pub struct Loaded {
     pub config: Config,
     /// Notices about them.
     pub notices: Vec<Notice>,
+    /// Whether the settings are a cluster's, and only its directory keeps this a single node.
+    pub is_kept_single: bool,
 }
 
 /// Reads all sources.
@@ -94,6 +96,19 @@ pub struct Loaded {
 /// # Errors
 /// All invalid entries, or if there are none, all conflicts between settings.
 pub fn load(sources: &Sources) -> Result<Loaded, Rejected> {
+    load_for(sources, Intent::Start)
+}
+
+/// As [`load`], but a node with the controller role that lists a controller is a cluster's voter,
+/// whatever its directories hold.
+///
+/// # Errors
+/// As for [`load`].
+pub fn load_voter(sources: &Sources) -> Result<Loaded, Rejected> {
+    load_for(sources, Intent::Voter)
+}
+
+fn load_for(sources: &Sources, intent: Intent) -> Result<Loaded, Rejected> {
     let settings = Settings::defaults();
     let home = sources.environment.iter().find(|(name, _)| name == "HOME");
     // A comma would split the path into two directories.
@@ -120,7 +135,7 @@ pub fn load(sources: &Sources) -> Result<Loaded, Rejected> {
         let whole_mib = ((total / 8) >> 20).max(1) << 20;
         loader.settings.assign_default("transactional.id.memory.bytes", whole_mib);
     }
-    loader.finish(sources)
+    loader.finish(sources, intent)
 }
 
 fn dev_entry() -> Entry {
@@ -151,9 +166,9 @@ struct Loader {
     home: Option<String>,
     notices: Vec<Notice>,
     problems: Vec<Problem>,
-    /// Bad values in Kafka's sources that only stop a cluster's broker, by setting.
+    /// Bad values in Kafka's sources that only stop some nodes of a cluster, by setting.
     cluster_problems: Vec<(&'static str, Problem)>,
-    /// Policy classes, which only stop a single node, by setting.
+    /// Policy classes, which do not stop a node that is only a broker, by setting.
     policies: Vec<(String, Problem)>,
 }
 
@@ -222,7 +237,7 @@ impl Loader {
                 Ok(value) => value,
                 Err(wrong) => {
                     let problem = Problem { origin: entry.origin, wrong };
-                    match names.is_for_kafka() && cluster::is_only_for_clusters(setting.name) {
+                    match names.is_for_kafka() && mode::may_be_ignored(setting.name) {
                         true => self.cluster_problems.push((setting.name, problem)),
                         false => self.problems.push(problem),
                     }
@@ -253,12 +268,12 @@ impl Loader {
     fn value(&mut self, setting: &'static Setting, entry: &mut Entry) -> Result<Value, Wrong> {
         self.notices.extend(paths::expand(setting, entry, self.home.as_deref())?);
         let Entry { name, raw, origin } = entry;
-        if name == "process.roles" && !raw.to_string().contains("broker") {
-            let why = "this file is of a controller, not of a broker";
-            return Err(Wrong::Refused { name: name.clone(), why });
-        }
         let value = setting.parse(raw, Dialect::Suffixes);
         let value = value.map_err(|invalid| Wrong::bad_value(setting, name, raw, invalid))?;
+        let is_role = |role: &String| role == "broker" || role == "controller";
+        if name == ROLES && matches!(&value, Value::List(all) if !all.iter().any(is_role)) {
+            return Err(Wrong::NoRole(value.to_string()));
+        }
         if let Raw::Plain(text) = raw
             && let Some(why) = taken_literally(text.trim())
         {
@@ -364,17 +379,17 @@ impl Loader {
         entries
     }
 
-    fn finish(mut self, sources: &Sources) -> Result<Loaded, Rejected> {
-        cluster::choose_mode(&mut self.settings, &mut self.notices);
+    fn finish(mut self, sources: &Sources, intent: Intent) -> Result<Loaded, Rejected> {
+        let is_kept_single = mode::choose(&mut self.settings, intent, &mut self.notices);
         for (name, problem) in std::mem::take(&mut self.cluster_problems) {
-            match is_cluster_broker(&self.settings) {
-                true => self.problems.push(problem),
-                false => self.notices.push(cluster::ignored(problem.origin, name)),
+            match mode::ignores(&self.settings, name) {
+                true => self.notices.push(mode::ignored(problem.origin, name)),
+                false => self.problems.push(problem),
             }
         }
         for (name, problem) in std::mem::take(&mut self.policies) {
             let why = "ignored: a policy applies only where the controllers' files name it";
-            match is_cluster_broker(&self.settings) {
+            match is_in_cluster(&self.settings) && !is_controller(&self.settings) {
                 true => self.notices.push(Notice::warning(problem.origin, &name, why.to_owned())),
                 false => self.problems.push(problem),
             }
@@ -391,7 +406,7 @@ impl Loader {
         match built {
             Ok((config, notices)) => {
                 self.notices.extend(notices);
-                Ok(Loaded { config, notices: self.notices })
+                Ok(Loaded { config, notices: self.notices, is_kept_single })
             }
             Err(problems) => Err(Rejected { problems, notices: self.notices }),
         }

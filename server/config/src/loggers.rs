@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use tracing::level_filters::LevelFilter;
 
 /// Names, with the modules that they stand for; each after those that it inherits from.
-const LOGGERS: [(&str, &str); 11] = [
+const LOGGERS: [(&str, &str); 13] = [
     ("root", ""),
     ("corelog", "corelog"),
     ("corelog.daemon", "corelog_daemon"),
@@ -17,7 +17,9 @@ const LOGGERS: [(&str, &str); 11] = [
     ("corelog.drive.storage", "corelog_drive::storage"),
     ("corelog.drive.threads", "corelog_drive::threads"),
     ("corelog.http", "corelog_http"),
+    ("corelog.quorum", "corelog_quorum"),
     ("corelog.requests", "corelog_kafka"),
+    ("openraft", "openraft"),
 ];
 
 type Levels = [Option<LevelFilter>; LOGGERS.len()];

@@ -27,8 +27,9 @@ pub(super) const NETWORK: &[Setting] = &[
         .effect(Effect::Partly("a listener of any protocol but PLAINTEXT is refused"))
         .doc("The security protocol of each listener name."),
     row("controller.listener.names", Kind::List(Form::Any)).default("CONTROLLER").doc(
-        "Listeners of these names are for controllers, and are not opened. A broker in a cluster \
-         reaches its controllers by the first.",
+        "Listeners of these names are for controllers, and only a cluster's controller opens \
+         them. Brokers and other voters use the first, which a node in `controller.quorum.voters` \
+         advertises as it is listed there.",
     ),
     row("inter.broker.listener.name", Kind::Text(Form::Any)).doc(
         "The listener for other brokers. A single node leaves it closed if it is not PLAINTEXT \

@@ -111,6 +111,12 @@ pub enum Wrong {
     /// A setting of one broker, given for all.
     #[error("`{0}` cannot be set for all brokers")]
     PerBroker(&'static str),
+    /// A setting of all brokers, given for one.
+    #[error("`{0}` cannot be set for one broker")]
+    ClusterWide(&'static str),
+    /// `process.roles` without a role.
+    #[error("process.roles is `{0}`")]
+    NoRole(String),
     /// Listeners that do not go together.
     #[error(transparent)]
     Listener(#[from] ListenerFault),
@@ -190,6 +196,8 @@ impl Wrong {
             Wrong::SetTwice { .. } => "keep one of the two".to_owned(),
             Wrong::BeyondMemory(_) => "lower it, or set it in the file and restart".to_owned(),
             Wrong::PerBroker(_) => "name the broker".to_owned(),
+            Wrong::ClusterWide(_) => "set it as a default of all brokers".to_owned(),
+            Wrong::NoRole(_) => "use `broker`, `controller` or both".to_owned(),
             Wrong::NotLive(_) => "set it in the file and restart the broker".to_owned(),
             Wrong::Listener(fault) => fault.remedy(),
             Wrong::Conflict(conflict) => conflict.remedy(),

@@ -132,6 +132,8 @@ pub enum Form {
     Directories,
     /// The `directory.id` of a data directory.
     DirectoryId,
+    /// A `node.id`.
+    NodeId,
     /// Letters, digits, `-` and `_`.
     ClusterId,
 }

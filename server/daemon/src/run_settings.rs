@@ -325,6 +325,8 @@ mod tests {
                 ("cordoned.log.dirs", _) => ("", "*"),
                 // Coordinators look it up when they need it; their tests show that.
                 ("group.consumer.assignment.interval.ms", _) => continue,
+                // Only controllers read it.
+                ("drained.nodes", _) => continue,
                 // Leaders and lanes do the same.
                 (name, _) if name.ends_with(".replication.throttled.rate") => continue,
                 (_, Kind::Bool) => ("", "true"),

@@ -24,7 +24,7 @@ const FAILED: u8 = 1;
 
 /// Runs the broker until it is stopped.
 pub fn start(loaded: Loaded) -> ExitCode {
-    let Loaded { config, notices } = loaded;
+    let Loaded { config, notices, .. } = loaded;
     // Dropped last, so that every line is written before the process ends.
     let flush = logging::start(&config);
     panic_hook::install(flush.lines());

@@ -32,7 +32,6 @@ fn other_roles_and_directories_of_earlier_releases_stay_single_nodes() {
     let earlier = format!("{BROKER}log.dirs={}", directory.display());
     let table = [
         ("process.roles=broker,controller\ncontroller.quorum.voters=1@a:1", None),
-        ("controller.quorum.voters=1@a:1,2@b:1", Some("cannot be a voter")),
         ("process.roles=broker", Some("set controller.quorum.bootstrap.servers")),
         (&earlier, Some("a release that ignored cluster settings")),
     ];

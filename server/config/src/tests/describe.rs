@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::super::broker::Config;
+use super::super::cluster_settings::CONTROLLER;
 use super::super::config_type::ConfigType;
 use super::super::describe::{
     ConfigEntry, ONLY_WHEN_SET, describe_broker, describe_cluster, describe_topic,
@@ -156,7 +157,7 @@ fn every_setting_and_alias_is_described_once() {
     let names: BTreeSet<&str> = entries.iter().map(|entry| entry.name).collect();
     assert_eq!(names.len(), entries.len());
     let all: usize = table::broker().map(|row| 1 + row.aliases.len()).sum();
-    assert_eq!(entries.len(), all - ONLY_WHEN_SET.len() + FIXED.len());
+    assert_eq!(entries.len(), all - ONLY_WHEN_SET.len() - CONTROLLER.len() + FIXED.len());
     let topic: Vec<&str> =
         describe_topic(&toml(""), &map(&[])).iter().map(|entry| entry.name).collect();
     assert_eq!(topic, table::topic().map(|row| row.name).collect::<Vec<_>>());

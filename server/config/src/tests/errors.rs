@@ -102,9 +102,8 @@ fn a_properties_file_with_one_mistake() {
              authorization, every client may do everything; remove it",
         ),
         (
-            "process.roles=controller",
-            "s.properties:1: `process.roles` cannot be honoured: this file is of a controller, \
-             not of a broker; remove it",
+            "process.roles=brokers",
+            "s.properties:1: process.roles is `brokers`; use `broker`, `controller` or both",
         ),
         (
             "log.dirs=/a,/a/b",

@@ -2,6 +2,7 @@
 
 mod bounds;
 mod cluster;
+mod controller;
 mod describe;
 mod distributions;
 mod errors;

@@ -1,0 +1,175 @@
+//! Decides from the settings and the data directories whether this is a single node or a node of a
+//! cluster (docs/directories.md).
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use super::cluster;
+use super::cluster_settings::{CLUSTER, CLUSTER_DEFAULTS, CONTROLLER};
+use super::controller::QUORUM_DIRECTORY;
+use super::form;
+use super::notice::{Detail, Notice};
+use super::origin::Origin;
+use super::roles::{self, DRAINED, ROLES, SERVERS, VOTERS};
+use super::settings::Settings;
+
+/// Whether the operator has asked for a voter, with `corelog format` or `corelog cluster grow`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Intent {
+    /// The settings and the directories decide.
+    Start,
+    /// The directories do not keep it a single node.
+    Voter,
+}
+
+/// The owner of the data directories.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Owner {
+    Nobody,
+    /// A release that ignored cluster settings has created this directory, and it has not been
+    /// started with a single node's settings since.
+    EarlierRelease(PathBuf),
+    SingleNode(PathBuf),
+    Cluster,
+}
+
+impl Owner {
+    fn of(directory: &Path) -> Owner {
+        let meta = fs::read_to_string(directory.join("meta.properties")).unwrap_or_default();
+        let value = |key: &str| meta.lines().find_map(|line| line.strip_prefix(key)).map(str::trim);
+        let has_quorum = directory.join(QUORUM_DIRECTORY).is_dir();
+        match (value("corelog.format="), value("process.roles=")) {
+            (Some(_), None) => Owner::EarlierRelease(directory.to_path_buf()),
+            _ if has_quorum => Owner::Cluster,
+            (Some(_), Some("broker,controller")) => Owner::SingleNode(directory.to_path_buf()),
+            (Some(_), Some(_)) => Owner::Cluster,
+            (None, _) => Owner::Nobody,
+        }
+    }
+
+    /// Growth changes only the directory with the metadata, so a cluster's outranks the others.
+    fn of_all(settings: &Settings) -> Owner {
+        let directories = form::directories(settings.text("data.dir")).unwrap_or_default();
+        let rank = |owner: &Owner| match owner {
+            Owner::Cluster => 0,
+            Owner::EarlierRelease(_) => 1,
+            Owner::SingleNode(_) => 2,
+            Owner::Nobody => 3,
+        };
+        directories.iter().map(|path| Owner::of(path)).min_by_key(rank).unwrap_or(Owner::Nobody)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Choice {
+    Cluster,
+    /// With a warning if the settings are half of a cluster's.
+    Single(Option<String>),
+    /// The settings are a cluster's, but the directory stays a single node's, for this reason.
+    Kept(String),
+}
+
+/// Removes the settings that this kind of node ignores, and gives a cluster's node Kafka's
+/// defaults. Returns whether only its directory keeps it a single node.
+pub(super) fn choose(settings: &mut Settings, intent: Intent, notices: &mut Vec<Notice>) -> bool {
+    let choice = decide(settings, intent);
+    let mut added = Vec::new();
+    if let Choice::Single(Some(why)) | Choice::Kept(why) = &choice {
+        let why = format!("this runs as a single node{why}");
+        added.push(Notice::warning(settings.origin(ROLES), ROLES, why));
+    }
+    let mut unused = vec![DRAINED];
+    match choice {
+        Choice::Cluster => {
+            CLUSTER_DEFAULTS.iter().for_each(|(name, value)| settings.assign_default(name, *value));
+        }
+        Choice::Single(_) | Choice::Kept(_) => unused.extend(CLUSTER.iter().map(|row| row.name)),
+    }
+    if choice != Choice::Cluster || !roles::has(settings, "controller") {
+        unused.extend(CONTROLLER.iter().map(|row| row.name));
+    }
+    let unassign = |name| Some(ignored(settings.unassign(name)?.origin, name));
+    added.extend(unused.into_iter().filter_map(unassign));
+    let line = |notice: &Notice| match notice.origin {
+        Origin::File { line, .. } => (0, line),
+        _ => (1, 0),
+    };
+    for notice in added {
+        let later = notices.iter().position(|other| line(other) > line(&notice));
+        notices.insert(later.unwrap_or(notices.len()), notice);
+    }
+    matches!(choice, Choice::Kept(_))
+}
+
+fn decide(settings: &Settings, intent: Intent) -> Choice {
+    if !roles::has(settings, "broker") {
+        return Choice::Cluster;
+    }
+    let is_combined = roles::has(settings, "controller");
+    if !is_combined && settings.list(ROLES).len() > 1 {
+        return Choice::Single(None);
+    }
+    if !roles::lists_controllers(settings) {
+        let remedy = format!("; to join a cluster, set {SERVERS}");
+        return Choice::Single((!is_combined).then_some(remedy));
+    }
+    let node = settings.count32("node.id").cast_signed();
+    let is_other = |item: &String| cluster::voter(item).is_some_and(|(id, _)| id.0 != node);
+    let has_several_voters = settings.list(VOTERS).len() > 1;
+    let has_others = has_several_voters
+        || settings.list(SERVERS).len() > 1
+        || settings.list(VOTERS).iter().any(is_other);
+    let earlier = |path: &Path, remedy: &str| {
+        Choice::Kept(format!(
+            ", since {} was created by a release that ignored cluster settings; {remedy}",
+            path.display()
+        ))
+    };
+    match Owner::of_all(settings) {
+        Owner::EarlierRelease(path) if !is_combined => {
+            earlier(&path, "to join the cluster, use an empty directory")
+        }
+        Owner::Cluster => Choice::Cluster,
+        _ if !is_combined || intent == Intent::Voter => Choice::Cluster,
+        _ if !has_others => Choice::Single(None),
+        Owner::Nobody => Choice::Cluster,
+        Owner::SingleNode(_) if has_several_voters => Choice::Cluster,
+        Owner::EarlierRelease(path) => earlier(&path, GROW),
+        Owner::SingleNode(path) => {
+            Choice::Kept(format!(", since {} is a single node's; {GROW}", path.display()))
+        }
+    }
+}
+
+const GROW: &str = "to found a cluster with its data, stop it and run `corelog cluster grow` with \
+                    these settings";
+
+/// Whether some nodes ignore this setting with any value: it takes no part in the choice.
+pub(super) fn may_be_ignored(name: &str) -> bool {
+    ![ROLES, SERVERS, VOTERS].contains(&name)
+        && CLUSTER.iter().chain(CONTROLLER).any(|row| row.name == name)
+}
+
+/// After the choice: whether this node ignores a setting that [`may_be_ignored`].
+pub(super) fn ignores(settings: &Settings, name: &str) -> bool {
+    match roles::is_for_controllers(name) {
+        true => !roles::is_controller(settings),
+        false => name == DRAINED || !roles::is_in_cluster(settings),
+    }
+}
+
+/// The notice for a setting that this node ignores.
+pub(super) fn ignored(origin: Origin, name: &str) -> Notice {
+    let why = if name == DRAINED {
+        "ignored: it counts only as a dynamic config of all brokers; use `corelog cluster drain`"
+    } else if roles::is_for_controllers(name) {
+        "ignored: it is for the controllers of a cluster"
+    } else {
+        "ignored: a single node has no controllers and no other brokers"
+    };
+    let detail = match origin {
+        Origin::File { .. } | Origin::Environment(_) => Detail::Name,
+        _ => Detail::Whole,
+    };
+    Notice { origin, name: name.to_owned(), why: why.to_owned(), detail }
+}

@@ -1,0 +1,34 @@
+//! The roles that the settings give a node.
+
+use super::cluster_settings::CONTROLLER;
+use super::settings::Settings;
+
+pub(super) use corelog_core::quorum::settings::DRAINED_NODES as DRAINED;
+
+pub(super) const ROLES: &str = "process.roles";
+pub(super) const SERVERS: &str = "controller.quorum.bootstrap.servers";
+pub(super) const VOTERS: &str = "controller.quorum.voters";
+
+/// Whether `process.roles` has this role.
+pub(super) fn has(settings: &Settings, role: &str) -> bool {
+    settings.list(ROLES).iter().any(|one| one == role)
+}
+
+pub(super) fn lists_controllers(settings: &Settings) -> bool {
+    [SERVERS, VOTERS].iter().any(|name| !settings.list(name).is_empty())
+}
+
+/// Valid once the mode is chosen, which removes a single node's roles and controllers.
+pub(super) fn is_in_cluster(settings: &Settings) -> bool {
+    lists_controllers(settings) || !has(settings, "broker")
+}
+
+/// Whether this node runs a controller of a cluster. Valid once the mode is chosen.
+pub(super) fn is_controller(settings: &Settings) -> bool {
+    is_in_cluster(settings) && has(settings, "controller")
+}
+
+/// Whether only such a node has this setting.
+pub(super) fn is_for_controllers(name: &str) -> bool {
+    CONTROLLER.iter().any(|row| row.name == name)
+}
