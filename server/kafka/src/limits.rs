@@ -108,7 +108,7 @@ impl Limit {
                 _ => None,
             }),
             Ok(Outcome::Altered(results)) => first(results, |refusal| match refusal {
-                AlterRefusal::UnknownTopic(_) => None,
+                AlterRefusal::UnknownTopic(_) | AlterRefusal::ClusterRule(..) => None,
                 AlterRefusal::TooLong { .. } => Some(Limit::Configs),
                 AlterRefusal::TooManyGroups(_)
                 | AlterRefusal::TooManySubscriptions(_)

@@ -9,7 +9,7 @@ use corelog_core::io::request::{AppendError, MetadataError};
 use corelog_core::log::{Isolation, ReadError};
 use corelog_core::metadata::Refusal;
 use corelog_core::metadata::refusal::{
-    AlterRefusal, CreateRefusal, DeleteRefusal, FeatureRefusal, GrowRefusal,
+    AlterRefusal, CreateRefusal, DeleteRefusal, FeatureRefusal, GrowRefusal, PlacementFault,
 };
 use corelog_core::producer::Unverified;
 use corelog_core::record::Invalid;
@@ -298,9 +298,9 @@ pub(crate) fn metadata(error: &MetadataError) -> ApiError {
 
 fn command(refusal: &Refusal) -> ApiError {
     let code = match refusal {
-        Refusal::PartitionsPerRequest(_) | Refusal::RecordsPerCommand(_) => {
-            ErrorCode::PolicyViolation
-        }
+        Refusal::PartitionsPerRequest(_)
+        | Refusal::RecordsPerCommand(_)
+        | Refusal::BytesPerCommand(_) => ErrorCode::PolicyViolation,
         Refusal::ProducerIdsExhausted(_) => ErrorCode::UnknownServerError,
     };
     ApiError::new(code, refusal.to_string())
@@ -322,11 +322,21 @@ pub(crate) fn create(refusal: &CreateRefusal) -> ApiError {
         CreateRefusal::ReplicationFactor(_)
         | CreateRefusal::TooFewBrokers { .. }
         | CreateRefusal::Cordoned => ErrorCode::InvalidReplicationFactor,
+        CreateRefusal::Placement(fault) => placement(fault),
         CreateRefusal::Partitions(_) => ErrorCode::InvalidPartitions,
         CreateRefusal::NoRoom { .. } => ErrorCode::PolicyViolation,
         CreateRefusal::Id(_) => ErrorCode::UnknownServerError,
     };
     ApiError::new(code, refusal.to_string())
+}
+
+fn placement(fault: &PlacementFault) -> ErrorCode {
+    match fault {
+        PlacementFault::TooFewBrokers { .. } | PlacementFault::NoActiveBroker => {
+            ErrorCode::InvalidReplicationFactor
+        }
+        PlacementFault::TooManyReplicas(_) => ErrorCode::PolicyViolation,
+    }
 }
 
 /// Why a topic did not get more partitions.
@@ -335,6 +345,7 @@ pub(crate) fn grow(refusal: &GrowRefusal) -> ApiError {
         GrowRefusal::UnknownTopic => ErrorCode::UnknownTopicOrPartition,
         GrowRefusal::Internal => ErrorCode::InvalidRequest,
         GrowRefusal::Cordoned => ErrorCode::InvalidReplicationFactor,
+        GrowRefusal::Placement(fault) => placement(fault),
         GrowRefusal::NoIncrease { .. } => ErrorCode::InvalidPartitions,
         GrowRefusal::AssignmentCount { .. } | GrowRefusal::Assignment(_) => {
             ErrorCode::InvalidReplicaAssignment
@@ -348,7 +359,7 @@ pub(crate) fn grow(refusal: &GrowRefusal) -> ApiError {
 pub(crate) fn alter(refusal: &AlterRefusal) -> ApiError {
     let code = match refusal {
         AlterRefusal::UnknownTopic(_) => ErrorCode::UnknownTopicOrPartition,
-        AlterRefusal::TooLong { .. } => ErrorCode::InvalidConfig,
+        AlterRefusal::TooLong { .. } | AlterRefusal::ClusterRule(..) => ErrorCode::InvalidConfig,
         AlterRefusal::TooManyGroups(_)
         | AlterRefusal::TooManySubscriptions(_)
         | AlterRefusal::TooManyEntities(_) => ErrorCode::PolicyViolation,

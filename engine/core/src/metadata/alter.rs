@@ -11,10 +11,12 @@ use crate::metadata::refusal::AlterRefusal;
 /// patterns are not charged to a memory budget.
 const MAX_SUBSCRIPTIONS: usize = 256;
 
-/// Records that change the configs which can be, and what became of each resource.
-pub(super) fn decide(
+/// Records that change the configs which can be, and what became of each resource. `check` has
+/// the caller's own rules.
+pub(crate) fn decide(
     image: &Image,
     command: &AlterConfigs,
+    check: impl Fn(&Alteration) -> Result<(), AlterRefusal>,
 ) -> (Vec<Record>, Vec<Result<Altered, AlterRefusal>>) {
     let mut records = Vec::new();
     // Those that have configs, with those that get their first ones here.
@@ -25,6 +27,7 @@ pub(super) fn decide(
         if *alteration.from != *present(image, &alteration.of)? {
             return Ok(Altered::Overtaken);
         }
+        check(alteration)?;
         let is_new = alteration.from.is_empty() && !alteration.to.is_empty();
         if is_new && matches!(alteration.of, Configured::ClientMetrics(_)) {
             subscriptions += 1;

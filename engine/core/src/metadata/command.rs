@@ -15,7 +15,7 @@ use crate::metadata::registration::RegisterBroker;
 
 /// The most records of one command. Kafka (`MAX_RECORDS_PER_USER_OP`) takes 10,000, with which it
 /// can make a topic of 9,998 partitions.
-pub(super) const MAX_RECORDS: usize = if cfg!(test) { 24 } else { 20_000 };
+pub(crate) const MAX_RECORDS: usize = if cfg!(test) { 24 } else { 20_000 };
 
 /// The number of producer ids that Kafka hands to a broker at once.
 pub const PRODUCER_ID_BLOCK: NonZeroU32 = NonZeroU32::new(1000).unwrap();

@@ -137,12 +137,12 @@ fn try_decide(
     image: &Image,
     command: &Command,
 ) -> Result<(Vec<Record>, Outcome), Refusal> {
-    let (broker, mut directories) =
+    let (mut broker, mut directories) =
         (controller.broker, Directories::new(&controller.usable, &controller.full, image));
     let (mut records, outcome) = match command {
         Command::CreateTopics(command) => {
             directories.avoid(&command.limits.cordoned);
-            let (records, results) = create::decide(broker, image, command)?;
+            let (records, results) = create::decide(&mut broker, image, command)?;
             (records, Outcome::Topics(results))
         }
         Command::DeleteTopics(topics) => {
@@ -151,11 +151,11 @@ fn try_decide(
         }
         Command::CreatePartitions(command) => {
             directories.avoid(&command.limits.cordoned);
-            let (records, results) = grow::decide(broker, image, command);
+            let (records, results) = grow::decide(&mut broker, image, command);
             (records, Outcome::Grown(results))
         }
         Command::AlterConfigs(command) => {
-            let (records, results) = alter::decide(image, command);
+            let (records, results) = alter::decide(image, command, |_| Ok(()));
             (records, Outcome::Altered(results))
         }
         Command::AlterQuotas(command) => {

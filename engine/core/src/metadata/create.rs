@@ -5,27 +5,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::id::{LeaderEpoch, PartitionIndex, TopicId};
+use crate::id::{PartitionIndex, TopicId};
 use crate::metadata::command::{
     Assignment, Clamp, Cordoned, CreateResult, CreateTopics, Created, NewTopic,
 };
 use crate::metadata::image::{Configs, Image};
 use crate::metadata::name::{self, CLUSTER_METADATA};
-use crate::metadata::record::{
-    Broker, BrokerId, ConfigRecord, ConfigResource, LeaderRecovery, MAX_STRING, PartitionRecord,
-    Record,
-};
+use crate::metadata::placer::{BrokerState, Placer, Replicas};
+use crate::metadata::record::{ConfigRecord, ConfigResource, MAX_STRING, Record};
 use crate::metadata::refusal::{AssignmentFault, CreateRefusal, Refusal};
 
 /// The most partitions of one request. Kafka's `MAX_PARTITIONS_PER_BATCH`.
 pub(super) const MAX_PARTITIONS: u64 = if cfg!(test) { 20 } else { 10_000 };
 
-/// How many brokers there are: this one.
-const BROKERS: u16 = 1;
-
 /// Records that create the topics which can be, and what became of each.
-pub(super) fn decide(
-    broker: Broker,
+pub(crate) fn decide(
+    placer: &mut dyn Placer,
     image: &Image,
     command: &CreateTopics,
 ) -> Result<(Vec<Record>, Vec<CreateResult>), Refusal> {
@@ -38,7 +33,7 @@ pub(super) fn decide(
     };
     check_total(command, command.topics.iter().filter(asked))?;
 
-    let mut creation = Creation::new(broker, image, command);
+    let mut creation = Creation::new(placer, image, command);
     let mut results = Vec::new();
     for topic in command.topics.iter().filter(asked) {
         results.push(CreateResult { name: topic.name.clone(), result: creation.create(topic) });
@@ -89,7 +84,7 @@ struct Layout {
 
 /// A request under way: what the topics so far make.
 struct Creation<'a> {
-    broker: Broker,
+    placer: &'a mut dyn Placer,
     image: &'a Image,
     command: &'a CreateTopics,
     records: Vec<Record>,
@@ -99,10 +94,14 @@ struct Creation<'a> {
 }
 
 impl<'a> Creation<'a> {
-    fn new(broker: Broker, image: &'a Image, command: &'a CreateTopics) -> Creation<'a> {
+    fn new(
+        placer: &'a mut dyn Placer,
+        image: &'a Image,
+        command: &'a CreateTopics,
+    ) -> Creation<'a> {
         let ids = BTreeSet::from([TopicId::default(), TopicId::METADATA]);
         let partitions = image.partition_count();
-        Creation { broker, image, command, records: Vec::new(), ids, partitions }
+        Creation { placer, image, command, records: Vec::new(), ids, partitions }
     }
 
     fn create(&mut self, topic: &NewTopic) -> Result<Created, CreateRefusal> {
@@ -119,8 +118,9 @@ impl<'a> Creation<'a> {
         if self.image.topic_by_id(topic.id).is_some() || !self.ids.insert(topic.id) {
             return Err(CreateRefusal::Id(topic.id));
         }
+        let replicas = self.replicas(topic, &layout)?;
         self.partitions += u64::from(layout.partitions);
-        self.write(topic, &configs, layout.partitions);
+        self.write(topic, &configs, replicas);
         Ok(Created {
             id: topic.id,
             partitions: layout.partitions,
@@ -156,14 +156,15 @@ impl<'a> Creation<'a> {
             partitions @ 1.. => partitions.unsigned_abs(),
             partitions => return Err(CreateRefusal::Partitions(partitions)),
         };
-        if asked <= BROKERS {
+        let brokers = self.placer.brokers();
+        if asked <= brokers {
             return Ok(Layout { partitions, replication_factor: asked, clamped_from: None });
         }
         match self.command.clamp {
-            Clamp::On => {
-                Ok(Layout { partitions, replication_factor: BROKERS, clamped_from: Some(asked) })
+            Clamp::On if brokers > 0 => {
+                Ok(Layout { partitions, replication_factor: brokers, clamped_from: Some(asked) })
             }
-            Clamp::Off => Err(CreateRefusal::TooFewBrokers { factor: asked, brokers: BROKERS }),
+            Clamp::On | Clamp::Off => Err(self.placer.too_few_brokers(asked)),
         }
     }
 
@@ -175,8 +176,20 @@ impl<'a> Creation<'a> {
             return Err(CreateRefusal::PartitionsBesideAssignments(topic.partitions));
         }
         let partitions = topic.assignments.len() as u32;
-        check_assignments(self.broker.id, &topic.assignments).map_err(CreateRefusal::Assignment)?;
-        Ok(Layout { partitions, replication_factor: BROKERS, clamped_from: None })
+        let replication_factor = topic.assignments[0].brokers.len() as u16;
+        check_assignments(&*self.placer, &topic.assignments, replication_factor)
+            .map_err(CreateRefusal::Assignment)?;
+        Ok(Layout { partitions, replication_factor, clamped_from: None })
+    }
+
+    fn replicas(&mut self, topic: &NewTopic, layout: &Layout) -> Result<Replicas, CreateRefusal> {
+        if topic.assignments.is_empty() {
+            let placed = self.placer.place(topic.id, layout.partitions, layout.replication_factor);
+            return placed.map_err(CreateRefusal::Placement);
+        }
+        let mut assignments = topic.assignments.clone();
+        assignments.sort_unstable_by_key(|assignment| assignment.partition);
+        Ok(assignments.into_iter().map(|assignment| assignment.brokers).collect())
     }
 
     fn check_room(&self, wanted: u32) -> Result<(), CreateRefusal> {
@@ -188,7 +201,7 @@ impl<'a> Creation<'a> {
     }
 
     /// The topic, then its configs, then its partitions: the order in which Kafka writes them.
-    fn write(&mut self, topic: &NewTopic, configs: &Configs, partitions: u32) {
+    fn write(&mut self, topic: &NewTopic, configs: &Configs, replicas: Replicas) {
         self.records.push(Record::Topic { name: topic.name.clone(), id: topic.id });
         for (name, value) in configs.iter() {
             self.records.push(Record::Config(ConfigRecord {
@@ -198,8 +211,8 @@ impl<'a> Creation<'a> {
                 value: Some(value.clone()),
             }));
         }
-        for index in 0..partitions {
-            let state = first_state(self.broker, topic.id, PartitionIndex(index));
+        for (index, replicas) in (0..).zip(replicas) {
+            let state = self.placer.record(topic.id, PartitionIndex(index), replicas);
             self.records.push(Record::Partition(state));
         }
     }
@@ -223,10 +236,11 @@ fn check_configs(configs: &BTreeMap<String, Option<String>>) -> Result<Configs, 
     Ok(Arc::new(checked))
 }
 
-/// A valid assignment puts each partition on this broker once, there being no other.
+/// A valid assignment puts each partition on `factor` distinct brokers, one of them active.
 pub(super) fn check_assignments(
-    id: BrokerId,
+    placer: &dyn Placer,
     assignments: &[Assignment],
+    factor: u16,
 ) -> Result<(), AssignmentFault> {
     let mut assigned = BTreeSet::new();
     for assignment in assignments {
@@ -236,10 +250,14 @@ pub(super) fn check_assignments(
         }
         let mut brokers = assignment.brokers.clone();
         brokers.sort_unstable();
-        let mut previous = None;
+        let (mut previous, mut has_leader) = (None, false);
         for broker in brokers {
-            if broker != id {
-                return Err(AssignmentFault::UnknownBroker { partition, broker });
+            match placer.state(broker) {
+                None => return Err(AssignmentFault::UnknownBroker { partition, broker }),
+                Some(BrokerState::Cordoned) => {
+                    return Err(AssignmentFault::CordonedBroker { partition, broker });
+                }
+                Some(state) => has_leader |= state == BrokerState::Active,
             }
             if previous == Some(broker) {
                 return Err(AssignmentFault::BrokerTwice { partition, broker });
@@ -249,32 +267,16 @@ pub(super) fn check_assignments(
         if previous.is_none() {
             return Err(AssignmentFault::NoBrokers { partition });
         }
+        let replicas = assignment.brokers.len();
+        if replicas != usize::from(factor) {
+            return Err(AssignmentFault::ReplicaCount { partition, replicas, factor });
+        }
+        if !has_leader {
+            return Err(AssignmentFault::NoActiveBroker { partition });
+        }
     }
     match (0..).zip(&assigned).find(|(expected, partition)| expected != *partition) {
         Some((missing, _)) => Err(AssignmentFault::Gap(missing)),
         None => Ok(()),
-    }
-}
-
-/// A new partition: led by its only replica.
-pub(crate) fn first_state(
-    broker: Broker,
-    topic: TopicId,
-    index: PartitionIndex,
-) -> PartitionRecord {
-    PartitionRecord {
-        topic,
-        index,
-        replicas: vec![broker.id],
-        isr: vec![broker.id],
-        removing: Vec::new(),
-        adding: Vec::new(),
-        leader: broker.id,
-        recovery: LeaderRecovery::Recovered,
-        leader_epoch: LeaderEpoch(0),
-        partition_epoch: 0,
-        directories: vec![broker.directory],
-        eligible_leaders: None,
-        last_eligible_leaders: None,
     }
 }

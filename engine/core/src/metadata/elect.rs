@@ -4,8 +4,8 @@
 //! by two, one record for each partition is enough here.
 
 use crate::id::{LeaderEpoch, TopicPartition};
-use crate::metadata::create::first_state;
 use crate::metadata::image::Image;
+use crate::metadata::placer::first_state;
 use crate::metadata::record::{Broker, PartitionChange, Record};
 
 /// A record for each partition that exists.

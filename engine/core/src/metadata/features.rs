@@ -18,10 +18,20 @@ pub(super) fn decide(
     image: &Image,
     updates: &[FeatureUpdate],
 ) -> (Vec<Record>, Result<(), FeatureRefusal>) {
+    let level = |name: &str| image.features().get(name).copied().unwrap_or(0);
+    decide_with(updates, level, |update, now| check(update, now, supported(&update.name)))
+}
+
+/// The same with the caller's current levels, and its check of an update from such a level.
+pub(crate) fn decide_with(
+    updates: &[FeatureUpdate],
+    current: impl Fn(&str) -> i16,
+    check: impl Fn(&FeatureUpdate, i16) -> Result<(), FeatureFault>,
+) -> (Vec<Record>, Result<(), FeatureRefusal>) {
     let mut records = Vec::new();
     for update in updates {
         let (name, level) = (update.name.clone(), update.level);
-        let now = image.features().get(&name).copied().unwrap_or(0);
+        let now = current(&name);
         if let Err(fault) = check(update, now) {
             return (Vec::new(), Err(FeatureRefusal { name, level, fault }));
         }
@@ -32,8 +42,13 @@ pub(super) fn decide(
     (records, Ok(()))
 }
 
-fn check(update: &FeatureUpdate, now: i16) -> Result<(), FeatureFault> {
-    let levels = supported(&update.name).ok_or(FeatureFault::Unknown)?;
+/// Checks an update against the current level and the supported ones.
+pub(crate) fn check(
+    update: &FeatureUpdate,
+    now: i16,
+    supported: Option<RangeInclusive<i16>>,
+) -> Result<(), FeatureFault> {
+    let levels = supported.ok_or(FeatureFault::Unknown)?;
     match update.level {
         level if !levels.contains(&level) => Err(FeatureFault::Unsupported(levels)),
         level if level > now && update.is_downgrade => Err(FeatureFault::Higher(now)),

@@ -4,20 +4,21 @@
 
 use crate::id::PartitionIndex;
 use crate::metadata::command::{Assignment, Cordoned, CreatePartitions, Growth, MAX_RECORDS};
-use crate::metadata::create::{check_assignments, first_state};
+use crate::metadata::create::check_assignments;
 use crate::metadata::image::Image;
-use crate::metadata::record::{Broker, BrokerId, Record};
+use crate::metadata::placer::Placer;
+use crate::metadata::record::{BrokerId, Record};
 use crate::metadata::refusal::{AssignmentFault, GrowRefusal};
 
 /// Records of the new partitions, and what became of each topic.
-pub(super) fn decide(
-    broker: Broker,
+pub(crate) fn decide(
+    placer: &mut dyn Placer,
     image: &Image,
     command: &CreatePartitions,
 ) -> (Vec<Record>, Vec<Result<(), GrowRefusal>>) {
     let mut records = Vec::new();
     let grow = |growth| {
-        let new = grow(broker, image, command, growth, records.len())?;
+        let new = grow(placer, image, command, growth, records.len())?;
         records.extend(new);
         Ok(())
     };
@@ -27,7 +28,7 @@ pub(super) fn decide(
 
 /// The records of one topic's new partitions; `before` are those of topics before it.
 fn grow(
-    broker: Broker,
+    placer: &mut dyn Placer,
     image: &Image,
     command: &CreatePartitions,
     growth: &Growth,
@@ -40,9 +41,9 @@ fn grow(
     let (present, wanted) = (topic.partitions, growth.partitions);
     let all = u32::try_from(wanted).ok().filter(|all| *all > present);
     let all = all.ok_or(GrowRefusal::NoIncrease { present, wanted })?;
-    let partitions = all - present;
+    let (partitions, factor) = (all - present, placer.replication_factor(topic));
     if let Some(assignments) = &growth.assignments {
-        check_new(broker.id, assignments, partitions)?;
+        check_new(placer, assignments, partitions, factor)?;
     }
     if command.limits.cordoned == Cordoned::All {
         return Err(match growth.assignments {
@@ -57,14 +58,19 @@ fn grow(
     if there + u64::from(partitions) > limit {
         return Err(GrowRefusal::NoRoom { wanted: partitions, present: there, limit });
     }
-    let state = |index| first_state(broker, topic.id, PartitionIndex(index));
-    Ok((present..all).map(|index| Record::Partition(state(index))).collect())
+    let replicas = match &growth.assignments {
+        Some(assignments) => assignments.clone(),
+        None => placer.place(topic.id, partitions, factor).map_err(GrowRefusal::Placement)?,
+    };
+    let state = |(index, replicas)| placer.record(topic.id, PartitionIndex(index), replicas);
+    Ok((present..all).zip(replicas).map(state).map(Record::Partition).collect())
 }
 
 fn check_new(
-    broker: BrokerId,
+    placer: &dyn Placer,
     assignments: &[Vec<BrokerId>],
     partitions: u32,
+    factor: u16,
 ) -> Result<(), GrowRefusal> {
     if assignments.len() != partitions as usize {
         let assignments = assignments.len();
@@ -74,5 +80,5 @@ fn check_new(
     let numbered: Vec<_> = numbered
         .map(|(partition, brokers)| Assignment { partition, brokers: brokers.clone() })
         .collect();
-    check_assignments(broker, &numbered).map_err(GrowRefusal::Assignment)
+    check_assignments(placer, &numbered, factor).map_err(GrowRefusal::Assignment)
 }

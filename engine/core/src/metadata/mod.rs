@@ -17,6 +17,7 @@
 //! - [`image`]: what the records so far add up to
 //! - [`batch`]: records as the batch that the log stores; [`snapshot`]: an image as a file
 //! - [`command`]: what may be asked, and the answers; [`refusal`]: the answers that are no
+//! - `placer`: the brokers of new partitions; `clear_elr`: the record that clears ELRs
 //! - `create`, `delete`, `grow`: what becomes of a request to create topics, to delete them, or to
 //!   give them more partitions; `alter`, `quotas`, `features`: of one to change configs, quotas of
 //!   clients, or levels of features
@@ -25,21 +26,23 @@
 //! - [`delta`]: what a replay has changed; [`replay`]: the replay of fetched records, as a job
 //! - [`controller`]: decides and replays; [`job`]: the same apart from it, for a helper thread
 
-mod alter;
+pub(crate) mod alter;
 pub mod batch;
+pub(crate) mod clear_elr;
 pub mod command;
 pub mod controller;
-mod create;
-mod delete;
+pub(crate) mod create;
+pub(crate) mod delete;
 pub mod delta;
 mod directories;
 mod elect;
-mod features;
-mod grow;
+pub(crate) mod features;
+pub(crate) mod grow;
 pub mod image;
 pub mod job;
 pub mod name;
-mod quotas;
+pub(crate) mod placer;
+pub(crate) mod quotas;
 pub mod record;
 pub mod refusal;
 pub mod registration;
@@ -52,9 +55,9 @@ mod tests;
 
 pub use command::{Command, Outcome};
 pub use controller::{Controller, Decision};
-#[cfg(test)]
-pub(crate) use create::first_state;
 pub use delta::Delta;
 pub use image::{Image, Topic};
+#[cfg(test)]
+pub(crate) use placer::first_state;
 pub use record::Record;
 pub use refusal::Refusal;

@@ -2,6 +2,8 @@
 //! them. Which of Kafka's errors a client gets is the broker's to choose; the one that Kafka
 //! answers is named with each.
 
+mod placement;
+
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -10,6 +12,8 @@ use crate::id::{ProducerId, TopicId};
 use crate::metadata::name::{CLUSTER_METADATA, NameFault};
 use crate::metadata::record::{BrokerId, MAX_STRING};
 
+pub use placement::PlacementFault;
+
 /// Why a whole command was refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Refusal {
@@ -17,6 +21,8 @@ pub enum Refusal {
     PartitionsPerRequest(u64),
     /// `POLICY_VIOLATION`: the command needs more records than this.
     RecordsPerCommand(usize),
+    /// `POLICY_VIOLATION`: the command's records have more bytes than this.
+    BytesPerCommand(usize),
     /// `UNKNOWN_SERVER_ERROR`: fewer producer ids are left than a block has.
     ProducerIdsExhausted(ProducerId),
 }
@@ -58,6 +64,8 @@ pub enum CreateRefusal {
         /// How many brokers there are.
         brokers: u16,
     },
+    /// A cluster cannot place its partitions.
+    Placement(PlacementFault),
     /// `INVALID_PARTITIONS`: neither positive nor -1.
     Partitions(i32),
     /// `POLICY_VIOLATION`, not `INVALID_PARTITIONS`: the number is no wrong number of partitions,
@@ -97,6 +105,27 @@ pub enum AssignmentFault {
         partition: i32,
         /// The broker.
         broker: BrokerId,
+    },
+    /// A replica is on a broker whose directories are all cordoned.
+    CordonedBroker {
+        /// The partition.
+        partition: i32,
+        /// The broker.
+        broker: BrokerId,
+    },
+    /// A partition has another number of replicas than the rest of its topic.
+    ReplicaCount {
+        /// The partition.
+        partition: i32,
+        /// Its replicas.
+        replicas: usize,
+        /// The topic's replication factor.
+        factor: u16,
+    },
+    /// All brokers of a partition are fenced or shut down.
+    NoActiveBroker {
+        /// The partition.
+        partition: i32,
     },
     /// The partitions are not numbered 0, 1, 2, …; this one is missing.
     Gap(i32),
@@ -144,6 +173,8 @@ pub enum GrowRefusal {
     },
     /// `INVALID_REPLICA_ASSIGNMENT`.
     Assignment(AssignmentFault),
+    /// A cluster cannot place the new partitions.
+    Placement(PlacementFault),
     /// `POLICY_VIOLATION`: the topics of one request grow by more than this together.
     TooMany(usize),
     /// `POLICY_VIOLATION`: more than there may be.
@@ -173,6 +204,8 @@ pub enum AlterRefusal {
     TooManySubscriptions(usize),
     /// `POLICY_VIOLATION`: so many entities have quotas, and no more may.
     TooManyEntities(usize),
+    /// `INVALID_CONFIG`: a cluster refuses the change of this config, for this reason.
+    ClusterRule(&'static str, &'static str),
 }
 
 /// `INVALID_UPDATE_VERSION`: why no feature was updated.
@@ -193,6 +226,10 @@ pub enum FeatureFault {
     Unknown,
     /// Only these levels are supported.
     Unsupported(RangeInclusive<i16>),
+    /// A registered broker supports only these levels.
+    Broker(BrokerId, RangeInclusive<i16>),
+    /// A registered controller supports only these levels.
+    Controller(BrokerId, RangeInclusive<i16>),
     /// An upgrade, from this higher level.
     Lower(i16),
     /// A downgrade, from this lower level.
@@ -208,6 +245,14 @@ impl fmt::Display for FeatureRefusal {
             FeatureFault::Unknown => write!(f, "it is unknown; name one that the broker describes"),
             FeatureFault::Unsupported(levels) => {
                 write!(f, "choose a supported level, {} to {}", levels.start(), levels.end())
+            }
+            FeatureFault::Broker(id, levels) => {
+                let (id, min, max) = (id.0, levels.start(), levels.end());
+                write!(f, "broker {id} supports levels {min} to {max}; upgrade or unregister it")
+            }
+            FeatureFault::Controller(id, levels) => {
+                let (id, min, max) = (id.0, levels.start(), levels.end());
+                write!(f, "controller {id} supports levels {min} to {max}; upgrade it")
             }
             FeatureFault::Lower(now) => write!(f, "it is {now} now; ask for a downgrade"),
             FeatureFault::Higher(now) => write!(f, "it is {now} now; ask for an upgrade"),
@@ -227,6 +272,10 @@ impl fmt::Display for Refusal {
             Refusal::RecordsPerCommand(max) => write!(
                 f,
                 "this request needs more than {max} metadata records; split it into several"
+            ),
+            Refusal::BytesPerCommand(max) => write!(
+                f,
+                "this request needs more than {max} bytes of metadata; split it into several"
             ),
             Refusal::ProducerIdsExhausted(next) => write!(
                 f,
@@ -279,6 +328,7 @@ impl fmt::Display for CreateRefusal {
                 "replication factor {factor} with {brokers} broker(s); ask for at most {brokers}, \
                  or set clamp.replication.factor=true on the broker"
             ),
+            CreateRefusal::Placement(fault) => fault.fmt(f),
             CreateRefusal::Partitions(partitions) => {
                 write!(f, "{partitions} partitions; give a positive number, or -1 for the default")
             }
@@ -313,6 +363,22 @@ impl fmt::Display for AssignmentFault {
                 f,
                 "partition {partition} is assigned to broker {} more than once; name it once",
                 broker.0
+            ),
+            AssignmentFault::CordonedBroker { partition, broker } => write!(
+                f,
+                "partition {partition} is assigned to broker {}, whose log directories are all \
+                 cordoned; name another broker",
+                broker.0
+            ),
+            AssignmentFault::ReplicaCount { partition, replicas, factor } => write!(
+                f,
+                "partition {partition} is assigned {replicas} replica(s), but the topic has \
+                 {factor}; assign {factor}"
+            ),
+            AssignmentFault::NoActiveBroker { partition } => write!(
+                f,
+                "all brokers of partition {partition} are fenced or shutting down; name an active \
+                 broker"
             ),
             AssignmentFault::Cordoned => {
                 write!(f, "all log directories are cordoned; take one out of cordoned.log.dirs")
@@ -360,6 +426,7 @@ impl fmt::Display for GrowRefusal {
                 "{partitions} partition(s) are to be added, and {assignments} assigned; assign each"
             ),
             GrowRefusal::Assignment(fault) => fault.fmt(f),
+            GrowRefusal::Placement(fault) => fault.fmt(f),
             GrowRefusal::Cordoned => AssignmentFault::Cordoned.fmt(f),
             GrowRefusal::TooMany(max) => {
                 write!(f, "at most {max} partitions are added by one request; ask in steps")
@@ -380,6 +447,7 @@ impl fmt::Display for AlterRefusal {
             AlterRefusal::TooLong { length } => {
                 write!(f, "a config of {length} bytes; names and values have at most {MAX_STRING}")
             }
+            AlterRefusal::ClusterRule(config, why) => write!(f, "{config} {why}"),
             AlterRefusal::TooManyEntities(limit) => write!(
                 f,
                 "{limit} entities have quotas, the most that may; replace some by a default"

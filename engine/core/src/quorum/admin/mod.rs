@@ -1,13 +1,96 @@
-//! Topics and their placement, configs, quotas and features in a cluster.
+//! Topics and their placement, configs, quotas and features in a cluster. The deciders are the
+//! single node's; these modules add the rules that need several brokers.
+//!
+//! - `placement`: the replicas of new partitions
+//! - `configs`: the configs that the controller itself reads
+//! - `features`: the levels that all nodes support
 
-use crate::metadata::{Command, Outcome, Refusal};
+mod configs;
+mod features;
+mod placement;
+
+#[cfg(test)]
+mod tests;
+
+use crate::metadata::command::{MAX_RECORDS, Mode};
+use crate::metadata::{Command, Outcome, Record, Refusal, create, delete, grow, quotas};
 use crate::quorum::draft::Draft;
 
-/// Decides an operator's command.
+pub use features::{controller_features, enable_elr};
+use placement::ClusterPlacer;
+
+/// Bytes of the largest batch that a Java broker reads from the metadata log.
+pub const MAX_BATCH_BYTES: usize = 8 << 20;
+
+/// Bytes of a batch's header.
+const BATCH_OVERHEAD: usize = 61;
+
+/// The most bytes that a batch adds to a record's value.
+const RECORD_OVERHEAD: usize = 15;
+
+/// Decides an operator's command. Its records are one batch if the draft is new.
 ///
 /// # Errors
 ///
 /// The whole command is refused, and nothing is written.
+///
+/// # Panics
+///
+/// The command is one that only a single node gives itself.
 pub fn decide(draft: &mut Draft<'_>, command: &Command) -> Result<Outcome, Refusal> {
-    unimplemented!()
+    let (records, outcome) = records(draft, command)?;
+    check_size(&records)?;
+    if command.mode() == Mode::Apply {
+        draft.write_together(records);
+    }
+    Ok(outcome)
+}
+
+fn records(draft: &Draft<'_>, command: &Command) -> Result<(Vec<Record>, Outcome), Refusal> {
+    let image = draft.image();
+    Ok(match command {
+        Command::CreateTopics(command) => {
+            let (records, results) =
+                create::decide(&mut ClusterPlacer::new(image), image, command)?;
+            (records, Outcome::Topics(results))
+        }
+        Command::DeleteTopics(topics) => {
+            let (records, results) = delete::decide(image, topics);
+            (records, Outcome::Deleted(results))
+        }
+        Command::CreatePartitions(command) => {
+            let (records, results) = grow::decide(&mut ClusterPlacer::new(image), image, command);
+            (records, Outcome::Grown(results))
+        }
+        Command::AlterConfigs(command) => {
+            let (records, results) = configs::decide(image, command);
+            (records, Outcome::Altered(results))
+        }
+        Command::AlterQuotas(command) => {
+            let (records, results) = quotas::decide(image, command);
+            (records, Outcome::Altered(results))
+        }
+        Command::UpdateFeatures(updates, _) => {
+            let (records, result) = features::decide(draft, updates);
+            (records, Outcome::Features(result))
+        }
+        Command::AssignDirectories(_)
+        | Command::AllocateProducerIds { .. }
+        | Command::RegisterBroker(_)
+        | Command::ElectLeaders(_) => panic!("{command:?} is not an operator's command"),
+    })
+}
+
+fn check_size(records: &[Record]) -> Result<(), Refusal> {
+    if records.len() > MAX_RECORDS {
+        return Err(Refusal::RecordsPerCommand(MAX_RECORDS));
+    }
+    let mut bytes = BATCH_OVERHEAD;
+    for record in records {
+        bytes += RECORD_OVERHEAD + record.encode().len();
+        if bytes > MAX_BATCH_BYTES {
+            return Err(Refusal::BytesPerCommand(MAX_BATCH_BYTES));
+        }
+    }
+    Ok(())
 }

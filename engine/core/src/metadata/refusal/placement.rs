@@ -1,0 +1,37 @@
+//! Refusals of the automatic placement of replicas.
+
+use std::fmt;
+
+/// Why a cluster cannot place new partitions.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PlacementFault {
+    /// `INVALID_REPLICATION_FACTOR`: more replicas than brokers that can take one.
+    TooFewBrokers {
+        /// The replication factor.
+        factor: u16,
+        /// The registered brokers with an uncordoned directory.
+        brokers: u16,
+    },
+    /// `INVALID_REPLICATION_FACTOR`: none of those brokers can lead.
+    NoActiveBroker,
+    /// `POLICY_VIOLATION`: one request places more replicas than this.
+    TooManyReplicas(usize),
+}
+
+impl fmt::Display for PlacementFault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            PlacementFault::TooFewBrokers { factor, brokers } => write!(
+                f,
+                "replication factor {factor} exceeds the {brokers} registered broker(s) with an \
+                 uncordoned directory; start more brokers, or lower the replication factor"
+            ),
+            PlacementFault::NoActiveBroker => {
+                write!(f, "all brokers are fenced, shutting down or cordoned; start a broker")
+            }
+            PlacementFault::TooManyReplicas(max) => {
+                write!(f, "one request places at most {max} replicas; split it into several")
+            }
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! Feature levels in a cluster. A new level needs the support of this controller and of every
+//! registered broker and controller, fenced or not.
+
+use std::ops::RangeInclusive;
+
+use crate::metadata::command::FeatureUpdate;
+use crate::metadata::image::{Features, KRAFT_VERSION, METADATA_VERSION};
+use crate::metadata::record::{ConfigRecord, ConfigResource};
+use crate::metadata::refusal::{FeatureFault, FeatureRefusal};
+use crate::metadata::registration::cluster_features;
+use crate::metadata::{Image, Record, clear_elr, features};
+use crate::quorum::admin::configs::MIN_ISR;
+use crate::quorum::draft::Draft;
+use crate::quorum::partitions::ELR_VERSION;
+
+/// The quorum's `kraft.version`, which no record holds.
+const KRAFT_LEVEL: i16 = 1;
+
+/// The features that a controller can finalize, with their levels. It writes only the newest
+/// versions of the records, so `metadata.version` has one level.
+pub fn controller_features() -> impl Iterator<Item = (&'static str, RangeInclusive<i16>)> {
+    cluster_features().map(|(name, levels)| match name {
+        METADATA_VERSION => (name, *levels.end()..=*levels.end()),
+        KRAFT_VERSION => (name, KRAFT_LEVEL..=KRAFT_LEVEL),
+        _ => (name, levels),
+    })
+}
+
+/// Enables eligible leader replicas, and writes the configs that they need.
+pub fn enable_elr(draft: &mut Draft<'_>) {
+    let mut records = elr_preconditions(draft);
+    records.push(Record::FeatureLevel { name: ELR_VERSION.to_owned(), level: 1 });
+    draft.write_together(records);
+}
+
+/// The records of all updates, or none.
+pub(super) fn decide(
+    draft: &Draft<'_>,
+    updates: &[FeatureUpdate],
+) -> (Vec<Record>, Result<(), FeatureRefusal>) {
+    let image = draft.image();
+    let current = |name: &str| match name {
+        KRAFT_VERSION => KRAFT_LEVEL,
+        _ => image.features().get(name).copied().unwrap_or(0),
+    };
+    let (levels, result) = features::decide_with(updates, current, |update, now| {
+        let supported = controller_features().find(|(name, _)| *name == update.name);
+        features::check(update, now, supported.map(|(_, levels)| levels))?;
+        if update.level == now { Ok(()) } else { check_nodes(image, update) }
+    });
+    let enables_elr = levels.iter().any(
+        |record| matches!(record, Record::FeatureLevel { name, level: 1.. } if name == ELR_VERSION),
+    );
+    let mut records = if enables_elr { elr_preconditions(draft) } else { Vec::new() };
+    records.extend(levels);
+    (records, result)
+}
+
+fn check_nodes(image: &Image, update: &FeatureUpdate) -> Result<(), FeatureFault> {
+    // A node that does not name a feature supports it only at level 0.
+    let other_levels = |features: &Features| {
+        let named = features.iter().find(|(name, _)| **name == *update.name);
+        let levels = named.map_or(0..=0, |(_, levels)| levels.clone());
+        (!levels.contains(&update.level)).then_some(levels)
+    };
+    for broker in image.brokers() {
+        if let Some(levels) = other_levels(&broker.features) {
+            return Err(FeatureFault::Broker(broker.id, levels));
+        }
+    }
+    for controller in image.controllers() {
+        if let Some(levels) = other_levels(&controller.features) {
+            return Err(FeatureFault::Controller(controller.id, levels));
+        }
+    }
+    Ok(())
+}
+
+/// The records that give `min.insync.replicas` one value for all brokers. They also clear the ELRs
+/// that remain from before the feature was disabled, whose members may have missed records since.
+fn elr_preconditions(draft: &Draft<'_>) -> Vec<Record> {
+    let (image, mut records) = (draft.image(), Vec::new());
+    if !image.broker_configs(None).contains_key(MIN_ISR) {
+        records.push(Record::Config(ConfigRecord {
+            resource: ConfigResource::Broker,
+            resource_name: String::new(),
+            name: MIN_ISR.to_owned(),
+            value: Some(draft.settings().min_insync_replicas.to_string()),
+        }));
+    }
+    // An unregistered broker keeps its configs. Those of brokers precede the first topic.
+    for record in image.records().take_while(|record| !matches!(record, Record::Topic { .. })) {
+        if let Record::Config(config) = record
+            && config.resource == ConfigResource::Broker
+            && !config.resource_name.is_empty()
+            && config.name == MIN_ISR
+        {
+            records.push(Record::Config(ConfigRecord { value: None, ..config }));
+        }
+    }
+    if has_elrs(image) {
+        records.push(clear_elr::record(None));
+    }
+    records
+}
+
+fn has_elrs(image: &Image) -> bool {
+    let partitions = image.topics().flat_map(|topic| topic.partitions_from(0));
+    let mut states = partitions.filter_map(|partition| image.partition(partition));
+    states.any(|one| !one.eligible_leaders.is_empty() || !one.last_eligible_leaders.is_empty())
+}

@@ -1,0 +1,236 @@
+//! Places new partitions on a cluster's brokers.
+//!
+//! Each replica goes to the best remaining broker: an undrained one, then an active one, then one
+//! in the rack with the fewest replicas of the partition, then the one with the fewest of the topic
+//! and of the command. A hash of the topic id breaks ties, so separate commands spread evenly on
+//! average, and a new broker does not attract every new topic.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use siphasher::sip::SipHasher13;
+
+use crate::id::{PartitionIndex, TopicId};
+use crate::metadata::image::RegisteredBroker;
+use crate::metadata::placer::{BrokerState, Placer, Replicas, first_state};
+use crate::metadata::record::{Broker, BrokerId, DirectoryId, PartitionRecord};
+use crate::metadata::refusal::{CreateRefusal, PlacementFault};
+use crate::metadata::{Image, Topic};
+use crate::placement::UNASSIGNED;
+use crate::quorum::partitions::drained_nodes;
+
+/// The most replicas that one command places. Their records fill most of a batch, and each takes a
+/// pass over the brokers.
+pub(super) const MAX_REPLICAS: usize = if cfg!(test) { 2_000 } else { 250_000 };
+
+/// The placement of one command's partitions.
+pub(super) struct ClusterPlacer<'a> {
+    image: &'a Image,
+    drained: BTreeSet<BrokerId>,
+    /// The brokers with an uncordoned directory, by ascending id.
+    candidates: Vec<Candidate>,
+    /// The leaders of the current topic in each rack.
+    rack_leaders: Vec<u32>,
+    /// Replicas that this command has placed.
+    placed: usize,
+}
+
+struct Candidate {
+    id: BrokerId,
+    /// Its position in `rack_leaders`. Brokers without a rack share one.
+    rack: usize,
+    is_active: bool,
+    is_drained: bool,
+    topic: Load,
+    command: Load,
+    /// For each candidate, the partitions of this command that it leads and this one would inherit.
+    successions: Vec<u32>,
+    /// Random for each topic.
+    tie_breaker: u64,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Load {
+    leaders: u32,
+    followers: u32,
+}
+
+impl Load {
+    /// Counts the replica at this position of an assignment.
+    fn add(&mut self, position: usize) {
+        match position {
+            0 => self.leaders += 1,
+            _ => self.followers += 1,
+        }
+    }
+}
+
+impl<'a> ClusterPlacer<'a> {
+    pub(super) fn new(image: &'a Image) -> ClusterPlacer<'a> {
+        let drained = drained_nodes(image);
+        let brokers: Vec<_> = image.brokers().filter(|broker| !is_cordoned(broker)).collect();
+        let (mut racks, mut candidates) = (BTreeMap::new(), Vec::new());
+        for broker in &brokers {
+            let next_rack = racks.len();
+            candidates.push(Candidate {
+                id: broker.id,
+                rack: *racks.entry(broker.rack.as_deref()).or_insert(next_rack),
+                is_active: broker.is_active(),
+                is_drained: drained.contains(&broker.id),
+                topic: Load::default(),
+                command: Load::default(),
+                successions: vec![0; brokers.len()],
+                tie_breaker: 0,
+            });
+        }
+        ClusterPlacer { image, drained, candidates, rack_leaders: vec![0; racks.len()], placed: 0 }
+    }
+
+    /// Draws the topic's tie breakers, and counts the partitions that it already has.
+    fn begin_topic(&mut self, id: TopicId) {
+        let hasher = SipHasher13::new_with_key(&id.0);
+        self.rack_leaders.fill(0);
+        for candidate in &mut self.candidates {
+            candidate.topic = Load::default();
+            candidate.tie_breaker = hasher.hash(&candidate.id.0.to_be_bytes());
+        }
+        let Some(topic) = self.image.topic_by_id(id) else { return };
+        for index in (0..topic.partitions).map(PartitionIndex) {
+            for (position, broker) in target_replicas(topic, index).enumerate() {
+                if let Ok(at) = self.candidates.binary_search_by_key(&broker, |one| one.id) {
+                    self.count_for_topic(at, position);
+                }
+            }
+        }
+    }
+
+    fn count_for_topic(&mut self, at: usize, position: usize) {
+        self.candidates[at].topic.add(position);
+        self.rack_leaders[self.candidates[at].rack] += u32::from(position == 0);
+    }
+
+    fn place_partition(&mut self, factor: u16) -> Vec<BrokerId> {
+        let mut is_chosen = vec![false; self.candidates.len()];
+        let mut rack_replicas = vec![0; self.rack_leaders.len()];
+        let leader = self.choose_leader();
+        let mut replicas = Vec::with_capacity(usize::from(factor));
+        for position in 0..usize::from(factor) {
+            let at = match position {
+                0 => leader,
+                1 => self.choose_follower(&is_chosen, &rack_replicas, Some(leader)),
+                _ => self.choose_follower(&is_chosen, &rack_replicas, None),
+            };
+            self.count_for_topic(at, position);
+            let chosen = &mut self.candidates[at];
+            chosen.command.add(position);
+            chosen.successions[leader] += u32::from(position == 1);
+            is_chosen[at] = true;
+            rack_replicas[chosen.rack] += 1;
+            replicas.push(chosen.id);
+        }
+        replicas
+    }
+
+    fn choose_leader(&self) -> usize {
+        let active = self.candidates.iter().enumerate().filter(|(_, one)| one.is_active);
+        let best = active.min_by_key(|(_, one)| {
+            let load = (one.topic.leaders, one.command.leaders, self.rack_leaders[one.rack]);
+            (one.is_drained, load, one.tie_breaker)
+        });
+        best.expect("a candidate is active").0
+    }
+
+    /// The second replica `succeeds` the leader when that fails, so each leader's second replicas
+    /// rotate through the other brokers.
+    fn choose_follower(
+        &self,
+        is_chosen: &[bool],
+        rack_replicas: &[u16],
+        succeeds: Option<usize>,
+    ) -> usize {
+        let remaining = self.candidates.iter().enumerate().filter(|(at, _)| !is_chosen[*at]);
+        let best = remaining.min_by_key(|(_, one)| {
+            let successions = succeeds.map_or(0, |leader| one.successions[leader]);
+            let load = (successions, one.topic.followers + one.command.followers);
+            (one.is_drained, !one.is_active, rack_replicas[one.rack], load, one.tie_breaker)
+        });
+        best.expect("the replication factor is at most the number of candidates").0
+    }
+
+    /// A broker with several directories chooses one itself, and reports it (KIP-858).
+    fn directory(&self, broker: BrokerId) -> DirectoryId {
+        match self.image.broker(broker).map(|broker| &broker.directories[..]) {
+            Some([only]) => *only,
+            _ => UNASSIGNED,
+        }
+    }
+}
+
+impl Placer for ClusterPlacer<'_> {
+    fn brokers(&self) -> u16 {
+        u16::try_from(self.candidates.len()).unwrap_or(u16::MAX)
+    }
+
+    fn too_few_brokers(&self, factor: u16) -> CreateRefusal {
+        CreateRefusal::Placement(PlacementFault::TooFewBrokers { factor, brokers: self.brokers() })
+    }
+
+    /// During a reassignment this is the target's. Kafka also counts the replicas that leave.
+    fn replication_factor(&self, topic: &Topic) -> u16 {
+        target_replicas(topic, PartitionIndex(0)).count().max(1) as u16
+    }
+
+    fn state(&self, broker: BrokerId) -> Option<BrokerState> {
+        self.image.broker(broker).map(|broker| match broker.is_active() {
+            _ if is_cordoned(broker) => BrokerState::Cordoned,
+            true => BrokerState::Active,
+            false => BrokerState::Inactive,
+        })
+    }
+
+    fn place(
+        &mut self,
+        topic: TopicId,
+        count: u32,
+        factor: u16,
+    ) -> Result<Replicas, PlacementFault> {
+        if factor > self.brokers() {
+            return Err(PlacementFault::TooFewBrokers { factor, brokers: self.brokers() });
+        }
+        if !self.candidates.iter().any(|one| one.is_active) {
+            return Err(PlacementFault::NoActiveBroker);
+        }
+        let placed = self.placed + count as usize * usize::from(factor);
+        if placed > MAX_REPLICAS {
+            return Err(PlacementFault::TooManyReplicas(MAX_REPLICAS));
+        }
+        self.placed = placed;
+        self.begin_topic(topic);
+        Ok((0..count).map(|_| self.place_partition(factor)).collect())
+    }
+
+    fn record(
+        &self,
+        topic: TopicId,
+        index: PartitionIndex,
+        replicas: Vec<BrokerId>,
+    ) -> PartitionRecord {
+        let is_active = |id: &BrokerId| self.image.broker(*id).is_some_and(|one| one.is_active());
+        let isr: Vec<_> = replicas.iter().copied().filter(is_active).collect();
+        let leader = isr.iter().copied().min_by_key(|id| self.drained.contains(id));
+        let leader = Broker { id: leader.expect("a replica is active"), directory: UNASSIGNED };
+        let directories = replicas.iter().map(|id| self.directory(*id)).collect();
+        PartitionRecord { replicas, isr, directories, ..first_state(leader, topic, index) }
+    }
+}
+
+fn is_cordoned(broker: &RegisteredBroker) -> bool {
+    let cordoned = broker.cordoned_directories.as_deref().unwrap_or_default();
+    !broker.directories.is_empty() && broker.directories.iter().all(|id| cordoned.contains(id))
+}
+
+/// The replicas that a partition has once its reassignment, if any, is complete.
+fn target_replicas(topic: &Topic, index: PartitionIndex) -> impl Iterator<Item = BrokerId> {
+    topic.partition(index).into_iter().flat_map(|state| {
+        state.replicas.iter().copied().filter(move |id| !state.removing.contains(id))
+    })
+}

@@ -1,0 +1,94 @@
+//! The configs that the controller reads itself.
+
+use super::{Cluster, Pairs, State, broker_config, ids, pairs, shown};
+use crate::metadata::command::*;
+use crate::metadata::record::BrokerId;
+use crate::metadata::refusal::AlterRefusal;
+use crate::metadata::{Image, Record};
+use crate::quorum::admin::configs::MIN_ISR;
+use crate::quorum::partitions::ELR_VERSION;
+use crate::quorum::settings::DRAINED_NODES;
+
+const ALL: Configured = Configured::Broker(None);
+const ONE: Configured = Configured::Broker(Some(BrokerId(1)));
+
+/// Topics `a` and `b` have an ELR, and `min.insync.replicas` is 2 for all brokers.
+fn cluster(has_elr: bool) -> Cluster {
+    let mut cluster = Cluster::without_racks(&[State::Active; 2]);
+    let feature = Record::FeatureLevel { name: ELR_VERSION.to_owned(), level: has_elr.into() };
+    cluster.replay([broker_config("", MIN_ISR, "2"), broker_config("1", "store", "x"), feature]);
+    for name in ["a", "b"] {
+        cluster.add_topic(name, |state| state.eligible_leaders = Some(ids(&[1])));
+    }
+    cluster
+}
+
+fn replace(image: &Image, of: Configured, to: Pairs<'_>) -> Command {
+    let from = match &of {
+        Configured::Broker(id) => image.broker_configs(*id),
+        _ => pairs(&[]),
+    };
+    let alterations = vec![Alteration { of, from, to: pairs(to) }];
+    Command::AlterConfigs(AlterConfigs { alterations, mode: Mode::Apply, max_groups: 1 })
+}
+
+#[test]
+fn a_change_of_the_minimum_isr_clears_the_elrs_that_it_affects() {
+    let topic = || Configured::Topic("a".into());
+    // The feature, the change, the records, and whether `a` and `b` keep their ELRs.
+    let table: [(bool, Configured, Pairs<'_>, &[&str], [bool; 2]); 8] = [
+        (
+            true,
+            topic(),
+            &[(MIN_ISR, "1")],
+            &["a/min.insync.replicas=1", "clear_elr"],
+            [false, true],
+        ),
+        (true, topic(), &[("retention.ms", "1")], &["a/retention.ms=1"], [true; 2]),
+        (true, ALL, &[(MIN_ISR, "1")], &["/min.insync.replicas=1", "clear_elr"], [false; 2]),
+        (true, ALL, &[(MIN_ISR, "2")], &[], [true; 2]),
+        (true, ONE, &[("store", "x")], &["1/store=x"], [true; 2]),
+        (false, topic(), &[(MIN_ISR, "1")], &["a/min.insync.replicas=1"], [true; 2]),
+        (false, ALL, &[], &["/min.insync.replicas=null"], [true; 2]),
+        (false, ONE, &[(MIN_ISR, "1")], &["1/store=null", "1/min.insync.replicas=1"], [true; 2]),
+    ];
+    for (has_elr, of, to, expected, keeps) in table {
+        let mut cluster = cluster(has_elr);
+        let command = replace(&cluster.image, of, to);
+        let (outcome, records) = cluster.run(&command);
+        assert_eq!(outcome, Ok(Outcome::Altered(vec![Ok(Altered::Done)])), "{command:?}");
+        assert_eq!(shown(&records), expected, "{command:?}");
+        let has = ["a", "b"].map(|name| !cluster.partition(name, 0).eligible_leaders.is_empty());
+        assert_eq!(has, keeps, "{command:?}");
+    }
+}
+
+#[test]
+fn only_the_broker_configs_that_the_controller_reads_are_checked() {
+    let with = |name, value| vec![(MIN_ISR, "2"), (name, value)];
+    // The change, and the config that is refused.
+    for (of, to, expected) in [
+        (ALL, vec![], Some(MIN_ISR)),
+        (ALL, vec![(MIN_ISR, "0")], Some(MIN_ISR)),
+        (ALL, vec![(MIN_ISR, "two")], Some(MIN_ISR)),
+        (ONE, vec![(MIN_ISR, "2")], Some(MIN_ISR)),
+        (ALL, with("no.such.config", "?"), None),
+        (ALL, with(DRAINED_NODES, ""), None),
+        (ALL, with(DRAINED_NODES, "0, 7"), None),
+        (ALL, with(DRAINED_NODES, "1,"), Some(DRAINED_NODES)),
+        (ALL, with(DRAINED_NODES, "-1"), Some(DRAINED_NODES)),
+        (ALL, with(DRAINED_NODES, "host"), Some(DRAINED_NODES)),
+        (ONE, vec![(DRAINED_NODES, "1")], Some(DRAINED_NODES)),
+    ] {
+        let mut cluster = cluster(true);
+        let command = replace(&cluster.image, of, &to);
+        let (outcome, records) = cluster.run(&command);
+        let Ok(Outcome::Altered(results)) = outcome else { panic!("{outcome:?}") };
+        let refused = match results[..] {
+            [Ok(Altered::Done)] => None,
+            [Err(AlterRefusal::ClusterRule(config, _))] => Some(config),
+            _ => panic!("{results:?}"),
+        };
+        assert_eq!((refused, records.is_empty()), (expected, expected.is_some()), "{command:?}");
+    }
+}

@@ -1,0 +1,134 @@
+//! Properties of the automatic placement.
+
+use std::collections::BTreeSet;
+
+use proptest::prelude::*;
+
+use super::{Cluster, State, topic_id};
+use crate::id::TopicId;
+use crate::metadata::placer::{Placer, Replicas};
+use crate::metadata::record::BrokerId;
+use crate::metadata::refusal::PlacementFault;
+use crate::quorum::admin::placement::{ClusterPlacer, MAX_REPLICAS};
+
+const RACKS: [Option<&str>; 4] = [None, Some("a"), Some("b"), Some("c")];
+
+/// Active brokers, spread evenly over racks.
+fn even(racks: usize, brokers: usize) -> Cluster {
+    Cluster::of(&(0..brokers).map(|id| (RACKS[id % racks], State::Active)).collect::<Vec<_>>())
+}
+
+/// The difference between the most and the least frequent of these brokers.
+fn spread(brokers: impl Iterator<Item = usize>, found: &[BrokerId]) -> usize {
+    let count = |id: usize| found.iter().filter(|one| one.0 as usize == id).count();
+    let counts: Vec<_> = brokers.map(count).collect();
+    counts.iter().max().unwrap_or(&0) - counts.iter().min().unwrap_or(&0)
+}
+
+fn leaders(partitions: &Replicas) -> Vec<BrokerId> {
+    partitions.iter().map(|replicas| replicas[0]).collect()
+}
+
+fn followers(partitions: &Replicas) -> Vec<BrokerId> {
+    partitions.iter().flat_map(|replicas| replicas[1..].to_vec()).collect()
+}
+
+/// The second replicas of the partitions that a broker leads.
+fn successors(partitions: &Replicas, leader: usize) -> Vec<BrokerId> {
+    let led = partitions.iter().filter(|replicas| replicas[0].0 as usize == leader);
+    led.filter_map(|replicas| replicas.get(1).copied()).collect()
+}
+
+fn broker() -> impl Strategy<Value = (Option<&'static str>, State)> {
+    use State::*;
+    let states = vec![Active, Active, Active, Active, Fenced, ShuttingDown, Drained, Cordoned];
+    (prop::sample::select(RACKS.to_vec()), prop::sample::select(states))
+}
+
+proptest! {
+    #[test]
+    fn replicas_go_to_the_best_brokers_in_distinct_racks(
+        brokers in prop::collection::vec(broker(), 0..9),
+        (id, count, factor) in (any::<[u8; 16]>(), 1..20u32, 1..5u16),
+    ) {
+        let rank = |id: usize| match brokers[id].1 {
+            State::Cordoned => None,
+            State::Active | State::TwoDirectories => Some(0),
+            State::Fenced | State::ShuttingDown => Some(1),
+            State::Drained => Some(2),
+        };
+        let with_rank = |wanted| (0..brokers.len()).filter(move |id| rank(*id) == Some(wanted));
+        let usable: Vec<_> = (0..3).flat_map(with_rank).collect();
+        let leading = with_rank(if with_rank(0).count() > 0 { 0 } else { 2 });
+        let cluster = Cluster::of(&brokers);
+        let placed = ClusterPlacer::new(&cluster.image).place(TopicId(id), count, factor);
+        let is_possible = usable.len() >= usize::from(factor) && leading.clone().count() > 0;
+        prop_assert_eq!(placed.is_ok(), is_possible);
+        let partitions = placed.unwrap_or_default();
+        prop_assert!(spread(leading.clone(), &leaders(&partitions)) <= 1);
+        for replicas in &partitions {
+            let chosen: Vec<_> = replicas.iter().map(|id| id.0 as usize).collect();
+            prop_assert_eq!(BTreeSet::from_iter(&chosen).len(), usize::from(factor));
+            prop_assert!(chosen.iter().all(|id| usable.contains(id)));
+            prop_assert!(leading.clone().any(|id| id == chosen[0]));
+            let in_rack = |id: usize| {
+                chosen.iter().filter(|other| brokers[**other].0 == brokers[id].0).count()
+            };
+            // No unused broker would be a better follower.
+            for unused in usable.iter().copied().filter(|id| !chosen.contains(id)) {
+                for follower in chosen[1..].iter().copied() {
+                    let instead = (rank(unused), in_rack(unused) + 1);
+                    prop_assert!((rank(follower), in_rack(follower)) <= instead, "{:?}", chosen);
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn one_command_spreads_leaders_followers_and_successors_evenly() {
+    for (racks, brokers) in [(1, 1), (1, 3), (1, 7), (3, 3), (2, 4), (3, 6), (4, 12)] {
+        let cluster = even(racks, brokers);
+        for factor in 1..=brokers.min(4) as u16 {
+            for (topics, count) in [(1, 2), (1, 50), (1, 150), (100, 1), (20, 3), (10, 8)] {
+                let mut placer = ClusterPlacer::new(&cluster.image);
+                let place = |number| placer.place(topic_id(number), count, factor).unwrap();
+                let all: Replicas = (0..topics).flat_map(place).collect();
+                let case = format!("{racks} racks, {brokers} brokers, {topics}x{count}x{factor}");
+                assert!(spread(0..brokers, &leaders(&all)) <= 1, "{case}");
+                assert!(spread(0..brokers, &followers(&all)) <= 3, "{case}");
+                for leader in 0..brokers {
+                    let is_apart = |id: &usize| match racks {
+                        1 => *id != leader,
+                        _ => id % racks != leader % racks,
+                    };
+                    let others = (0..brokers).filter(is_apart);
+                    assert!(spread(others, &successors(&all, leader)) <= 1, "{case}");
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn separate_commands_spread_evenly_on_average() {
+    const PER_BROKER: usize = 400;
+    for (racks, brokers) in [(1, 3), (1, 5), (3, 6)] {
+        let cluster = even(racks, brokers);
+        let place = |number| ClusterPlacer::new(&cluster.image).place(topic_id(number), 1, 2);
+        let topics = 0..(PER_BROKER * brokers) as u64;
+        let all: Replicas = topics.flat_map(|number| place(number).unwrap()).collect();
+        assert!(spread(0..brokers, &leaders(&all)) < PER_BROKER / 4, "{brokers}");
+        assert!(spread(0..brokers, &followers(&all)) < PER_BROKER / 4, "{brokers}");
+        let apart = if racks == 1 { brokers - 1 } else { brokers - brokers / racks };
+        assert_eq!(BTreeSet::from_iter(successors(&all, 0)).len(), apart, "{brokers}");
+    }
+}
+
+#[test]
+fn a_command_places_a_bounded_number_of_replicas() {
+    let cluster = even(1, 2);
+    let mut placer = ClusterPlacer::new(&cluster.image);
+    assert!(placer.place(topic_id(0), MAX_REPLICAS as u32 / 2, 2).is_ok());
+    assert_eq!(placer.place(topic_id(1), 1, 1), Err(PlacementFault::TooManyReplicas(MAX_REPLICAS)));
+}
