@@ -16,7 +16,7 @@ use crate::broker::Broker;
 use crate::client::Client;
 use crate::cluster_view::ClusterView;
 use crate::follower_session::Connection;
-use crate::limits::Limit;
+use crate::limits::{Limit, LogLimit};
 use crate::response::ResponseHeader;
 use crate::translate::ApiError;
 use corelog_metrics::shard::RequestMeter;
@@ -39,6 +39,12 @@ pub(crate) struct Call {
     /// The part of it that was added while the response was made.
     pub(crate) grown: u64,
     pub(crate) meter: RequestMeter,
+}
+
+impl LogLimit for Call {
+    fn log_limit(&self, limit: Limit, why: impl Display) {
+        Call::log_limit(self, limit, why);
+    }
 }
 
 impl Call {

@@ -11,6 +11,7 @@ use corelog_core::io::request::Reply;
 use corelog_core::metadata::command::{AlterConfigs, Alteration, Altered, Configured, Mode};
 use corelog_core::metadata::image::Configs;
 use corelog_core::metadata::record::BrokerId;
+use corelog_core::metadata::refusal::AlterRefusal;
 use corelog_core::metadata::{Command, Image, Outcome, name};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::alter_configs::AlterConfigsResourceResponse;
@@ -22,7 +23,7 @@ use crate::config_resource::{
     BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, check_broker, check_subscription,
     unknown_type,
 };
-use crate::limits::Limit;
+use crate::limits::{Limit, LogLimit};
 use crate::logger_configs;
 use crate::translate::{self, ApiError, invalid_request};
 use corelog_config::alteration::{self, AlterOp};
@@ -33,7 +34,7 @@ use corelog_config::topic::{self, TopicConfig};
 use corelog_config::{group, table};
 
 /// Groups that may have settings of their own. They need not exist, so nothing else limits them.
-const GROUPS: usize = 100_000;
+pub(crate) const GROUPS: usize = 100_000;
 
 /// Configs of one resource in a request; fewer exist.
 pub(crate) const MOST_CONFIGS: usize = 1_000;
@@ -93,17 +94,27 @@ async fn decide_locally(
     let mut results = Vec::with_capacity(resources.len());
     for resource in resources {
         call.broker.shard.yield_if_needed().await;
-        results.push(
-            match twice.contains(&(resource.resource_type, &resource.resource_name[..])) {
-                true => Some(Err(invalid_request("Each resource must appear at most once."))),
-                false if resource.resource_type == BROKER_LOGGER => {
-                    Some(alter_loggers(call, resource, mode))
-                }
-                false => check(call, resource).err().map(Err),
-            },
-        );
+        let is_twice = twice.contains(&(resource.resource_type, &resource.resource_name[..]));
+        results.push(local_result(call, call.broker.id(), resource, is_twice, mode));
     }
     results
+}
+
+/// The same for one resource. A broker or its loggers must be those of the node `id`.
+pub(crate) fn local_result(
+    call: &impl LogLimit,
+    id: i32,
+    resource: &ResourceChanges,
+    is_twice: bool,
+    mode: Mode,
+) -> Option<Result<(), ApiError>> {
+    if is_twice {
+        return Some(Err(invalid_request("Each resource must appear at most once.")));
+    }
+    match check(call, id, resource) {
+        Err(error) => Some(Err(error)),
+        Ok(()) => (resource.resource_type == BROKER_LOGGER).then(|| alter_loggers(resource, mode)),
+    }
 }
 
 /// A resource of a request in a cluster.
@@ -169,7 +180,11 @@ async fn named_twice<'a>(
 }
 
 /// Refuses a resource with more configs than are checked in one step.
-pub(crate) fn check_count(call: &Call, configs: usize, code: ErrorCode) -> Result<(), ApiError> {
+pub(crate) fn check_count(
+    call: &impl LogLimit,
+    configs: usize,
+    code: ErrorCode,
+) -> Result<(), ApiError> {
     if configs > MOST_CONFIGS {
         let why = format!("A resource has no more than {MOST_CONFIGS} configs; send fewer.");
         return Err(call.refuse(Limit::Configs, code, why));
@@ -186,8 +201,7 @@ pub(crate) fn refuse_nulls(names: &[&str]) -> Result<(), ApiError> {
 }
 
 /// Levels of loggers are not in the metadata: they last until the broker stops, as in Kafka.
-fn alter_loggers(call: &Call, resource: &ResourceChanges, mode: Mode) -> Result<(), ApiError> {
-    check(call, resource)?;
+fn alter_loggers(resource: &ResourceChanges, mode: Mode) -> Result<(), ApiError> {
     match &resource.changes {
         Ok(Changes::Some(changes)) => logger_configs::alter(changes, mode),
         _ => Err(invalid_request(
@@ -197,7 +211,7 @@ fn alter_loggers(call: &Call, resource: &ResourceChanges, mode: Mode) -> Result<
 }
 
 /// Checks what does not depend on the current settings.
-fn check(call: &Call, resource: &ResourceChanges) -> Result<(), ApiError> {
+fn check(call: &impl LogLimit, id: i32, resource: &ResourceChanges) -> Result<(), ApiError> {
     let names: Vec<&str> = match resource.changes.as_ref().map_err(ApiError::clone)? {
         Changes::Some(changes) => changes.iter().map(|(name, _)| name.as_str()).collect(),
         Changes::All(configs) => configs.iter().map(|(name, _)| name.as_str()).collect(),
@@ -222,7 +236,7 @@ fn check(call: &Call, resource: &ResourceChanges) -> Result<(), ApiError> {
             Err(call.refuse(Limit::Configs, ErrorCode::InvalidRequest, why))
         }
         BROKER if resource_name.is_empty() => Ok(()),
-        BROKER | BROKER_LOGGER => check_broker(call.broker.id(), resource_name),
+        BROKER | BROKER_LOGGER => check_broker(id, resource_name),
         CLIENT_METRICS => check_subscription(resource_name),
         other => Err(unknown_type(other)),
     }
@@ -260,11 +274,7 @@ async fn attempt(
         Reply::Metadata(Ok(Outcome::Altered(altered))) => {
             for (place, altered) in places.into_iter().zip(altered) {
                 broker.shard.yield_if_needed().await;
-                results[place] = match altered {
-                    Ok(Altered::Done) => Some(Ok(())),
-                    Ok(Altered::Overtaken) => None,
-                    Err(refusal) => Some(Err(translate::alter(&refusal))),
-                };
+                results[place] = result_of(altered);
             }
         }
         Reply::Metadata(Err(error)) => {
@@ -275,6 +285,15 @@ async fn attempt(
             let error = ApiError::from(ErrorCode::UnknownServerError);
             places.into_iter().for_each(|place| results[place] = Some(Err(error.clone())));
         }
+    }
+}
+
+/// The result of a resource; `None` if its configs must be computed again.
+pub(crate) fn result_of(altered: Result<Altered, AlterRefusal>) -> Option<Result<(), ApiError>> {
+    match altered {
+        Ok(Altered::Done) => Some(Ok(())),
+        Ok(Altered::Overtaken) => None,
+        Err(refusal) => Some(Err(translate::alter(&refusal))),
     }
 }
 
@@ -291,15 +310,35 @@ async fn alteration(
         return broker_alteration(config, image, id, changes);
     }
     if resource.resource_type == CLIENT_METRICS {
-        let from = image.client_metrics().get(&*name).cloned().unwrap_or_default();
-        let to = after(client_metrics::find, &from, changes)?;
-        let parse = move || Subscription::parse(&to).map(|_| Arc::new(to));
+        let alteration = unchecked_subscription(image, name, changes)?;
+        let parse = move || Subscription::parse(&alteration.to).map(|_| alteration);
         let parsed = call.broker.shard.offload(parse).await;
-        let to = parsed.map_err(|error| refuse_subscription(call, &error))?;
-        return Ok(Alteration { of: Configured::ClientMetrics(name), from, to });
+        return parsed.map_err(|error| refuse_subscription(call, &error));
     }
+    topic_or_group_alteration(config, image, resource.resource_type, name, changes)
+}
+
+/// The new configs of a subscription, which [`Subscription::parse`] has yet to check.
+pub(crate) fn unchecked_subscription(
+    image: &Image,
+    name: Arc<str>,
+    changes: &Changes,
+) -> Result<Alteration, ApiError> {
+    let from = image.client_metrics().get(&*name).cloned().unwrap_or_default();
+    let to = Arc::new(after(client_metrics::find, &from, changes)?);
+    Ok(Alteration { of: Configured::ClientMetrics(name), from, to })
+}
+
+/// The checked new configs of a topic or a group.
+pub(crate) fn topic_or_group_alteration(
+    config: &Config,
+    image: &Image,
+    resource_type: i8,
+    name: Arc<str>,
+    changes: &Changes,
+) -> Result<Alteration, ApiError> {
     let refused = |why: String| ApiError::new(ErrorCode::InvalidConfig, why);
-    let (of, from, to) = if resource.resource_type == GROUP {
+    let (of, from, to) = if resource_type == GROUP {
         let from = image.group_configs(&name).cloned().unwrap_or_default();
         let to = after(table::find_group, &from, changes)?;
         let counting = counting(&to, changes, |name, value| group::accepts(config, name, value));
@@ -316,7 +355,7 @@ async fn alteration(
     Ok(Alteration { of, from, to: Arc::new(to) })
 }
 
-fn refuse_subscription(call: &Call, error: &SubscriptionError) -> ApiError {
+pub(crate) fn refuse_subscription(call: &impl LogLimit, error: &SubscriptionError) -> ApiError {
     let why = error.to_string();
     match error {
         SubscriptionError::UnknownName(_) | SubscriptionError::OutOfBounds(_) => {
@@ -353,7 +392,7 @@ fn broker_alteration(
     Ok(Alteration { of: Configured::Broker(id), from, to: Arc::new(to) })
 }
 
-fn after(
+pub(crate) fn after(
     find: impl Fn(&str) -> Option<&'static Setting>,
     from: &Configs,
     changes: &Changes,

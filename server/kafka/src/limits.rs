@@ -5,11 +5,14 @@ use std::net::SocketAddr;
 
 use corelog_core::id::Instant;
 use corelog_core::io::request::{AppendError, MetadataError, Reply};
-use corelog_core::metadata::refusal::{AlterRefusal, CreateRefusal, GrowRefusal};
+use corelog_core::metadata::refusal::{AlterRefusal, CreateRefusal, GrowRefusal, PlacementFault};
 use corelog_core::metadata::{Outcome, Refusal};
 use corelog_core::record::compress::DecompressError;
 use corelog_core::record::{Invalid, RecordsError};
 use corelog_drive::LogRate;
+use corelog_wire::error_code::ErrorCode;
+
+use crate::translate::ApiError;
 
 /// A limit, or several that have one remedy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,9 +88,7 @@ impl Limit {
     pub(crate) fn of_metadata(reply: &Reply) -> Option<(Limit, String)> {
         let Reply::Metadata(result) = reply else { return None };
         match result {
-            Err(MetadataError::Refused(
-                refusal @ (Refusal::PartitionsPerRequest(_) | Refusal::RecordsPerCommand(_)),
-            )) => Some((Limit::MetadataChange, refusal.to_string())),
+            Err(MetadataError::Refused(refusal)) => Limit::of_refusal(refusal),
             Err(MetadataError::Unwritten(AppendError::TooLarge { max })) => {
                 let why = format!(
                     "a metadata change exceeds {max} bytes; split the request, or raise \
@@ -95,19 +96,43 @@ impl Limit {
                 );
                 Some((Limit::MetadataChange, why))
             }
-            Ok(Outcome::Topics(results)) => {
+            Err(_) => None,
+            Ok(outcome) => Limit::of_outcome(outcome),
+        }
+    }
+
+    /// The limit that refused a whole command, with its message.
+    pub(crate) fn of_refusal(refusal: &Refusal) -> Option<(Limit, String)> {
+        match refusal {
+            Refusal::PartitionsPerRequest(_)
+            | Refusal::RecordsPerCommand(_)
+            | Refusal::BytesPerCommand(_) => Some((Limit::MetadataChange, refusal.to_string())),
+            Refusal::ProducerIdsExhausted(_) => None,
+        }
+    }
+
+    /// The first limit that refused a part of a command, with its message.
+    pub(crate) fn of_outcome(outcome: &Outcome) -> Option<(Limit, String)> {
+        match outcome {
+            Outcome::Topics(results) => {
                 first(results.iter().map(|topic| &topic.result), |refusal| match refusal {
                     CreateRefusal::NoRoom { .. } => Some(Limit::Partitions),
+                    CreateRefusal::Placement(PlacementFault::TooManyReplicas(_)) => {
+                        Some(Limit::MetadataChange)
+                    }
                     CreateRefusal::ConfigTooLong { .. } => Some(Limit::Configs),
                     _ => None,
                 })
             }
-            Ok(Outcome::Grown(results)) => first(results, |refusal| match refusal {
+            Outcome::Grown(results) => first(results, |refusal| match refusal {
                 GrowRefusal::NoRoom { .. } => Some(Limit::Partitions),
-                GrowRefusal::TooMany(_) => Some(Limit::MetadataChange),
+                GrowRefusal::TooMany(_)
+                | GrowRefusal::Placement(PlacementFault::TooManyReplicas(_)) => {
+                    Some(Limit::MetadataChange)
+                }
                 _ => None,
             }),
-            Ok(Outcome::Altered(results)) => first(results, |refusal| match refusal {
+            Outcome::Altered(results) => first(results, |refusal| match refusal {
                 AlterRefusal::UnknownTopic(_) | AlterRefusal::ClusterRule(..) => None,
                 AlterRefusal::TooLong { .. } => Some(Limit::Configs),
                 AlterRefusal::TooManyGroups(_)
@@ -126,6 +151,18 @@ fn first<'a, T: 'a, E: Display + 'a>(
 ) -> Option<(Limit, String)> {
     let mut errors = results.into_iter().filter_map(|result| result.as_ref().err());
     errors.find_map(|error| Some((limit(error)?, error.to_string())))
+}
+
+/// A request, to a broker or to a controller, whose refusals by limits are logged.
+pub(crate) trait LogLimit {
+    /// Logs that a limit has refused all or part of the request.
+    fn log_limit(&self, limit: Limit, why: impl Display);
+
+    /// Logs a refusal by a limit, and returns the error for the client.
+    fn refuse(&self, limit: Limit, code: ErrorCode, why: String) -> ApiError {
+        self.log_limit(limit, &why);
+        ApiError::new(code, why)
+    }
 }
 
 /// Logs each limit at most once a minute.

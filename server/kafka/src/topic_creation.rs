@@ -8,10 +8,10 @@ use corelog_core::metadata::command::{
 use corelog_core::metadata::record::DirectoryId;
 
 use crate::broker::Broker;
-use corelog_config::broker::TooManyReplicas;
+use corelog_config::broker::{Config, TooManyReplicas};
 
 /// Partitions that all topics may have: an idle one costs kilobytes, and each a manifest record.
-const PARTITIONS: u64 = 1_000_000;
+pub(crate) const PARTITIONS: u64 = 1_000_000;
 
 /// What bounds new partitions now.
 pub(crate) fn limits(broker: &Broker) -> Limits {
@@ -27,7 +27,17 @@ pub(crate) fn limits(broker: &Broker) -> Limits {
 
 /// The command for these topics.
 pub(crate) fn command(broker: &Broker, topics: Vec<NewTopic>, mode: Mode) -> Command {
-    let settings = &broker.config.topics;
+    command_within(&broker.config, limits(broker), topics, mode)
+}
+
+/// The same with the defaults of this configuration, and these limits.
+pub(crate) fn command_within(
+    config: &Config,
+    limits: Limits,
+    topics: Vec<NewTopic>,
+    mode: Mode,
+) -> Command {
+    let settings = &config.topics;
     Command::CreateTopics(CreateTopics {
         topics,
         mode,
@@ -39,15 +49,20 @@ pub(crate) fn command(broker: &Broker, topics: Vec<NewTopic>, mode: Mode) -> Com
             TooManyReplicas::Refuse => Clamp::Off,
             TooManyReplicas::Clamp => Clamp::On,
         },
-        limits: limits(broker),
+        limits,
     })
 }
 
 /// A random topic id, none of those that Kafka reserves. It does not start with a dash, which tools
 /// would take for a flag.
 pub(crate) fn topic_id(broker: &Broker) -> TopicId {
+    topic_id_from(|| broker.shard.random())
+}
+
+/// The same from this source of random bytes.
+pub(crate) fn topic_id_from(random: impl Fn() -> [u8; 16]) -> TopicId {
     loop {
-        let id = TopicId(broker.shard.random());
+        let id = TopicId(random());
         let reserved = id.0[..15] == [0; 15];
         if !reserved && !id.to_string().starts_with('-') {
             return id;

@@ -296,7 +296,7 @@ pub(crate) fn metadata(error: &MetadataError) -> ApiError {
     }
 }
 
-fn command(refusal: &Refusal) -> ApiError {
+pub(crate) fn command(refusal: &Refusal) -> ApiError {
     let code = match refusal {
         Refusal::PartitionsPerRequest(_)
         | Refusal::RecordsPerCommand(_)

@@ -12,8 +12,9 @@ use corelog_wire::text::Str;
 use crate::api::Handler;
 use crate::call::Call;
 
-const CODE: ErrorCode = ErrorCode::SecurityDisabled;
-const WHY: Str = Str::from_static("There is no authorizer; restrict access in the network.");
+pub(crate) const CODE: ErrorCode = ErrorCode::SecurityDisabled;
+pub(crate) const WHY: Str =
+    Str::from_static("There is no authorizer; restrict access in the network.");
 
 impl Handler for DescribeAclsRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {

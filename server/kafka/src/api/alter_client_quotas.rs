@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use corelog_core::io::request::Reply;
 use corelog_core::metadata::command::{AlterQuotas, Mode, QuotaAlteration};
-use corelog_core::metadata::record::QuotaValue;
+use corelog_core::metadata::record::{QuotaEntity, QuotaValue};
 use corelog_core::metadata::{Command, Outcome};
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
@@ -15,13 +15,13 @@ use corelog_wire::messages::alter_client_quotas::{
 use crate::api::Handler;
 use crate::call::Call;
 use crate::cost::{ADMIN_ELEMENTS, Cost, ElementLimit};
-use crate::limits::Limit;
+use crate::limits::{Limit, LogLimit};
 use crate::quotas::entity;
 use crate::quotas::kind::QuotaKind;
 use crate::translate::{self, ApiError, invalid_request};
 
 /// Entities that may have quotas. They need not exist, so nothing else limits them.
-const ENTITIES: usize = 100_000;
+pub(crate) const ENTITIES: usize = 100_000;
 
 impl Handler for AlterClientQuotasRequest {
     const COST: Cost<Self> = Cost { per_element: 1024, ..Cost::DEFAULT };
@@ -42,18 +42,11 @@ impl Handler for AlterClientQuotasRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let shard = &call.broker.shard;
         let (mut seen, mut alterations) = (BTreeSet::new(), Vec::new());
-        let check = |entry: EntryData| {
-            let error = match alteration(&call, &entry) {
-                Ok(valid) if seen.insert(valid.entity.clone()) => {
-                    alterations.push(valid);
-                    None
-                }
-                Ok(_) => Some(invalid_request("This entity was named before; name each once.")),
-                Err(error) => Some(error),
-            };
+        let check_entry = |entry: EntryData| {
+            let error = check(&call, &entry, &mut seen).map(|valid| alterations.push(valid)).err();
             (entry.entity, error)
         };
-        let checked = shard.map(self.entries, check).await;
+        let checked = shard.map(self.entries, check_entry).await;
         shard.free(Vec::from_iter(seen)).await;
         let mode = if self.validate_only { Mode::ValidateOnly } else { Mode::Apply };
         let command = AlterQuotas { alterations, mode, max_entities: ENTITIES };
@@ -79,7 +72,20 @@ async fn alter(call: &Call, command: AlterQuotas) -> Vec<Option<ApiError>> {
     }
 }
 
-fn alteration(call: &Call, entry: &EntryData) -> Result<QuotaAlteration, ApiError> {
+/// The changes of an entry, if they are valid and its entity is not among those `seen` before.
+pub(crate) fn check(
+    call: &impl LogLimit,
+    entry: &EntryData,
+    seen: &mut BTreeSet<QuotaEntity>,
+) -> Result<QuotaAlteration, ApiError> {
+    let valid = alteration(call, entry)?;
+    match seen.insert(valid.entity.clone()) {
+        true => Ok(valid),
+        false => Err(invalid_request("This entity was named before; name each once.")),
+    }
+}
+
+fn alteration(call: &impl LogLimit, entry: &EntryData) -> Result<QuotaAlteration, ApiError> {
     let mut names = entry.entity.iter().filter_map(|part| part.entity_name.as_ref());
     if names.any(|name| name.len() > entity::MAX_NAME) {
         let why = format_args!("a quota entity's name exceeds {} bytes", entity::MAX_NAME);

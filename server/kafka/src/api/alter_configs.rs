@@ -14,19 +14,14 @@ use crate::config_changes::{
 };
 use crate::cost::{ADMIN_ELEMENTS, ElementLimit};
 use crate::forwarding;
+use crate::limits::LogLimit;
 use crate::translate::ApiError;
 
 impl Handler for AlterConfigsRequest {
     const ELEMENTS: Option<ElementLimit<Self>> = Some(ElementLimit {
         max: |_| ADMIN_ELEMENTS,
         code: ErrorCode::PolicyViolation,
-        refuse: |request, _, error| {
-            let refuse = |resource: AlterConfigsResource| {
-                response(resource.resource_type, resource.resource_name, Some(error.clone()))
-            };
-            let responses = request.resources.into_iter().map(refuse).collect();
-            AlterConfigsResponse { responses, ..Default::default() }
-        },
+        refuse: |request, _, error| refuse(request, error),
     });
 
     async fn handle(mut self, call: Call) -> Result<Answer, Close> {
@@ -48,7 +43,19 @@ impl Handler for AlterConfigsRequest {
     }
 }
 
-fn resource_changes(call: &Call, resource: AlterConfigsResource) -> ResourceChanges {
+/// The response with this error for every resource.
+pub(crate) fn refuse(request: AlterConfigsRequest, error: ApiError) -> AlterConfigsResponse {
+    let refuse = |resource: AlterConfigsResource| {
+        response(resource.resource_type, resource.resource_name, Some(error.clone()))
+    };
+    let responses = request.resources.into_iter().map(refuse).collect();
+    AlterConfigsResponse { responses, ..Default::default() }
+}
+
+pub(crate) fn resource_changes(
+    call: &impl LogLimit,
+    resource: AlterConfigsResource,
+) -> ResourceChanges {
     let count = check_count(call, resource.configs.len(), ErrorCode::InvalidRequest);
     let changes = count.and_then(|()| changes(&resource));
     let AlterConfigsResource { resource_type, resource_name, .. } = resource;

@@ -45,14 +45,13 @@ impl Handler for CreatePartitionsRequest {
         };
         let topics: Vec<Growth> =
             shard.map(self.topics, once).await.into_iter().flatten().collect();
-        let named_twice = ApiError::new(ErrorCode::InvalidRequest, "Name each topic once.");
+        let named_twice = named_twice();
         let twice = times.into_iter().filter(|(_, count)| *count > 1);
         let refused = |(name, _)| result(name, Some(named_twice.clone()));
         let mut results = shard.map(twice.collect(), refused).await;
         let mut mutations = Mutations::begin(&call.client.throttle, call.header.version >= 3);
         let admit = |topic: Growth| {
-            let wanted = u32::try_from(topic.partitions).unwrap_or(0);
-            let cost = |now| if now > 0 { wanted.saturating_sub(now) } else { 0 };
+            let cost = |now| added(&topic, now);
             if let Err(error) = mutations.admit(TopicRef::ByName(topic.name.clone()), cost) {
                 results.push(result(Str::from(topic.name.to_string()), Some(error)));
                 return None;
@@ -90,7 +89,18 @@ async fn grow(
     shard.map(results, |(name, error)| result(Str::from(name.to_string()), error)).await
 }
 
-fn growth(topic: CreatePartitionsTopic) -> Growth {
+/// The error of a topic that a request names more than once.
+pub(crate) fn named_twice() -> ApiError {
+    ApiError::new(ErrorCode::InvalidRequest, "Name each topic once.")
+}
+
+/// The new partitions of a topic that has so many, which are 0 if it does not exist.
+pub(crate) fn added(topic: &Growth, now: u32) -> u32 {
+    let wanted = u32::try_from(topic.partitions).unwrap_or(0);
+    if now > 0 { wanted.saturating_sub(now) } else { 0 }
+}
+
+pub(crate) fn growth(topic: CreatePartitionsTopic) -> Growth {
     let brokers = |ids: Vec<i32>| ids.into_iter().map(BrokerId).collect();
     Growth {
         name: Arc::from(&topic.name[..]),
@@ -101,7 +111,7 @@ fn growth(topic: CreatePartitionsTopic) -> Growth {
     }
 }
 
-fn result(name: Str, error: Option<ApiError>) -> CreatePartitionsTopicResult {
+pub(crate) fn result(name: Str, error: Option<ApiError>) -> CreatePartitionsTopicResult {
     let (error_code, error_message) = ApiError::fields(error);
     CreatePartitionsTopicResult { name, error_code, error_message }
 }

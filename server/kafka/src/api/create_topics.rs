@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use corelog_core::id::TopicId;
 use corelog_core::io::request::Reply;
 use corelog_core::metadata::command::{
     Assignment, CreateResult, Created, Mode, NewTopic, TopicRef,
 };
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::refusal::CreateRefusal;
-use corelog_core::metadata::{Outcome, name};
+use corelog_core::metadata::{Image, Outcome, name};
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::create_topics::{
@@ -20,10 +21,10 @@ use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
 use crate::api::Handler;
-use crate::broker::Broker;
 use crate::call::Call;
 use crate::config_changes::{MOST_CONFIGS, check_count};
 use crate::cost::{Cost, ExtraMemory};
+use crate::limits::LogLimit;
 use crate::quotas::mutations::Mutations;
 use crate::topic_creation;
 use crate::translate::{self, ApiError};
@@ -59,7 +60,7 @@ impl Handler for CreateTopicsRequest {
 }
 
 /// The controller's result for a topic, or the topic's name with the error of the whole command.
-type Decision = Result<CreateResult, (Arc<str>, ApiError)>;
+pub(crate) type Decision = Result<CreateResult, (Arc<str>, ApiError)>;
 
 /// Creates the topics whose settings are valid. Returns the controller's results, and the responses
 /// for the other topics.
@@ -72,28 +73,18 @@ async fn create(
     let mode = if request.validate_only { Mode::ValidateOnly } else { Mode::Apply };
     let mut refused = Vec::new();
     let mut topics = Vec::new();
-    let mut names = BTreeMap::<Str, usize>::new();
-    request.topics.iter().for_each(|wanted| *names.entry(wanted.name.clone()).or_default() += 1);
+    let names = count_names(&request);
     for wanted in request.topics {
         broker.shard.yield_if_needed().await;
-        // An invalid name is reported before invalid settings, and by the controller.
-        let named = names.get(&wanted.name) == Some(&1) && name::check(&wanted.name).is_ok();
-        match check_configs(call, &wanted) {
-            // Kafka reports that a topic exists before it reports invalid settings. The controller
-            // is not asked, since the topic could be deleted by then.
-            Err(_) if named && broker.image().topic(&wanted.name).is_some() => {
-                let error = translate::create(&CreateRefusal::Exists);
-                refused.push(failed(wanted.name, error));
-            }
-            Err(error) if named => refused.push(failed(wanted.name, error)),
-            _ => {
-                let topic = new_topic(broker, &wanted);
-                let cost = |now| if named && now == 0 { partitions(broker, &topic) } else { 0 };
-                match mutations.admit(TopicRef::ByName(topic.name.clone()), cost) {
-                    Ok(()) => topics.push(topic),
-                    Err(error) => refused.push(failed(wanted.name, error)),
-                }
-            }
+        let (config, image) = (broker.live_config(), broker.image());
+        let id = topic_creation::topic_id(broker);
+        let admitted =
+            check(call, &config, &image, &names, &wanted, id).and_then(|(topic, cost)| {
+                mutations.admit(TopicRef::ByName(topic.name.clone()), |_| cost).map(|()| topic)
+            });
+        match admitted {
+            Ok(topic) => topics.push(topic),
+            Err(error) => refused.push(failed(wanted.name, error)),
         }
     }
     let names: Vec<Arc<str>> = topics.iter().map(|topic| topic.name.clone()).collect();
@@ -109,14 +100,50 @@ async fn create(
     (results, refused)
 }
 
+/// How often a request has each name.
+pub(crate) fn count_names(request: &CreateTopicsRequest) -> BTreeMap<Str, usize> {
+    let mut names = BTreeMap::<Str, usize>::new();
+    request.topics.iter().for_each(|wanted| *names.entry(wanted.name.clone()).or_default() += 1);
+    names
+}
+
+/// The topic for the controller, and the partitions that count against the mutation quota.
+pub(crate) fn check(
+    call: &impl LogLimit,
+    config: &Config,
+    image: &Image,
+    names: &BTreeMap<Str, usize>,
+    wanted: &CreatableTopic,
+    id: TopicId,
+) -> Result<(NewTopic, u32), ApiError> {
+    // An invalid name is reported before invalid settings, and by the controller.
+    let named = names.get(&wanted.name) == Some(&1) && name::check(&wanted.name).is_ok();
+    let exists = image.topic(&wanted.name).is_some();
+    match check_configs(call, config, wanted) {
+        // Kafka reports that a topic exists before it reports invalid settings. The controller
+        // is not asked, since the topic could be deleted by then.
+        Err(_) if named && exists => Err(translate::create(&CreateRefusal::Exists)),
+        Err(error) if named => Err(error),
+        _ => {
+            let topic = new_topic(id, wanted);
+            let cost = if named && !exists { partitions(config, &topic) } else { 0 };
+            Ok((topic, cost))
+        }
+    }
+}
+
 /// Checks the settings of a new topic.
-fn check_configs(call: &Call, wanted: &CreatableTopic) -> Result<(), ApiError> {
+fn check_configs(
+    call: &impl LogLimit,
+    config: &Config,
+    wanted: &CreatableTopic,
+) -> Result<(), ApiError> {
     let invalid = |error: corelog_config::topic::TopicConfigError| {
         ApiError::new(ErrorCode::InvalidConfig, error.to_string())
     };
     check_count(call, wanted.configs.len(), ErrorCode::InvalidConfig)?;
     let configs = without_nulls(&configs(wanted)).map_err(invalid)?;
-    TopicConfig::validate(&call.broker.live_config(), &configs).map(|_| ()).map_err(invalid)
+    TopicConfig::validate(config, &configs).map(|_| ()).map_err(invalid)
 }
 
 fn configs(wanted: &CreatableTopic) -> BTreeMap<String, Option<String>> {
@@ -124,14 +151,14 @@ fn configs(wanted: &CreatableTopic) -> BTreeMap<String, Option<String>> {
     configs.map(|c| (c.name.to_string(), c.value.as_ref().map(ToString::to_string))).collect()
 }
 
-fn new_topic(broker: &Broker, wanted: &CreatableTopic) -> NewTopic {
+fn new_topic(id: TopicId, wanted: &CreatableTopic) -> NewTopic {
     let assignments = wanted.assignments.iter().map(|assignment| Assignment {
         partition: assignment.partition_index,
         brokers: assignment.broker_ids.iter().map(|id| BrokerId(*id)).collect(),
     });
     NewTopic {
         name: Arc::from(&wanted.name[..]),
-        id: topic_creation::topic_id(broker),
+        id,
         partitions: wanted.num_partitions,
         replication_factor: wanted.replication_factor,
         assignments: assignments.collect(),
@@ -140,15 +167,15 @@ fn new_topic(broker: &Broker, wanted: &CreatableTopic) -> NewTopic {
 }
 
 /// How many partitions a new topic would have.
-fn partitions(broker: &Broker, topic: &NewTopic) -> u32 {
+fn partitions(config: &Config, topic: &NewTopic) -> u32 {
     match (topic.assignments.len(), topic.partitions) {
-        (0, -1) => broker.config.topics.num_partitions,
+        (0, -1) => config.topics.num_partitions,
         (0, wanted) => u32::try_from(wanted).unwrap_or(0),
         (assigned, _) => u32::try_from(assigned).unwrap_or(u32::MAX),
     }
 }
 
-fn answer(config: &Arc<Config>, decision: Decision) -> CreatableTopicResult {
+pub(crate) fn answer(config: &Arc<Config>, decision: Decision) -> CreatableTopicResult {
     let result = match decision {
         Ok(result) => result,
         Err((name, error)) => return failed(Str::from(name.to_string()), error),
@@ -186,7 +213,7 @@ fn created_topic(config: &Arc<Config>, name: Str, created: &Created) -> Creatabl
     }
 }
 
-fn failed(name: Str, mut error: ApiError) -> CreatableTopicResult {
+pub(crate) fn failed(name: Str, mut error: ApiError) -> CreatableTopicResult {
     // Clients raise one exception for all topics of a request, and scripts look for these words.
     if error.code == ErrorCode::TopicAlreadyExists {
         error = ApiError::new(error.code, format!("Topic '{name}' already exists."));

@@ -24,12 +24,7 @@ use crate::translate::{self, ApiError};
 impl Handler for DeleteTopicsRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         if !call.broker.config.topics.delete {
-            let code = match call.header.version {
-                ..3 => ErrorCode::InvalidRequest,
-                _ => ErrorCode::TopicDeletionDisabled,
-            };
-            let why = "Deleting topics is switched off on this broker (delete.topic.enable).";
-            let error = ApiError::new(code, why);
+            let error = disabled(call.header.version, "this broker");
             let failed = move || wanted(self).0.iter().map(|topic| failed(topic, &error)).collect();
             return call.respond_offloaded(move || response(failed())).await;
         }
@@ -59,10 +54,19 @@ impl Handler for DeleteTopicsRequest {
     }
 }
 
+/// The error while `delete.topic.enable` is off on this node.
+pub(crate) fn disabled(version: i16, node: &str) -> ApiError {
+    let code = match version {
+        ..3 => ErrorCode::InvalidRequest,
+        _ => ErrorCode::TopicDeletionDisabled,
+    };
+    ApiError::new(code, format!("Deleting topics is switched off on {node} (delete.topic.enable)."))
+}
+
 /// Splits references into commands of a thousand topics. All references to one topic are in
 /// the same command, because the controller refuses a topic that is named twice. Further
 /// repetitions change no result and are dropped.
-fn portions(image: &Image, topics: Vec<TopicRef>) -> Vec<Vec<TopicRef>> {
+pub(crate) fn portions(image: &Image, topics: Vec<TopicRef>) -> Vec<Vec<TopicRef>> {
     let (mut portions, mut portion_of) = (Vec::new(), BTreeMap::new());
     let mut counts = BTreeMap::<TopicRef, usize>::new();
     for topic in topics {
@@ -106,7 +110,7 @@ fn response(responses: Vec<DeletableTopicResult>) -> DeleteTopicsResponse {
 }
 
 /// The topics to delete, and the errors of those with both a name and an id, or neither.
-fn wanted(request: DeleteTopicsRequest) -> (Vec<TopicRef>, Vec<DeletableTopicResult>) {
+pub(crate) fn wanted(request: DeleteTopicsRequest) -> (Vec<TopicRef>, Vec<DeletableTopicResult>) {
     let by_name = |name: &Str| TopicRef::ByName(Arc::from(&name[..]));
     let mut topics: Vec<TopicRef> = request.topic_names.iter().map(by_name).collect();
     let mut refused = Vec::new();
@@ -131,7 +135,7 @@ fn wanted(request: DeleteTopicsRequest) -> (Vec<TopicRef>, Vec<DeletableTopicRes
     (topics, refused)
 }
 
-fn answer(result: DeleteResult) -> DeletableTopicResult {
+pub(crate) fn answer(result: DeleteResult) -> DeletableTopicResult {
     let error = result.result.as_ref().err().map(translate::delete);
     let (error_code, error_message) = ApiError::fields(error);
     DeletableTopicResult {
@@ -142,7 +146,7 @@ fn answer(result: DeleteResult) -> DeletableTopicResult {
     }
 }
 
-fn failed(topic: &TopicRef, error: &ApiError) -> DeletableTopicResult {
+pub(crate) fn failed(topic: &TopicRef, error: &ApiError) -> DeletableTopicResult {
     let (name, topic_id) = match topic {
         TopicRef::ByName(name) => (Some(Str::from(name.to_string())), Uuid::ZERO),
         TopicRef::ById(id) => (None, Uuid(id.0)),

@@ -54,7 +54,7 @@ impl Handler for DescribeConfigsRequest {
 }
 
 /// As if all settings were asked for.
-fn settings(_: &Image, request: &DescribeConfigsRequest) -> ExtraMemory {
+pub(crate) fn settings(_: &Image, request: &DescribeConfigsRequest) -> ExtraMemory {
     let of = |resource: &DescribeConfigsResource| match resource.resource_type {
         TOPIC => TOPIC_SETTINGS,
         BROKER | CLIENT_METRICS => BROKER_SETTINGS,
@@ -68,38 +68,47 @@ fn describe(
     image: &Image,
     request: &DescribeConfigsRequest,
 ) -> DescribeConfigsResponse {
-    let results = request.resources.iter().map(|resource| {
-        let found = find(config, image, resource);
-        let (error, entries) = match found {
-            Ok(entries) => (None, entries),
-            Err(error) => (Some(error), Vec::new()),
-        };
-        let (error_code, error_message) = ApiError::fields(error);
-        let keys = resource.configuration_keys.as_ref().filter(|keys| !keys.is_empty());
-        let keys: Option<BTreeSet<&str>> = keys.map(|keys| keys.iter().map(|key| &**key).collect());
-        let is_wanted = |entry: &ConfigEntry| keys.as_ref().is_none_or(|k| k.contains(entry.name));
-        let wanted = entries.into_iter().filter(is_wanted);
-        let mut configs: Vec<_> = wanted.map(|entry| shown(request, entry)).collect();
-        if config.cluster.is_some()
-            && resource.resource_type == BROKER
-            && resource.resource_name.is_empty()
-        {
-            let stored = image.broker_configs(None);
-            let is_wanted = |name: &&str| keys.as_ref().is_none_or(|keys| keys.contains(name));
-            let is_foreign = |name: &&str| configs.iter().all(|one| *one.name != **name);
-            let foreign = stored.keys().map(String::as_str).filter(is_wanted).filter(is_foreign);
-            configs.append(&mut foreign.map(foreign_default).collect());
-        }
-        DescribeConfigsResult {
-            error_code,
-            error_message,
-            resource_type: resource.resource_type,
-            resource_name: resource.resource_name.clone(),
-            configs,
-        }
-    });
+    let results =
+        request.resources.iter().map(|one| describe_resource(config, image, request, one));
     let results = results.collect();
     DescribeConfigsResponse { results, ..DescribeConfigsResponse::default() }
+}
+
+/// The result for one resource of a request.
+pub(crate) fn describe_resource(
+    config: &Arc<Config>,
+    image: &Image,
+    request: &DescribeConfigsRequest,
+    resource: &DescribeConfigsResource,
+) -> DescribeConfigsResult {
+    let found = find(config, image, resource);
+    let (error, entries) = match found {
+        Ok(entries) => (None, entries),
+        Err(error) => (Some(error), Vec::new()),
+    };
+    let (error_code, error_message) = ApiError::fields(error);
+    let keys = resource.configuration_keys.as_ref().filter(|keys| !keys.is_empty());
+    let keys: Option<BTreeSet<&str>> = keys.map(|keys| keys.iter().map(|key| &**key).collect());
+    let is_wanted = |entry: &ConfigEntry| keys.as_ref().is_none_or(|k| k.contains(entry.name));
+    let wanted = entries.into_iter().filter(is_wanted);
+    let mut configs: Vec<_> = wanted.map(|entry| shown(request, entry)).collect();
+    if config.cluster.is_some()
+        && resource.resource_type == BROKER
+        && resource.resource_name.is_empty()
+    {
+        let stored = image.broker_configs(None);
+        let is_wanted = |name: &&str| keys.as_ref().is_none_or(|keys| keys.contains(name));
+        let is_foreign = |name: &&str| configs.iter().all(|one| *one.name != **name);
+        let foreign = stored.keys().map(String::as_str).filter(is_wanted).filter(is_foreign);
+        configs.append(&mut foreign.map(foreign_default).collect());
+    }
+    DescribeConfigsResult {
+        error_code,
+        error_message,
+        resource_type: resource.resource_type,
+        resource_name: resource.resource_name.clone(),
+        configs,
+    }
 }
 
 fn find(

@@ -2,6 +2,7 @@
 //! are in `ReplicationControlManager.electLeaders`.
 
 use corelog_core::metadata::Image;
+use corelog_core::quorum::request::Election;
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::elect_leaders::{
@@ -14,9 +15,6 @@ use crate::call::Call;
 use crate::cost::{Cost, ExtraMemory};
 use crate::topics;
 use crate::translate::ApiError;
-
-/// Kafka's `ElectionType`: the preferred leader, or any.
-const ELECTION_TYPES: [i8; 2] = [0, 1];
 
 /// Memory for a topic in the response to a request for all.
 const TOPIC: u64 = 256;
@@ -32,10 +30,7 @@ impl Handler for ElectLeadersRequest {
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let (shard, image) = (&call.broker.shard, call.broker.image());
-        let unknown = (!ELECTION_TYPES.contains(&self.election_type)).then(|| {
-            let why = "The election type is 0 for the preferred leader, or 1 for any.";
-            ApiError::new(ErrorCode::InvalidRequest, why)
-        });
+        let unknown = election(self.election_type).err();
         let mut results = Vec::new();
         let Some(topics) = self.topic_partitions else {
             // Of all partitions those are told that have got another leader: there are none.
@@ -62,6 +57,18 @@ impl Handler for ElectLeadersRequest {
                 .push(ReplicaElectionResult { topic: asked.topic, partition_result: partitions });
         }
         respond(call, unknown, results).await
+    }
+}
+
+/// Kafka's `ElectionType`.
+pub(crate) fn election(election_type: i8) -> Result<Election, ApiError> {
+    match election_type {
+        0 => Ok(Election::Preferred),
+        1 => Ok(Election::Unclean),
+        _ => {
+            let why = "The election type is 0 for the preferred leader, or 1 for any.";
+            Err(ApiError::new(ErrorCode::InvalidRequest, why))
+        }
     }
 }
 

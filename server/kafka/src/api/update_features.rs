@@ -68,7 +68,7 @@ async fn update(call: &Call, request: &UpdateFeaturesRequest) -> Result<(), ApiE
     }
 }
 
-fn feature_update(key: &FeatureUpdateKey) -> Result<FeatureUpdate, ApiError> {
+pub(crate) fn feature_update(key: &FeatureUpdateKey) -> Result<FeatureUpdate, ApiError> {
     let is_downgrade = match key.upgrade_type {
         UPGRADE => key.allow_downgrade,
         SAFE_DOWNGRADE | UNSAFE_DOWNGRADE => true,

@@ -1,14 +1,19 @@
 //! The context of a request to a controller.
 
+use std::fmt::Display;
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 
 use corelog_config::broker::Config;
+use corelog_core::id::Instant;
 use corelog_core::metadata::Image;
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::request::{Refused, Request, Response};
 use corelog_wire::text::Str;
 
+use crate::limits::{Limit, LogLimit};
+use crate::quotas::controller::ControllerLimits;
 use crate::translate::{self, ApiError};
 
 /// A response that the controller will give.
@@ -24,6 +29,9 @@ pub trait Quorum: Send + Sync {
 
     /// Random bytes.
     fn random(&self) -> [u8; 16];
+
+    /// The monotonic time.
+    fn now(&self) -> Instant;
 }
 
 /// Everything about a request but its body.
@@ -36,6 +44,17 @@ pub(super) struct ControllerCall {
     /// The version of the request, which may have come in an envelope.
     pub(super) version: i16,
     pub(super) client_id: Str,
+    /// The other end of the connection.
+    pub(super) peer: SocketAddr,
+    /// Whether the request came in an envelope, so that a broker has checked it.
+    pub(super) is_forwarded: bool,
+    pub(super) limits: Arc<ControllerLimits>,
+}
+
+impl LogLimit for ControllerCall {
+    fn log_limit(&self, limit: Limit, why: impl Display) {
+        self.limits.log(self.quorum.now(), limit, (&self.client_id, self.peer), why);
+    }
 }
 
 impl ControllerCall {

@@ -2,7 +2,7 @@
 
 pub(crate) mod configs;
 pub(crate) mod opaque;
-mod refusals;
+pub(crate) mod refusals;
 
 use std::net::IpAddr;
 

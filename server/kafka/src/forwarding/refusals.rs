@@ -35,7 +35,7 @@ use corelog_wire::uuid::Uuid;
 use crate::translate::ApiError;
 
 /// A request that can fail as a whole.
-pub(super) trait Refuse: Request {
+pub(crate) trait Refuse: Request {
     fn refuse(self, error: ApiError) -> Self::Response;
 }
 

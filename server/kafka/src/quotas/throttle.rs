@@ -128,10 +128,9 @@ impl Throttle {
         let id = (image.quotas().count() > 0).then_some(client_id);
         let entities = id.map(entity::of_client).unwrap_or_default();
         let buckets = QuotaKind::OF_CLIENTS.map(|kind| {
-            let (entity, value) = strongest(&image, &entities, kind)?;
-            // The clients of a user share its quota; of a default client id each has its own.
-            let owner = entity.contains_key(entity::CLIENT_ID).then_some(client_id);
-            Some(self.shared.get(kind, value, owner, self.shard.now().instant))
+            client_bucket(&self.shared, &image, (client_id, &entities[..]), kind, || {
+                self.shard.now().instant
+            })
         });
         // A mute ends with the quota that it was for.
         if let Some(until) = self.muted_until.get() {
@@ -208,6 +207,20 @@ impl Throttle {
     fn ms_until(&self, then: Instant) -> u64 {
         then.0.saturating_sub(self.shard.now().instant.0).div_ceil(1000)
     }
+}
+
+/// The bucket of a client id with these entities, if one of them has such a quota.
+pub(super) fn client_bucket(
+    buckets: &Buckets,
+    image: &Image,
+    (client_id, entities): (&str, &[QuotaEntity]),
+    kind: QuotaKind,
+    now: impl FnOnce() -> Instant,
+) -> Option<Arc<Bucket>> {
+    let (entity, value) = strongest(image, entities, kind)?;
+    // The clients of a user share its quota; of a default client id each has its own.
+    let owner = entity.contains_key(entity::CLIENT_ID).then_some(client_id);
+    Some(buckets.get(kind, value, owner, now()))
 }
 
 /// The first of these entities that has such a quota, and its value.

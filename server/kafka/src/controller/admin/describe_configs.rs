@@ -1,0 +1,46 @@
+//! DescribeConfigs. Every controller answers it, from its own settings and committed metadata.
+
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::describe_configs::{
+    DescribeConfigsRequest, DescribeConfigsResponse, DescribeConfigsResult,
+};
+
+use crate::api::describe_configs::{describe_resource, settings};
+use crate::controller::admin::{live_config, status, yield_now};
+use crate::controller::call::{ControllerCall, ControllerHandler};
+use crate::limits::{Limit, LogLimit};
+use crate::translate::ApiError;
+
+/// Bytes of memory for a response: about 5,000 topics.
+const MAX_RESPONSE_MEMORY: u64 = 64 << 20;
+
+impl ControllerHandler for DescribeConfigsRequest {
+    async fn answer(&self, call: &ControllerCall) -> Result<DescribeConfigsResponse, ApiError> {
+        let image = status(call).await?.image;
+        if settings(&image, self).request > MAX_RESPONSE_MEMORY {
+            let why = format!(
+                "The response would take more than {MAX_RESPONSE_MEMORY} bytes of the \
+                 controller's memory; describe fewer resources at once."
+            );
+            return Err(call.refuse(Limit::ResponseMemory, ErrorCode::PolicyViolation, why));
+        }
+        let config = live_config(call, &image);
+        let mut results = Vec::with_capacity(self.resources.len());
+        for resource in &self.resources {
+            yield_now().await;
+            results.push(describe_resource(&config, &image, self, resource));
+        }
+        Ok(DescribeConfigsResponse { results, throttle_time_ms: 0 })
+    }
+
+    fn refusal(self, error: ApiError) -> DescribeConfigsResponse {
+        let results = self.resources.into_iter().map(|resource| DescribeConfigsResult {
+            error_code: error.code,
+            error_message: error.message.clone(),
+            resource_type: resource.resource_type,
+            resource_name: resource.resource_name,
+            configs: Vec::new(),
+        });
+        DescribeConfigsResponse { results: results.collect(), throttle_time_ms: 0 }
+    }
+}
