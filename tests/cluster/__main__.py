@@ -1,4 +1,4 @@
-"""Starts a cluster of Corelog and Java brokers under Apache's controllers, or tests one."""
+"""Starts a cluster of Corelog and Apache Kafka nodes on this machine, or tests one."""
 
 import argparse
 import contextlib
@@ -15,9 +15,21 @@ from pathlib import Path
 
 from report import Report, say
 
-from . import faults, joining, listeners, machine, operating, parking, scenarios, selftest
-from .launch import ARRANGEMENTS, Cluster, install
-from .nodes import CorelogBroker, kill_all
+from . import (
+    faults,
+    growing,
+    joining,
+    listeners,
+    machine,
+    operating,
+    parking,
+    power,
+    quorum,
+    scenarios,
+    selftest,
+)
+from .launch import ARRANGEMENTS, NO_REBALANCE, Arrangement, Cluster, install
+from .nodes import CorelogNode, kill_all
 from .stage import Options, Stage
 
 # The short form: faults and scenarios of each arrangement. Scenarios joined by + share one check.
@@ -27,7 +39,11 @@ QUICK = {
         ["rack-fetch", "leader-hints+pipelined-takeover+quota", "rolling-restart"]),
     "corelog-leads": ([("kill", "leader")], []),
     "java-leads": ([("stop", "coordinator")], []),
+    "combined": (
+        [("kill", "controller"), ("mute", "controller"), ("wipe", "standby")], ["drain"]),
+    "java-under-corelog": ([("kill", "controller")], []),
 }
+QUICK_POWER_CUTS = 3
 # Every node syncs and replays each NoOp record, which Kafka writes twice a second.
 FEW_NO_OPS = {"metadata.max.idle.interval.ms": 10_000}
 
@@ -42,7 +58,8 @@ def parse_arguments() -> argparse.Namespace:
                          help="default: $CLUSTER_BINARY, or a debug build")
         one.add_argument("--dir", type=Path, default=Path(__file__).parents[2] / "target/cluster",
                          help="for logs and data (default: target/cluster)")
-        one.add_argument("--controllers", type=int, choices=(1, 3, 5), default=controllers)
+        one.add_argument("--controllers", type=int, choices=(1, 3, 5), default=controllers,
+                         help="the number of Apache's controllers")
         return one
 
     def test(name: str, text: str, controllers: int) -> argparse.ArgumentParser:
@@ -50,14 +67,16 @@ def parse_arguments() -> argparse.Namespace:
         one.add_argument("--seed", type=int, default=random.randrange(1 << 32))
         one.add_argument("--arrangement", action="append", choices=ARRANGEMENTS)
         one.add_argument("--only", default="", metavar="TEXT", help="tests whose name contains it")
-        one.add_argument("--long", action="store_true", help="pauses of 20 s; a judged throttle")
+        one.add_argument("--long", action="store_true",
+                         help="pauses of 20 s; a judged throttle; groups in power cuts")
         one.add_argument("--move-mb", type=int, help="MB to reassign: 12, or 5000 if long")
         one.add_argument("--rate", type=int, default=30, help="ledger records per second")
         one.add_argument("--keep", action="store_true", help="keep the files of passed tests too")
         return one
 
     up = command("up", "run a cluster on loopback until Ctrl-C", 1)
-    up.add_argument("--brokers", type=kinds, default="corelog", metavar="ARRANGEMENT|KIND,...",
+    up.add_argument("--brokers", type=arrangement, default="corelog",
+                    metavar="ARRANGEMENT|KIND,...",
                     help=f"{', '.join(ARRANGEMENTS)}, or a list such as corelog,java")
     up.add_argument("--set", type=setting, action="append", default=[], metavar="KEY=VALUE",
                     help="a setting of all brokers")
@@ -66,15 +85,17 @@ def parse_arguments() -> argparse.Namespace:
     matrix.add_argument("--fault", action="append", choices=faults.FAULTS)
     matrix.add_argument("--target", action="append", choices=faults.TARGETS)
     test("scenarios", "restarts, elections, reassignments, snapshots and refusals", 1)
-    test("quick", "a selection of both", 1)
+    cuts = test("power", "power cuts of three combined nodes at one instant", 3)
+    cuts.add_argument("--rounds", type=int, default=QUICK_POWER_CUTS)
+    test("quick", "a selection of all three", 1)
     return parser.parse_args()
 
 
-def kinds(text: str) -> tuple[str, ...]:
-    listed = ARRANGEMENTS.get(text) or tuple(text.removesuffix(",").split(","))
-    if not set(listed) <= {"corelog", "java"}:
+def arrangement(text: str) -> Arrangement:
+    chosen = ARRANGEMENTS.get(text) or {"kinds": tuple(text.removesuffix(",").split(","))}
+    if not set(chosen["kinds"]) <= {"corelog", "java"}:
         raise ValueError(text)
-    return listed
+    return chosen
 
 
 def setting(text: str) -> tuple[str, str]:
@@ -84,14 +105,15 @@ def setting(text: str) -> tuple[str, str]:
 
 def up(chosen: argparse.Namespace) -> None:
     chosen.dir.mkdir(parents=True, exist_ok=True)
+    arguments = {"controllers": chosen.controllers} | chosen.brokers
     with (tempfile.TemporaryDirectory(prefix="up-", dir=chosen.dir) as directory,
-          Cluster(chosen.corelog, directory, chosen.brokers, controllers=chosen.controllers,
-                  settings=dict(chosen.set)) as cluster):
+          Cluster(chosen.corelog, directory, settings=dict(chosen.set), **arguments) as cluster):
         for node in cluster.nodes:
             assert node.process is not None
-            http = f", HTTP {node.http_address}" if isinstance(node, CorelogBroker) else ""
+            http = f", HTTP {node.http_address}" if isinstance(node, CorelogNode) else ""
             say(f"{node}: {node.address}{http}, pid {node.process.pid}, {node.directory}")
         say(f"bootstrap.servers={cluster.bootstrap}")
+        say(f"bootstrap.controllers={cluster.quorum}")
         say("Ctrl-C stops these processes and deletes their data")
         running = cluster.nodes
         while True:
@@ -102,25 +124,33 @@ def up(chosen: argparse.Namespace) -> None:
 
 
 def run_faults(report: Report, options: Options, chosen: argparse.Namespace) -> None:
-    pairs = list(itertools.product(chosen.fault or faults.FAULTS, chosen.target or faults.TARGETS))
     for number, name in itertools.product(range(1, chosen.rounds + 1), chosen.arrangement):
+        pairs = [(fault, target) for fault, target in faults.applicable(name)
+                 if fault in (chosen.fault or [fault]) and target in (chosen.target or [target])]
         order = random.Random(f"{options.seed} {number} {name}").sample(pairs, len(pairs))
-        with Stage(report, options, f"round-{number}/{name}", kinds=ARRANGEMENTS[name],
-                   controller_settings=FEW_NO_OPS) as stage:
+        with Stage(report, options, f"round-{number}/{name}", **ARRANGEMENTS[name],
+                   controller_settings={} if name in quorum.ARRANGED else FEW_NO_OPS) as stage:
             faults.run(stage, order)
+
+
+def run_power(report: Report, options: Options, chosen: argparse.Namespace) -> None:
+    power.run(report, options, chosen.rounds)
 
 
 def run_scenarios(report: Report, options: Options, chosen: argparse.Namespace) -> None:
     for name in chosen.arrangement:
         # The disks of isolated nodes are too small for a long move.
-        with Stage(report, options, name, kinds=ARRANGEMENTS[name], is_isolated=False) as stage:
+        with Stage(report, options, name, is_isolated=False, controller_settings=NO_REBALANCE,
+                   **ARRANGEMENTS[name]) as stage:
             for scenario, body in scenarios.SCENARIOS.items():
-                # A killed Java broker may have lost records, and Kafka then elects uncleanly.
-                if scenario != "all-killed" or "java" not in ARRANGEMENTS[name]:
+                if scenarios.applies(scenario, name):
                     stage.test(scenario, body)
+        quorum.run(report, options, name)
         operating.run(report, options, name)
         parking.run(report, options, name)
         listeners.run(report, options, name)
+    if "combined" in chosen.arrangement:
+        growing.run(report, options)
     joining.run_static(report, options)
     joining.run_refusals(report, options)
     joining.run_snapshot(report, options)
@@ -128,16 +158,18 @@ def run_scenarios(report: Report, options: Options, chosen: argparse.Namespace) 
 
 def play(names: list[str], stage: Stage) -> None:
     for name in names:
-        scenarios.SCENARIOS[name](stage)
+        (scenarios.SCENARIOS | quorum.SCENARIOS)[name](stage)
 
 
 def run_quick(report: Report, options: Options, chosen: argparse.Namespace) -> None:
     for name in chosen.arrangement:
         pairs, names = QUICK[name]
-        with Stage(report, options, name, kinds=ARRANGEMENTS[name]) as stage:
+        with Stage(report, options, name, **ARRANGEMENTS[name]) as stage:
             faults.run(stage, pairs)
             for scenario in names:
                 stage.test(scenario, functools.partial(play, scenario.split("+")))
+    if "combined" in chosen.arrangement:
+        power.run(report, options, QUICK_POWER_CUTS)
     joining.run_refusals(report, options)
 
 
@@ -160,7 +192,8 @@ def main() -> int:
     report = Report(chosen.only)
     say(f"seed {options.seed}")
     selftest.run(report)
-    run = {"faults": run_faults, "scenarios": run_scenarios, "quick": run_quick}[chosen.command]
+    run = {"faults": run_faults, "scenarios": run_scenarios, "power": run_power,
+           "quick": run_quick}[chosen.command]
     try:
         run(report, options, chosen)
     except KeyboardInterrupt:

@@ -12,6 +12,7 @@ from kafka.protocol import admin, metadata, producer
 from kafka.protocol.consumer import fetch, group, offsets
 from raw import built
 
+from .checks import Anomaly
 from .launch import Cluster
 from .nodes import Node
 
@@ -32,12 +33,16 @@ class NotYet(Exception):
     """The cluster is not in the expected state, and may still reach it."""
 
 
+class Overdue(AssertionError):
+    """The cluster has not reached the expected state in time."""
+
+
 def require(condition: object, why: str) -> None:
     if not condition:
         raise NotYet(why)
 
 
-def until(attempt: Callable[[], T], seconds: float = PATIENCE_S) -> T:
+def until(attempt: Callable[[], T], seconds: float = PATIENCE_S, pause_s: float = 0.2) -> T:
     """Repeats `attempt` while it raises NotYet."""
     deadline = time.monotonic() + seconds
     while True:
@@ -45,21 +50,33 @@ def until(attempt: Callable[[], T], seconds: float = PATIENCE_S) -> T:
             return attempt()
         except NotYet as why:
             if time.monotonic() > deadline:
-                raise AssertionError(f"after {seconds} s: {why}") from None
+                raise Overdue(f"after {seconds} s: {why}") from None
+        time.sleep(pause_s)
+
+
+def eventually(check: Callable[[], None], seconds: float = PATIENCE_S) -> None:
+    """Repeats a checker until it finds no anomaly, or raises the last one."""
+    deadline = time.monotonic() + seconds
+    while time.monotonic() < deadline:
+        with contextlib.suppress(Anomaly):
+            return until(check)
         time.sleep(0.2)
+    return until(check)
 
 
-def connect(node: Node) -> socket.socket:
-    return socket.create_connection((node.host, node.port), timeout=REQUEST_S)
+def connect(node: Node, to_controller: bool = False, seconds: float = REQUEST_S) -> socket.socket:
+    port = node.controller_port if to_controller else node.port
+    return socket.create_connection((node.host, port), timeout=seconds)
 
 
 def ask(node: Node, api: str, version: int, *, over: socket.socket | None = None,
-        **fields: object) -> Any:
+        to_controller: bool = False, seconds: float = REQUEST_S, **fields: object) -> Any:
     """Sends one request over the given connection, or over a new one."""
     request = built(MESSAGES[f"{api}Request"], version, fields)
     request.with_header(1, CLIENT_ID)
     try:
-        with contextlib.nullcontext(over) if over else connect(node) as connection:
+        opened = contextlib.nullcontext(over) if over else connect(node, to_controller, seconds)
+        with opened as connection:
             connection.sendall(request.encode(version=version, header=True, framed=True))
             with connection.makefile("rb") as stream:
                 size, = struct.unpack(">i", stream.read(4))
@@ -95,6 +112,15 @@ def partitions(node: Node, topic: str | None = None) -> list[Partition]:
         for one in response.topics for part in one.partitions]
     require(found or not topic, f"{node} does not know {topic}")
     return sorted(found, key=lambda partition: (partition.topic, partition.index))
+
+
+def describe_quorum(node: Node, seconds: float) -> Any:
+    """The DescribeQuorum result of a controller that takes itself for the leader."""
+    topics = [{"topic_name": "__cluster_metadata", "partitions": [{"partition_index": 0}]}]
+    response = ask(node, "DescribeQuorum", 2, to_controller=True, seconds=seconds, topics=topics)
+    results = [part for topic in response.topics for part in topic.partitions]
+    require(results and results[0].error_code == 0, f"{node} does not lead the quorum")
+    return results[0]
 
 
 class Admin:
@@ -205,14 +231,10 @@ class Admin:
 
     def quorum(self) -> Any:
         """The active controller's DescribeQuorum result."""
-        topics = [{"topic_name": "__cluster_metadata", "partitions": [{"partition_index": 0}]}]
-
         def attempt() -> Any:
             for node in self.cluster.controllers:
                 with contextlib.suppress(NotYet):
-                    for topic in ask(node, "DescribeQuorum", 2, topics=topics).topics:
-                        if topic.partitions[0].error_code == 0:
-                            return topic.partitions[0]
+                    return describe_quorum(node, seconds=2)
             raise NotYet("no controller is active")
 
         return until(attempt)
@@ -221,13 +243,19 @@ class Admin:
         leader = self.quorum().leader_id
         return next(node for node in self.cluster.controllers if node.id == leader)
 
+    def identities(self) -> dict[int, object]:
+        """The directory id of each voter."""
+        return {one.replica_id: one.replica_directory_id for one in self.quorum().current_voters}
+
     def await_voters(self) -> None:
-        """Waits until every controller is a voter, and has the log as it is committed now."""
+        """Waits until the voters are the expected ones, and have the log as it is committed now."""
         committed = self.quorum().high_watermark
 
         def attempt() -> None:
             voters = self.quorum().current_voters
-            current = [voter for voter in voters if voter.log_end_offset >= committed]
-            require(len(current) == len(self.cluster.controllers), f"the voters are {voters}")
+            is_current = all(voter.log_end_offset >= committed for voter in voters)
+            ids = sorted(voter.replica_id for voter in voters)
+            require(is_current and ids == [node.id for node in self.cluster.voters],
+                    f"the voters are {voters}")
 
         until(attempt)

@@ -1,15 +1,53 @@
 """The checkers: pure functions that raise AssertionError. selftest.py plants a fault for each."""
 
+import graphlib
 import itertools
 import re
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
 # A record's offset and its number. A writer numbers the records of each partition from 0.
 Numbered = tuple[int, int]
 
 ALARMS = re.compile(r"ERROR|panicked|below its high watermark")
+
+# The anomalies that Jepsen has found in Kafka, Redpanda, Bufstream and NATS.
+DUPLICATES = "duplicates"
+INCONSISTENT_OFFSETS = "inconsistent offsets"
+LOST_MESSAGES = "lost messages"
+STALE_MESSAGES = "stale messages"
+ABORTED_READS = "aborted reads"
+CIRCULAR_FLOW = "circular information flow"
+CRASHES = "crashes"
+HEALTHY_LOSS = "acknowledged writes lost in a healthy cluster"
+FALSE_OFFSET_0 = "false offset 0"
+STUCK = "stuck producers and consumers"
+LONE_LEADER_LOSS = "writes lost when the ISR is the leader alone"
+TORN = "torn transactions"
+SPLIT_BRAIN = "split brain"
+LATE_SYNC_LOSS = "loss from late syncs"
+MINORITY_DAMAGE_LOSS = "loss from damaged files on a minority"
+TOPICS_GONE = "whole topics gone after crashes"
+# Two more, of the controllers.
+LOST_CHANGES = "lost metadata changes"
+UNCLEAN_ELECTIONS = "unclean elections"
+
+
+class Anomaly(AssertionError):
+    def __init__(self, name: str, evidence: str) -> None:
+        super().__init__(f"{name}: {evidence}")
+        self.name = name
+
+    def after(self, loss: str | None) -> "Anomaly":
+        """A test that provokes one cause of loss gives a loss the name of that cause."""
+        is_loss = self.name in (LOST_MESSAGES, LOST_CHANGES, TOPICS_GONE)
+        return Anomaly(loss, str(self)) if loss and is_loss else self
+
+
+def expect(condition: object, anomaly: str, evidence: str) -> None:
+    if not condition:
+        raise Anomaly(anomaly, evidence)
 
 
 class Batch(NamedTuple):
@@ -47,16 +85,28 @@ class Replica:
         return records
 
 
+@dataclass
+class Transaction:
+    """It writes its number to every partition of one topic."""
+
+    number: int
+    # None if its commit has failed, which may have either result.
+    is_committed: bool | None = False
+    # The transactions whose records it has read while it was open.
+    reads: set[int] = field(default_factory=set)
+
+
 def check_replicas(name: str, replicas: Sequence[Replica]) -> None:
     """All have equal batches, and hide the same aborted records."""
     first, *others = replicas
     for other in others:
         for ours, theirs in itertools.zip_longest(first.batches, other.batches):
-            assert ours == theirs, (
-                f"{name} diverges: {first.broker} has {ours}, {other.broker} has {theirs}")
-        assert first.committed() == other.committed(), (
-            f"{name} has different aborted transactions on {first.broker} and {other.broker}: "
-            f"{sorted(first.aborted ^ other.aborted)[:5]}")
+            if ours != theirs:
+                raise Anomaly(SPLIT_BRAIN, (
+                    f"{name} diverges: {first.broker} has {ours}, {other.broker} has {theirs}"))
+        expect(first.committed() == other.committed(), ABORTED_READS,
+               f"{name} has different aborted transactions on {first.broker} and {other.broker}: "
+               f"{sorted(first.aborted ^ other.aborted)[:5]}")
 
 
 def check_sequence(name: str, records: Sequence[Numbered]) -> None:
@@ -64,9 +114,10 @@ def check_sequence(name: str, records: Sequence[Numbered]) -> None:
     for expected, (offset, number) in enumerate(records):
         if number != expected:
             is_later = any(other == expected for _, other in records)
-            fault = "duplicated" if number < expected else "reordered" if is_later else "lost"
-            raise AssertionError(
-                f"{name} has record {number} at offset {offset} in place of {expected}: {fault}")
+            raise Anomaly(
+                DUPLICATES if number < expected else INCONSISTENT_OFFSETS if is_later
+                else LOST_MESSAGES,
+                f"{name} has record {number} at offset {offset} in place of {expected}")
 
 
 def check_present(
@@ -74,9 +125,19 @@ def check_present(
     """The log has each record that a client has seen. A negative offset is unknown."""
     offsets = {number: offset for offset, number in records}
     for offset, number in seen:
-        assert number in offsets, f"{name} has lost record {number}, {how} at offset {offset}"
-        assert offset < 0 or offsets[number] == offset, (
-            f"{name} has record {number} at offset {offsets[number]}, {how} at offset {offset}")
+        if number not in offsets:
+            raise Anomaly(LOST_MESSAGES, f"{name} lacks record {number}, {how} at offset {offset}")
+        if offset >= 0 and offsets[number] != offset:
+            raise Anomaly(INCONSISTENT_OFFSETS if offset else FALSE_OFFSET_0, (
+                f"{name} has record {number} at offset {offsets[number]}, {how} at {offset}"))
+
+
+def check_delivered(
+        name: str, records: Sequence[Numbered], seen: set[Numbered], position: float) -> None:
+    """A consumer has got each record of the log below its position."""
+    missed = [record for record in records if record[0] < position and record not in seen]
+    expect(not missed, STALE_MESSAGES,
+           f"{name} has {len(missed)} records that were never delivered: {missed[:3]}")
 
 
 def check_copy(name: str, copied: Sequence[Numbered], committed: int | None = None) -> None:
@@ -87,20 +148,78 @@ def check_copy(name: str, copied: Sequence[Numbered], committed: int | None = No
     """
     try:
         check_sequence(name, copied)
-    except AssertionError as fault:
-        raise AssertionError(f"a transaction is torn: {fault}") from None
-    assert committed is None or len(copied) == max(committed, 0), (
-        f"a transaction is torn: {name} has {len(copied)} records, and offset {committed} of its "
-        "source is committed")
+    except Anomaly as fault:
+        raise Anomaly(TORN, str(fault)) from None
+    expect(committed is None or len(copied) == max(committed, 0), TORN,
+           f"{name} has {len(copied)} records, and offset {committed} of its source is committed")
+
+
+def check_transactions(ended: Sequence[Transaction], logs: Sequence[Sequence[Numbered]]) -> None:
+    """`logs` has the committed records of each partition."""
+    visible = [{number for _, number in records} for records in logs]
+    read = {number for transaction in ended for number in transaction.reads}
+    for numbers, records in zip(visible, logs, strict=True):
+        expect(len(numbers) == len(records), DUPLICATES, "a transaction has a record twice")
+    for one in ended:
+        count = sum(one.number in numbers for numbers in visible)
+        evidence = f"transaction {one.number} is in {count} of {len(logs)} partitions"
+        expect(count in (0, len(logs)), TORN, evidence)
+        expect(count or not one.is_committed, LOST_MESSAGES, f"the committed {evidence}")
+        expect(not count or one.is_committed is not False, ABORTED_READS, f"the aborted {evidence}")
+        expect(count or one.number not in read, ABORTED_READS, f"{evidence}, and was read")
+    try:
+        graphlib.TopologicalSorter({one.number: one.reads for one in ended}).prepare()
+    except graphlib.CycleError as cycle:
+        evidence = f"each of the transactions {cycle.args[1]} was read by the next"
+        raise Anomaly(CIRCULAR_FLOW, evidence) from None
 
 
 def check_offset(name: str, acknowledged: int, fetched: int) -> None:
-    assert fetched >= acknowledged, (
-        f"the committed offset of {name} went back from {acknowledged} to {fetched}")
+    expect(fetched >= acknowledged, LOST_MESSAGES,
+           f"the committed offset of {name} went back from {acknowledged} to {fetched}")
+
+
+def check_progress(name: str, successes: int, wanted: int) -> None:
+    """For a client whose time is up."""
+    expect(successes >= wanted, STUCK, f"{name} makes no progress")
+
+
+def check_topics(permitted: Mapping[str, set[int | None]],
+                 shown: Mapping[str, Mapping[str, int]]) -> None:
+    """Each broker shows each topic in a permitted state, and all show the same.
+
+    A state is the value of a config, or None for a topic that does not exist.
+    """
+    for broker, topics in shown.items():
+        for topic, states in permitted.items():
+            if (state := topics.get(topic)) not in states:
+                raise Anomaly(TOPICS_GONE if state is None else LOST_CHANGES,
+                              f"{broker} shows {topic} as {state}, not as one of {states}")
+    for one, other in itertools.pairwise(shown):
+        expect(shown[one] == shown[other], SPLIT_BRAIN,
+               f"{one} and {other} differ in {shown[one].items() ^ shown[other].items()}")
+
+
+def check_claims(claims: Iterable[tuple[str, object]]) -> None:
+    """No two nodes have ever named different values for one subject, such as an epoch's leader."""
+    values: dict[str, object] = {}
+    for subject, value in claims:
+        first = values.setdefault(subject, value)
+        expect(first == value, SPLIT_BRAIN, f"{subject} is both {first} and {value}")
+
+
+def check_elections(by_metadata: int, by_metric: float) -> None:
+    expect(by_metadata == by_metric == 0, UNCLEAN_ELECTIONS,
+           f"the metadata log has {by_metadata}, and the metrics count {by_metric:.0f}")
+
+
+def check_exit(name: str, status: int | None, log: str) -> None:
+    """For a node that must be running."""
+    expect(status is None, CRASHES, f"{name} has ended with status {status}; {log}")
 
 
 def check_log(name: str, text: str, expected: Sequence[str]) -> None:
     """A Corelog log has no panic, and no error but those that match an `expected` pattern."""
     for line in filter(ALARMS.search, text.splitlines()):
-        is_expected = "panicked" not in line and any(re.search(one, line) for one in expected)
-        assert is_expected, f"{name} logged: {line}"
+        expect("panicked" not in line, CRASHES, f"{name} logged: {line}")
+        assert any(re.search(one, line) for one in expected), f"{name} logged: {line}"

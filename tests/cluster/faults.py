@@ -2,15 +2,17 @@
 
 import contextlib
 import functools
+import itertools
 import signal
 import time
 from collections.abc import Callable, Iterable
 
 from protocol import Unsupported
 
-from .launch import LAG_S, SESSION_S
-from .machine import CLIENT_HOST, Disk, Link
-from .nodes import Controller, CorelogBroker, Node
+from . import checks, voters
+from .launch import APACHE, ARRANGEMENTS, LAG_S, SESSION_S
+from .machine import ALL, CLIENT_HOST, Disk, Link
+from .nodes import ApacheController, CorelogNode, Node, kill_together
 from .stage import Stage
 
 LONG_PAUSE_S = 20
@@ -22,20 +24,28 @@ TARGETS: dict[str, Callable[[Stage], Node]] = {
     "follower": lambda stage: stage.cluster.broker(2),
     "coordinator": lambda stage: stage.cluster.broker(3),
     "controller": lambda stage: stage.admin.active_controller(),
+    "standby": voters.standby,
 }
 
 
 def serve_without(stage: Stage, node: Node) -> None:
     """All clients must make progress while the node is down."""
-    if isinstance(node, Controller):
+    if node in stage.cluster.controllers:
         if len(stage.cluster.controllers) > 1:
             stage.admin.active_controller()
         else:
             time.sleep(OUTAGE_S)
-    else:
+    if node in stage.cluster.brokers:
         stage.admin.await_partitions("ledger", lambda one: node.id not in one.isr)
     stage.workload.await_progress()
     stage.note(f"all clients make progress without {node}")
+
+
+def await_writes(stage: Stage) -> None:
+    """The clients that need no coordinator must make progress while a node does not respond."""
+    for client in filter(None, (stage.workload.ledger, stage.workload.changes)):
+        client.await_progress()
+        stage.note(f"{client.name} makes progress")
 
 
 def restart(stage: Stage, node: Node) -> None:
@@ -57,12 +67,35 @@ def stop(stage: Stage, node: Node) -> None:
 
 
 def wipe(stage: Stage, node: Node) -> None:
+    former = stage.admin.identities().get(node.id)
     node.kill()
     stage.cluster.replace_disk(node)
-    if isinstance(node, Controller):
+    if isinstance(node, ApacheController):
         # Apache's controller exits if it starts empty while the others still name it their leader.
         serve_without(stage, node)
     restart(stage, node)
+    if former is not None and isinstance(node, CorelogNode):
+        voters.rejoin(stage, node, former)
+
+
+def damage(stage: Stage, node: Node) -> None:
+    """The node goes on as a voter if it can do without the byte, and else asks to be added."""
+    stage.loss, former = checks.MINORITY_DAMAGE_LOSS, stage.admin.identities()[node.id]
+    stage.chance.choice((node.kill, node.stop))()
+    stage.note(f"damaged {voters.damage_byte(node, stage.chance)}")
+    stage.expect_errors(node, *voters.DAMAGE)
+    restart(stage, node)
+    if voters.is_replaced(stage, node):
+        voters.rejoin(stage, node, former)
+
+
+def kill_all(stage: Stage, _: Node) -> None:
+    """All controllers, for a moment or for longer than a session."""
+    with voters.recovering_cleanly(stage):
+        kill_together(stage.cluster.controllers)
+        time.sleep(stage.chance.choice((0, OUTAGE_S)))
+        stage.cluster.start_all(stage.cluster.controllers)
+        stage.workload.check_metadata()
 
 
 def pause(stage: Stage, node: Node) -> None:
@@ -70,8 +103,7 @@ def pause(stage: Stage, node: Node) -> None:
     stage.expect_errors(node, r"asks to be fenced.*disk\.hang\.timeout\.ms")
     node.send(signal.SIGSTOP)
     end = time.monotonic() + (LONG_PAUSE_S if stage.options.is_long else OUTAGE_S)
-    stage.workload.ledger.await_progress()
-    stage.note("the ledger makes progress")
+    await_writes(stage)
     time.sleep(max(0, end - time.monotonic()))
     node.send(signal.SIGCONT)
 
@@ -85,7 +117,7 @@ def full(stage: Stage, node: Node) -> None:
     stage.workload.ledger.await_progress()
     stage.note("the ledger makes progress")
     node.disk.free()
-    if not isinstance(node, CorelogBroker):
+    if not isinstance(node, CorelogNode):
         # A broker that has lost its only directory may take a while to exit.
         with contextlib.suppress(AssertionError):
             node.kill()
@@ -98,17 +130,39 @@ def partition(stage: Stage, node: Node) -> None:
         raise node.link
     cluster = stage.cluster
     brokers, controllers = hosts(cluster.brokers, node), hosts(cluster.controllers, node)
-    cuts = {
-        "all servers": brokers + controllers, "everything": [*brokers, *controllers, CLIENT_HOST],
-        "the brokers": brokers, "the controllers": controllers}
+    cuts = {"all servers": hosts(cluster.nodes, node),
+            "everything": [*hosts(cluster.nodes, node), CLIENT_HOST]}
+    if not cluster.is_combined:
+        cuts |= {"the brokers": brokers, "the controllers": controllers}
     name = stage.chance.choice([name for name, cut in cuts.items() if cut])
     node.link.cut(cuts[name])
     stage.note(f"{node} is cut off from {name}")
     time.sleep(OUTAGE_S)
+    if name != "the brokers":
+        await_writes(stage)
     # A leader that reaches only the controllers keeps its partitions, below their minimum ISR.
-    if (name, node.id) != ("the brokers", 1):
+    elif node.id != 1:
         stage.workload.ledger.await_progress()
         stage.note("the ledger makes progress")
+    node.link.heal()
+
+
+def one_way(stage: Stage, node: Node, is_deaf: bool) -> None:
+    """In one direction, the node loses either all packets or all connections of other servers."""
+    if not isinstance(node.link, Link):
+        raise node.link
+    others, of_packets = hosts(stage.cluster.nodes, node), stage.chance.random() < 0.5
+    if of_packets:
+        node.link.cut(others, *((ALL, None) if is_deaf else (None, ALL)))
+    else:
+        ports = f"{'' if is_deaf else '!= '}{{ {node.port}, {node.controller_port} }}"
+        node.link.cut(others, f"tcp dport {ports}", f"tcp sport {ports}")
+    stage.note(f"{node} loses its {'incoming' if is_deaf else 'outgoing'} "
+               f"{'packets' if of_packets else 'connections'}")
+    time.sleep(OUTAGE_S)
+    # A node that can connect to all others keeps its session, and the lead of the quorum.
+    if of_packets or not is_deaf:
+        await_writes(stage)
     node.link.heal()
 
 
@@ -117,7 +171,22 @@ def hosts(nodes: Iterable[Node], but: Node) -> list[str]:
 
 
 FAULTS: dict[str, Callable[[Stage, Node], None]] = {
-    "kill": kill, "stop": stop, "pause": pause, "wipe": wipe, "full": full, "partition": partition}
+    "kill": kill, "stop": stop, "pause": pause, "wipe": wipe, "full": full, "partition": partition,
+    "deaf": functools.partial(one_way, is_deaf=True),
+    "mute": functools.partial(one_way, is_deaf=False),
+    "damage": damage, "kill-all": kill_all}
+EVERYWHERE = list(itertools.product(
+    ("kill", "stop", "pause", "wipe", "full", "partition"),
+    ("leader", "follower", "coordinator", "controller")))
+OF_OWN_CONTROLLERS = [
+    *itertools.product(("deaf", "mute", "damage"), ("controller", "standby")),
+    ("wipe", "standby"), ("kill-all", "controller")]
+
+
+def applicable(arrangement: str) -> list[tuple[str, str]]:
+    """Each fault with each of its targets."""
+    is_apache = ARRANGEMENTS[arrangement].get("controller_kind", APACHE) == APACHE
+    return EVERYWHERE if is_apache else EVERYWHERE + OF_OWN_CONTROLLERS
 
 
 def inflict(fault: str, target: str, stage: Stage) -> None:
@@ -126,7 +195,8 @@ def inflict(fault: str, target: str, stage: Stage) -> None:
     time.sleep(stage.chance.random())
     node = TARGETS[target](stage)
     stage.note(f"{fault}: {node}")
-    stage.workload.reader.may_read_stale = fault in ("pause", "partition")
+    assert stage.workload.reader is not None
+    stage.workload.reader.may_read_stale = fault in ("pause", "partition", "deaf", "mute")
     FAULTS[fault](stage, node)
 
 

@@ -2,12 +2,11 @@
 
 import re
 import shlex
-import subprocess
 
 from report import Report
 
 from .admin import ask, partitions, require, until
-from .nodes import START_S, Node, random_id
+from .nodes import CorelogNode, Node, random_id
 from .scenarios import expect_numbers, send_all
 from .stage import Options, Stage
 
@@ -138,13 +137,10 @@ def voters(stage: Stage) -> None:
     active.start()
 
 
-def format_directory(stage: Stage, node: Node, cluster_id: str) -> str:
+def format_directory(node: Node, cluster_id: str) -> str:
     """Returns the `meta.properties` that `corelog format` writes."""
-    node.write_properties()
-    done = subprocess.run(
-        [stage.cluster.binary, "format", "--cluster-id", cluster_id, "--config", node.properties],
-        text=True, capture_output=True, check=False, timeout=START_S)
-    assert done.returncode == 0, f"corelog format: {done.stderr}"
+    assert isinstance(node, CorelogNode)
+    node.format(cluster_id)
     return (node.data / "meta.properties").read_text()
 
 
@@ -160,12 +156,12 @@ def formatted(stage: Stage) -> None:
             require(response.error_code == 0, f"{node} responds with {response}")
 
     until(tell_id)
-    written = format_directory(stage, broker, other)
+    written = format_directory(broker, other)
     broker.launch()
     refusal(stage, broker, other)
     assert meta.read_text() == written, f"the refused {broker} has changed {meta}"
     broker.wipe()
-    written = format_directory(stage, broker, stage.cluster.id)
+    written = format_directory(broker, stage.cluster.id)
     broker.start()
     stage.admin.create("formatted", [(broker.id,)])
     send_all(stage, "formatted", range(3))

@@ -2,20 +2,24 @@
 
 import fcntl
 import os
+import re
 import subprocess
 import tempfile
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Self
+from typing import NotRequired, Self, TypedDict
 
+from broker import free_port
 from peer import Peer
 
 from . import CACHE, CLIENTS
 from .nodes import (
     ARCHIVE,
     JVM,
-    Controller,
+    ApacheController,
     CorelogBroker,
+    CorelogController,
+    CorelogNode,
     JavaBroker,
     Node,
     Settings,
@@ -23,11 +27,25 @@ from .nodes import (
     random_id,
 )
 
-# The kinds of brokers 1, 2 and 3. Under faults, broker 1 leads and broker 3 coordinates.
-ARRANGEMENTS = {
-    "corelog": ("corelog", "corelog", "corelog"),
-    "corelog-leads": ("corelog", "java", "java"),
-    "java-leads": ("java", "corelog", "corelog"),
+
+class Arrangement(TypedDict):
+    """Arguments of a `Cluster`."""
+
+    kinds: tuple[str, ...]
+    controller_kind: NotRequired[str]
+    controllers: NotRequired[int]
+    is_static: NotRequired[bool]
+
+
+APACHE, OWN, COMBINED = "apache", "corelog", "combined"
+CORELOGS = ("corelog",) * 3
+# Under faults, broker 1 leads and broker 3 coordinates.
+ARRANGEMENTS: dict[str, Arrangement] = {
+    "corelog": {"kinds": CORELOGS},
+    "corelog-leads": {"kinds": ("corelog", "java", "java")},
+    "java-leads": {"kinds": ("java", "corelog", "corelog")},
+    "combined": {"kinds": CORELOGS, "controller_kind": COMBINED, "is_static": True},
+    "java-under-corelog": {"kinds": ("java",) * 3, "controller_kind": OWN, "controllers": 3},
 }
 FIRST_CONTROLLER_ID = 101
 SESSION_S = 4
@@ -36,13 +54,17 @@ LAG_S = 5
 COMMON: Settings = {
     "controller.listener.names": "CONTROLLER",
     "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
+    "default.replication.factor": 3,
+}
+# A cluster of combined nodes keeps the defaults.
+TIMEOUTS: Settings = {
     "broker.session.timeout.ms": SESSION_S * 1000,
     "broker.heartbeat.interval.ms": 500,
     "controller.quorum.fetch.timeout.ms": 3000,
-    "default.replication.factor": 3,
 }
+# For the tests that elect preferred leaders themselves.
+NO_REBALANCE: Settings = {"auto.leader.rebalance.enable": "false"}
 BROKERS: Settings = {
-    "process.roles": "broker",
     "replica.lag.time.max.ms": LAG_S * 1000,
     "replica.socket.timeout.ms": LAG_S * 1000,
     "offsets.topic.num.partitions": 3,
@@ -66,30 +88,39 @@ FEATURES = ("share.version=0", "streams.version=0")
 
 
 class Cluster:
-    """Apache's controllers and a broker of each of `kinds`, with ids from 1.
+    """Controllers, and a broker of each of `kinds` with ids from 1.
 
         with Cluster(binary, empty_directory) as cluster:
             use(cluster.bootstrap)
 
+    `controller_kind` is APACHE or OWN for that many `controllers` in processes of their own. With
+    COMBINED each of these brokers is a controller too, and is in both lists.
+
     `settings` go to all brokers, `corelog_settings` to Corelog's, and `controller_settings` to the
     controllers. A node's own `settings` take effect at its next start. With `is_isolated` each node
     has its own network namespace and disk where the machine allows it; see machine.py. With
-    `is_static` all nodes have `controller.quorum.voters`, and no controller's disk is replaceable.
+    `is_static` all nodes have `controller.quorum.voters`: Corelog's are then not formatted, and the
+    disks of Apache's controllers are not replaceable. With `is_standalone` only the first one is a
+    voter. With `has_broker_listener` brokers reach each other on a listener of their own.
     """
 
     def __init__(
-            self, binary: Path | str, directory: Path | str,
-            kinds: Sequence[str] = ARRANGEMENTS["corelog"], *, controllers: int = 1,
+            self, binary: Path | str, directory: Path | str, kinds: Sequence[str] = CORELOGS, *,
+            controllers: int = 1, controller_kind: str = APACHE,
             settings: Settings | None = None, corelog_settings: Settings | None = None,
             controller_settings: Settings | None = None, features: Sequence[str] = FEATURES,
-            is_isolated: bool = False, is_static: bool = False) -> None:
+            is_isolated: bool = False, is_static: bool = False, is_standalone: bool = False,
+            has_broker_listener: bool = False) -> None:
         self.binary, self.directory = Path(binary).resolve(), Path(directory).resolve()
         self.kinds, self.quorum_size, self.features = kinds, controllers, features
         self.settings, self.corelog_settings = settings or {}, corelog_settings or {}
         self.controller_settings, self.is_isolated = controller_settings or {}, is_isolated
-        self.is_static = is_static
+        self.is_static, self.is_standalone = is_static, is_standalone
+        self.controller_kind, self.has_broker_listener = controller_kind, has_broker_listener
         self.id = random_id()
-        self.controllers: list[Controller] = []
+        self.controllers: list[Node] = []
+        # The controllers that are not meant to be voters at present.
+        self.non_voters: set[Node] = set()
         self.brokers: list[Node] = []
         self.tool_host = Peer(
             "tools", [*java("256m", "warn"), "ToolHost"], self.directory / "tools.log", None)
@@ -107,7 +138,19 @@ class Cluster:
 
     @property
     def nodes(self) -> list[Node]:
-        return [*self.controllers, *self.brokers]
+        return list(dict.fromkeys([*self.controllers, *self.brokers]))
+
+    @property
+    def voters(self) -> list[Node]:
+        return [node for node in self.controllers if node not in self.non_voters]
+
+    @property
+    def is_combined(self) -> bool:
+        return self.controller_kind == COMBINED
+
+    @property
+    def has_own_controllers(self) -> bool:
+        return isinstance(self.controllers[0], CorelogNode)
 
     @property
     def bootstrap(self) -> str:
@@ -115,15 +158,21 @@ class Cluster:
 
     @property
     def quorum(self) -> str:
-        return ",".join(controller.address for controller in self.controllers)
+        return ",".join(controller.controller_address for controller in self.controllers)
 
     def broker(self, node_id: int) -> Node:
         return next(broker for broker in self.brokers if broker.id == node_id)
 
     def start(self) -> None:
-        install()
-        self.start_controllers()
-        self.start_all([self.add_broker(kind) for kind in self.kinds])
+        self.prepare()
+        self.start_all(self.controllers)
+        self.start_all([node for node in self.brokers if node not in self.controllers])
+        self.read_id()
+
+    def read_id(self) -> None:
+        """Nodes that were not formatted have chosen the cluster id themselves."""
+        meta = (self.controllers[0].data / "meta.properties").read_text()
+        self.id, = re.findall(r"(?m)^cluster\.id=(.*)", meta)
 
     def start_all(self, nodes: Sequence[Node]) -> None:
         for node in nodes:
@@ -131,37 +180,43 @@ class Cluster:
         for node in nodes:
             node.await_ready()
 
-    def start_controllers(self) -> None:
-        for node_id in range(FIRST_CONTROLLER_ID, FIRST_CONTROLLER_ID + self.quorum_size):
-            self.controllers.append(Controller(node_id, self.directory / f"controller-{node_id}"))
-            if self.is_isolated:
-                self.controllers[-1].isolate()
-        voters = ",".join(f"{node.id}@{node.address}:{random_id()}" for node in self.controllers)
-        initial = [] if self.is_static else ["--initial-controllers", voters]
-        features = [word for feature in self.features for word in ("--feature", feature)]
+    def prepare(self) -> None:
+        """Creates, configures and formats the nodes."""
+        install()
+        if self.is_combined:
+            self.controllers = [self.new_broker(kind) for kind in self.kinds]
+            for node in self.controllers:
+                node.controller_port = free_port()
+        else:
+            for number in range(self.quorum_size):
+                self.new_controller(FIRST_CONTROLLER_ID + number)
+        if self.is_standalone:
+            self.non_voters = set(self.controllers[1:])
+        voters = ",".join(
+            f"{node.id}@{node.controller_address}:{random_id()}" for node in self.controllers)
         for node in self.controllers:
-            node.settings = self.base_settings(node, "CONTROLLER") | JAVA | {
-                "process.roles": "controller",
-                "auto.leader.rebalance.enable": "false",
-                # A controller with a new disk replaces its earlier self among the voters.
-                "controller.quorum.auto.join.enable": str(not self.is_static).lower(),
-            } | self.controller_settings
-            self.format_controller(node, *initial, *features)
-        self.start_all(self.controllers)
+            self.configure(node)
+            if self.is_standalone:
+                is_first = node not in self.non_voters
+                quorum = ["--standalone" if is_first else "--no-initial-controllers"]
+            else:
+                quorum = ["--initial-controllers", voters]
+            features = [word for feature in self.features for word in ("--feature", feature)]
+            self.format_controller(node, quorum, features)
+        if not self.is_combined:
+            for kind in self.kinds:
+                self.add_broker(kind)
 
-    def base_settings(self, node: Node, listener: str) -> Settings:
-        voters = ",".join(f"{one.id}@{one.address}" for one in self.controllers)
-        quorum: Settings = ({"controller.quorum.voters": voters} if self.is_static
-                            else {"controller.quorum.bootstrap.servers": self.quorum})
-        return COMMON | quorum | {
-            "node.id": node.id,
-            "log.dirs": node.data,
-            "listeners": f"{listener}://{node.address}",
-            "advertised.listeners": f"{listener}://{node.address}",
-        }
+    def new_controller(self, node_id: int) -> Node:
+        directory = self.directory / f"controller-{node_id}"
+        node = (ApacheController(node_id, directory) if self.controller_kind == APACHE
+                else CorelogController(node_id, directory, self.binary))
+        self.controllers.append(node)
+        if self.is_isolated:
+            node.isolate()
+        return node
 
-    def add_broker(self, kind: str, node_id: int | None = None) -> Node:
-        """A further broker, formatted and not started."""
+    def new_broker(self, kind: str, node_id: int | None = None) -> Node:
         number = len(self.brokers) + 1
         directory = self.directory / f"broker-{number}"
         node = (JavaBroker(node_id or number, directory) if kind == "java"
@@ -169,26 +224,85 @@ class Cluster:
         self.brokers.append(node)
         if self.is_isolated:
             node.isolate()
-        node.settings = self.base_settings(node, "PLAINTEXT") | BROKERS
-        node.settings["broker.rack"] = f"rack-{node.id}"
-        if isinstance(node, JavaBroker):
-            node.settings |= JAVA | JAVA_BROKERS | self.settings
-            node.format(self.id)
-        else:
-            node.settings |= CORELOG | {"http.listener": node.http_address}
-            node.settings |= self.settings | self.corelog_settings
         return node
 
-    def format_controller(self, node: Node, *options: str) -> None:
-        node.write_properties()
-        self.tool("kafka.tools.StorageTool", "format", "--cluster-id", self.id,
-                  "--config", str(node.properties), *options)
+    def add_broker(self, kind: str, node_id: int | None = None) -> Node:
+        """A further broker, formatted and not started."""
+        node = self.new_broker(kind, node_id)
+        self.configure(node)
+        if isinstance(node, JavaBroker):
+            node.format(self.id)
+        return node
+
+    def add_controller(self, node_id: int) -> Node:
+        """A further controller of a dynamic quorum: formatted, not started, and no voter."""
+        node = self.new_controller(node_id)
+        self.non_voters.add(node)
+        self.configure(node)
+        self.format_controller(node, ["--no-initial-controllers"])
+        return node
+
+    def wiring(self, node: Node) -> Settings:
+        """The node's roles, directory and listeners, and the addresses of the controllers."""
+        roles, listeners, settings = [], [], Settings()
+        if node in self.brokers and self.has_broker_listener:
+            listeners += [f"CLIENTS://{node.address}", f"BROKERS://{node.host}:{free_port()}"]
+            settings["inter.broker.listener.name"] = "BROKERS"
+            settings["listener.security.protocol.map"] = (
+                "CLIENTS:PLAINTEXT,BROKERS:PLAINTEXT,CONTROLLER:PLAINTEXT")
+        elif node in self.brokers:
+            listeners.append(f"PLAINTEXT://{node.address}")
+        if node in self.brokers:
+            roles.append("broker")
+        if node in self.controllers:
+            roles.append("controller")
+            listeners.append(f"CONTROLLER://{node.controller_address}")
+        if self.is_static:
+            settings["controller.quorum.voters"] = ",".join(
+                f"{one.id}@{one.controller_address}" for one in self.controllers)
+        else:
+            settings["controller.quorum.bootstrap.servers"] = self.quorum
+        if isinstance(node, CorelogNode):
+            settings["http.listener"] = node.http_address
+        return COMMON | settings | {
+            "process.roles": ",".join(roles),
+            "node.id": node.id,
+            "log.dirs": node.data,
+            "listeners": ",".join(listeners),
+            "advertised.listeners": ",".join(listeners),
+        }
+
+    def configure(self, node: Node) -> None:
+        node.settings = self.wiring(node) | ({} if self.is_combined else TIMEOUTS)
+        if node in self.brokers:
+            node.settings |= BROKERS | {"broker.rack": f"rack-{node.id}"}
+        if isinstance(node, JavaBroker):
+            node.settings |= JAVA | JAVA_BROKERS | self.settings
+        elif isinstance(node, CorelogBroker):
+            node.settings |= CORELOG | self.settings | self.corelog_settings
+        elif isinstance(node, ApacheController):
+            node.settings |= JAVA | NO_REBALANCE | {
+                # A controller with a new disk replaces its earlier self among the voters.
+                "controller.quorum.auto.join.enable": str(not self.is_static).lower(),
+            }
+        if node in self.controllers:
+            node.settings |= self.controller_settings
+
+    def format_controller(
+            self, node: Node, quorum: Sequence[str], features: Sequence[str] = ()) -> None:
+        """`quorum` has the options of a dynamic quorum, and `features` those for Apache Kafka."""
+        if not isinstance(node, CorelogNode):
+            node.write_properties()
+            self.tool("kafka.tools.StorageTool", "format", "--cluster-id", self.id, "--config",
+                      str(node.properties), *([] if self.is_static else quorum), *features)
+        elif not self.is_static:
+            node.format(self.id, *quorum)
 
     def replace_disk(self, node: Node) -> None:
         """Empties the directory of a stopped node, and formats it as an operator would."""
         node.wipe()
-        if isinstance(node, Controller):
-            self.format_controller(node, "--no-initial-controllers")
+        if node in self.controllers:
+            self.format_controller(node, ["--no-initial-controllers"])
         elif isinstance(node, JavaBroker):
             node.format(self.id)
 

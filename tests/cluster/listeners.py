@@ -1,36 +1,17 @@
 """Brokers with one listener for clients and one for each other, as in docs/cluster.md."""
 
-from collections.abc import Callable, Sequence
-
-from broker import free_port
 from confluent_kafka import Producer
 from report import Report
 
 from .admin import PATIENCE_S, ask, require, until
+from .client import SPREAD_REPLICAS, client_settings
 from .launch import ARRANGEMENTS
-from .nodes import CorelogBroker, Node
-from .operating import scrape
+from .nodes import CorelogBroker, Node, scrape
 from .scenarios import leader_hints
 from .stage import Options, Stage
-from .workload import SPREAD_REPLICAS, Workload, client_settings, compare
+from .workload import Workload, compare
 
 CONNECTIONS = "kafka_server_socket_server_metrics_connection_count"
-
-
-def start_brokers(stage: Stage, kinds: Sequence[str]) -> None:
-    """A node's `address` is that of its listener for clients."""
-    if stage.cluster.brokers:
-        return
-    for node in map(stage.cluster.add_broker, kinds):
-        listeners = f"CLIENTS://{node.address},BROKERS://{node.host}:{free_port()}"
-        node.settings |= {
-            "listeners": listeners,
-            "advertised.listeners": listeners,
-            "listener.security.protocol.map":
-                "CLIENTS:PLAINTEXT,BROKERS:PLAINTEXT,CONTROLLER:PLAINTEXT",
-            "inter.broker.listener.name": "BROKERS",
-        }
-    stage.cluster.start_all(stage.cluster.brokers)
 
 
 def connections(node: Node, listener: str) -> float:
@@ -81,11 +62,7 @@ def workload(stage: Stage) -> None:
 
 
 def run(report: Report, options: Options, arrangement: str) -> None:
-    with Stage(report, options, f"{arrangement}/listeners", kinds=(), is_loaded=False,
-               is_isolated=False) as stage:
+    with Stage(report, options, f"{arrangement}/listeners", is_loaded=False, is_isolated=False,
+               has_broker_listener=True, **ARRANGEMENTS[arrangement]) as stage:
         for body in (separation, workload):
-            def started(stage: Stage, body: Callable[[Stage], None] = body) -> None:
-                start_brokers(stage, ARRANGEMENTS[arrangement])
-                body(stage)
-
-            stage.test(body.__name__, started)
+            stage.test(body.__name__, body)

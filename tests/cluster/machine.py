@@ -19,6 +19,8 @@ BRIDGE = "cluster"
 CLIENT_HOST = "192.0.2.1"
 HOST_NUMBERS = itertools.cycle(range(2, 255))
 DISK_BYTES = 768 << 20
+# The nftables match for every packet.
+ALL = ""
 
 
 def run(*command: str | Path, stdin: str | None = None) -> None:
@@ -69,13 +71,16 @@ class Link:
             self.close()
             raise
 
-    def cut(self, hosts: Iterable[str]) -> None:
-        """Silently drops all packets from and to these hosts."""
+    def cut(self, hosts: Iterable[str], incoming: str | None = ALL,
+            outgoing: str | None = ALL) -> None:
+        """Silently drops the packets from and to these hosts that match. None matches no packet."""
         listed = ", ".join(hosts)
-        run(*self.enter, "nft", "--file", "-", stdin=f"""table ip cut {{
-            chain input {{ type filter hook input priority 0; ip saddr {{ {listed} }} drop; }}
-            chain output {{ type filter hook output priority 0; ip daddr {{ {listed} }} drop; }}
-        }}""")
+        chains = "".join(
+            f"chain {hook} {{ type filter hook {hook} priority 0; "
+            f"ip {peer} {{ {listed} }} {match} drop; }}\n"
+            for hook, peer, match in (("input", "saddr", incoming), ("output", "daddr", outgoing))
+            if match is not None)
+        run(*self.enter, "nft", "--file", "-", stdin=f"table ip cut {{\n{chains}}}\n")
 
     def heal(self) -> None:
         run(*self.enter, "nft", "delete", "table", "ip", "cut")

@@ -1,19 +1,23 @@
-"""One process of a cluster: an Apache controller, a Java broker or a Corelog broker."""
+"""One process of a cluster: a controller, a broker or both, of Apache Kafka or of Corelog."""
 
 import base64
 import contextlib
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import time
 import uuid
+from collections.abc import Sequence
 from pathlib import Path
+from urllib.request import ProxyHandler, build_opener
 
 from broker import free_port, last_lines, logged
 from protocol import Unsupported
 
 from . import CACHE
+from .checks import check_exit
 from .machine import Disk, Link
 
 Settings = dict[str, object]
@@ -61,6 +65,8 @@ class Node:
         self.data, self.log = directory / "disk/data", directory / "log"
         self.properties = directory / "server.properties"
         self.host, self.port = "127.0.0.1", free_port()
+        # Only a broker that is a controller too has another port for that role.
+        self.controller_port = self.port
         self.settings: Settings = {}
         self.jvm = java("256m", "info")
         self.process: subprocess.Popen[bytes] | None = None
@@ -75,6 +81,10 @@ class Node:
     @property
     def address(self) -> str:
         return f"{self.host}:{self.port}"
+
+    @property
+    def controller_address(self) -> str:
+        return f"{self.host}:{self.controller_port}"
 
     @property
     def is_running(self) -> bool:
@@ -114,9 +124,12 @@ class Node:
         """The log since the latest launch."""
         return logged(self.log, self.log_start)
 
+    def is_ready(self) -> bool:
+        return self.ready_line in self.output()
+
     def await_ready(self) -> None:
         deadline = time.monotonic() + START_S
-        while self.ready_line not in self.output():
+        while not self.is_ready():
             if not self.is_running or time.monotonic() > deadline:
                 raise AssertionError(f"{self} did not start; {last_lines(self.log)}")
             time.sleep(0.05)
@@ -125,8 +138,14 @@ class Node:
         self.launch()
         self.await_ready()
 
+    def check_running(self) -> None:
+        assert self.process is not None
+        if not self.is_running:
+            check_exit(str(self), self.process.returncode, last_lines(self.log))
+
     def send(self, number: signal.Signals) -> None:
-        assert self.process and self.is_running, f"{self} has ended; {last_lines(self.log)}"
+        assert self.process is not None
+        self.check_running()
         self.process.send_signal(number)
         if number == signal.SIGSTOP:
             # The other threads run on until one has been scheduled to take the signal.
@@ -143,7 +162,7 @@ class Node:
         self.send(signal.SIGTERM)
         status = self.await_exit()
         # A JVM reports the signal even after a clean stop.
-        expected = 0 if isinstance(self, CorelogBroker) else 128 + signal.SIGTERM
+        expected = 0 if isinstance(self, CorelogNode) else 128 + signal.SIGTERM
         assert status == expected, f"{self} stopped with status {status}; {last_lines(self.log)}"
 
     def kill(self) -> None:
@@ -164,7 +183,7 @@ class Node:
                     part.close()
 
 
-class Controller(Node):
+class ApacheController(Node):
     kind = "controller"
 
 
@@ -178,12 +197,7 @@ class JavaBroker(Node):
             f"version=1\ncluster.id={cluster_id}\nnode.id={self.id}\ndirectory.id={random_id()}\n")
 
 
-class CorelogBroker(Node):
-    """It needs no formatting: it learns the cluster id from the controllers."""
-
-    kind = "corelog"
-    ready_line = "corelog ready on"
-
+class CorelogNode(Node):
     def __init__(self, node_id: int, directory: Path, binary: Path) -> None:
         super().__init__(node_id, directory)
         self.binary = binary
@@ -194,3 +208,44 @@ class CorelogBroker(Node):
 
     def command(self) -> list[str]:
         return [str(self.binary), "start", "--config", str(self.properties)]
+
+    def format(self, cluster_id: str, *options: str) -> None:
+        self.write_properties()
+        done = subprocess.run(
+            [self.binary, "format", "--cluster-id", cluster_id, "--config", self.properties,
+             *options], text=True, capture_output=True, check=False, timeout=START_S)
+        assert done.returncode == 0, f"corelog format: {done.stderr}"
+
+
+class CorelogBroker(CorelogNode):
+    """It needs no formatting: it learns the cluster id from the controllers."""
+
+    kind = "corelog"
+    ready_line = "corelog ready on"
+
+
+class CorelogController(CorelogNode):
+    kind = "corelog controller"
+
+    def is_ready(self) -> bool:
+        """It listens, with or without a quorum."""
+        with contextlib.suppress(OSError), socket.create_connection((self.host, self.port), 1):
+            return True
+        return False
+
+
+def scrape(node: Node) -> dict[str, float]:
+    assert isinstance(node, CorelogNode)
+    opener = build_opener(ProxyHandler({}))
+    with opener.open(f"http://{node.http_address}/metrics", timeout=30) as response:
+        samples = [line.rsplit(" ", 1) for line in response.read().decode().splitlines()]
+    return {name.replace('"', ""): float(value) for name, value in samples if name[0] != "#"}
+
+
+def kill_together(nodes: Sequence[Node]) -> None:
+    """None of them sees another one die."""
+    for number in (signal.SIGSTOP, signal.SIGKILL):
+        for node in nodes:
+            node.send(number)
+    for node in nodes:
+        node.await_exit()

@@ -9,7 +9,6 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
-from urllib.request import ProxyHandler, build_opener
 
 from confluent_kafka import Producer
 from report import Report
@@ -18,7 +17,7 @@ from .admin import GROUP, TRANSACTION, partitions, require, until
 from .faults import hosts
 from .launch import ARRANGEMENTS
 from .machine import Link
-from .nodes import CorelogBroker, Node
+from .nodes import CorelogBroker, Node, scrape
 from .stage import Options, Stage
 
 COMMAND_S = 150
@@ -46,14 +45,6 @@ def ask(stage: Stage, words: str, *first: Node) -> Any:
 
 def lines(numbers: range) -> str:
     return "".join(f"{number}\n" for number in numbers)
-
-
-def scrape(node: Node) -> dict[str, float]:
-    assert isinstance(node, CorelogBroker)
-    opener = build_opener(ProxyHandler({}))
-    with opener.open(f"http://{node.http_address}/metrics", timeout=30) as response:
-        samples = [line.rsplit(" ", 1) for line in response.read().decode().splitlines()]
-    return {name.replace('"', ""): float(value) for name, value in samples if name[0] != "#"}
 
 
 def await_metrics(node: Node, expected: dict[str, float | None]) -> None:
@@ -394,11 +385,11 @@ def run(report: Report, options: Options, arrangement: str) -> None:
     bodies = [sequences, records, paused, truncation, coordinators, unknown_end, idle_producers]
     if arrangement == "corelog":
         bodies = [metrics, *bodies, no_controller]
-    with Stage(report, options, f"{arrangement}/operating", kinds=ARRANGEMENTS[arrangement],
-               is_loaded=False, is_isolated=False) as stage:
+    with Stage(report, options, f"{arrangement}/operating", is_loaded=False, is_isolated=False,
+               **ARRANGEMENTS[arrangement]) as stage:
         for body in bodies:
             stage.test(body.__name__.replace("_", "-"), body)
-    with Stage(report, options, f"{arrangement}/operating/cut-off", kinds=ARRANGEMENTS[arrangement],
-               is_loaded=False, is_isolated=True) as stage:
+    with Stage(report, options, f"{arrangement}/operating/cut-off", is_loaded=False,
+               is_isolated=True, **ARRANGEMENTS[arrangement]) as stage:
         stage.test("stale-bootstrap", stale_bootstrap)
         stage.test("stale-leader", stale_leader)

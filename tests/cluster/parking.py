@@ -14,11 +14,13 @@ from confluent_kafka import KafkaError, Producer
 from report import Report
 
 from .admin import PATIENCE_S, partitions, require, until
-from .launch import ARRANGEMENTS
-from .operating import MANAGER, scrape
+from .client import client_settings
+from .launch import ARRANGEMENTS, NO_REBALANCE
+from .nodes import scrape
+from .operating import MANAGER
 from .scenarios import hosted
 from .stage import SETTINGS, Options, Stage
-from .workload import client_settings, compare
+from .workload import compare
 
 COUNT = 80
 ALL, FEW = range(COUNT), range(0, COUNT, 27)
@@ -181,12 +183,12 @@ def deletion(stage: Stage) -> None:
 
 
 def run(report: Report, options: Options, arrangement: str) -> None:
-    if ARRANGEMENTS[arrangement][0] != "corelog":
+    if ARRANGEMENTS[arrangement]["kinds"][0] != "corelog":
         return
     settings = SETTINGS | SESSION | {"replica.lag.time.max.ms": LAG_S * 1000}
-    with Stage(report, options, f"{arrangement}/parking", kinds=ARRANGEMENTS[arrangement],
-               is_loaded=False, is_isolated=False, settings=settings,
-               controller_settings=SESSION) as stage:
+    with Stage(report, options, f"{arrangement}/parking", is_loaded=False, is_isolated=False,
+               settings=settings, controller_settings=SESSION | NO_REBALANCE,
+               **ARRANGEMENTS[arrangement]) as stage:
         for body in (write, idle, paused_follower, wiped_follower, leadership, reassignment,
                      deletion):
             stage.test(body.__name__.replace("_", "-"), body)

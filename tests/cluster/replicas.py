@@ -69,27 +69,37 @@ def parse(data: bytes, is_numbered: bool) -> Iterator[Batch]:
             return
         is_marker = bool(attributes & CONTROL)
         numbers = () if is_marker or not is_numbered else tuple(
-            (base + index, int(key)) for index, key in keys(data, at + HEADER.size, end))
+            (base + index, int(key)) for index, key, _ in fields(data, at + HEADER.size, end))
         yield Batch(base, base + delta, epoch, zlib.crc32(data[at:end]),
                     producer if attributes & TRANSACTIONAL else None, is_marker, numbers)
         at = end
 
 
-def keys(data: bytes, at: int, end: int) -> Iterator[tuple[int, bytes]]:
-    """The offset delta and the key of each uncompressed record."""
+def fields(data: bytes, at: int, end: int) -> Iterator[tuple[int, bytes, bytes]]:
+    """The offset delta, the key and the value of each uncompressed record."""
     while at < end:
         length, start = varint(data, at)
         _, at = varint(data, start + 1)
         delta, at = varint(data, at)
-        key_length, at = varint(data, at)
-        yield delta, data[at:at + key_length]
+        key, at = sized(data, at)
+        yield delta, key, sized(data, at)[0]
         at = start + length
 
 
+def sized(data: bytes, at: int) -> tuple[bytes, int]:
+    length, at = varint(data, at)
+    return data[at:at + max(length, 0)], at + max(length, 0)
+
+
 def varint(data: bytes, at: int) -> tuple[int, int]:
+    value, at = unsigned(data, at)
+    return (value >> 1) ^ -(value & 1), at
+
+
+def unsigned(data: bytes, at: int) -> tuple[int, int]:
     value = shift = 0
     while True:
         value |= (data[at] & 0x7F) << shift
         at, shift = at + 1, shift + 7
         if data[at - 1] < 0x80:
-            return (value >> 1) ^ -(value & 1), at
+            return value, at

@@ -1,7 +1,6 @@
 """Operations on a cluster under the workload, and the promises about each."""
 
 import json
-import signal
 import socket
 import time
 from collections.abc import Callable
@@ -11,16 +10,19 @@ from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from kafka.record import MemoryRecordsBuilder
 from report import say
 
-from . import replicas
+from . import checks, replicas
 from .admin import CLIENT_ID, PATIENCE_S, Partition, ask, connect, partitions, require, until
+from .client import LEDGER, client_settings
 from .faults import OUTAGE_S
-from .nodes import CorelogBroker, Node
+from .launch import ARRANGEMENTS, COMBINED
+from .metadata import MetadataLog
+from .nodes import CorelogBroker, Node, kill_together
 from .stage import Stage
-from .workload import LEDGER, Ledger, client_settings, compare
+from .voters import counted_unclean_elections, recovering_cleanly
+from .workload import Ledger, compare
 
 LEADER_ELECTION = "org.apache.kafka.tools.LeaderElectionCommand"
 REASSIGN = "org.apache.kafka.tools.reassign.ReassignPartitionsCommand"
-UNCLEAN = "using an unclean election"
 RECORD_BYTES = 100_000
 # The throttle is 1/200 of the bytes to move per second, and at least this.
 MOVE_S, LEAST_THROTTLE = 200, 4_000_000
@@ -60,8 +62,10 @@ def expect_numbers(stage: Stage, topic: str, expected: list[int]) -> None:
     until(attempt)
 
 
-def unclean_elections(stage: Stage) -> int:
-    return sum(node.log.read_text().count(UNCLEAN) for node in stage.cluster.controllers)
+def healthy(stage: Stage) -> None:
+    """No fault at all."""
+    stage.loss = checks.HEALTHY_LOSS
+    stage.workload.await_progress()
 
 
 def rolling_restart(stage: Stage) -> None:
@@ -75,16 +79,12 @@ def rolling_restart(stage: Stage) -> None:
 
 def all_killed(stage: Stage) -> None:
     """Once before and once after their sessions have expired."""
-    before = unclean_elections(stage)
     for down_s in (0, OUTAGE_S):
-        for broker in stage.cluster.brokers:
-            broker.send(signal.SIGKILL)
-        for broker in stage.cluster.brokers:
-            broker.await_exit()
-        time.sleep(down_s)
-        stage.cluster.start_all(stage.cluster.brokers)
-        stage.check()
-    assert unclean_elections(stage) == before, "the controller has logged an unclean election"
+        with recovering_cleanly(stage):
+            kill_together(stage.cluster.brokers)
+            time.sleep(down_s)
+            stage.cluster.start_all(stage.cluster.brokers)
+            stage.check()
 
 
 def no_controller(stage: Stage) -> None:
@@ -92,7 +92,9 @@ def no_controller(stage: Stage) -> None:
     for node in stage.cluster.controllers:
         node.kill()
     time.sleep(OUTAGE_S)
-    stage.workload.await_progress()
+    for client in stage.workload.clients:
+        if client is not stage.workload.changes:
+            client.await_progress()
     stage.cluster.start_all(stage.cluster.controllers)
 
 
@@ -113,10 +115,30 @@ def min_isr(stage: Stage) -> None:
     stage.admin.delete(topic)
 
 
+def lone_leader(stage: Stage) -> None:
+    """The only member of an ISR acknowledges records and dies. Its follower must not lead."""
+    topic, leader, follower = "lone", stage.cluster.broker(1), stage.cluster.broker(2)
+    stage.loss = checks.LONE_LEADER_LOSS
+    stage.admin.create(topic, [(1, 2)], min_insync_replicas=1)
+    send_all(stage, topic, range(3))
+    follower.stop()
+    stage.admin.await_partitions(topic, lambda one: one.isr == {1})
+    send_all(stage, topic, range(3, 8))
+    leader.kill()
+    follower.start()
+    stage.admin.await_partitions(topic, lambda one: one.leader != 1)
+    leader.start()
+    stage.admin.settle()
+    partition, = partitions(stage.admin.any_broker(), topic)
+    records = compare(stage.admin, partition).committed()
+    checks.check_present(topic, records, [(n, n) for n in range(8)], "acknowledged")
+    stage.admin.delete(topic)
+
+
 def unclean_election(stage: Stage) -> None:
     """A stale replica leads only where the topic allows it. The old leader then truncates."""
     first, second = stage.cluster.broker(1), stage.cluster.broker(2)
-    before, topics = unclean_elections(stage), {"unclean": "true", "clean": "false"}
+    log, topics = MetadataLog(stage.admin), {"unclean": "true", "clean": "false"}
     for topic, is_allowed in topics.items():
         stage.admin.create(topic, [(1, 2)], unclean_leader_election_enable=is_allowed)
         send_all(stage, topic, range(3))
@@ -128,13 +150,16 @@ def unclean_election(stage: Stage) -> None:
     second.start()
     stage.admin.await_partitions("unclean", lambda one: one.leader == 2)
     stage.admin.await_partitions("clean", lambda one: one.leader == -1)
+    if stage.cluster.has_own_controllers:
+        assert counted_unclean_elections(stage) > 0, "no metric counts the unclean election"
     # The new leader refuses records until it has told the controller that it has recovered.
     until(lambda: require(send(stage, "unclean", range(100, 101)) == [0], "no record is accepted"))
     stage.expect_errors(first, "unclean-0.*below its high watermark")
     first.start()
     expect_numbers(stage, "unclean", [0, 1, 2, 100])
     expect_numbers(stage, "clean", list(range(8)))
-    assert unclean_elections(stage) > before, f"no controller has logged {UNCLEAN!r}"
+    log.read()
+    assert log.unclean_elections > 0, "the metadata log has no unclean election"
     for topic in topics:
         stage.admin.delete(topic)
 
@@ -335,6 +360,7 @@ def reassignment(stage: Stage) -> None:
 
 
 SCENARIOS: dict[str, Callable[[Stage], None]] = {
+    "healthy": healthy,
     "rack-fetch": rack_fetch,
     "leader-hints": leader_hints,
     "pipelined-takeover": pipelined_takeover,
@@ -342,8 +368,17 @@ SCENARIOS: dict[str, Callable[[Stage], None]] = {
     "rolling-restart": rolling_restart,
     "preferred-election": preferred_election,
     "min-isr": min_isr,
+    "lone-leader": lone_leader,
     "unclean-election": unclean_election,
     "reassignment": reassignment,
     "no-controller": no_controller,
     "all-killed": all_killed,
 }
+
+
+def applies(scenario: str, arrangement: str) -> bool:
+    if scenario == "all-killed":
+        # A killed Java broker may have lost records, and Kafka then elects uncleanly.
+        return "java" not in ARRANGEMENTS[arrangement]["kinds"]
+    is_combined = ARRANGEMENTS[arrangement].get("controller_kind") == COMBINED
+    return scenario != "no-controller" or not is_combined

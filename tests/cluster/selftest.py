@@ -1,18 +1,31 @@
 """Plants faults in small histories, and expects the checkers to name each."""
 
+import functools
+import math
 from collections.abc import Callable
+from pathlib import Path
 
 from report import Report
 
+from . import checks
 from .checks import (
+    Anomaly,
     Batch,
     Replica,
+    Transaction,
+    check_claims,
     check_copy,
+    check_delivered,
+    check_elections,
+    check_exit,
     check_log,
     check_offset,
     check_present,
+    check_progress,
     check_replicas,
     check_sequence,
+    check_topics,
+    check_transactions,
 )
 
 PRODUCER = 7
@@ -44,27 +57,79 @@ def of_other_epoch() -> Replica:
     return replica
 
 
-# The name, the check, and a part of its message or None if it must pass.
+def delivered(*numbers: int, position: float = math.inf) -> None:
+    check_delivered("t-0", log(0, 1, 2).committed(), {(n, n) for n in numbers}, position)
+
+
+def crossed(first: Transaction, *visible: tuple[int, ...]) -> None:
+    """Transaction 1 has committed and has read transaction 0. Each partition has `visible`."""
+    logs = [list(enumerate(numbers)) for numbers in visible]
+    check_transactions([first, Transaction(1, True, {0})], logs)
+
+
+def topics(*shown: dict[str, int]) -> None:
+    permitted: dict[str, set[int | None]] = {"altered": {2}, "deleted": {None}, "unsure": {None, 1}}
+    check_topics(permitted, {f"broker {number}": one for number, one in enumerate(shown)})
+
+
+def provoked(loss: str, check: Callable[[], None]) -> None:
+    try:
+        check()
+    except Anomaly as anomaly:
+        raise anomaly.after(loss) from None
+
+
+LOSSES = (checks.HEALTHY_LOSS, checks.LONE_LEADER_LOSS, checks.LATE_SYNC_LOSS,
+          checks.MINORITY_DAMAGE_LOSS)
+# The name, the check, and the start of its message or None if it must pass.
 CASES: list[tuple[str, Callable[[], None], str | None]] = [
     ("whole-ledger", lambda: ledger(0, 1, 2, 3), None),
-    ("loss", lambda: ledger(0, 2, 3), "lost"),
-    ("lost-tail", lambda: ledger(0, 1), "lost record 2"),
-    ("duplicate", lambda: ledger(0, 1, 1, 2), "duplicated"),
-    ("reordering", lambda: ledger(0, 2, 1), "reordered"),
-    ("other-offset", lambda: ledger(0, 1, 2, acknowledged=(5, 2)), "acknowledged at offset 5"),
+    ("loss", lambda: ledger(0, 2, 3), checks.LOST_MESSAGES),
+    ("lost-tail", lambda: ledger(0, 1), checks.LOST_MESSAGES),
+    *((loss, functools.partial(provoked, loss, lambda: ledger(0, 1)), loss) for loss in LOSSES),
+    ("no-loss", lambda: provoked(LOSSES[0], lambda: ledger(0, 0)), checks.DUPLICATES),
+    ("duplicate", lambda: ledger(0, 1, 1, 2), checks.DUPLICATES),
+    ("reordering", lambda: ledger(0, 2, 1), checks.INCONSISTENT_OFFSETS),
+    ("other-offset", lambda: ledger(0, 1, 2, acknowledged=(5, 2)), checks.INCONSISTENT_OFFSETS),
+    ("offset-0", lambda: ledger(0, 1, 2, acknowledged=(0, 2)), checks.FALSE_OFFSET_0),
+    ("true-offset-0", lambda: ledger(0, 1, 2, acknowledged=(0, 0)), None),
+    ("reading", lambda: delivered(0, 1, position=2), None),
+    ("skipped", lambda: delivered(0, 2, position=3), checks.STALE_MESSAGES),
+    ("never-delivered", lambda: delivered(0, 1), checks.STALE_MESSAGES),
     ("whole-copy", lambda: check_copy("t-0", retried(2).committed(), 2), None),
-    ("visible-abort", lambda: check_copy("t-0", retried().committed()), "torn"),
-    ("hidden-commit", lambda: check_copy("t-0", retried(0, 2).committed()), "torn"),
-    ("offsets-alone", lambda: check_copy("t-0", retried(2, 4).committed(), 2), "torn"),
-    ("records-alone", lambda: check_copy("t-0", retried(2).committed(), 1), "torn"),
+    ("visible-abort", lambda: check_copy("t-0", retried().committed()), checks.TORN),
+    ("hidden-commit", lambda: check_copy("t-0", retried(0, 2).committed()), checks.TORN),
+    ("offsets-alone", lambda: check_copy("t-0", retried(2, 4).committed(), 2), checks.TORN),
+    ("records-alone", lambda: check_copy("t-0", retried(2).committed(), 1), checks.TORN),
+    ("serial", lambda: crossed(Transaction(0, None), (0, 1), (0, 1)), None),
+    ("cycle", lambda: crossed(Transaction(0, True, {1}), (0, 1), (0, 1)), checks.CIRCULAR_FLOW),
+    ("read-abort", lambda: crossed(Transaction(0, False), (1,), (1,)), checks.ABORTED_READS),
+    ("shown-abort", lambda: crossed(Transaction(0, False), (0, 1), (0, 1)), checks.ABORTED_READS),
+    ("half", lambda: crossed(Transaction(0, None), (0, 1), (1,)), checks.TORN),
+    ("lost-commit", lambda: crossed(Transaction(0, True), (1,), (1,)), checks.LOST_MESSAGES),
+    ("twice", lambda: crossed(Transaction(0, True), (0, 1), (0, 0, 1)), checks.DUPLICATES),
     ("equal-replicas", lambda: check_replicas("t-0", [retried(2), retried(2)]), None),
-    ("short-replica", lambda: check_replicas("t-0", [log(0, 1), log(0)]), "diverges"),
-    ("other-batch", lambda: check_replicas("t-0", [log(0, 1), of_other_epoch()]), "diverges"),
-    ("other-aborts", lambda: check_replicas("t-0", [retried(2), retried()]), "aborted"),
-    ("offset-goes-back", lambda: check_offset("t-0", 5, 4), "went back"),
+    ("short-replica", lambda: check_replicas("t-0", [log(0, 1), log(0)]), checks.SPLIT_BRAIN),
+    ("other-batch", lambda: check_replicas("t-0", [log(0, 1), of_other_epoch()]),
+     checks.SPLIT_BRAIN),
+    ("other-aborts", lambda: check_replicas("t-0", [retried(2), retried()]), checks.ABORTED_READS),
+    ("offset-goes-back", lambda: check_offset("t-0", 5, 4), checks.LOST_MESSAGES),
+    ("progress", lambda: check_progress("c", 2, 2), None),
+    ("no-progress", lambda: check_progress("c", 1, 2), checks.STUCK),
+    ("all-changes", lambda: topics({"altered": 2}, {"altered": 2}), None),
+    ("topic-gone", lambda: topics({"altered": 2}, {}), checks.TOPICS_GONE),
+    ("old-config", lambda: topics({"altered": 1}), checks.LOST_CHANGES),
+    ("undeleted", lambda: topics({"altered": 2, "deleted": 1}), checks.LOST_CHANGES),
+    ("other-topics", lambda: topics({"altered": 2}, {"altered": 2, "unsure": 1}),
+     checks.SPLIT_BRAIN),
+    ("succession", lambda: check_claims([("epoch 1", 1), ("epoch 2", 3), ("epoch 1", 1)]), None),
+    ("two-leaders", lambda: check_claims([("epoch 1", 1), ("epoch 1", 3)]), checks.SPLIT_BRAIN),
+    ("unclean-record", lambda: check_elections(1, 0), checks.UNCLEAN_ELECTIONS),
+    ("unclean-metric", lambda: check_elections(0, 1), checks.UNCLEAN_ELECTIONS),
     ("expected-error", lambda: check_log("b", "INFO up\nERROR disk is full", ["full"]), None),
-    ("other-error", lambda: check_log("b", "ERROR damaged", ["full"]), "damaged"),
-    ("panic", lambda: check_log("b", "thread panicked: full", ["full"]), "panicked"),
+    ("other-error", lambda: check_log("b", "ERROR damaged", ["full"]), "b logged"),
+    ("panic", lambda: check_log("b", "thread panicked: full", ["full"]), checks.CRASHES),
+    ("exit", lambda: check_exit("b", 0, ""), checks.CRASHES),
 ]
 
 
@@ -73,9 +138,14 @@ def check_cases() -> None:
         try:
             check()
         except AssertionError as fault:
-            assert expected is not None and expected in str(fault), f"{name}: {fault}"
+            assert expected is not None and str(fault).startswith(expected), f"{name}: {fault}"
         else:
             assert expected is None, f"{name} was not detected"
+    readme = Path(__file__).with_name("README.md").read_text()
+    for constant, anomaly in vars(checks).items():
+        if constant.isupper() and isinstance(anomaly, str):
+            assert any(anomaly == case[2] for case in CASES), f"no case plants {anomaly}"
+            assert f"| {anomaly} |" in readme, f"README.md does not list {anomaly}"
 
 
 def run(report: Report) -> None:

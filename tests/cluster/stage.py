@@ -10,14 +10,14 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from broker import last_lines, logged
+from broker import logged
 from protocol import Unsupported
 from report import Report, say
 
 from . import checks
 from .admin import Admin
 from .launch import Cluster
-from .nodes import CorelogBroker, Node
+from .nodes import CorelogNode, Node
 from .workload import Workload
 
 SETTINGS = {
@@ -45,15 +45,22 @@ class Options:
 
 
 class Stage:
-    """A cluster, under the workload if `is_loaded`. It starts with the first test that runs."""
+    """A cluster, under the workload if `is_loaded`. It starts with the first test that runs.
+
+    `make` gets the `arguments`, and returns the cluster.
+    """
 
     cluster: Cluster
     admin: Admin
     workload: Workload
 
     def __init__(self, report: Report, options: Options, name: str, *, is_loaded: bool = True,
+                 is_light: bool = False, make: Callable[..., Cluster] = Cluster,
                  **arguments: Any) -> None:
         self.report, self.options, self.name, self.is_loaded = report, options, name, is_loaded
+        self.is_light, self.make = is_light, make
+        # The name of a loss in the current test, if that provokes a cause of it.
+        self.loss: str | None = None
         self.arguments = {
             "controllers": options.controllers, "settings": SETTINGS, "is_isolated": True,
         } | arguments
@@ -70,14 +77,14 @@ class Stage:
             self.run(f"{self.name}/final-checks", Stage.finish)
         self.close(keeps_files=self.options.keeps_files)
 
-    def test(self, name: str, body: Callable[["Stage"], None]) -> None:
-        """Runs `body`. Then the cluster must recover completely, and pass all checks."""
+    def test(self, name: str, body: Callable[["Stage"], None], is_checked: bool = True) -> None:
+        """Runs `body`. If `is_checked`, the cluster must then recover and pass all checks."""
         def checked(stage: Stage) -> None:
             body(stage)
             stage.check()
 
         if self.report.wants(f"{self.name}/{name}"):
-            self.run(f"{self.name}/{name}", checked)
+            self.run(f"{self.name}/{name}", checked if is_checked else body)
 
     def run(self, name: str, body: Callable[["Stage"], None]) -> None:
         def attempt() -> None:
@@ -86,12 +93,16 @@ class Stage:
                     self.open()
                 self.chance.seed(f"{self.options.seed} {name}")
                 self.note(name)
+                self.loss = None
                 body(self)
             except Unsupported:
                 raise
-            except Exception:
-                self.explain(name)
+            except Exception as failure:
+                panics = self.explain(name)
                 self.close(keeps_files=True)
+                checks.expect(not panics, checks.CRASHES, " ".join(panics))
+                if isinstance(failure, checks.Anomaly):
+                    raise failure.after(self.loss) from None
                 raise
 
         everything = Report("")
@@ -103,11 +114,11 @@ class Stage:
         prefix = f"{time.strftime('%H%M%S')}-"
         directory = tempfile.mkdtemp(prefix=prefix, dir=self.options.directory)
         self.running = contextlib.ExitStack()
-        self.cluster = Cluster(self.options.binary, directory, **self.arguments)
+        self.cluster = self.make(self.options.binary, directory, **self.arguments)
         self.running.enter_context(self.cluster)
         self.admin = Admin(self.cluster)
         if self.is_loaded:
-            self.workload = Workload(self.admin, self.options.per_tick)
+            self.workload = Workload(self.admin, self.options.per_tick, self.is_light)
             self.running.callback(self.workload.close)
             self.workload.start()
 
@@ -124,9 +135,11 @@ class Stage:
 
     def check(self) -> None:
         for node in self.cluster.nodes:
-            assert node.is_running, f"{node} has ended; {last_lines(node.log)}"
+            node.check_running()
         self.note("recovering")
         self.admin.await_voters()
+        if self.is_loaded:
+            self.workload.check_metadata()
         self.admin.settle()
         if self.is_loaded:
             self.workload.await_progress()
@@ -135,8 +148,8 @@ class Stage:
         self.check_logs()
 
     def check_logs(self) -> None:
-        for node in self.cluster.brokers:
-            if isinstance(node, CorelogBroker) and node.log.exists():
+        for node in self.cluster.nodes:
+            if isinstance(node, CorelogNode) and node.log.exists():
                 start, self.checked[node] = self.checked.get(node, 0), node.log.stat().st_size
                 checks.check_log(str(node), logged(node.log, start), self.expected.pop(node, []))
 
@@ -145,13 +158,11 @@ class Stage:
             self.workload.finish()
         self.check_logs()
 
-    def explain(self, name: str) -> None:
+    def explain(self, name: str) -> list[str]:
+        """Returns the panics in the logs."""
         say(f"{name}: seed {self.options.seed}, logs and data in {self.cluster.directory}")
-        for node in self.cluster.brokers:
-            if node.log.exists():
-                for line in logged(node.log).splitlines():
-                    if "panicked" in line:
-                        say(f"{node}: {line}")
+        return [f"{node}: {line}" for node in self.cluster.nodes if node.log.exists()
+                for line in logged(node.log).splitlines() if "panicked" in line]
 
     def close(self, keeps_files: bool) -> None:
         if self.running is not None:

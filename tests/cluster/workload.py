@@ -3,14 +3,8 @@
 import contextlib
 import functools
 import itertools
-import logging
-import re
-import sys
-import threading
-import traceback
-from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import Future
-from typing import Any
+import math
+from collections.abc import Sequence
 
 from confluent_kafka import (
     Consumer,
@@ -31,113 +25,38 @@ from .admin import (
     TRANSACTION,
     TRANSACTIONS_TOPIC,
     Admin,
+    Overdue,
     Partition,
     partitions,
     require,
     until,
 )
+from .changes import TopicChanges, Witness
 from .checks import Numbered, Replica
+from .client import (
+    CALL_S,
+    INDEXES,
+    LEDGER,
+    LEDGER_REPLICAS,
+    SPREAD_REPLICAS,
+    TRANSACTION_RECORDS,
+    TRANSACTION_TIMEOUT_MS,
+    Client,
+    bounded,
+    coordinated_by,
+    poll,
+    transactional,
+)
+from .crossing import Crossing
 from .launch import Cluster
 from .nodes import java
 
-LEDGER = "ledger"
-# Broker 1 leads the ledger, and its partitions fail over to both other brokers.
-LEDGER_REPLICAS = ((1, 2, 3), (1, 3, 2), (1, 2, 3))
-# Every broker leads a partition of each copy, and of each internal topic.
-SPREAD_REPLICAS = ((1, 2, 3), (2, 3, 1), (3, 1, 2))
-INDEXES = range(len(LEDGER_REPLICAS))
-
-CALL_S = 15
-TRANSACTION_TIMEOUT_MS = 10_000
 GROUP_SESSION_MS = 10_000
-TRANSACTION_RECORDS = 300
 ABORT_EVERY = 5
 # So that most faults meet an open transaction with pending offsets.
 OPEN_S = 0.3
 # Above `journal.direct.bytes`, so that both ways to a segment are used.
 LARGE_BYTES, LARGE_EVERY = 70_000, 200
-# No fault excuses these errors.
-FORBIDDEN = re.compile(
-    "UnknownServer|OutOfOrder|InvalidRecord|CorruptRecord|OffsetOutOfRange|LogTruncation|"
-    "code=(UNKNOWN|OUT_OF_ORDER_SEQUENCE_NUMBER|INVALID_RECORD|INVALID_MSG|_AUTO_OFFSET_RESET),")
-
-
-def client_settings(cluster: Cluster, name: str) -> dict[str, Any]:
-    """For librdkafka, with timeouts that let it leave a silent broker within seconds."""
-    logger = logging.Logger(name)
-    handler = logging.FileHandler(cluster.directory / "clients.log")
-    handler.setFormatter(logging.Formatter("%(asctime)s %(name)s %(message)s"))
-    logger.addHandler(handler)
-    return {
-        "bootstrap.servers": cluster.bootstrap, "client.id": name, "logger": logger,
-        "socket.timeout.ms": 5000, "socket.connection.setup.timeout.ms": 3000,
-        "reconnect.backoff.max.ms": 1000, "topic.metadata.refresh.interval.ms": 2000}
-
-
-def coordinated_by(broker: int, prefix: str) -> str:
-    """A group id or transactional id whose partition that broker leads."""
-    def partition(name: str) -> int:
-        java_hash = 0
-        for character in name:
-            java_hash = (31 * java_hash + ord(character)) % 2**32
-        return min(java_hash, 2**32 - java_hash) % len(SPREAD_REPLICAS)
-
-    names = (f"{prefix}-{number}" for number in itertools.count())
-    return next(name for name in names if SPREAD_REPLICAS[partition(name)][0] == broker)
-
-
-class Client(threading.Thread):
-    """Calls `step` until it is stopped. `progress` counts its successes."""
-
-    pause_s = 0.3
-
-    def __init__(self, cluster: Cluster, name: str) -> None:
-        super().__init__(name=name, daemon=True)
-        self.cluster, self.settings = cluster, client_settings(cluster, name)
-        self.over = threading.Event()
-        self.progress = 0
-        self.failure: Exception | None = None
-
-    def run(self) -> None:
-        try:
-            while not self.over.wait(self.pause_s):
-                try:
-                    self.step()
-                except (KafkaException, KafkaFailure, RuntimeError, OSError) as error:
-                    self.settings["logger"].warning("recovers from %s", error)
-                    assert not FORBIDDEN.search(str(error)), error
-                    self.recover()
-        except Exception as failure:
-            self.failure = failure
-        finally:
-            self.close()
-
-    def step(self) -> None:
-        raise NotImplementedError
-
-    def recover(self) -> None:
-        """Follows a step that has failed with a permitted error."""
-
-    def close(self) -> None:
-        """Runs last, in the client's thread."""
-
-    def check_health(self) -> None:
-        assert self.failure is None, f"{self.name} has failed: {self.failure!r}"
-
-    def await_progress(self) -> None:
-        """Two successes, since the first may have begun earlier."""
-        wanted = self.progress + 2
-
-        def attempt() -> None:
-            self.check_health()
-            require(self.progress >= wanted, f"{self.name} makes no progress in {self.place()}")
-
-        until(attempt)
-
-    def place(self) -> str:
-        """The line that the client's thread executes."""
-        frame = sys._current_frames().get(self.ident or 0)
-        return str(frame and traceback.extract_stack(frame)[-1].line)
 
 
 class Ledger(Client):
@@ -185,14 +104,7 @@ class Ledger(Client):
 
     def await_progress(self) -> None:
         """Until each partition has acknowledged a record that is sent from now on."""
-        wanted = self.sent + 1
-
-        def attempt() -> None:
-            self.check_health()
-            for index, records in enumerate(self.acknowledged):
-                require(len(records) > wanted, f"{self.topic}-{index} acknowledges no records")
-
-        until(attempt)
+        self.await_count(lambda: min(map(len, self.acknowledged)), self.sent + 2)
 
     def finish(self) -> None:
         """Stops sending, and waits for all acknowledgements."""
@@ -201,7 +113,7 @@ class Ledger(Client):
             self.join()
         unsent = self.producer.flush(PATIENCE_S)
         self.check_health()
-        assert unsent == 0, f"{unsent} records of {self.topic} are not acknowledged"
+        checks.check_progress(self.name, self.sent - unsent, self.sent)
 
     def check(self, admin: Admin) -> dict[int, list[Numbered]]:
         """Compares the replicas with each other and with the acknowledgements."""
@@ -220,33 +132,6 @@ def member(client: Client, group: str) -> Consumer:
         "group.id": group, "enable.auto.commit": False, "auto.offset.reset": "earliest",
         "session.timeout.ms": GROUP_SESSION_MS, "heartbeat.interval.ms": 1000,
         "isolation.level": "read_committed"})
-
-
-def poll(consumer: Consumer) -> Iterator[Message]:
-    """The records that have arrived. Unlike `consume`, `poll` is safe across a rebalance."""
-    for _ in range(TRANSACTION_RECORDS):
-        if (message := consumer.poll(0)) is None:
-            return
-        if message.error():
-            raise KafkaException(message.error())
-        yield message
-
-
-def bounded(call: Callable[..., object], *arguments: object) -> None:
-    """Passes a timeout, and enforces it: librdkafka may hang after its coordinator was fenced."""
-    outcome: Future[object] = Future()
-
-    def run() -> None:
-        try:
-            outcome.set_result(call(*arguments, CALL_S))
-        except KafkaException as error:
-            outcome.set_exception(error)
-
-    threading.Thread(target=run, daemon=True).start()
-    try:
-        outcome.result(CALL_S + 2)
-    except TimeoutError:
-        raise RuntimeError(f"librdkafka ignores the timeout of {call.__name__}") from None
 
 
 class Reader(Client):
@@ -318,12 +203,7 @@ class RdkafkaCopier(Copier):
         self.batch: list[Message] = []
 
     def open(self) -> None:
-        self.producer = Producer(self.settings | {
-            "transactional.id": self.transactional_id, "request.timeout.ms": 4000,
-            "transaction.timeout.ms": TRANSACTION_TIMEOUT_MS,
-            # Otherwise it may wait for a coordinator that it has forgotten: its issue 5511.
-            "metadata.recovery.strategy": "none"})
-        bounded(self.producer.init_transactions)
+        self.producer = transactional(self, self.transactional_id)
         self.consumer = member(self, self.group)
         self.consumer.subscribe([LEDGER], on_assign=lambda *_: self.batch.clear())
 
@@ -415,22 +295,52 @@ def compare(admin: Admin, partition: Partition) -> Replica:
 
 
 class Workload:
-    """A ledger, a group that reads it, and two transactional copies of it."""
+    """A ledger, a group that reads it, and two transactional copies of it.
 
-    def __init__(self, admin: Admin, per_tick: int) -> None:
+    Under Corelog's controllers there are topic changes and a witness too, and on combined nodes the
+    crossing transactions. `is_light` leaves out all groups and transactions, which take seconds to
+    recover. If only one broker runs, it has the only replica of each partition.
+    """
+
+    def __init__(self, admin: Admin, per_tick: int, is_light: bool = False) -> None:
         self.admin, cluster = admin, admin.cluster
+        self.is_single = len(admin.running()) == 1
         self.ledger = Ledger(cluster, LEDGER, len(INDEXES), per_tick)
+        self.create(LEDGER, LEDGER_REPLICAS)
+        self.reader: Reader | None = None
+        self.copiers: list[Copier] = []
+        self.crossing: Crossing | None = None
+        self.changes: TopicChanges | None = None
+        self.witness: Witness | None = None
+        if cluster.has_own_controllers:
+            self.changes = TopicChanges(cluster, 1 if self.is_single else 3)
+            self.witness = Witness(cluster)
+        if not is_light:
+            self.add_groups_and_transactions()
+        self.clients: Sequence[Client] = list(filter(None, [
+            self.ledger, self.reader, *self.copiers, self.crossing, self.changes, self.witness]))
+
+    def create(self, topic: str, replicas: Sequence[Sequence[int]]) -> None:
+        if self.is_single:
+            self.admin.create(topic, [(1,)] * len(replicas))
+        else:
+            self.admin.create(topic, replicas, min_insync_replicas=2)
+
+    def add_groups_and_transactions(self) -> None:
+        admin, cluster = self.admin, self.admin.cluster
         self.copiers = [RdkafkaCopier(cluster), JavaCopier(cluster)]
-        admin.create(LEDGER, LEDGER_REPLICAS, min_insync_replicas=2)
         for copier in self.copiers:
-            admin.create(copier.topic, SPREAD_REPLICAS, min_insync_replicas=2)
+            self.create(copier.topic, SPREAD_REPLICAS)
+        if cluster.is_combined:
+            self.create(Crossing.topic, SPREAD_REPLICAS)
+            self.crossing = Crossing(cluster)
         for topic, key_type in ((OFFSETS_TOPIC, GROUP), (TRANSACTIONS_TOPIC, TRANSACTION)):
             admin.coordinator("any", key_type)
-            admin.reassign(topic, SPREAD_REPLICAS)
+            if not self.is_single:
+                admin.reassign(topic, SPREAD_REPLICAS)
         admin.settle()
         self.reader = Reader(cluster)
-        assert admin.coordinator(self.reader.group, GROUP).id == 3
-        self.clients: Sequence[Client] = [self.ledger, self.reader, *self.copiers]
+        assert self.is_single or admin.coordinator(self.reader.group, GROUP).id == 3
 
     def start(self) -> None:
         for client in self.clients:
@@ -441,17 +351,35 @@ class Workload:
         for client in self.clients:
             client.await_progress()
 
-    def check(self) -> None:
-        """The checks that hold while the clients run."""
+    def check_metadata(self) -> None:
+        """Comes first, since a lost topic or a second leader would explain any other failure."""
+        for client in filter(None, (self.witness, self.changes)):
+            client.check()
+
+    def check_ledger(self, is_final: bool = False) -> None:
+        if self.reader is None:
+            self.ledger.check(self.admin)
+            return
+        positions = [math.inf if is_final else one for one in self.reader.positions]
         seen = [set(records) for records in self.reader.seen]
         for index, records in self.ledger.check(self.admin).items():
             checks.check_present(f"{LEDGER}-{index}", records, seen[index], "read")
+            checks.check_delivered(f"{LEDGER}-{index}", records, seen[index], positions[index])
+
+    def check(self, is_final: bool = False) -> None:
+        """The checks that hold while the clients run."""
+        self.check_ledger(is_final)
         copies = {copier.topic for copier in self.copiers}
+        ended = self.crossing.ended() if self.crossing else []
+        crossed = []
         for partition in self.admin.settle():
             if partition.topic in copies:
                 checks.check_copy(str(partition), compare(self.admin, partition).committed())
+            elif partition.topic == Crossing.topic:
+                crossed.append(compare(self.admin, partition).committed())
             elif partition.topic.startswith("__"):
                 compare(self.admin, partition)
+        checks.check_transactions(ended, crossed)
         for client in self.clients:
             client.check_health()
 
@@ -465,9 +393,14 @@ class Workload:
             committed = self.admin.committed(client.group, LEDGER, INDEXES)
             require(committed == ends, f"{client.group} has committed {committed} of {ends}")
 
-        for client in (self.reader, *self.copiers):
-            until(functools.partial(attempt, client))
-        self.check()
+        try:
+            for client in filter(None, (self.reader, *self.copiers)):
+                until(functools.partial(attempt, client))
+        except Overdue as why:
+            self.check_ledger(is_final=True)
+            raise checks.Anomaly(checks.STUCK, str(why)) from None
+        self.check_metadata()
+        self.check(is_final=True)
         for copier in self.copiers:
             for partition in self.admin.await_partitions(copier.topic, lambda _: True):
                 copied = compare(self.admin, partition).committed()
