@@ -1,6 +1,7 @@
 """The command line of `scripts/compare --cluster`."""
 
 import argparse
+import contextlib
 import json
 import math
 import os
@@ -11,12 +12,26 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 from dataclasses import asdict
 from pathlib import Path
 
 from cluster.launch import Cluster
 
-from .scenarios import IDLE, LOADS, SCENARIOS, Driver
+from .failover import Failover, first_record_ms
+from .scenarios import (
+    EMPTY,
+    FAILOVERS,
+    FIRST_RECORD,
+    IDLE,
+    LOADS,
+    LONGEST_WAIT,
+    SATURATION,
+    SCENARIOS,
+    START,
+    Driver,
+    Readings,
+)
 from .systems import BROKERS, CORES, MIN_CORE_MIB, SYSTEMS, BenchCluster, Setup, default_memory_mib
 from .table import GOAL_PARTITIONS, Result, table
 
@@ -28,7 +43,7 @@ STARTED = time.monotonic()
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="scripts/compare --cluster",
-        description="Compares three Corelog brokers with three Kafka brokers, with replication"
+        description="Compares three Corelog nodes with three Kafka nodes, with replication"
         " factor 3 and acks=all. Relative paths start at the repository's root.")
     add = parser.add_argument
     add("scenarios", nargs="*", metavar="SCENARIO", help=f"{', '.join(SCENARIOS)} (default: all)")
@@ -39,6 +54,10 @@ def parse_options() -> argparse.Namespace:
     add("--jvm-warm-up", type=int, default=60, metavar="SECONDS",
         help="Kafka's extra warm-up, before scaling (default: %(default)s)")
     add("--rounds", type=int, default=1, help="repetitions (default: 1)")
+    add("--samples", type=int, default=3,
+        help="faults, rolling restarts and starts in a round (default: %(default)s)")
+    add("--saturation", type=int, default=600, metavar="SECONDS",
+        help="the length of `saturation`, before scaling (default: %(default)s)")
     add("--idle-partitions", type=int, default=GOAL_PARTITIONS, metavar="N",
         help="replicas on each idle broker (default: %(default)s)")
     add("--memory", type=int, default=default_memory_mib(), metavar="MIB",
@@ -51,7 +70,7 @@ def parse_options() -> argparse.Namespace:
         if name not in SCENARIOS:
             parser.error(f"unknown scenario {name!r}; choose from {', '.join(SCENARIOS)}")
     minimums = {"scale": 0.01, "jvm_warm_up": 1, "rounds": 1, "idle_partitions": 1,
-                "memory": MIN_CORE_MIB * CORES}
+                "samples": 1, "saturation": 2, "memory": MIN_CORE_MIB * CORES}
     for name, minimum in minimums.items():
         if not minimum <= getattr(options, name) < math.inf:
             parser.error(f"--{name.replace('_', '-')} must be a number of at least {minimum}")
@@ -90,22 +109,28 @@ class Comparison:
 
     def run(self) -> None:
         chosen = self.options.scenarios or SCENARIOS
-        # The idle brokers are new ones, whose memory no load has filled.
-        groups = [[name for name in group if name in chosen] for group in (LOADS, [IDLE])]
+        # The scenarios of a group share a cluster. Idle nodes are new, and no load has filled them.
+        groups = [[name for name in group if name in chosen]
+                  for group in (LOADS, FAILOVERS, [START, EMPTY], [SATURATION], [IDLE])]
         for number in range(1, self.options.rounds + 1):
             for names in filter(None, groups):
                 for system in self.systems if number % 2 else reversed(self.systems):
-                    self.run_cluster(system, names, number)
+                    if START in names or EMPTY in names:
+                        for _ in range(self.options.samples if START in names else 1):
+                            self.measure_start(system, names, number)
+                    elif system == "corelog" or SATURATION not in names:
+                        self.measure(system, names, number)
 
-    def run_cluster(self, system: str, names: list[str], number: int) -> None:
-        """Deletes the cluster's data afterwards, and its logs too unless it failed."""
+    @contextlib.contextmanager
+    def cluster(self, system: str, number: int, is_idle: bool) -> Iterator[Driver]:
+        """Not started. Deletes its data afterwards, and its logs too unless it failed."""
         directory = Path(tempfile.mkdtemp(prefix=f"cluster-{system}-", dir=OUT))
-        cluster = BenchCluster(system, self.setup, directory, is_idle=IDLE in names)
+        cluster = BenchCluster(system, self.setup, directory, is_idle=is_idle)
         earlier_failures = len(self.failures)
         log(f"round {number}: starting {system}")
         try:
-            with cluster:
-                self.measure(Driver(self.bench, cluster, self.options.scale), system, names, number)
+            with contextlib.closing(cluster):
+                yield Driver(self.bench, cluster, self.options.scale)
         # The launcher reports a node that does not start as an AssertionError.
         except (AssertionError, OSError, subprocess.CalledProcessError) as error:
             self.fail(f"{system}, round {number}: {error}", cluster)
@@ -114,19 +139,50 @@ class Comparison:
             for path in [node.data for node in cluster.nodes] if has_failed else [directory]:
                 shutil.rmtree(path, ignore_errors=True)
 
-    def measure(self, driver: Driver, system: str, names: list[str], number: int) -> None:
-        if system == "kafka" and IDLE not in names:
-            log(f"{system}: warming the JVMs")
-            driver.warm_jvms(self.options.jvm_warm_up)
-        for name in names:
-            log(f"{system}: {name}")
-            try:
-                readings = (driver.measure_idle(self.options.idle_partitions) if name == IDLE
-                            else driver.measure_load(name))
-            except ChildProcessError as error:
-                self.fail(f"{system}, {name}, round {number}: {error}", driver.cluster)
-            else:
-                self.results.append(Result(name, system, number, readings))
+    def measure_start(self, system: str, names: list[str], number: int) -> None:
+        with self.cluster(system, number, is_idle=True) as driver:
+            driver.cluster.prepare()
+            os.sync()
+            took = first_record_ms(driver.cluster)
+            if START in names:
+                self.record(START, system, number, {FIRST_RECORD: [took]})
+            if EMPTY in names and not self.find(EMPTY, system, number):
+                self.record(EMPTY, system, number, driver.measure_empty())
+
+    def measure(self, system: str, names: list[str], number: int) -> None:
+        with self.cluster(system, number, is_idle=IDLE in names) as driver:
+            driver.cluster.start()
+            if system == "kafka" and names[0] in LOADS:
+                log(f"{system}: warming the JVMs")
+                driver.warm_jvms(self.options.jvm_warm_up)
+            for name in names:
+                log(f"{system}: {name}")
+                try:
+                    self.record(name, system, number, self.readings(driver, name))
+                except ChildProcessError as error:
+                    self.fail(f"{system}, {name}, round {number}: {error}", driver.cluster)
+
+    def readings(self, driver: Driver, name: str) -> Readings:
+        if name in FAILOVERS:
+            failover = Failover(driver.cluster)
+            return {LONGEST_WAIT: [failover.measure(name) for _ in range(self.options.samples)]}
+        if name == SATURATION:
+            return driver.measure_saturation(self.options.saturation)
+        if name == IDLE:
+            return driver.measure_idle(self.options.idle_partitions)
+        return driver.measure_load(name)
+
+    def find(self, *key: object) -> Result | None:
+        return next((one for one in self.results if (one.scenario, one.system, one.round) == key),
+                    None)
+
+    def record(self, name: str, system: str, number: int, readings: Readings) -> None:
+        """Adds further samples to the earlier ones of the round."""
+        if earlier := self.find(name, system, number):
+            for metric, values in readings.items():
+                earlier.readings[metric] += values
+        else:
+            self.results.append(Result(name, system, number, readings))
 
     def fail(self, message: str, cluster: Cluster) -> None:
         self.failures.append(f"{message}; logs are in {cluster.directory}")
@@ -136,7 +192,7 @@ class Comparison:
         if self.results:
             options = self.options
             text = (
-                f"{BROKERS} brokers with {options.memory} MiB each"
+                f"{BROKERS} combined nodes with {options.memory} MiB each"
                 f"{''.join(f', Corelog with `{setting}`' for setting in options.corelog_set)},"
                 f" replication factor {BROKERS}, acks=all; {CORES} cores,"
                 f" Linux {os.uname().release}, scale {options.scale:g}.\n\n"

@@ -8,12 +8,15 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
+from cluster.admin import Admin
 from cluster.launch import Cluster
+from cluster.metadata import MetadataLog
 
+from .failover import FAILURES, ROLLING
 from .systems import BROKERS
 from .usage import Meter, resident_mib
 
-# By metric: one value, or one for each broker.
+# By metric: one value, or one for each broker or sample.
 Readings = dict[str, list[float]]
 
 
@@ -40,8 +43,13 @@ LOADS = {
         "produce --partitions 12 --connections 12 --in-flight 5 --batch-bytes 100KiB"
         " --topic-config segment.bytes=67108864 --topic-config retention.bytes=134217728", 10),
 }
-IDLE = "idle"
-SCENARIOS = (*LOADS, IDLE)
+IDLE, START, EMPTY, SATURATION = "idle", "start", "empty", "saturation"
+FAILOVERS = (*FAILURES, ROLLING)
+TITLES = {name: one.title for name, one in LOADS.items()} | {
+    **{name: one.title for name, one in FAILURES.items()},
+    ROLLING: "Rolling restart", START: "Start of three nodes", EMPTY: "Idle, one partition",
+    SATURATION: "Saturation"}
+SCENARIOS = (*TITLES, IDLE)
 
 MEASURE_S = 10
 SETTLE_S = 20
@@ -53,6 +61,9 @@ FILL_BATCH_BYTES = 1100
 
 IDLE_CPU = "CPU per broker, % of a core"
 IDLE_RESIDENT = "resident size per broker, MiB"
+LONGEST_WAIT = "longest wait of a producer, ms"
+FIRST_RECORD = "time to the first record, ms"
+DISTURBANCES = ("elections of the quorum", "fenced brokers", "ISR changes")
 STEAL = "steal, %"
 DRIFT = "requests, second half ÷ first"
 PERCENTILES = {"p50": "p50_us", "p99": "p99_us", "p99.9": "p999_us"}
@@ -82,12 +93,12 @@ class Driver:
     def warm_jvms(self, seconds: int) -> None:
         self.run_for("small", seconds)
 
-    def measure_load(self, name: str) -> Readings:
+    def measure_load(self, name: str, seconds: float = MEASURE_S) -> Readings:
         os.sync()
         self.run_for(name, LOADS[name].warm_up_s)
         path = self.cluster.directory / f"{name}.json"
         meter = Meter(self.cluster.brokers)
-        self.run_for(name, MEASURE_S, "--json", str(path))
+        self.run_for(name, seconds, "--json", str(path))
         usage = meter.read()
 
         report = json.loads(path.read_text())
@@ -108,6 +119,28 @@ class Driver:
             values[DRIFT] = sum(events[-half:]) / sum(events[:half])
         values[STEAL] = usage.steal_percent
         return {metric: [value] for metric, value in values.items()}
+
+    def measure_saturation(self, seconds: int) -> Readings:
+        """The two loads without a rate limit, for half of the time each."""
+        admin = Admin(self.cluster)
+        log, epoch = MetadataLog(admin), admin.quorum().leader_epoch
+
+        def disturbances() -> Readings:
+            log.read()
+            counts = (admin.quorum().leader_epoch - epoch, log.fencings, log.isr_changes)
+            return {metric: [count] for metric, count in zip(DISTURBANCES, counts, strict=True)}
+
+        readings = {"seconds": [seconds * self.scale]}
+        for name, metric in (("small", "requests/s"), ("bulk", "MB/s")):
+            try:
+                readings[f"`{name}`, {metric}"] = self.measure_load(name, seconds / 2)[metric]
+            except ChildProcessError as error:
+                raise ChildProcessError(f"{error}; {disturbances()}") from error
+        return readings | disturbances()
+
+    def measure_empty(self) -> Readings:
+        time.sleep(SETTLE_S * self.scale)
+        return {IDLE_RESIDENT: [resident_mib(broker) for broker in self.cluster.brokers]}
 
     def measure_idle(self, partitions: int) -> Readings:
         for first in range(0, partitions, PARTITIONS_PER_TOPIC):

@@ -1,13 +1,12 @@
 """The compared clusters: the cluster tests' launcher, with production settings."""
 
 import os
-from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from cluster import CACHE
-from cluster.launch import Cluster
-from cluster.nodes import Controller, JavaBroker, Node, Settings, java
+from cluster.launch import COMBINED, Cluster
+from cluster.nodes import JavaBroker, Node, Settings
 
 SYSTEMS = ("corelog", "kafka")
 BROKERS = 3
@@ -18,8 +17,7 @@ MIN_CORE_MIB = 64
 # The launcher's other settings shorten timeouts and shrink pools and journals for tests.
 WIRING = {
     "process.roles", "node.id", "log.dirs", "listeners", "advertised.listeners", "http.listener",
-    "controller.listener.names", "controller.quorum.bootstrap.servers",
-    "listener.security.protocol.map",
+    "controller.listener.names", "controller.quorum.voters", "listener.security.protocol.map",
 }
 # Prompt retention bounds the disk space of the bulk load.
 RETENTION: Settings = {"log.retention.check.interval.ms": 1000, "log.segment.delete.delay.ms": 1000}
@@ -48,27 +46,21 @@ class Setup:
 
 
 class BenchCluster(Cluster):
-    """One Apache controller and three brokers of one system, on loopback."""
+    """Three nodes of one system on loopback, each a broker and a controller."""
 
     def __init__(self, system: str, setup: Setup, directory: Path, *, is_idle: bool) -> None:
         kind = "java" if system == "kafka" else "corelog"
-        super().__init__(setup.corelog, directory, [kind] * BROKERS)
+        super().__init__(setup.corelog, directory, [kind] * BROKERS, controller_kind=COMBINED,
+                         features=(), is_static=True)
         self.setup, self.is_idle = setup, is_idle
 
-    def start(self) -> None:
-        super().start()
+    def prepare(self) -> None:
+        super().prepare()
         self.tool_host.stop()
 
-    def start_all(self, nodes: Sequence[Node]) -> None:
-        for node in nodes:
-            self.configure(node)
-        super().start_all(nodes)
-
     def configure(self, node: Node) -> None:
+        super().configure(node)
         node.settings = {name: value for name, value in node.settings.items() if name in WIRING}
-        if isinstance(node, Controller):
-            node.jvm = [*java("512m", "warn"), LOG_READY_LINE]
-            return
         mib = self.setup.memory_mib
         if not self.is_idle:
             node.settings |= RETENTION

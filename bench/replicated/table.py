@@ -3,12 +3,32 @@
 from dataclasses import dataclass
 from statistics import fmean, median
 
-from .scenarios import DRIFT, IDLE, IDLE_CPU, IDLE_RESIDENT, LOADS, SCENARIOS, STEAL, Readings
+from .failover import FAILURES, ROLLING
+from .scenarios import (
+    DISTURBANCES,
+    DRIFT,
+    EMPTY,
+    FIRST_RECORD,
+    IDLE,
+    IDLE_CPU,
+    IDLE_RESIDENT,
+    LONGEST_WAIT,
+    SATURATION,
+    SCENARIOS,
+    START,
+    STEAL,
+    TITLES,
+    Readings,
+)
 from .systems import SYSTEMS
 
-# Upper limits for each Corelog broker with GOAL_PARTITIONS replicas.
-GOALS = {IDLE_CPU: 5, IDLE_RESIDENT: 300}
+# Upper limits for each value of Corelog. Those of IDLE hold for GOAL_PARTITIONS replicas.
+GOALS = {(IDLE, IDLE_CPU): 5, (IDLE, IDLE_RESIDENT): 300, (EMPTY, IDLE_RESIDENT): 60} | {
+    (SATURATION, metric): 0 for metric in DISTURBANCES}
 GOAL_PARTITIONS = 10_000
+# Upper limits for Corelog ÷ Kafka.
+RATIO_GOALS = {(name, LONGEST_WAIT): failure.goal for name, failure in FAILURES.items()} | {
+    (ROLLING, LONGEST_WAIT): 1, (START, FIRST_RECORD): 0.1}
 
 
 @dataclass(frozen=True)
@@ -27,34 +47,38 @@ def cell(rounds: dict[int, list[float]]) -> str:
     return "; ".join(" / ".join(map(number, values)) for values in rounds.values())
 
 
-def ratio(corelog: dict[int, list[float]], kafka: dict[int, list[float]]) -> str:
+def ratio(corelog: dict[int, list[float]], kafka: dict[int, list[float]]) -> float | None:
     """The median over the rounds that measured both systems."""
     ratios = [fmean(corelog[n]) / fmean(kafka[n]) for n in corelog if any(kafka.get(n, []))]
-    return number(median(ratios)) if ratios else ""
+    return median(ratios) if ratios else None
 
 
-def goal(metric: str, corelog: dict[int, list[float]]) -> str:
-    if metric not in GOALS or not corelog:
+def goal(row: tuple[str, str], corelog: dict[int, list[float]], quotient: float | None) -> str:
+    if row in GOALS and corelog:
+        limit, is_met = f"{GOALS[row]}", median(map(max, corelog.values())) <= GOALS[row]
+    elif row in RATIO_GOALS and quotient is not None:
+        limit, is_met = f"{RATIO_GOALS[row]} ×", quotient <= RATIO_GOALS[row]
+    else:
         return ""
-    is_met = median(map(max, corelog.values())) <= GOALS[metric]
-    return f"{GOALS[metric]}: {'met' if is_met else '**missed**'}"
+    return f"{limit}: {'met' if is_met else '**missed**'}"
 
 
 def table(results: list[Result], idle_partitions: int) -> str:
     lines = ["| Workload | Corelog | Kafka | Corelog ÷ Kafka | Goal |", "|---|---|---|---|---|"]
     for scenario in SCENARIOS:
         own = [result for result in results if result.scenario == scenario]
-        title = (f"{idle_partitions:,} idle partitions" if scenario == IDLE
-                 else LOADS[scenario].title)
+        title = TITLES.get(scenario, f"{idle_partitions:,} idle partitions")
+        has_goals = scenario != IDLE or idle_partitions == GOAL_PARTITIONS
         metrics = dict.fromkeys(metric for result in own for metric in result.readings)
         for row, metric in enumerate(metrics):
             corelog, kafka = (
                 {result.round: result.readings[metric] for result in own
                  if result.system == system and metric in result.readings}
                 for system in SYSTEMS)
+            quotient = None if metric in (STEAL, DRIFT) else ratio(corelog, kafka)
             cells = [
                 f"… {metric}" if row else f"{title}, {metric}", cell(corelog), cell(kafka),
-                "" if metric in (STEAL, DRIFT) else ratio(corelog, kafka),
-                goal(metric, corelog) if idle_partitions == GOAL_PARTITIONS else ""]
+                "" if quotient is None else number(quotient),
+                goal((scenario, metric), corelog, quotient) if has_goals else ""]
             lines.append(f"| {' | '.join(cells)} |")
     return "\n".join(lines)
