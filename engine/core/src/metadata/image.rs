@@ -127,6 +127,11 @@ impl Image {
         self.ids.iter().filter_map(|(_, id)| self.topic_by_id(*id))
     }
 
+    /// All topics, by ascending id. Faster than [`Image::topics`], which looks each one up.
+    pub fn topics_by_id(&self) -> impl Iterator<Item = &Topic> {
+        self.by_id.iter().map(Arc::as_ref)
+    }
+
     /// The topic with the next higher id, or with `None` the lowest.
     #[must_use]
     pub fn topic_after(&self, id: Option<TopicId>) -> Option<&Arc<Topic>> {

@@ -82,9 +82,10 @@ impl<'a> Draft<'a> {
         self.notices.push(notice);
     }
 
-    /// Counts a leader that may lack acknowledged records.
-    pub fn count_unclean_election(&mut self) {
+    /// Counts a leader that may lack acknowledged records. Returns this decision's count.
+    pub fn count_unclean_election(&mut self) -> u64 {
         self.unclean_elections += 1;
+        self.unclean_elections
     }
 
     /// Ends the decision.

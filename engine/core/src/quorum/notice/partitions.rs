@@ -1,0 +1,109 @@
+//! Changes of partitions that an operator should know of.
+
+use std::fmt;
+use std::sync::Arc;
+
+use crate::id::PartitionIndex;
+use crate::metadata::record::BrokerId;
+use crate::quorum::notice::Severity;
+
+/// One line of the log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PartitionNotice {
+    /// The summary of a decision.
+    Changed {
+        /// Its cause.
+        cause: ChangeCause,
+        /// The partitions that it changed.
+        partitions: usize,
+        /// Those of them with a new leader.
+        elected: usize,
+        /// Those of them that have lost their leader and got no other.
+        offline: usize,
+    },
+    /// A replica outside the ISR and the ELR was chosen as the leader.
+    UncleanElection {
+        /// The topic.
+        topic: Arc<str>,
+        /// The partition.
+        index: PartitionIndex,
+        /// The replica.
+        leader: BrokerId,
+    },
+    /// The decision has more unclean elections than are logged.
+    MoreUncleanElections,
+}
+
+/// Why partitions were changed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ChangeCause {
+    /// This broker was fenced, shuts down, has restarted or was unregistered.
+    Departure(BrokerId),
+    /// Directories of this broker have failed.
+    FailedDirectories(BrokerId),
+    /// Partitions had no leader.
+    Offline,
+    /// Leaders were drained, or were not the preferred replicas.
+    Balance,
+    /// An ElectLeaders request.
+    Election,
+    /// An AlterPartitionReassignments request.
+    Reassignment,
+}
+
+impl PartitionNotice {
+    /// How serious it is.
+    #[must_use]
+    pub fn severity(&self) -> Severity {
+        match self {
+            PartitionNotice::Changed { offline: 0, .. } => Severity::Info,
+            PartitionNotice::Changed { .. } => Severity::Warning,
+            PartitionNotice::UncleanElection { .. } | PartitionNotice::MoreUncleanElections => {
+                Severity::Error
+            }
+        }
+    }
+}
+
+impl fmt::Display for PartitionNotice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            PartitionNotice::Changed { cause, partitions, elected, offline } => {
+                write!(
+                    f,
+                    "{cause}: changed {partitions} partition(s), {elected} with a new leader"
+                )?;
+                if *offline > 0 {
+                    write!(f, ", {offline} offline until an eligible replica returns")?;
+                }
+                Ok(())
+            }
+            PartitionNotice::UncleanElection { topic, index, leader } => write!(
+                f,
+                "unclean election of broker {} for {topic}-{}: it was in neither the ISR nor the \
+                 ELR, so acknowledged records may be lost",
+                leader.0, index.0
+            ),
+            PartitionNotice::MoreUncleanElections => write!(
+                f,
+                "further unclean elections of this decision are counted but not logged; \
+                 `corelog metadata dump` shows the partitions"
+            ),
+        }
+    }
+}
+
+impl fmt::Display for ChangeCause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ChangeCause::Departure(broker) => write!(f, "broker {} leaves its ISRs", broker.0),
+            ChangeCause::FailedDirectories(broker) => {
+                write!(f, "directories of broker {} have failed", broker.0)
+            }
+            ChangeCause::Offline => write!(f, "election for offline partitions"),
+            ChangeCause::Balance => write!(f, "leader balance"),
+            ChangeCause::Election => write!(f, "requested election"),
+            ChangeCause::Reassignment => write!(f, "requested reassignment"),
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! What registrations and configs say about a broker's fitness for replicas and leaderships.
+
+use std::collections::BTreeSet;
+
+use crate::metadata::Image;
+use crate::metadata::image::RegisteredBroker;
+use crate::metadata::record::{BrokerId, DirectoryId};
+use crate::placement::{MIGRATING, UNASSIGNED};
+use crate::quorum::settings::DRAINED_NODES;
+
+/// Kafka's reserved id for a replica in an unknown offline directory.
+const LOST: DirectoryId = DirectoryId(2u128.to_be_bytes());
+
+/// The nodes that lead, and get new replicas, only where no other broker can.
+#[must_use]
+pub fn drained_nodes(image: &Image) -> BTreeSet<BrokerId> {
+    let configs = image.broker_configs(None);
+    let ids = configs.get(DRAINED_NODES).into_iter().flat_map(|list| list.split(','));
+    ids.filter_map(|id| id.trim().parse().ok().map(BrokerId)).collect()
+}
+
+/// The directory of a new replica. A broker with several chooses one and reports it.
+#[must_use]
+pub fn default_directory(image: &Image, broker: BrokerId) -> DirectoryId {
+    match image.broker(broker).map(|broker| &broker.directories[..]) {
+        Some([]) => MIGRATING,
+        Some([only]) => *only,
+        _ => UNASSIGNED,
+    }
+}
+
+/// Whether all directories of a broker are cordoned (KIP-1066).
+#[must_use]
+pub fn is_cordoned(broker: &RegisteredBroker) -> bool {
+    let cordoned = broker.cordoned_directories.as_deref().unwrap_or_default();
+    !broker.directories.is_empty() && broker.directories.iter().all(|id| cordoned.contains(id))
+}
+
+/// Checks the replicas that an operator names for a partition.
+///
+/// # Errors
+///
+/// The message for INVALID_REPLICA_ASSIGNMENT.
+pub fn check_assignment(image: &Image, replicas: &[BrokerId]) -> Result<(), String> {
+    if replicas.is_empty() {
+        return Err("The assignment has no replicas.".to_owned());
+    }
+    let mut seen = BTreeSet::new();
+    for id in replicas {
+        let fault = match image.broker(*id) {
+            None => ", which is not registered",
+            Some(broker) if is_cordoned(broker) => ", whose log directories are all cordoned",
+            Some(_) if !seen.insert(id) => " more than once",
+            Some(_) => continue,
+        };
+        return Err(format!("The assignment names broker {}{fault}.", id.0));
+    }
+    Ok(())
+}
+
+/// Whether a replica in this directory is online, as far as the controller knows (KIP-858).
+pub(super) fn is_online(broker: &RegisteredBroker, directory: DirectoryId) -> bool {
+    match directory {
+        MIGRATING | UNASSIGNED => true,
+        LOST => false,
+        _ => broker.directories.is_empty() || broker.directories.contains(&directory),
+    }
+}
+
+/// Whether a broker is registered, unfenced and not shutting down.
+pub(super) fn is_active(image: &Image, broker: BrokerId) -> bool {
+    image.broker(broker).is_some_and(RegisteredBroker::is_active)
+}

@@ -1,0 +1,46 @@
+//! A broker, or some of its directories, leaves its partitions.
+
+use crate::metadata::Image;
+use crate::metadata::record::{BrokerId, DirectoryId};
+use crate::quorum::draft::Draft;
+use crate::quorum::notice::ChangeCause;
+use crate::quorum::partitions::planner::{Partition, Planner};
+use crate::quorum::partitions::writer::write_all;
+
+/// Why a broker leaves its partitions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Departure {
+    /// It is fenced, or shuts down, or has restarted without losing a record.
+    Clean,
+    /// It may have lost records, or is unregistered, so it leaves the ELRs too.
+    Unclean,
+}
+
+/// Takes a broker out of its ISRs and moves its leaderships, whatever its registration says.
+pub fn remove_broker(draft: &mut Draft<'_>, broker: BrokerId, departure: Departure) {
+    let (planner, is_unclean) = (Planner::new(draft), departure == Departure::Unclean);
+    let affected = Partition::all(planner.image).filter(|Partition { state, .. }| {
+        state.isr.contains(&broker) || is_unclean && state.eligible_leaders.contains(&broker)
+    });
+    let plans = affected.filter_map(|one| planner.plan_removal(&one, broker, is_unclean)).collect();
+    write_all(draft, ChangeCause::Departure(broker), plans);
+}
+
+/// Takes a broker out of the ISRs of its replicas in directories that have failed.
+pub fn remove_directories(draft: &mut Draft<'_>, broker: BrokerId, failed: &[DirectoryId]) {
+    let planner = Planner::new(draft);
+    let has_failed = |(id, directory): (BrokerId, Option<DirectoryId>)| {
+        id == broker && directory.is_some_and(|directory| failed.contains(&directory))
+    };
+    let affected = Partition::all(planner.image).filter(|one| {
+        one.state.isr.contains(&broker) && one.topic.replicas(one.index).any(has_failed)
+    });
+    let plans = affected.filter_map(|one| planner.plan_removal(&one, broker, false)).collect();
+    write_all(draft, ChangeCause::FailedDirectories(broker), plans);
+}
+
+/// Whether a broker leads any partition.
+#[must_use]
+pub fn has_leaderships(image: &Image, broker: BrokerId) -> bool {
+    Partition::all(image).any(|one| one.state.leader == broker)
+}

@@ -1,0 +1,202 @@
+//! Plans the change of a partition: gives the builder its inputs from the image, and adds three
+//! rules that Kafka does not have.
+//!
+//! - A drained node leads only if no other replica can be elected as cleanly.
+//! - A sole replica can always be elected.
+//! - The ELR holds only replicas.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use crate::id::{PartitionIndex, TopicPartition};
+use crate::io::peer::PeerError;
+use crate::metadata::image::{Configs, PartitionState};
+use crate::metadata::record::BrokerId;
+use crate::metadata::{Image, Topic};
+use crate::placement::MIGRATING;
+use crate::quorum::draft::Draft;
+use crate::quorum::partitions::ELR_VERSION;
+use crate::quorum::partitions::brokers::{default_directory, drained_nodes, is_online};
+use crate::quorum::partitions::builder::{Built, ChangeBuilder, ElectionKind, Target, without};
+use crate::quorum::request::{ControllerError, Refused};
+use crate::quorum::settings::ControllerSettings;
+
+const MIN_ISR: &str = "min.insync.replicas";
+const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
+
+/// A partition of the image.
+#[derive(Clone, Copy)]
+pub(super) struct Partition<'a> {
+    pub(super) topic: &'a Topic,
+    pub(super) index: PartitionIndex,
+    pub(super) state: PartitionState<'a>,
+}
+
+impl<'a> Partition<'a> {
+    /// Looks a partition up for a broker's request.
+    pub(super) fn get(image: &'a Image, id: TopicPartition) -> Result<Partition<'a>, PeerError> {
+        let topic = image.topic_by_id(id.topic).ok_or(PeerError::UnknownTopicId)?;
+        let state = topic.partition(id.index).ok_or(PeerError::UnknownTopicOrPartition)?;
+        Ok(Partition { topic, index: id.index, state })
+    }
+
+    /// Looks a partition up for an operator's request, which has named its topic.
+    pub(super) fn named(image: &'a Image, id: TopicPartition) -> Result<Partition<'a>, Refused> {
+        let unknown = ControllerError::Peer(PeerError::UnknownTopicOrPartition);
+        Partition::get(image, id)
+            .map_err(|_| Refused::new(unknown, "The topic or partition does not exist."))
+    }
+
+    /// All partitions. The scan does not allocate.
+    pub(super) fn all(image: &'a Image) -> impl Iterator<Item = Partition<'a>> {
+        image.topics_by_id().flat_map(|topic| {
+            (0..topic.partitions).map(PartitionIndex).map(move |index| {
+                let state = topic.partition(index).expect("the index is below the count");
+                Partition { topic, index, state }
+            })
+        })
+    }
+
+    pub(super) fn id(&self) -> TopicPartition {
+        TopicPartition { topic: self.topic.id, index: self.index }
+    }
+
+    pub(super) fn is_offline(&self) -> bool {
+        self.state.leader == BrokerId::NONE
+    }
+}
+
+/// A change that is ready to be written.
+#[derive(Debug)]
+pub(super) struct Plan {
+    pub(super) built: Built,
+    pub(super) previous_leader: BrokerId,
+    /// The topic's name and the chosen replica, if the change may lose acknowledged records.
+    pub(super) unclean: Option<(Arc<str>, BrokerId)>,
+}
+
+/// The inputs that all partitions of a decision share.
+pub(super) struct Planner<'a> {
+    pub(super) image: &'a Image,
+    pub(super) drained: BTreeSet<BrokerId>,
+    settings: &'a ControllerSettings,
+    cluster_defaults: Configs,
+    has_elr: bool,
+}
+
+impl<'a> Planner<'a> {
+    pub(super) fn new(draft: &'a Draft<'_>) -> Planner<'a> {
+        let image = draft.image();
+        Planner {
+            image,
+            drained: drained_nodes(image),
+            settings: draft.settings(),
+            cluster_defaults: image.broker_configs(None),
+            has_elr: image.features().contains_key(ELR_VERSION),
+        }
+    }
+
+    /// The election that the topic's `unclean.leader.election.enable` allows.
+    pub(super) fn election(&self, topic: &Topic) -> ElectionKind {
+        let value = self.config(topic, UNCLEAN_ELECTION);
+        let is_allowed = value.map(|value| value.eq_ignore_ascii_case("true"));
+        match is_allowed.unwrap_or(self.settings.allows_unclean_election) {
+            true => ElectionKind::Unclean,
+            false => ElectionKind::Online,
+        }
+    }
+
+    /// The change towards a target; `None` if the partition stays as it is.
+    pub(super) fn plan(&self, partition: &Partition<'_>, target: Target<'_>) -> Option<Plan> {
+        self.plan_excluding(partition, target, None)
+    }
+
+    /// The change that takes a broker out of the ISR. `is_unclean` takes it out of the ELR too.
+    pub(super) fn plan_removal(
+        &self,
+        partition: &Partition<'_>,
+        broker: BrokerId,
+        is_unclean: bool,
+    ) -> Option<Plan> {
+        let target = Target {
+            election: self.election(partition.topic),
+            isr: &without(partition.state.isr, &[broker]),
+            unclean_shutdown: is_unclean.then_some(broker),
+            ..Target::of(&partition.state)
+        };
+        self.plan_excluding(partition, target, Some(broker))
+    }
+
+    fn plan_excluding(
+        &self,
+        partition: &Partition<'_>,
+        target: Target<'_>,
+        excluded: Option<BrokerId>,
+    ) -> Option<Plan> {
+        let Partition { topic, index, state } = *partition;
+        let target = Target { election: self.adjusted_election(&state, &target), ..target };
+        let directories = topic.replicas(index).map(|(_, id)| id.unwrap_or(MIGRATING));
+        let directories = Vec::from_iter(directories);
+        let is_acceptable = |id: BrokerId| {
+            let broker =
+                self.image.broker(id).filter(|one| one.is_active() && excluded != Some(id));
+            let replica = state.replicas.iter().position(|other| *other == id);
+            broker.zip(replica).is_some_and(|(broker, at)| is_online(broker, directories[at]))
+        };
+        let builder = ChangeBuilder {
+            partition: partition.id(),
+            state,
+            directories: &directories,
+            min_isr: self.min_isr(partition),
+            has_elr: self.has_elr,
+            is_acceptable: &is_acceptable,
+            default_directory: &|id| default_directory(self.image, id),
+        };
+        let mut built = builder.build(&target);
+        if self.drained.contains(&built.change.leader.unwrap_or(state.leader)) {
+            let is_acceptable = &|id| is_acceptable(id) && !self.drained.contains(&id);
+            let undrained = ChangeBuilder { is_acceptable, ..builder }.build(&target);
+            if undrained.leadership <= built.leadership {
+                built = undrained;
+            }
+        }
+        drop_removed_from_elr(&mut built, &state);
+        let unclean = built.change.leader.filter(|_| built.leadership.is_unclean());
+        let unclean = unclean.map(|leader| (topic.name.clone(), leader));
+        (!built.is_empty()).then_some(Plan { built, previous_leader: state.leader, unclean })
+    }
+
+    fn adjusted_election(&self, state: &PartitionState<'_>, target: &Target<'_>) -> ElectionKind {
+        match (target.election, target.replicas) {
+            // No other replica can have more records. Kafka elects it only as the last known
+            // leader, which it forgets when `min.insync.replicas` changes.
+            (_, [only]) if state.replicas == [*only] => ElectionKind::Unclean,
+            (ElectionKind::Preferred, [first, ..]) if self.drained.contains(first) => {
+                ElectionKind::Online
+            }
+            (election, _) => election,
+        }
+    }
+
+    /// The minimum that the partition's leader applies. Kafka's controller caps it by the replicas
+    /// of partition 0 instead.
+    fn min_isr(&self, partition: &Partition<'_>) -> usize {
+        let value = self.config(partition.topic, MIN_ISR).and_then(|value| value.parse().ok());
+        let min_isr = value.unwrap_or(self.settings.min_insync_replicas) as usize;
+        min_isr.min(partition.state.replicas.len()).max(1)
+    }
+
+    fn config<'t>(&'t self, topic: &'t Topic, name: &str) -> Option<&'t str> {
+        topic.configs.get(name).or_else(|| self.cluster_defaults.get(name)).map(|text| text.trim())
+    }
+}
+
+/// A removed replica deletes its log. Kafka leaves it in the ELR, where it blocks the election of
+/// the last known leader, and could be elected with a partial log after a later reassignment.
+fn drop_removed_from_elr(built: &mut Built, state: &PartitionState<'_>) {
+    let Some(change) = &mut built.change.replicas else { return };
+    let [_, Some(replicas), _, _, elr, _] = &mut change.lists else { return };
+    let mut kept = elr.take().unwrap_or_else(|| state.eligible_leaders.to_vec());
+    kept.retain(|id| replicas.contains(id));
+    *elr = (kept != state.eligible_leaders).then_some(kept);
+}

@@ -1,0 +1,60 @@
+//! Writes planned changes into the draft, and counts and logs them.
+
+use crate::metadata::Record;
+use crate::metadata::record::BrokerId;
+use crate::quorum::draft::Draft;
+use crate::quorum::notice::{ChangeCause, ControllerNotice, PartitionNotice};
+use crate::quorum::partitions::planner::Plan;
+
+/// The unclean elections of one decision that get a line each.
+pub(super) const LOGGED_UNCLEAN_ELECTIONS: u64 = if cfg!(test) { 2 } else { 20 };
+
+pub(super) fn write(draft: &mut Draft<'_>, plan: Plan) {
+    if let Some((topic, leader)) = plan.unclean {
+        let (count, index) = (draft.count_unclean_election(), plan.built.change.index);
+        if count <= LOGGED_UNCLEAN_ELECTIONS {
+            log(draft, PartitionNotice::UncleanElection { topic, index, leader });
+        } else if count == LOGGED_UNCLEAN_ELECTIONS + 1 {
+            log(draft, PartitionNotice::MoreUncleanElections);
+        }
+    }
+    draft.write(Record::PartitionChange(plan.built.change));
+}
+
+/// Writes changes of distinct partitions, and logs their summary.
+pub(super) fn write_all(draft: &mut Draft<'_>, cause: ChangeCause, plans: Vec<Plan>) {
+    let mut summary = Summary::default();
+    plans.into_iter().for_each(|plan| summary.write(draft, plan));
+    summary.log(draft, cause);
+}
+
+/// The counts of [`PartitionNotice::Changed`].
+#[derive(Default)]
+pub(super) struct Summary {
+    partitions: usize,
+    elected: usize,
+    offline: usize,
+}
+
+impl Summary {
+    pub(super) fn write(&mut self, draft: &mut Draft<'_>, plan: Plan) {
+        self.partitions += 1;
+        match plan.built.change.leader.filter(|leader| *leader != plan.previous_leader) {
+            Some(BrokerId::NONE) => self.offline += 1,
+            Some(_) => self.elected += 1,
+            None => {}
+        }
+        write(draft, plan);
+    }
+
+    pub(super) fn log(self, draft: &mut Draft<'_>, cause: ChangeCause) {
+        let Summary { partitions, elected, offline } = self;
+        if partitions > 0 {
+            log(draft, PartitionNotice::Changed { cause, partitions, elected, offline });
+        }
+    }
+}
+
+fn log(draft: &mut Draft<'_>, notice: PartitionNotice) {
+    draft.notice(ControllerNotice::Partitions(notice));
+}
