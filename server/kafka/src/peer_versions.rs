@@ -4,23 +4,34 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::{Arc, PoisonError, RwLock};
 
+use corelog_core::metadata::image::KRAFT_VERSION;
 use corelog_wire::api::ApiKey;
-use corelog_wire::messages::api_versions::ApiVersion;
+use corelog_wire::messages::api_versions::{ApiVersion, ApiVersionsResponse};
 
 /// A peer's response to ApiVersions.
 #[derive(Debug)]
-pub(crate) struct PeerVersions(BTreeMap<ApiKey, RangeInclusive<i16>>);
+pub(crate) struct PeerVersions {
+    apis: BTreeMap<ApiKey, RangeInclusive<i16>>,
+    /// The finalized level of `kraft.version`, which no metadata record has.
+    kraft_version: Option<i16>,
+}
 
 impl PeerVersions {
     pub(crate) fn new(rows: &[ApiVersion]) -> PeerVersions {
         let known = |row: &ApiVersion| {
             Some((ApiKey::from_i16(row.api_key)?, row.min_version..=row.max_version))
         };
-        PeerVersions(rows.iter().filter_map(known).collect())
+        PeerVersions { apis: rows.iter().filter_map(known).collect(), kraft_version: None }
+    }
+
+    pub(crate) fn of_response(response: &ApiVersionsResponse) -> PeerVersions {
+        let kraft = response.finalized_features.iter().find(|one| one.name == KRAFT_VERSION);
+        let kraft_version = kraft.map(|one| one.max_version_level).filter(|level| *level > 0);
+        PeerVersions { kraft_version, ..PeerVersions::new(&response.api_keys) }
     }
 
     pub(crate) fn of(&self, api: ApiKey) -> Option<&RangeInclusive<i16>> {
-        self.0.get(&api)
+        self.apis.get(&api)
     }
 
     /// Those of `ours` that the peer serves.
@@ -42,6 +53,11 @@ pub(crate) struct ControllerVersions(RwLock<Option<Arc<PeerVersions>>>);
 impl ControllerVersions {
     pub(crate) fn set(&self, versions: Arc<PeerVersions>) {
         *self.0.write().unwrap_or_else(PoisonError::into_inner) = Some(versions);
+    }
+
+    /// The controller's level of `kraft.version`, if it is known and above 0.
+    pub(crate) fn kraft_version(&self) -> Option<i16> {
+        self.0.read().unwrap_or_else(PoisonError::into_inner).as_ref()?.kraft_version
     }
 
     /// Those of `ours` that can be forwarded; all of them while no controller is known.

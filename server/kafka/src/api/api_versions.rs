@@ -4,8 +4,8 @@ use std::ops::RangeInclusive;
 use std::rc::Rc;
 
 use corelog_core::metadata::image::{
-    GROUP_VERSION, GROUP_VERSIONS, METADATA_VERSION, METADATA_VERSIONS, TRANSACTION_VERSION,
-    TRANSACTION_VERSIONS,
+    GROUP_VERSION, GROUP_VERSIONS, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSIONS,
+    TRANSACTION_VERSION, TRANSACTION_VERSIONS,
 };
 use corelog_core::metadata::registration::cluster_features;
 use corelog_drive::{Answer, Close, Response};
@@ -23,7 +23,7 @@ use crate::forwarding::{self, opaque};
 use crate::response::ResponseHeader;
 
 /// Clients of earlier versions fail on a feature whose lowest level is 0 (KAFKA-17011).
-const LEVEL_ZERO_FROM: i16 = 4;
+pub(crate) const LEVEL_ZERO_FROM: i16 = 4;
 
 impl Handler for ApiVersionsRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
@@ -47,7 +47,7 @@ impl Handler for ApiVersionsRequest {
 
 /// Kafka's rule for client software names and versions: letters, digits, `-` and `.`, with a letter
 /// or digit at both ends.
-fn is_software_name(text: &str) -> bool {
+pub(crate) fn is_software_name(text: &str) -> bool {
     let inner = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '.';
     let end = |c: Option<char>| c.is_some_and(|c| c.is_ascii_alphanumeric());
     text.chars().all(inner) && end(text.chars().next()) && end(text.chars().next_back())
@@ -94,21 +94,24 @@ fn answer(broker: &Broker) -> ApiVersionsResponse {
             supported(TRANSACTION_VERSION, &TRANSACTION_VERSIONS),
         ],
     };
-    let finalized = image.features().iter().map(|(name, level)| FinalizedFeatureKey {
-        name: Str::from(name.clone()),
-        max_version_level: *level,
-        min_version_level: *level,
-    });
+    let levels = image.features().iter().map(|(name, level)| finalized(name, *level));
+    let kraft = broker.controller_versions.kraft_version();
     ApiVersionsResponse {
         api_keys,
         supported_features,
         finalized_features_epoch: i64::try_from(image.version()).unwrap_or(i64::MAX),
-        finalized_features: finalized.collect(),
+        finalized_features: levels
+            .chain(kraft.map(|level| finalized(KRAFT_VERSION, level)))
+            .collect(),
         ..ApiVersionsResponse::default()
     }
 }
 
-fn supported(name: &'static str, levels: &RangeInclusive<i16>) -> SupportedFeatureKey {
+pub(crate) fn finalized(name: &str, level: i16) -> FinalizedFeatureKey {
+    FinalizedFeatureKey { name: name.into(), max_version_level: level, min_version_level: level }
+}
+
+pub(crate) fn supported(name: &'static str, levels: &RangeInclusive<i16>) -> SupportedFeatureKey {
     SupportedFeatureKey {
         name: Str::from_static(name),
         min_version: *levels.start(),

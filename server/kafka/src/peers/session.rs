@@ -111,7 +111,7 @@ impl Session {
             let why = format!("it refuses ApiVersions with {}", response.error_code.name());
             return Err(PeerFailure::Incompatible(why.into()));
         }
-        session.versions = Arc::new(PeerVersions::new(&response.api_keys));
+        session.versions = Arc::new(PeerVersions::of_response(&response));
         Ok(session)
     }
 
