@@ -8,8 +8,11 @@ use std::sync::Arc;
 use corelog_config::broker::Config;
 use corelog_core::id::Instant;
 use corelog_core::metadata::Image;
+use corelog_core::metadata::image::Address;
 use corelog_core::quorum::io::ConnectionId;
-use corelog_core::quorum::request::{Refused, Request, Response};
+use corelog_core::quorum::request::{ControllerStatus, Refused, Request, Response};
+use corelog_core::quorum::voters::Voter;
+use corelog_wire::error_code::ErrorCode;
 use corelog_wire::text::Str;
 
 use crate::limits::{Limit, LogLimit};
@@ -71,6 +74,36 @@ impl ControllerCall {
             other => unreachable!("a request for the image has the response {other:?}"),
         }
     }
+
+    /// This node's own view of the quorum.
+    pub(super) async fn status(&self) -> Result<Box<ControllerStatus>, ApiError> {
+        match self.ask(Request::Status).await? {
+            Response::Status(status) => Ok(status),
+            other => unreachable!("a request for the status has the response {other:?}"),
+        }
+    }
+
+    /// Refuses another cluster's id. A node that does not know its own is not the controller.
+    pub(super) fn check_cluster_id(&self, sent: Option<&str>) -> Result<(), ApiError> {
+        match (sent, self.quorum.cluster_id()) {
+            (Some(_), None) => Err(ErrorCode::NotController.into()),
+            (Some(sent), Some(own)) if *sent != *own => {
+                let why = format!(
+                    "The request has the cluster id {sent:?}, and this cluster's is {own}; check \
+                     the sender's controller addresses and data directories."
+                );
+                Err(ApiError::new(ErrorCode::InconsistentClusterId, why))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// A voter's address on the listener of this request, or else its first.
+    pub(super) fn address_of<'a>(&self, voter: &'a Voter) -> Option<&'a Address> {
+        let same =
+            voter.endpoints.iter().find(|(name, _)| name.eq_ignore_ascii_case(&self.listener));
+        same.or(voter.endpoints.first()).map(|(_, address)| address)
+    }
 }
 
 /// Answers the requests of one API on a controller listener.
@@ -84,4 +117,9 @@ pub(super) trait ControllerHandler: corelog_wire::api::Request {
 
     /// The response that refuses the whole request.
     fn refusal(self, error: ApiError) -> Self::Response;
+
+    /// Whether a response of [`answer`](Self::answer) says that this is not the active controller.
+    fn is_redirect(_: &Self::Response) -> bool {
+        false
+    }
 }

@@ -1,8 +1,23 @@
 //! Answers Kafka's requests on a controller listener, on any executor.
-#![allow(unused_variables, dead_code)]
+//!
+//! ```text
+//! frame → header → (envelope → header →) decode → limit → handler → controller → response
+//! ```
 
 mod admin;
+mod api_versions;
+mod brokers;
 mod call;
+mod describe;
+mod dispatch;
+mod endpoints;
+mod envelope;
+mod fetch;
+mod refusal_log;
+mod replicas;
+#[cfg(test)]
+pub(crate) mod tests;
+mod voters;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -10,17 +25,37 @@ use std::sync::Arc;
 use bytes::Bytes;
 use corelog_config::broker::Config;
 use corelog_core::quorum::io::ConnectionId;
+use corelog_wire::api::ApiKey;
+use corelog_wire::header::{HeaderError, RequestHeader};
+use corelog_wire::reader::Reader;
 
+use call::ControllerCall;
 pub use call::{Pending, Quorum};
+use dispatch::{Exchange, dispatch, encode};
+use refusal_log::RefusalLog;
+
+use crate::quotas::controller::ControllerLimits;
 
 /// The Kafka front of a controller.
-pub struct ControllerService {}
+pub struct ControllerService {
+    config: Arc<Config>,
+    listeners: Vec<Arc<str>>,
+    quorum: Arc<dyn Quorum>,
+    limits: Arc<ControllerLimits>,
+    log: RefusalLog,
+}
 
 impl ControllerService {
     /// A front whose controller listeners have these names.
     #[must_use]
     pub fn new(config: Arc<Config>, listeners: Vec<Arc<str>>, quorum: Arc<dyn Quorum>) -> Self {
-        ControllerService {}
+        ControllerService {
+            config,
+            listeners,
+            quorum,
+            limits: Arc::default(),
+            log: RefusalLog::default(),
+        }
     }
 
     /// The response to a request on the listener at this position. Neither frame has its length.
@@ -34,6 +69,40 @@ impl ControllerService {
         listener: usize,
         frame: Bytes,
     ) -> Result<Bytes, String> {
-        unimplemented!()
+        let mut body = Reader::new(frame);
+        let header = match RequestHeader::decode_for_controller(&mut body) {
+            Ok(header) => header,
+            Err(error) => return refuse_header(error),
+        };
+        let call = ControllerCall {
+            config: self.config.clone(),
+            quorum: self.quorum.clone(),
+            connection,
+            listener: self.listeners[listener].clone(),
+            version: header.version,
+            client_id: header.client_id,
+            peer,
+            is_forwarded: false,
+            limits: self.limits.clone(),
+        };
+        let correlation_id = header.correlation_id;
+        let exchange = Exchange { call, correlation_id, log: &self.log };
+        let answer = dispatch(header.api, body, exchange).await;
+        answer.map(|answer| answer.frame).map_err(|failure| failure.to_string())
+    }
+}
+
+/// As in Kafka, only an unknown version of ApiVersions gets a response.
+fn refuse_header(error: HeaderError) -> Result<Bytes, String> {
+    match error {
+        HeaderError::NotServed { api: ApiKey::ApiVersions, correlation_id, .. } => {
+            encode(0, correlation_id, &api_versions::unsupported()).map_err(|why| why.to_string())
+        }
+        HeaderError::NotServed { api, .. }
+            if api.served().is_some() && api.served_by_controller().is_none() =>
+        {
+            Err(format!("a controller does not serve {api}; give the client a broker's address"))
+        }
+        error => Err(error.to_string()),
     }
 }

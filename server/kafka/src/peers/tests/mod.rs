@@ -2,6 +2,7 @@
 
 mod controller;
 mod fetches;
+mod own_controller;
 mod session;
 mod transactions;
 

@@ -1,0 +1,172 @@
+//! DescribeQuorum, and DescribeCluster for controllers (KIP-919).
+
+use corelog_core::metadata::name::CLUSTER_METADATA;
+use corelog_core::quorum::request::{
+    Leader, QuorumDescription, ReplicaProgress, Request, Response,
+};
+use corelog_core::quorum::voters::Voter;
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::describe_cluster::{
+    DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse,
+};
+use corelog_wire::messages::describe_quorum::{
+    DescribeQuorumRequest, DescribeQuorumResponse, Listener, Node, PartitionResponse, ReplicaState,
+    TopicRequest, TopicResponse,
+};
+use corelog_wire::text::Str;
+use corelog_wire::uuid::Uuid;
+
+use crate::authorized_operations;
+use crate::controller::call::{ControllerCall, ControllerHandler};
+use crate::translate::ApiError;
+
+/// Kafka's `EndpointType`.
+const BROKERS: i8 = 1;
+const CONTROLLERS: i8 = 2;
+
+impl ControllerHandler for DescribeQuorumRequest {
+    async fn answer(&self, call: &ControllerCall) -> Result<DescribeQuorumResponse, ApiError> {
+        let is_metadata = matches!(&self.topics[..], [topic] if topic.topic_name == CLUSTER_METADATA
+            && matches!(&topic.partitions[..], [part] if part.partition_index == 0));
+        if !is_metadata {
+            let topics = self.topics.iter().map(unknown).collect();
+            return Ok(DescribeQuorumResponse { topics, ..Default::default() });
+        }
+        match call.ask(Request::DescribeQuorum).await {
+            Ok(Response::DescribeQuorum(quorum)) => Ok(described(&quorum)),
+            Ok(other) => unreachable!("DescribeQuorum has the response {other:?}"),
+            Err(error) if error.code == ErrorCode::NotController => {
+                Ok(not_leader(Some(&call.status().await?.leader)))
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    fn refusal(self, error: ApiError) -> DescribeQuorumResponse {
+        match error.code {
+            ErrorCode::NotController => not_leader(None),
+            error_code => DescribeQuorumResponse {
+                error_code,
+                error_message: error.message,
+                ..Default::default()
+            },
+        }
+    }
+
+    fn is_redirect(response: &DescribeQuorumResponse) -> bool {
+        let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+        partitions.any(|part| part.error_code == ErrorCode::NotLeaderOrFollower)
+    }
+}
+
+fn unknown(topic: &TopicRequest) -> TopicResponse {
+    let partitions = topic.partitions.iter().map(|part| PartitionResponse {
+        partition_index: part.partition_index,
+        error_code: ErrorCode::UnknownTopicOrPartition,
+        error_message: Some(Str::from_static("Only __cluster_metadata-0 has a quorum.")),
+        ..Default::default()
+    });
+    TopicResponse { topic_name: topic.topic_name.clone(), partitions: partitions.collect() }
+}
+
+fn described(quorum: &QuorumDescription) -> DescribeQuorumResponse {
+    let part = PartitionResponse {
+        leader_id: quorum.leader.0,
+        leader_epoch: quorum.epoch.0,
+        high_watermark: quorum.high_watermark.0,
+        current_voters: quorum.voters.iter().map(|(_, progress)| replica(progress)).collect(),
+        observers: quorum.observers.iter().map(replica).collect(),
+        ..Default::default()
+    };
+    of_metadata(part, quorum.voters.iter().map(|(voter, _)| voter))
+}
+
+/// Unlike Kafka's, it names the leader, if this node knows one.
+fn not_leader(leader: Option<&Leader>) -> DescribeQuorumResponse {
+    let voter = leader.and_then(|leader| leader.voter.as_ref());
+    let why = "This controller does not lead the quorum; ask the leader.";
+    let part = PartitionResponse {
+        error_code: ErrorCode::NotLeaderOrFollower,
+        error_message: Some(Str::from_static(why)),
+        leader_id: voter.map_or(-1, |voter| voter.id.node.0),
+        leader_epoch: leader.map_or(-1, |leader| leader.epoch.0),
+        high_watermark: -1,
+        ..Default::default()
+    };
+    of_metadata(part, voter.into_iter())
+}
+
+fn of_metadata<'a>(
+    part: PartitionResponse,
+    voters: impl Iterator<Item = &'a Voter>,
+) -> DescribeQuorumResponse {
+    let topic_name = Str::from_static(CLUSTER_METADATA);
+    let topics = vec![TopicResponse { topic_name, partitions: vec![part] }];
+    DescribeQuorumResponse { topics, nodes: voters.map(node).collect(), ..Default::default() }
+}
+
+fn replica(progress: &ReplicaProgress) -> ReplicaState {
+    ReplicaState {
+        replica_id: progress.id.node.0,
+        replica_directory_id: Uuid(progress.id.directory.0),
+        log_end_offset: progress.end.0,
+        last_fetch_timestamp: progress.last_contact.0,
+        last_caught_up_timestamp: progress.last_caught_up.0,
+    }
+}
+
+fn node(voter: &Voter) -> Node {
+    let listeners = voter.endpoints.iter().map(|(name, address)| Listener {
+        name: Str::from(&**name),
+        host: Str::from(&*address.host),
+        port: address.port,
+    });
+    Node { node_id: voter.id.node.0, listeners: listeners.collect() }
+}
+
+impl ControllerHandler for DescribeClusterRequest {
+    async fn answer(&self, call: &ControllerCall) -> Result<DescribeClusterResponse, ApiError> {
+        let Some(cluster_id) = call.quorum.cluster_id() else {
+            let why = "This controller has not joined a quorum yet; start the other voters.";
+            return Err(ApiError::new(ErrorCode::UnsupportedVersion, why));
+        };
+        if self.endpoint_type != CONTROLLERS {
+            let code = match (call.version, self.endpoint_type) {
+                (0, _) => ErrorCode::InvalidRequest,
+                (_, BROKERS) => ErrorCode::MismatchedEndpointType,
+                _ => ErrorCode::UnsupportedEndpointType,
+            };
+            let why = "This is a controller; ask with endpoint type 2, or ask a broker.";
+            return Err(ApiError::new(code, why));
+        }
+        let status = call.status().await?;
+        // A node that is no voter may know only the leader.
+        let leader = status.leader.voter.as_ref();
+        let is_listed = |leader: &Voter| status.voters.iter().any(|v| v.id.node == leader.id.node);
+        let voters = status.voters.iter().chain(leader.filter(|leader| !is_listed(leader)));
+        let nodes = voters.filter_map(|voter| {
+            call.address_of(voter).map(|address| DescribeClusterBroker {
+                broker_id: voter.id.node.0,
+                host: Str::from(&*address.host),
+                port: address.port.into(),
+                ..Default::default()
+            })
+        });
+        Ok(DescribeClusterResponse {
+            endpoint_type: CONTROLLERS,
+            cluster_id: Str::from(&*cluster_id),
+            controller_id: leader.map_or(-1, |voter| voter.id.node.0),
+            brokers: nodes.collect(),
+            cluster_authorized_operations: authorized_operations::of(
+                self.include_cluster_authorized_operations,
+                authorized_operations::CLUSTER,
+            ),
+            ..Default::default()
+        })
+    }
+
+    fn refusal(self, error: ApiError) -> DescribeClusterResponse {
+        let ApiError { code: error_code, message: error_message } = error;
+        DescribeClusterResponse { error_code, error_message, ..Default::default() }
+    }
+}

@@ -1,0 +1,93 @@
+//! Envelope: a client's request that a broker has forwarded (KIP-590). There is no authorizer, so
+//! the client's principal is not read.
+
+use bytes::Bytes;
+use corelog_wire::api::ApiKey;
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::header::{HeaderError, RequestHeader};
+use corelog_wire::messages::envelope::{EnvelopeRequest, EnvelopeResponse};
+use corelog_wire::reader::Reader;
+
+use crate::controller::dispatch::{
+    Answer, Answering, Dispatch, Exchange, Failure, decode, dispatch, encode,
+};
+use crate::translate::ApiError;
+
+/// The APIs that Kafka's brokers forward.
+const FORWARDABLE: &[ApiKey] = &[
+    ApiKey::CreateTopics,
+    ApiKey::DeleteTopics,
+    ApiKey::CreateAcls,
+    ApiKey::DeleteAcls,
+    ApiKey::AlterConfigs,
+    ApiKey::CreatePartitions,
+    ApiKey::CreateDelegationToken,
+    ApiKey::RenewDelegationToken,
+    ApiKey::ExpireDelegationToken,
+    ApiKey::ElectLeaders,
+    ApiKey::IncrementalAlterConfigs,
+    ApiKey::AlterPartitionReassignments,
+    ApiKey::ListPartitionReassignments,
+    ApiKey::AlterClientQuotas,
+    ApiKey::AlterUserScramCredentials,
+    ApiKey::DescribeQuorum,
+    ApiKey::UpdateFeatures,
+    ApiKey::UnregisterBroker,
+    ApiKey::AllocateProducerIds,
+    ApiKey::AddRaftVoter,
+    ApiKey::RemoveRaftVoter,
+];
+
+impl Dispatch for EnvelopeRequest {
+    fn dispatch(mut body: Reader, exchange: Exchange<'_>) -> Answering<'_> {
+        Box::pin(async move {
+            let (version, correlation_id) = (exchange.call.version, exchange.correlation_id);
+            let (peer, log, now) = (exchange.call.peer, exchange.log, exchange.call.quorum.now());
+            let envelope: EnvelopeRequest = decode(&mut body, version)?;
+            let (response_data, error_code) = match answer_inner(envelope, exchange).await {
+                Ok(frame) => (Some(frame), ErrorCode::None),
+                Err(error) if error.code == ErrorCode::NotController => (None, error.code),
+                Err(error) => {
+                    log.note(now, ApiKey::Envelope, peer, &error);
+                    (None, error.code)
+                }
+            };
+            let response = EnvelopeResponse { response_data, error_code };
+            Ok(Answer { frame: encode(version, correlation_id, &response)?, is_redirect: false })
+        })
+    }
+}
+
+/// The response for the client, or the envelope's own error. On NOT_CONTROLLER the broker retries,
+/// and on UNSUPPORTED_VERSION it closes the client's connection.
+async fn answer_inner(
+    envelope: EnvelopeRequest,
+    mut exchange: Exchange<'_>,
+) -> Result<Bytes, ApiError> {
+    let address = envelope.client_host_address.len();
+    if address != 4 && address != 16 {
+        let why = format!("The client's address has {address} bytes.");
+        return Err(ApiError::new(ErrorCode::InvalidRequest, why));
+    }
+    let mut body = Reader::new(envelope.request_data);
+    let header = match RequestHeader::decode_for_controller(&mut body) {
+        Ok(RequestHeader { api, .. }) | Err(HeaderError::NotServed { api, .. })
+            if !FORWARDABLE.contains(&api) =>
+        {
+            let why = format!("{api} cannot be forwarded.");
+            return Err(ApiError::new(ErrorCode::InvalidRequest, why));
+        }
+        Ok(header) => header,
+        Err(error) => return Err(ApiError::new(ErrorCode::UnsupportedVersion, error.to_string())),
+    };
+    exchange.correlation_id = header.correlation_id;
+    exchange.call.version = header.version;
+    exchange.call.client_id = header.client_id;
+    exchange.call.is_forwarded = true;
+    match dispatch(header.api, body, exchange).await {
+        Ok(Answer { is_redirect: true, .. }) => Err(ErrorCode::NotController.into()),
+        Ok(Answer { frame, .. }) => Ok(frame),
+        Err(Failure::Request(why)) => Err(ApiError::new(ErrorCode::UnsupportedVersion, why)),
+        Err(failure) => Err(ApiError::new(ErrorCode::UnknownServerError, failure.to_string())),
+    }
+}
