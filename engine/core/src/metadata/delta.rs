@@ -110,6 +110,9 @@ impl Delta {
 
     fn add_topic(&mut self, old: Option<&Arc<Topic>>, new: &Topic, has_new_defaults: bool) {
         let before = old.map_or(0, |old| old.partitions);
+        // A quorum that was recovered from a survivor may lack the last partitions.
+        self.add(new.id, new.partitions..before, Fate::Removed);
+        let before = before.min(new.partitions);
         for index in (0..before).map(PartitionIndex) {
             if old.is_some_and(|old| !old.replicas(index).eq(new.replicas(index))) {
                 self.add(new.id, index.0..index.0 + 1, Fate::Moved(new.configs.clone()));
@@ -126,7 +129,7 @@ impl Delta {
 
     /// Neighbours share one change: a start elects the leaders of all partitions.
     fn add_states(&mut self, old: &Topic, new: &Topic) {
-        for index in (0..old.partitions).map(PartitionIndex) {
+        for index in (0..old.partitions.min(new.partitions)).map(PartitionIndex) {
             let fate = match old.epochs(index).leader == new.epochs(index).leader {
                 false => Fate::Elected,
                 true if old.partition(index) != new.partition(index) => Fate::Altered,
