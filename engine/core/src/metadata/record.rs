@@ -205,6 +205,11 @@ impl ConfigResource {
 }
 
 impl Record {
+    /// A record of a type without a variant of its own. `fields` are in the order of the table.
+    pub(crate) fn of_type(name: &str, fields: Fields) -> Record {
+        Record::Other(AnyRecord::new(name, fields))
+    }
+
     /// The record's value in the log. Strings must not be longer than [`MAX_STRING`].
     #[must_use]
     pub fn encode(&self) -> Bytes {

@@ -43,6 +43,11 @@ impl Snapshot {
     /// They would not be read as the same image: a mistake in this program, found before the log is
     /// given up for them.
     pub fn encode(&self) -> Result<Bytes, String> {
+        self.encode_with(&[])
+    }
+
+    /// The same, with these keys and values of control records in the header's batch.
+    pub(crate) fn encode_with(&self, controls: &[([u8; 4], Bytes)]) -> Result<Bytes, String> {
         let (mut file, mut next) = (BytesMut::new(), Offset::ZERO);
         let mut write = |batch: BatchBuilder| {
             let count = batch.count() as i64;
@@ -50,7 +55,11 @@ impl Snapshot {
             next = next.plus(count);
             batch.map(|batch| file.put(batch)).map_err(|error| error.to_string())
         };
-        write(self.control(HEADER, &header(self.timestamp)))?;
+        let mut first = self.control(HEADER, &header(self.timestamp));
+        for (key, value) in controls {
+            first.append(NewRecord { key: Some(key), ..self.record(value) });
+        }
+        write(first)?;
         let mut batch = BatchBuilder::new(Codec::None);
         for record in self.image.records() {
             batch.append(self.record(&record.encode()));

@@ -7,16 +7,18 @@
 //! - [`draft`]: the records of one decision, and the image after them
 //! - [`partitions`]: leaders, ISRs and reassignments
 //! - [`admin`]: topics and their placement, configs, quotas and features
+//! - `records`: the records about brokers and controllers; `control`: those about the quorum
 //! - [`seed`]: the snapshot with which a quorum begins
 //! - [`machine`]: activation, sessions, commits and the log for observers
-#![allow(unused_variables, dead_code)]
 
 pub mod admin;
+mod control;
 pub mod draft;
 pub mod io;
 pub mod machine;
 pub mod notice;
 pub mod partitions;
+mod records;
 pub mod request;
 pub mod seed;
 pub mod settings;

@@ -1,13 +1,29 @@
 //! The snapshots of a quorum, and the one with which it begins.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 
 use crate::file::SnapshotId;
-use crate::id::{LeaderEpoch, Timestamp};
-use crate::metadata::Image;
+use crate::id::{BrokerEpoch, LeaderEpoch, Offset, ProducerId, Timestamp};
+use crate::metadata::image::{GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION, TRANSACTION_VERSION};
+use crate::metadata::record::BrokerId;
 use crate::metadata::snapshot::Snapshot;
+use crate::metadata::{Image, Record};
+use crate::quorum::partitions::ELR_VERSION;
 use crate::quorum::settings::ControllerSettings;
 use crate::quorum::voters::VoterSet;
+use crate::quorum::{admin, control, records};
+
+/// The features that are on in a new cluster. `metadata.version` must be its first record.
+const DEFAULT_LEVELS: [(&str, i16); 4] =
+    [(METADATA_VERSION, 30), (ELR_VERSION, 1), (GROUP_VERSION, 1), (TRANSACTION_VERSION, 2)];
+
+/// Offsets and producer ids that a survivor may have missed.
+const OFFSET_LEAP: i64 = 1_000_000_000;
+
+/// Epochs of the quorum, and of one partition, that a survivor may have missed.
+const EPOCH_LEAP: i32 = 100_000;
 
 /// A snapshot that also names the voters, as Kafka's do at `kraft.version` 1.
 #[derive(Debug)]
@@ -25,7 +41,7 @@ impl QuorumSnapshot {
     ///
     /// They would not be read as the same image.
     pub fn encode(&self) -> Result<Bytes, String> {
-        self.metadata.encode()
+        self.metadata.encode_with(&[control::kraft_version(), control::voters(&self.voters)])
     }
 }
 
@@ -49,19 +65,78 @@ impl Seed {
         features: &[(String, i16)],
         now: Timestamp,
     ) -> Result<Seed, String> {
-        unimplemented!()
+        let mut levels = Vec::from(DEFAULT_LEVELS);
+        for (name, level) in features {
+            check_feature(name, *level)?;
+            match levels.iter_mut().find(|(other, _)| *other == name.as_str()) {
+                Some((_, default)) => *default = *level,
+                None if name == KRAFT_VERSION => {}
+                None => levels.push((name.as_str(), *level)),
+            }
+        }
+        let min_isr = levels
+            .contains(&(ELR_VERSION, 1))
+            .then(|| records::min_isr(settings.min_insync_replicas.to_string()));
+        let levels = levels.iter().map(|(name, level)| records::feature_level(name, *level));
+        let mut image = Image::default();
+        for record in levels.chain(min_isr) {
+            image.replay(&record).map_err(|error| error.to_string())?;
+        }
+        Ok(Seed::new(image, LeaderEpoch(1), now))
     }
 
-    /// The metadata of a single node whose log ends at `end`. Its own copy of the log continues.
+    /// The metadata of a single node whose log ends at `end`. Its own copy of the log continues,
+    /// so the seed changes nothing: the first active controller writes the records that it lacks.
+    ///
+    /// # Panics
+    ///
+    /// The image does not end at `end`.
     #[must_use]
     pub fn of_single_node(image: Image, end: SnapshotId, now: Timestamp) -> Seed {
-        unimplemented!()
+        assert_eq!(image.version().cast_signed(), end.end.0, "the image ends with the log");
+        Seed::new(image, end.epoch, now)
     }
 
     /// The metadata of a survivor, whose highest epoch is `epoch`, after a majority is lost.
     /// Brokers may have applied later records, so offsets, epochs and producer ids all leap ahead.
     #[must_use]
     pub fn of_survivor(image: &Image, epoch: LeaderEpoch, now: Timestamp) -> Seed {
-        unimplemented!()
+        let leap = |epoch: i32| epoch.saturating_add(EPOCH_LEAP);
+        let partitions = image.records().filter_map(|record| {
+            let Record::Partition(mut state) = record else { return None };
+            state.leader_epoch = LeaderEpoch(leap(state.leader_epoch.0));
+            state.partition_epoch = leap(state.partition_epoch);
+            Some(Record::Partition(state))
+        });
+        let producer_ids = Record::ProducerIds {
+            broker: BrokerId::NONE,
+            broker_epoch: BrokerEpoch::NONE.0,
+            next: ProducerId(image.next_producer_id().0 + OFFSET_LEAP),
+        };
+        let mut leaped = image.clone();
+        for record in partitions.chain([producer_ids]) {
+            leaped.replay(&record).expect("the partitions exist, and producer ids rise");
+        }
+        let version = leaped.version() + OFFSET_LEAP.unsigned_abs();
+        Seed::new(leaped.moved_to(version), LeaderEpoch(leap(epoch.0)), now)
+    }
+
+    fn new(image: Image, epoch: LeaderEpoch, timestamp: Timestamp) -> Seed {
+        let id = SnapshotId { end: Offset(image.version().cast_signed()), epoch };
+        let metadata = Snapshot { id, image: Arc::new(image), timestamp };
+        Seed { metadata, epoch: epoch.max(LeaderEpoch(1)) }
+    }
+}
+
+fn check_feature(name: &str, level: i16) -> Result<(), String> {
+    let Some((_, levels)) = admin::controller_features().find(|(other, _)| *other == name) else {
+        let known = Vec::from_iter(admin::controller_features().map(|(name, _)| name)).join(", ");
+        return Err(format!("the feature {name:?} is unknown; the features are {known}"));
+    };
+    let (min, max) = levels.into_inner();
+    match level {
+        _ if (min..=max).contains(&level) => Ok(()),
+        _ if min == max => Err(format!("{name} cannot be {level}; the only level is {min}")),
+        _ => Err(format!("{name} cannot be {level}; the levels are {min} to {max}")),
     }
 }

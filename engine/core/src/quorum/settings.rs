@@ -2,6 +2,9 @@
 
 pub use crate::io::cluster::{CORELOG_VERSION, SHORT_HEARTBEAT_MS};
 
+/// The level of `kraft.version`: voters can be added and removed (KIP-853).
+pub const KRAFT_LEVEL: i16 = 1;
+
 /// The dynamic config of all brokers that lists the ids of drained nodes.
 pub const DRAINED_NODES: &str = "drained.nodes";
 

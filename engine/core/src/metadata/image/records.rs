@@ -58,6 +58,12 @@ impl Image {
         self
     }
 
+    /// The same metadata at a later offset, at which all topics count as changed.
+    pub(crate) fn moved_to(self, version: u64) -> Image {
+        assert!(version >= self.version, "version {version} is below {}", self.version);
+        Image { version, topics_version: version, ..self }
+    }
+
     /// The topics that may differ in `other`. Fast if one image derives from the other.
     pub(in crate::metadata) fn changed_topics(&self, other: &Image) -> BTreeSet<TopicId> {
         let unshared = self.by_id.unshared(&other.by_id).chain(other.by_id.unshared(&self.by_id));

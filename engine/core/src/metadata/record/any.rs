@@ -56,6 +56,12 @@ impl AnyRecord {
         Ok(AnyRecord { of, fields })
     }
 
+    /// A record of the type with this name. `fields` are in the order of the table.
+    pub(crate) fn new(name: &str, fields: Fields) -> AnyRecord {
+        let of = TYPES.iter().find(|of| of.name == name).expect("a record type has the name");
+        AnyRecord { of, fields }
+    }
+
     /// The name of its type.
     #[must_use]
     pub fn name(&self) -> &'static str {

@@ -12,9 +12,7 @@ use crate::metadata::{Image, Record, clear_elr, features};
 use crate::quorum::admin::configs::MIN_ISR;
 use crate::quorum::draft::Draft;
 use crate::quorum::partitions::ELR_VERSION;
-
-/// The quorum's `kraft.version`, which no record holds.
-const KRAFT_LEVEL: i16 = 1;
+use crate::quorum::settings::KRAFT_LEVEL;
 
 /// The features that a controller can finalize, with their levels. It writes only the newest
 /// versions of the records, so `metadata.version` has one level.
@@ -22,6 +20,8 @@ pub fn controller_features() -> impl Iterator<Item = (&'static str, RangeInclusi
     cluster_features().map(|(name, levels)| match name {
         METADATA_VERSION => (name, *levels.end()..=*levels.end()),
         KRAFT_VERSION => (name, KRAFT_LEVEL..=KRAFT_LEVEL),
+        // Only brokers implement these groups, and a Corelog broker refuses to join then.
+        "share.version" | "streams.version" => (name, 0..=1),
         _ => (name, levels),
     })
 }

@@ -1,0 +1,256 @@
+//! The controller from an [`Event::Leading`](crate::quorum::io::Event::Leading) to the end of that
+//! leadership. It is active once its first decision is committed, so that no broker catches up
+//! without the controller's registration.
+
+mod brokers;
+mod requests;
+mod voters;
+
+use std::collections::{BTreeMap, VecDeque};
+
+use bytes::Bytes;
+
+use super::activation;
+use super::node::Context;
+use super::observers::Observers;
+use super::pipeline::Pipeline;
+use super::sessions::{Sessions, tick_ms};
+use super::tasks::{Task, Tasks, drain_interval_ms};
+use crate::id::{CallId, Instant, LeaderEpoch, Offset};
+use crate::io::peer::PeerError;
+use crate::metadata::Image;
+use crate::metadata::record::BrokerId;
+use crate::quorum::draft::Draft;
+use crate::quorum::io::ConnectionId;
+use crate::quorum::notice::ControllerNotice;
+use crate::quorum::request::{ControllerError, Refused, ReplicaProgress, Request};
+use crate::quorum::settings::ControllerSettings;
+use crate::quorum::{control, partitions, records};
+use voters::Change;
+
+/// Milliseconds between two notices of a condition that lasts.
+const NOTICE_INTERVAL_MS: u64 = 60_000;
+
+/// Conditions whose notices are limited at one time.
+const MAX_CONDITIONS: usize = 1_000;
+
+/// A condition that recurs, and is logged once in a while.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Condition {
+    Refused(BrokerId),
+    Overloaded,
+    Stalled,
+    Drained,
+}
+
+/// A request that waits for the activation, or for room in the pipeline.
+#[derive(Debug)]
+struct Queued {
+    call: CallId,
+    connection: ConnectionId,
+    request: Request,
+}
+
+/// The state that only the leader has.
+#[derive(Debug)]
+pub(super) struct Leadership {
+    is_active: bool,
+    /// The end of the first decision.
+    active_at: Offset,
+    pipeline: Pipeline,
+    queue: VecDeque<Queued>,
+    sessions: Sessions,
+    tasks: Tasks,
+    observers: Observers,
+    voter_change: Option<Change>,
+    quiet_until: BTreeMap<Condition, Instant>,
+}
+
+impl Leadership {
+    /// `predecessor` is the previous leader, if that was another node.
+    pub(super) fn begin(
+        epoch: LeaderEpoch,
+        predecessor: Option<BrokerId>,
+        cx: &mut Context<'_>,
+    ) -> Leadership {
+        let now = cx.now.instant;
+        let mut leadership = Leadership {
+            is_active: false,
+            active_at: Offset::ZERO,
+            pipeline: Pipeline::new(epoch, cx),
+            queue: VecDeque::new(),
+            sessions: Sessions::new(now),
+            tasks: Tasks::default(),
+            observers: Observers::default(),
+            voter_change: None,
+            quiet_until: BTreeMap::new(),
+        };
+        let (own, incarnation) = (cx.node.own.clone(), cx.node.incarnation);
+        // The previous leader may have committed a change of the voters without its record.
+        let first = [
+            control::leader_change(own.id.node, &cx.node.voters),
+            control::kraft_version(),
+            control::voters(&cx.node.voters),
+        ];
+        leadership.pipeline.propose_control(&first, cx);
+        leadership.write(cx, |draft| activation::decide(draft, &own, incarnation));
+        leadership.active_at = leadership.pipeline.end();
+        leadership.start_sessions(predecessor, cx);
+        leadership.tasks.on_change(leadership.pipeline.image(), cx.settings, now);
+        // A config that allows them may have been committed just before.
+        leadership.tasks.schedule(Task::ElectUncleanly, now.plus_ms(cx.settings.session_ms));
+        leadership
+    }
+
+    pub(super) fn is_active(&self) -> bool {
+        self.is_active
+    }
+
+    pub(super) fn resign(self, cx: &mut Context<'_>) {
+        if self.is_active {
+            cx.notice(ControllerNotice::Resigned(self.pipeline.epoch()));
+        }
+        cx.node.probes.clear_all();
+        self.pipeline.abandon(cx);
+        self.observers.redirect(cx);
+        self.queue.iter().for_each(|queued| cx.redirect(queued.call, &queued.request));
+        if let Some(change) = self.voter_change {
+            cx.respond(change.call, Err(PeerError::NotController.into()));
+        }
+    }
+
+    /// Proposes the records that `decide` writes, unless it fails.
+    fn decide<T>(
+        &mut self,
+        cx: &mut Context<'_>,
+        decide: impl FnOnce(&mut Draft<'_>, &Sessions) -> Result<T, Refused>,
+    ) -> Result<T, Refused> {
+        let mut draft = Draft::new(cx.settings, Image::clone(self.pipeline.image()));
+        let value = decide(&mut draft, &self.sessions)?;
+        let drafted = draft.finish().map_err(|error| {
+            cx.notice(ControllerNotice::Contradiction(error.to_string()));
+            Refused::new(ControllerError::Peer(PeerError::UnknownServerError), error.to_string())
+        })?;
+        let records = drafted.batches.iter().flatten();
+        self.tasks.on_decision(records, &drafted.image, cx.settings, cx.now.instant);
+        self.pipeline.propose(drafted, cx).map(|()| value)
+    }
+
+    /// The same for a decision that no request waits for. `None` if it was dropped, with a notice.
+    fn write<T>(
+        &mut self,
+        cx: &mut Context<'_>,
+        decide: impl FnOnce(&mut Draft<'_>) -> T,
+    ) -> Option<T> {
+        self.decide(cx, |draft, _| Ok(decide(draft))).ok()
+    }
+
+    fn notice_rarely(&mut self, of: Condition, notice: ControllerNotice, cx: &mut Context<'_>) {
+        self.quiet_until.retain(|_, until| *until > cx.now.instant);
+        if self.quiet_until.len() < MAX_CONDITIONS && !self.quiet_until.contains_key(&of) {
+            self.quiet_until.insert(of, cx.now.instant.plus_ms(NOTICE_INTERVAL_MS));
+            cx.notice(notice);
+        }
+    }
+
+    /// Runs before every event.
+    pub(super) fn note_step(&mut self, cx: &mut Context<'_>) {
+        let late_ms = self.sessions.note_step(cx.now.instant, cx.settings);
+        if late_ms >= 2 * tick_ms(cx.settings) {
+            self.notice_rarely(Condition::Stalled, ControllerNotice::Stalled(late_ms), cx);
+        }
+    }
+
+    /// The node has replayed a committed batch. Returns whether this leadership has proposed it.
+    pub(super) fn on_committed(&mut self, bytes: &Bytes, cx: &mut Context<'_>) -> bool {
+        if !self.pipeline.on_committed(bytes, cx) {
+            return false;
+        }
+        if cx.node.log.end().end < self.active_at {
+            return true;
+        }
+        self.observers.wake_all(cx);
+        if !std::mem::replace(&mut self.is_active, true) {
+            cx.notice(ControllerNotice::Active(self.pipeline.epoch()));
+            for queued in std::mem::take(&mut self.queue) {
+                self.dispatch(queued, cx);
+            }
+        }
+        while !self.pipeline.is_full()
+            && let Some(queued) = self.queue.pop_front()
+        {
+            self.execute(queued, cx);
+        }
+        self.watch_drain(cx);
+        true
+    }
+
+    pub(super) fn on_progress(&mut self, progress: Vec<ReplicaProgress>) {
+        self.observers.controllers = progress;
+    }
+
+    pub(super) fn on_disconnected(&mut self, connection: ConnectionId, cx: &mut Context<'_>) {
+        self.observers.on_disconnected(connection, cx);
+        self.queue.retain(|queued| {
+            if queued.connection == connection {
+                cx.respond(queued.call, Err(PeerError::RequestTimedOut.into()));
+            }
+            queued.connection != connection
+        });
+        for id in self.sessions.on(connection) {
+            if self.pipeline.image().broker(id).is_some_and(|broker| !broker.is_fenced) {
+                cx.node.probes.suspect(id, cx.now.instant);
+            }
+        }
+    }
+
+    fn has_room(&self) -> bool {
+        self.is_active && !self.pipeline.is_full()
+    }
+
+    fn next_no_op(&self, settings: &ControllerSettings) -> Option<Instant> {
+        Some(self.pipeline.idle_since()?.plus_ms(settings.idle_interval_ms?.max(1)))
+    }
+
+    pub(super) fn next_deadline(&self, settings: &ControllerSettings) -> Option<Instant> {
+        let deadlines = [
+            self.sessions.next_deadline(settings),
+            self.observers.next_deadline(),
+            self.tasks.next_deadline().filter(|_| self.has_room()),
+            self.next_no_op(settings),
+            self.voter_change.as_ref().and_then(|change| change.deadline),
+        ];
+        deadlines.into_iter().flatten().min()
+    }
+
+    pub(super) fn on_timer(&mut self, cx: &mut Context<'_>) {
+        let now = cx.now.instant;
+        self.expire_sessions(cx);
+        self.observers.on_timer(cx);
+        self.expire_voter_change(cx);
+        while self.has_room()
+            && let Some(task) = self.tasks.take_due(now)
+        {
+            self.run(task, cx);
+        }
+        if self.next_no_op(cx.settings).is_some_and(|at| at <= now) {
+            self.write(cx, |draft| draft.write(records::no_op()));
+        }
+    }
+
+    fn run(&mut self, task: Task, cx: &mut Context<'_>) {
+        let has_more = match task {
+            Task::Drain => self.write(cx, |draft| partitions::balance_leaders(draft, false)),
+            Task::Balance => self.write(cx, |draft| partitions::balance_leaders(draft, true)),
+            Task::ElectUncleanly => self.write(cx, partitions::elect_uncleanly),
+            Task::HandOver => return self.hand_over(cx),
+        };
+        let ms = match task {
+            // The pause lets brokers apply one piece before the next.
+            _ if has_more == Some(true) => drain_interval_ms(cx.settings) / 10,
+            Task::ElectUncleanly => cx.settings.unclean_interval_ms,
+            _ => return,
+        };
+        self.tasks.schedule(task, cx.now.instant.plus_ms(ms.max(1)));
+    }
+}

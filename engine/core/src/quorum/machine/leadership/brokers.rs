@@ -1,0 +1,153 @@
+//! Keeps the brokers' sessions in step with the decisions about them.
+
+use super::{Condition, Leadership};
+use crate::id::{BrokerEpoch, CallId};
+use crate::io::peer::{Heartbeat, HeartbeatReply};
+use crate::metadata::image::{Address, RegisteredBroker};
+use crate::metadata::record::BrokerId;
+use crate::quorum::io::ConnectionId;
+use crate::quorum::machine::heartbeat::{self, State};
+use crate::quorum::machine::node::Context;
+use crate::quorum::machine::registration::{self, registered};
+use crate::quorum::machine::sessions::timeout_ms;
+use crate::quorum::notice::{BrokerNotice, ControllerNotice};
+use crate::quorum::request::{BrokerRegistration, Refused, Response};
+
+impl Leadership {
+    /// Gives every unfenced broker a session (KAFKA-18138), and no fenced one (KAFKA-19130).
+    pub(super) fn start_sessions(&mut self, predecessor: Option<BrokerId>, cx: &mut Context<'_>) {
+        let now = cx.now.instant;
+        let silent_ms = now.ms_since(cx.node.last_commit);
+        for broker in self.pipeline.image().brokers().filter(|broker| !broker.is_fenced) {
+            let mut ms = timeout_ms(broker, cx.settings);
+            // If the previous leader's node has fallen silent, so has its broker. Half a session
+            // remains for one that runs. After a long time without a leader, any node may be the
+            // silent one, and every broker may need a whole session to find this one.
+            if predecessor == Some(broker.id) && silent_ms <= ms {
+                ms -= silent_ms.min(ms / 2);
+            }
+            self.sessions.of(broker).expires = Some(now.plus_ms(ms));
+            cx.node.probes.suspect(broker.id, now);
+        }
+    }
+
+    pub(super) fn register(
+        &mut self,
+        request: &BrokerRegistration,
+        cx: &mut Context<'_>,
+    ) -> Result<BrokerEpoch, Refused> {
+        let (id, before) = (request.id, self.pipeline.image().broker_epoch(request.id));
+        let result =
+            self.decide(cx, |draft, all| registration::register(draft, request, all.is_live(id)));
+        match &result {
+            Ok(epoch) => {
+                if epoch.0 != before {
+                    self.sessions.remove(id);
+                }
+                let broker = self.pipeline.image().broker(id).expect("the broker has registered");
+                let (session, end) = (self.sessions.of(broker), self.pipeline.end());
+                (session.registered_at, session.decided_until) = (end.plus(-1), end);
+                cx.node.probes.clear(id);
+            }
+            Err(Refused { message, .. }) => {
+                let notice = ControllerNotice::Broker(id, BrokerNotice::Refused(message.clone()));
+                self.notice_rarely(Condition::Refused(id), notice, cx);
+            }
+        }
+        result
+    }
+
+    /// Notes the arrival of a heartbeat.
+    pub(super) fn touch(
+        &mut self,
+        id: BrokerId,
+        heartbeat: &Heartbeat,
+        connection: ConnectionId,
+        cx: &mut Context<'_>,
+    ) {
+        if let Ok(broker) = registered(self.pipeline.image(), id, heartbeat.epoch) {
+            let session = self.sessions.of(broker);
+            session.expires = Some(cx.now.instant.plus_ms(timeout_ms(broker, cx.settings)));
+            session.connection = Some(connection);
+            session.metadata_offset = heartbeat.metadata_offset;
+            cx.node.probes.clear(id);
+        }
+    }
+
+    /// The response shows only the broker's own state, so it waits only for the decisions about that.
+    pub(super) fn heartbeat(
+        &mut self,
+        call: CallId,
+        id: BrokerId,
+        heartbeat: &Heartbeat,
+        cx: &mut Context<'_>,
+    ) {
+        let image = self.pipeline.image().clone();
+        let broker = match registered(&image, id, heartbeat.epoch) {
+            Ok(broker) => broker,
+            Err(refused) => return self.pipeline.respond(call, Err(refused), cx),
+        };
+        let (before, session) = (self.pipeline.end(), *self.sessions.of(broker));
+        let decided = self.decide(cx, |draft, all| {
+            let lowest_active_offset = || all.lowest_active_offset(&image);
+            Ok(heartbeat::decide(draft, broker, heartbeat, &session, lowest_active_offset))
+        });
+        let (end, session) = (self.pipeline.end(), self.sessions.of(broker));
+        if end > before {
+            session.decided_until = end;
+        }
+        let response = decided.map(|state| {
+            let shutdown_offset = session.shutdown_offset.unwrap_or(end.plus(-1));
+            session.shutdown_offset = (state == State::ShuttingDown).then_some(shutdown_offset);
+            if state != State::Fenced && session.expires.is_none() {
+                // It has waited in the queue for longer than its session lasted.
+                session.expires = Some(cx.now.instant.plus_ms(timeout_ms(broker, cx.settings)));
+            }
+            Response::Heartbeat(HeartbeatReply {
+                is_caught_up: heartbeat.metadata_offset >= session.registered_at,
+                is_fenced: matches!(state, State::Fenced | State::ShutDown),
+                should_shut_down: state == State::ShutDown,
+            })
+        });
+        self.pipeline.respond_at(session.decided_until, call, response, cx);
+    }
+
+    /// Fences one broker after the other, so that each decision sees the previous one.
+    pub(super) fn expire_sessions(&mut self, cx: &mut Context<'_>) {
+        while let Some(id) = self.sessions.take_expired(cx.now.instant) {
+            if let Some(broker) = self.unfenced(id) {
+                cx.node.counters.expired_sessions += 1;
+                self.fence(&broker, BrokerNotice::Expired(timeout_ms(&broker, cx.settings)), cx);
+            }
+        }
+    }
+
+    /// A probe has found that the process of this registration has ended.
+    pub(in crate::quorum::machine) fn on_death(
+        &mut self,
+        id: BrokerId,
+        epoch: BrokerEpoch,
+        address: Address,
+        cx: &mut Context<'_>,
+    ) {
+        if let Some(broker) = self.unfenced(id).filter(|broker| broker.epoch == epoch) {
+            cx.node.counters.dead_brokers += 1;
+            self.fence(&broker, BrokerNotice::Dead(address), cx);
+        }
+    }
+
+    fn unfenced(&self, id: BrokerId) -> Option<RegisteredBroker> {
+        self.pipeline.image().broker(id).filter(|broker| !broker.is_fenced).cloned()
+    }
+
+    /// Fences a broker that has not asked for it, and ends its session.
+    fn fence(&mut self, broker: &RegisteredBroker, why: BrokerNotice, cx: &mut Context<'_>) {
+        cx.notice(ControllerNotice::Broker(broker.id, why));
+        let is_written = self.write(cx, |draft| heartbeat::fence(draft, broker)).is_some();
+        let session = self.sessions.of(broker);
+        let retry_at = cx.now.instant.plus_ms(timeout_ms(broker, cx.settings).max(1));
+        session.expires = (!is_written).then_some(retry_at);
+        (session.shutdown_offset, session.decided_until) = (None, self.pipeline.end());
+        cx.node.probes.clear(broker.id);
+    }
+}

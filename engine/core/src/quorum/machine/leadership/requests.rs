@@ -1,0 +1,121 @@
+//! The leader's requests: which of them wait, and who decides them.
+
+use super::{Condition, Leadership, Queued};
+use crate::id::{BrokerEpoch, CallId, ProducerId};
+use crate::io::peer::PeerError;
+use crate::metadata::Record;
+use crate::metadata::record::BrokerId;
+use crate::quorum::draft::Draft;
+use crate::quorum::io::ConnectionId;
+use crate::quorum::machine::node::Context;
+use crate::quorum::machine::observers::Observers;
+use crate::quorum::machine::registration::{self, registered};
+use crate::quorum::notice::ControllerNotice;
+use crate::quorum::request::{ControllerError, Refused, Request, Response};
+use crate::quorum::{admin, partitions};
+
+/// Requests that may wait: in the queue, for a commit, or as long polls.
+const MAX_WAITING: usize = if cfg!(test) { 16 } else { 20_000 };
+
+impl Leadership {
+    pub(in crate::quorum::machine) fn serve(
+        &mut self,
+        call: CallId,
+        connection: ConnectionId,
+        request: Request,
+        cx: &mut Context<'_>,
+    ) {
+        // A heartbeat keeps its session alive even if it has to wait, or is refused.
+        if let Request::Heartbeat(id, heartbeat) = &request {
+            self.touch(*id, heartbeat, connection, cx);
+        }
+        if self.queue.len() + self.pipeline.deferred() + self.observers.polls() >= MAX_WAITING {
+            let notice = ControllerNotice::Overloaded(MAX_WAITING);
+            let error = ControllerError::Peer(PeerError::RequestTimedOut);
+            cx.respond(call, Err(Refused::new(error, notice.to_string())));
+            return self.notice_rarely(Condition::Overloaded, notice, cx);
+        }
+        self.dispatch(Queued { call, connection, request }, cx);
+    }
+
+    pub(super) fn dispatch(&mut self, queued: Queued, cx: &mut Context<'_>) {
+        let skips_queue = matches!(
+            queued.request,
+            Request::Fetch(..)
+                | Request::FetchSnapshot(_)
+                | Request::Heartbeat(..)
+                | Request::DescribeQuorum
+                | Request::ChangeVoters(..)
+        );
+        if self.is_active && (skips_queue || (self.has_room() && self.queue.is_empty())) {
+            self.execute(queued, cx);
+        } else {
+            self.queue.push_back(queued);
+        }
+    }
+
+    pub(super) fn execute(&mut self, queued: Queued, cx: &mut Context<'_>) {
+        let Queued { call, connection, request } = queued;
+        let response = match request {
+            Request::Fetch(observer, fetch) => {
+                return self.observers.fetch((call, connection), observer, fetch, cx);
+            }
+            Request::FetchSnapshot(fetch) => return Observers::fetch_snapshot(call, &fetch, cx),
+            Request::DescribeQuorum => {
+                let description = Box::new(self.observers.describe(cx));
+                return cx.respond(call, Ok(Response::DescribeQuorum(description)));
+            }
+            Request::ChangeVoters(change, timeout_ms) => {
+                return self.change_voters(call, change, timeout_ms, cx);
+            }
+            Request::Heartbeat(id, heartbeat) => return self.heartbeat(call, id, &heartbeat, cx),
+            Request::Register(request) => self.register(&request, cx).map(Response::Register),
+            Request::Unregister(id) => {
+                let result = self.decide(cx, |draft, _| registration::unregister(draft, id));
+                result.map(|()| self.sessions.remove(id)).map(|()| Response::Unregister)
+            }
+            Request::Image => Ok(Response::Image(self.pipeline.image().clone())),
+            request => self.decide(cx, |draft, _| decide(draft, request)),
+        };
+        self.pipeline.respond(call, response, cx);
+    }
+}
+
+/// Decides a request that depends on the metadata alone.
+fn decide(draft: &mut Draft<'_>, request: Request) -> Result<Response, Refused> {
+    Ok(match request {
+        Request::AlterPartition(leader, epoch, changes) => {
+            registered(draft.image(), leader, epoch)?;
+            let results = changes.iter().map(|one| partitions::alter_isr(draft, leader, one));
+            Response::AlterPartition(results.collect())
+        }
+        Request::AssignDirectories(broker, epoch, all) => {
+            registered(draft.image(), broker, epoch)?;
+            let assign =
+                |(partition, to)| partitions::assign_directory(draft, broker, partition, to);
+            Response::AssignDirectories(all.into_iter().map(assign).collect())
+        }
+        Request::AllocateProducerIds(broker, epoch) => allocate(draft, broker, epoch)?,
+        Request::Admin(command) => Response::Admin(admin::decide(draft, &command)),
+        Request::ElectLeaders(election, named) => {
+            Response::ElectLeaders(partitions::elect(draft, election, named.as_deref()))
+        }
+        Request::Reassign(request) => Response::Reassign(partitions::reassign(draft, &request)),
+        other => unreachable!("{other:?} depends on more than the metadata"),
+    })
+}
+
+fn allocate(
+    draft: &mut Draft<'_>,
+    broker: BrokerId,
+    epoch: BrokerEpoch,
+) -> Result<Response, Refused> {
+    registered(draft.image(), broker, epoch)?;
+    let (first, len) = (draft.image().next_producer_id(), draft.settings().producer_id_block);
+    let Some(next) = first.0.checked_add(len.into()).map(ProducerId) else {
+        let error = ControllerError::Peer(PeerError::UnknownServerError);
+        return Err(Refused::new(error, "all producer ids are used"));
+    };
+    draft.write(Record::ProducerIds { broker, broker_epoch: epoch.0, next });
+    Ok(Response::AllocateProducerIds(first, len))
+}

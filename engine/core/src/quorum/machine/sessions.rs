@@ -1,0 +1,114 @@
+//! The sessions of brokers. Only the leader has them, and a new one starts them afresh.
+
+use std::collections::BTreeMap;
+
+use crate::id::{Instant, Offset};
+use crate::metadata::Image;
+use crate::metadata::image::RegisteredBroker;
+use crate::metadata::record::BrokerId;
+use crate::quorum::io::ConnectionId;
+use crate::quorum::settings::{CORELOG_VERSION, ControllerSettings};
+
+/// The leader's knowledge of one registration, beyond the metadata.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Session {
+    /// `None` before the first heartbeat, and after the session's end.
+    pub(super) expires: Option<Instant>,
+    /// The connection of the last heartbeat.
+    pub(super) connection: Option<ConnectionId>,
+    /// The last record that the broker has applied.
+    pub(super) metadata_offset: Offset,
+    /// The offset of its registration record.
+    pub(super) registered_at: Offset,
+    /// In a controlled shutdown, the last record that the other brokers must apply.
+    pub(super) shutdown_offset: Option<Offset>,
+    /// The end of the last decision about the broker.
+    pub(super) decided_until: Offset,
+}
+
+/// The sessions by broker.
+#[derive(Debug)]
+pub(super) struct Sessions {
+    all: BTreeMap<BrokerId, Session>,
+    last_step: Instant,
+}
+
+/// Milliseconds that a broker's session lasts.
+pub(super) fn timeout_ms(broker: &RegisteredBroker, settings: &ControllerSettings) -> u64 {
+    let is_corelog = broker.features.iter().any(|(name, _)| **name == *CORELOG_VERSION);
+    if is_corelog { settings.short_session_ms } else { settings.session_ms }
+}
+
+/// The longest time between two steps of a leader that runs.
+pub(super) fn tick_ms(settings: &ControllerSettings) -> u64 {
+    (settings.short_session_ms.min(settings.session_ms) / 6).max(1)
+}
+
+impl Sessions {
+    pub(super) fn new(now: Instant) -> Sessions {
+        Sessions { all: BTreeMap::new(), last_step: now }
+    }
+
+    /// The state of a registered broker.
+    pub(super) fn of(&mut self, broker: &RegisteredBroker) -> &mut Session {
+        self.all.entry(broker.id).or_insert(Session {
+            expires: None,
+            connection: None,
+            metadata_offset: Offset(-1),
+            registered_at: Offset(broker.epoch.0),
+            shutdown_offset: None,
+            decided_until: Offset::ZERO,
+        })
+    }
+
+    pub(super) fn is_live(&self, broker: BrokerId) -> bool {
+        self.all.get(&broker).is_some_and(|session| session.expires.is_some())
+    }
+
+    pub(super) fn remove(&mut self, broker: BrokerId) {
+        self.all.remove(&broker);
+    }
+
+    /// The brokers whose last heartbeat came over this connection.
+    pub(super) fn on(&self, connection: ConnectionId) -> impl Iterator<Item = BrokerId> {
+        let all = self.all.iter().filter(move |(_, one)| one.connection == Some(connection));
+        all.map(|(id, _)| *id)
+    }
+
+    /// The last record that all brokers have applied, of those that are unfenced and keep running.
+    pub(super) fn lowest_active_offset(&self, image: &Image) -> Offset {
+        let unfenced = image.brokers().filter(|broker| !broker.is_fenced);
+        let offsets = unfenced.filter_map(|broker| match self.all.get(&broker.id) {
+            Some(Session { shutdown_offset: Some(_), .. }) => None,
+            session => Some(session.map_or(Offset(-1), |session| session.metadata_offset)),
+        });
+        offsets.min().unwrap_or(Offset(i64::MAX))
+    }
+
+    /// Extends all sessions by the time for which this step is overdue: a controller that is paused
+    /// or busy cannot have received heartbeats. Returns those milliseconds.
+    pub(super) fn note_step(&mut self, now: Instant, settings: &ControllerSettings) -> u64 {
+        let due = std::mem::replace(&mut self.last_step, now).plus_ms(tick_ms(settings));
+        let (late_ms, mut has_sessions) = (now.ms_since(due), false);
+        if late_ms > 0 {
+            for expires in self.all.values_mut().filter_map(|session| session.expires.as_mut()) {
+                (*expires, has_sessions) = (expires.plus_ms(late_ms), true);
+            }
+        }
+        if has_sessions { late_ms } else { 0 }
+    }
+
+    pub(super) fn next_deadline(&self, settings: &ControllerSettings) -> Option<Instant> {
+        let first = self.all.values().filter_map(|session| session.expires).min()?;
+        Some(first.min(self.last_step.plus_ms(tick_ms(settings))))
+    }
+
+    /// Ends the session that has expired first, if any has.
+    pub(super) fn take_expired(&mut self, now: Instant) -> Option<BrokerId> {
+        let expired =
+            self.all.iter_mut().filter(|(_, one)| one.expires.is_some_and(|at| at <= now));
+        let (id, session) = expired.min_by_key(|(_, session)| session.expires)?;
+        session.expires = None;
+        Some(*id)
+    }
+}

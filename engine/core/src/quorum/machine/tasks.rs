@@ -1,0 +1,95 @@
+//! When the leader's periodic tasks are due. Those that scan all partitions to balance their leaders
+//! run only after a change, so an idle cluster costs no such work.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::id::Instant;
+use crate::metadata::record::BrokerId;
+use crate::metadata::{Image, Record};
+use crate::quorum::partitions::drained_nodes;
+use crate::quorum::settings::ControllerSettings;
+
+/// The config that allows unclean elections, of a topic or as a default.
+const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
+
+/// A periodic task of the leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Task {
+    /// Moves leaderships off drained nodes.
+    Drain,
+    /// Moves leaderships to the preferred replicas.
+    Balance,
+    /// Elects leaders uncleanly, where topics allow it.
+    ElectUncleanly,
+    /// Hands the quorum's leadership over, if this node is drained.
+    HandOver,
+}
+
+/// The tasks that are due at some time.
+#[derive(Debug, Default)]
+pub(super) struct Tasks {
+    due: BTreeMap<Task, Instant>,
+    drained: BTreeSet<BrokerId>,
+}
+
+/// Milliseconds between two runs of a task about drained nodes: a second by default.
+pub(super) fn drain_interval_ms(settings: &ControllerSettings) -> u64 {
+    (settings.short_session_ms / 3).clamp(1, 1_000)
+}
+
+impl Tasks {
+    /// Makes a task due at this time, unless it is due earlier.
+    pub(super) fn schedule(&mut self, task: Task, at: Instant) {
+        let due = self.due.entry(task).or_insert(at);
+        *due = at.min(*due);
+    }
+
+    pub(super) fn is_scheduled(&self, task: Task) -> bool {
+        self.due.contains_key(&task)
+    }
+
+    pub(super) fn next_deadline(&self) -> Option<Instant> {
+        self.due.values().copied().min()
+    }
+
+    pub(super) fn take_due(&mut self, now: Instant) -> Option<Task> {
+        let (task, _) = self.due.extract_if(.., |_, at| *at <= now).next()?;
+        Some(task)
+    }
+
+    /// Schedules the tasks that a decision may have made work for. `image` is the one after it.
+    pub(super) fn on_decision<'a>(
+        &mut self,
+        records: impl Iterator<Item = &'a Record>,
+        image: &Image,
+        settings: &ControllerSettings,
+        now: Instant,
+    ) {
+        let mut has_changes = false;
+        for record in records {
+            match record {
+                Record::Config(config) if config.name == UNCLEAN_ELECTION => {
+                    self.schedule(Task::ElectUncleanly, now);
+                }
+                Record::ProducerIds { .. } | Record::ClientQuota(_) => {}
+                Record::Other(other) if other.name() == "no_op" => {}
+                _ => has_changes = true,
+            }
+        }
+        if has_changes {
+            self.on_change(image, settings, now);
+        }
+    }
+
+    /// Partitions, brokers or configs may have changed.
+    pub(super) fn on_change(&mut self, image: &Image, settings: &ControllerSettings, now: Instant) {
+        if let Some(ms) = settings.balance_interval_ms {
+            self.schedule(Task::Balance, now.plus_ms(ms));
+        }
+        let before = std::mem::replace(&mut self.drained, drained_nodes(image));
+        if !self.drained.is_empty() {
+            let ms = if before == self.drained { drain_interval_ms(settings) } else { 0 };
+            self.schedule(Task::Drain, now.plus_ms(ms));
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! Changes of the voters, their description, and the hand-over of a drained leader.
+
+use super::*;
+use crate::quorum::request::{ReplicaProgress, VoterChange};
+use crate::quorum::settings::DRAINED_NODES;
+
+const TIMED_OUT: ControllerError = ControllerError::Peer(PeerError::RequestTimedOut);
+
+impl Rig {
+    fn change(&mut self, change: VoterChange) -> CallId {
+        self.send(Request::ChangeVoters(change, 2_500))
+    }
+
+    /// The node ids of the successors in each new transfer.
+    fn transfers(&mut self) -> Vec<Vec<i32>> {
+        self.take(|effect| match effect {
+            Effect::TransferLeadership(to) => Some(to.iter().map(|id| id.node.0).collect()),
+            _ => None,
+        })
+    }
+}
+
+fn with_directory(node: i32, directory: DirectoryId) -> Voter {
+    Voter { id: VoterId { node: BrokerId(node), directory }, ..voter(node) }
+}
+
+#[test]
+fn a_change_of_the_voters_is_checked() {
+    use ControllerError::{DuplicateVoter, VoterNotFound};
+    use VoterChange::{Add, Remove};
+    let invalid = ControllerError::Peer(PeerError::InvalidRequest);
+    let rows = [
+        (&[1, 2][..], Add(voter(4)), None),
+        (&[1, 2], Add(with_directory(2, DirectoryId([0; 16]))), None),
+        (&[1, 2], Add(with_directory(2, directory(8))), Some(DuplicateVoter)),
+        (&[1, 2], Add(Voter { endpoints: Vec::new(), ..voter(4) }), Some(invalid)),
+        (&[1, 2], Remove(voter(2).id), None),
+        (&[1, 2], Remove(voter(4).id), Some(VoterNotFound)),
+        (&[1, 2], Remove(with_directory(2, directory(8)).id), Some(VoterNotFound)),
+        (&[1], Remove(voter(1).id), Some(VoterNotFound)),
+    ];
+    for (nodes, change, expected) in rows {
+        let mut rig = Rig::active(settings());
+        rig.step(Event::Voters(voter_set(nodes)));
+        let call = rig.change(change.clone());
+        let is_started = matches!(rig.effects.last(), Some(Effect::ChangeVoters(..)));
+        assert_eq!(is_started, expected.is_none(), "{change:?}");
+        assert_eq!(rig.responses.remove(&call).and_then(error), expected, "{change:?}");
+    }
+}
+
+#[test]
+fn one_change_runs_at_a_time_and_ends_when_its_record_is_committed() {
+    let mut rig = Rig::active(settings());
+    let [first, second] = [4, 5].map(|node| rig.change(VoterChange::Add(voter(node))));
+    assert_eq!(error(rig.response(second)), Some(TIMED_OUT));
+    rig.step(Event::Voters(voter_set(&[1, 2, 3, 4])));
+    rig.step(Event::VotersChanged(Ok(())));
+    assert!(rig.is_waiting(first) && rig.proposed.len() == 1);
+    rig.commit();
+    assert!(matches!(rig.response(first), Ok(Response::ChangeVoters)));
+
+    // The driver's change outlasts the leadership that has asked for it.
+    let third = rig.change(VoterChange::Add(voter(5)));
+    rig.fail_over();
+    assert_eq!(error(rig.response(third)), Some(NOT_CONTROLLER));
+    let fourth = rig.change(VoterChange::Add(voter(5)));
+    assert_eq!(error(rig.response(fourth)), Some(TIMED_OUT));
+    rig.step(Event::VotersChanged(Err(PeerError::NotController.into())));
+    let fifth = rig.change(VoterChange::Add(voter(5)));
+    rig.step(Event::VotersChanged(Err(PeerError::InconsistentClusterId.into())));
+    let expected = ControllerError::Peer(PeerError::InconsistentClusterId);
+    assert_eq!(error(rig.response(fifth)), Some(expected));
+}
+
+#[test]
+fn a_leader_hands_over_so_that_the_next_one_removes_it() {
+    let mut rig = Rig::active(settings());
+    let call = rig.change(VoterChange::Remove(voter(1).id));
+    rig.wait(10_000);
+    assert_eq!(
+        (rig.transfers(), error(rig.response(call))),
+        (vec![vec![2, 3]; 3], Some(TIMED_OUT))
+    );
+    let call = rig.change(VoterChange::Remove(voter(1).id));
+    rig.follow(Some(2));
+    assert_eq!(error(rig.response(call)), Some(NOT_CONTROLLER));
+}
+
+#[test]
+fn a_drained_leader_keeps_handing_over_to_undrained_voters() {
+    let rows: [(&str, &[i32]); 4] = [("1", &[2, 3]), ("2,1", &[3]), ("1,2,3", &[]), ("2", &[])];
+    for (drained, successors) in rows {
+        let mut rig = Rig::active(settings());
+        rig.configure(DRAINED_NODES, drained);
+        rig.wait(1_000);
+        let expected = vec![successors.to_vec(); if successors.is_empty() { 0 } else { 2 }];
+        assert_eq!(rig.transfers(), expected, "{drained}");
+        rig.fail_over();
+        rig.wait(1_000);
+        assert_eq!(rig.transfers(), expected, "{drained}, when it is elected again");
+        rig.configure(DRAINED_NODES, "9");
+        rig.wait(5_000);
+        assert!(rig.transfers().is_empty());
+    }
+}
+
+#[test]
+fn the_description_lists_each_node_once_and_forgets_silent_observers() {
+    let mut rig = Rig::active(settings());
+    let (end, now) = (rig.end(), Timestamp(rig.ms as i64));
+    let progress = |node| ReplicaProgress {
+        id: voter(node).id,
+        end: Offset(5),
+        last_contact: now,
+        last_caught_up: now,
+    };
+    rig.step(Event::Progress(vec![progress(2), progress(4)]));
+    for (node, offset, epoch) in
+        [(-1, end, 2), (2, end, 2), (4, end, 2), (7, end, 2), (8, Offset(5), 1)]
+    {
+        rig.send(Request::Fetch(BrokerId(node), rig.fetch_at(offset, LeaderEpoch(epoch))));
+    }
+    let summary = |one: &ReplicaProgress| (one.id.node.0, one.end.0, one.last_caught_up == now);
+    let describe = |rig: &mut Rig| match rig.call(Request::DescribeQuorum) {
+        Ok(Response::DescribeQuorum(quorum)) => (
+            Vec::from_iter(quorum.voters.iter().map(|(_, progress)| summary(progress))),
+            Vec::from_iter(quorum.observers.iter().map(summary)),
+        ),
+        other => panic!("{other:?}"),
+    };
+    let (voters, observers) = describe(&mut rig);
+    assert_eq!(voters, [(1, end.0, true), (2, 5, true), (3, -1, false)]);
+    assert_eq!(observers, [(4, 5, true), (7, end.0, true), (8, 5, false)]);
+    rig.wait(300_000);
+    assert_eq!(describe(&mut rig).1, [(4, 5, true)]);
+}
