@@ -10,13 +10,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use siphasher::sip::SipHasher13;
 
 use crate::id::{PartitionIndex, TopicId};
-use crate::metadata::image::RegisteredBroker;
 use crate::metadata::placer::{BrokerState, Placer, Replicas, first_state};
-use crate::metadata::record::{Broker, BrokerId, DirectoryId, PartitionRecord};
+use crate::metadata::record::{Broker, BrokerId, PartitionRecord};
 use crate::metadata::refusal::{CreateRefusal, PlacementFault};
 use crate::metadata::{Image, Topic};
 use crate::placement::UNASSIGNED;
-use crate::quorum::partitions::drained_nodes;
+use crate::quorum::partitions::{default_directory, drained_nodes, is_cordoned};
 
 /// The most replicas that one command places. Their records fill most of a batch, and each takes a
 /// pass over the brokers.
@@ -155,14 +154,6 @@ impl<'a> ClusterPlacer<'a> {
         });
         best.expect("the replication factor is at most the number of candidates").0
     }
-
-    /// A broker with several directories chooses one itself, and reports it (KIP-858).
-    fn directory(&self, broker: BrokerId) -> DirectoryId {
-        match self.image.broker(broker).map(|broker| &broker.directories[..]) {
-            Some([only]) => *only,
-            _ => UNASSIGNED,
-        }
-    }
 }
 
 impl Placer for ClusterPlacer<'_> {
@@ -218,14 +209,9 @@ impl Placer for ClusterPlacer<'_> {
         let isr: Vec<_> = replicas.iter().copied().filter(is_active).collect();
         let leader = isr.iter().copied().min_by_key(|id| self.drained.contains(id));
         let leader = Broker { id: leader.expect("a replica is active"), directory: UNASSIGNED };
-        let directories = replicas.iter().map(|id| self.directory(*id)).collect();
+        let directories = replicas.iter().map(|id| default_directory(self.image, *id)).collect();
         PartitionRecord { replicas, isr, directories, ..first_state(leader, topic, index) }
     }
-}
-
-fn is_cordoned(broker: &RegisteredBroker) -> bool {
-    let cordoned = broker.cordoned_directories.as_deref().unwrap_or_default();
-    !broker.directories.is_empty() && broker.directories.iter().all(|id| cordoned.contains(id))
 }
 
 /// The replicas that a partition has once its reassignment, if any, is complete.

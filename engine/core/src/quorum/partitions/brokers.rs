@@ -36,12 +36,8 @@ pub fn is_cordoned(broker: &RegisteredBroker) -> bool {
     !broker.directories.is_empty() && broker.directories.iter().all(|id| cordoned.contains(id))
 }
 
-/// Checks the replicas that an operator names for a partition.
-///
-/// # Errors
-///
-/// The message for INVALID_REPLICA_ASSIGNMENT.
-pub fn check_assignment(image: &Image, replicas: &[BrokerId]) -> Result<(), String> {
+/// Checks the target of a reassignment. The error is the message for INVALID_REPLICA_ASSIGNMENT.
+pub(super) fn check_assignment(image: &Image, replicas: &[BrokerId]) -> Result<(), String> {
     if replicas.is_empty() {
         return Err("The assignment has no replicas.".to_owned());
     }

@@ -21,7 +21,7 @@ mod writer;
 #[cfg(test)]
 mod tests;
 
-pub use brokers::{check_assignment, default_directory, drained_nodes, is_cordoned};
+pub use brokers::{default_directory, drained_nodes, is_cordoned};
 pub use departure::{Departure, has_leaderships, remove_broker, remove_directories};
 pub use elections::{balance_leaders, elect, elect_for_leaderless, elect_uncleanly};
 pub use isr::{alter_isr, assign_directory};
