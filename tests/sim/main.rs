@@ -1,6 +1,9 @@
 //! Runs seeds of the simulator: `sim --seeds N [--from S] [--scenario NAME]`, or one of them to
 //! look at: `sim --seed N [--scenario NAME] [--verbose]`. With `--cluster` in place of a
-//! scenario, the seeds are those of a cluster.
+//! scenario, the seeds are those of a cluster. With `--partition-changes`, each prints a case for a
+//! differential test.
+
+mod partition_changes;
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -15,7 +18,7 @@ use corelog_tests::sim::trace::Detail;
 use corelog_tests::sim::world::{Broken, run};
 
 const USAGE: &str = "usage: sim (--seed N [--verbose] | --seeds N [--from S] [--fail-fast]) \
-                     [--scenario NAME | --cluster]";
+                     [--scenario NAME | --cluster | --partition-changes]";
 
 #[derive(Default)]
 struct Options {
@@ -25,6 +28,7 @@ struct Options {
     one: bool,
     verbose: bool,
     cluster: bool,
+    partition_changes: bool,
     fail_fast: bool,
 }
 
@@ -36,6 +40,9 @@ fn main() -> ExitCode {
             return ExitCode::from(2);
         }
     };
+    if options.partition_changes {
+        return partition_changes::print(options.from, if options.one { 1 } else { options.seeds });
+    }
     if options.one { look_at(&options) } else { run_all(&options) }
 }
 
@@ -55,6 +62,7 @@ fn options(mut args: impl Iterator<Item = String>) -> Result<Options, String> {
             }
             "--verbose" => options.verbose = true,
             "--cluster" => options.cluster = true,
+            "--partition-changes" => options.partition_changes = true,
             "--fail-fast" => options.fail_fast = true,
             _ => return Err(format!("unknown option {arg}")),
         }
