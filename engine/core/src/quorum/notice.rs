@@ -165,7 +165,7 @@ impl fmt::Display for ControllerNotice {
             }
             Self::NoSnapshot(id, why) => write!(
                 f,
-                "cannot write the quorum's snapshot {}: {why}; its log grows until a retry succeeds",
+                "cannot write the quorum's snapshot {}: {why}; its log grows until a retry works",
                 id.name()
             ),
         }

@@ -50,8 +50,8 @@ pub(super) fn registered(
     Err(refused(PeerError::StaleBrokerEpoch, why))
 }
 
-/// Registers a broker. Its record is the last of the draft, so a broker that has lost records leaves
-/// its partitions even if only the first batches are committed and it has to register again.
+/// Registers a broker. Its record is the last of the draft, so a broker that has lost records
+/// leaves its partitions even if only the first batches are committed and it registers again.
 pub(super) fn register(
     draft: &mut Draft<'_>,
     request: &BrokerRegistration,

@@ -1,5 +1,5 @@
-//! When the leader's periodic tasks are due. Those that scan all partitions to balance their leaders
-//! run only after a change, so an idle cluster costs no such work.
+//! When the leader's periodic tasks are due. Those that scan all partitions to balance their
+//! leaders run only after a change, so an idle cluster costs no such work.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -74,7 +74,7 @@ impl Leadership {
         }
     }
 
-    /// The response shows only the broker's own state, so it waits only for the decisions about that.
+    /// The response shows only the broker's own state, so it waits only for decisions about that.
     pub(super) fn heartbeat(
         &mut self,
         call: CallId,

@@ -67,7 +67,7 @@ fn a_returning_broker_keeps_as_much_as_it_can_prove() {
         Removed,
         Duplicate,
     }
-    // Its incarnation; its previous epoch minus the registered one; whether its session has expired.
+    // Its incarnation; its previous epoch minus the registered one; whether its session is over.
     let rows = [
         (1, None, false, Outcome::Resumed),
         (2, Some(0), false, Outcome::Eligible),
