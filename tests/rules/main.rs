@@ -148,6 +148,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "engine/core/src/",
         &[
+            "balance",
             "quorum",
             "boot",
             "shard",

@@ -1,6 +1,7 @@
 //! The pure core of Corelog: records, log, journal, recovery, metadata, groups. No I/O, no clock.
 
 mod answers;
+pub mod balance;
 mod big_endian;
 pub mod boot;
 mod channel;

@@ -17,7 +17,7 @@
 //! - [`image`]: what the records so far add up to
 //! - [`batch`]: records as the batch that the log stores; [`snapshot`]: an image as a file
 //! - [`command`]: what may be asked, and the answers; [`refusal`]: the answers that are no
-//! - `placer`: the brokers of new partitions
+//! - `placer`: the brokers of new partitions; `clear_elr`: the record that clears ELRs
 //! - `create`, `delete`, `grow`: what becomes of a request to create topics, to delete them, or to
 //!   give them more partitions; `alter`, `quotas`, `features`: of one to change configs, quotas of
 //!   clients, or levels of features
@@ -28,6 +28,7 @@
 
 pub(crate) mod alter;
 pub mod batch;
+pub(crate) mod clear_elr;
 pub mod command;
 pub mod controller;
 pub(crate) mod create;

@@ -6,9 +6,9 @@
 //! cluster-wide value and no value per broker, and a change clears the ELRs.
 
 use crate::metadata::command::{AlterConfigs, Alteration, Altered, Configured};
-use crate::metadata::record::{ConfigRecord, ConfigResource, Value};
+use crate::metadata::record::{ConfigRecord, ConfigResource};
 use crate::metadata::refusal::AlterRefusal;
-use crate::metadata::{Image, Record, alter};
+use crate::metadata::{Image, Record, alter, clear_elr};
 use crate::quorum::partitions::ELR_VERSION;
 use crate::quorum::settings::DRAINED_NODES;
 
@@ -21,9 +21,8 @@ pub(super) fn decide(
 ) -> (Vec<Record>, Vec<Result<Altered, AlterRefusal>>) {
     let has_elr = image.features().contains_key(ELR_VERSION);
     let (mut records, results) = alter::decide(image, command, |one| check(one, has_elr));
-    if has_elr {
-        records.extend(clear_elrs(&records));
-    }
+    let mut clearing = if has_elr { clear_elrs(&records) } else { Vec::new() };
+    records.append(&mut clearing);
     for (alteration, result) in command.alterations.iter().zip(&results) {
         records.extend(reload(alteration).filter(|_| *result == Ok(Altered::Done)));
     }
@@ -78,19 +77,13 @@ fn clear_elrs(records: &[Record]) -> Vec<Record> {
             && name == MIN_ISR
         {
             match resource {
-                ConfigResource::Topic => clearing.push(clear_elr(Some(resource_name))),
-                ConfigResource::Broker => return vec![clear_elr(None)],
+                ConfigResource::Topic => clearing.push(clear_elr::record(Some(resource_name))),
+                ConfigResource::Broker => return vec![clear_elr::record(None)],
                 _ => {}
             }
         }
     }
     clearing
-}
-
-/// The record that clears the ELRs of one topic, or of all.
-pub(super) fn clear_elr(topic: Option<&str>) -> Record {
-    let name = Value::Text(topic.unwrap_or_default().to_owned());
-    Record::of_type("clear_elr", vec![("topic_name", name)])
 }
 
 /// A Java broker reloads its key stores at any record about its own configs. Operators rely on

@@ -8,8 +8,8 @@ use crate::metadata::image::{Features, KRAFT_VERSION, METADATA_VERSION};
 use crate::metadata::record::{ConfigRecord, ConfigResource};
 use crate::metadata::refusal::{FeatureFault, FeatureRefusal};
 use crate::metadata::registration::cluster_features;
-use crate::metadata::{Image, Record, features};
-use crate::quorum::admin::configs::{MIN_ISR, clear_elr};
+use crate::metadata::{Image, Record, clear_elr, features};
+use crate::quorum::admin::configs::MIN_ISR;
 use crate::quorum::draft::Draft;
 use crate::quorum::partitions::ELR_VERSION;
 use crate::quorum::settings::KRAFT_LEVEL;
@@ -99,7 +99,7 @@ fn elr_preconditions(draft: &Draft<'_>) -> Vec<Record> {
         }
     }
     if has_elrs(image) {
-        records.push(clear_elr(None));
+        records.push(clear_elr::record(None));
     }
     records
 }
