@@ -64,6 +64,12 @@ pub(super) enum Failure {
     NoFilter(&'static str),
     #[error("there is no broker `{name}`; the numbers of those there are: {brokers:?}")]
     NoBroker { name: String, brokers: Vec<i32> },
+    /// With the evidence.
+    #[error("no active controller responds: {0}; `corelog cluster status` shows the quorum")]
+    NoQuorum(String),
+    /// A change of the cluster that is unsafe or impossible, with the reason and the remedy.
+    #[error("{0}")]
+    Declined(String),
     #[error("there is no setting `{name}` of {resource}; --all shows all there are")]
     NoSetting { resource: String, name: String },
     #[error("`{name}={value}`: the value must be whole, and {expected}")]

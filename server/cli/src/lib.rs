@@ -21,6 +21,7 @@ mod rates;
 mod separator;
 mod unread;
 
+mod cluster;
 mod consume;
 mod generate;
 mod group;
@@ -66,6 +67,9 @@ enum Command {
     /// Get and set the settings of topics, brokers and groups; list them; check a file.
     #[command(subcommand)]
     Config(config::ConfigCommand),
+    /// Show a cluster's health; drain, balance and remove nodes; change the voters.
+    #[command(subcommand)]
+    Cluster(cluster::ClusterCommand),
     /// Create, list, describe, alter, grow and delete topics; delete their records.
     #[command(subcommand)]
     Topic(topic::TopicCommand),
@@ -126,6 +130,7 @@ pub fn run(commit: Option<&'static str>) -> ExitCode {
         Command::Top(arguments) => top::run(&arguments),
         Command::Generate(command) => generate::run(&command),
         Command::Config(command) => return config::run(command),
+        Command::Cluster(command) => return cluster::run(command).unwrap_or_else(report),
         Command::Topic(command) => topic::run(command),
         Command::Group(command) => group::run(command),
         Command::Transaction(command) => transaction::run(command),

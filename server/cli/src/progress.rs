@@ -66,6 +66,18 @@ pub(super) fn set(text: impl Display) {
     }
 }
 
+/// Whether the line is in use, which needs a terminal.
+pub(super) fn is_shown() -> bool {
+    line().is_some()
+}
+
+/// Prints a message to standard error, above the line.
+pub(super) fn note(text: impl Display) {
+    let line = line();
+    let erase = if line.as_ref().is_some_and(|line| line.drawn) { ERASE } else { "" };
+    let _ = io::stderr().write_all(format!("{erase}corelog: {}\n", Escaped(text)).as_bytes());
+}
+
 /// Erases the line for good: something else needs the terminal.
 pub(super) fn stop() {
     if line().take().is_some_and(|line| line.drawn) {

@@ -9,7 +9,9 @@ use bytes::{Bytes, BytesMut};
 use corelog_wire::api::{ApiKey, Message, Request};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::header::decode_response;
-use corelog_wire::messages::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse};
+use corelog_wire::messages::api_versions::{
+    ApiVersion, ApiVersionsRequest, ApiVersionsResponse, SupportedFeatureKey,
+};
 
 use crate::error::ClientError;
 use crate::stream::{RESPONSE_MAX, Stream, StreamError};
@@ -42,6 +44,7 @@ pub struct Connection {
     options: Options,
     stream: Stream,
     served: Vec<ApiVersion>,
+    features: Vec<SupportedFeatureKey>,
     is_broken: bool,
 }
 
@@ -68,9 +71,11 @@ impl Connection {
             options,
             stream,
             served: Vec::new(),
+            features: Vec::new(),
             is_broken: false,
         };
-        connection.served = connection.api_versions()?;
+        let response = connection.api_versions()?;
+        (connection.served, connection.features) = (response.api_keys, response.supported_features);
         Ok(connection)
     }
 
@@ -135,6 +140,18 @@ impl Connection {
         self.stream.into_socket()
     }
 
+    /// Whether the server lists this API key, which may be a private one.
+    #[must_use]
+    pub fn serves(&self, key: i16) -> bool {
+        self.served.iter().any(|served| served.api_key == key)
+    }
+
+    /// Whether the server supports any level of a feature.
+    #[must_use]
+    pub fn supports(&self, feature: &str) -> bool {
+        self.features.iter().any(|supported| *supported.name == *feature)
+    }
+
     /// The newest version of an API that both sides speak.
     pub fn version<R: Message>(&self) -> Result<i16, ClientError> {
         let (min, max) = self
@@ -156,15 +173,15 @@ impl Connection {
 
     /// A broker that does not know our version of `ApiVersions` answers in version 0, saying so,
     /// and lists the versions of that API, if anything (KIP-511).
-    fn api_versions(&mut self) -> Result<Vec<ApiVersion>, ClientError> {
+    fn api_versions(&mut self) -> Result<ApiVersionsResponse, ClientError> {
         let newest = ApiVersionsRequest::SERVED.max;
         let answer = self.api_versions_in(newest)?;
         if answer.error_code != ErrorCode::UnsupportedVersion {
-            return Ok(answer.api_keys);
+            return Ok(answer);
         }
         let own = answer.api_keys.iter().find(|row| row.api_key == ApiKey::ApiVersions as i16);
         let version = own.map_or(0, |row| row.max_version.clamp(0, newest));
-        Ok(self.api_versions_in(version)?.api_keys)
+        self.api_versions_in(version)
     }
 
     fn api_versions_in(&mut self, version: i16) -> Result<ApiVersionsResponse, ClientError> {
@@ -256,7 +273,7 @@ fn look_up(address: &str) -> Result<impl Iterator<Item = SocketAddr>, ClientErro
 }
 
 fn open(address: SocketAddr, options: Options) -> io::Result<Stream> {
-    let mut stream = Stream::connect(address, CONNECT_TIMEOUT)?;
+    let mut stream = Stream::connect(address, CONNECT_TIMEOUT.min(options.timeout))?;
     stream.set_patience(options.timeout)?;
     stream.set_client_id(options.client_id);
     stream.set_response_max(options.response_max);

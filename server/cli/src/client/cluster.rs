@@ -194,7 +194,7 @@ impl Cluster {
         self.is_suspect = self.has_several;
     }
 
-    fn candidates(&self) -> Vec<String> {
+    pub(crate) fn candidates(&self) -> Vec<String> {
         let listed = self.addresses.values().filter(|_| self.has_several);
         rotated(listed.cloned().collect(), &self.seeds, self.bootstrap.address())
     }
@@ -234,6 +234,18 @@ fn metadata_of(
 /// The topic of this name as one broker knows it.
 pub(crate) fn topic_at(broker: &mut Connection, name: &str) -> Result<Option<Topic>, Failure> {
     named(name, metadata_of(broker, Some(&[name]))?)
+}
+
+/// Those of these topics that one broker knows, or all its topics, by name.
+pub(crate) fn topics_at(
+    broker: &mut Connection,
+    names: Option<&[&str]>,
+) -> Result<Vec<Topic>, ClientError> {
+    let found = metadata_of(broker, names)?.topics.into_iter();
+    let known = found.filter(|topic| topic.error_code == ErrorCode::None);
+    let mut topics: Vec<Topic> = known.map(Topic::new).collect();
+    topics.sort_by(|one, other| one.name.cmp(&other.name));
+    Ok(topics)
 }
 
 fn named(name: &str, response: MetadataResponse) -> Result<Option<Topic>, Failure> {
@@ -339,7 +351,7 @@ pub(crate) fn by_leader<T>(
     Ok(gathered)
 }
 
-fn address(host: &str, port: i32) -> String {
+pub(crate) fn address(host: &str, port: i32) -> String {
     match host.contains(':') {
         true => format!("[{host}]:{port}"),
         false => format!("{host}:{port}"),

@@ -21,6 +21,11 @@ pub(super) fn open(address: &str, has_alternative: bool) -> Result<Connection, C
     Ok(connection)
 }
 
+/// Connects to a node that may be down. The connection keeps this timeout.
+pub(crate) fn open_within(address: &str, timeout: Duration) -> Result<Connection, ClientError> {
+    Connection::open(address, Options::new("corelog-cli", timeout))
+}
+
 /// Connects to the first of these addresses that responds.
 ///
 /// # Errors

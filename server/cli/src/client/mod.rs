@@ -22,13 +22,13 @@ mod propagation;
 mod retries;
 mod units;
 
-pub(super) use cluster::{Cluster, Partition, Topic};
+pub(super) use cluster::{Cluster, Partition, Topic, address, topics_at};
 pub(super) use configs::{Changes, Config, Resource};
-pub(super) use connection::Connection;
+pub(super) use connection::{Connection, open_within};
 pub(super) use fetch::{Refusal, Start, records};
 pub(super) use offsets::{EARLIEST, Found, LATEST, log_end_offsets};
 pub(super) use producers::producers_at;
-pub(super) use retries::Retries;
+pub(super) use retries::{Retries, is_transient};
 pub(super) use units::plain_value;
 
 use clap::Args;

@@ -20,7 +20,7 @@ impl Cluster {
     }
 
     /// Until `has_applied` holds for each broker that responds.
-    pub(super) fn await_brokers(
+    pub(crate) fn await_brokers(
         &mut self,
         has_applied: impl Fn(i32, &mut Connection) -> Result<bool, Failure>,
     ) {

@@ -22,6 +22,10 @@ const TRIES: u32 = 50;
 const REQUEST_PATIENCE: Duration = Duration::from_secs(30);
 /// For `produce` and `consume`: Kafka's `delivery.timeout.ms`.
 const RECORDS_PATIENCE: Duration = Duration::from_secs(120);
+/// For a step of a long command.
+const LONG_PATIENCE: Duration = Duration::from_secs(600);
+const FIRST_WARNING: Duration = Duration::from_secs(10);
+const NEXT_WARNING: Duration = Duration::from_secs(60);
 
 /// A broker that has not yet taken over a lost one's coordinators omits them without an error.
 const TAKEOVER: Duration = Duration::from_secs(1);
@@ -126,10 +130,34 @@ impl Cluster {
     /// Repeats an attempt that does no harm if it takes effect twice.
     pub(crate) fn retrying<T>(
         &mut self,
+        attempt: impl FnMut(&mut Cluster) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        self.retrying_for(REQUEST_PATIENCE, attempt)
+    }
+
+    /// The same for a step of a long command, which should outlast a restart of the cluster.
+    pub(crate) fn persisting<T>(
+        &mut self,
+        mut attempt: impl FnMut(&mut Cluster) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        let mut warn_at = Instant::now() + FIRST_WARNING;
+        self.retrying_for(LONG_PATIENCE, |cluster| {
+            attempt(cluster).inspect_err(|failure| {
+                if Instant::now() > warn_at && cluster.is_transient(failure) {
+                    progress::note(format_args!("warning: still retrying: {failure}"));
+                    warn_at = Instant::now() + NEXT_WARNING;
+                }
+            })
+        })
+    }
+
+    fn retrying_for<T>(
+        &mut self,
+        patience: Duration,
         mut attempt: impl FnMut(&mut Cluster) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
         self.discover()?;
-        let mut retries = Retries::new(REQUEST_PATIENCE);
+        let mut retries = Retries::new(patience);
         loop {
             match attempt(self) {
                 Err(failure) if self.is_transient(&failure) => retries.pause(self, failure)?,
@@ -206,7 +234,7 @@ fn suggests_stale_metadata(failures: u32, last_attempt: Duration) -> bool {
     last_attempt > SLOW_ATTEMPT || failures.is_multiple_of(FAILURES_PER_BROKER)
 }
 
-fn is_transient(failure: &Failure, has_several_brokers: bool) -> bool {
+pub(crate) fn is_transient(failure: &Failure, has_several_brokers: bool) -> bool {
     use ErrorCode::{
         ConcurrentTransactions, CoordinatorLoadInProgress, CoordinatorNotAvailable, NotCoordinator,
     };
@@ -222,6 +250,7 @@ fn is_transient(failure: &Failure, has_several_brokers: bool) -> bool {
         _ if !has_several_brokers => false,
         Failure::Refused { code, .. } => code.retriable(),
         Failure::Client(error) => is_outage(error),
+        Failure::NoQuorum(_) => true,
         // The second: from a broker that does not know yet that the topic has grown.
         Failure::NoLeader { .. } | Failure::NoPartition { .. } => true,
         _ => false,

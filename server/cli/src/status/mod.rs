@@ -14,7 +14,7 @@ use corelog_metrics::report::Status;
 use page::Page;
 
 /// The exit code if a check fails.
-const UNHEALTHY: u8 = 10;
+pub(super) const UNHEALTHY: u8 = 10;
 
 pub(super) fn run(watch: &WatchArguments) -> Result<ExitCode, Failure> {
     let status: Status = watch.get("/status")?;

@@ -6,6 +6,7 @@ use clap::{ArgGroup, Args};
 use serde::Serialize;
 
 use crate::client::{Changes, ClientArguments, Cluster, Resource};
+use crate::cluster::moves::{self, Outcome};
 use crate::failure::Failure;
 use crate::output::print;
 use crate::separator::pair;
@@ -22,6 +23,17 @@ pub(crate) struct AlterArguments {
     /// A setting that the topic is to have no longer: the broker's counts; may be repeated
     #[arg(long = "unset", value_name = "KEY", group = "changes")]
     unset: Vec<String>,
+    /// How many brokers are to have a copy; waits until they do, and resumes if run again
+    #[arg(
+        long,
+        value_name = "N",
+        value_parser = clap::value_parser!(u16).range(1..),
+        group = "changes"
+    )]
+    replication_factor: Option<u16>,
+    /// The most bytes a second that each broker sends or receives for new copies, such as 50MiB
+    #[arg(long, value_name = "RATE", value_parser = moves::rate, requires = "replication_factor")]
+    throttle: Option<i64>,
     #[command(flatten)]
     client: ClientArguments,
 }
@@ -31,18 +43,38 @@ struct AlteredTopic {
     name: String,
     #[serde(flatten)]
     changes: Changes,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    replication_factor: Option<u16>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reassignment: Option<Outcome>,
 }
 
 pub(super) fn run(arguments: &AlterArguments) -> Result<(), Failure> {
-    let AlterArguments { name, configs, unset, client } = arguments;
+    let AlterArguments { name, configs, unset, replication_factor, throttle, client } = arguments;
     let changes = Changes::new(configs, unset)?;
-    Cluster::connect(&client.bootstrap)?.alter_configs(&Resource::topic(name), &changes, false)?;
-    print(client.output, &AlteredTopic { name: name.clone(), changes })
+    let (mut cluster, topic) = (Cluster::connect(&client.bootstrap)?, Resource::topic(name));
+    let has_configs = !configs.is_empty() || !unset.is_empty();
+    let mut reassignment = None;
+    // The replicas come first: a higher min.insync.replicas would refuse writes during the copy.
+    if let Some(factor) = *replication_factor {
+        if has_configs {
+            cluster.alter_configs(&topic, &changes, true)?;
+        }
+        reassignment = Some(moves::set_factor(&mut cluster, name, factor.into(), *throttle)?);
+    }
+    if has_configs {
+        cluster.alter_configs(&topic, &changes, false)?;
+    }
+    let (name, replication_factor) = (name.clone(), *replication_factor);
+    print(client.output, &AlteredTopic { name, changes, replication_factor, reassignment })
 }
 
 impl fmt::Display for AlteredTopic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "altered `{}`", self.name)?;
+        if let Some((factor, outcome)) = self.replication_factor.zip(self.reassignment.as_ref()) {
+            write!(f, "\nreplication factor {factor}: {}", outcome.summary())?;
+        }
         self.changes.set.iter().try_for_each(|setting| write!(f, "\n{setting}"))?;
         self.changes.unset.iter().try_for_each(|name| write!(f, "\n{name} is the broker's"))
     }
@@ -73,6 +105,10 @@ mod tests {
             ("--config a", false),
             ("--config a=1", true),
             ("--unset a", true),
+            ("--replication-factor 3 --throttle 50MiB", true),
+            ("--replication-factor 0", false),
+            ("--replication-factor 3 --throttle 0", false),
+            ("--unset a --throttle 50MiB", false),
             ("--config a=1 --unset b --unset c", true),
         ] {
             assert_eq!(arguments(words).is_some(), valid, "{words}");
@@ -83,7 +119,12 @@ mod tests {
     fn what_has_changed_is_told() {
         let arguments = arguments("--config a=1 --unset b").expect("valid");
         let changes = Changes::new(&arguments.configs, &arguments.unset).expect("valid");
-        let done = AlteredTopic { name: arguments.name, changes };
+        let done = AlteredTopic {
+            name: arguments.name,
+            changes,
+            replication_factor: None,
+            reassignment: None,
+        };
         assert_eq!(done.to_string(), "altered `t`\na = 1\nb is the broker's");
         let json = serde_json::to_string(&done).expect("serializes");
         assert_eq!(json, r#"{"name":"t","set":[{"name":"a","value":"1"}],"unset":["b"]}"#);

@@ -40,7 +40,7 @@ pub(super) enum TopicCommand {
         #[command(flatten)]
         client: ClientArguments,
     },
-    /// Change the settings of a topic.
+    /// Change the settings or the replication factor of a topic.
     Alter(alter::AlterArguments),
     /// Give a topic more partitions.
     Grow(grow::GrowArguments),

@@ -1,0 +1,54 @@
+//! `corelog cluster balance`
+
+use std::fmt;
+
+use clap::Args;
+use serde::Serialize;
+
+use super::moves::plan::{Goal, in_progress};
+use super::moves::throttle::Throttle;
+use super::moves::{self, MoveArguments};
+use super::reassignments::Move;
+use super::survey::Survey;
+use crate::client::{ClientArguments, Cluster};
+use crate::failure::Failure;
+use crate::output::{counted, print};
+
+#[derive(Debug, Args)]
+pub(crate) struct BalanceArguments {
+    #[command(flatten)]
+    moves: MoveArguments,
+    /// Instead, cancel all reassignments in progress and remove the throttle of an interrupted
+    /// command
+    #[arg(long, conflicts_with_all = ["dry_run", "throttle"])]
+    cancel: bool,
+    #[command(flatten)]
+    client: ClientArguments,
+}
+
+#[derive(Debug, Serialize)]
+struct Cancelled {
+    cancelled: Vec<Move>,
+    removed_throttle: bool,
+}
+
+pub(super) fn run(arguments: &BalanceArguments) -> Result<(), Failure> {
+    let BalanceArguments { moves, cancel, client } = arguments;
+    let mut cluster = Cluster::connect(&client.bootstrap)?;
+    let survey = cluster.retrying(Survey::complete)?;
+    if !cancel {
+        return print(client.output, &moves::relocate(&mut cluster, survey, Goal::Balance, moves)?);
+    }
+    let (cancelled, mut throttle) = (in_progress(&survey), Throttle::new(&survey, None));
+    let removed_throttle = throttle.is_set();
+    moves::cancel(&mut cluster, &cancelled)?;
+    throttle.remove(&mut cluster)?;
+    print(client.output, &Cancelled { cancelled, removed_throttle })
+}
+
+impl fmt::Display for Cancelled {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let throttle = if self.removed_throttle { ", and removed the throttle" } else { "" };
+        write!(f, "cancelled {}{throttle}", counted(self.cancelled.len(), "reassignment"))
+    }
+}

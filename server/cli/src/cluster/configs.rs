@@ -1,0 +1,156 @@
+//! The configs that the cluster commands read and write, many resources at a time.
+
+use std::collections::BTreeMap;
+
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
+use corelog_wire::messages::incremental_alter_configs::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+};
+use corelog_wire::text::Str;
+
+use crate::client::Connection;
+use crate::failure::{Failure, check};
+
+/// The rates of a replication throttle (KIP-73), for leaders and for followers.
+pub(super) const THROTTLED_RATES: [&str; 2] =
+    ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
+/// A topic's replicas to which those rates apply.
+pub(super) const THROTTLED_REPLICAS: [&str; 2] =
+    ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
+/// Set while the rates of all brokers are those of a `--throttle`. Only its presence counts, since
+/// a Java broker hides the value of a config that it does not know.
+pub(super) const TEMPORARY_THROTTLE: &str = "replication.throttle.temporary";
+pub(super) const MIN_ISR: &str = "min.insync.replicas";
+
+/// A broker reserves memory for all configs of each resource in a request.
+const RESOURCES_PER_REQUEST: usize = 200;
+
+/// Kafka's number of the source of a broker's own dynamic config.
+const DYNAMIC_BROKER: i8 = 2;
+
+/// By Kafka's numbers. The broker without a name has the defaults of all brokers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    Topic = 2,
+    Broker = 4,
+}
+
+/// By Kafka's numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Operation {
+    Set = 0,
+    Delete = 1,
+    Append = 2,
+    Subtract = 3,
+}
+
+/// A config, and a value that [`Operation::Delete`] ignores.
+pub(super) type Change = (&'static str, Operation, String);
+
+/// Some configs of one resource.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Configs(BTreeMap<String, Entry>);
+
+#[derive(Clone, Debug)]
+struct Entry {
+    /// `None` if it is hidden.
+    value: Option<String>,
+    source: i8,
+}
+
+impl Configs {
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.0.contains_key(name)
+    }
+
+    pub(super) fn get(&self, name: &str) -> Option<&str> {
+        self.0.get(name)?.value.as_deref()
+    }
+
+    /// The items of a list.
+    pub(super) fn list(&self, name: &str) -> impl Iterator<Item = &str> + use<'_> {
+        let items = self.get(name).unwrap_or_default().split(',');
+        items.map(str::trim).filter(|item| !item.is_empty())
+    }
+
+    /// Whether it is a dynamic config of this one broker.
+    pub(super) fn is_per_broker(&self, name: &str) -> bool {
+        self.0.get(name).is_some_and(|entry| entry.source == DYNAMIC_BROKER)
+    }
+
+    #[cfg(test)]
+    pub(super) fn of(pairs: &[(&str, &str)]) -> Configs {
+        let entry = |value: &str| Entry { value: Some(value.to_owned()), source: DYNAMIC_BROKER };
+        Configs(pairs.iter().map(|(name, value)| ((*name).to_owned(), entry(value))).collect())
+    }
+}
+
+/// These configs of each resource, by its name. Topics that do not exist are left out.
+pub(super) fn describe(
+    node: &mut Connection,
+    kind: Kind,
+    names: &[&str],
+    keys: &[&'static str],
+) -> Result<BTreeMap<String, Configs>, Failure> {
+    let resource = |name: &&str| DescribeConfigsResource {
+        resource_type: kind as i8,
+        resource_name: (*name).into(),
+        configuration_keys: Some(keys.iter().copied().map(Str::from_static).collect()),
+    };
+    let mut found = BTreeMap::new();
+    for names in names.chunks(RESOURCES_PER_REQUEST) {
+        let resources = names.iter().map(resource).collect();
+        let response = node.call(&DescribeConfigsRequest { resources, ..Default::default() })?;
+        for result in response.results {
+            if result.error_code == ErrorCode::UnknownTopicOrPartition {
+                continue;
+            }
+            let name = result.resource_name;
+            check(result.error_code, result.error_message, || subject(kind, &name))?;
+            let entries = result.configs.into_iter().map(|one| {
+                let entry = Entry { value: one.value.map(String::from), source: one.config_source };
+                (String::from(one.name), entry)
+            });
+            found.insert(String::from(name), Configs(entries.collect()));
+        }
+    }
+    Ok(found)
+}
+
+/// Changes each resource atomically. Topics that do not exist are skipped.
+pub(super) fn alter(
+    node: &mut Connection,
+    kind: Kind,
+    resources: &[(&str, Vec<Change>)],
+) -> Result<(), Failure> {
+    let config = |(name, operation, value): &Change| AlterableConfig {
+        name: Str::from_static(name),
+        config_operation: *operation as i8,
+        value: (*operation != Operation::Delete).then(|| value.as_str().into()),
+    };
+    let resource = |(name, changes): &(&str, Vec<Change>)| AlterConfigsResource {
+        resource_type: kind as i8,
+        resource_name: (*name).into(),
+        configs: changes.iter().map(config).collect(),
+    };
+    for resources in resources.chunks(RESOURCES_PER_REQUEST) {
+        let resources = resources.iter().map(resource).collect();
+        let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
+        for one in node.call(&request)?.responses {
+            if one.error_code != ErrorCode::UnknownTopicOrPartition {
+                let what = || format!("{} cannot be altered", subject(kind, &one.resource_name));
+                check(one.error_code, one.error_message.clone(), what)?;
+            }
+        }
+    }
+    Ok(())
+}
+
+fn subject(kind: Kind, name: &str) -> String {
+    match kind {
+        Kind::Topic => format!("the configs of topic `{name}`"),
+        Kind::Broker if name.is_empty() => "the configs of all brokers".to_owned(),
+        Kind::Broker => format!("the configs of broker {name}"),
+    }
+}

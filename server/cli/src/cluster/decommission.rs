@@ -1,0 +1,166 @@
+//! `corelog cluster decommission`: drains a node, moves its replicas, removes it as a voter, and
+//! unregisters it once it has stopped. Each step is skipped if it is done.
+
+use std::fmt;
+use std::thread;
+use std::time::Duration;
+
+use clap::Args;
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::unregister_broker::UnregisterBrokerRequest;
+use serde::Serialize;
+
+use super::drain::{set_drained, try_drain};
+use super::moves::plan::{Goal, Plan};
+use super::moves::{MoveArguments, Outcome, relocate};
+use super::survey::Survey;
+use super::voters::{self, Route};
+use super::{NodeArguments, nodes};
+use crate::client::Cluster;
+use crate::failure::{Failure, check};
+use crate::output::print;
+use crate::progress;
+
+const PAUSE: Duration = Duration::from_millis(500);
+
+#[derive(Debug, Args)]
+pub(crate) struct DecommissionArguments {
+    #[command(flatten)]
+    moves: MoveArguments,
+    /// Do not wait for the emptied node to be stopped; the next run then unregisters it
+    #[arg(long)]
+    no_wait: bool,
+    #[command(flatten)]
+    common: NodeArguments,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum State {
+    /// The cluster did not know the node.
+    Unknown,
+    Planned,
+    /// It has no replica and no vote, but runs.
+    AwaitingStop,
+    Removed,
+}
+
+#[derive(Debug, Serialize)]
+struct Decommissioned {
+    node: i32,
+    state: State,
+    was_voter: bool,
+    #[serde(flatten)]
+    outcome: Outcome,
+}
+
+pub(super) fn run(arguments: &DecommissionArguments) -> Result<(), Failure> {
+    let NodeArguments { node, client } = &arguments.common;
+    let mut cluster = Cluster::connect(&client.bootstrap)?;
+    print(client.output, &decommission(&mut cluster, *node, arguments)?)
+}
+
+fn decommission(
+    cluster: &mut Cluster,
+    node: i32,
+    arguments: &DecommissionArguments,
+) -> Result<Decommissioned, Failure> {
+    let (survey, goal) = (cluster.retrying(Survey::complete)?, Goal::Evacuate(node));
+    let was_voter = survey.control.voters().contains_key(&node);
+    let result = |state, outcome| Ok(Decommissioned { node, state, was_voter, outcome });
+    if !survey.has_node(node) {
+        if survey.drained().contains(&node) && !arguments.moves.dry_run {
+            set_drained(cluster, node, false)?;
+        }
+        return result(State::Unknown, Outcome::default());
+    }
+    check_possible(&survey, node)?;
+    if arguments.moves.dry_run {
+        return result(State::Planned, relocate(cluster, survey, goal, &arguments.moves)?);
+    }
+    try_drain(cluster, &survey, node)?;
+    let address = survey.brokers.get(&node).map(|broker| broker.address.clone());
+    let mut outcome = relocate(cluster, survey, goal, &arguments.moves)?;
+    if was_voter {
+        voters::remove(&mut Route::new(cluster.candidates()), node)?;
+    }
+    if let Some(address) = address {
+        if is_running(cluster, node, &address)? {
+            if arguments.no_wait {
+                return result(State::AwaitingStop, outcome);
+            }
+            await_stop(cluster, node, &address)?;
+        }
+        // A new topic may have needed the node meanwhile.
+        let survey = cluster.persisting(Survey::complete)?;
+        outcome.extend(relocate(cluster, survey, goal, &arguments.moves)?);
+        unregister(cluster, node)?;
+    }
+    set_drained(cluster, node, false)?;
+    result(State::Removed, outcome)
+}
+
+/// Refuses before anything has changed.
+fn check_possible(survey: &Survey, node: i32) -> Result<(), Failure> {
+    if survey.brokers.keys().eq([&node]) {
+        return Err(Failure::Declined(format!(
+            "node {node} is the only broker; add another first"
+        )));
+    }
+    if let Some(quorum) = survey.control.quorum.as_ref().filter(|one| one.voter(node).is_some()) {
+        voters::check_removal(quorum, node)?;
+    }
+    Plan::new(survey, Goal::Evacuate(node))?.check_space(survey)
+}
+
+/// A broker that runs would register again, even a fenced one.
+fn is_running(cluster: &mut Cluster, node: i32, address: &str) -> Result<bool, Failure> {
+    let is_unfenced = cluster.persisting(|cluster| Ok(cluster.brokers()?.contains(&node)))?;
+    Ok(is_unfenced || nodes::open(address).is_ok())
+}
+
+fn await_stop(cluster: &mut Cluster, node: i32, address: &str) -> Result<(), Failure> {
+    progress::note(format_args!(
+        "node {node} is empty: stop node {node} now, since a running broker would register again; \
+         or interrupt this, and run it again afterwards"
+    ));
+    while is_running(cluster, node, address)? {
+        progress::set(format_args!("waiting for node {node} to stop"));
+        thread::sleep(PAUSE);
+    }
+    Ok(())
+}
+
+fn unregister(cluster: &mut Cluster, node: i32) -> Result<(), Failure> {
+    cluster.persisting(|cluster| {
+        let response = cluster.any()?.call(&UnregisterBrokerRequest { broker_id: node })?;
+        let what = || format!("broker {node} cannot be unregistered");
+        match response.error_code {
+            ErrorCode::BrokerIdNotRegistered => Ok(()),
+            code => check(code, response.error_message, what),
+        }
+    })
+}
+
+impl fmt::Display for Decommissioned {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Decommissioned { node, state, was_voter, outcome } = self;
+        let vote = |text: &'static str| if *was_voter { text } else { "" };
+        match state {
+            State::Unknown => write!(f, "node {node} is not part of the cluster"),
+            State::Planned => write!(
+                f,
+                "{outcome}\nthen node {node} would {}be unregistered once it has stopped",
+                vote("leave the quorum, and ")
+            ),
+            State::AwaitingStop => write!(
+                f,
+                "{outcome}\nnode {node} is empty{}: stop it, and run this again to unregister it",
+                vote(" and no longer a voter")
+            ),
+            State::Removed => {
+                write!(f, "{outcome}\nnode {node} has left the cluster{}", vote(" and its quorum"))
+            }
+        }
+    }
+}

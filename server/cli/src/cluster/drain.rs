@@ -1,0 +1,311 @@
+//! `corelog cluster drain` and `undrain`. The controllers move the leaderships; these commands
+//! change `drained.nodes` and wait.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::process::ExitCode;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use corelog_core::quorum::settings::DRAINED_NODES;
+use corelog_wire::error_code::ErrorCode;
+use serde::Serialize;
+
+use super::configs::{self, Kind, Operation};
+use super::moves::plan::{Goal, elections};
+use super::nodes::{self, BULK};
+use super::quorum::majority;
+use super::reassignments::elect_preferred;
+use super::survey::Survey;
+use super::{NodeArguments, ids, print_verdict, some_partitions};
+use crate::client::{Cluster, open_within};
+use crate::failure::Failure;
+use crate::output::{counted, print};
+use crate::progress;
+
+/// The wait ends if no leadership has moved for so long.
+const PATIENCE: Duration = Duration::from_secs(30);
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// The consequences of stopping a node.
+#[derive(Debug, Default, PartialEq, Eq, Serialize)]
+struct Drained {
+    node: i32,
+    safe_to_stop: bool,
+    /// The partitions that it leads, since no other replica can.
+    still_leads: Vec<String>,
+    /// The partitions that would have no leader.
+    would_be_offline: Vec<String>,
+    /// The other partitions that would refuse `acks=all`.
+    would_be_under_min_isr: Vec<String>,
+    quorum_survives: bool,
+    /// Leaderships, that of the quorum too, which the controllers have yet to move.
+    #[serde(skip)]
+    pending: usize,
+}
+
+#[derive(Debug, Serialize)]
+struct Undrained {
+    node: i32,
+    was_drained: bool,
+    elections: usize,
+}
+
+pub(super) fn drain(NodeArguments { node, client }: &NodeArguments) -> Result<ExitCode, Failure> {
+    let mut cluster = Cluster::connect(&client.bootstrap)?;
+    let survey = cluster.retrying(Survey::complete)?;
+    check(&survey, *node)?;
+    if !try_drain(&mut cluster, &survey, *node)? {
+        return Err(Failure::Declined(
+            "only Corelog's controllers can drain a node, and this cluster has Apache Kafka's; a \
+             broker hands over its leaderships when it gets SIGTERM"
+                .to_owned(),
+        ));
+    }
+    let (mut least, mut deadline) = (usize::MAX, Instant::now());
+    loop {
+        let drained = Drained::new(&cluster.retrying(Survey::complete)?, *node);
+        let pending = counted(drained.pending, "leadership");
+        if drained.pending == 0 {
+            return print_verdict(client.output, &drained, drained.safe_to_stop);
+        } else if drained.pending < least {
+            (least, deadline) = (drained.pending, Instant::now() + PATIENCE);
+        } else if Instant::now() > deadline {
+            return Err(Failure::Declined(format!(
+                "node {node} is listed in {DRAINED_NODES}, but keeps {pending} that another node \
+                 could take: read the log of the active controller"
+            )));
+        }
+        progress::set(format_args!("node {node} has {pending} to hand over"));
+        thread::sleep(PAUSE);
+    }
+}
+
+fn check(survey: &Survey, node: i32) -> Result<(), Failure> {
+    let why = if survey.is_single_node() {
+        "this is a single node, so no other node can take its leaderships".to_owned()
+    } else if !survey.has_node(node) {
+        let voters = survey.control.voters().into_keys();
+        let known: BTreeSet<i32> = survey.brokers.keys().copied().chain(voters).collect();
+        format!("there is no node {node}; the nodes are {}", ids(known))
+    } else {
+        return Ok(());
+    };
+    Err(Failure::Declined(why))
+}
+
+pub(super) fn undrain(NodeArguments { node, client }: &NodeArguments) -> Result<(), Failure> {
+    let mut cluster = Cluster::connect(&client.bootstrap)?;
+    let was_drained = set_drained(&mut cluster, *node, false)?;
+    let survey = cluster.retrying(Survey::complete)?;
+    if !was_drained {
+        check(&survey, *node)?;
+    }
+    let mut due = elections(&survey, Goal::Balance, &[]);
+    due.retain(|one| one.to.first() == Some(node));
+    let elections = elect_preferred(&mut cluster, &due)?;
+    print(client.output, &Undrained { node: *node, was_drained, elections })
+}
+
+/// Lists a node as drained, unless the controllers are Apache's. Returns whether it has.
+pub(super) fn try_drain(
+    cluster: &mut Cluster,
+    survey: &Survey,
+    node: i32,
+) -> Result<bool, Failure> {
+    let is_corelog = survey.has_corelog_controllers();
+    if is_corelog == Some(false) {
+        return Ok(false);
+    }
+    match set_drained(cluster, node, true) {
+        // Apache's controllers do not append to a config that they do not know.
+        Err(failure) if is_corelog.is_none() && failure.has_code(ErrorCode::InvalidConfig) => {
+            Ok(false)
+        }
+        result => result.map(|_| true),
+    }
+}
+
+/// Adds a node to the list or takes it out, atomically. Returns whether that was a change.
+pub(super) fn set_drained(cluster: &mut Cluster, node: i32, drains: bool) -> Result<bool, Failure> {
+    let operation = if drains { Operation::Append } else { Operation::Subtract };
+    let resources = [("", vec![(DRAINED_NODES, operation, node.to_string())])];
+    let mut is_change = false;
+    cluster.retrying(|cluster| {
+        let survey = Survey::complete(cluster)?;
+        if survey.drained().contains(&node) == drains {
+            return Ok(());
+        }
+        is_change = true;
+        // A Java broker refuses to append to a config that it does not know.
+        let mut corelog = survey.reports().filter(|(.., report)| report.is_corelog());
+        let broker = corelog.next().map(|(_, broker, _)| &broker.address);
+        let address = broker.or(survey.control.leader_view().map(|(address, _)| address));
+        let mut server = open_within(address.unwrap_or(&survey.source), BULK)?;
+        configs::alter(&mut server, Kind::Broker, &resources)
+    })?;
+    cluster.await_brokers(|_, broker| {
+        let defaults = nodes::defaults(broker)?;
+        let is_listed = defaults.list(DRAINED_NODES).any(|id| id.parse() == Ok(node));
+        let is_hidden = defaults.has(DRAINED_NODES) && defaults.get(DRAINED_NODES).is_none();
+        Ok(is_listed == drains || is_hidden)
+    });
+    Ok(is_change)
+}
+
+impl Drained {
+    fn new(survey: &Survey, node: i32) -> Drained {
+        let mut found = Drained { node, quorum_survives: true, ..Drained::default() };
+        let drained = survey.drained();
+        let is_successor = |id: &i32| *id != node && !drained.contains(id);
+        for (topic, partition) in survey.partitions().filter(|(_, one)| one.in_sync.contains(&node))
+        {
+            let name = || format!("{}-{}", topic.name, partition.index);
+            let others = || partition.in_sync.iter().filter(|id| **id != node);
+            let others = || others().filter(|id| !partition.offline.contains(id));
+            if partition.leader == Some(node) && others().any(is_successor) {
+                found.pending += 1;
+            } else if partition.leader == Some(node) {
+                found.still_leads.push(name());
+            }
+            match others().count() {
+                0 if partition.leader.is_none() => {}
+                0 => found.would_be_offline.push(name()),
+                count if count < survey.min_isr(&topic.name, partition.replicas.len()) => {
+                    found.would_be_under_min_isr.push(name());
+                }
+                _ => {}
+            }
+        }
+        if let Some(quorum) = survey.control.quorum.as_ref().filter(|one| one.voter(node).is_some())
+        {
+            found.quorum_survives = quorum.healthy_without(node) >= majority(quorum.voters.len());
+            let has_successor =
+                quorum.voters.iter().any(|one| one.is_healthy() && is_successor(&one.id));
+            found.pending += usize::from(quorum.leader == node && has_successor);
+        }
+        found.safe_to_stop = found.quorum_survives
+            && found.would_be_offline.is_empty()
+            && found.would_be_under_min_isr.is_empty();
+        found
+    }
+}
+
+impl fmt::Display for Drained {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let node = self.node;
+        write!(f, "node {node} is drained")?;
+        if !self.still_leads.is_empty() {
+            let partitions = some_partitions(&self.still_leads);
+            write!(f, ", but leads {partitions} that no other node can take")?;
+        }
+        if self.safe_to_stop {
+            return write!(
+                f,
+                "\nit is safe to stop; afterwards run `corelog cluster undrain {node}`"
+            );
+        }
+        f.write_str("\nit is not safe to stop:")?;
+        if !self.would_be_offline.is_empty() {
+            write!(
+                f,
+                "\n- {} would be offline: wait for their other replicas, or add some with \
+                 `corelog topic alter TOPIC --replication-factor 3`",
+                some_partitions(&self.would_be_offline)
+            )?;
+        }
+        if !self.would_be_under_min_isr.is_empty() {
+            write!(
+                f,
+                "\n- {} would fall below min.insync.replicas and refuse acks=all: wait until \
+                 their other replicas are in sync, or add some",
+                some_partitions(&self.would_be_under_min_isr)
+            )?;
+        }
+        if !self.quorum_survives {
+            f.write_str(
+                "\n- the quorum would lose its majority, so no leader could change: start or add \
+                 other voters",
+            )?;
+        }
+        Ok(())
+    }
+}
+
+impl fmt::Display for Undrained {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let state = if self.was_drained { "is no longer drained" } else { "was not drained" };
+        write!(f, "node {} {state}", self.node)?;
+        match self.elections {
+            0 => Ok(()),
+            count => write!(f, "; it has taken back {}", counted(count, "leadership")),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::configs::Configs;
+    use crate::cluster::nodes::View;
+    use crate::cluster::quorum::State;
+
+    type Change = fn(&mut Survey);
+
+    #[test]
+    fn only_leaderships_that_can_move_are_awaited() {
+        let changes: [(Change, usize, usize); 4] = [
+            (|_| {}, 2, 0),
+            (|survey| survey.partition_mut().in_sync = vec![1], 1, 1),
+            (|survey| survey.set_defaults(&[(DRAINED_NODES, "1,2,3")]), 0, 1),
+            (|survey| survey.quorum_mut().voters.truncate(1), 1, 0),
+        ];
+        for (change, pending, kept) in changes {
+            let mut survey = Survey::healthy();
+            change(&mut survey);
+            let drained = Drained::new(&survey, 1);
+            assert_eq!((drained.pending, drained.still_leads.len()), (pending, kept));
+        }
+    }
+
+    #[test]
+    fn each_danger_of_a_stop_is_named() {
+        let changes: [(Change, &str); 5] = [
+            (|_| {}, "it is safe to stop"),
+            (|survey| survey.partition_mut().in_sync = vec![1, 3], "it is safe to stop"),
+            (|survey| survey.add_topic("u", &[&[2]]), "1 partition (u-0) would be offline"),
+            (|survey| survey.partition_mut().in_sync = vec![1, 2], "(t-0) would fall below"),
+            (|survey| survey.quorum_mut().voters[2].state = State::Silent, "lose its majority"),
+        ];
+        for (change, words) in changes {
+            let mut survey = Survey::healthy();
+            change(&mut survey);
+            let drained = Drained::new(&survey, 2);
+            assert!(drained.to_string().contains(words), "{drained}");
+            assert_eq!(drained.safe_to_stop, words.contains("is safe"));
+        }
+    }
+
+    #[test]
+    fn the_controllers_are_told_by_a_combined_node_or_by_themselves() {
+        fn separate(survey: &mut Survey, is_corelog: Option<bool>) {
+            survey.brokers.clear();
+            for id in 1..=3 {
+                let view = is_corelog.map(|is_corelog| View { is_corelog, ..View::default() });
+                *survey.view_mut(id) = view.ok_or_else(String::new);
+            }
+        }
+        let changes: [(Change, Option<bool>); 5] = [
+            (|_| {}, Some(true)),
+            (|survey| survey.report_mut(1).configs = Configs::default(), Some(false)),
+            (|survey| separate(survey, Some(true)), Some(true)),
+            (|survey| separate(survey, Some(false)), Some(false)),
+            (|survey| separate(survey, None), None),
+        ];
+        for (change, expected) in changes {
+            let mut survey = Survey::healthy();
+            change(&mut survey);
+            assert_eq!(survey.has_corelog_controllers(), expected);
+        }
+    }
+}

@@ -1,0 +1,100 @@
+//! `corelog cluster`. The commands speak only Kafka's protocol and keep no state outside the
+//! cluster, so an interrupted one continues when it is run again.
+
+mod balance;
+mod configs;
+mod decommission;
+mod drain;
+#[cfg(test)]
+mod fixture;
+pub(super) mod moves;
+mod nodes;
+mod quorum;
+mod reassignments;
+mod status;
+mod survey;
+mod voters;
+
+use std::fmt::Display;
+use std::process::ExitCode;
+
+use clap::{Args, Subcommand};
+use serde::Serialize;
+
+use crate::client::ClientArguments;
+use crate::failure::Failure;
+use crate::output::{OutputFormat, print};
+use crate::progress;
+use crate::status::UNHEALTHY;
+
+#[derive(Debug, Subcommand)]
+pub(super) enum ClusterCommand {
+    /// Show the nodes, the quorum, and each problem with its remedy; exit code 10 if unhealthy.
+    Status(status::StatusArguments),
+    /// Move all leaderships off a node; exit code 10 if stopping it is still unsafe.
+    Drain(NodeArguments),
+    /// Let a drained node lead again.
+    Undrain(NodeArguments),
+    /// Spread replicas and leaders evenly over brokers and racks.
+    Balance(balance::BalanceArguments),
+    /// Move all replicas off a node, and remove it from the cluster.
+    Decommission(decommission::DecommissionArguments),
+    /// Make a running controller a voter, in place of its former identity if it has lost its disk.
+    AddVoter(voters::AddArguments),
+    /// Remove a voter from the quorum.
+    RemoveVoter(voters::VoterArguments),
+}
+
+#[derive(Debug, Args)]
+pub(super) struct NodeArguments {
+    /// The node's id
+    #[arg(value_parser = clap::value_parser!(i32).range(0..))]
+    node: i32,
+    #[command(flatten)]
+    client: ClientArguments,
+}
+
+pub(super) fn run(command: ClusterCommand) -> Result<ExitCode, Failure> {
+    progress::start();
+    let done = match command {
+        ClusterCommand::Status(arguments) => return status::run(&arguments),
+        ClusterCommand::Drain(arguments) => return drain::drain(&arguments),
+        ClusterCommand::Undrain(arguments) => drain::undrain(&arguments),
+        ClusterCommand::Balance(arguments) => balance::run(&arguments),
+        ClusterCommand::Decommission(arguments) => decommission::run(&arguments),
+        ClusterCommand::AddVoter(arguments) => voters::run_add(&arguments),
+        ClusterCommand::RemoveVoter(arguments) => voters::run_remove(&arguments),
+    };
+    done.map(|()| ExitCode::SUCCESS)
+}
+
+/// Prints a verdict. A closed pipe does not change its exit code.
+fn print_verdict(
+    format: OutputFormat,
+    verdict: &(impl Display + Serialize),
+    is_good: bool,
+) -> Result<ExitCode, Failure> {
+    match print(format, verdict) {
+        Err(failure) if !failure.is_closed_pipe() => Err(failure),
+        _ => Ok(if is_good { ExitCode::SUCCESS } else { UNHEALTHY.into() }),
+    }
+}
+
+/// `1,2,3`, or `-` without any.
+fn ids(nodes: impl IntoIterator<Item = i32>) -> String {
+    let words: Vec<String> = nodes.into_iter().map(|node| node.to_string()).collect();
+    if words.is_empty() { "-".to_owned() } else { words.join(",") }
+}
+
+/// `2 partitions (t-0, t-1)`, with the first few names.
+fn some_partitions(names: &[String]) -> String {
+    const NAMED: usize = 5;
+    let more = if names.len() > NAMED { ", ..." } else { "" };
+    let count = crate::output::counted(names.len(), "partition");
+    format!("{count} ({}{more})", names[..names.len().min(NAMED)].join(", "))
+}
+
+/// A size for people.
+fn size(bytes: u64) -> String {
+    crate::output::size(i64::try_from(bytes).unwrap_or(i64::MAX))
+}

@@ -1,0 +1,266 @@
+//! Plans reassignments and carries them out, for `balance`, `decommission` and
+//! `topic alter --replication-factor`.
+//!
+//! A run first waits for the reassignments in progress, then plans from the cluster's state. That
+//! is also how it resumes an interrupted run.
+
+mod mover;
+pub(super) mod plan;
+mod stall;
+pub(super) mod throttle;
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use clap::Args;
+use corelog_config::setting::Unit;
+use corelog_config::units;
+use serde::Serialize;
+
+use super::reassignments::{self, Move, bytes_to_copy, elect_preferred};
+use super::survey::Survey;
+use super::{ids, size, some_partitions};
+use crate::client::Cluster;
+use crate::failure::Failure;
+use crate::output::{Table, counted};
+use crate::progress;
+use mover::Mover;
+use plan::{Goal, Plan, Share};
+use throttle::Throttle;
+
+/// After so many plans, something else keeps changing the partitions.
+const MOST_ROUNDS: usize = 20;
+
+#[derive(Debug, Args)]
+pub(super) struct MoveArguments {
+    /// Only print the plan
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    /// The most bytes a second that each broker sends or receives for new copies, such as 50MiB
+    #[arg(long, value_name = "RATE", value_parser = rate)]
+    pub(super) throttle: Option<i64>,
+}
+
+/// Bytes a second, as written on the command line.
+pub(crate) fn rate(text: &str) -> Result<i64, String> {
+    let rate = units::parse(text.strip_suffix("/s").unwrap_or(text), Unit::Bytes);
+    rate.filter(|rate| *rate > 0).ok_or_else(|| format!("not {}, above 0", Unit::Bytes.written()))
+}
+
+/// The moves that were made, or in a dry run would be.
+#[derive(Debug, Default, PartialEq, Eq, Serialize)]
+pub(crate) struct Outcome {
+    dry_run: bool,
+    moves: Vec<Move>,
+    /// To be copied.
+    bytes: u64,
+    /// Leaderships that went to their preferred replica afterwards.
+    elections: usize,
+    brokers: Vec<BrokerChange>,
+}
+
+#[derive(Debug, PartialEq, Eq, Serialize)]
+struct BrokerChange {
+    id: i32,
+    before: Share,
+    after: Share,
+}
+
+/// Gives each partition of a topic this many replicas.
+pub(crate) fn set_factor(
+    cluster: &mut Cluster,
+    topic: &str,
+    factor: usize,
+    throttle: Option<i64>,
+) -> Result<Outcome, Failure> {
+    cluster.topic(topic)?;
+    let survey = cluster.retrying(|cluster| match Survey::complete(cluster)? {
+        survey if survey.topics.iter().any(|one| one.name == topic) => Ok(survey),
+        _ => Err(Failure::NoTopic(topic.to_owned())),
+    })?;
+    let arguments = MoveArguments { dry_run: false, throttle };
+    relocate(cluster, survey, Goal::Factor(topic, factor), &arguments)
+}
+
+/// Reaches a goal, starting from a complete survey.
+pub(super) fn relocate(
+    cluster: &mut Cluster,
+    mut survey: Survey,
+    goal: Goal<'_>,
+    arguments: &MoveArguments,
+) -> Result<Outcome, Failure> {
+    let mut plan = Plan::new(&survey, goal)?;
+    plan.check_space(&survey)?;
+    plan.warnings(&survey, goal).iter().for_each(|why| progress::note(format!("warning: {why}")));
+    let before = plan.before.clone();
+    if arguments.dry_run {
+        let moves = [plan::in_progress(&survey), plan.moves].concat();
+        let elections = plan::elections(&survey, goal, &moves).len();
+        return Ok(Outcome {
+            dry_run: true,
+            ..Outcome::new(moves, elections, &before, &plan.after)
+        });
+    }
+    let mut mover = Mover::new(cluster, Throttle::new(&survey, arguments.throttle));
+    for round in 0.. {
+        let open = plan::in_progress(&survey);
+        if open.is_empty() && plan.moves.is_empty() {
+            break;
+        }
+        if round == MOST_ROUNDS {
+            let why = "the partitions keep changing; is another command reassigning them?";
+            return Err(Failure::Declined(why.to_owned()));
+        }
+        // Sizes keep changing, so `balance` ends with its first undisturbed plan.
+        let is_final = match open.is_empty() {
+            true => mover.carry_out(std::mem::take(&mut plan.moves))? && goal == Goal::Balance,
+            false => finish(&mut mover, open, goal).map(|()| false)?,
+        };
+        survey = mover.cluster.persisting(Survey::complete)?;
+        plan = Plan::new(&survey, goal)?;
+        if is_final {
+            break;
+        }
+    }
+    let moves = mover.end()?;
+    let elections = elect_preferred(cluster, &plan::elections(&survey, goal, &[]))?;
+    if !plan.leaderless.is_empty() {
+        return Err(Failure::Declined(format!(
+            "{} cannot move without a leader: start a broker that has their records, or delete \
+             their topics, and run this again",
+            some_partitions(&plan.leaderless)
+        )));
+    }
+    Ok(Outcome::new(moves, elections, &before, &plan.before))
+}
+
+/// Waits for the reassignments in progress, and cancels those onto a broker that is to be emptied.
+fn finish(mover: &mut Mover<'_>, open: Vec<Move>, goal: Goal<'_>) -> Result<(), Failure> {
+    let is_futile = |one: &Move| one.adding().any(|broker| goal == Goal::Evacuate(broker));
+    let (futile, open): (Vec<Move>, Vec<Move>) = open.into_iter().partition(is_futile);
+    cancel(mover.cluster, &futile)?;
+    mover.adopt(open)
+}
+
+/// Cancels reassignments, and waits until the brokers know.
+pub(super) fn cancel(cluster: &mut Cluster, moves: &[Move]) -> Result<(), Failure> {
+    if !moves.is_empty() {
+        cluster.persisting(|cluster| reassignments::cancel(cluster.any()?, moves))?;
+        reassignments::await_partitions(cluster, moves, |one, found| {
+            found.replicas.len() == one.from.len() || found.replicas == one.to
+        });
+    }
+    Ok(())
+}
+
+impl Outcome {
+    fn new(
+        moves: Vec<Move>,
+        elections: usize,
+        before: &BTreeMap<i32, Share>,
+        after: &BTreeMap<i32, Share>,
+    ) -> Outcome {
+        let share =
+            |shares: &BTreeMap<i32, Share>, id| shares.get(&id).copied().unwrap_or_default();
+        let change =
+            |&id: &i32| BrokerChange { id, before: share(before, id), after: share(after, id) };
+        let brokers = before.keys().chain(after.keys().filter(|id| !before.contains_key(id)));
+        let (bytes, brokers) = (bytes_to_copy(&moves), brokers.map(change).collect());
+        Outcome { dry_run: false, moves, bytes, elections, brokers }
+    }
+
+    /// Adds the outcome of a later run.
+    pub(super) fn extend(&mut self, later: Outcome) {
+        self.moves.extend(later.moves);
+        self.bytes = self.bytes.saturating_add(later.bytes);
+        self.elections += later.elections;
+        for change in &mut self.brokers {
+            let latest = later.brokers.iter().find(|one| one.id == change.id);
+            change.after = latest.map_or(change.after, |latest| latest.after);
+        }
+    }
+
+    /// One line.
+    pub(crate) fn summary(&self) -> String {
+        let [reassign, copy, elect] = match self.dry_run {
+            true => ["would reassign", "copy", "would elect"],
+            false => ["reassigned", "copied", "elected"],
+        };
+        let copies = self.moves.iter().map(|one| one.adding().count()).sum();
+        let mut line = match self.moves.len() {
+            0 => "nothing to move".to_owned(),
+            count => format!("{reassign} {}", counted(count, "partition")),
+        };
+        if copies > 0 {
+            line += &format!(" and {copy} {} ({})", counted(copies, "replica"), size(self.bytes));
+        }
+        if self.elections > 0 {
+            line += &format!("; {elect} {}", counted(self.elections, "preferred leader"));
+        }
+        line
+    }
+}
+
+impl fmt::Display for Outcome {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.dry_run && !self.moves.is_empty() {
+            let row = |one: &Move| {
+                let (from, to) = (ids(one.from.iter().copied()), ids(one.to.iter().copied()));
+                let copied = one.adding().next().map_or("-".into(), |_| size(one.bytes_to_copy()));
+                vec![one.name(), from, to, copied]
+            };
+            let head = ["partition", "from", "to", "to copy"].map(str::to_owned).to_vec();
+            let rows = [head].into_iter().chain(self.moves.iter().map(row));
+            write!(f, "{}\n\n", Table(rows.collect()))?;
+        }
+        let row = |BrokerChange { id, before, after }: &BrokerChange| {
+            let cell = |text: fn(&Share) -> String| match (text(before), text(after)) {
+                (before, after) if before == after => after,
+                (before, after) => format!("{before} -> {after}"),
+            };
+            vec![
+                id.to_string(),
+                cell(|share| share.replicas.to_string()),
+                cell(|share| share.preferred_leaders.to_string()),
+                cell(|share| size(share.bytes)),
+            ]
+        };
+        let head = ["broker", "replicas", "preferred leaders", "size"].map(str::to_owned).to_vec();
+        let rows = [head].into_iter().chain(self.brokers.iter().map(row));
+        write!(f, "{}\n\n{}", Table(rows.collect()), self.summary())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rate_is_a_positive_size() {
+        for (text, expected) in [
+            ("1000", Some(1000)),
+            ("2KiB", Some(2048)),
+            ("1MiB/s", Some(1 << 20)),
+            ("0", None),
+            ("-1", None),
+            ("1MB", None),
+        ] {
+            assert_eq!(rate(text).ok(), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_dry_run_prints_its_moves_and_their_effect() {
+        let topic = "t".to_owned();
+        let moves = vec![Move { topic, partition: 0, from: vec![1], to: vec![2], bytes: 2048 }];
+        let share = Share { replicas: 1, preferred_leaders: 1, bytes: 2048 };
+        let outcome = Outcome::new(moves, 0, &[(1, share)].into(), &[(2, share)].into());
+        let expected = "partition  from  to  to copy\n\
+                        t-0        1     2   2.0 KiB\n\n\
+                        broker  replicas  preferred leaders  size\n\
+                        1       1 -> 0    1 -> 0             2.0 KiB -> 0 B\n\
+                        2       0 -> 1    0 -> 1             0 B -> 2.0 KiB\n\n\
+                        would reassign 1 partition and copy 1 replica (2.0 KiB)";
+        assert_eq!(Outcome { dry_run: true, ..outcome }.to_string(), expected);
+    }
+}

@@ -1,0 +1,316 @@
+//! Gives a survey to the planner, and checks its plan against the cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use corelog_core::balance;
+use corelog_core::metadata::record::BrokerId;
+use serde::Serialize;
+
+use crate::client::{Partition, Topic};
+use crate::cluster::reassignments::Move;
+use crate::cluster::survey::Survey;
+use crate::cluster::{ids, size, some_partitions};
+use crate::failure::Failure;
+use crate::output::counted;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::cluster) enum Goal<'a> {
+    Balance,
+    Evacuate(i32),
+    /// A topic and its new replication factor.
+    Factor(&'a str, usize),
+}
+
+/// A broker's part of all partitions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub(in crate::cluster) struct Share {
+    pub(in crate::cluster) replicas: u64,
+    pub(in crate::cluster) preferred_leaders: u64,
+    pub(in crate::cluster) bytes: u64,
+}
+
+/// The moves that follow the reassignments in progress.
+#[derive(Debug)]
+pub(in crate::cluster) struct Plan {
+    pub(in crate::cluster) moves: Vec<Move>,
+    /// Each broker's share without the reassignments in progress, and with all moves.
+    pub(in crate::cluster) before: BTreeMap<i32, Share>,
+    pub(in crate::cluster) after: BTreeMap<i32, Share>,
+    /// The partitions that would have to move, but have no leader to copy from.
+    pub(super) leaderless: Vec<String>,
+}
+
+/// A partition's replicas before and after its reassignment in progress.
+fn replicas<'a>(survey: &'a Survey, topic: &Topic, partition: &'a Partition) -> [&'a [i32]; 2] {
+    match survey.reassignments.as_ref().and_then(|open| open.get(&topic.name, partition.index)) {
+        Some(open) => [&open.from[..], &open.to[..]],
+        None => [&partition.replicas[..]; 2],
+    }
+}
+
+/// The planner's input, in the order of [`Survey::partitions`].
+fn input(survey: &Survey) -> (Vec<balance::Broker>, Vec<balance::Partition>) {
+    let available = survey.available();
+    let brokers = survey.brokers.iter().map(|(id, broker)| balance::Broker {
+        id: BrokerId(*id),
+        rack: broker.rack.clone(),
+        is_available: available.contains(id),
+    });
+    let mut partitions = Vec::new();
+    for (number, topic) in survey.topics.iter().enumerate() {
+        for partition in &topic.partitions {
+            let [_, target] = replicas(survey, topic, partition);
+            let out_of_sync = target.iter().filter(|id| !partition.in_sync.contains(id));
+            partitions.push(balance::Partition {
+                topic: number,
+                replicas: target.iter().copied().map(BrokerId).collect(),
+                out_of_sync: out_of_sync.copied().map(BrokerId).collect(),
+                bytes: survey.bytes(&topic.name, partition),
+                is_pinned: partition.leader.is_none(),
+            });
+        }
+    }
+    (brokers.collect(), partitions)
+}
+
+impl Plan {
+    /// # Errors
+    /// Too few brokers are available.
+    pub(in crate::cluster) fn new(survey: &Survey, goal: Goal<'_>) -> Result<Plan, Failure> {
+        let all: Vec<(&Topic, &Partition)> = survey.partitions().collect();
+        let (brokers, partitions) = input(survey);
+        let wanted = match goal {
+            Goal::Balance => balance::Goal::Balance,
+            Goal::Evacuate(id) => balance::Goal::Evacuate(BrokerId(id)),
+            Goal::Factor(name, factor) => {
+                let topic = survey.topics.iter().position(|topic| topic.name == name);
+                let topic = topic.ok_or_else(|| Failure::NoTopic(name.to_owned()))?;
+                balance::Goal::Factor { topic, factor }
+            }
+        };
+        let planned = balance::plan(&brokers, &partitions, wanted)
+            .map_err(|few| too_few(survey, goal, all[few.partition].0, few.factor))?;
+        let before: BTreeMap<_, _> =
+            survey.brokers.keys().map(|id| (*id, Share::default())).collect();
+        let mut plan =
+            Plan { moves: Vec::new(), after: before.clone(), before, leaderless: Vec::new() };
+        let mut planned = planned.into_iter().peekable();
+        for (number, (topic, partition)) in all.into_iter().enumerate() {
+            let ([current, target], bytes) =
+                (replicas(survey, topic, partition), partitions[number].bytes);
+            count(&mut plan.before, current, bytes);
+            if let Some(planned) = planned.next_if(|one| one.partition == number) {
+                let to: Vec<i32> = planned.replicas.iter().map(|id| id.0).collect();
+                count(&mut plan.after, &to, bytes);
+                let (topic, from) = (topic.name.clone(), target.to_vec());
+                plan.moves.push(Move { topic, partition: partition.index, from, to, bytes });
+                continue;
+            }
+            count(&mut plan.after, target, bytes);
+            let must_move = match goal {
+                Goal::Balance => false,
+                Goal::Evacuate(id) => target.contains(&id),
+                Goal::Factor(name, factor) => topic.name == name && target.len() != factor,
+            };
+            if must_move {
+                plan.leaderless.push(format!("{}-{}", topic.name, partition.index));
+            }
+        }
+        Ok(plan)
+    }
+
+    /// Refuses a plan that gives a broker more bytes than it has free.
+    pub(in crate::cluster) fn check_space(&self, survey: &Survey) -> Result<(), Failure> {
+        let mut growth: BTreeMap<i32, i128> = BTreeMap::new();
+        for one in &self.moves {
+            one.to.iter().for_each(|id| *growth.entry(*id).or_default() += i128::from(one.bytes));
+            one.from.iter().for_each(|id| *growth.entry(*id).or_default() -= i128::from(one.bytes));
+        }
+        for (id, _, report) in survey.reports() {
+            let needed = growth.get(&id).and_then(|bytes| u64::try_from(*bytes).ok()).unwrap_or(0);
+            if let Some(free) = report.disks.free_bytes.filter(|free| *free < needed) {
+                let (needed, free) = (size(needed), size(free));
+                return Err(Failure::Declined(format!(
+                    "broker {id} would get {needed} and has {free} free: give it more space, or \
+                     add a broker"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn warnings(&self, survey: &Survey, goal: Goal<'_>) -> Vec<String> {
+        let mut warnings = Vec::new();
+        let skipped = unavailable(survey, goal);
+        if goal == Goal::Balance && !skipped.is_empty() {
+            warnings.push(format!("{}; such a broker keeps its replicas", skipped.join(", ")));
+        }
+        if !self.leaderless.is_empty() {
+            let partitions = some_partitions(&self.leaderless);
+            warnings.push(format!("{partitions} cannot move without a leader"));
+        }
+        // The minimum is capped by the number of replicas, and new replicas count at once.
+        let stops_writes = |one: &&Move| {
+            let in_sync = one.find(&survey.topics).map_or(0, |found| found.in_sync.len());
+            let min_isr = |replicas: usize| survey.min_isr(&one.topic, replicas);
+            (min_isr(one.from.len())..min_isr(one.from.len() + one.adding().count()))
+                .contains(&in_sync)
+        };
+        let stopped: Vec<String> = self.moves.iter().filter(stops_writes).map(Move::name).collect();
+        if !stopped.is_empty() {
+            warnings.push(format!(
+                "{} will refuse acks=all while new replicas catch up, since min.insync.replicas \
+                 is above the present replication factor",
+                some_partitions(&stopped)
+            ));
+        }
+        warnings
+    }
+}
+
+fn count(shares: &mut BTreeMap<i32, Share>, replicas: &[i32], bytes: u64) {
+    for (position, id) in replicas.iter().enumerate() {
+        let share = shares.entry(*id).or_default();
+        share.replicas += 1;
+        share.preferred_leaders += u64::from(position == 0);
+        share.bytes = share.bytes.saturating_add(bytes);
+    }
+}
+
+/// Why each broker, other than one that is being emptied, takes no replicas.
+fn unavailable(survey: &Survey, goal: Goal<'_>) -> Vec<String> {
+    let (available, drained) = (survey.available(), survey.drained());
+    let others = survey.brokers.iter().filter(|(id, _)| goal != Goal::Evacuate(**id));
+    let reasons = others.filter(|(id, _)| !available.contains(id)).map(|(id, broker)| {
+        let state = match &broker.report {
+            _ if broker.is_fenced => "is fenced",
+            _ if drained.contains(id) => "is drained",
+            Ok(_) => "has cordoned its directories",
+            Err(_) => "does not respond",
+        };
+        format!("broker {id} {state}")
+    });
+    reasons.collect()
+}
+
+fn too_few(survey: &Survey, goal: Goal<'_>, topic: &Topic, factor: usize) -> Failure {
+    let mut available = survey.available();
+    available.retain(|id| goal != Goal::Evacuate(*id));
+    let (name, count, available) =
+        (&topic.name, counted(available.len(), "broker"), ids(available));
+    let skipped: String = unavailable(survey, goal).iter().map(|why| format!("; {why}")).collect();
+    Failure::Declined(match goal {
+        Goal::Evacuate(id) => format!(
+            "topic `{name}` has replication factor {factor}, and without node {id} only {count} \
+             ({available}) can take replicas{skipped}: add a broker, or lower the factor with \
+             `corelog topic alter {name} --replication-factor N`"
+        ),
+        _ => format!(
+            "topic `{name}` cannot have replication factor {factor}: only {count} ({available}) \
+             can take replicas{skipped}"
+        ),
+    })
+}
+
+/// The reassignments in progress, with their sizes.
+pub(in crate::cluster) fn in_progress(survey: &Survey) -> Vec<Move> {
+    let sized = |one: &Move| {
+        let bytes = one.find(&survey.topics).map_or(0, |found| survey.bytes(&one.topic, found));
+        Move { bytes, ..one.clone() }
+    };
+    survey.reassignments.iter().flat_map(|open| &open.0).map(sized).collect()
+}
+
+/// The partitions whose preferred replica could lead and does not, apart from these moves.
+pub(in crate::cluster) fn elections(survey: &Survey, goal: Goal<'_>, moves: &[Move]) -> Vec<Move> {
+    let available = survey.available();
+    let moving: BTreeSet<_> = moves.iter().map(|one| (one.topic.as_str(), one.partition)).collect();
+    let elections = survey.partitions().filter(|(topic, partition)| {
+        let is_due = |id: &i32| {
+            partition.leader != Some(*id)
+                && partition.in_sync.contains(id)
+                && available.contains(id)
+        };
+        !matches!(goal, Goal::Factor(name, _) if name != topic.name)
+            && partition.replicas.first().is_some_and(is_due)
+            && !moving.contains(&(topic.name.as_str(), partition.index))
+    });
+    let election = |(topic, partition): (&Topic, &Partition)| Move {
+        topic: topic.name.clone(),
+        partition: partition.index,
+        to: partition.replicas.clone(),
+        ..Move::default()
+    };
+    elections.map(election).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::reassignments::Open;
+
+    fn with_fourth_broker() -> Survey {
+        let mut survey = Survey::healthy();
+        survey.add_broker(4, "broker");
+        survey
+    }
+
+    #[test]
+    fn a_refusal_names_the_topic_and_the_missing_broker() {
+        type Fault = fn(&mut Survey);
+        let faults: [(Fault, &str); 4] = [
+            (|survey| survey.broker_mut(4).is_fenced = true, "is fenced"),
+            (|survey| survey.set_defaults(&[("drained.nodes", "4")]), "is drained"),
+            (|survey| survey.broker_mut(4).report = Err(String::new()), "does not respond"),
+            (|survey| survey.report_mut(4).disks.is_cordoned = true, "has cordoned"),
+        ];
+        for (fault, state) in faults {
+            let mut survey = with_fourth_broker();
+            fault(&mut survey);
+            let text = Plan::new(&survey, Goal::Evacuate(1)).expect_err(state).to_string();
+            assert!(text.starts_with("topic `t` has replication factor 3"), "{text}");
+            assert!(text.contains(&format!("(2,3) can take replicas; broker 4 {state}")), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_reassignment_in_progress_counts_as_done() {
+        let mut survey = with_fourth_broker();
+        survey.partition_mut().replicas = vec![4, 2, 3, 1];
+        let (from, to) = (vec![2, 3, 1], vec![4, 2, 3]);
+        let open = Move { topic: "t".to_owned(), partition: 0, from, to, bytes: 0 };
+        survey.reassignments = Some(Open(vec![open]));
+        let plan = Plan::new(&survey, Goal::Evacuate(1)).expect("a plan");
+        assert_eq!(plan.moves.iter().map(Move::name).collect::<Vec<_>>(), ["t-1", "t-2"]);
+        assert_eq!((plan.before[&1].replicas, plan.after[&1].replicas), (3, 0));
+    }
+
+    #[test]
+    fn a_partition_without_a_leader_is_named() {
+        let mut survey = with_fourth_broker();
+        survey.partition_mut().leader = None;
+        let plan = Plan::new(&survey, Goal::Evacuate(1)).expect("a plan");
+        assert_eq!((plan.moves.len(), plan.leaderless), (2, vec!["t-0".to_owned()]));
+    }
+
+    #[test]
+    fn a_plan_must_fit_the_disks() {
+        for (free, fits) in [(999, false), (1000, true)] {
+            let mut survey = with_fourth_broker();
+            survey.report_mut(1).disks.sizes = [("t".to_owned(), [(0, 1000)].into())].into();
+            survey.report_mut(4).disks.free_bytes = Some(free);
+            let plan = Plan::new(&survey, Goal::Evacuate(1)).expect("a plan");
+            assert_eq!(plan.check_space(&survey).is_ok(), fits);
+        }
+    }
+
+    #[test]
+    fn a_copy_that_stops_writes_gets_a_warning() {
+        for (replicas, expected) in [(&[1][..], 1), (&[1, 2], 0)] {
+            let (mut survey, goal) = (Survey::healthy(), Goal::Factor("u", 3));
+            survey.add_topic("u", &[replicas]);
+            let warnings = Plan::new(&survey, goal).expect("a plan").warnings(&survey, goal);
+            assert_eq!(warnings.len(), expected, "{warnings:?}");
+        }
+    }
+}

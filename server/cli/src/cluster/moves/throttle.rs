@@ -1,0 +1,252 @@
+//! Throttles new replicas with Kafka's four configs (KIP-73), and removes only its own values.
+//!
+//! The rates are defaults of all brokers, so they can be removed while a broker is down. A third
+//! default marks them as ours. In a topic's lists, our entries stand between two that name no
+//! partition. A later run therefore recognizes the throttle of one that was killed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::client::Cluster;
+use crate::cluster::configs::{
+    self, Change, Configs, Kind, Operation, TEMPORARY_THROTTLE, THROTTLED_RATES, THROTTLED_REPLICAS,
+};
+use crate::cluster::reassignments::Move;
+use crate::cluster::survey::Survey;
+use crate::cluster::{ids, nodes};
+use crate::failure::Failure;
+use crate::progress;
+
+const BEGIN: &str = "2147483647:0";
+const END: &str = "2147483647:1";
+
+/// So many entries of one list stay within the 32,767 bytes of a config.
+pub(super) const MOST_ENTRIES: usize = 1_500;
+
+/// Our entries in the two lists of a topic.
+type Lists = [Vec<String>; 2];
+
+/// The throttle as this run knows it.
+#[derive(Debug)]
+pub(in crate::cluster) struct Throttle {
+    rate: Option<i64>,
+    /// The topics that have entries of ours, with the entries if this run has written them.
+    topics: BTreeMap<String, Option<Lists>>,
+    rates: Rates,
+    /// Brokers with rates of their own, which override the defaults.
+    overriding: Vec<i32>,
+}
+
+/// The state of the default rates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Rates {
+    Unset,
+    Operators,
+    /// An earlier run has set them.
+    Leftover,
+    /// This run has set them.
+    Ours,
+}
+
+impl Throttle {
+    pub(in crate::cluster) fn new(survey: &Survey, rate: Option<i64>) -> Throttle {
+        let is_marked = |configs: &Configs| {
+            THROTTLED_REPLICAS.iter().any(|name| configs.list(name).any(|entry| entry == BEGIN))
+        };
+        let topics = survey.topic_configs.iter().filter(|(_, configs)| is_marked(configs));
+        let rates = match survey.defaults().next() {
+            Some(all) if all.has(TEMPORARY_THROTTLE) => Rates::Leftover,
+            Some(all) if THROTTLED_RATES.iter().any(|name| all.has(name)) => Rates::Operators,
+            _ => Rates::Unset,
+        };
+        let overriding = survey.reports().filter(|(.., report)| {
+            THROTTLED_RATES.iter().any(|name| report.configs.is_per_broker(name))
+        });
+        let mut overriding: Vec<i32> = overriding.map(|(id, ..)| id).collect();
+        overriding.sort_unstable();
+        Throttle {
+            rate,
+            topics: topics.map(|(name, _)| (name.clone(), None)).collect(),
+            rates,
+            overriding,
+        }
+    }
+
+    /// Whether a `--throttle` is in force.
+    pub(in crate::cluster) fn is_set(&self) -> bool {
+        !self.topics.is_empty() || matches!(self.rates, Rates::Leftover | Rates::Ours)
+    }
+
+    /// The brokers whose rates an operator has set, if there are any.
+    pub(in crate::cluster) fn operators_rates(&self) -> Option<String> {
+        match self.rates {
+            Rates::Operators => Some("all brokers".to_owned()),
+            _ if self.overriding.is_empty() => None,
+            _ => Some(format!("broker {}", ids(self.overriding.iter().copied()))),
+        }
+    }
+
+    /// Warns if the requested rate does not apply everywhere.
+    pub(super) fn warn(&self) {
+        if let Some(brokers) = self.operators_rates().filter(|_| self.rate.is_some()) {
+            progress::note(format_args!(
+                "warning: the replication rates that are set for {brokers} stay, and apply there \
+                 in place of --throttle"
+            ));
+        }
+    }
+
+    /// Throttles exactly these moves. Without a rate it removes the throttle of an earlier run.
+    pub(super) fn cover(&mut self, cluster: &mut Cluster, moves: &[Move]) -> Result<(), Failure> {
+        let Some(rate) = self.rate else { return self.remove(cluster) };
+        let wanted = lists(moves);
+        if !wanted.is_empty() && matches!(self.rates, Rates::Unset | Rates::Leftover) {
+            set_rates(cluster, Operation::Set, rate)?;
+            self.rates = Rates::Ours;
+        }
+        self.set_lists(cluster, wanted)
+    }
+
+    pub(in crate::cluster) fn remove(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
+        if !self.is_set() {
+            return Ok(());
+        }
+        let last = self.topics.keys().next_back().cloned();
+        self.set_lists(cluster, BTreeMap::new())?;
+        if matches!(self.rates, Rates::Leftover | Rates::Ours) {
+            set_rates(cluster, Operation::Delete, 0)?;
+            self.rates = Rates::Unset;
+        }
+        cluster.await_brokers(|_, broker| {
+            let last = Vec::from_iter(last.as_deref());
+            let topics = configs::describe(broker, Kind::Topic, &last, &THROTTLED_REPLICAS)?;
+            let is_marked = |one: &Configs| one.list(THROTTLED_REPLICAS[0]).any(|at| at == BEGIN);
+            Ok(!topics.values().any(is_marked) && !nodes::defaults(broker)?.has(TEMPORARY_THROTTLE))
+        });
+        Ok(())
+    }
+
+    fn set_lists(
+        &mut self,
+        cluster: &mut Cluster,
+        wanted: BTreeMap<String, Option<Lists>>,
+    ) -> Result<(), Failure> {
+        let names = self.topics.keys().chain(wanted.keys()).map(String::as_str);
+        let changed: BTreeSet<&str> =
+            names.filter(|name| self.topics.get(*name) != wanted.get(*name)).collect();
+        let changed = Vec::from_iter(changed);
+        cluster.persisting(|cluster| {
+            let broker = cluster.any()?;
+            let current = configs::describe(broker, Kind::Topic, &changed, &THROTTLED_REPLICAS)?;
+            let resources = current.iter().map(|(name, configs)| {
+                (name.as_str(), changes(configs, wanted.get(name).and_then(Option::as_ref)))
+            });
+            configs::alter(broker, Kind::Topic, &resources.collect::<Vec<_>>())
+        })?;
+        self.topics = wanted;
+        Ok(())
+    }
+}
+
+/// Sets or deletes the rates and their mark, atomically.
+fn set_rates(cluster: &mut Cluster, operation: Operation, rate: i64) -> Result<(), Failure> {
+    let mut changes = THROTTLED_RATES.map(|name| (name, operation, rate.to_string())).to_vec();
+    changes.push((TEMPORARY_THROTTLE, operation, "true".to_owned()));
+    let resources = [("", changes)];
+    cluster.persisting(|cluster| configs::alter(cluster.any()?, Kind::Broker, &resources))
+}
+
+/// Any old replica may be the leader that sends, and each new one fetches.
+fn lists(moves: &[Move]) -> BTreeMap<String, Option<Lists>> {
+    let mut topics: BTreeMap<String, Option<Lists>> = BTreeMap::new();
+    for one in moves.iter().filter(|one| one.adding().next().is_some()) {
+        let [leaders, followers] =
+            topics.entry(one.topic.clone()).or_default().get_or_insert_default();
+        let entry = |broker: i32| format!("{}:{broker}", one.partition);
+        if leaders.len().max(followers.len()) < MOST_ENTRIES {
+            leaders.extend(one.from.iter().copied().map(entry));
+            followers.extend(one.adding().map(entry));
+        }
+    }
+    topics
+}
+
+/// Replaces our entries in a topic's lists.
+fn changes(current: &Configs, ours: Option<&Lists>) -> Vec<Change> {
+    let change = |side: usize| {
+        let name = THROTTLED_REPLICAS[side];
+        let value = merged(current.list(name), ours.map_or(&[][..], |lists| &lists[side][..]));
+        (name, if value.is_empty() { Operation::Delete } else { Operation::Set }, value)
+    };
+    vec![change(0), change(1)]
+}
+
+fn merged<'a>(current: impl Iterator<Item = &'a str>, ours: &[String]) -> String {
+    let (mut entries, mut is_ours) = (Vec::new(), false);
+    for entry in current {
+        match entry {
+            BEGIN | END => is_ours = entry == BEGIN,
+            _ if is_ours => {}
+            _ => entries.push(entry),
+        }
+    }
+    // `*` covers every replica, and must stand alone.
+    let is_missing = |entry: &&str| entries != ["*"] && !entries.contains(entry);
+    let missing: Vec<&str> = ours.iter().map(String::as_str).filter(is_missing).collect();
+    if missing.is_empty() {
+        return entries.join(",");
+    }
+    [&entries[..], &[BEGIN], &missing[..], &[END]].concat().join(",")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_operators_entries_survive() {
+        let marked = |text: &str| text.replace('<', BEGIN).replace('>', END);
+        for (current, ours, expected) in [
+            ("", "0:1", "<,0:1,>"),
+            ("<,0:1,>", "1:1,1:2", "<,1:1,1:2,>"),
+            ("<,0:1,>", "", ""),
+            ("5:1", "0:1", "5:1,<,0:1,>"),
+            ("5:1,<,0:1,>,6:1", "", "5:1,6:1"),
+            ("0:1", "0:1,0:2", "0:1,<,0:2,>"),
+            ("0:1", "0:1", "0:1"),
+            ("*", "0:1", "*"),
+        ] {
+            let ours: Vec<String> = ours.split_terminator(',').map(str::to_owned).collect();
+            let found = merged(marked(current).split_terminator(','), &ours);
+            assert_eq!(found, marked(expected), "{current}");
+        }
+    }
+
+    #[test]
+    fn only_marked_rates_are_ours() {
+        let rate = (THROTTLED_RATES[1], "5");
+        for (defaults, expected) in [
+            (&[][..], Rates::Unset),
+            (&[rate], Rates::Operators),
+            (&[rate, (TEMPORARY_THROTTLE, "true")], Rates::Leftover),
+        ] {
+            let mut survey = Survey::healthy();
+            survey.set_defaults(defaults);
+            assert_eq!(Throttle::new(&survey, None).rates, expected);
+        }
+    }
+
+    #[test]
+    fn the_longest_list_fits_a_config() {
+        let brokers = |first: i32| (first..first + 3).collect::<Vec<_>>();
+        let moved = |partition| Move {
+            partition,
+            from: brokers(i32::MAX - 9),
+            to: brokers(i32::MAX - 6),
+            ..Move::default()
+        };
+        let moves: Vec<Move> = (990_000..992_000).map(moved).collect();
+        for (.., value) in changes(&Configs::default(), lists(&moves)[""].as_ref()) {
+            assert!((20_000..=32_767).contains(&value.len()), "{}", value.len());
+        }
+    }
+}

@@ -1,0 +1,226 @@
+//! Asks single brokers and controllers about themselves, with short timeouts.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use corelog_client::ClientError;
+use corelog_core::quorum::settings::{CORELOG_VERSION, DRAINED_NODES};
+use corelog_wire::api::ApiKey;
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::describe_cluster::DescribeClusterRequest;
+use corelog_wire::messages::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsRequest};
+
+use super::configs::{self, Configs, Kind, TEMPORARY_THROTTLE, THROTTLED_RATES};
+use crate::client::{Connection, address, open_within};
+use crate::failure::{Failure, check};
+
+/// A node that takes longer for a small request counts as not responding.
+pub(super) const QUICK: Duration = Duration::from_secs(2);
+/// For requests that grow with the cluster, once the node has responded.
+pub(super) const BULK: Duration = Duration::from_secs(30);
+
+/// Kafka's endpoint type of controllers.
+const CONTROLLERS: i8 = 2;
+/// The API between Corelog's controllers.
+const CORELOG_QUORUM_KEY: i16 = 32_000;
+
+const ROLES: &str = "process.roles";
+const VOTERS: &str = "controller.quorum.voters";
+const SERVERS: &str = "controller.quorum.bootstrap.servers";
+const CONTROLLER_LISTENERS: &str = "controller.listener.names";
+const LISTENERS: [&str; 2] = ["advertised.listeners", "listeners"];
+/// Only Corelog has this setting.
+const CORELOG_SETTING: &str = "memory.per.core";
+
+/// The bytes of logs, by topic and partition.
+pub(super) type Sizes = BTreeMap<String, BTreeMap<i32, u64>>;
+
+/// Connects with the short timeout.
+pub(super) fn open(address: &str) -> Result<Connection, ClientError> {
+    open_within(address, QUICK)
+}
+
+/// A controller's listener does not serve Metadata.
+pub(super) fn is_broker(node: &Connection) -> bool {
+    node.serves(ApiKey::Metadata as i16)
+}
+
+/// A failure of [`open`] or of a request, without advice that is meant for a single node.
+pub(super) fn symptom(failure: &Failure) -> String {
+    match failure {
+        Failure::Client(ClientError::Refused { address }) => {
+            format!("{address} refuses connections")
+        }
+        Failure::Client(ClientError::Closed { address, .. }) => {
+            format!("{address} closed the connection")
+        }
+        other => other.to_string(),
+    }
+}
+
+/// The defaults of all brokers that the cluster commands use.
+pub(super) fn defaults(node: &mut Connection) -> Result<Configs, Failure> {
+    let keys = [&THROTTLED_RATES[..], &[TEMPORARY_THROTTLE, DRAINED_NODES]].concat();
+    Ok(configs::describe(node, Kind::Broker, &[""], &keys)?
+        .into_values()
+        .next()
+        .unwrap_or_default())
+}
+
+/// A broker's account of itself.
+#[derive(Debug, Default)]
+pub(super) struct Report {
+    pub(super) configs: Configs,
+    pub(super) defaults: Configs,
+    pub(super) disks: Disks,
+}
+
+/// A broker's data directories.
+#[derive(Debug, Default)]
+pub(super) struct Disks {
+    pub(super) sizes: Sizes,
+    pub(super) free_bytes: Option<u64>,
+    pub(super) failed: Vec<String>,
+    /// No directory takes new replicas (KIP-1066).
+    pub(super) is_cordoned: bool,
+}
+
+impl Report {
+    pub(super) fn take(id: i32, address: &str) -> Result<Report, Failure> {
+        let mut broker = open(address)?;
+        let (configs, defaults) = (settings(&mut broker, id)?, defaults(&mut broker)?);
+        broker.set_timeout(BULK)?;
+        Ok(Report { configs, defaults, disks: Disks::describe(&mut broker, None)? })
+    }
+
+    pub(super) fn is_corelog(&self) -> bool {
+        self.configs.has(CORELOG_SETTING)
+    }
+
+    pub(super) fn is_controller(&self) -> bool {
+        self.configs.list(ROLES).any(|role| role == "controller")
+    }
+
+    /// The controllers that its settings name, each with its id if that is given.
+    pub(super) fn controllers(&self) -> Vec<(Option<i32>, String)> {
+        let voters = self.configs.list(VOTERS).filter_map(|voter| voter.split_once('@'));
+        let voters = voters.map(|(id, address)| (id.parse().ok(), address.to_owned()));
+        voters.chain(self.configs.list(SERVERS).map(|server| (None, server.to_owned()))).collect()
+    }
+
+    /// The address of its own controller. The host of its broker stands in for a wildcard.
+    pub(super) fn controller_address(&self, id: i32, broker: &str) -> Option<String> {
+        let listed = self.controllers().into_iter().find(|(voter, _)| *voter == Some(id));
+        listed.map(|(_, address)| address).or_else(|| {
+            let name = self.configs.list(CONTROLLER_LISTENERS).next()?;
+            let listeners = LISTENERS.into_iter().flat_map(|key| self.configs.list(key));
+            let mut listeners = listeners.filter_map(|listener| listener.split_once("://"));
+            let (_, address) = listeners.find(|(own, _)| own.eq_ignore_ascii_case(name))?;
+            match address.rsplit_once(':')? {
+                ("" | "0.0.0.0" | "[::]", port) => {
+                    Some(format!("{}:{port}", broker.rsplit_once(':')?.0))
+                }
+                _ => Some(address.to_owned()),
+            }
+        })
+    }
+}
+
+fn settings(broker: &mut Connection, id: i32) -> Result<Configs, Failure> {
+    let own = [ROLES, VOTERS, SERVERS, CONTROLLER_LISTENERS, CORELOG_SETTING];
+    let keys = [&own[..], &LISTENERS, &THROTTLED_RATES].concat();
+    let found = configs::describe(broker, Kind::Broker, &[&id.to_string()], &keys)?;
+    Ok(found.into_values().next().unwrap_or_default())
+}
+
+impl Disks {
+    /// With the sizes of these logs, or of all.
+    pub(super) fn describe(
+        broker: &mut Connection,
+        topics: Option<Vec<DescribableLogDirTopic>>,
+    ) -> Result<Disks, Failure> {
+        let response = broker.call(&DescribeLogDirsRequest { topics, ..Default::default() })?;
+        check(response.error_code, None, || format!("the directories of {}", broker.address()))?;
+        let mut disks = Disks { is_cordoned: !response.results.is_empty(), ..Disks::default() };
+        for directory in response.results {
+            if directory.error_code != ErrorCode::None {
+                disks.failed.push(directory.log_dir.into());
+                continue;
+            }
+            disks.is_cordoned &= directory.is_cordoned;
+            if let Ok(free) = u64::try_from(directory.usable_bytes) {
+                disks.free_bytes = Some(disks.free_bytes.unwrap_or(0).saturating_add(free));
+            }
+            for topic in directory.topics {
+                let logs = topic.partitions.iter().filter(|log| !log.is_future_key);
+                let sizes = logs.map(|log| {
+                    (log.partition_index, u64::try_from(log.partition_size).unwrap_or(0))
+                });
+                disks.sizes.entry(topic.name.into()).or_default().extend(sizes);
+            }
+        }
+        Ok(disks)
+    }
+
+    pub(super) fn size(&self, topic: &str, partition: i32) -> Option<u64> {
+        self.sizes.get(topic)?.get(&partition).copied()
+    }
+
+    pub(super) fn bytes(&self) -> u64 {
+        self.sizes.values().flat_map(BTreeMap::values).copied().fold(0, u64::saturating_add)
+    }
+}
+
+/// A controller's view of its quorum, which needs no majority.
+#[derive(Clone, Debug, Default)]
+pub(super) struct View {
+    pub(super) is_corelog: bool,
+    pub(super) cluster_id: Option<String>,
+    pub(super) leader: Option<i32>,
+    /// Their addresses. Empty on a Corelog controller that has not joined a quorum.
+    pub(super) voters: BTreeMap<i32, String>,
+    pub(super) defaults: Option<Configs>,
+}
+
+impl View {
+    pub(super) fn take(controller: &mut Connection) -> Result<View, Failure> {
+        let is_corelog =
+            controller.serves(CORELOG_QUORUM_KEY) || controller.supports(CORELOG_VERSION);
+        let request = DescribeClusterRequest { endpoint_type: CONTROLLERS, ..Default::default() };
+        let response = controller.call(&request)?;
+        // A controller without metadata answers so.
+        if response.error_code == ErrorCode::UnsupportedVersion {
+            return Ok(View { is_corelog, ..View::default() });
+        }
+        let what = || format!("{} is no controller", controller.address());
+        check(response.error_code, response.error_message, what)?;
+        let voters = response.brokers.iter();
+        Ok(View {
+            is_corelog,
+            cluster_id: Some(response.cluster_id.into()),
+            leader: (response.controller_id >= 0).then_some(response.controller_id),
+            voters: voters.map(|one| (one.broker_id, address(&one.host, one.port))).collect(),
+            defaults: None,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_has_the_controller_address_of_its_settings() {
+        let names = (CONTROLLER_LISTENERS, "C");
+        for (configs, expected) in [
+            (&[(VOTERS, "1@a:1, 2@b:2"), names, ("listeners", "C://c:3")][..], Some("b:2")),
+            (&[names, ("listeners", "B://:1,C://c:3")], Some("c:3")),
+            (&[names, ("listeners", "C://:3"), ("advertised.listeners", "C://d:4")], Some("d:4")),
+            (&[names, ("listeners", "c://0.0.0.0:3")], Some("broker:3")),
+            (&[names, ("listeners", "B://:1")], None),
+        ] {
+            let report = Report { configs: Configs::of(configs), ..Report::default() };
+            assert_eq!(report.controller_address(2, "broker:9").as_deref(), expected);
+        }
+    }
+}

@@ -1,0 +1,216 @@
+//! Kafka's requests to list, start and cancel reassignments (KIP-455), and to elect leaders.
+
+use std::collections::BTreeMap;
+
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::alter_partition_reassignments::{
+    AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
+};
+use corelog_wire::messages::elect_leaders::{ElectLeadersRequest, TopicPartitions};
+use corelog_wire::messages::list_partition_reassignments::ListPartitionReassignmentsRequest;
+use serde::Serialize;
+
+use crate::client::{Cluster, Connection, Partition, Topic, topics_at};
+use crate::failure::{Failure, check};
+
+const TIMEOUT_MS: i32 = 20_000;
+
+/// Well below a controller's limit on the records of one request.
+const PARTITIONS_PER_REQUEST: usize = 1_000;
+
+/// The first version that can forbid a change of the replication factor (KIP-860).
+const KEEPS_FACTOR_FROM: i16 = 1;
+
+/// A reassignment of one partition.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub(super) struct Move {
+    pub(super) topic: String,
+    pub(super) partition: i32,
+    pub(super) from: Vec<i32>,
+    pub(super) to: Vec<i32>,
+    /// The size of one replica.
+    pub(super) bytes: u64,
+}
+
+impl Move {
+    pub(super) fn name(&self) -> String {
+        format!("{}-{}", self.topic, self.partition)
+    }
+
+    pub(super) fn adding(&self) -> impl Iterator<Item = i32> {
+        self.to.iter().copied().filter(|broker| !self.from.contains(broker))
+    }
+
+    pub(super) fn bytes_to_copy(&self) -> u64 {
+        self.bytes.saturating_mul(self.adding().count() as u64)
+    }
+
+    /// Its partition among topics that are sorted by name.
+    pub(super) fn find<'a>(&self, topics: &'a [Topic]) -> Option<&'a Partition> {
+        let at = topics.binary_search_by(|topic| topic.name.cmp(&self.topic)).ok()?;
+        topics[at].partition(self.partition).ok()
+    }
+}
+
+pub(super) fn bytes_to_copy<'a>(moves: impl IntoIterator<Item = &'a Move>) -> u64 {
+    moves.into_iter().map(Move::bytes_to_copy).fold(0, u64::saturating_add)
+}
+
+/// An item for each of these moves, by topic.
+pub(super) fn by_topic<'a, T>(
+    moves: impl IntoIterator<Item = &'a Move>,
+    item: impl Fn(&Move) -> T,
+) -> BTreeMap<&'a str, Vec<T>> {
+    let mut topics: BTreeMap<&str, Vec<T>> = BTreeMap::new();
+    moves.into_iter().for_each(|one| topics.entry(&one.topic).or_default().push(item(one)));
+    topics
+}
+
+/// The topics of these moves as one broker knows them.
+pub(super) fn topics_of(broker: &mut Connection, moves: &[Move]) -> Result<Vec<Topic>, Failure> {
+    let names: Vec<&str> = by_topic(moves, |_| ()).into_keys().collect();
+    Ok(topics_at(broker, Some(&names))?)
+}
+
+/// The reassignments in progress, sorted, without their sizes.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Open(pub(super) Vec<Move>);
+
+impl Open {
+    pub(super) fn list(node: &mut Connection) -> Result<Open, Failure> {
+        let request = ListPartitionReassignmentsRequest { timeout_ms: TIMEOUT_MS, topics: None };
+        let response = node.call(&request)?;
+        let what = || "reassignments cannot be listed".to_owned();
+        check(response.error_code, response.error_message, what)?;
+        let mut moves = Vec::new();
+        for topic in &response.topics {
+            for one in &topic.partitions {
+                let without = |left_out: &[i32]| {
+                    one.replicas.iter().copied().filter(|id| !left_out.contains(id)).collect()
+                };
+                moves.push(Move {
+                    topic: topic.name.to_string(),
+                    partition: one.partition_index,
+                    from: without(&one.adding_replicas),
+                    to: without(&one.removing_replicas),
+                    bytes: 0,
+                });
+            }
+        }
+        moves.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
+        Ok(Open(moves))
+    }
+
+    pub(super) fn get(&self, topic: &str, partition: i32) -> Option<&Move> {
+        let at =
+            self.0.binary_search_by(|one| (&*one.topic, one.partition).cmp(&(topic, partition)));
+        at.ok().map(|at| &self.0[at])
+    }
+}
+
+/// Starts reassignments, which is harmless to repeat. Returns the partitions that were deleted or
+/// have got another replication factor meanwhile.
+pub(super) fn start(
+    broker: &mut Connection,
+    moves: &[Move],
+) -> Result<Vec<(String, i32)>, Failure> {
+    use ErrorCode::{InvalidReplicationFactor, UnknownTopicOrPartition};
+    let keeps_factor = moves.iter().all(|one| one.from.len() == one.to.len())
+        && broker.version::<AlterPartitionReassignmentsRequest>()? >= KEEPS_FACTOR_FROM;
+    let tolerated = [UnknownTopicOrPartition, InvalidReplicationFactor];
+    alter(broker, moves, |one| Some(one.to.clone()), keeps_factor, &tolerated)
+}
+
+/// Cancels reassignments. Returns the partitions whose reassignment had ended.
+pub(super) fn cancel(
+    broker: &mut Connection,
+    moves: &[Move],
+) -> Result<Vec<(String, i32)>, Failure> {
+    use ErrorCode::{NoReassignmentInProgress, UnknownTopicOrPartition};
+    alter(broker, moves, |_| None, false, &[UnknownTopicOrPartition, NoReassignmentInProgress])
+}
+
+fn alter(
+    broker: &mut Connection,
+    moves: &[Move],
+    target: fn(&Move) -> Option<Vec<i32>>,
+    keeps_factor: bool,
+    tolerated: &[ErrorCode],
+) -> Result<Vec<(String, i32)>, Failure> {
+    let partition = |one: &Move| ReassignablePartition {
+        partition_index: one.partition,
+        replicas: target(one),
+    };
+    let mut skipped = Vec::new();
+    for moves in moves.chunks(PARTITIONS_PER_REQUEST) {
+        let topics = by_topic(moves, partition).into_iter();
+        let topics =
+            topics.map(|(name, partitions)| ReassignableTopic { name: name.into(), partitions });
+        let response = broker.call(&AlterPartitionReassignmentsRequest {
+            timeout_ms: TIMEOUT_MS,
+            allow_replication_factor_change: !keeps_factor,
+            topics: topics.collect(),
+        })?;
+        let what = || "reassignments cannot be changed".to_owned();
+        check(response.error_code, response.error_message, what)?;
+        for topic in response.responses {
+            for one in topic.partitions {
+                let (name, index) = (&topic.name, one.partition_index);
+                if tolerated.contains(&one.error_code) {
+                    skipped.push((name.to_string(), index));
+                    continue;
+                }
+                let what = || format!("the reassignment of {name}-{index} cannot be changed");
+                check(one.error_code, one.error_message, what)?;
+            }
+        }
+    }
+    Ok(skipped)
+}
+
+/// Makes the first replica of each `to` the leader. Returns the number of new leaders.
+pub(super) fn elect_preferred(cluster: &mut Cluster, moves: &[Move]) -> Result<usize, Failure> {
+    let mut elected = 0;
+    for moves in moves.chunks(PARTITIONS_PER_REQUEST) {
+        elected += cluster.persisting(|cluster| elect(cluster.any()?, moves))?;
+    }
+    if elected > 0 {
+        let last = &moves[moves.len() - 1..];
+        await_partitions(cluster, last, |one, found| found.leader == one.to.first().copied());
+    }
+    Ok(elected)
+}
+
+fn elect(broker: &mut Connection, moves: &[Move]) -> Result<usize, Failure> {
+    use ErrorCode::{ElectionNotNeeded, PreferredLeaderNotAvailable, UnknownTopicOrPartition};
+    let topics = by_topic(moves, |one| one.partition).into_iter();
+    let topics =
+        topics.map(|(name, partitions)| TopicPartitions { topic: name.into(), partitions });
+    let topic_partitions = Some(topics.collect());
+    let request =
+        ElectLeadersRequest { election_type: 0, topic_partitions, timeout_ms: TIMEOUT_MS };
+    let response = broker.call(&request)?;
+    let what = || "preferred leaders cannot be elected".to_owned();
+    check(response.error_code, None, what)?;
+    let mut elected = 0;
+    for one in response.replica_election_results.into_iter().flat_map(|all| all.partition_result) {
+        match one.error_code {
+            ErrorCode::None => elected += 1,
+            ElectionNotNeeded | PreferredLeaderNotAvailable | UnknownTopicOrPartition => {}
+            code => check(code, one.error_message, what)?,
+        }
+    }
+    Ok(elected)
+}
+
+/// Waits a few seconds at most until every broker shows these partitions as expected.
+pub(super) fn await_partitions(
+    cluster: &mut Cluster,
+    moves: &[Move],
+    is_expected: impl Fn(&Move, &Partition) -> bool,
+) {
+    cluster.await_brokers(|_, broker| {
+        let topics = topics_of(broker, moves)?;
+        Ok(moves.iter().all(|one| one.find(&topics).is_none_or(|found| is_expected(one, found))))
+    });
+}

@@ -1,0 +1,153 @@
+//! Findings about the quorum.
+
+use super::Finding;
+use crate::cluster::quorum::{Quorum, Replica, State, majority};
+use crate::cluster::survey::Survey;
+use crate::output::{counted, duration};
+
+const EFFECT: &str = "leaders keep serving, but no leader, ISR or topic can change";
+
+pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
+    let Some(quorum) = &survey.control.quorum else { return vec![no_leader(survey)] };
+    let mut findings = Vec::new();
+    if let Some(why) = survey.control.source_failure.as_ref().filter(|_| survey.has_metadata) {
+        findings.push(Finding::fault(
+            "broker_cut_off",
+            format!("the broker that was asked does not reach the active controller ({why})"),
+            "its metadata on this page may be old; check its network, and ask another broker",
+        ));
+    }
+    let count = quorum.voters.len();
+    let heard = quorum.voters.iter().filter(|voter| voter.state != State::Silent).count();
+    if heard < majority(count) {
+        findings.push(no_majority(format!("its leader hears {heard} of {count} voters")));
+    }
+    findings.extend(quorum.voters.iter().filter_map(|voter| of_voter(survey, voter)));
+    if !survey.is_single_node() {
+        findings.extend(non_voters(survey, quorum));
+    }
+    if count.is_multiple_of(2) {
+        findings.push(Finding::note(
+            "even_voters",
+            format!("{count} voters survive no more failures than {}", count.saturating_sub(1)),
+            "make their number odd with `corelog cluster add-voter` or `remove-voter`",
+        ));
+    }
+    findings
+}
+
+fn no_leader(survey: &Survey) -> Finding {
+    let control = &survey.control;
+    let voters = control.voters();
+    let (mut running, mut missing) = (0, Vec::new());
+    for (id, address) in &voters {
+        match control.view_of(address.as_ref()) {
+            Some(Ok(view)) if view.is_corelog && view.voters.is_empty() => {
+                missing.push(format!("node {id} runs without the quorum's log"));
+            }
+            Some(Ok(_)) => running += 1,
+            Some(Err(why)) => missing.push(format!("node {id}: {why}")),
+            None => {}
+        }
+    }
+    if voters.is_empty() {
+        let failures = control.controllers.iter().map(|(address, one)| match &one.view {
+            Ok(_) => format!("{address} has not joined a quorum"),
+            Err(why) => why.clone(),
+        });
+        missing.extend(failures.chain(control.source_failure.clone()));
+    }
+    if running >= majority(voters.len()) {
+        return Finding::fault(
+            "no_controller",
+            format!("a majority of the voters runs, but none is the active controller; {EFFECT}"),
+            "an election takes a second; if this lasts, check the network between the voters",
+        );
+    }
+    let count = match voters.len() {
+        0 => "no voter responds".to_owned(),
+        all => format!("{running} of {} can vote", counted(all, "voter")),
+    };
+    no_majority(format!("{count} ({})", missing.join("; ")))
+}
+
+fn no_majority(evidence: String) -> Finding {
+    Finding::fault(
+        "no_majority",
+        format!("the quorum has no majority: {evidence}; {EFFECT}"),
+        "start the missing voters; if they are lost for good, run `corelog cluster recover` on \
+         a survivor",
+    )
+}
+
+fn of_voter(survey: &Survey, voter: &Replica) -> Option<Finding> {
+    let id = voter.id;
+    if voter.state == State::Lagging {
+        let lag = voter.lag.map_or("far".to_owned(), |lag| format!("{lag} offsets"));
+        return Some(Finding::fault(
+            "voter_lagging",
+            format!("voter {id} is {lag} behind"),
+            "wait if it has just started; else check its disk and its network",
+        ));
+    }
+    if voter.state != State::Silent {
+        return None;
+    }
+    let add = add_voter(id, voter.address.as_deref());
+    let problem = match voter.last_contact_ms_ago {
+        Some(ago) => format!("voter {id} has been silent for {}", duration(ago)),
+        None => format!("voter {id} has been silent since the last election"),
+    };
+    Some(match survey.control.view_of(voter.address.as_ref()) {
+        Some(Ok(view)) if view.is_corelog && !view.voters.contains_key(&id) => Finding::fault(
+            "voter_wiped",
+            format!("node {id} runs, but has lost the quorum's log and cannot vote"),
+            format!("run {add}"),
+        ),
+        Some(Ok(_)) => Finding::fault(
+            "voter_silent",
+            format!("{problem}, although it runs"),
+            format!("check its log and its network; if its disk was replaced, run {add}"),
+        ),
+        _ => Finding::fault(
+            "voter_silent",
+            problem,
+            format!(
+                "start it; if it is gone for good, run `corelog cluster {} {id}`",
+                if survey.brokers.contains_key(&id) { "decommission" } else { "remove-voter" }
+            ),
+        ),
+    })
+}
+
+/// Running controllers whose id is no voter's.
+fn non_voters(survey: &Survey, quorum: &Quorum) -> Vec<Finding> {
+    let combined = survey.reports().filter(|(.., report)| report.is_controller());
+    let mut nodes: Vec<_> = combined
+        .map(|(id, broker, report)| (id, report.controller_address(id, &broker.address)))
+        .collect();
+    if survey.has_metadata {
+        let observers = quorum.observers.iter().filter(|one| one.state != State::Silent);
+        let others = observers.filter(|one| !survey.brokers.contains_key(&one.id));
+        nodes.extend(others.map(|one| (one.id, None)));
+    }
+    nodes.retain(|(id, _)| quorum.voter(*id).is_none());
+    nodes.sort();
+    nodes.dedup();
+    let finding = |(id, address): (i32, Option<String>)| {
+        let add = add_voter(id, address.as_deref());
+        let (problem, remedy) = match survey.brokers.contains_key(&id) {
+            true => ("is a controller but no voter", format!("to make it one, run {add}")),
+            false => (
+                "follows the metadata log, but is neither a broker nor a voter",
+                format!("if it is a controller, run {add}"),
+            ),
+        };
+        Finding::note("not_a_voter", format!("node {id} {problem}"), remedy)
+    };
+    nodes.into_iter().map(finding).collect()
+}
+
+fn add_voter(id: i32, address: Option<&str>) -> String {
+    format!("`corelog cluster add-voter {id} --address {}`", address.unwrap_or("HOST:PORT"))
+}

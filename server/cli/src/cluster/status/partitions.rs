@@ -1,0 +1,164 @@
+//! Findings about partitions and their placement.
+
+use std::collections::BTreeSet;
+
+use super::Finding;
+use crate::cluster::configs::THROTTLED_RATES;
+use crate::cluster::moves::plan::{Goal, Plan, Share};
+use crate::cluster::moves::throttle::Throttle;
+use crate::cluster::reassignments::Move;
+use crate::cluster::survey::Survey;
+use crate::cluster::{size, some_partitions};
+use crate::output::counted;
+
+/// The replication factor that internal topics should have.
+const INTERNAL_FACTOR: usize = 3;
+
+/// An imbalance is marked if `balance` would change a broker's share by this percentage, and by
+/// more than a few partitions or megabytes.
+const MARKED_PERCENT: u64 = 25;
+const FEW_PARTITIONS: u64 = 2;
+const FEW_BYTES: u64 = 64 << 20;
+
+pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
+    let mut findings = replication(survey);
+    findings.extend(internal_topics(survey));
+    findings.extend(reassignments(survey));
+    // A broker that is away makes any placement look wrong.
+    let is_settled = survey.reassignments.as_ref().is_some_and(|open| open.0.is_empty())
+        && survey.available().len() == survey.brokers.len();
+    if let Some(plan) = is_settled.then(|| Plan::new(survey, Goal::Balance).ok()).flatten() {
+        findings.extend(racks(survey, &plan));
+        findings.extend(imbalance(&plan));
+    }
+    findings
+}
+
+/// Each partition counts under its worst state.
+fn replication(survey: &Survey) -> Vec<Finding> {
+    let mut names: [Vec<String>; 3] = Default::default();
+    for (topic, partition) in survey.partitions() {
+        let open =
+            survey.reassignments.as_ref().and_then(|all| all.get(&topic.name, partition.index));
+        let factor = open.map_or(partition.replicas.len(), |one| one.from.len());
+        let state = match partition.in_sync.len() {
+            _ if partition.leader.is_none() => 0,
+            count if count < survey.min_isr(&topic.name, partition.replicas.len()) => 1,
+            count if count < factor => 2,
+            _ => continue,
+        };
+        names[state].push(format!("{}-{}", topic.name, partition.index));
+    }
+    let states = [
+        ("offline", "without a leader", "start a broker that has an eligible replica"),
+        (
+            "under_min_isr",
+            "under min.insync.replicas, refusing acks=all",
+            "start or repair the brokers of the missing replicas",
+        ),
+        (
+            "under_replicated",
+            "under-replicated",
+            "`corelog topic describe` shows the missing replicas; stop no other broker meanwhile",
+        ),
+    ];
+    let found = states.into_iter().zip(names).filter(|(_, names)| !names.is_empty());
+    found
+        .map(|((kind, state, remedy), names)| {
+            Finding::fault(kind, format!("{} {state}", some_partitions(&names)), remedy)
+        })
+        .collect()
+}
+
+fn internal_topics(survey: &Survey) -> impl Iterator<Item = Finding> {
+    let possible = survey.brokers.len().min(INTERNAL_FACTOR);
+    survey.topics.iter().filter(|topic| topic.internal).filter_map(move |topic| {
+        let factor = topic.partitions.iter().map(|partition| partition.replicas.len()).min()?;
+        let name = &topic.name;
+        let needs_min_isr = possible == INTERNAL_FACTOR && survey.min_isr(name, possible) < 2;
+        let min_isr = if needs_min_isr { " --config min.insync.replicas=2" } else { "" };
+        (factor < possible).then(|| {
+            Finding::note(
+                "internal_topic_factor",
+                format!("the internal topic {name} has only {}", counted(factor, "replica")),
+                format!(
+                    "run `corelog topic alter {name} --replication-factor {possible}{min_isr}`"
+                ),
+            )
+        })
+    })
+}
+
+fn reassignments(survey: &Survey) -> Vec<Finding> {
+    let Some(open) = &survey.reassignments else { return Vec::new() };
+    if !open.0.is_empty() {
+        let names: Vec<String> = open.0.iter().map(Move::name).collect();
+        return vec![Finding::note(
+            "reassigning",
+            format!("{} being reassigned", some_partitions(&names)),
+            "if their command was interrupted, run it again; `corelog cluster balance --cancel` \
+             cancels them",
+        )];
+    }
+    let (throttle, mut findings) = (Throttle::new(survey, None), Vec::new());
+    if throttle.is_set() {
+        findings.push(Finding::note(
+            "leftover_throttle",
+            "an interrupted command has left its throttle".to_owned(),
+            "run it again, or remove the throttle with `corelog cluster balance --cancel`",
+        ));
+    }
+    if let Some(brokers) = throttle.operators_rates() {
+        let [leader, follower] = THROTTLED_RATES;
+        findings.push(Finding::note(
+            "throttle",
+            format!("replication is throttled on {brokers}, although nothing is reassigned"),
+            format!(
+                "unless that is intended, run `corelog config set broker ID|all --unset {leader} \
+                 --unset {follower}`"
+            ),
+        ));
+    }
+    findings
+}
+
+fn racks(survey: &Survey, plan: &Plan) -> Option<Finding> {
+    let racks = |ids: &[i32]| {
+        let racks = ids.iter().filter_map(|id| Some(&survey.brokers.get(id)?.rack));
+        racks.collect::<BTreeSet<_>>().len()
+    };
+    let crowded = plan.moves.iter().filter(|one| racks(&one.to) > racks(&one.from));
+    let names: Vec<String> = crowded.map(Move::name).collect();
+    (!names.is_empty()).then(|| {
+        let problem = format!("{} in fewer racks than possible", some_partitions(&names));
+        Finding::note("rack_violation", problem, "run `corelog cluster balance`")
+    })
+}
+
+/// Names the broker and the measure that `balance` would change most.
+fn imbalance(plan: &Plan) -> Option<Finding> {
+    type Measure = (fn(&Share) -> u64, u64, fn(u64) -> String);
+    let measures: [Measure; 3] = [
+        (|share| share.bytes, FEW_BYTES, size),
+        (|share| share.replicas, FEW_PARTITIONS, |count| counted(count as usize, "replica")),
+        (
+            |share| share.preferred_leaders,
+            FEW_PARTITIONS,
+            |count| counted(count as usize, "preferred leader"),
+        ),
+    ];
+    measures.into_iter().find_map(|(of, few, text)| {
+        let changes = plan
+            .before
+            .iter()
+            .filter_map(|(id, before)| Some((*id, of(before), of(plan.after.get(id)?))));
+        let (id, before, after) =
+            changes.max_by_key(|(_, before, after)| before.abs_diff(*after))?;
+        let least = few.max(after.saturating_mul(MARKED_PERCENT) / 100);
+        (before.abs_diff(after) > least).then(|| {
+            let (before, after) = (text(before), text(after));
+            let problem = format!("broker {id} has {before}, where its share is {after}");
+            Finding::note("imbalance", problem, "run `corelog cluster balance`")
+        })
+    })
+}

@@ -1,0 +1,139 @@
+//! Each state of a cluster has its finding, and no other.
+
+use super::findings;
+use super::page::Page;
+use crate::cluster::configs::{Configs, TEMPORARY_THROTTLE, THROTTLED_RATES};
+use crate::cluster::nodes::View;
+use crate::cluster::quorum::{Replica, State};
+use crate::cluster::reassignments::{Move, Open};
+use crate::cluster::survey::Survey;
+
+/// A change of a healthy cluster, the kind of its finding, and words of the problem or remedy.
+type Case = (fn(&mut Survey), &'static str, &'static str);
+
+fn check(cases: &[Case], is_fault: bool) {
+    for (change, kind, words) in cases {
+        let mut survey = Survey::healthy();
+        change(&mut survey);
+        let found = findings(&survey);
+        let kinds: Vec<_> = found.iter().map(|one| (one.kind, one.is_fault)).collect();
+        assert_eq!(kinds, [(*kind, is_fault)], "{found:?}");
+        let page = Page::new(&survey, found);
+        assert!(page.to_string().contains(words), "{words}: {page}");
+        assert_eq!(page.healthy, !is_fault);
+    }
+}
+
+fn silence(survey: &mut Survey, view: Result<View, String>) {
+    survey.quorum_mut().voters[2].state = State::Silent;
+    *survey.view_mut(3) = view;
+}
+
+fn empty() -> Result<View, String> {
+    Ok(View { is_corelog: true, ..View::default() })
+}
+
+fn lose_leader(survey: &mut Survey, down: &[i32]) {
+    (survey.control.quorum, survey.reassignments) = (None, None);
+    down.iter().for_each(|id| *survey.view_mut(*id) = Err("down".to_owned()));
+}
+
+#[test]
+fn a_healthy_cluster_has_no_findings() {
+    let survey = Survey::healthy();
+    let expected = "healthy: cluster without an id, 1 topic, 3 partitions\n\n\
+        node  roles              rack  address  state  replicas  leaders  size  free\n\
+        1     broker,controller  -     b1:1     up     3         1        0 B   -\n\
+        2     broker,controller  -     b2:1     up     3         1        0 B   -\n\
+        3     broker,controller  -     b3:1     up     3         1        0 B   -\n\n\
+        quorum: leader 1, epoch 0, offset 0\n\
+        voter  address  state     lag  last contact\n\
+        1      c1:1     leader    0    -\n\
+        2      c2:1     follower  0    0 ms ago\n\
+        3      c3:1     follower  0    0 ms ago";
+    assert_eq!(Page::new(&survey, findings(&survey)).to_string(), expected);
+}
+
+#[test]
+fn faults_of_the_quorum_have_remedies() {
+    fn one_down_one_wiped(survey: &mut Survey) {
+        lose_leader(survey, &[1]);
+        *survey.view_mut(3) = empty();
+    }
+    fn cut_off(survey: &mut Survey) {
+        let view = survey.view_mut(3).clone();
+        silence(survey, view);
+    }
+    let cases: [Case; 9] = [
+        (|s| lose_leader(s, &[2, 3]), "no_majority", "1 of 3 voters can vote (node 2: down;"),
+        (|s| lose_leader(s, &[1, 2, 3]), "no_majority", "0 of 3 voters"),
+        (one_down_one_wiped, "no_majority", "node 3 runs without the quorum's log"),
+        (|s| lose_leader(s, &[1]), "no_controller", "an election"),
+        (|s| s.control.source_failure = Some(String::new()), "broker_cut_off", "may be old"),
+        (|s| s.quorum_mut().voters[1].state = State::Lagging, "voter_lagging", "voter 2 is"),
+        (|s| silence(s, Err(String::new())), "voter_silent", "cluster decommission 3`"),
+        (cut_off, "voter_silent", "although it runs"),
+        (|s| silence(s, empty()), "voter_wiped", "`corelog cluster add-voter 3 --address c3:1`"),
+    ];
+    check(&cases, true);
+}
+
+#[test]
+fn faults_of_brokers_and_partitions_have_remedies() {
+    fn dead(survey: &mut Survey) {
+        let broker = survey.broker_mut(2);
+        (broker.is_fenced, broker.report) = (true, Err("a\nb".to_owned()));
+    }
+    let cases: [Case; 8] = [
+        (dead, "broker_fenced", "broker 2 is fenced (a\\nb)"),
+        (|s| s.broker_mut(2).is_fenced = true, "broker_fenced", "runs, but is fenced"),
+        (|s| s.broker_mut(2).report = Err(String::new()), "broker_unreachable", "advertised"),
+        (|s| s.report_mut(2).disks.failed.push("/d".into()), "directory_failed", "/d of broker 2"),
+        (|s| s.add_topic("u", &[&[1, 9]]), "broker_unregistered", "decommission 9`"),
+        (|s| s.partition_mut().leader = None, "offline", "1 partition (t-0) without a leader"),
+        (|s| s.partition_mut().in_sync = vec![1], "under_min_isr", "refusing acks=all"),
+        (|s| s.partition_mut().in_sync = vec![1, 2], "under_replicated", "(t-0)"),
+    ];
+    check(&cases, true);
+}
+
+#[test]
+fn notes_leave_a_cluster_healthy() {
+    fn reassigning(survey: &mut Survey) {
+        survey.add_broker(4, "broker");
+        survey.partition_mut().replicas = vec![1, 2, 4, 3];
+        let (topic, from, to) = ("t".to_owned(), vec![1, 2, 3], vec![1, 2, 4]);
+        survey.reassignments = Some(Open(vec![Move { topic, from, to, ..Move::default() }]));
+    }
+    fn two_voters(survey: &mut Survey) {
+        survey.quorum_mut().voters.pop();
+        survey.add_broker(3, "broker");
+    }
+    fn grown(survey: &mut Survey) {
+        survey.add_topic("__i", &[&[1]]);
+        survey.topic_configs.insert("__i".to_owned(), Configs::default());
+    }
+    fn racks(survey: &mut Survey) {
+        for (id, rack) in [(1, "a"), (2, "a"), (3, "b")] {
+            survey.broker_mut(id).rack = Some(rack.to_owned());
+        }
+        survey.add_topic("u", &[&[1, 2]]);
+    }
+    fn observer(survey: &mut Survey) {
+        survey.quorum_mut().observers.push(Replica { id: 7, ..Replica::default() });
+    }
+    let cases: [Case; 11] = [
+        (|s| s.set_defaults(&[("drained.nodes", "2")]), "drained", "up, drained"),
+        (|s| s.add_broker(4, "broker,controller"), "not_a_voter", "add-voter 4 --address c4:1"),
+        (observer, "not_a_voter", "add-voter 7 --address HOST:PORT"),
+        (two_voters, "even_voters", "2 voters survive no more failures than 1"),
+        (grown, "internal_topic_factor", "__i --replication-factor 3 --config min.insync"),
+        (reassigning, "reassigning", "1 partition (t-0) being reassigned"),
+        (|s| s.set_defaults(&[(TEMPORARY_THROTTLE, "true")]), "leftover_throttle", "--cancel"),
+        (|s| s.set_defaults(&[(THROTTLED_RATES[0], "1")]), "throttle", "on all brokers"),
+        (|s| s.broker_mut(1).rack = Some("a".into()), "rack_missing", "broker 2,3 has no rack"),
+        (racks, "rack_violation", "1 partition (u-0) in fewer racks"),
+        (|s| s.add_topic("u", &[&[1][..]; 9]), "imbalance", "12 replicas, where its share is 6"),
+    ];
+    check(&cases, false);
+}

@@ -1,0 +1,340 @@
+//! The state of a whole cluster. All nodes are asked at once, each on a thread with short
+//! timeouts, so dead or paused ones cost a few seconds together.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::mpsc;
+use std::thread::{self, ScopedJoinHandle};
+
+use corelog_client::ClientError;
+use corelog_core::quorum::settings::DRAINED_NODES;
+use corelog_wire::messages::describe_cluster::DescribeClusterRequest;
+
+use super::configs::{self, Configs, Kind, MIN_ISR, THROTTLED_REPLICAS};
+use super::nodes::{self, BULK, Report, View, symptom};
+use super::quorum::Quorum;
+use super::reassignments::Open;
+use crate::client::{Cluster, Connection, Partition, Topic, address, topics_at};
+use crate::failure::{Failure, check};
+use crate::progress;
+
+/// The first version of DescribeCluster that lists fenced brokers (KIP-1073).
+const FENCED_FROM: i16 = 2;
+
+#[derive(Debug, Default)]
+pub(super) struct Survey {
+    /// The address of the node that was asked for the metadata.
+    pub(super) source: String,
+    /// False if that node is a controller, which names no brokers and no topics.
+    pub(super) has_metadata: bool,
+    pub(super) cluster_id: Option<String>,
+    pub(super) brokers: BTreeMap<i32, Broker>,
+    /// Sorted by name.
+    pub(super) topics: Vec<Topic>,
+    pub(super) topic_configs: BTreeMap<String, Configs>,
+    /// `None` if no active controller has listed them.
+    pub(super) reassignments: Option<Open>,
+    pub(super) control: Control,
+}
+
+/// A registered broker.
+#[derive(Debug)]
+pub(super) struct Broker {
+    pub(super) address: String,
+    pub(super) rack: Option<String>,
+    pub(super) is_fenced: bool,
+    pub(super) report: Result<Report, String>,
+}
+
+/// The state of the controllers.
+#[derive(Debug, Default)]
+pub(super) struct Control {
+    /// `None` if no leader has responded.
+    pub(super) quorum: Option<Quorum>,
+    /// Why the source has not described the quorum.
+    pub(super) source_failure: Option<String>,
+    /// By address.
+    pub(super) controllers: BTreeMap<String, Controller>,
+}
+
+#[derive(Debug)]
+pub(super) struct Controller {
+    pub(super) id: Option<i32>,
+    pub(super) view: Result<View, String>,
+}
+
+fn joined<T>(thread: ScopedJoinHandle<'_, T>) -> T {
+    thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+/// The results of a function for all items, each on a thread.
+fn in_parallel<I: Sync, T: Send>(items: &[I], ask: impl Fn(&I) -> T + Sync) -> Vec<T> {
+    let ask = &ask;
+    thread::scope(|scope| {
+        let threads: Vec<_> = items.iter().map(|item| scope.spawn(move || ask(item))).collect();
+        threads.into_iter().map(joined).collect()
+    })
+}
+
+/// Connects to all of these addresses at once, and keeps the first that responds.
+pub(super) fn first_to_respond(addresses: &str) -> Result<Connection, ClientError> {
+    let (sender, results) = mpsc::channel();
+    for address in addresses.split(',') {
+        let (sender, address) = (sender.clone(), address.trim().to_owned());
+        thread::spawn(move || drop(sender.send(nodes::open(&address))));
+    }
+    drop(sender);
+    let mut failure = ClientError::NotAnAddress(addresses.to_owned());
+    for result in results {
+        match result {
+            Ok(connection) => return Ok(connection),
+            Err(error) => failure = error,
+        }
+    }
+    Err(failure)
+}
+
+impl Survey {
+    /// Surveys the cluster of this broker or controller.
+    pub(super) fn take(mut node: Connection) -> Result<Survey, Failure> {
+        let source = node.address().to_owned();
+        progress::set(format_args!("asking the nodes of the cluster at {source}"));
+        if !nodes::is_broker(&node) {
+            let view = View::take(&mut node)?;
+            let known = view.voters.iter().map(|(id, address)| (Some(*id), address.clone()));
+            let mut known: Vec<_> = known.collect();
+            if known.is_empty() {
+                known.push((None, source.clone()));
+            }
+            let control = Control::take(&source, view.cluster_id.as_deref(), || known);
+            return Ok(Survey {
+                source,
+                cluster_id: view.cluster_id,
+                control,
+                ..Survey::default()
+            });
+        }
+        let include_fenced_brokers = node.version::<DescribeClusterRequest>()? >= FENCED_FROM;
+        let cluster =
+            node.call(&DescribeClusterRequest { include_fenced_brokers, ..Default::default() })?;
+        check(cluster.error_code, cluster.error_message, || "the cluster".to_owned())?;
+        let listed =
+            cluster.brokers.iter().map(|one| (one.broker_id, address(&one.host, one.port)));
+        let listed: Vec<_> = listed.collect();
+        let cluster_id = String::from(cluster.cluster_id);
+        let (reports, control, reassignments, topics) = thread::scope(|scope| {
+            let (sender, named) = mpsc::channel();
+            let (source, cluster_id, listed) = (&source, &cluster_id, &listed);
+            let control = scope.spawn(move || {
+                Control::take(source, Some(cluster_id), || named.recv().unwrap_or_default())
+            });
+            let reports = scope.spawn(move || {
+                let reports = in_parallel(listed, |(id, address)| Report::take(*id, address));
+                let named: Vec<_> =
+                    reports.iter().flatten().flat_map(Report::controllers).collect();
+                let _ = sender.send(named);
+                reports
+            });
+            let open = scope.spawn(move || Open::list(&mut nodes::open(source).ok()?).ok());
+            let topics = topics_with_configs(&mut node);
+            (joined(reports), joined(control), joined(open), topics)
+        });
+        let (topics, topic_configs) = topics?;
+        let all = cluster.brokers.into_iter().zip(listed).zip(reports);
+        let brokers = all.map(|((one, (id, address)), report)| {
+            let (rack, report) = (one.rack.map(String::from), report.map_err(|why| symptom(&why)));
+            (id, Broker { address, rack, is_fenced: one.is_fenced, report })
+        });
+        Ok(Survey {
+            source,
+            has_metadata: true,
+            cluster_id: Some(cluster_id),
+            brokers: brokers.collect(),
+            topics,
+            topic_configs,
+            reassignments,
+            control,
+        })
+    }
+
+    /// A survey with the quorum and the reassignments, as a change of the cluster needs it.
+    pub(super) fn complete(cluster: &mut Cluster) -> Result<Survey, Failure> {
+        let survey = Survey::take(nodes::open(cluster.any()?.address())?)?;
+        match &survey.control.source_failure {
+            None if survey.reassignments.is_some() => Ok(survey),
+            None => Err(Failure::NoQuorum("reassignments cannot be listed".to_owned())),
+            Some(why) => Err(Failure::NoQuorum(why.clone())),
+        }
+    }
+
+    /// The reports of the brokers that have responded, the source's first.
+    pub(super) fn reports(&self) -> impl Iterator<Item = (i32, &Broker, &Report)> {
+        let mut brokers: Vec<_> = self.brokers.iter().collect();
+        brokers.sort_by_key(|(_, broker)| (broker.address != self.source, broker.is_fenced));
+        brokers.into_iter().filter_map(|(id, one)| Some((*id, one, one.report.as_ref().ok()?)))
+    }
+
+    /// The defaults of all brokers from each node that has responded, the most current first.
+    pub(super) fn defaults(&self) -> impl Iterator<Item = &Configs> {
+        let leader = self.control.leader_view().and_then(|(_, view)| view.defaults.as_ref());
+        leader.into_iter().chain(self.reports().map(|(.., report)| &report.defaults))
+    }
+
+    pub(super) fn drained(&self) -> BTreeSet<i32> {
+        // A Java broker hides the value.
+        let is_visible =
+            |one: &&Configs| !one.has(DRAINED_NODES) || one.get(DRAINED_NODES).is_some();
+        let listed = self.defaults().find(is_visible).into_iter();
+        listed.flat_map(|one| one.list(DRAINED_NODES)).filter_map(|id| id.parse().ok()).collect()
+    }
+
+    /// The brokers that can take new replicas and leaderships.
+    pub(super) fn available(&self) -> BTreeSet<i32> {
+        let usable =
+            self.reports().filter(|(_, one, report)| !one.is_fenced && !report.disks.is_cordoned);
+        &usable.map(|(id, ..)| id).collect::<BTreeSet<i32>>() - &self.drained()
+    }
+
+    /// A single node names its broker listener as that of its only voter.
+    pub(super) fn is_single_node(&self) -> bool {
+        let voters = self.control.voters();
+        let is_broker = |at: &String| self.brokers.values().any(|broker| broker.address == *at);
+        voters.len() == 1 && voters.values().flatten().any(is_broker)
+    }
+
+    /// Whether the controllers are Corelog's; `None` if none can be reached from here.
+    pub(super) fn has_corelog_controllers(&self) -> Option<bool> {
+        let voters = self.control.voters();
+        let mut combined = self.reports().filter(|(id, ..)| voters.contains_key(id));
+        let of_broker = combined.next().map(|(.., report)| report.is_corelog());
+        of_broker.or_else(|| self.control.views().next().map(|view| view.is_corelog))
+    }
+
+    pub(super) fn partitions(&self) -> impl Iterator<Item = (&Topic, &Partition)> {
+        self.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one)))
+    }
+
+    /// The size of the leader's log, or else of the largest replica.
+    pub(super) fn bytes(&self, topic: &str, partition: &Partition) -> u64 {
+        let size = |id: &i32| {
+            self.brokers.get(id)?.report.as_ref().ok()?.disks.size(topic, partition.index)
+        };
+        let largest = || partition.replicas.iter().filter_map(size).max();
+        partition.leader.as_ref().and_then(size).or_else(largest).unwrap_or(0)
+    }
+
+    /// The ISR size that `acks=all` needs of a partition with so many replicas.
+    pub(super) fn min_isr(&self, topic: &str, replicas: usize) -> usize {
+        let set = self.topic_configs.get(topic).and_then(|configs| configs.get(MIN_ISR));
+        set.and_then(|value| value.parse().ok()).unwrap_or(1_usize).min(replicas)
+    }
+
+    /// Whether the cluster knows the node as a broker, a voter or the place of a replica.
+    pub(super) fn has_node(&self, id: i32) -> bool {
+        self.brokers.contains_key(&id)
+            || self.control.voters().contains_key(&id)
+            || self.partitions().any(|(_, partition)| partition.replicas.contains(&id))
+    }
+}
+
+fn topics_with_configs(
+    broker: &mut Connection,
+) -> Result<(Vec<Topic>, BTreeMap<String, Configs>), Failure> {
+    broker.set_timeout(BULK)?;
+    let topics = topics_at(broker, None)?;
+    let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
+    let keys = [&THROTTLED_REPLICAS[..], &[MIN_ISR]].concat();
+    let configs = configs::describe(broker, Kind::Topic, &names, &keys)?;
+    Ok((topics, configs))
+}
+
+impl Control {
+    /// Asks the source for the quorum, and then the voters. If the source fails, `named` gives the
+    /// controllers that are known otherwise.
+    fn take(
+        source: &str,
+        cluster_id: Option<&str>,
+        named: impl FnOnce() -> Vec<(Option<i32>, String)>,
+    ) -> Control {
+        let describe = |address: &str| -> Result<Quorum, Failure> {
+            Quorum::describe(&mut nodes::open(address)?)
+        };
+        let mut control = Control::default();
+        match describe(source) {
+            Ok(quorum) => control.quorum = Some(quorum),
+            Err(failure) => {
+                control.source_failure = Some(symptom(&failure));
+                control.ask(named(), cluster_id);
+            }
+        }
+        let voters = control.voters().into_iter();
+        control.ask(voters.filter_map(|(id, at)| Some((Some(id), at?))).collect(), cluster_id);
+        if control.quorum.is_none() {
+            // Only the active controller names itself.
+            let is_leader = |(_, one): &(&String, &Controller)| {
+                one.view.as_ref().is_ok_and(|view| view.leader.is_some() && view.leader == one.id)
+            };
+            let mut leaders = control.controllers.iter().filter(is_leader);
+            let quorum = leaders.find_map(|(address, _)| describe(address).ok());
+            control.quorum = quorum;
+        }
+        control
+    }
+
+    /// Asks those of these controllers that have not been asked.
+    fn ask(&mut self, controllers: Vec<(Option<i32>, String)>, cluster_id: Option<&str>) {
+        let mut new = BTreeMap::new();
+        for (id, address) in controllers {
+            let known = match self.controllers.get_mut(&address) {
+                Some(controller) => &mut controller.id,
+                None => new.entry(address).or_insert(None),
+            };
+            *known = id.or(*known);
+        }
+        let new: Vec<(String, Option<i32>)> = new.into_iter().collect();
+        let views = in_parallel(&new, |(address, _)| view_at(address, cluster_id));
+        for ((address, id), view) in new.into_iter().zip(views) {
+            let view = view.map_err(|failure| symptom(&failure));
+            self.controllers.insert(address, Controller { id, view });
+        }
+    }
+
+    pub(super) fn views(&self) -> impl Iterator<Item = &View> {
+        self.controllers.values().filter_map(|controller| controller.view.as_ref().ok())
+    }
+
+    /// The view of the controller at an address or why there is none, if it was asked.
+    pub(super) fn view_of(&self, address: Option<&String>) -> Option<&Result<View, String>> {
+        self.controllers.get(address?).map(|controller| &controller.view)
+    }
+
+    /// The active controller's address and view.
+    pub(super) fn leader_view(&self) -> Option<(&String, &View)> {
+        let quorum = self.quorum.as_ref()?;
+        let address = quorum.voter(quorum.leader)?.address.as_ref();
+        address.zip(self.view_of(address)?.as_ref().ok())
+    }
+
+    /// The voters with their addresses: from the leader, else from any controller, else from the
+    /// brokers' settings.
+    pub(super) fn voters(&self) -> BTreeMap<i32, Option<String>> {
+        if let Some(quorum) = &self.quorum {
+            return quorum.voters.iter().map(|voter| (voter.id, voter.address.clone())).collect();
+        }
+        if let Some(view) = self.views().find(|view| !view.voters.is_empty()) {
+            return view.voters.iter().map(|(id, at)| (*id, Some(at.clone()))).collect();
+        }
+        self.controllers.iter().filter_map(|(at, one)| Some((one.id?, Some(at.clone())))).collect()
+    }
+}
+
+/// An address such as `localhost:9093` may lead to another cluster from here.
+fn view_at(address: &str, cluster_id: Option<&str>) -> Result<View, Failure> {
+    let mut controller = nodes::open(address)?;
+    let view = View::take(&mut controller)?;
+    match view.cluster_id.as_deref().zip(cluster_id) {
+        Some((found, expected)) if found != expected => {
+            Err(Failure::Declined(format!("{address} belongs to cluster {found}")))
+        }
+        _ => Ok(View { defaults: nodes::defaults(&mut controller).ok(), ..view }),
+    }
+}
