@@ -176,7 +176,8 @@ fn block_on<T>(future: impl Future<Output = T>) -> T {
 fn config(settings: &str) -> Config {
     let text = format!(
         "process.roles=controller\nnode.id=9\nlisteners=CONTROLLER://:9093\n\
-         controller.listener.names=CONTROLLER\ncontroller.quorum.voters=9@localhost:9093\n{settings}"
+         controller.listener.names=CONTROLLER\ncontroller.quorum.voters=9@localhost:9093\n\
+         {settings}"
     );
     let sources = Sources {
         mode: load::Mode::Production,
