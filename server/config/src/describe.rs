@@ -20,8 +20,12 @@ use super::topic_values::{TopicValues, inherited};
 use super::value::Value;
 
 /// These exist only as dynamic configs. Kafka describes those only while they are set.
-pub(super) const ONLY_WHEN_SET: [&str; 3] =
-    ["leader.replication.throttled.rate", "follower.replication.throttled.rate", roles::DRAINED];
+pub(super) const ONLY_WHEN_SET: [&str; 4] = [
+    "leader.replication.throttled.rate",
+    "follower.replication.throttled.rate",
+    roles::CLUSTER_WIDE[0],
+    roles::CLUSTER_WIDE[1],
+];
 
 /// One entry of a DescribeConfigs response.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use super::cordon;
 use super::kafka_only::{self, Unsupported};
 use super::origin::Origin;
 use super::problem::{Problem, Wrong};
-use super::roles::{self, DRAINED};
+use super::roles::{self, CLUSTER_WIDE};
 use super::setting::{Effect, UpdateMode};
 use super::settings::{Assigned, Settings};
 use super::table;
@@ -57,8 +57,10 @@ impl Config {
                     Ok((cordon::NAME, _)) if origin == Origin::DynamicDefault => {
                         problems.push(Problem { origin, wrong: Wrong::PerBroker(cordon::NAME) });
                     }
-                    Ok((DRAINED, _)) if origin == Origin::DynamicBroker => {
-                        problems.push(Problem { origin, wrong: Wrong::ClusterWide(DRAINED) });
+                    Ok((name, _))
+                        if origin == Origin::DynamicBroker && CLUSTER_WIDE.contains(&name) =>
+                    {
+                        problems.push(Problem { origin, wrong: Wrong::ClusterWide(name) });
                     }
                     Ok((name, value)) => settings.assign(name, Assigned { value, origin }),
                     Err(wrong) => problems.push(Problem { origin, wrong }),
@@ -77,8 +79,8 @@ fn parse(settings: &Settings, name: &str, text: &str) -> Result<(&'static str, V
             Effect::Full | Effect::Partly(_) => Wrong::NotLive(setting.name),
         });
     }
-    if name == DRAINED && !roles::is_in_cluster(settings) {
-        return Err(Wrong::Refused { name: name.into(), why: "a single node cannot be drained" });
+    if CLUSTER_WIDE.contains(&name) && !roles::is_in_cluster(settings) {
+        return Err(Wrong::Refused { name: name.into(), why: "this is a single node" });
     }
     let raw = Raw::Plain(text.to_owned());
     let value = setting

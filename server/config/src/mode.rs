@@ -10,7 +10,7 @@ use super::controller::QUORUM_DIRECTORY;
 use super::form;
 use super::notice::{Detail, Notice};
 use super::origin::Origin;
-use super::roles::{self, DRAINED, ROLES, SERVERS, VOTERS};
+use super::roles::{self, CLUSTER_WIDE, ROLES, SERVERS, VOTERS};
 use super::settings::Settings;
 
 /// Whether the operator has asked for a voter, with `corelog format` or `corelog cluster grow`.
@@ -78,7 +78,7 @@ pub(super) fn choose(settings: &mut Settings, intent: Intent, notices: &mut Vec<
         let why = format!("this runs as a single node{why}");
         added.push(Notice::warning(settings.origin(ROLES), ROLES, why));
     }
-    let mut unused = vec![DRAINED];
+    let mut unused = Vec::from(CLUSTER_WIDE);
     match choice {
         Choice::Cluster => {
             CLUSTER_DEFAULTS.iter().for_each(|(name, value)| settings.assign_default(name, *value));
@@ -154,14 +154,14 @@ pub(super) fn may_be_ignored(name: &str) -> bool {
 pub(super) fn ignores(settings: &Settings, name: &str) -> bool {
     match roles::is_for_controllers(name) {
         true => !roles::is_controller(settings),
-        false => name == DRAINED || !roles::is_in_cluster(settings),
+        false => CLUSTER_WIDE.contains(&name) || !roles::is_in_cluster(settings),
     }
 }
 
 /// The notice for a setting that this node ignores.
 pub(super) fn ignored(origin: Origin, name: &str) -> Notice {
-    let why = if name == DRAINED {
-        "ignored: it counts only as a dynamic config of all brokers; use `corelog cluster drain`"
+    let why = if CLUSTER_WIDE.contains(&name) {
+        "ignored: it counts only as a dynamic config of all brokers, which `corelog cluster` sets"
     } else if roles::is_for_controllers(name) {
         "ignored: it is for the controllers of a cluster"
     } else {

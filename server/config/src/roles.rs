@@ -1,13 +1,16 @@
 //! The roles that the settings give a node.
 
+use corelog_core::quorum::settings::DRAINED_NODES;
+
 use super::cluster_settings::CONTROLLER;
 use super::settings::Settings;
-
-pub(super) use corelog_core::quorum::settings::DRAINED_NODES as DRAINED;
 
 pub(super) const ROLES: &str = "process.roles";
 pub(super) const SERVERS: &str = "controller.quorum.bootstrap.servers";
 pub(super) const VOTERS: &str = "controller.quorum.voters";
+
+/// The settings that exist only as dynamic configs of all brokers of a cluster.
+pub(super) const CLUSTER_WIDE: [&str; 2] = [DRAINED_NODES, "replication.throttle.temporary"];
 
 /// Whether `process.roles` has this role.
 pub(super) fn has(settings: &Settings, role: &str) -> bool {

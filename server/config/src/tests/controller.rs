@@ -205,7 +205,7 @@ fn drained_nodes_is_a_list_of_ids_for_all_brokers_of_a_cluster() {
         (cluster.with_dynamic(&drained("-1"), &none), "a node.id"),
         (cluster.with_dynamic(&drained("1,x"), &none), "a node.id"),
         (cluster.with_dynamic(&none, &drained("1")), "cannot be set for one broker"),
-        (toml("").with_dynamic(&drained("1"), &none), "a single node cannot be drained"),
+        (toml("").with_dynamic(&drained("1"), &none), "this is a single node"),
     ];
     for (outcome, words) in table {
         let said = outcome.expect_err(words)[0].to_string();
