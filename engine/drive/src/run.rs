@@ -1,5 +1,7 @@
 //! A run from start to end: lock and recover the data directories, start the shards, wait.
 
+pub(crate) mod growth;
+
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::num::TryFromIntError;

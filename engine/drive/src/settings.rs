@@ -10,6 +10,17 @@ use corelog_core::metadata::registration::Registration;
 
 use crate::recording::Recording;
 
+/// The `process.roles` of a directory's last start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Roles {
+    /// Its metadata log is its own.
+    SingleNode,
+    /// Its metadata log is a copy of the controllers', of which this node may be one.
+    Broker,
+    /// It has only the files of a cluster's controller.
+    Controller,
+}
+
 /// Everything that is chosen before a run. Numbers are taken as they are: whoever fills this in has
 /// checked them.
 #[derive(Clone, Debug)]
@@ -29,6 +40,10 @@ pub struct Settings {
     /// The cluster that this directory must belong to. `None`: whichever it belongs to, and a
     /// random one for a fresh directory.
     pub cluster_id: Option<String>,
+    /// The roles that `meta.properties` gets. `None` leaves a single node's as they are.
+    pub roles: Option<Roles>,
+    /// The id of the first directory, if that is fresh. `None`: a random one.
+    pub directory_id: Option<[u8; 16]>,
     /// This broker's number; a directory belongs to one number for life.
     pub node_id: i32,
     /// What it says of itself in the metadata.

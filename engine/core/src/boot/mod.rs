@@ -15,10 +15,12 @@
 //! - `upgrade`: the commands that keep the records of a format without retention
 //! - `register`: the commands that follow recovery, which itself appends no metadata
 //! - `membership`: in a cluster, whether the broker resumes its registration
+//! - `growth`: the metadata with which a single node founds a cluster
 //!
 //! [`BootEffect`]: effect::BootEffect
 
 pub mod effect;
+mod growth;
 mod inventory;
 mod journals;
 pub mod manifest;
@@ -55,6 +57,7 @@ use crate::metadata::Image;
 use crate::metadata::record::{Broker, DirectoryId};
 use crate::placement::Placement;
 
+pub use growth::Founder;
 pub use membership::{DirectoryFacts, MembershipPlan};
 pub use register::RegistrationPlan;
 pub use replay::{Offline, Verdict};

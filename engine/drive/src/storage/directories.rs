@@ -171,7 +171,7 @@ impl DataDirectories {
 }
 
 fn has_metadata(directory: &DataDirectory) -> bool {
-    directory.meta.metadata_id == directory.meta.directory_id
+    directory.meta.has_metadata()
 }
 
 /// Whether a failing disk can be the cause, and not only wrong settings.

@@ -15,10 +15,10 @@ use corelog_os::preflight::directory_obstacle;
 use corelog_os::process::is_alive;
 
 use crate::error::{IoContext, RunError};
-use crate::settings::Settings;
-use crate::storage::identity::random;
+use crate::settings::{Roles, Settings};
+use crate::storage::identity::random_id;
 use crate::storage::layout::{Layout, parse_manifest};
-use crate::storage::meta_properties::{BadMeta, FORMAT, MetaProperties, Roles, spelled};
+use crate::storage::meta_properties::{BadMeta, FORMAT, MetaProperties, spelled};
 use crate::storage::replace::replace_file;
 use crate::storage::sweep::{Sweeper, scarce_bytes};
 
@@ -122,7 +122,7 @@ fn held(layout: &Layout, by: &[u32]) -> RunError {
 }
 
 /// What this start goes by.
-fn next_meta(layout: &Layout, settings: &Settings) -> Result<MetaProperties, RunError> {
+pub(crate) fn next_meta(layout: &Layout, settings: &Settings) -> Result<MetaProperties, RunError> {
     let path = layout.meta();
     let old = match fs::read_to_string(&path) {
         Ok(text) => {
@@ -141,7 +141,7 @@ fn next_meta(layout: &Layout, settings: &Settings) -> Result<MetaProperties, Run
     if let Some(configured) = settings.cluster_id.clone().filter(|id| *id != old.cluster_id) {
         return Err(RunError::ForeignCluster { path, configured, found: old.cluster_id });
     }
-    if old.roles.unwrap_or(Roles::SingleNode) != roles(settings) {
+    if old.has_metadata() && old.is_in_cluster() != settings.limits.cluster.is_some() {
         return Err(RunError::NotOurs { path, why: "its process.roles are not the settings'" });
     }
     if old.node_id != settings.node_id {
@@ -153,11 +153,7 @@ fn next_meta(layout: &Layout, settings: &Settings) -> Result<MetaProperties, Run
     let start = last.checked_add(1);
     let start = start.ok_or(RunError::NotOurs { path, why: "there are no more start numbers" })?;
     let told_epoch = if old.told_epoch > 0 { last } else { 0 };
-    Ok(MetaProperties { start, told_epoch, ..old })
-}
-
-fn roles(settings: &Settings) -> Roles {
-    if settings.limits.cluster.is_some() { Roles::Broker } else { Roles::SingleNode }
+    Ok(MetaProperties { start, told_epoch, roles: settings.roles.or(old.roles), ..old })
 }
 
 /// The newest start that has written a manifest, 0 when none has.
@@ -195,10 +191,11 @@ fn fresh_meta(layout: &Layout, settings: &Settings) -> Result<MetaProperties, Ru
             return Err(RunError::NotOurs { path: layout.meta(), why });
         }
     }
-    let directory_id = random();
+    let is_first = settings.data_dirs[0] == layout.root();
+    let directory_id = settings.directory_id.filter(|_| is_first).unwrap_or_else(random_id);
     Ok(MetaProperties {
-        cluster_id: settings.cluster_id.clone().unwrap_or_else(|| spelled(random())),
-        roles: Some(roles(settings)),
+        cluster_id: settings.cluster_id.clone().unwrap_or_else(|| spelled(random_id())),
+        roles: settings.roles.or(Some(Roles::SingleNode)),
         node_id: settings.node_id,
         directory_id,
         metadata_id: directory_id,

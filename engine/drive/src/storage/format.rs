@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 use crate::error::RunError;
 use crate::settings::Settings;
 use crate::storage::directories::DataDirectories;
+use crate::storage::directory::next_meta;
 use crate::storage::layout::Layout;
-use crate::storage::meta_properties::{MetaProperties, Roles, spelled};
+use crate::storage::meta_properties::{MetaProperties, spelled};
 
 /// The identity in a directory's `meta.properties`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,8 +18,12 @@ pub struct Formatted {
     /// Its `cluster.id`.
     pub cluster_id: String,
     /// Its `directory.id`.
-    pub directory_id: String,
-    /// Whether it belongs to a broker of a cluster, and not to a single node.
+    pub id: [u8; 16],
+    /// Its `node.id`.
+    pub node_id: i32,
+    /// Whether it is the directory with the metadata, which decides for the others.
+    pub has_metadata: bool,
+    /// Whether it belongs to a node of a cluster, and not to a single node.
     pub is_in_cluster: bool,
 }
 
@@ -31,12 +36,37 @@ impl Formatted {
         Some(Formatted::of(path.to_path_buf(), &MetaProperties::decode(&text).ok()?))
     }
 
+    /// The directory with the metadata; `None` if all are empty. Changes nothing.
+    ///
+    /// # Errors
+    /// A start would refuse that directory, or not find it.
+    pub fn with_metadata(settings: &Settings) -> Result<Option<Formatted>, RunError> {
+        let mut fault = None;
+        for path in &settings.data_dirs {
+            let layout = Layout::new(path);
+            match next_meta(&layout, settings) {
+                Ok(_) if !layout.meta().exists() => {}
+                Ok(meta) if meta.has_metadata() => {
+                    return Ok(Some(Formatted::of(path.clone(), &meta)));
+                }
+                Ok(meta) => {
+                    let (path, wanted) = (path.clone(), spelled(meta.metadata_id));
+                    fault.get_or_insert(RunError::NoMetadataDirectory { path, wanted });
+                }
+                Err(error) => fault = Some(error),
+            }
+        }
+        fault.map_or(Ok(None), Err)
+    }
+
     fn of(path: PathBuf, meta: &MetaProperties) -> Formatted {
         Formatted {
             path,
             cluster_id: meta.cluster_id.clone(),
-            directory_id: spelled(meta.directory_id),
-            is_in_cluster: meta.roles == Some(Roles::Broker),
+            id: meta.directory_id,
+            node_id: meta.node_id,
+            has_metadata: meta.has_metadata(),
+            is_in_cluster: meta.is_in_cluster(),
         }
     }
 }

@@ -2,6 +2,8 @@
 
 use std::path::PathBuf;
 
+use corelog_core::id::TopicId;
+
 /// Facts about the directory and the run, known once recovery is done.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
@@ -35,4 +37,16 @@ pub(crate) fn random() -> [u8; 16] {
     // it waits instead.
     corelog_os::process::fill_random(&mut bytes).expect("a machine that has booted has randomness");
     bytes
+}
+
+/// A random id of a cluster or a directory. As in Kafka, its spelling does not start with a dash,
+/// which a command would take for a flag.
+#[must_use]
+pub fn random_id() -> [u8; 16] {
+    loop {
+        let id = random();
+        if !TopicId(id).to_string().starts_with('-') {
+            return id;
+        }
+    }
 }

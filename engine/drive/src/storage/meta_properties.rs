@@ -6,6 +6,8 @@ use std::fmt::Write;
 
 use corelog_core::id::TopicId;
 
+use crate::settings::Roles;
+
 /// The newest layout and formats that this program reads and writes.
 ///
 /// Up to format 5 there were no clusters, and no stored high watermarks.
@@ -25,7 +27,8 @@ const PREDATES_RETENTION: &str = "predates.retention";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct MetaProperties {
     pub(crate) cluster_id: String,
-    /// `None` in a single node's directory that a release without clusters has created.
+    /// `None` in a single node's directory that a release without clusters has created, until a
+    /// start with a single node's settings.
     pub(crate) roles: Option<Roles>,
     pub(crate) node_id: i32,
     pub(crate) directory_id: [u8; 16],
@@ -43,26 +46,21 @@ pub(crate) struct MetaProperties {
     pub(crate) predates_retention: bool,
 }
 
-/// The `process.roles` for which a directory was created.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Roles {
-    /// Its metadata log is its own.
-    SingleNode,
-    /// Its metadata log is a copy of the controllers'.
-    Broker,
-}
-
 impl Roles {
     fn name(self) -> &'static str {
         match self {
             Roles::SingleNode => "broker,controller",
             Roles::Broker => "broker",
+            Roles::Controller => "controller",
         }
     }
 
     fn parse(text: &str) -> Result<Roles, BadMeta> {
-        let roles = [Roles::SingleNode, Roles::Broker].into_iter().find(|one| one.name() == text);
-        roles.ok_or(BadMeta::Foreign("no readable process.roles"))
+        let roles = [Roles::SingleNode, Roles::Broker, Roles::Controller];
+        roles
+            .into_iter()
+            .find(|one| one.name() == text)
+            .ok_or(BadMeta::Foreign("no readable process.roles"))
     }
 }
 
@@ -81,6 +79,15 @@ pub(crate) fn spelled(id: [u8; 16]) -> String {
 }
 
 impl MetaProperties {
+    pub(crate) fn has_metadata(&self) -> bool {
+        self.metadata_id == self.directory_id
+    }
+
+    /// Decisive only in the directory with the metadata; the others follow it at a start.
+    pub(crate) fn is_in_cluster(&self) -> bool {
+        self.roles.is_some_and(|roles| roles != Roles::SingleNode)
+    }
+
     pub(crate) fn encode(&self) -> String {
         let mut text = String::new();
         let lines = [

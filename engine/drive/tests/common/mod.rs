@@ -30,6 +30,8 @@ pub(crate) fn settings(dir: &Path, shards: usize) -> Settings {
         cores: (0..shards).map(|shard| usize::from(cores[shard % cores.len()].0)).collect(),
         listen: vec![SocketAddr::from(([127, 0, 0, 1], 0))],
         cluster_id: None,
+        roles: None,
+        directory_id: None,
         node_id: 1,
         registration: Registration::default(),
         limits: ShardLimits {
