@@ -5,7 +5,9 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
-use corelog_config::load::{CONFIG_FILE_VARIABLE, Flags, load};
+use corelog_config::load::{CONFIG_FILE_VARIABLE, Flags, load, load_voter};
+use corelog_core::id::TopicId;
+use corelog_daemon::{QuorumFlag, VoterFlags};
 use serde::Serialize;
 
 use super::escape::Escaped;
@@ -15,7 +17,7 @@ use super::start;
 
 #[derive(Debug, Args)]
 pub(super) struct FormatArguments {
-    /// The id with which the controllers were formatted
+    /// The cluster's id, the same on every node; `corelog random-uuid` prints a new one
     #[arg(short = 't', long, value_name = "ID", allow_hyphen_values = true)]
     cluster_id: String,
     /// Settings: TOML, or a Kafka server.properties as it is
@@ -34,21 +36,47 @@ pub(super) struct FormatArguments {
     #[arg(short, long, value_enum, default_value_t = OutputFormat::Text)]
     output: OutputFormat,
     #[command(flatten)]
-    _for_controllers: ControllerFlags,
+    voter: ControllerFlags,
 }
 
-/// Flags of `kafka-storage format` that have no effect on a broker's directories in Kafka either.
+/// Flags of `kafka-storage format` for a node with the controller role.
 #[derive(Debug, Args)]
 struct ControllerFlags {
-    /// No effect: a broker is no voter
-    #[arg(short = 'N', long)]
+    /// Found a quorum whose only voter is this node
+    #[arg(short, long, group = "quorum")]
+    standalone: bool,
+    /// Found a quorum together with these nodes, which all get the same list
+    #[arg(short = 'I', long, value_name = "ID@HOST:PORT:DIRECTORY,...", group = "quorum")]
+    initial_controllers: Option<String>,
+    /// Wait to be added to an existing quorum
+    #[arg(short = 'N', long, group = "quorum")]
     no_initial_controllers: bool,
-    /// No effect: the controllers set the metadata version
+    /// The metadata version of a new cluster; only 4.3. No effect without a controller
     #[arg(short, long, value_name = "VERSION")]
     release_version: Option<String>,
-    /// No effect: the controllers set the features
+    /// A feature's level in a new cluster; may be repeated. No effect without a controller
     #[arg(short, long, value_name = "NAME=LEVEL")]
     feature: Vec<String>,
+}
+
+impl From<ControllerFlags> for VoterFlags {
+    fn from(flags: ControllerFlags) -> VoterFlags {
+        let quorum = (flags.initial_controllers.map(QuorumFlag::InitialControllers))
+            .or(flags.standalone.then_some(QuorumFlag::Standalone))
+            .or(flags.no_initial_controllers.then_some(QuorumFlag::NoInitialControllers));
+        VoterFlags { quorum, release_version: flags.release_version, features: flags.feature }
+    }
+}
+
+#[derive(Debug, Args)]
+pub(super) struct RandomUuidArguments {
+    /// How to print
+    #[arg(short, long, value_enum, default_value_t = OutputFormat::Text)]
+    output: OutputFormat,
+}
+
+pub(super) fn random_uuid(arguments: &RandomUuidArguments) -> Result<(), Failure> {
+    output::print(arguments.output, &TopicId(corelog_drive::random_id()).to_string())
 }
 
 #[derive(Debug, Serialize)]
@@ -78,15 +106,17 @@ impl fmt::Display for Report {
 }
 
 pub(super) fn run(arguments: FormatArguments) -> Result<ExitCode, Failure> {
-    let FormatArguments { cluster_id, config, ignore_formatted, data_dir, set, output, .. } =
+    let FormatArguments { cluster_id, config, ignore_formatted, data_dir, set, output, voter } =
         arguments;
     let flags = Flags { set, data_dir, ..Flags::default() };
     let sources = start::read_sources(config.as_deref(), flags);
+    let voter = VoterFlags::from(voter);
+    let load = if voter.quorum.is_some() { load_voter } else { load };
     let config = match sources.and_then(|sources| load(&sources)) {
         Ok(loaded) => loaded.config,
         Err(rejected) => return Ok(start::refuse(&rejected)),
     };
-    let formatted = match corelog_daemon::format(&config, &cluster_id, ignore_formatted) {
+    let formatted = match corelog_daemon::format(&config, &cluster_id, ignore_formatted, &voter) {
         Ok(formatted) => formatted,
         Err(messages) => {
             messages.iter().for_each(print_error);
@@ -95,7 +125,7 @@ pub(super) fn run(arguments: FormatArguments) -> Result<ExitCode, Failure> {
     };
     let formatted = formatted.into_iter().map(|one| Directory {
         path: one.path.display().to_string(),
-        directory_id: one.directory_id,
+        directory_id: TopicId(one.id).to_string(),
     });
     let report = Report { cluster_id, node_id: config.node_id, formatted: formatted.collect() };
     output::print(output, &report)?;

@@ -57,6 +57,8 @@ enum Command {
     Start(start::StartArguments),
     /// Give data directories their cluster id before the first start, as kafka-storage does.
     Format(format_storage::FormatArguments),
+    /// Print a new id for a cluster or a directory.
+    RandomUuid(format_storage::RandomUuidArguments),
     /// Show how a broker is, and what to do; exit code 10 if it is unhealthy.
     Status(http_client::WatchArguments),
     /// Show a broker's busiest clients, topics and cores.
@@ -126,6 +128,7 @@ pub fn run(commit: Option<&'static str>) -> ExitCode {
     let done = match command {
         Command::Start(arguments) => return start::run(arguments),
         Command::Format(arguments) => return format_storage::run(arguments).unwrap_or_else(report),
+        Command::RandomUuid(arguments) => format_storage::random_uuid(&arguments),
         Command::Status(arguments) => return status::run(&arguments).unwrap_or_else(report),
         Command::Top(arguments) => top::run(&arguments),
         Command::Generate(command) => generate::run(&command),

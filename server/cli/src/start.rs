@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use clap::Args;
+use clap::{Args, value_parser};
 use corelog_drive::MachineMemory;
 
 use super::client::BOOTSTRAP_VARIABLE;
@@ -12,7 +12,7 @@ use corelog_config::load::{
     CONFIG_FILE_VARIABLE, ConfigFile, Flags, Mode, Sources, UnknownNames, load,
 };
 use corelog_config::problem::Rejected;
-use corelog_daemon::MISCONFIGURED;
+use corelog_daemon::{MISCONFIGURED, start_dev_cluster};
 
 /// What a core may use where the system does not tell how much there is.
 const DEFAULT_MEMORY: u64 = 512 << 20;
@@ -41,6 +41,12 @@ pub(super) struct StartArguments {
     /// For trying things out on one machine: advertises localhost, clamps replication
     #[arg(long)]
     dev: bool,
+    /// With --dev: run a cluster of so many nodes, on consecutive ports and in subdirectories
+    #[arg(long, value_name = "N", requires = "dev", value_parser = value_parser!(u16).range(1..=9))]
+    nodes: Option<u16>,
+    /// For the nodes of --nodes
+    #[arg(long, hide = true)]
+    stop_with_parent: bool,
     /// Refuse a server.properties with names that neither Kafka nor Corelog has
     #[arg(long)]
     strict: bool,
@@ -50,15 +56,20 @@ pub(super) struct StartArguments {
 }
 
 pub(super) fn run(arguments: StartArguments) -> ExitCode {
-    let loaded = sources(arguments).and_then(|sources| load(&sources));
-    match loaded {
-        Ok(loaded) => corelog_daemon::start(loaded),
-        Err(rejected) => refuse(&rejected),
+    if arguments.stop_with_parent {
+        corelog_daemon::stop_with_parent();
+    }
+    let nodes = arguments.nodes;
+    match (sources(arguments).and_then(|sources| Ok((load(&sources)?, sources))), nodes) {
+        (Ok((loaded, _)), None) => corelog_daemon::start(loaded),
+        (Ok((base, sources)), Some(nodes)) => start_dev_cluster(&sources, &base, nodes),
+        (Err(rejected), _) => refuse(&rejected),
     }
 }
 
 fn sources(arguments: StartArguments) -> Result<Sources, Rejected> {
-    let StartArguments { config, data_dir, listen, advertise, cores, dev, strict, set } = arguments;
+    let StartArguments { config, data_dir, listen, advertise, cores, dev, strict, set, .. } =
+        arguments;
     let sources =
         read_sources(config.as_deref(), Flags { set, data_dir, listen, advertise, cores })?;
     let mode = if dev { Mode::Dev } else { Mode::Production };

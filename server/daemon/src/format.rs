@@ -1,47 +1,112 @@
 //! Formats the data directories of checked settings, as `kafka-storage format` does.
 
+mod voter;
+
 use corelog_config::broker::Config;
 use corelog_core::id::TopicId;
-use corelog_drive::Formatted;
+use corelog_core::metadata::record::DirectoryId;
+use corelog_drive::{Formatted, Settings, random_id};
+use corelog_quorum::host::{self, Format};
+use corelog_quorum::{Founding, Options};
 
+use crate::ownership::{self, Home};
 use crate::refusal::Refusal;
-use crate::{join, remedy, run_settings};
+use crate::{controller, probe, remedy, run_settings};
+pub use voter::{QuorumFlag, VoterFlags};
 
 /// Formats the empty directories of `config` and returns them.
 ///
 /// # Errors
-/// Messages with their remedies. A formatted directory is one, unless `ignores_formatted`.
+/// The causes, with their remedies. A formatted directory is one, unless `ignores_formatted`.
 pub fn format(
     config: &Config,
     cluster_id: &str,
     ignores_formatted: bool,
-) -> Result<Vec<Formatted>, Vec<String>> {
-    let messages = |refusals: Vec<Refusal>| Vec::from_iter(refusals.iter().map(Refusal::to_string));
-    let refuse = |refusal| messages(vec![refusal]);
-    check_id(config, cluster_id).map_err(refuse)?;
+    flags: &VoterFlags,
+) -> Result<Vec<Formatted>, Vec<Refusal>> {
+    check_id(config, cluster_id)?;
     let mut settings = run_settings::for_storage(config);
     settings.cluster_id = Some(cluster_id.to_owned());
-    for one in join::check_roles(&settings).map_err(refuse)? {
+    for one in ownership::check_roles(&settings)? {
         let fact = format!("{} is formatted for cluster {}", one.path.display(), one.cluster_id);
         let remedy = match (one.cluster_id == cluster_id, ignores_formatted) {
             (true, true) => continue,
             (true, false) => "nothing was changed: add --ignore-formatted to format the others",
             (false, _) => "nothing was changed: correct --cluster-id, or use an empty directory",
         };
-        return Err(refuse(Refusal::new(fact, remedy)));
+        Err(Refusal::new(fact, remedy))?;
+    }
+    if config.controller.is_some() {
+        let home = Home::find(&settings)?;
+        let options = controller::options(config, None);
+        let options = Options { cluster_id: Some(cluster_id.into()), ..options };
+        if !format_quorum(&home, options, flags, ignores_formatted, &mut settings)? {
+            return Ok(Vec::new());
+        }
+    } else if flags.quorum.as_ref().is_some_and(|it| *it != QuorumFlag::NoInitialControllers) {
+        Err(Refusal::new(
+            "--standalone and --initial-controllers are for a controller of a cluster",
+            "set process.roles to `controller` or `broker,controller`, and \
+             controller.quorum.bootstrap.servers",
+        ))?;
     }
     let is_in_cluster = config.cluster.is_some();
-    corelog_drive::format(&settings)
-        .map_err(|error| messages(remedy::of_run(&error, is_in_cluster)))
+    corelog_drive::format(&settings).map_err(|error| remedy::of_run(&error, is_in_cluster))
+}
+
+/// The quorum directory comes first: a start completes a format that has only that, whereas a
+/// `meta.properties` without it means a lost voter. Returns `false` if the rest is left to a start.
+fn format_quorum(
+    home: &Home,
+    mut options: Options,
+    flags: &VoterFlags,
+    ignores_formatted: bool,
+    settings: &mut Settings,
+) -> Result<bool, Refusal> {
+    let ((founding, given), features) = (flags.founding(&options)?, flags.features(&options)?);
+    let path = home.quorum();
+    if home.meta.is_some() {
+        return Ok(true);
+    } else if host::is_formatted(&path) {
+        let fact = format!("{} exists, from a start or an interrupted format", path.display());
+        let remedy = "nothing was changed: start the node; or remove that directory if the node \
+                      has never been a voter";
+        return if ignores_formatted { Ok(false) } else { Err(Refusal::new(fact, remedy)) };
+    }
+    if matches!(founding, Founding::Alone) {
+        check_first(&options)?;
+    }
+    // A wiped disk gets the same --initial-controllers again, and must not vote as its former self.
+    let voter = random_id();
+    let id = given.unwrap_or(voter);
+    options.data_directory = Some(DirectoryId(id));
+    let format = Format { directory: DirectoryId(voter), founding, features, seed: None };
+    host::format(&path, &options, format)?;
+    home.plan_format(settings, Some(id));
+    Ok(true)
+}
+
+/// Refuses a second quorum of a cluster that is running.
+fn check_first(options: &Options) -> Result<(), Refusal> {
+    let others = options.bootstrap.iter().filter(|one| **one != options.endpoints[0].1);
+    let mut answers = probe::survey(others.cloned()).into_iter();
+    let id = options.cluster_id.as_deref();
+    match answers.find(|(_, it)| Some(&it.cluster_id[..]) == id && !it.voters.is_empty()) {
+        None => Ok(()),
+        Some((address, _)) => Err(Refusal::new(
+            format!("this cluster has a quorum at {address}, and --standalone would found another"),
+            "nothing was changed: use --no-initial-controllers, and add this node as a voter",
+        )),
+    }
 }
 
 fn check_id(config: &Config, id: &str) -> Result<(), Refusal> {
     let is_valid = match config.cluster {
-        Some(_) => join::is_storable(id),
+        Some(_) => probe::is_storable(id),
         None => TopicId::parse(id).is_some(),
     };
     if !is_valid {
-        let remedy = "give the controllers' id, or one as `kafka-storage random-uuid` prints it";
+        let remedy = "give the controllers' id, or one as `corelog random-uuid` prints it";
         return Err(Refusal::new(format!("{id:?} is not a cluster id"), remedy));
     }
     match &config.cluster_id {

@@ -6,59 +6,23 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use corelog_client::{ClientError, Connection, Options};
 use corelog_core::io::cluster::ClusterSettings;
 use corelog_core::metadata::image::Address;
-use corelog_drive::{Formatted, Settings, Stop};
-use corelog_wire::error_code::ErrorCode;
-use corelog_wire::messages::describe_cluster::DescribeClusterRequest;
+use corelog_drive::{Settings, Stop};
 
+use crate::ownership::check_roles;
+use crate::probe::{Probe, probe, retry_pause};
 use crate::refusal::Refusal;
 
-/// DescribeCluster's endpoint type of controllers.
-const CONTROLLERS: i8 = 2;
-const RETRY_PAUSE: Duration = Duration::from_millis(200);
+/// The longest time in which a stop goes unnoticed.
+const STOP_CHECK: Duration = Duration::from_millis(50);
 /// The time after which a start says that it waits.
 const QUIET: Duration = Duration::from_secs(2);
 /// The time for which a formatted broker waits for controllers without metadata to elect a leader.
 const ELECTION: Duration = Duration::from_secs(15);
 
-/// The result of one question to a controller.
-#[derive(Debug)]
-enum Probe {
-    ClusterId(String),
-    /// It answers, but withholds the id: it is older than Kafka 3.7, or has an authorizer.
-    Withheld(String),
-    /// The controller may tell the id once its quorum has a leader.
-    Early(String),
-    Failed(String),
-}
-
-/// Refuses a single node's directory in a cluster, and the reverse: each would misread the other's
-/// metadata log.
-pub(crate) fn check_roles(settings: &Settings) -> Result<Vec<Formatted>, Refusal> {
-    let all = Vec::from_iter(settings.data_dirs.iter().filter_map(|path| Formatted::read(path)));
-    let is_in_cluster = settings.limits.cluster.is_some();
-    let Some(other) = all.iter().find(|one| one.is_in_cluster != is_in_cluster) else {
-        return Ok(all);
-    };
-    let (path, id) = (other.path.display(), &other.cluster_id);
-    Err(match is_in_cluster {
-        true => Refusal::new(
-            format!("{path} belongs to a single node, whose cluster id is {id}"),
-            "nothing was changed: give this broker an empty directory, or start the single node \
-             with process.roles=broker,controller",
-        ),
-        false => Refusal::new(
-            format!(
-                "{path} belongs to a broker of cluster {id}, and the settings are a single \
-                     node's"
-            ),
-            "nothing was changed: set process.roles=broker and \
-             controller.quorum.bootstrap.servers, or choose another directory with --data-dir",
-        ),
-    })
-}
+/// A controller and its cluster id. `None` if the broker goes on with the id that it knows.
+type Found = Option<(Address, String)>;
 
 /// Gives a cluster's broker the id of its controllers. Returns early if a stop is requested.
 pub(crate) fn prepare(settings: &mut Settings, stop: &Stop) -> Result<(), Refusal> {
@@ -94,82 +58,79 @@ fn ask_controllers(
     cluster: &ClusterSettings,
     is_known: bool,
     stop: &Stop,
-) -> Result<Option<(Address, String)>, Refusal> {
+) -> Result<Found, Refusal> {
     let (sender, probes) = mpsc::channel();
-    let timeout = Duration::from_millis(cluster.quorum_fetch_timeout_ms);
+    let (started, timeout) =
+        (Instant::now(), Duration::from_millis(cluster.quorum_fetch_timeout_ms));
     for address in cluster.controllers.clone() {
         let sender = sender.clone();
         thread::spawn(move || {
             while sender.send((address.clone(), probe(&address, timeout))).is_ok() {
-                thread::sleep(RETRY_PAUSE);
+                thread::sleep(retry_pause(started.elapsed()));
             }
         });
     }
-    let silent = |address: &Address| (address.clone(), format!("{address} has not answered"));
-    let mut failures: BTreeMap<_, _> = cluster.controllers.iter().map(silent).collect();
-    let (started, mut has_warned) = (Instant::now(), false);
-    let limit = Duration::from_millis(cluster.registration_timeout_ms);
-    let election = ELECTION.min(limit / 2);
+    let (mut inquiry, mut has_warned) = (Inquiry::new(cluster, is_known), false);
     while !stop.is_requested() {
-        match (probes.recv_timeout(RETRY_PAUSE).ok(), is_known) {
-            (Some((address, Probe::ClusterId(id))), _) => return Ok(Some((address, id))),
-            (Some((_, Probe::Withheld(_))), true) => return Ok(None),
-            (Some((_, Probe::Early(_))), true) if started.elapsed() >= election => return Ok(None),
-            (Some((address, Probe::Withheld(why) | Probe::Early(why) | Probe::Failed(why))), _) => {
-                failures.insert(address, why);
-            }
-            (None, _) => {}
-        }
-        let causes = || failures.values().cloned().collect::<Vec<_>>().join(", ");
-        if started.elapsed() >= limit {
-            return Err(Refusal::new(
-                format!("no controller has answered within {limit:?}: {}", causes()),
-                "nothing was changed: start the controllers, or correct their addresses in \
-                 controller.quorum.bootstrap.servers or controller.quorum.voters",
-            ));
+        let probed = probes.recv_timeout(STOP_CHECK).ok();
+        if let Some(result) = inquiry.step(probed, started.elapsed()) {
+            return result;
         }
         if !has_warned && started.elapsed() >= QUIET {
             has_warned = true;
-            tracing::warn!("waiting up to {limit:?} for a controller: {}", causes());
+            let (limit, causes) = (inquiry.limit, inquiry.causes());
+            tracing::warn!("waiting up to {limit:?} for a controller: {causes}");
         }
     }
     Ok(None)
 }
 
-fn probe(address: &Address, timeout: Duration) -> Probe {
-    let request = DescribeClusterRequest { endpoint_type: CONTROLLERS, ..Default::default() };
-    let connection = Connection::open(&address.to_string(), Options::new("corelog", timeout));
-    let withheld = |why: &dyn std::fmt::Display| {
-        Probe::Withheld(format!(
-            "{address} does not tell the cluster id ({why}): run `corelog format` first"
-        ))
-    };
-    match connection.and_then(|mut connection| connection.call(&request)) {
-        Ok(response) => match response.error_code {
-            ErrorCode::None if is_storable(&response.cluster_id) => {
-                Probe::ClusterId(response.cluster_id.to_string())
-            }
-            ErrorCode::None => Probe::Failed(format!("{address} has a malformed cluster id")),
-            ErrorCode::MismatchedEndpointType => {
-                Probe::Failed(format!("{address} is a broker's listener, not a controller's"))
-            }
-            ErrorCode::UnsupportedVersion => Probe::Early(format!(
-                "{address} has no metadata yet (with a metadata.version below 3.7, run \
-                 `corelog format` first)"
-            )),
-            code => withheld(&code),
-        },
-        Err(ClientError::Versions { .. } | ClientError::Request { .. }) => {
-            withheld(&"its version is too old")
-        }
-        Err(ClientError::Refused { .. }) => Probe::Failed(format!("{address} refuses connections")),
-        Err(error) => Probe::Failed(error.to_string()),
-    }
+/// The wait for a cluster id.
+struct Inquiry {
+    /// Whether the broker knows an id already.
+    is_known: bool,
+    limit: Duration,
+    /// The last failure of each controller.
+    failures: BTreeMap<Address, String>,
 }
 
-/// Whether a cluster id reads back from `meta.properties` as it is.
-pub(crate) fn is_storable(id: &str) -> bool {
-    !id.is_empty() && id.trim() == id && !id.chars().any(char::is_control)
+impl Inquiry {
+    fn new(cluster: &ClusterSettings, is_known: bool) -> Inquiry {
+        let silent = |address: &Address| (address.clone(), format!("{address} has not answered"));
+        let limit = Duration::from_millis(cluster.registration_timeout_ms);
+        Inquiry { is_known, limit, failures: cluster.controllers.iter().map(silent).collect() }
+    }
+
+    fn causes(&self) -> String {
+        self.failures.values().cloned().collect::<Vec<_>>().join(", ")
+    }
+
+    /// The result, once the wait is over.
+    fn step(
+        &mut self,
+        probed: Option<(Address, Probe)>,
+        waited: Duration,
+    ) -> Option<Result<Found, Refusal>> {
+        let election = ELECTION.min(self.limit / 2);
+        match (probed, self.is_known) {
+            (Some((address, Probe::Described(it))), _) => {
+                return Some(Ok(Some((address, it.cluster_id))));
+            }
+            (Some((_, Probe::Withheld(_))), true) => return Some(Ok(None)),
+            (Some((_, Probe::Early(_))), true) if waited >= election => return Some(Ok(None)),
+            (Some((address, Probe::Withheld(why) | Probe::Early(why) | Probe::Failed(why))), _) => {
+                self.failures.insert(address, why);
+            }
+            (None, _) => {}
+        }
+        (waited >= self.limit).then(|| {
+            Err(Refusal::new(
+                format!("no controller has answered within {:?}: {}", self.limit, self.causes()),
+                "nothing was changed: start the controllers, or correct their addresses in \
+                 controller.quorum.bootstrap.servers or controller.quorum.voters",
+            ))
+        })
+    }
 }
 
 #[cfg(test)]
@@ -211,9 +172,9 @@ mod tests {
     }
 
     /// The cluster id that a broker learns from such a controller.
-    fn ask(codes: &'static [u8], is_known: bool, limit_ms: u64) -> Result<Option<String>, Refusal> {
+    fn ask(codes: &'static [u8], is_known: bool) -> Result<Option<String>, Refusal> {
         let cluster = ClusterSettings {
-            registration_timeout_ms: limit_ms,
+            registration_timeout_ms: 300_000,
             quorum_fetch_timeout_ms: 300_000,
             ..ClusterSettings::new(vec![mock_controller(codes)])
         };
@@ -230,18 +191,28 @@ mod tests {
             (&[EARLY, WITHHOLDS, TELLS], false, Some("theirs")),
         ];
         for (codes, is_known, id) in table {
-            let found = ask(codes, is_known, 300_000);
+            let found = ask(codes, is_known);
             assert_eq!(found, Ok(id.map(String::from)), "{codes:?}, known: {is_known}");
         }
     }
 
     #[test]
     fn the_wait_for_an_election_ends_within_the_registration_timeout() {
-        let limit_ms = ELECTION.as_millis() as u64 / 3;
-        for (is_known, expected) in [(true, Ok(None)), (false, Err(true))] {
-            let found = ask(&[EARLY], is_known, limit_ms);
-            let says_why = |refusal: Refusal| refusal.what.contains("has no metadata yet");
-            assert_eq!(found.clone().map_err(says_why), expected, "known: {is_known}, {found:?}");
+        let address = Address { host: "c".into(), port: 1 };
+        // The timeout, whether the broker knows an id, the end of the wait, and whether it fails.
+        let table = [(4, true, 2, false), (4, false, 4, true), (60, true, 15, false)];
+        for (limit, is_known, end, fails) in table {
+            let cluster = ClusterSettings {
+                registration_timeout_ms: limit * 1000,
+                ..ClusterSettings::new(vec![address.clone()])
+            };
+            let mut inquiry = Inquiry::new(&cluster, is_known);
+            let early = || Some((address.clone(), Probe::Early("no metadata".to_owned())));
+            let mut step =
+                |second| Some((second, inquiry.step(early(), Duration::from_secs(second))?));
+            let (second, result) = (0..=limit).find_map(&mut step).expect("an end");
+            let result = result.map_err(|refusal| refusal.what.ends_with("no metadata"));
+            assert_eq!((second, result), (end, if fails { Err(true) } else { Ok(None) }));
         }
     }
 }

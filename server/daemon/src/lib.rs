@@ -1,7 +1,7 @@
 //! The broker as a process: start, output, signals, exit code.
 //!
 //! ```text
-//! settings (checked) -> logging -> signals -> HTTP -> corelog_drive::run -> exit code
+//! settings (checked) -> logging -> signals -> HTTP -> controller -> broker -> exit code
 //! ```
 //!
 //! One line goes to standard output, when the broker is ready; everything else is a log line on
@@ -9,14 +9,24 @@
 //! once by a second signal. 2: wrong flags or settings. SIGABRT: a panic, for example since an
 //! invariant is broken.
 
+mod dev_cluster;
 mod format;
+mod grow;
+mod recover;
 mod start;
-pub use format::format;
-pub use start::{MISCONFIGURED, start};
+pub use dev_cluster::{start_dev_cluster, stop_with_parent};
+pub use format::{QuorumFlag, VoterFlags, format};
+pub use grow::{Grown, grow};
+pub use recover::{OldVoter, Recovery, VoterState};
+pub use refusal::{MISCONFIGURED, Refusal};
+pub use start::start;
 
 mod control;
+mod controller;
 mod directories;
 mod join;
+mod ownership;
+mod probe;
 mod ready;
 mod run_settings;
 mod storage;

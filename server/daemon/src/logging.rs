@@ -51,11 +51,21 @@ pub(super) fn start(config: &Config) -> Flush {
         false => (Style::of_standard_error(), lines::text_warning),
     };
     Logger::ROOT.set_level(Some(max_level(config.log_level).into()));
+    Logger::of_module("openraft").set_level(Some(library_level(config.log_level)));
     let (lines, flush) = lines::start(io::stderr(), QUEUED_LINES, warning);
     let to_all = subscriber(|module| Logger::of_module(module).level(), style, Sink(lines));
     // Only tests start twice in a process; the first logger stays.
     let _ = tracing::subscriber::set_global_default(to_all);
     flush
+}
+
+/// openraft logs an error for each request that a stopped voter misses, and much at every level.
+fn library_level(level: LogLevel) -> LevelFilter {
+    match level {
+        LogLevel::Error | LogLevel::Warn | LogLevel::Info => LevelFilter::OFF,
+        LogLevel::Debug => LevelFilter::INFO,
+        LogLevel::Trace => LevelFilter::DEBUG,
+    }
 }
 
 fn max_level(level: LogLevel) -> Level {

@@ -1,6 +1,9 @@
 //! The one line on standard output. Scripts read it: its form does not change.
 
 use std::fmt;
+use std::io::{self, Write};
+use std::net::SocketAddr;
+use std::path::Path;
 
 use corelog_drive::Ready;
 
@@ -9,23 +12,38 @@ use super::run_settings::{comma_separated, resolved};
 /// `corelog ready on ADDRESS[,ADDRESS...], data in DIR[,DIR...], cores N[,N...], cluster ID`,
 /// with the directories that are in use.
 pub(super) struct ReadyLine<'a> {
-    pub(super) ready: &'a Ready,
+    pub(super) addresses: &'a [SocketAddr],
+    pub(super) directories: Vec<&'a Path>,
     pub(super) cores: &'a [usize],
+    pub(super) cluster_id: &'a str,
+}
+
+impl<'a> ReadyLine<'a> {
+    pub(super) fn of_broker(ready: &'a Ready, cores: &'a [usize]) -> ReadyLine<'a> {
+        let Ready { addresses, identity, .. } = ready;
+        let directories = identity.directories.iter().map(|one| &*one.path).collect();
+        ReadyLine { addresses, directories, cores, cluster_id: &identity.cluster_id }
+    }
+
+    /// The node runs whether or not anybody reads the line.
+    pub(super) fn print(&self) {
+        let mut out = io::stdout().lock();
+        let _ = writeln!(out, "{self}").and_then(|()| out.flush());
+    }
 }
 
 impl fmt::Display for ReadyLine<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let addresses: Vec<String> = self.ready.addresses.iter().map(ToString::to_string).collect();
-        let directories = self.ready.identity.directories.iter();
+        let addresses: Vec<String> = self.addresses.iter().map(ToString::to_string).collect();
         let paths: Vec<_> =
-            directories.map(|one| resolved(&one.path).display().to_string()).collect();
+            self.directories.iter().map(|path| resolved(path).display().to_string()).collect();
         write!(
             f,
             "corelog ready on {}, data in {}, cores {}, cluster {}",
             addresses.join(","),
             paths.join(","),
             comma_separated(self.cores),
-            self.ready.identity.cluster_id
+            self.cluster_id
         )
     }
 }
@@ -56,7 +74,7 @@ mod tests {
             report: BootReport::default(),
             took: Duration::ZERO,
         };
-        let line = ReadyLine { ready: &ready, cores: &[0, 2] };
+        let line = ReadyLine::of_broker(&ready, &[0, 2]);
         assert_eq!(
             line.to_string(),
             "corelog ready on 127.0.0.1:9092,[::1]:9092, data in /disk/a,/disk/b, cores 0,2, \

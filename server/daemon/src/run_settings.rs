@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use corelog_core::id::TopicId;
+use corelog_core::io::cluster::ClusterSettings;
 use corelog_core::io::dynamic::{LEAST_BACKOFF_MS, part_of_keys, part_of_rate};
 use corelog_core::io::setup::{CleanerLimits, ShardLimits};
 use corelog_core::limits::{COPY_SLAB_BYTES, DirectLimits, ManifestLimits};
@@ -17,7 +18,7 @@ use corelog_core::metadata::image::{
     Address, GROUP_VERSION, GROUP_VERSIONS, TRANSACTION_VERSION, TRANSACTION_VERSIONS,
 };
 use corelog_core::metadata::registration::{Endpoint, Registration};
-use corelog_drive::Settings;
+use corelog_drive::{Roles, Settings};
 use rustix::thread::{CpuSet, sched_getaffinity};
 
 use super::refusal::Refusal;
@@ -43,14 +44,23 @@ pub(super) fn of(config: &Config) -> Result<Settings, Vec<Refusal>> {
             "allow sched_getaffinity in the seccomp profile of the container or the systemd unit",
         )]
     })?;
-    let any = match fs::exists(IPV6).unwrap_or(false) {
-        true => IpAddr::V6(Ipv6Addr::UNSPECIFIED),
-        false => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
-    };
-    assemble(config, &allowed, any)
+    assemble(config, &allowed, any_address())
 }
 
-fn allowed_cores() -> io::Result<Vec<usize>> {
+fn any_address() -> IpAddr {
+    match fs::exists(IPV6).unwrap_or(false) {
+        true => IpAddr::V6(Ipv6Addr::UNSPECIFIED),
+        false => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
+    }
+}
+
+/// The addresses that these listeners bind.
+pub(super) fn bound(listeners: &[Listener]) -> Result<Vec<SocketAddr>, Vec<Refusal>> {
+    let (addresses, refusals) = addresses(listeners, any_address());
+    if refusals.is_empty() { Ok(addresses) } else { Err(refusals) }
+}
+
+pub(super) fn allowed_cores() -> io::Result<Vec<usize>> {
     let set = sched_getaffinity(None)?;
     Ok((0..CpuSet::MAX_CPU).filter(|core| set.is_set(*core)).collect())
 }
@@ -84,6 +94,12 @@ fn with(config: &Config, cores: Vec<usize>, listen: Vec<SocketAddr>) -> Settings
         cores,
         listen,
         cluster_id: config.cluster_id.clone().filter(|id| config.cluster.is_some() || is_uuid(id)),
+        roles: Some(match (&config.cluster, &config.controller) {
+            (None, _) => Roles::SingleNode,
+            (_, Some(own)) if !own.has_broker => Roles::Controller,
+            _ => Roles::Broker,
+        }),
+        directory_id: None,
         node_id: config.node_id,
         registration: registration(config),
         limits,
@@ -189,8 +205,19 @@ fn limits(config: &Config, shards: usize) -> ShardLimits {
         disk_reserve: config.disk_reserve_bytes,
         groups: config.groups.coordinator.clone(),
         transactions: config.transactions.coordinator.clone(),
-        cluster: config.cluster.clone(),
+        cluster: cluster(config),
     }
+}
+
+/// A voter must outwait its quorum, which may need it for a majority. Its own controller knows the
+/// leader even if the listed ones have all been replaced.
+fn cluster(config: &Config) -> Option<Arc<ClusterSettings>> {
+    let Some(own) = &config.controller else { return config.cluster.clone() };
+    let mut cluster = ClusterSettings::clone(config.cluster.as_ref()?);
+    let address = &own.listeners[0].advertised;
+    cluster.controllers.retain(|listed| listed != address);
+    cluster.controllers.insert(0, address.clone());
+    Some(Arc::new(ClusterSettings { registration_timeout_ms: u64::MAX, ..cluster }))
 }
 
 /// A shard's part of the bounds of compaction.
@@ -325,8 +352,8 @@ mod tests {
                 ("cordoned.log.dirs", _) => ("", "*"),
                 // Coordinators look it up when they need it; their tests show that.
                 ("group.consumer.assignment.interval.ms", _) => continue,
-                // Only controllers read it.
-                ("drained.nodes", _) => continue,
+                // Only controllers and the command line read them.
+                ("drained.nodes" | "replication.throttle.temporary", _) => continue,
                 // Leaders and lanes do the same.
                 (name, _) if name.ends_with(".replication.throttled.rate") => continue,
                 (_, Kind::Bool) => ("", "true"),

@@ -1,7 +1,6 @@
 //! SIGTERM and SIGINT. The first one stops the broker gracefully. The second ends it without
 //! waiting for anything; the next start recovers. SIGHUP is logged and ignored.
 
-use std::io;
 use std::process;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -11,6 +10,8 @@ use std::time::Duration;
 use corelog_drive::Stop;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
+
+use super::refusal::Refusal;
 
 /// The exit code of a process that did not end gracefully.
 pub(super) const NOT_GRACEFUL: u8 = 1;
@@ -33,14 +34,17 @@ impl Received {
     }
 }
 
-/// Starts a thread that receives signals.
+/// Starts a thread that receives signals. A stop unparks the calling thread.
 ///
 /// # Errors
 /// The signal handlers cannot be installed.
-pub(super) fn watch(stop: Stop) -> io::Result<Received> {
+pub(super) fn watch(stop: Stop) -> Result<Received, Refusal> {
     let received = Received::default();
-    let mut signals = Signals::new([SIGTERM, SIGINT, SIGHUP])?;
-    let seen = received.clone();
+    let mut signals = Signals::new([SIGTERM, SIGINT, SIGHUP]).map_err(|error| {
+        let remedy = "see what limits this process, such as its container";
+        Refusal::new(format!("signals cannot be received: {error}"), remedy)
+    })?;
+    let (seen, main) = (received.clone(), thread::current());
     thread::spawn(move || {
         for signal in signals.forever() {
             if signal == SIGHUP {
@@ -52,6 +56,7 @@ pub(super) fn watch(stop: Stop) -> io::Result<Received> {
                 1 => {
                     tracing::info!(signal = name, "stopping; a second signal stops at once");
                     stop.request();
+                    main.unpark();
                 }
                 _ => {
                     tracing::warn!(signal = name, "stopping at once");

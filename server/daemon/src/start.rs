@@ -1,15 +1,18 @@
-//! Runs the broker with checked settings, and returns the exit code.
+//! Runs a node with checked settings, and returns the exit code.
 
-use std::io::{self, Write};
 use std::process::ExitCode;
 use std::sync::Arc;
 
 use corelog_drive::{Ready, RunError, Settings, Stop};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
+use super::controller::Controller;
+use super::ownership::{self, Home};
 use super::ready::ReadyLine;
-use super::refusal::Refusal;
-use super::{control, directories, join, logging, panic_hook, remedy, run_settings, signals};
+use super::refusal::{FAILED, MISCONFIGURED, Refusal, refuse};
+use super::{control, directories, grow, join, logging, panic_hook, remedy, run_settings, signals};
 use corelog_config::broker::Config;
+use corelog_config::controller::ControllerConfig;
 use corelog_config::load::Loaded;
 use corelog_config::notice::Notice;
 use corelog_config::origin::Origin;
@@ -17,14 +20,9 @@ use corelog_config::table;
 use corelog_metrics::monitor::Monitor;
 use corelog_metrics::version;
 
-/// Wrong flags or settings.
-pub const MISCONFIGURED: u8 = 2;
-/// Could not start, or could not go on.
-const FAILED: u8 = 1;
-
-/// Runs the broker until it is stopped.
+/// Runs the node until it is stopped.
 pub fn start(loaded: Loaded) -> ExitCode {
-    let Loaded { config, notices, .. } = loaded;
+    let Loaded { config, notices, is_kept_single } = loaded;
     // Dropped last, so that every line is written before the process ends.
     let flush = logging::start(&config);
     panic_hook::install(flush.lines());
@@ -36,36 +34,106 @@ pub fn start(loaded: Loaded) -> ExitCode {
         Ok(settings) => settings,
         Err(refusals) => return refuse(&refusals, MISCONFIGURED),
     };
+    settings.roles.take_if(|_| is_kept_single);
     let stop = Stop::new();
     let received = match signals::watch(stop.clone()) {
         Ok(received) => received,
-        Err(error) => {
-            let remedy = "see what limits this process, such as its container";
-            let refusal = Refusal::new(format!("signals cannot be received: {error}"), remedy);
-            return refuse(&[refusal], FAILED);
-        }
+        Err(refusal) => return refuse(&[refusal], FAILED),
     };
-    let monitor = Monitor::new(stop.clone());
-    if let Err(refusal) = control::start(&config, monitor.clone()) {
-        return refuse(&[refusal], FAILED);
-    }
-    if let Err(refusal) = join::prepare(&mut settings, &stop) {
-        return refuse(&[refusal], FAILED);
-    }
-    let is_in_cluster = settings.limits.cluster.is_some();
-    if is_in_cluster && stop.is_requested() {
-        tracing::info!("stopped");
-        return ExitCode::SUCCESS;
-    }
-    let service = corelog_kafka::service(Arc::new(config), monitor.clone(), super::notice::log);
-    let ended = run(settings, stop, &monitor, service);
-    match ended {
-        Err(error) => refuse(&remedy::of_run(&error, is_in_cluster), FAILED),
+    let node = Node { config: Arc::new(config), monitor: Monitor::new(stop.clone()), stop };
+    match node.run(settings) {
+        Err(refusals) => refuse(&refusals, FAILED),
         Ok(()) if received.at_once() => ExitCode::from(signals::NOT_GRACEFUL),
         Ok(()) => {
             tracing::info!("stopped");
             ExitCode::SUCCESS
         }
+    }
+}
+
+struct Node {
+    config: Arc<Config>,
+    monitor: Arc<Monitor>,
+    stop: Stop,
+}
+
+impl Node {
+    fn run(&self, mut settings: Settings) -> Result<(), Vec<Refusal>> {
+        let Node { config, monitor, stop } = self;
+        if config.controller.as_ref().is_some_and(|own| !own.has_broker) {
+            monitor.set_controller_only();
+        }
+        control::start(config, monitor.clone())?;
+        if let Some(own) = &config.controller {
+            return self.run_voter(own, settings);
+        }
+        join::prepare(&mut settings, stop)?;
+        if config.cluster.is_some() && stop.is_requested() {
+            return Ok(());
+        }
+        self.run_broker(settings)
+    }
+
+    /// The controller starts first and stops last: the broker needs the quorum for both.
+    fn run_voter(
+        &self,
+        own: &ControllerConfig,
+        mut settings: Settings,
+    ) -> Result<(), Vec<Refusal>> {
+        if let Some(single) = ownership::single_node(&settings).filter(|_| own.has_broker) {
+            let grown = grow::found(&self.config, &settings, &single)?;
+            tracing::info!(
+                topics = grown.topics,
+                voters = ?grown.voters,
+                "the single node has become the founder of cluster {}; each topic has one replica \
+                 until `corelog topic alter TOPIC --replication-factor 3`",
+                grown.cluster_id
+            );
+        }
+        let home = Home::find(&settings)?;
+        let most = getrlimit(Resource::Nofile).maximum;
+        // If this fails, the current limit bounds the controller's connections.
+        let _ = setrlimit(Resource::Nofile, Rlimit { current: most, maximum: most });
+        let controller = Controller::start(&self.config, own, home, &self.monitor)?;
+        let ended = match controller.identify(&mut settings, &self.stop) {
+            Ok(true) if own.has_broker => self.run_broker(settings),
+            Ok(true) => self.run_controller(own, &controller, &settings),
+            Ok(false) => Ok(()),
+            Err(refusal) => Err(refusal.into()),
+        };
+        controller.stop();
+        ended
+    }
+
+    fn run_broker(&self, settings: Settings) -> Result<(), Vec<Refusal>> {
+        let Node { config, monitor, stop } = self;
+        let service = corelog_kafka::service(config.clone(), monitor.clone(), super::notice::log);
+        let ended = run(settings, stop.clone(), monitor, service);
+        ended.map_err(|error| remedy::of_run(&error, config.cluster.is_some()))
+    }
+
+    fn run_controller(
+        &self,
+        own: &ControllerConfig,
+        controller: &Controller,
+        settings: &Settings,
+    ) -> Result<(), Vec<Refusal>> {
+        let home = controller.home();
+        if home.meta.is_none() {
+            corelog_drive::format(settings).map_err(|error| remedy::of_run(&error, true))?;
+        }
+        if controller.wait_for_leader(&self.stop)? {
+            let (commit, node) = (version::commit(), settings.node_id);
+            tracing::info!(version = version::VERSION, commit, node, "ready");
+            let line = ReadyLine {
+                addresses: &run_settings::bound(&own.listeners)?,
+                directories: vec![&home.directory],
+                cores: &run_settings::allowed_cores().unwrap_or_default(),
+                cluster_id: settings.cluster_id.as_deref().expect("the node is identified"),
+            };
+            line.print();
+        }
+        Ok(controller.wait_for_stop(&self.stop)?)
     }
 }
 
@@ -80,19 +148,9 @@ fn run<S: corelog_drive::Service>(
         monitor.set_ready(ready);
         log_recovery(ready);
         directories::log(ready, &seen);
-        let line = ReadyLine { ready, cores: &seen.cores };
-        // The broker runs whether or not anybody reads the line.
-        let mut out = io::stdout().lock();
-        let _ = writeln!(out, "{line}").and_then(|()| out.flush());
+        ReadyLine::of_broker(ready, &seen.cores).print();
     };
     corelog_drive::run(settings, stop, ready, service)
-}
-
-fn refuse(refusals: &[Refusal], code: u8) -> ExitCode {
-    for refusal in refusals {
-        tracing::error!("{refusal}");
-    }
-    ExitCode::from(code)
 }
 
 /// Variables are inherited unseen, so the log names those that are in effect.

@@ -97,7 +97,7 @@ fn a_start_that_cannot_join_says_why_and_changes_nothing() {
     refused(&start(&empty, &silent), 1, &["no controller has answered", &silent]);
     refused(&start(&empty, broker.address()), 1, &["is a broker's listener"]);
     let alone = run(start_command(&member, "127.0.0.1:0"), b"");
-    refused(&alone, 1, &["belongs to a broker of cluster ours", "set process.roles=broker"]);
+    refused(&alone, 1, &["belongs to a node of cluster ours", "set process.roles"]);
     assert_eq!(meta(), before);
     assert_eq!(fs::read_dir(&empty.0).expect("it exists").count(), 0);
 }

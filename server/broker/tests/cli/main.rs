@@ -25,6 +25,7 @@ mod member;
 mod metadata;
 mod monitoring;
 mod produce_errors;
+mod quorum;
 mod quotas;
 mod releases;
 mod requests;

@@ -21,20 +21,20 @@ const MARK: &str = "predates.retention=true\n";
 const UPGRADED: &str = "upgrading a data directory from a release without retention";
 
 /// Retention runs at once, and offsets and transactional ids outlast the age of the fixtures.
-const SETTINGS: [&str; 3] = [
+pub(crate) const SETTINGS: [&str; 3] = [
     "log.retention.check.interval.ms=50",
     "offsets.retention.minutes=2147483647",
     "transactional.id.expiration.ms=2147483647",
 ];
 
-struct Fixture {
+pub(crate) struct Fixture {
     _root: Directory,
-    data: Directory,
-    expected: Value,
+    pub(crate) data: Directory,
+    pub(crate) expected: Value,
 }
 
 impl Fixture {
-    fn unpack(archive: &Path) -> Fixture {
+    pub(crate) fn unpack(archive: &Path) -> Fixture {
         let root = Directory::new();
         let mut tar = Command::new("tar");
         tar.arg("-xzf").arg(Path::new(FIXTURES).join(archive)).arg("-C").arg(&root.0);
@@ -62,7 +62,7 @@ fn wait_until(condition: &str, mut holds: impl FnMut() -> bool) {
 }
 
 /// Returns once retention has deleted an old record of a new topic.
-fn wait_for_retention(broker: &BrokerProcess) {
+pub(crate) fn wait_for_retention(broker: &BrokerProcess) {
     printed(broker.ask(&["topic", "create", "expiring"]));
     printed(broker.feed(&["produce", "expiring", "--timestamp", "@1000"], b"old\n"));
     wait_until("retention runs", || is_empty(broker, "expiring"));
@@ -91,7 +91,7 @@ fn configs(broker: &BrokerProcess, topic: &str) -> Value {
     own.map(|one| (one["name"].as_str().expect("a name"), one["value"].clone())).collect()
 }
 
-fn check_topics(fixture: &Fixture, broker: &BrokerProcess) {
+pub(crate) fn check_topics(fixture: &Fixture, broker: &BrokerProcess) {
     for (name, topic) in fixture.each("topics") {
         let mut expected = topic["configs"].clone();
         if expected["retention.ms"].is_null() && expected["cleanup.policy"] != "compact" {
@@ -115,7 +115,7 @@ fn fetch_committed(broker: &BrokerProcess, fetch_offset: i64) -> PartitionData {
     response.responses.remove(0).partitions.remove(0)
 }
 
-fn check_transactions_and_groups(fixture: &Fixture, broker: &BrokerProcess) {
+pub(crate) fn check_transactions_and_groups(fixture: &Fixture, broker: &BrokerProcess) {
     for (id, state) in fixture.each("transactions") {
         wait_until(&format!("transaction {id} is {state}"), || {
             let found = json(broker.ask(&["transaction", "describe", id, "-o", "json"]));
@@ -136,13 +136,17 @@ fn check_transactions_and_groups(fixture: &Fixture, broker: &BrokerProcess) {
     }
 }
 
-#[test]
-fn the_directory_of_each_release_opens_whole() {
+pub(crate) fn archives() -> Vec<PathBuf> {
     let paths = fs::read_dir(FIXTURES).expect("readable").map(|one| one.expect("listed").path());
     let archives: Vec<PathBuf> =
         paths.filter(|path| path.extension() == Some("gz".as_ref())).collect();
     assert!(archives.len() >= 2, "{archives:?}");
-    for archive in archives {
+    archives
+}
+
+#[test]
+fn the_directory_of_each_release_opens_whole() {
+    for archive in archives() {
         println!("{}", archive.display());
         let fixture = Fixture::unpack(&archive);
         for is_upgrade in [true, false] {

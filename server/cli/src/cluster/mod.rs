@@ -1,5 +1,5 @@
-//! `corelog cluster`. The commands speak only Kafka's protocol and keep no state outside the
-//! cluster, so an interrupted one continues when it is run again.
+//! `corelog cluster`. Except for `offline`, the commands speak only Kafka's protocol and keep no
+//! state outside the cluster, so an interrupted one continues when it is run again.
 
 mod balance;
 mod configs;
@@ -9,6 +9,7 @@ mod drain;
 mod fixture;
 pub(super) mod moves;
 mod nodes;
+mod offline;
 mod quorum;
 mod reassignments;
 mod status;
@@ -43,6 +44,8 @@ pub(super) enum ClusterCommand {
     AddVoter(voters::AddArguments),
     /// Remove a voter from the quorum.
     RemoveVoter(voters::VoterArguments),
+    #[command(flatten)]
+    Offline(offline::Offline),
 }
 
 #[derive(Debug, Args)]
@@ -55,8 +58,11 @@ pub(super) struct NodeArguments {
 }
 
 pub(super) fn run(command: ClusterCommand) -> Result<ExitCode, Failure> {
-    progress::start();
+    if !matches!(command, ClusterCommand::Offline(_)) {
+        progress::start();
+    }
     let done = match command {
+        ClusterCommand::Offline(command) => return offline::run(command),
         ClusterCommand::Status(arguments) => return status::run(&arguments),
         ClusterCommand::Drain(arguments) => return drain::drain(&arguments),
         ClusterCommand::Undrain(arguments) => drain::undrain(&arguments),

@@ -71,8 +71,8 @@ fn of_features(controller: &Address, features: &[UnsupportedFeature]) -> String 
 }
 
 /// A peer's text as one word of a command that an operator will paste into a shell.
-fn word(text: &str) -> String {
-    match text.chars().all(|c| c.is_ascii_alphanumeric() || ".-_:".contains(c)) {
+pub(crate) fn word(text: &str) -> String {
+    match text.chars().all(|c| c.is_ascii_alphanumeric() || ".-_:/".contains(c)) {
         true => text.to_owned(),
         false => format!("'{}'", text.replace('\'', r"'\''")),
     }

@@ -1,0 +1,73 @@
+//! `corelog start --dev --nodes 3`.
+
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::process::{Child, Command, Stdio};
+
+use rustix::process::{Pid, Signal, kill_process};
+
+use super::nodes::{Cluster, PORTS, SMALL, eventually};
+use crate::broker::{BrokerProcess, corelog, run};
+use crate::{printed, refused};
+
+/// Its nodes end with it.
+struct Supervisor(Child);
+
+impl Drop for Supervisor {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+fn command(cluster: &Cluster, nodes: &str) -> Command {
+    let mut command = corelog();
+    let listen = format!("{}:{PORTS}", cluster.host);
+    command.args(["start", "--dev", "--nodes", nodes, "--listen", &listen, "--data-dir"]);
+    command.arg(&cluster.root.0).args(SMALL.iter().flat_map(|setting| ["--set", setting]));
+    command
+}
+
+/// Returns the lines that it prints when all nodes are ready.
+fn start(cluster: &Cluster) -> (Supervisor, Vec<String>) {
+    let mut child = command(cluster, "3").stdout(Stdio::piped()).spawn().expect("it starts");
+    let lines = BufReader::new(child.stdout.take().expect("piped")).lines().map_while(Result::ok);
+    (Supervisor(child), lines.take(5).collect())
+}
+
+fn is_running(pid: i32) -> bool {
+    fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|command| !command.is_empty())
+}
+
+#[test]
+fn three_nodes_outlive_one_of_them_stop_together_and_keep_their_data() {
+    let cluster = Cluster::new();
+    let client = |arguments: &[&str], input: &[u8]| {
+        let mut command = corelog();
+        command.args(arguments).args(["--bootstrap", &format!("{}:{}", cluster.host, PORTS + 1)]);
+        run(command, input)
+    };
+    let (mut supervisor, lines) = start(&cluster);
+    assert!(lines[0].starts_with(&format!("corelog ready on {}:{PORTS},", cluster.host)));
+    let pid = |line: &String| line.split_once("pid ")?.1.split(',').next()?.parse().ok();
+    let pids: Vec<i32> = lines.iter().filter_map(pid).collect();
+    assert_eq!(pids.len(), 3, "{lines:?}");
+    refused(&run(command(&cluster, "3"), b""), 1, &["is in use by process"]);
+    assert!(printed(client(&["topic", "create", "t"], b"")).contains("replication factor 3"));
+
+    kill_process(Pid::from_raw(pids[0]).expect("a pid"), Signal::KILL).expect("our own node");
+    eventually(|| client(&["produce", "t"], b"kept\n"));
+    let mut restart = Command::new("sh");
+    restart.args(["-c", &format!("exec {}", lines[4].split_once("with: ").expect("a command").1)]);
+    let mut restarted = BrokerProcess::spawn(restart);
+    kill_process(Pid::from_child(&supervisor.0), Signal::INT).expect("our own child");
+    assert!(supervisor.0.wait().expect("it ends").success());
+    assert!(!pids.iter().any(|pid| is_running(*pid)));
+    restarted.logged_after("INFO stopped");
+
+    refused(&run(command(&cluster, "5"), b""), 2, &["give --nodes and --listen as before"]);
+    let (mut supervisor, _) = start(&cluster);
+    assert_eq!(eventually(|| client(&["consume", "t", "-n", "1", "--follow"], b"")), "kept\n");
+    kill_process(Pid::from_child(&supervisor.0), Signal::TERM).expect("our own child");
+    assert!(supervisor.0.wait().expect("it ends").success());
+}

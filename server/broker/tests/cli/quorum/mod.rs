@@ -1,0 +1,8 @@
+//! Clusters of Corelog's own controllers: forming, growing and recovering them.
+
+mod dev;
+mod format;
+mod forming;
+mod growth;
+mod nodes;
+mod recover;

@@ -1,0 +1,244 @@
+//! The controller of this process: its start, its waits and its stop.
+
+use std::pin::pin;
+use std::sync::{Arc, OnceLock};
+use std::task::{Context, Poll, Wake, Waker};
+use std::thread::{self, Thread};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+use corelog_config::broker::Config;
+use corelog_config::controller::ControllerConfig;
+use corelog_core::id::{self, Timestamp};
+use corelog_core::metadata::record::{BrokerId, DirectoryId};
+use corelog_core::quorum::io::ConnectionId;
+use corelog_core::quorum::request::{ControllerStatus, Request, Response};
+use corelog_drive::{Formatted, Settings, Stop};
+use corelog_kafka::controller::{ControllerService, Pending, Quorum};
+use corelog_metrics::monitor::Monitor;
+use corelog_quorum::host::{self, Listeners, Peer, QuorumError, Survivor};
+use corelog_quorum::{Handle, Options, Running, Service};
+
+use crate::ownership::Home;
+use crate::probe::{is_storable, retry_pause};
+use crate::refusal::Refusal;
+use crate::run_settings;
+
+/// Stands for this process in its own requests. The listener counts its connections from 0.
+const LOCAL: ConnectionId = ConnectionId(u64::MAX);
+/// The time after which a start says that it waits for its quorum.
+const QUIET: Duration = Duration::from_secs(2);
+
+impl From<QuorumError> for Refusal {
+    fn from(error: QuorumError) -> Refusal {
+        Refusal::new(error.fault, error.remedy)
+    }
+}
+
+/// The settings of the quorum's library. `config` is a controller's.
+pub(crate) fn options(config: &Config, meta: Option<&Formatted>) -> Options {
+    let (cluster, own) = config.cluster.as_ref().zip(config.controller.as_ref()).expect("a voter");
+    let endpoints = own.listeners.iter().map(|one| (one.name[..].into(), one.advertised.clone()));
+    let cluster_id = meta.map(|meta| &meta.cluster_id).or(config.cluster_id.as_ref());
+    Options {
+        node: BrokerId(config.node_id),
+        endpoints: endpoints.collect(),
+        cluster_id: cluster_id.map(|id| id[..].into()),
+        data_directory: meta.map(|meta| DirectoryId(meta.id)),
+        voters: cluster.voters.clone(),
+        bootstrap: own.bootstrap.clone(),
+        election_timeout_ms: own.election_timeout_ms,
+        controller: own.settings.clone(),
+    }
+}
+
+/// The time of day.
+pub(crate) fn now() -> Timestamp {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    Timestamp(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
+}
+
+/// A running controller.
+pub(crate) struct Controller {
+    running: Running,
+    failure: Arc<OnceLock<Refusal>>,
+    home: Home,
+    /// Whether its quorum directory had joined no quorum before this start.
+    is_new: bool,
+}
+
+impl Controller {
+    /// Its threads may run on every core of the process, as the calling thread does.
+    pub(crate) fn start(
+        config: &Arc<Config>,
+        own: &ControllerConfig,
+        home: Home,
+        monitor: &Monitor,
+    ) -> Result<Controller, Vec<Refusal>> {
+        let (path, options) = (home.quorum(), options(config, home.meta.as_ref()));
+        let listeners = Listeners {
+            addresses: run_settings::bound(&own.listeners)?,
+            max_frame_bytes: config.connections.request_max_bytes as usize,
+        };
+        let has_joined = || host::is_formatted(&path) && Survivor::read(&path).is_ok();
+        let is_new = home.meta.is_none() && !has_joined();
+        let remedy = wait_remedy(&options, &home, is_new);
+        let failure = Arc::new(OnceLock::new());
+        let (failed, main, has_broker) = (failure.clone(), thread::current(), own.has_broker);
+        let on_failure = move |error: QuorumError| {
+            let refusal = Refusal::from(error);
+            if has_broker {
+                tracing::error!("the controller has stopped, and the broker goes on: {refusal}");
+            }
+            failed.get_or_init(|| refusal);
+            main.unpark();
+        };
+        let service = |handle| service(config.clone(), own, handle);
+        let running = corelog_quorum::start(&path, options, listeners, service, on_failure);
+        let running = running.map_err(Refusal::from)?;
+        let handle = running.handle();
+        monitor.set_controller(Arc::new(move || Box::pin(status(handle.clone()))));
+        let handle = running.handle();
+        thread::spawn(move || {
+            thread::sleep(QUIET);
+            if block_on(status(handle)).is_some_and(|status| status.leader.voter.is_none()) {
+                let fact = "waiting for a leader of the quorum, without a time limit";
+                tracing::warn!("{}", Refusal::new(fact, remedy));
+            }
+        });
+        Ok(Controller { running, failure, home, is_new })
+    }
+
+    pub(crate) fn home(&self) -> &Home {
+        &self.home
+    }
+
+    /// Gives `settings` the cluster's id, for which an unformatted node waits. Returns `false` if
+    /// a stop is requested first.
+    pub(crate) fn identify(&self, settings: &mut Settings, stop: &Stop) -> Result<bool, Refusal> {
+        if let Some(meta) = &self.home.meta {
+            settings.cluster_id = Some(meta.cluster_id.clone());
+            return Ok(!stop.is_requested());
+        }
+        let handle = self.running.handle();
+        let Some(id) = self.wait(stop, || handle.cluster_id())? else { return Ok(false) };
+        let id = id.to_string();
+        if !is_storable(&id) || settings.cluster_id.as_ref().is_some_and(|own| *own != id) {
+            return Err(Refusal::new(
+                format!("the quorum has the cluster id {id:?}, which this node cannot take"),
+                "correct the controllers' addresses, or remove `cluster.id`",
+            ));
+        }
+        settings.cluster_id = Some(id);
+        // A broker that has lost its files must not return under its former directory id.
+        self.home.plan_format(settings, self.is_new.then(|| self.running.id().directory.0));
+        Ok(true)
+    }
+
+    /// Returns `false` if a stop is requested first.
+    pub(crate) fn wait_for_leader(&self, stop: &Stop) -> Result<bool, Refusal> {
+        let leader = || block_on(status(self.running.handle()))?.leader.voter;
+        Ok(self.wait(stop, leader)?.is_some())
+    }
+
+    fn wait<T>(&self, stop: &Stop, find: impl Fn() -> Option<T>) -> Result<Option<T>, Refusal> {
+        let started = Instant::now();
+        while !stop.is_requested() {
+            self.check()?;
+            if let Some(found) = find() {
+                return Ok(Some(found));
+            }
+            thread::park_timeout(retry_pause(started.elapsed()));
+        }
+        Ok(None)
+    }
+
+    /// Blocks the thread that has started it until a signal or a failure wakes that.
+    pub(crate) fn wait_for_stop(&self, stop: &Stop) -> Result<(), Refusal> {
+        while !stop.is_requested() {
+            self.check()?;
+            thread::park();
+        }
+        Ok(())
+    }
+
+    fn check(&self) -> Result<(), Refusal> {
+        self.failure.get().cloned().map_or(Ok(()), Err)
+    }
+
+    pub(crate) fn stop(self) {
+        self.running.stop();
+    }
+}
+
+fn wait_remedy(options: &Options, home: &Home, is_new: bool) -> String {
+    match (is_new, options.voters.is_empty()) {
+        (true, true) => format!(
+            "start the controllers of controller.quorum.bootstrap.servers; to found a cluster \
+             here instead, stop this node, remove {} and run `corelog format --standalone`",
+            home.quorum().display()
+        ),
+        _ => "start a majority of the voters, or all of them for a new cluster".to_owned(),
+    }
+}
+
+/// `None` if the controller has stopped.
+async fn status(handle: Handle) -> Option<ControllerStatus> {
+    match handle.call(LOCAL, Request::Status).await.ok()? {
+        Response::Status(status) => Some(*status),
+        other => unreachable!("a request for the status has the response {other:?}"),
+    }
+}
+
+fn service(config: Arc<Config>, own: &ControllerConfig, handle: Handle) -> Service {
+    let names = own.listeners.iter().map(|one| one.name[..].into()).collect();
+    let quorum = Arc::new(LocalQuorum { handle, started: Instant::now() });
+    let front = Arc::new(ControllerService::new(config, names, quorum));
+    Arc::new(move |peer: Peer, frame| {
+        let front = front.clone();
+        Box::pin(
+            async move { front.respond(peer.connection, peer.address, peer.listener, frame).await },
+        )
+    })
+}
+
+struct LocalQuorum {
+    handle: Handle,
+    started: Instant,
+}
+
+impl Quorum for LocalQuorum {
+    fn call(&self, connection: ConnectionId, request: Request) -> Pending {
+        self.handle.call(connection, request)
+    }
+
+    fn cluster_id(&self) -> Option<Arc<str>> {
+        self.handle.cluster_id()
+    }
+
+    fn random(&self) -> [u8; 16] {
+        self.handle.random()
+    }
+
+    fn now(&self) -> id::Instant {
+        id::Instant(u64::try_from(self.started.elapsed().as_micros()).unwrap_or(u64::MAX))
+    }
+}
+
+struct Unpark(Thread);
+
+impl Wake for Unpark {
+    fn wake(self: Arc<Self>) {
+        self.0.unpark();
+    }
+}
+
+fn block_on<T>(future: impl Future<Output = T>) -> T {
+    let waker = Waker::from(Arc::new(Unpark(thread::current())));
+    let (mut future, mut context) = (pin!(future), Context::from_waker(&waker));
+    loop {
+        match future.as_mut().poll(&mut context) {
+            Poll::Ready(output) => return output,
+            Poll::Pending => thread::park(),
+        }
+    }
+}

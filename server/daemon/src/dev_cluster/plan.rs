@@ -1,0 +1,230 @@
+//! The settings, ports, cores and files of each node of a cluster on one machine.
+
+use std::fs;
+use std::net::{SocketAddr, TcpListener};
+use std::path::{Path, PathBuf};
+
+use corelog_config::broker::Config;
+use corelog_config::load::{Flags, Mode, Sources, load_voter};
+use corelog_config::origin::{Origin, Source};
+use corelog_config::table;
+use corelog_core::metadata::image::Address;
+
+use crate::refusal::Refusal;
+use crate::run_settings::comma_separated;
+
+/// The distance of a node's controller port from its client port.
+const CONTROLLER_PORTS: u16 = 100;
+const LEAST_MEMORY: u64 = 64 << 20;
+const VOTERS: &str = "controller.quorum.voters";
+
+/// One node.
+#[derive(Debug)]
+pub(super) struct Node {
+    pub(super) id: u16,
+    /// Its address for clients.
+    pub(super) address: Address,
+    pub(super) http: Option<SocketAddr>,
+    pub(super) directory: PathBuf,
+    /// The contents of its file of settings.
+    pub(super) text: String,
+}
+
+impl Node {
+    pub(super) fn file(&self) -> PathBuf {
+        self.directory.with_extension("properties")
+    }
+
+    pub(super) fn log(&self) -> PathBuf {
+        self.directory.with_extension("log")
+    }
+}
+
+/// Divides the single node that `sources` describe, as `base`, into `count` nodes on `cores`.
+pub(super) fn nodes(
+    sources: &Sources,
+    base: &Config,
+    cores: &[usize],
+    count: u16,
+) -> Result<Vec<Node>, Refusal> {
+    let ([listener], [root], None) = (&base.listeners[..], &base.data_dirs[..], &base.cluster)
+    else {
+        let fact = "--nodes needs the settings of a single node with one listener and directory";
+        return Err(Refusal::new(
+            fact,
+            "leave out the other listeners, directories or controllers",
+        ));
+    };
+    let ports = [listener.bind.port, listener.advertised.port];
+    if ports.iter().any(|port| !(1..u16::MAX - CONTROLLER_PORTS - count).contains(port)) {
+        let fact = "--nodes needs fixed ports, up to 100 above those of the nodes' listeners";
+        return Err(Refusal::new(fact, "give --listen a port from 1 to 65000"));
+    }
+    let shifted = |of: &Address, by: u16| Address { host: of.host.clone(), port: of.port + by };
+    let controller = |index: u16| {
+        let mut address = shifted(&listener.bind, CONTROLLER_PORTS + index);
+        if matches!(&*address.host, "" | "0.0.0.0" | "::") {
+            address.host = "127.0.0.1".into();
+        }
+        address
+    };
+    let voters = Vec::from_iter((0..count).map(|at| format!("{}@{}", at + 1, controller(at))));
+    check_voters(root, &voters.join(","))?;
+    let share = (cores.len() / usize::from(count)).max(1);
+    let memory = base.memory.total * cores.len() as u64 / (share as u64 * u64::from(count));
+    let node = |index: u16| {
+        let (id, address) = (index + 1, shifted(&listener.advertised, index));
+        let (directory, http) = (root.join(format!("node-{id}")), http(base, index));
+        let own = cores.iter().copied().cycle().skip(usize::from(index) * share).take(share);
+        let bind = shifted(&listener.bind, index);
+        let fixed = [
+            ("process.roles", "broker,controller".to_owned()),
+            ("node.id", id.to_string()),
+            ("data.dir", directory.display().to_string()),
+            ("listeners", format!("PLAINTEXT://{bind},CONTROLLER://{}", controller(index))),
+            ("advertised.listeners", format!("PLAINTEXT://{address}")),
+            ("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT".into()),
+            ("inter.broker.listener.name", "PLAINTEXT".to_owned()),
+            ("controller.listener.names", "CONTROLLER".to_owned()),
+            ("controller.quorum.bootstrap.servers", String::new()),
+            (VOTERS, voters.join(",")),
+            ("cores", comma_separated(&Vec::from_iter(own))),
+            ("http.listener", http.map_or("off".to_owned(), |http| http.to_string())),
+        ];
+        let text = settings(sources, &fixed, &defaults(count, memory))?;
+        Ok(Node { id, address, http, directory, text })
+    };
+    (0..count).map(node).collect()
+}
+
+/// As on a single node, a default port that is taken is no error.
+fn http(base: &Config, index: u16) -> Option<SocketAddr> {
+    let mut address = base.http_listener?;
+    if address.port() > 0 {
+        address.set_port(address.port().checked_add(index)?);
+    }
+    let is_default = base.settings().origin("http.listener") == Origin::Default;
+    (!is_default || TcpListener::bind(address).is_ok()).then_some(address)
+}
+
+/// The quorum stores its voters with their addresses.
+fn check_voters(root: &Path, voters: &str) -> Result<(), Refusal> {
+    let file = root.join("node-1.properties");
+    let text = fs::read_to_string(&file).unwrap_or_default();
+    let before = text.lines().find_map(|line| line.strip_prefix(VOTERS)?.strip_prefix('='));
+    match before.filter(|before| *before != voters && root.join("node-1/meta.properties").exists())
+    {
+        None => Ok(()),
+        Some(before) => Err(Refusal::new(
+            format!("{} has a cluster with the voters {before}, not {voters}", root.display()),
+            "give --nodes and --listen as before, or another --data-dir",
+        )),
+    }
+}
+
+/// Replication that tolerates the loss of one node, if there are several.
+fn defaults(count: u16, memory: u64) -> [(&'static str, u64); 6] {
+    let replicas = u64::from(count.min(3));
+    let in_sync = (replicas - 1).max(1);
+    [
+        ("default.replication.factor", replicas),
+        ("min.insync.replicas", in_sync),
+        ("offsets.topic.replication.factor", replicas),
+        ("transaction.state.log.replication.factor", replicas),
+        ("transaction.state.log.min.isr", in_sync),
+        ("memory.per.core", (memory / LEAST_MEMORY).max(1) * LEAST_MEMORY),
+    ]
+}
+
+/// A file with the user's settings between `defaults` and `fixed`, so that it alone starts a node.
+fn settings(
+    sources: &Sources,
+    fixed: &[(&str, String)],
+    defaults: &[(&str, u64)],
+) -> Result<String, Refusal> {
+    let is_fixed = |pair: &&String| {
+        let row = pair.split_once('=').and_then(|(name, _)| table::find_broker(name.trim()));
+        row.is_some_and(|row| fixed.iter().any(|(name, _)| *name == row.name))
+    };
+    let users = sources.flags.set.iter().filter(|pair| !is_fixed(pair)).cloned();
+    let set = users.chain(fixed.iter().map(|(name, value)| format!("{name}={value}"))).collect();
+    let flags = Flags { set, ..Flags::default() };
+    let loaded = load_voter(&Sources { mode: Mode::Production, flags, ..sources.clone() });
+    let config = loaded
+        .map_err(|rejected| Refusal::new(rejected.to_string(), "nothing was started"))?
+        .config;
+    let line = |name: &str| {
+        let written = config.settings().at(name, Source::Static).map(|it| it.value.to_string());
+        let default = || defaults.iter().find(|it| it.0 == name).map(|it| it.1.to_string());
+        // Kafka's tools read the file too.
+        let name = if name == "data.dir" { "log.dirs" } else { name };
+        let value = written.or_else(default)?.replace('\\', r"\\").replace('\n', r"\n");
+        Some(format!("{name}={value}\n"))
+    };
+    let lines: String = table::broker().filter_map(|row| line(row.name)).collect();
+    Ok(format!("# `corelog start --dev --nodes` rewrites this file at each start.\n{lines}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use corelog_config::load::{UnknownNames, load};
+
+    use super::*;
+
+    fn plan(set: &[&str], cores: &[usize], count: u16) -> Result<Vec<Node>, Refusal> {
+        let set = set.iter().chain(&["http.listener=off"]).map(|pair| (*pair).to_owned());
+        let sources = Sources {
+            mode: Mode::Dev,
+            file: None,
+            environment: Vec::new(),
+            flags: Flags { set: set.collect(), ..Flags::default() },
+            host_name: "machine".to_owned(),
+            memory_per_core: |_| 768 << 20,
+            memory_total: None,
+            unknown: UnknownNames::Refused,
+        };
+        nodes(&sources, &load(&sources).expect("valid").config, cores, count)
+    }
+
+    #[test]
+    fn the_last_node_gets_its_share_and_the_users_settings() {
+        let table: [(&[&str], &[usize], u16, &str); 4] = [
+            (
+                &[],
+                &[0, 1],
+                3,
+                "cores=0 memory.per.core=536870912 default.replication.factor=3 \
+                 min.insync.replicas=2 \
+                 listeners=PLAINTEXT://127.0.0.1:9094,CONTROLLER://127.0.0.1:9194",
+            ),
+            (
+                &[],
+                &[0, 1, 2, 3, 4],
+                2,
+                "cores=2,3 default.replication.factor=2 min.insync.replicas=1",
+            ),
+            (
+                &["min.insync.replicas=3", "replica.lag.time.max.ms=2s", "log.dirs=/d"],
+                &[0],
+                3,
+                "min.insync.replicas=3 replica.lag.time.max.ms=2000 log.dirs=/d/node-3",
+            ),
+            (
+                &["listeners=:1"],
+                &[0],
+                1,
+                "advertised.listeners=PLAINTEXT://localhost:1 \
+                 controller.quorum.voters=1@127.0.0.1:101",
+            ),
+        ];
+        for (set, cores, count, lines) in table {
+            let text = plan(set, cores, count).expect("a plan").pop().expect("a node").text;
+            for line in lines.split(' ') {
+                assert!(text.lines().any(|found| found == line), "{line} is not in {text}");
+            }
+        }
+        for set in ["listeners=:0", "listeners=:65500", "log.dirs=/a,/b"] {
+            assert!(plan(&[set], &[0], 3).expect_err(set).what.starts_with("--nodes needs"));
+        }
+    }
+}
