@@ -4,6 +4,7 @@
 //! Modules, lowest first:
 //!
 //! - [`voters`], [`settings`], [`request`], [`notice`], [`io`]: the machine's inputs and outputs
+//! - [`forming`]: the search for a quorum and its leader
 //! - [`draft`]: the records of one decision, and the image after them
 //! - [`partitions`]: leaders, ISRs and reassignments
 //! - [`admin`]: topics and their placement, configs, quotas and features
@@ -14,6 +15,7 @@
 pub mod admin;
 mod control;
 pub mod draft;
+pub mod forming;
 pub mod io;
 pub mod machine;
 pub mod notice;

@@ -1,0 +1,140 @@
+//! The decisions of a controller that knows no leader. It asks the other controllers for their
+//! status until it has one: to form a new quorum, to find an existing one, and to start an election
+//! as soon as a majority is reachable.
+//!
+//! Only forming bears on safety. A quorum is seeded when every listed voter has none, and each node
+//! joins at most one, so at most one gets a majority of them. A campaign is only a pre-vote.
+
+mod notice;
+mod status;
+#[cfg(test)]
+mod tests;
+mod verdict;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+pub use notice::{Asked, FormingNotice};
+pub use status::{Member, NodeStatus, QuorumId, Stage};
+use verdict::Responses;
+pub use verdict::{Action, Verdict};
+
+use crate::id::Instant;
+use crate::metadata::image::Address;
+
+/// The bounds of the time between two requests to one address, which grows with the wait.
+const MIN_INTERVAL_MS: u64 = 10;
+const MAX_INTERVAL_MS: u64 = 250;
+
+/// The time for which a campaign waits for silent nodes, and the least time between two.
+const CAMPAIGN_MS: u64 = 40;
+
+/// The time after which a wait is logged, and after which a line is repeated.
+const QUIET_MS: u64 = 1_000;
+const REPEAT_MS: u64 = 60_000;
+
+/// One period without a leader.
+#[derive(Debug)]
+pub struct Forming {
+    configured: Vec<Address>,
+    since: Instant,
+    responses: Responses,
+    /// When each address is asked next; `None` while a request is in flight.
+    due: BTreeMap<Address, Option<Instant>>,
+    campaigned: Option<Instant>,
+    /// When each current notice is logged next.
+    notices: BTreeMap<FormingNotice, Instant>,
+}
+
+/// The result of [`Forming::step`].
+#[derive(Debug)]
+pub struct Step {
+    /// The addresses to ask. Each results in one [`Forming::responded`].
+    pub ask: Vec<Address>,
+    /// The conclusions, with only those notices that are to be logged now.
+    pub verdict: Verdict,
+    /// When the next step is due, unless a response arrives first.
+    pub deadline: Instant,
+}
+
+impl Forming {
+    /// Begins a period. `configured` has the other controllers of the settings.
+    #[must_use]
+    pub fn new(now: Instant, configured: Vec<Address>) -> Forming {
+        let (responses, due, notices) = Default::default();
+        Forming { configured, since: now, responses, due, campaigned: None, notices }
+    }
+
+    /// Takes the status at an address, or the reason why there is none.
+    pub fn responded(&mut self, now: Instant, at: Address, status: Result<NodeStatus, String>) {
+        self.due.insert(at.clone(), Some(now.plus_ms(self.interval_ms(now))));
+        self.responses.insert(at, status);
+    }
+
+    /// Another controller has asked this one, so one that did not respond may have started.
+    pub fn retry_failed(&mut self, now: Instant) {
+        for (address, due) in &mut self.due {
+            if due.is_some() && self.responses.get(address).is_some_and(Result::is_err) {
+                *due = Some(now);
+            }
+        }
+    }
+
+    /// Decides for a node with this status.
+    pub fn step(&mut self, now: Instant, own: &NodeStatus) -> Step {
+        let addresses = self.addresses(own);
+        self.responses.retain(|address, _| addresses.contains(address));
+        self.due.retain(|address, due| due.is_none() || addresses.contains(address));
+        let mut ask = addresses.clone();
+        ask.retain(|address| {
+            let due = self.due.entry(address.clone()).or_insert(Some(now));
+            due.take_if(|due| *due <= now).is_some()
+        });
+        let mut verdict = verdict::verdict(own, &addresses, &self.responses);
+        if verdict.action == Some(Action::Campaign) {
+            let is_silent = addresses.iter().any(|address| !self.responses.contains_key(address));
+            let waits_from = self.campaigned.or(is_silent.then_some(self.since));
+            match waits_from.is_some_and(|from| now.ms_since(from) < CAMPAIGN_MS) {
+                true => verdict.action = None,
+                false => self.campaigned = Some(now),
+            }
+        }
+        self.keep_due_notices(now, &mut verdict.notices);
+        let latest = now.plus_ms(self.interval_ms(now));
+        let deadline = self.due.values().flatten().copied().fold(latest, Instant::min);
+        Step { ask, verdict, deadline }
+    }
+
+    fn interval_ms(&self, now: Instant) -> u64 {
+        (now.ms_since(self.since) / 8).clamp(MIN_INTERVAL_MS, MAX_INTERVAL_MS)
+    }
+
+    /// Those of the settings, of the voters, and of the leaders and voters that members report.
+    fn addresses(&self, own: &NodeStatus) -> Vec<Address> {
+        let mut addresses: BTreeSet<&Address> = self.configured.iter().collect();
+        if let Stage::Unformed { voters, .. } = &own.stage {
+            let others = voters.iter().filter(|(id, _)| *id != own.voter.id.node);
+            addresses.extend(others.map(|(_, address)| address));
+        }
+        let statuses = self.responses.values().flatten().chain([own]);
+        let ours = statuses.filter(|s| own.cluster_id.is_none() || s.cluster_id == own.cluster_id);
+        let members = ours.filter_map(NodeStatus::member);
+        let voters = members.flat_map(|member| member.voters.iter().chain(&member.leader));
+        let others = voters.filter(|voter| voter.id.node != own.voter.id.node);
+        addresses.extend(others.map(|voter| &voter.endpoints[0].1));
+        addresses.into_iter().cloned().collect()
+    }
+
+    fn keep_due_notices(&mut self, now: Instant, notices: &mut Vec<FormingNotice>) {
+        // A line that was logged stays quiet for its minute, also if its cause comes and goes.
+        self.notices.retain(|notice, due| notices.contains(notice) || due.ms_since(now) > QUIET_MS);
+        notices.retain(|notice| {
+            let first = now.plus_ms(if notice.is_transient() { QUIET_MS } else { 0 });
+            let due = self.notices.entry(notice.clone()).or_insert(first);
+            let is_due = *due <= now;
+            if is_due {
+                *due = now.plus_ms(REPEAT_MS);
+            }
+            is_due
+        });
+    }
+}

@@ -1,0 +1,219 @@
+//! Tests of forming and of early campaigns.
+
+use std::sync::Arc;
+
+use super::verdict::verdict;
+use super::*;
+use crate::id::LeaderEpoch;
+use crate::metadata::record::{BrokerId, DirectoryId};
+use crate::quorum::voters::{Voter, VoterId};
+
+fn address(node: i32) -> Address {
+    Address { host: format!("n{node}").into(), port: 9093 }
+}
+
+fn asked(node: i32) -> (BrokerId, Address) {
+    (BrokerId(node), address(node))
+}
+
+fn voter(node: i32) -> Voter {
+    let id = VoterId { node: BrokerId(node), directory: DirectoryId([node as u8; 16]) };
+    Voter { id, endpoints: vec![("CONTROLLER".into(), address(node))] }
+}
+
+fn staged(node: i32, stage: Stage) -> NodeStatus {
+    NodeStatus { voter: voter(node), data_directory: None, cluster_id: None, stage }
+}
+
+fn listing(node: i32, voters: &[i32], has_seed: bool) -> NodeStatus {
+    staged(node, Stage::Unformed { voters: voters.iter().copied().map(asked).collect(), has_seed })
+}
+
+fn fresh(node: i32) -> NodeStatus {
+    listing(node, &[1, 2, 3], false)
+}
+
+fn seeded(node: i32) -> NodeStatus {
+    listing(node, &[1, 2, 3], true)
+}
+
+fn wiped(node: i32) -> NodeStatus {
+    let mut status = fresh(node);
+    status.voter.id.directory = DirectoryId([0xff; 16]);
+    status
+}
+
+fn of(cluster: &str, status: NodeStatus) -> NodeStatus {
+    NodeStatus { cluster_id: Some(cluster.into()), ..status }
+}
+
+fn member(node: i32, change: impl FnOnce(&mut Member)) -> NodeStatus {
+    let mut member = Member {
+        quorum: QuorumId([1; 16]),
+        voters: (1..=3).map(voter).collect(),
+        epoch: LeaderEpoch(5),
+        leader: None,
+        last_entry: (5, 10),
+        can_campaign: true,
+        is_campaigning: false,
+    };
+    change(&mut member);
+    of("a", staged(node, Stage::Member(member)))
+}
+
+fn idle(node: i32) -> NodeStatus {
+    member(node, |_| {})
+}
+
+fn led_by(node: i32, leader: i32) -> NodeStatus {
+    member(node, |member| member.leader = Some(voter(leader)))
+}
+
+/// The verdict when these peers respond at their addresses, and the others of 1 to 3 refuse.
+fn decide(own: &NodeStatus, peers: &[NodeStatus]) -> Verdict {
+    let others = (1..=3).filter(|node| *node != own.voter.id.node.0);
+    let mut responses: Responses = others.map(|n| (address(n), Err("refused".into()))).collect();
+    responses.extend(peers.iter().map(|peer| (address(peer.voter.id.node.0), Ok(peer.clone()))));
+    verdict(own, &responses.keys().cloned().collect::<Vec<_>>(), &responses)
+}
+
+#[test]
+fn a_quorum_forms_only_when_every_listed_voter_agrees() {
+    use FormingNotice::*;
+    let found =
+        |id: Option<&str>| Ok(Action::Found(id.map(Arc::from), (1..=3).map(voter).collect()));
+    let ids = |ids: &[i32]| ids.iter().copied().map(BrokerId).collect::<Vec<_>>();
+    let clusters = OtherCluster(asked(3), "b".into(), "a".into());
+    let rows = [
+        (fresh(1), vec![fresh(2), fresh(3)], found(None)),
+        (fresh(1), vec![fresh(2), of("a", fresh(3))], found(Some("a"))),
+        (seeded(3), vec![fresh(1), fresh(2)], found(None)),
+        (listing(1, &[1], false), vec![], Ok(Action::Found(None, vec![voter(1)]))),
+        (fresh(2), vec![fresh(1), fresh(3)], Err(WaitingForFounder(BrokerId(1)))),
+        (fresh(1), vec![fresh(2), seeded(3)], Err(WaitingForFounder(BrokerId(3)))),
+        (fresh(1), vec![fresh(2)], Err(WaitingForVoter(asked(3), "refused".into()))),
+        (seeded(1), vec![fresh(2), seeded(3)], Err(SeveralSeeds(ids(&[1, 3])))),
+        (of("a", fresh(1)), vec![fresh(2), of("b", fresh(3))], Err(clusters.clone())),
+        (fresh(1), vec![of("a", fresh(2)), of("b", fresh(3))], Err(clusters.clone())),
+        (of("a", fresh(1)), vec![fresh(2), of("b", idle(3))], Err(clusters.clone())),
+        (fresh(1), vec![idle(2), of("b", idle(3))], Err(clusters)),
+        (
+            fresh(1),
+            vec![fresh(2), listing(3, &[3, 1], false)],
+            Err(OtherVoters(asked(3), ids(&[1, 3]), ids(&[1, 2, 3]))),
+        ),
+        (fresh(1), vec![fresh(2), staged(3, Stage::Lost)], Err(VoterLost(asked(3)))),
+        (fresh(1), vec![fresh(2), staged(3, Stage::Joining)], Err(OnlyJoins(asked(3)))),
+        (staged(1, Stage::Lost), vec![fresh(2), fresh(3)], Err(Lost)),
+        (staged(1, Stage::Joining), vec![], Err(NoQuorum(vec![address(2), address(3)]))),
+    ];
+    for (row, (own, peers, expected)) in rows.into_iter().enumerate() {
+        let verdict = decide(&own, &peers);
+        assert_eq!(verdict.action, expected.clone().ok(), "row {row}");
+        assert_eq!(verdict.notices, Vec::from_iter(expected.err()), "row {row}");
+        assert_eq!(verdict.cluster_id, None, "row {row}");
+        assert!(verdict.notices.iter().all(|notice| !notice.to_string().is_empty()));
+    }
+}
+
+#[test]
+fn an_address_of_another_node_or_a_silent_bootstrap_server_stops_the_founder() {
+    let addresses = [address(2), address(3), address(4)];
+    let mut responses = Responses::from([(address(2), Ok(fresh(2))), (address(3), Ok(fresh(3)))]);
+    assert_eq!(verdict(&fresh(1), &addresses, &responses), Verdict::default());
+    responses.insert(address(4), Err("refused".into()));
+    assert!(verdict(&fresh(1), &addresses, &responses).action.is_some());
+    responses.insert(address(3), Ok(fresh(2)));
+    let notices = vec![FormingNotice::WrongNode(asked(3), BrokerId(2))];
+    assert_eq!(
+        verdict(&fresh(1), &addresses, &responses),
+        Verdict { notices, ..Verdict::default() }
+    );
+}
+
+#[test]
+fn a_node_that_finds_a_quorum_forms_no_other() {
+    let command = || Some(FormingNotice::NotVoter(asked(1), address(3)));
+    let no_leader = Some(FormingNotice::NotVoterWithoutLeader);
+    let lost = NodeStatus { stage: Stage::Lost, ..wiped(1) };
+    let rows = [
+        (wiped(1), vec![led_by(2, 3), led_by(3, 3)], Some(Action::MarkLost), true, command()),
+        (lost, vec![led_by(3, 3)], None, true, command()),
+        (wiped(1), vec![wiped(2), idle(3)], Some(Action::MarkLost), false, no_leader),
+        // It is a voter, and has not had the quorum's first message yet.
+        (fresh(1), vec![fresh(2), led_by(3, 3)], None, true, None),
+        (fresh(1), vec![fresh(2), member(3, |m| m.voters.clear())], None, false, None),
+    ];
+    for (row, (own, peers, action, has_leader, notice)) in rows.into_iter().enumerate() {
+        let verdict = decide(&own, &peers);
+        assert_eq!((verdict.action, verdict.cluster_id), (action, Some("a".into())), "row {row}");
+        assert_eq!(
+            verdict.leader.and_then(|it| it.voter),
+            has_leader.then(|| voter(3)),
+            "row {row}"
+        );
+        assert_eq!(verdict.notices, Vec::from_iter(notice), "row {row}");
+    }
+    let line = command().unwrap().to_string();
+    assert!(line.ends_with("`corelog cluster add-voter 1 --address n1:9093 --controller n3:9093`"));
+}
+
+#[test]
+fn the_voter_with_the_longest_log_campaigns_once_a_majority_has_no_leader() {
+    use FormingNotice::*;
+    let ahead = |node| member(node, |member| member.last_entry = (5, 11));
+    let alone = NoMajority(3, vec![asked(2), asked(3)]);
+    let foreign = member(2, |member| member.quorum = QuorumId([2; 16]));
+    let without_1 = member(3, |m| (m.leader, m.voters) = (Some(voter(3)), vec![voter(3)]));
+    let rows = [
+        (idle(1), vec![idle(2)], true, vec![]),
+        (idle(2), vec![idle(1), idle(3)], false, vec![]),
+        (idle(1), vec![ahead(2)], false, vec![]),
+        (ahead(3), vec![idle(1)], true, vec![]),
+        (idle(1), vec![fresh(2), fresh(3)], true, vec![]),
+        (idle(2), vec![member(1, |member| member.can_campaign = false)], true, vec![]),
+        (idle(1), vec![member(2, |member| member.is_campaigning = true)], false, vec![]),
+        (idle(1), vec![led_by(2, 3)], false, vec![]),
+        (idle(1), vec![], false, vec![alone.clone()]),
+        (idle(1), vec![wiped(2)], false, vec![alone.clone()]),
+        (idle(1), vec![foreign], false, vec![OtherQuorum(asked(2)), alone]),
+        (idle(1), vec![without_1], false, vec![NotVoter(asked(1), address(3))]),
+        (ahead(4), vec![idle(1), idle(2)], false, vec![NotVoterWithoutLeader]),
+    ];
+    for (row, (own, peers, campaigns, notices)) in rows.into_iter().enumerate() {
+        let verdict = decide(&own, &peers);
+        assert_eq!(verdict.action, campaigns.then_some(Action::Campaign), "row {row}");
+        assert_eq!(verdict.notices, notices, "row {row}");
+    }
+}
+
+#[test]
+fn a_campaign_waits_briefly_for_a_silent_voter_and_for_the_previous_campaign() {
+    let at = |ms| Instant(0).plus_ms(ms);
+    let mut forming = Forming::new(at(0), Vec::new());
+    assert_eq!(forming.step(at(0), &idle(1)).ask, [address(2), address(3)]);
+    forming.responded(at(1), address(2), Ok(idle(2)));
+    for (ms, campaigns) in [(1, false), (39, false), (40, true), (41, false), (80, true)] {
+        let action = forming.step(at(ms), &idle(1)).verdict.action;
+        assert_eq!(action.is_some(), campaigns, "at {ms} ms");
+    }
+}
+
+#[test]
+fn a_wait_is_logged_after_a_second_and_every_minute_and_a_request_ends_a_pause() {
+    let mut forming = Forming::new(Instant(0), Vec::new());
+    let (own, mut now, mut logged) = (listing(1, &[1, 2], false), Instant(0), Vec::new());
+    while now < Instant(0).plus_ms(130_000) {
+        let step = forming.step(now, &own);
+        for address in step.ask {
+            forming.responded(now, address, Err("refused".into()));
+        }
+        logged.extend(step.verdict.notices.iter().map(|_| now.0 / 1_000_000));
+        now = step.deadline;
+    }
+    assert_eq!(logged, [1, 61, 121]);
+    forming.responded(now, address(2), Err("refused".into()));
+    assert_eq!(forming.step(now, &own).ask, []);
+    forming.retry_failed(now);
+    assert_eq!(forming.step(now, &own).ask, [address(2)]);
+}
