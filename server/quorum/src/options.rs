@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
+use corelog_core::quorum::seed::Seed;
 use corelog_core::quorum::settings::ControllerSettings;
 
 /// The settings of one controller node.
@@ -22,7 +23,7 @@ pub struct Options {
     /// `controller.quorum.bootstrap.servers`: more controllers to ask for an existing quorum.
     pub bootstrap: Vec<Address>,
     /// `controller.quorum.election.timeout.ms`: a follower campaigns after at least this time
-    /// without a leader, and at most about twice that.
+    /// without a leader, and at most about twice that. A leader's lease is 1.6 times this.
     pub election_timeout_ms: u64,
     /// The settings of the machine.
     pub controller: ControllerSettings,
@@ -39,4 +40,17 @@ pub enum Founding {
     Alone,
     /// Only by being added to an existing one (`--no-initial-controllers`).
     Never,
+}
+
+/// The contents of a new quorum directory.
+#[derive(Debug)]
+pub struct Format {
+    /// The voter's directory id: that of `meta.properties`.
+    pub directory: DirectoryId,
+    /// The way in which it gets a quorum.
+    pub founding: Founding,
+    /// Levels of features in a new cluster, where they differ from the defaults.
+    pub features: Vec<(String, i16)>,
+    /// The metadata of a single node that grows. This node then founds the quorum.
+    pub seed: Option<Seed>,
 }

@@ -1,74 +1,44 @@
 //! A controller on this machine: its threads, files and sockets.
 
-use std::net::SocketAddr;
-use std::path::Path;
-use std::pin::Pin;
-use std::sync::Arc;
+mod directory;
+mod listener;
+mod sockets;
+mod system;
+#[cfg(test)]
+mod tests;
+mod threads;
 
-use bytes::Bytes;
+use std::fmt;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
 use corelog_core::id::{LeaderEpoch, Timestamp};
 use corelog_core::metadata::Image;
 use corelog_core::metadata::record::DirectoryId;
+use corelog_core::quorum::forming::QuorumId;
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::request::{Refused, Request, Response};
 use corelog_core::quorum::seed::Seed;
 use corelog_core::quorum::voters::{VoterId, VoterSet};
+use directory::{Directory, sibling};
+use listener::Server;
+pub use listener::{Listeners, Peer, Service};
+use system::{System, Tokio};
+use threads::Worker;
 
+pub use crate::error::QuorumError;
+use crate::node::{Client, Node};
+pub use crate::options::Format;
 use crate::options::{Founding, Options};
-
-/// A future on the heap.
-pub type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
-
-/// Answers a Kafka request on a controller listener; neither frame has its length. An error closes
-/// the connection, and says why. The futures run on the controller's thread.
-pub type Service = Arc<dyn Fn(Peer, Bytes) -> Boxed<Result<Bytes, String>> + Send + Sync>;
-
-/// The sender of a request.
-#[derive(Clone, Copy, Debug)]
-pub struct Peer {
-    /// Its connection.
-    pub connection: ConnectionId,
-    /// Its address.
-    pub address: SocketAddr,
-    /// The position of the listener in [`Listeners::addresses`].
-    pub listener: usize,
-}
-
-/// The controller listeners.
-#[derive(Clone, Debug)]
-pub struct Listeners {
-    /// The addresses to bind.
-    pub addresses: Vec<SocketAddr>,
-    /// `socket.request.max.bytes`
-    pub max_frame_bytes: usize,
-}
-
-/// Why an operation on the quorum has failed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct QuorumError {
-    /// The fault, and its place.
-    pub fault: String,
-    /// The operator's remedy.
-    pub remedy: String,
-}
-
-/// The contents of a new quorum directory.
-#[derive(Debug)]
-pub struct Format {
-    /// The voter's directory id: that of `meta.properties`.
-    pub directory: DirectoryId,
-    /// The way in which it gets a quorum.
-    pub founding: Founding,
-    /// Levels of features in a new cluster, where they differ from the defaults.
-    pub features: Vec<(String, i16)>,
-    /// The metadata of a single node that grows. This node then founds the quorum.
-    pub seed: Option<Seed>,
-}
+pub use crate::platform::Boxed;
+use crate::platform::random_id;
+use crate::store::{self, Contents, LoadError, Replayed};
 
 /// Whether `path` is a quorum directory that [`format`] has completed or a start has made.
 #[must_use]
 pub fn is_formatted(path: &Path) -> bool {
-    unimplemented!()
+    path.is_dir()
 }
 
 /// Creates the quorum directory `path` durably, all or nothing. `options` has a cluster id.
@@ -76,11 +46,28 @@ pub fn is_formatted(path: &Path) -> bool {
 /// # Errors
 /// It exists, or cannot be written.
 pub fn format(path: &Path, options: &Options, format: Format) -> Result<(), QuorumError> {
-    unimplemented!()
+    if path.exists() {
+        let fault = format!("{} exists already", path.display());
+        return Err(QuorumError::new(fault, "Format an empty directory"));
+    }
+    Seed::new_cluster(&options.controller, &format.features, system::wall())
+        .map_err(|why| QuorumError::new(why, "Correct the features"))?;
+    let (path, options) = (path.to_owned(), options.clone());
+    let create = async move { Directory::create(&path, &options, format, false, None).await };
+    Worker::quorum()?.run(create).map(drop)
 }
 
-/// The state of a stopped voter, with all entries of its log applied. It holds the directory's lock.
-#[derive(Debug)]
+fn unusable(path: &Path, error: LoadError) -> QuorumError {
+    match error {
+        LoadError::Failed(error) => error,
+        LoadError::Damaged(why) => QuorumError::new(
+            format!("the quorum directory {} is damaged: {why}", path.display()),
+            "Check the disk. If a majority is lost, recover from another voter",
+        ),
+    }
+}
+
+/// The state of a stopped voter, with all entries of its log applied. It locks the directory.
 pub struct Survivor {
     /// Its identity.
     pub id: VoterId,
@@ -92,6 +79,8 @@ pub struct Survivor {
     pub last_record: Timestamp,
     /// The metadata.
     pub image: Image,
+    directory: Directory,
+    contents: Contents,
 }
 
 impl Survivor {
@@ -100,7 +89,21 @@ impl Survivor {
     /// # Errors
     /// It is in use, damaged, or has no quorum.
     pub fn read(path: &Path) -> Result<Survivor, QuorumError> {
-        unimplemented!()
+        let path = path.to_owned();
+        Worker::quorum()?.run(async move {
+            let directory = Directory::lock(&path).await?;
+            let contents = store::load(&directory).await.map_err(|error| unusable(&path, error))?;
+            let Replayed { voters, epoch, last_record, image } = store::replay(&contents)?;
+            Ok(Survivor {
+                id: contents.id(),
+                voters,
+                epoch,
+                last_record,
+                image,
+                directory,
+                contents,
+            })
+        })
     }
 
     /// Makes the node the only voter of a new quorum, all or nothing.
@@ -108,13 +111,58 @@ impl Survivor {
     /// # Errors
     /// The directory cannot be written.
     pub fn recover(self, options: &Options, now: Timestamp) -> Result<(), QuorumError> {
-        unimplemented!()
+        let (seed, options) = (Seed::of_survivor(&self.image, self.epoch, now), options.clone());
+        let (disk, contents) = (Arc::new(self.directory), self.contents);
+        let quorum = QuorumId(random_id(system::random));
+        Worker::quorum()?.run(async move {
+            store::recover::<Tokio>(disk, contents, &options, seed, quorum).await
+        })
     }
+}
+
+impl fmt::Debug for Survivor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Survivor").field("id", &self.id).finish_non_exhaustive()
+    }
+}
+
+/// Locks and reads the directory, after replacing it if it is missing or damaged.
+async fn open(path: &Path, options: &Options) -> Result<(Directory, Contents), QuorumError> {
+    let (mut is_lost, mut damaged) = (options.data_directory.is_some(), None);
+    if path.exists() {
+        let directory = Directory::lock(path).await?;
+        match store::load(&directory).await {
+            Ok(contents) => return Ok((directory, contents)),
+            Err(LoadError::Failed(error)) => return Err(error),
+            Err(LoadError::Damaged(why)) => {
+                let set_aside = sibling(path, &format!(".damaged-{}", system::wall().0));
+                tracing::error!(
+                    "the quorum directory {} is damaged: {why}. It is moved to {}, and this node \
+                     starts with a new identity, which is not a voter",
+                    path.display(),
+                    set_aside.display()
+                );
+                (is_lost, damaged) = (true, Some((set_aside, directory)));
+            }
+        }
+    } else if is_lost {
+        let path = path.display();
+        tracing::warn!(
+            "{path} is missing, so this node starts with a new identity, not as a voter"
+        );
+    }
+    let directory = DirectoryId(random_id(system::random));
+    let format =
+        Format { directory, founding: Founding::Together, features: Vec::new(), seed: None };
+    let set_aside = damaged.as_ref().map(|(set_aside, _)| set_aside.as_path());
+    let directory = Directory::create(path, options, format, is_lost, set_aside).await?;
+    let contents = store::load(&directory).await.map_err(|error| unusable(path, error))?;
+    Ok((directory, contents))
 }
 
 /// Starts a controller on the quorum directory `path`, and returns when it listens. A missing or
 /// damaged directory is replaced by an empty one with a random identity. `on_failure` is called at
-/// most once, when the controller has stopped for good.
+/// most once, on one of the controller's threads, when the controller has stopped for good.
 ///
 /// # Errors
 /// The directory is in use, unwritable or another node's, or a listener cannot be bound.
@@ -125,33 +173,67 @@ pub fn start(
     service: impl FnOnce(Handle) -> Service,
     on_failure: impl FnOnce(QuorumError) + Send + 'static,
 ) -> Result<Running, QuorumError> {
-    unimplemented!()
+    let controller = Worker::start("controller", "controller-work", Duration::ZERO)?;
+    let quorum = Worker::quorum()?;
+    let system = Arc::new(System {
+        quorum: quorum.runtime.clone(),
+        controller: controller.runtime.clone(),
+        resolver: Arc::default(),
+        on_failure: Mutex::new(Some(Box::new(on_failure))),
+    });
+    let (path, Listeners { addresses, max_frame_bytes }) = (path.to_owned(), listeners);
+    let (node, sockets) = quorum.run(async move {
+        let (directory, contents) = open(&path, &options).await?;
+        let sockets = addresses.into_iter().map(listener::bind).collect::<Result<Vec<_>, _>>()?;
+        let node = Node::start(system, Arc::new(directory), contents, options).await?;
+        Ok::<_, QuorumError>((node, sockets))
+    })?;
+    let service = service(Handle(node.client()));
+    let server = Server::new(node.clone(), service, controller.runtime.clone(), max_frame_bytes);
+    let server = Arc::new(server);
+    for (position, socket) in sockets.into_iter().enumerate() {
+        quorum.runtime.spawn(server.clone().listen(socket, position));
+    }
+    Ok(Running { quorum, _controller: controller, node })
 }
 
-/// A running controller.
+/// A running controller. Dropping it stops the controller without a hand-over.
 #[derive(Debug)]
-pub struct Running {}
+pub struct Running {
+    quorum: Worker,
+    _controller: Worker,
+    node: Node<System>,
+}
 
 impl Running {
     /// The way to ask it.
     #[must_use]
     pub fn handle(&self) -> Handle {
-        unimplemented!()
+        Handle(self.node.client())
     }
 
     /// Its identity.
     #[must_use]
     pub fn id(&self) -> VoterId {
-        unimplemented!()
+        self.node.id()
     }
 
     /// Hands the quorum's leadership over, within a bounded time, and stops.
-    pub fn stop(self) {}
+    pub fn stop(self) {
+        let node = self.node.clone();
+        self.quorum.run(async move { node.stop().await });
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.node.kill();
+    }
 }
 
 /// Sends requests to the controller of this process, from any thread.
 #[derive(Clone, Debug)]
-pub struct Handle {}
+pub struct Handle(Client);
 
 impl Handle {
     /// The response. A controller that has stopped refuses with NOT_CONTROLLER.
@@ -160,18 +242,19 @@ impl Handle {
         connection: ConnectionId,
         request: Request,
     ) -> Boxed<Result<Response, Refused>> {
-        unimplemented!()
+        self.0.call(connection, request)
     }
 
-    /// The cluster's id, once this node belongs to a quorum or has heard from its members.
+    /// The cluster's id, once this node is formatted, belongs to a quorum or has heard from its
+    /// members.
     #[must_use]
     pub fn cluster_id(&self) -> Option<Arc<str>> {
-        unimplemented!()
+        self.0.cluster_id()
     }
 
     /// Random bytes.
     #[must_use]
     pub fn random(&self) -> [u8; 16] {
-        unimplemented!()
+        system::random()
     }
 }

@@ -1,0 +1,30 @@
+//! The error that an operator sees.
+
+/// Why an operation on the quorum has failed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{fault}. {remedy}")]
+pub struct QuorumError {
+    /// The fault, and its place.
+    pub fault: String,
+    /// The operator's remedy.
+    pub remedy: String,
+}
+
+impl QuorumError {
+    pub(crate) fn new(fault: impl Into<String>, remedy: impl Into<String>) -> QuorumError {
+        QuorumError { fault: fault.into(), remedy: remedy.into() }
+    }
+
+    /// An I/O error in the quorum directory, whose text names the file.
+    pub(crate) fn io(error: impl std::fmt::Display) -> QuorumError {
+        QuorumError::new(
+            format!("the quorum directory has an I/O error: {error}"),
+            "Check the disk, its free space and the directory's permissions, and start again",
+        )
+    }
+
+    /// A state that only a bug explains.
+    pub(crate) fn bug(fault: impl Into<String>) -> QuorumError {
+        QuorumError::new(fault, "Keep the quorum directory, and report this as a bug")
+    }
+}

@@ -1,0 +1,135 @@
+//! Connections to other nodes, and the options of all sockets.
+
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind};
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use bytes::{Buf, Bytes};
+use corelog_core::metadata::image::Address;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use rustix::io::Errno;
+use rustix::net::sockopt;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::sync::oneshot;
+
+use crate::message::MAX_REPLY_BYTES;
+use crate::platform::{Connection, Exchange, NetworkError, lock};
+
+/// A silent peer's connection ends after this time and three probes at this interval.
+const KEEPALIVE: Duration = Duration::from_secs(10);
+
+/// The most addresses of a host that are tried.
+const MAX_ADDRESSES: usize = 16;
+
+pub(super) fn configure(stream: &TcpStream) -> io::Result<()> {
+    stream.set_nodelay(true)?;
+    sockopt::set_socket_keepalive(stream, true)?;
+    sockopt::set_tcp_keepidle(stream, KEEPALIVE)?;
+    sockopt::set_tcp_keepintvl(stream, KEEPALIVE)?;
+    Ok(sockopt::set_tcp_keepcnt(stream, 3)?)
+}
+
+/// Writes a frame with its length.
+pub(super) async fn write_frame(stream: &mut TcpStream, frame: Bytes) -> io::Result<()> {
+    let length = i32::try_from(frame.len()).map_err(io::Error::other)?.to_be_bytes();
+    stream.write_all_buf(&mut Buf::chain(&length[..], frame)).await
+}
+
+fn other(error: impl ToString) -> NetworkError {
+    NetworkError::Other(error.to_string())
+}
+
+/// Resolves each name on a thread of its own, one at a time, so a resolver that hangs takes few
+/// threads and delays neither other names nor the disk.
+#[derive(Default)]
+pub(super) struct Resolver(Mutex<BTreeMap<Arc<str>, Arc<tokio::sync::Mutex<()>>>>);
+
+impl Resolver {
+    async fn resolve(&self, address: &Address) -> Result<Vec<SocketAddr>, NetworkError> {
+        let Address { host, port } = address.clone();
+        if let Ok(ip) = host.parse::<IpAddr>() {
+            return Ok(vec![SocketAddr::new(ip, port)]);
+        }
+        let turn = {
+            let mut turns = lock(&self.0);
+            turns.retain(|_, turn| Arc::strong_count(turn) > 1);
+            turns.entry(host.clone()).or_default().clone()
+        };
+        let (turn, (sender, receiver)) = (turn.lock_owned().await, oneshot::channel());
+        let resolve = move || {
+            let found = (&*host, port).to_socket_addrs();
+            drop((sender.send(found.map(|all| all.take(MAX_ADDRESSES).collect())), turn));
+        };
+        std::thread::Builder::new().name("quorum-resolve".into()).spawn(resolve).map_err(other)?;
+        receiver.await.map_err(other)?.map_err(other)
+    }
+
+    /// Tries all addresses of a host at once.
+    pub(super) async fn connect(&self, address: &Address) -> Result<Outbound, NetworkError> {
+        let addresses = self.resolve(address).await?;
+        let mut attempts: FuturesUnordered<_> = addresses.into_iter().map(connect).collect();
+        let (mut is_refused, mut unusable, mut failure) = (false, None, None);
+        while let Some(attempt) = attempts.next().await {
+            match attempt {
+                Ok(stream) => return Ok(Outbound(stream)),
+                Err(error) if error.kind() == ErrorKind::ConnectionRefused => is_refused = true,
+                Err(error) if lacks_family(&error) => unusable = Some(error),
+                Err(error) => failure = Some(error),
+            }
+        }
+        Err(match failure.or(unusable.filter(|_| !is_refused)) {
+            Some(error) => other(error),
+            None if is_refused => NetworkError::Refused,
+            None => other("the host has no address"),
+        })
+    }
+}
+
+/// Whether this machine cannot use such an address at all, as `::1` without IPv6.
+fn lacks_family(error: &io::Error) -> bool {
+    let errno = Errno::from_io_error(error);
+    matches!(errno, Some(Errno::AFNOSUPPORT | Errno::ADDRNOTAVAIL | Errno::NETUNREACH))
+}
+
+async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
+    let stream = TcpStream::connect(address).await?;
+    // A socket can connect to itself at a local port on which nobody listens.
+    if stream.local_addr()? == address {
+        sockopt::set_socket_linger(&stream, Some(Duration::ZERO))?;
+        return Err(ErrorKind::ConnectionRefused.into());
+    }
+    configure(&stream).map(|()| stream)
+}
+
+/// A connection that this node has opened.
+pub(super) struct Outbound(TcpStream);
+
+impl Outbound {
+    async fn call(&mut self, frame: Bytes) -> io::Result<Bytes> {
+        write_frame(&mut self.0, frame).await?;
+        let length = self.0.read_u32().await? as usize;
+        if length > MAX_REPLY_BYTES {
+            return Err(io::Error::other("its response is not a Corelog controller's"));
+        }
+        let mut response = vec![0; length];
+        self.0.read_exact(&mut response).await?;
+        Ok(response.into())
+    }
+}
+
+impl Connection for Outbound {
+    fn exchange(&mut self, frame: Bytes) -> Exchange<'_> {
+        Box::pin(async move {
+            self.call(frame).await.map_err(|error| match error.kind() {
+                ErrorKind::UnexpectedEof => {
+                    other("it closed the connection, so it has stopped or is no Corelog controller")
+                }
+                _ => other(error),
+            })
+        })
+    }
+}

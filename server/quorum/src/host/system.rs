@@ -1,0 +1,81 @@
+//! The platform of a real machine.
+
+use std::sync::{Arc, Mutex};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use corelog_core::id::Timestamp;
+use corelog_core::metadata::image::Address;
+use rustix::io::retry_on_intr;
+use rustix::rand::{GetRandomFlags, getrandom};
+use tokio::runtime::Handle;
+
+use super::sockets::Resolver;
+use crate::error::QuorumError;
+use crate::platform::{Boxed, Connection, NetworkError, Platform, Thread, lock};
+
+pub(super) type Tokio = openraft::impls::TokioRuntime;
+
+pub(super) type OnFailure = Box<dyn FnOnce(QuorumError) + Send>;
+
+pub(super) struct System {
+    pub(super) quorum: Handle,
+    pub(super) controller: Handle,
+    pub(super) resolver: Arc<Resolver>,
+    pub(super) on_failure: Mutex<Option<OnFailure>>,
+}
+
+pub(super) fn wall() -> Timestamp {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    Timestamp(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
+}
+
+pub(super) fn random() -> [u8; 16] {
+    let mut bytes = [0; 16];
+    let read = retry_on_intr(|| getrandom(&mut bytes[..], GetRandomFlags::empty()));
+    assert_eq!(read, Ok(bytes.len()), "the kernel gives up to 256 random bytes at once");
+    bytes
+}
+
+impl Platform for System {
+    type Runtime = Tokio;
+
+    fn spawn(&self, thread: Thread, task: Boxed<()>) {
+        match thread {
+            Thread::Quorum => self.quorum.spawn(task),
+            Thread::Controller => self.controller.spawn(task),
+        };
+    }
+
+    fn offload<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> Boxed<T> {
+        let job = self.controller.spawn_blocking(job);
+        Box::pin(async {
+            match job.await.map_err(tokio::task::JoinError::try_into_panic) {
+                Ok(output) => output,
+                Err(Ok(panic)) => std::panic::resume_unwind(panic),
+                // The controller is stopping.
+                Err(Err(_)) => std::future::pending().await,
+            }
+        })
+    }
+
+    fn connect(&self, address: &Address) -> Boxed<Result<Box<dyn Connection>, NetworkError>> {
+        let (resolver, address) = (self.resolver.clone(), address.clone());
+        Box::pin(
+            async move { Ok(Box::new(resolver.connect(&address).await?) as Box<dyn Connection>) },
+        )
+    }
+
+    fn wall(&self) -> Timestamp {
+        wall()
+    }
+
+    fn random(&self) -> [u8; 16] {
+        random()
+    }
+
+    fn fail(&self, error: QuorumError) {
+        if let Some(on_failure) = lock(&self.on_failure).take() {
+            on_failure(error);
+        }
+    }
+}

@@ -1,0 +1,206 @@
+//! The requests between controllers, under a private API key of the controller listener.
+//!
+//! A request has Kafka's header of version 1, a [`Message`] and a CRC-32C of both. A response has
+//! the correlation id, a [`Reply`] and a CRC-32C. [`Reply::Refused`] is the same in all versions.
+
+use std::sync::Arc;
+
+use bytes::{BufMut, Bytes, BytesMut};
+use corelog_core::file::SnapshotId;
+use corelog_core::quorum::forming::{Member, NodeStatus, QuorumId, Stage};
+use corelog_core::quorum::voters::Voter;
+
+use crate::codec::{Codec, Decoded, fields, require, seal, split, take, unseal, variants};
+use crate::types::{Entry, LogId, NodeId, SnapshotMeta, Vote};
+
+pub(crate) const API_KEY: i16 = 32_000;
+const VERSION: i16 = 0;
+
+/// The most bytes of a batch, and of a request.
+pub(crate) const MAX_BATCH_BYTES: usize = 64 << 20;
+pub(crate) const MAX_REQUEST_BYTES: usize = MAX_BATCH_BYTES + (2 << 20);
+
+/// The most bytes of a response.
+pub(crate) const MAX_REPLY_BYTES: usize = 1 << 20;
+
+/// The most bytes of a snapshot.
+const MAX_SNAPSHOT_BYTES: u64 = 4 << 30;
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Message {
+    /// Asks for the status. A node without a leader names itself, and its quorum if it has one.
+    Status(Option<(Voter, Option<QuorumId>)>),
+    Raft(Envelope, Rpc),
+}
+variants!(Message: 0 => Status(a), 1 => Raft(a, b));
+
+/// The sender and the addressee of an [`Rpc`].
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Envelope {
+    pub(crate) cluster_id: Arc<str>,
+    pub(crate) quorum: QuorumId,
+    pub(crate) from: NodeId,
+    pub(crate) to: NodeId,
+}
+fields!(Envelope: cluster_id, quorum, from, to);
+
+/// A request of the consensus protocol, each with the sender's vote.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Rpc {
+    /// With the candidate's last entry, and whether the leader has asked it to campaign.
+    Vote(Vote, Option<LogId>, bool),
+    PreVote(Vote, Option<LogId>),
+    Append(Vote, Append),
+    /// An append without entries, whose response renews the lease and acknowledges no entry.
+    Heartbeat(Vote, Append),
+    Piece(Vote, Piece),
+    /// With the next leader, and the last entry that it needs.
+    Transfer(Vote, NodeId, Option<LogId>),
+}
+variants!(Rpc: 0 => Vote(a, b, c), 1 => PreVote(a, b), 2 => Append(a, b), 3 => Heartbeat(a, b),
+    4 => Piece(a, b), 5 => Transfer(a, b, c));
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Append {
+    pub(crate) previous: Option<LogId>,
+    pub(crate) committed: Option<LogId>,
+    pub(crate) entries: Vec<Entry>,
+}
+fields!(Append: previous, committed, entries);
+
+/// A part of a snapshot. The parts come in order, on one connection.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Piece {
+    pub(crate) meta: SnapshotMeta,
+    pub(crate) id: SnapshotId,
+    pub(crate) length: u64,
+    pub(crate) position: u64,
+    pub(crate) bytes: Bytes,
+}
+fields!(Piece: meta, id, length, position, bytes);
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Reply {
+    /// The request was not processed, for this reason.
+    Refused(Arc<str>),
+    Status(NodeStatus),
+    /// The voter's vote and last entry, and whether it grants the request.
+    Voted(Vote, Option<LogId>, bool),
+    Accepted,
+    /// The follower lacks the entry before those of an append.
+    Conflict,
+    HigherVote(Vote),
+}
+variants!(Reply: 0 => Refused(a), 1 => Status(a), 2 => Voted(a, b, c), 3 => Accepted,
+    4 => Conflict, 5 => HigherVote(a));
+
+fields!(NodeStatus: voter, data_directory, cluster_id, stage);
+variants!(Stage: 0 => Unformed { voters, has_seed }, 1 => Joining, 2 => Lost, 3 => Member(a));
+fields!(Member: quorum, voters, epoch, leader, last_entry, can_campaign, is_campaigning);
+
+/// Reads Kafka's request header, and returns the correlation id and the version.
+fn take_header(frame: &mut Bytes) -> Decoded<(i32, i16)> {
+    require(i16::take(frame)? == API_KEY, "it has another API key")?;
+    let (version, correlation) = take(frame)?;
+    let client_id = usize::try_from(i16::take(frame)?).unwrap_or(0);
+    split(frame, client_id)?;
+    Ok((correlation, version))
+}
+
+impl Message {
+    pub(crate) fn frame(&self, correlation: i32) -> Bytes {
+        let mut out = BytesMut::new();
+        ((API_KEY, VERSION), correlation).put(&mut out);
+        out.put_i16(-1);
+        self.put(&mut out);
+        seal(out)
+    }
+
+    /// The correlation id of a request, and its message.
+    pub(crate) fn of_frame(frame: Bytes) -> (i32, Decoded<Message>) {
+        let (correlation, version) = take_header(&mut frame.clone()).unwrap_or((0, VERSION));
+        let decode = || {
+            require(version == VERSION, "its version is not supported; upgrade the addressee")?;
+            let mut body = unseal(frame)?;
+            take_header(&mut body)?;
+            let message = Message::decode(body)?;
+            if let Message::Raft(envelope, rpc) = &message {
+                rpc.check(envelope)?;
+            }
+            Ok(message)
+        };
+        (correlation, decode())
+    }
+}
+
+impl Envelope {
+    /// The envelope in the first bytes of a request.
+    pub(crate) fn peek(mut prefix: Bytes) -> Option<Envelope> {
+        take_header(&mut prefix).ok()?;
+        (u8::take(&mut prefix) == Ok(1)).then(|| take(&mut prefix).ok())?
+    }
+}
+
+impl Rpc {
+    pub(crate) fn vote(&self) -> Vote {
+        let (Rpc::Vote(vote, ..)
+        | Rpc::PreVote(vote, _)
+        | Rpc::Append(vote, _)
+        | Rpc::Heartbeat(vote, _)
+        | Rpc::Piece(vote, _)
+        | Rpc::Transfer(vote, ..)) = self;
+        *vote
+    }
+
+    /// Checks the properties of a request that openraft asserts.
+    fn check(&self, envelope: &Envelope) -> Decoded<()> {
+        let vote = self.vote();
+        let is_own = vote.leader_id.voted_for == envelope.from && envelope.from != envelope.to;
+        let is_election = matches!(self, Rpc::Vote(..) | Rpc::PreVote(..));
+        require(is_own && vote.committed != is_election, "its vote does not fit its sender")?;
+        let is_known =
+            |id: Option<LogId>| id.is_some_and(|id| *id.leader_id <= vote.leader_id.term);
+        match self {
+            Rpc::Vote(..) | Rpc::PreVote(..) | Rpc::Transfer(..) => Ok(()),
+            Rpc::Heartbeat(_, append) if !append.entries.is_empty() => Err("it has entries"),
+            Rpc::Append(_, append) | Rpc::Heartbeat(_, append) => {
+                // Index 0 is the seed, so every entry has one before it.
+                let mut last = append.previous;
+                for Entry { log_id, .. } in &append.entries {
+                    let follows = |last: LogId| last.index + 1 == log_id.index && last < *log_id;
+                    require(last.is_some_and(follows), "its entries are not consecutive")?;
+                    last = Some(*log_id);
+                }
+                require(last.is_none() || is_known(last), "an entry is from a later term")
+            }
+            Rpc::Piece(_, piece) => {
+                let (last, membership) =
+                    (piece.meta.last_log_id, piece.meta.last_membership.log_id());
+                let fits = is_known(last) && membership.is_some() && *membership <= last;
+                require(fits, "its snapshot's entries are out of order")?;
+                require(piece.length <= MAX_SNAPSHOT_BYTES, "its snapshot has more than 4 GiB")?;
+                let end = piece.position.saturating_add(piece.bytes.len() as u64);
+                require(end <= piece.length, "it ends beyond its snapshot")
+            }
+        }
+    }
+}
+
+impl Reply {
+    pub(crate) fn refused(reason: impl ToString) -> Reply {
+        let reason = reason.to_string();
+        Reply::Refused(reason[..reason.floor_char_boundary(1024)].into())
+    }
+
+    pub(crate) fn frame(&self, correlation: i32) -> Bytes {
+        let mut out = BytesMut::new();
+        correlation.put(&mut out);
+        self.put(&mut out);
+        seal(out)
+    }
+
+    pub(crate) fn of_frame(frame: Bytes, correlation: i32) -> Decoded<Reply> {
+        let (found, reply) = <(i32, Reply)>::decode(unseal(frame)?)?;
+        require(found == correlation, "it has another correlation id").map(|()| reply)
+    }
+}

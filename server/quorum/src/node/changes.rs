@@ -1,0 +1,255 @@
+//! A leader's changes of the voters, and its hand-over of the leadership.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use corelog_core::io::peer::PeerError;
+use corelog_core::metadata::record::DirectoryId;
+use corelog_core::quorum::forming::NodeStatus;
+use corelog_core::quorum::request::{ControllerError, Refused, VoterChange};
+use corelog_core::quorum::voters::{Voter, VoterId};
+use openraft::errors::{ClientWriteError, RaftError};
+use openraft::{AsyncRuntime, ChangeMembers};
+
+use super::input::Input;
+use super::shared::{Raft, Shared, millis};
+use crate::platform::{Platform, within};
+use crate::types::{Endpoints, Membership, NodeId};
+
+/// The time between two looks at a learner's progress.
+const POLL_MS: u64 = 5;
+
+/// The longest time that a change may take.
+const MAX_CHANGE_MS: u64 = 86_400_000;
+
+/// The directory id that stands for the one that a node reports.
+const ANY_DIRECTORY: DirectoryId = DirectoryId([0; 16]);
+
+type Change = ChangeMembers<NodeId, Endpoints>;
+
+fn refused(error: PeerError, message: impl Into<String>) -> Refused {
+    Refused::new(ControllerError::Peer(error), message)
+}
+
+fn in_progress() -> Refused {
+    refused(PeerError::RequestTimedOut, "An earlier change of the voters is not committed yet.")
+}
+
+fn leading<P: Platform>(shared: &Shared<P>) -> Result<&Raft<P>, Refused> {
+    let raft = shared.raft.get().filter(|_| shared.leading_term().is_some());
+    raft.ok_or_else(|| PeerError::NotController.into())
+}
+
+/// The membership, if it is committed.
+async fn committed<P: Platform>(shared: &Shared<P>) -> Result<Membership, Refused> {
+    let state = leading(shared)?.with_raft_state(|state| state.membership_state.clone()).await;
+    let state = state.map_err(|_| PeerError::NotController)?;
+    let is_committed = state.committed().log_id() == state.effective().log_id();
+    is_committed.then(|| state.effective().membership().clone()).ok_or_else(in_progress)
+}
+
+/// Commits a change, through a joint membership if it affects the voters. A removed voter stays as
+/// a learner.
+async fn commit<P: Platform>(shared: &Shared<P>, change: Change) -> Result<(), Refused> {
+    match leading(shared)?.change_membership(change, true).await {
+        Ok(_) => Ok(()),
+        Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(_))) => Err(in_progress()),
+        Err(_) => Err(PeerError::NotController.into()),
+    }
+}
+
+/// The next change that a membership needs while no request is changing it: the end of a joint
+/// change, the removal of abandoned learners, or the listeners of voters that have moved.
+pub(super) fn next_repair<P: Platform>(shared: &Shared<P>, of: &Membership) -> Option<Change> {
+    if of.get_joint_config().len() > 1 {
+        return Some(Change::AddVoterIds(BTreeSet::new()));
+    }
+    let learners: BTreeSet<NodeId> = of.learner_ids().collect();
+    if !learners.is_empty() {
+        return Some(Change::RemoveNodes(learners));
+    }
+    let moved = of.nodes().filter_map(|(id, known)| {
+        Some((*id, shared.peers.moved(*id).filter(|endpoints| endpoints != known)?))
+    });
+    let mut moved: BTreeMap<NodeId, Endpoints> = moved.collect();
+    moved.retain(|id, _| shared.replication().iter().any(|it| it.id == *id && it.is_live));
+    (!moved.is_empty()).then_some(Change::SetNodes(moved))
+}
+
+/// Commits all repairs, and returns the voters. The caller holds [`Shared::changing`].
+pub(super) async fn repair<P: Platform>(shared: &Shared<P>) -> Result<BTreeSet<NodeId>, Refused> {
+    loop {
+        let membership = committed(shared).await?;
+        match next_repair(shared, &membership) {
+            Some(change) => commit(shared, change).await?,
+            None => return Ok(membership.voter_ids().collect()),
+        }
+    }
+}
+
+/// Adds or removes a voter within so many milliseconds.
+pub(super) async fn change_voters<P: Platform>(
+    shared: &Shared<P>,
+    change: VoterChange,
+    ms: u64,
+) -> Result<(), Refused> {
+    let is_addition = matches!(change, VoterChange::Add(_));
+    let changed = async {
+        let _alone = shared.changing.lock().await;
+        let voters = repair(shared).await?;
+        match change {
+            VoterChange::Add(voter) => add(shared, voters, voter).await,
+            VoterChange::Remove(id) => remove(shared, voters, NodeId(id)).await,
+        }
+    };
+    within::<P::Runtime, _>(millis(ms.min(MAX_CHANGE_MS)), changed).await.unwrap_or_else(|| {
+        let cause = if is_addition { " The new voter may still be catching up." } else { "" };
+        let message = format!("The change was not committed within {ms} ms.{cause} Try again.");
+        Err(refused(PeerError::RequestTimedOut, message))
+    })
+}
+
+/// Asks the node at a new voter's address for its identity, and checks that it can join.
+async fn identify<P: Platform>(shared: &Shared<P>, asked: &Voter) -> Result<Voter, Refused> {
+    let (node, Some((_, address))) = (asked.id.node.0, asked.endpoints.first()) else {
+        return Err(refused(PeerError::InvalidRequest, "The new voter has no listener."));
+    };
+    let status = shared.ask(address).await.map_err(|error| {
+        let message = format!("Node {node} does not respond at {address}: {error}.");
+        refused(PeerError::RequestTimedOut, message)
+    })?;
+    let NodeStatus { voter: Voter { id, .. }, data_directory, cluster_id, .. } = &status;
+    let invalid = |fault: String| Err(refused(PeerError::InvalidRequest, fault));
+    if id.node != asked.id.node {
+        return invalid(format!("{address} is node {}, not node {node}.", id.node.0));
+    }
+    if cluster_id.is_some() && *cluster_id != shared.client.cluster_id() {
+        let message = format!("Node {node} at {address} belongs to another cluster.");
+        return Err(refused(PeerError::InconsistentClusterId, message));
+    }
+    let accepted = [Some(ANY_DIRECTORY), Some(id.directory), *data_directory];
+    if !accepted.contains(&Some(asked.id.directory)) {
+        return invalid(format!("{address} is {}, not {}.", NodeId(*id), NodeId(asked.id)));
+    }
+    if status.member().is_some_and(|it| Some(it.quorum) != shared.store.standing().quorum) {
+        return invalid(format!(
+            "Node {node} is in another quorum of this cluster. Stop it, delete its quorum \
+             directory, and start it again."
+        ));
+    }
+    // The other voters connect to the node's first listener, wherever the request has that.
+    let first = asked.endpoints.iter().find(|(name, _)| *name == status.voter.endpoints[0].0);
+    Ok(status.voter_at(first.map_or(address, |(_, address)| address)))
+}
+
+/// Refuses voters of which no majority responds: they could not even undo the change.
+fn check_majority<P: Platform>(
+    shared: &Shared<P>,
+    voters: &BTreeSet<NodeId>,
+) -> Result<(), Refused> {
+    let members = shared.replication();
+    let is_live = |id: &&NodeId| members.iter().any(|it| it.id == **id && it.is_live);
+    let silent: Vec<String> =
+        voters.iter().filter(|id| !is_live(id)).map(|id| id.0.node.0.to_string()).collect();
+    if silent.len() * 2 < voters.len() {
+        return Ok(());
+    }
+    let message = format!(
+        "The quorum would have no majority: of its {} voters, these do not respond: {}. Start or \
+         remove them first.",
+        voters.len(),
+        silent.join(", ")
+    );
+    Err(refused(PeerError::InvalidRequest, message))
+}
+
+async fn add<P: Platform>(
+    shared: &Shared<P>,
+    mut voters: BTreeSet<NodeId>,
+    asked: Voter,
+) -> Result<(), Refused> {
+    let Voter { id, endpoints } = identify(shared, &asked).await?;
+    let id = NodeId(id);
+    if let Some(existing) = voters.iter().find(|voter| voter.0.node == id.0.node) {
+        if *existing == id && asked.id.directory == ANY_DIRECTORY {
+            return Ok(());
+        }
+        let message = format!("The quorum already has {existing} as a voter.");
+        return Err(Refused::new(ControllerError::DuplicateVoter, message));
+    }
+    shared.peers.set_moved(id, endpoints.clone());
+    commit(shared, Change::AddNodes(BTreeMap::from([(id, endpoints)]))).await?;
+    // A busy log is always ahead, so the learner must reach the entry that was last a moment ago.
+    let last = || shared.store.last().map(|last| last.index);
+    let (mut goal, mut goal_set) = (last(), shared.instant());
+    loop {
+        leading(shared)?;
+        if shared.replication().iter().any(|it| it.id == id && it.is_live && it.matched >= goal) {
+            if shared.instant().ms_since(goal_set) <= shared.timing.lease_ms {
+                break;
+            }
+            (goal, goal_set) = (last(), shared.instant());
+        }
+        P::Runtime::sleep(millis(POLL_MS)).await;
+    }
+    voters.insert(id);
+    check_majority(shared, &voters)?;
+    commit(shared, Change::AddVoterIds(BTreeSet::from([id]))).await
+}
+
+async fn remove<P: Platform>(
+    shared: &Shared<P>,
+    mut voters: BTreeSet<NodeId>,
+    id: NodeId,
+) -> Result<(), Refused> {
+    if !voters.remove(&id) || voters.is_empty() {
+        let message = format!("Cannot remove {id}: it is not a voter, or it is the last one.");
+        return Err(Refused::new(ControllerError::VoterNotFound, message));
+    }
+    check_majority(shared, &voters)?;
+    if id == shared.id() {
+        let others: Vec<VoterId> = voters.iter().map(|voter| voter.0).collect();
+        return Err(match transfer(shared, &others).await {
+            true => PeerError::NotController.into(),
+            false => refused(PeerError::RequestTimedOut, "No other voter can take the leadership."),
+        });
+    }
+    commit(shared, Change::RemoveVoters(BTreeSet::from([id]))).await?;
+    // The next repair drops the learner. Until then it can hear that its removal is committed.
+    P::Runtime::sleep(millis(POLL_MS)).await;
+    Ok(())
+}
+
+/// The latest voters.
+pub(super) fn voter_ids<P: Platform>(shared: &Shared<P>) -> Vec<VoterId> {
+    let ids =
+        shared.metrics(|metrics| metrics.membership_config.voter_ids().map(|id| id.0).collect());
+    ids.unwrap_or_default()
+}
+
+/// Hands the leadership to the most advanced of these voters that has caught up and is able to
+/// lead. Returns whether there was one.
+pub(super) async fn transfer<P: Platform>(shared: &Shared<P>, candidates: &[VoterId]) -> bool {
+    let (Some(term), Some(raft)) = (shared.leading_term(), shared.raft.get()) else { return false };
+    let (mut members, voters) = (shared.replication(), voter_ids(shared));
+    members.retain(|it| it.id != shared.id() && it.is_live && it.has_committed);
+    members.retain(|it| candidates.contains(&it.id.0) && voters.contains(&it.id.0));
+    members.sort_by_key(|it| Reverse((it.matched, it.acknowledged)));
+    for to in members.into_iter().map(|it| it.id) {
+        // openraft cannot take a transfer back, so one to a stopping node would cost an election.
+        let endpoints = shared.peers.moved(to).or_else(|| Some(shared.member(to)?.endpoints));
+        let Some(endpoints) = endpoints else { continue };
+        let status =
+            shared.ask(&endpoints[0].1).await.ok().filter(|status| status.voter.id == to.0);
+        if shared.leading_term() != Some(term) {
+            break;
+        }
+        if status.as_ref().and_then(NodeStatus::member).is_some_and(|member| member.can_campaign) {
+            tracing::info!("handing the leadership of the quorum to controller {}", to.0.node.0);
+            shared.volatile().resigned = Some(term);
+            shared.client.send(Input::Wake);
+            return raft.trigger().transfer_leader(to).await.is_ok();
+        }
+    }
+    false
+}

@@ -1,0 +1,70 @@
+//! The queue of a controller's driver, and the way to send it requests.
+
+use std::sync::{Arc, OnceLock};
+
+use corelog_core::io::peer::PeerError;
+use corelog_core::quorum::io::{ConnectionId, Event};
+use corelog_core::quorum::request::{Refused, Request, Response};
+use tokio::sync::{mpsc, oneshot};
+
+use crate::platform::Boxed;
+use crate::store::Applied;
+
+pub(super) type Responder = oneshot::Sender<Result<Response, Refused>>;
+
+/// Counts a driver's changes of role, so that the outcome of an earlier role's proposal is ignored.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Generation(pub(super) u64);
+
+/// One queue has all inputs, so the outcome of a proposal follows the entries before it.
+pub(super) enum Input {
+    Applied(Applied),
+    Call(ConnectionId, Request, Responder),
+    /// An event that the driver passes on as it is.
+    Event(Event),
+    BarrierApplied(Generation),
+    ProposalRefused(Generation),
+    /// The leader may have changed.
+    Wake,
+}
+
+/// Sends requests to one controller, from any thread and any executor.
+#[derive(Clone, Debug)]
+pub struct Client {
+    inputs: mpsc::UnboundedSender<Input>,
+    cluster_id: Arc<OnceLock<Arc<str>>>,
+}
+
+impl Client {
+    pub(super) fn new() -> (Client, mpsc::UnboundedReceiver<Input>) {
+        let (inputs, receiver) = mpsc::unbounded_channel();
+        (Client { inputs, cluster_id: Arc::default() }, receiver)
+    }
+
+    /// Drops the input if the controller has stopped.
+    pub(super) fn send(&self, input: Input) {
+        drop(self.inputs.send(input));
+    }
+
+    /// The response. A controller that has stopped refuses with NOT_CONTROLLER.
+    pub fn call(
+        &self,
+        connection: ConnectionId,
+        request: Request,
+    ) -> Boxed<Result<Response, Refused>> {
+        let (responder, response) = oneshot::channel();
+        self.send(Input::Call(connection, request, responder));
+        Box::pin(async { response.await.unwrap_or_else(|_| Err(PeerError::NotController.into())) })
+    }
+
+    /// The cluster's id, once the settings, the directory or a member of the quorum has given it.
+    #[must_use]
+    pub fn cluster_id(&self) -> Option<Arc<str>> {
+        self.cluster_id.get().cloned()
+    }
+
+    /// The first id stays.
+    pub(super) fn learn_cluster_id(&self, id: Arc<str>) {
+        self.cluster_id.get_or_init(|| id);
+    }
+}

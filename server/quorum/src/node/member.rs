@@ -1,0 +1,170 @@
+//! Makes a node a member of a quorum, and starts openraft for it.
+
+use std::io;
+use std::sync::Arc;
+
+use corelog_core::id::TopicId;
+use corelog_core::metadata::snapshot::{self, Snapshot as MetadataSnapshot};
+use corelog_core::quorum::forming::QuorumId;
+use corelog_core::quorum::seed::Seed;
+use corelog_core::quorum::voters::Voter;
+use openraft::SnapshotPolicy;
+
+use super::input::Input;
+use super::shared::{Raft, Shared, Timing, millis};
+use super::watch;
+use crate::error::QuorumError;
+use crate::network::Network;
+use crate::platform::{Platform, Thread, random_id};
+use crate::store::{Applied, RaftLog, Standing, StateMachine, first_snapshot};
+use crate::types::Snapshot;
+
+fn config(timing: Timing) -> openraft::Config {
+    let config = openraft::Config {
+        // openraft's lease is its longest election timeout, and its own timer starts after the
+        // lease. That timer is the fallback: the survey campaigns as soon as the lease has ended.
+        election_timeout_min: timing.election_ms,
+        election_timeout_max: timing.lease_ms,
+        heartbeat_interval: timing.heartbeat_ms,
+        enable_pre_vote: Some(true),
+        // A leader that can send but not receive must let the others elect.
+        quorum_loss_probe_interval: Some(2 * timing.lease_ms),
+        // A restarted leader has lost the entries that it had sent but not synced.
+        enable_leader_restore: Some(false),
+        // A follower whose disk has dropped a write gets the entries again.
+        allow_log_reversion: Some(true),
+        snapshot_policy: SnapshotPolicy::Never,
+        max_in_snapshot_log_to_keep: u64::MAX,
+        max_payload_entries: 1024,
+        api_channel_size: Some(1024),
+        ..openraft::Config::default()
+    };
+    config.validate().expect("the times are in order")
+}
+
+/// The snapshot with its image, which is decoded off both threads.
+pub(super) async fn decoded<P: Platform>(
+    shared: &Shared<P>,
+    mut stored: Snapshot,
+) -> Result<Snapshot, String> {
+    let (id, bytes) = (stored.snapshot.id, stored.snapshot.bytes.clone());
+    let image = shared.platform.offload(move || snapshot::decode(Some(id), &bytes)).await?;
+    stored.snapshot.image = Some(Arc::new(image));
+    Ok(stored)
+}
+
+/// Starts openraft if the store has a quorum.
+pub(super) async fn start<P: Platform>(shared: &Arc<Shared<P>>) -> Result<(), QuorumError> {
+    let Standing { cluster_id: Some(cluster_id), quorum: Some(quorum), .. } =
+        shared.store.standing()
+    else {
+        return Ok(());
+    };
+    shared.client.learn_cluster_id(cluster_id.clone());
+    if let Some(stored) = shared.store.snapshot() {
+        let failed = |why| QuorumError::bug(format!("cannot read the quorum's snapshot: {why}"));
+        let snapshot = decoded(shared, stored).await.map_err(failed)?;
+        shared.client.send(Input::Applied(Applied::Snapshot(snapshot)));
+    }
+    let (platform, peers, own) = (shared.platform.clone(), shared.peers.clone(), shared.id());
+    let timeout = millis(4 * shared.timing.election_ms);
+    let network = Network { platform, peers, cluster_id, quorum, own, timeout };
+    let (store, client) = (shared.store.clone(), shared.client.clone());
+    let machine = StateMachine::new(store.clone(), move |it| client.send(Input::Applied(it)));
+    let config = Arc::new(config(shared.timing));
+    let failed = |fatal| QuorumError::bug(format!("cannot start the consensus: {fatal}"));
+    let raft =
+        Raft::<P>::new(own, config, network, RaftLog(store), machine).await.map_err(failed)?;
+    let (halted, halting) = (shared.halted(), raft.clone());
+    let shutdown = async move {
+        halted.await;
+        drop(halting.shutdown().await);
+    };
+    shared.platform.spawn(Thread::Quorum, Box::pin(shutdown));
+    // After its first request openraft has published its state.
+    raft.is_initialized().await.map_err(failed)?;
+    shared.volatile().campaign = (shared.store.vote().map_or(0, |vote| vote.leader_id.term), None);
+    assert!(shared.raft.set(raft.clone()).is_ok(), "a node joins one quorum");
+    shared.spawn(watch::leadership(shared.clone(), raft.clone()));
+    shared.spawn(watch::suspicion(shared.clone(), raft));
+    Ok(())
+}
+
+/// Durably joins the quorum that has sent a request, unless the node has one by now.
+pub(super) async fn join<P: Platform>(
+    shared: &Arc<Shared<P>>,
+    cluster_id: Arc<str>,
+    quorum: QuorumId,
+) -> Result<(), QuorumError> {
+    let _alone = shared.joining.lock().await;
+    if shared.store.standing().quorum.is_some() {
+        return Ok(());
+    }
+    shared.client.learn_cluster_id(cluster_id.clone());
+    if shared.client.cluster_id().as_ref() != Some(&cluster_id) {
+        return Ok(());
+    }
+    let standing =
+        Standing { cluster_id: Some(cluster_id.clone()), quorum: Some(quorum), is_lost: false };
+    shared.store.save_standing(standing).await.map_err(QuorumError::io)?;
+    tracing::info!("joined the controller quorum of cluster {cluster_id:?} as {}", shared.id());
+    start(shared).await
+}
+
+/// Durably records that the cluster has a quorum without this node, unless it has joined by now.
+pub(super) async fn mark_lost<P: Platform>(shared: &Shared<P>) -> Result<(), QuorumError> {
+    let _alone = shared.joining.lock().await;
+    if shared.store.standing().quorum.is_some() {
+        return Ok(());
+    }
+    let standing = Standing { cluster_id: shared.client.cluster_id(), quorum: None, is_lost: true };
+    shared.store.save_standing(standing).await.map_err(QuorumError::io)
+}
+
+/// Builds the first snapshot, from a single node's seed or else for a new cluster.
+async fn seed<P: Platform>(shared: &Shared<P>, voters: Vec<Voter>) -> Result<Snapshot, String> {
+    let (identity, now) = (&shared.store.identity, shared.platform.wall());
+    let features: Vec<_> =
+        identity.features.iter().map(|(name, n)| (name.to_string(), *n)).collect();
+    let (stored, settings) =
+        (identity.seed.zip(shared.store.seed()), shared.options.controller.clone());
+    let job = move || {
+        let seed = match stored {
+            None => Seed::new_cluster(&settings, &features, now)?,
+            Some((seed, file)) => {
+                let image = Arc::new(snapshot::decode(Some(seed.id), &file)?);
+                let metadata = MetadataSnapshot { id: seed.id, image, timestamp: seed.timestamp };
+                Seed { metadata, epoch: seed.epoch }
+            }
+        };
+        first_snapshot(seed, voters.into())
+    };
+    shared.platform.offload(job).await
+}
+
+/// Durably seeds a new quorum, unless the node has joined one by now. The inner error is a full
+/// disk.
+pub(super) async fn found<P: Platform>(
+    shared: &Arc<Shared<P>>,
+    cluster_id: Option<Arc<str>>,
+    voters: Vec<Voter>,
+) -> Result<io::Result<()>, QuorumError> {
+    let _alone = shared.joining.lock().await;
+    if shared.store.standing().quorum.is_some() {
+        return Ok(Ok(()));
+    }
+    let random = || random_id(|| shared.platform.random());
+    let cluster_id = cluster_id.unwrap_or_else(|| TopicId(random()).to_string().into());
+    let nodes: Vec<String> = voters.iter().map(|voter| voter.id.node.0.to_string()).collect();
+    let failed = |why| QuorumError::bug(format!("cannot write the quorum's first snapshot: {why}"));
+    let snapshot = seed(shared, voters).await.map_err(failed)?;
+    match shared.store.found(cluster_id.clone(), QuorumId(random()), snapshot).await {
+        Err(error) if error.kind() == io::ErrorKind::StorageFull => return Ok(Err(error)),
+        result => result.map_err(QuorumError::io)?,
+    }
+    let nodes = nodes.join(", ");
+    tracing::info!(
+        "formed the controller quorum of cluster {cluster_id:?} with the voters {nodes}"
+    );
+    start(shared).await.map(Ok)
+}

@@ -1,0 +1,165 @@
+//! One running controller, on any [`Platform`].
+//!
+//! - `input`, `shared`: the driver's queue; the state of all tasks
+//! - `moves`, `changes`, `watch`: members' addresses; voter changes; the leadership
+//! - `member`, `survey`, `receive`: joining and founding; the search for a leader; peers' requests
+//! - `proposer`, `tasks`, `progress`, `driver`: the core's controller and its effects
+
+mod changes;
+mod driver;
+mod input;
+mod member;
+mod moves;
+mod progress;
+mod proposer;
+mod receive;
+mod shared;
+mod survey;
+mod tasks;
+mod watch;
+
+use std::fmt;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use corelog_core::quorum::io::{ConnectionId, Event};
+use corelog_core::quorum::voters::VoterId;
+use driver::Driver;
+pub use input::Client;
+use input::Input;
+use openraft::AsyncRuntime;
+use shared::{Shared, millis};
+use tokio::sync::mpsc;
+
+use crate::error::QuorumError;
+use crate::message::Envelope;
+use crate::options::Options;
+use crate::platform::{Boxed, Disk, Platform, Thread, within};
+use crate::store::{Contents, Store, check_cluster_id};
+
+/// The time for which a node that has handed over goes on, so that brokers learn the new leader.
+const REDIRECT_MS: u64 = 5;
+
+/// A running controller. It runs until [`Node::stop`], [`Node::kill`] or a failure.
+pub struct Node<P: Platform>(Arc<Shared<P>>);
+
+impl<P: Platform> Node<P> {
+    /// Starts a controller on a directory that [`load`](crate::store::load) has read.
+    ///
+    /// # Errors
+    /// The directory is another node's, or cannot be written.
+    pub async fn start(
+        platform: Arc<P>,
+        disk: Arc<dyn Disk>,
+        contents: Contents,
+        options: Options,
+    ) -> Result<Node<P>, QuorumError> {
+        assert!(!options.endpoints.is_empty(), "a controller has a listener");
+        check_cluster_id(options.cluster_id.as_deref())?;
+        contents.check_owner(&options)?;
+        let opened = Store::open::<P::Runtime>(disk, contents).await;
+        let ((store, writer), (client, inputs)) = (opened.map_err(QuorumError::io)?, Client::new());
+        if let Some(cluster_id) = store.standing().cluster_id.or(options.cluster_id.clone()) {
+            client.learn_cluster_id(cluster_id);
+        }
+        let shared = Arc::new(Shared::new(platform, options, store, client));
+        let task = shared.clone();
+        shared.spawn(async move {
+            if let Err(error) = writer.await {
+                task.fail(QuorumError::io(error));
+            }
+        });
+        if let Err(error) = member::start(&shared).await {
+            shared.halt();
+            return Err(error);
+        }
+        let (proposals, queue) = mpsc::unbounded_channel();
+        shared.spawn_on(Thread::Controller, Driver::new(shared.clone(), proposals).run(inputs));
+        shared.spawn(proposer::run(shared.clone(), queue));
+        shared.spawn(survey::run(shared.clone()));
+        Ok(Node(shared))
+    }
+
+    /// Its identity.
+    #[must_use]
+    pub fn id(&self) -> VoterId {
+        self.0.own.id
+    }
+
+    /// The way to send it Kafka's requests.
+    #[must_use]
+    pub fn client(&self) -> Client {
+        self.0.client.clone()
+    }
+
+    /// The response to a frame that another controller has sent; `None` if this one has stopped.
+    /// A connection has one request at a time. The future may be dropped when it closes.
+    pub fn receive(&self, connection: ConnectionId, frame: Bytes) -> Boxed<Option<Bytes>> {
+        let shared = self.0.clone();
+        Box::pin(async move {
+            tokio::select! {
+                biased;
+                () = shared.halted() => None,
+                response = receive::respond(&shared, connection, frame) => Some(response),
+            }
+        })
+    }
+
+    /// Whether these first bytes of a frame address this node as a member of its quorum.
+    pub(crate) fn is_addressed(&self, prefix: Bytes) -> bool {
+        Envelope::peek(prefix).is_some_and(|envelope| receive::check(&self.0, &envelope).is_ok())
+    }
+
+    /// A connection has ended. No request of it follows.
+    pub fn disconnected(&self, connection: ConnectionId) {
+        let mut volatile = self.0.volatile();
+        volatile.incoming.take_if(|(from, ..)| *from == connection);
+        if volatile.leader_connections.remove(&connection) {
+            self.0.suspicion.notify_one();
+        }
+        self.0.client.send(Input::Event(Event::Disconnected(connection)));
+    }
+
+    /// Hands the leadership over and stops, within three election timeouts.
+    pub async fn stop(&self) {
+        let (shared, limit) = (&*self.0, millis(self.0.timing.election_ms));
+        shared.volatile().is_stopping = true;
+        if let Some(raft) = shared.raft.get().filter(|_| !shared.has_halted()) {
+            raft.runtime_config().elect(false);
+            let hand_over = async {
+                if changes::transfer(shared, &changes::voter_ids(shared)).await {
+                    while shared.view().leader.is_none() {
+                        P::Runtime::sleep(millis(1)).await;
+                    }
+                    P::Runtime::sleep(millis(REDIRECT_MS)).await;
+                }
+            };
+            within::<P::Runtime, _>(2 * limit, hand_over).await;
+        }
+        // Everything that was acknowledged is durable without this.
+        within::<P::Runtime, _>(limit, shared.store.close()).await;
+        shared.halt();
+    }
+
+    /// Ends all tasks at their next step, as a crash would.
+    pub fn kill(&self) {
+        self.0.halt();
+    }
+
+    /// Completes when the controller has stopped or failed.
+    pub fn halted(&self) -> Boxed<()> {
+        Box::pin(self.0.halted())
+    }
+}
+
+impl<P: Platform> Clone for Node<P> {
+    fn clone(&self) -> Self {
+        Node(self.0.clone())
+    }
+}
+
+impl<P: Platform> fmt::Debug for Node<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.id().fmt(f)
+    }
+}

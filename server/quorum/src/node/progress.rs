@@ -1,0 +1,76 @@
+//! Turns the members' progress from Raft indexes into offsets.
+
+use std::collections::VecDeque;
+
+use corelog_core::id::{Instant, Offset, Timestamp};
+use corelog_core::quorum::request::ReplicaProgress;
+use corelog_core::record::BatchHeader;
+
+use super::receive::WAITING_MS;
+use super::shared::Shared;
+use crate::platform::Platform;
+
+const UNKNOWN: Offset = Offset(-1);
+
+/// The log end offset after each applied batch, back to the older of two snapshots.
+#[derive(Default)]
+pub(super) struct Offsets {
+    ends: VecDeque<(u64, Offset)>,
+    snapshot_index: u64,
+}
+
+impl Offsets {
+    pub(super) fn restart(&mut self, index: u64, end: Offset) {
+        *self = Offsets { ends: VecDeque::from([(index, end)]), snapshot_index: index };
+    }
+
+    /// A void batch takes no offsets.
+    pub(super) fn applied(&mut self, index: u64, batch: &[u8]) {
+        let end = self.ends.back().map(|(_, end)| *end);
+        if let Some(header) =
+            BatchHeader::parse(batch).ok().filter(|it| Some(it.base_offset) == end)
+        {
+            self.ends.push_back((index, header.next_offset()));
+        }
+    }
+
+    pub(super) fn snapshotted(&mut self, index: u64) {
+        let previous = std::mem::replace(&mut self.snapshot_index, index);
+        self.ends.drain(..self.count_upto(previous).saturating_sub(1));
+    }
+
+    fn count_upto(&self, index: u64) -> usize {
+        self.ends.partition_point(|(applied, _)| *applied <= index)
+    }
+
+    /// The end of the committed batches in a log that matches up to an index.
+    fn end(&self, matched: u64) -> Offset {
+        self.count_upto(matched).checked_sub(1).map_or(UNKNOWN, |last| self.ends[last].1)
+    }
+
+    /// The progress of the members, and of the controllers that wait to become one.
+    pub(super) fn progress<P: Platform>(&self, shared: &Shared<P>) -> Vec<ReplicaProgress> {
+        let (members, now) = (shared.replication(), shared.now());
+        let wall = |at: Option<Instant>| {
+            at.map_or(Timestamp::NONE, |at| Timestamp(now.wall.0 - now.instant.ms_since(at) as i64))
+        };
+        let volatile = shared.volatile();
+        let of_members = members.iter().map(|member| {
+            let caught_up = member.acknowledged.filter(|_| member.has_committed);
+            ReplicaProgress {
+                id: member.id.0,
+                end: member.matched.map_or(UNKNOWN, |matched| self.end(matched)),
+                last_contact: wall(member.acknowledged),
+                last_caught_up: wall(caught_up.or(volatile.caught_up.get(&member.id).copied())),
+            }
+        });
+        let waiting = volatile.waiting.values().filter(|(id, at)| {
+            now.instant.ms_since(*at) < WAITING_MS && members.iter().all(|it| it.id.0 != *id)
+        });
+        let of_waiting = waiting.map(|(id, at)| {
+            let (last_contact, last_caught_up) = (wall(Some(*at)), Timestamp::NONE);
+            ReplicaProgress { id: *id, end: UNKNOWN, last_contact, last_caught_up }
+        });
+        of_members.chain(of_waiting).collect()
+    }
+}

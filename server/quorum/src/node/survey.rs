@@ -1,0 +1,108 @@
+//! Drives the core's [`Forming`] whenever this node knows no leader.
+
+use std::sync::Arc;
+
+use corelog_core::metadata::image::Address;
+use corelog_core::quorum::forming::{Action, Forming, NodeStatus, Step};
+use corelog_core::quorum::request::Leader;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use openraft::AsyncRuntime;
+
+use super::input::Input;
+use super::shared::{Shared, log, millis};
+use super::{member, moves};
+use crate::error::QuorumError;
+use crate::network::ask_status;
+use crate::platform::Platform;
+
+/// The time between two attempts to seed a quorum on a full disk.
+const FULL_DISK_MS: u64 = 5_000;
+
+pub(super) async fn run<P: Platform>(shared: Arc<Shared<P>>) {
+    loop {
+        if let Err(error) = survey(&shared).await {
+            return shared.fail(error);
+        }
+        set_hint(&shared, None);
+        while shared.view().leader.is_some() {
+            shared.survey.notified().await;
+        }
+    }
+}
+
+fn set_hint<P: Platform>(shared: &Shared<P>, hint: Option<Leader>) {
+    if std::mem::replace(&mut shared.volatile().hint, hint.clone()) != hint {
+        shared.client.send(Input::Wake);
+    }
+}
+
+async fn ask<P: Platform>(
+    shared: &Arc<Shared<P>>,
+    at: Address,
+) -> (Address, Result<NodeStatus, String>) {
+    let asker = Some((shared.own.clone(), shared.store.standing().quorum));
+    let status = ask_status(&*shared.platform, &at, asker, millis(shared.timing.election_ms)).await;
+    if let Ok(status) = &status
+        && status.voter.id != shared.own.id
+    {
+        moves::consider(shared, status.voter_at(&at));
+    }
+    (at, status.map_err(|error| error.to_string()))
+}
+
+/// Returns when the node has a leader.
+async fn survey<P: Platform>(shared: &Arc<Shared<P>>) -> Result<(), QuorumError> {
+    let options = &shared.options;
+    let others = options.voters.iter().filter(|(id, _)| *id != options.node);
+    let configured = others.map(|(_, address)| address).chain(&options.bootstrap);
+    let mut forming = Forming::new(shared.instant(), configured.cloned().collect());
+    let mut requests = FuturesUnordered::new();
+    while shared.view().leader.is_none() {
+        if std::mem::take(&mut shared.volatile().was_asked) {
+            forming.retry_failed(shared.instant());
+        }
+        let Step { ask: addresses, verdict, deadline } =
+            forming.step(shared.instant(), &shared.status());
+        for address in addresses {
+            requests.push(ask(shared, address));
+        }
+        verdict.notices.iter().for_each(|notice| log(notice.severity(), notice));
+        if let Some(cluster_id) = verdict.cluster_id {
+            shared.client.learn_cluster_id(cluster_id);
+        }
+        set_hint(shared, verdict.leader);
+        if let Some(action) = verdict.action {
+            perform(shared, action).await?;
+        }
+        tokio::select! {
+            biased;
+            Some((address, status)) = requests.next() => {
+                forming.responded(shared.instant(), address, status);
+            }
+            () = shared.survey.notified() => {}
+            () = P::Runtime::sleep(shared.until(deadline)) => {}
+        }
+    }
+    Ok(())
+}
+
+async fn perform<P: Platform>(shared: &Arc<Shared<P>>, action: Action) -> Result<(), QuorumError> {
+    match action {
+        Action::MarkLost => member::mark_lost(shared).await?,
+        Action::Found(cluster_id, voters) => {
+            if let Err(error) = member::found(shared, cluster_id, voters).await? {
+                tracing::warn!(
+                    "cannot form the controller quorum until the disk has room: {error}"
+                );
+                P::Runtime::sleep(millis(FULL_DISK_MS)).await;
+            }
+        }
+        Action::Campaign => {
+            let raft = shared.raft.get().expect("a node with voters runs openraft");
+            // The watcher reports why openraft has stopped.
+            drop(raft.trigger().elect(true).await);
+        }
+    }
+    Ok(())
+}
