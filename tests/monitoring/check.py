@@ -63,13 +63,14 @@ def server(*command):
             process.terminate()
 
 
-def prometheus(folder, rules=None):
+def prometheus(folder, rules=None, others=()):
     (folder / "alerts.yml").write_text(rules or run(BINARY, "generate", "alerts"))
     print(run("promtool", "check", "rules", folder / "alerts.yml").strip())
     config = {
         "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
         "rule_files": ["alerts.yml"],
-        "scrape_configs": [{"job_name": "corelog", "static_configs": [{"targets": [HTTP]}]}],
+        "scrape_configs": [
+            {"job_name": "corelog", "static_configs": [{"targets": [HTTP, *others]}]}],
     }
     (folder / "prometheus.yml").write_text(json.dumps(config))
     return server(
@@ -91,16 +92,27 @@ def rules_are_evaluated():
     return groups and all(rule["health"] == "ok" for rule in groups[0]["rules"])
 
 
+def check_panels(of_controllers, meanwhile=lambda: None):
+    is_wanted = False
+    for panel in json.loads(run(BINARY, "generate", "dashboard"))["panels"]:
+        if panel["type"] == "row":
+            is_wanted = panel["title"].endswith("(controllers)") == of_controllers
+        for target in panel.get("targets", []) if is_wanted else []:
+            expect(f"panel: {panel['title']}", lambda: has_data(target["expr"]), meanwhile)
+
+
 def check_running_broker(topic_flags=""):
     expect("the broker is ready", lambda: get(f"{HTTP}/readyz"))
     client(f"topic create events --partitions 4 {topic_flags}")
     for number in range(3):  # one for each broker of a cluster to coordinate
         client(f"group reset readers-{number} --topic events --to earliest")
-    for panel in json.loads(run(BINARY, "generate", "dashboard"))["panels"]:
-        for target in panel.get("targets", []):
-            expect(f"panel: {panel['title']}", lambda: has_data(target["expr"]), traffic)
+    check_panels(of_controllers=False, meanwhile=traffic)
     expect("all rules are evaluated", rules_are_evaluated)
     expect("nothing is critical", lambda: not has_data('ALERTS{severity="critical"}'))
+    check_names()
+
+
+def check_names():
     # Kafka's names are what they are, conventions or not.
     own = [line for line in get(f"{HTTP}/metrics").splitlines(True) if "kafka_" not in line]
     run("promtool", "check", "metrics", given="".join(own))

@@ -51,6 +51,41 @@ groups:
           summary: '{{ $labels.instance }} has no contact with an active controller'
           description: 'No leader can fail over. Check that a majority of the controllers runs.'
 
+      - alert: CorelogNoActiveController
+        expr: >-
+          kafka_server_raftmetrics_current_leader == -1
+          and on (job, instance) corelog_controller_responding
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The controller on {{ $labels.instance }} knows no leader of the quorum'
+          description: 'Start a majority of the voters. `corelog cluster status` names them.'
+
+      - alert: CorelogControllerSilent
+        expr: corelog_controller_responding == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The controller on {{ $labels.instance }} does not respond'
+          description: 'Check the load of its machine, and restart the node if this lasts.'
+
+      - alert: CorelogUncleanElection
+        expr: >-
+          increase(kafka_controller_controllerstats_uncleanleaderelections_total[15m]) > 0
+          and on (job, instance) corelog_controller_responding
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} has elected a leader that was not in sync'
+          description: 'Acknowledged records may be lost. Its log names the partitions.'
+
+      - alert: CorelogControllerNotVoter
+        expr: corelog_quorum_voter == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The controller on {{ $labels.instance }} is not a voter'
+          description: 'The quorum tolerates one failure less. Its log has the command to add it.'
+
       - alert: CorelogUnderReplicated
         expr: >-
           kafka_server_replicamanager_underreplicatedpartitions > 0

@@ -101,6 +101,64 @@ pub(super) const ROWS: &[(&str, [Panel; 4])] = &[
         ],
     ),
     (
+        "Quorum (controllers)",
+        [
+            Panel {
+                title: "Active controller",
+                unit: "short",
+                legend: "this node",
+                query: "kafka_controller_kafkacontroller_activecontrollercount{@}",
+            },
+            Panel {
+                title: "Leader of the quorum",
+                unit: "none",
+                legend: "node id",
+                query: "kafka_server_raftmetrics_current_leader{@}",
+            },
+            Panel {
+                title: "Voters",
+                unit: "short",
+                legend: "voters",
+                query: "corelog_quorum_voters{@}",
+            },
+            Panel {
+                title: "Leader changes",
+                unit: "cps",
+                legend: "seen by this node",
+                query: "rate(corelog_quorum_leader_changes_total{@}[])",
+            },
+        ],
+    ),
+    (
+        "Brokers and partitions (controllers)",
+        [
+            Panel {
+                title: "Fenced brokers",
+                unit: "short",
+                legend: "fenced",
+                query: "kafka_controller_kafkacontroller_fencedbrokercount{@}",
+            },
+            Panel {
+                title: "Fencings",
+                unit: "cps",
+                legend: "{{cause}}",
+                query: "rate(corelog_broker_fencings_total{@}[])",
+            },
+            Panel {
+                title: "Partitions without a leader",
+                unit: "short",
+                legend: "offline",
+                query: "kafka_controller_kafkacontroller_offlinepartitionscount{@}",
+            },
+            Panel {
+                title: "Partitions without their preferred leader",
+                unit: "short",
+                legend: "imbalanced",
+                query: "kafka_controller_kafkacontroller_preferredreplicaimbalancecount{@}",
+            },
+        ],
+    ),
+    (
         "Traffic",
         [
             Panel {
