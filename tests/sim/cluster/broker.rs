@@ -79,6 +79,8 @@ pub(super) struct Broker {
     doom: Ending,
     /// The number of the kernel's boot.
     boot_id: u128,
+    /// Whether its kernel runs.
+    pub(super) has_power: bool,
     /// A part of it is offline until a restart.
     is_ill: bool,
     /// Whether this life has seen a full or failing disk.
@@ -104,6 +106,7 @@ impl Broker {
             phase: Phase::Down,
             doom: Ending::Kill,
             boot_id: 0,
+            has_power: true,
             is_ill: false,
             has_had_disk_faults: false,
             has_served: false,
@@ -188,9 +191,12 @@ impl Cluster {
         if self.is_over || self.broker(id).is_running() {
             return Ok(());
         }
+        if let Some(quorum) = self.controller.quorum() {
+            quorum.on_broker_started(&mut self.env, id);
+        }
         self.run_on(id, |cluster| {
             let broker = &mut cluster.brokers[id.0 as usize - 1];
-            broker.phase = Phase::Running;
+            (broker.phase, broker.has_power) = (Phase::Running, true);
             broker.node.directories.use_all();
             let Some(mut recovered) = broker.node.recover_all(&mut cluster.env)? else {
                 cluster.end(id, Ending::Kill);
@@ -200,7 +206,7 @@ impl Cluster {
             let is_ill =
                 membership.has_unusable_directories || !recovered.report.offline.is_empty();
             recovered.plan_membership(membership);
-            check_image(&recovered.image, &cluster.controller)?;
+            check_image(&recovered.image, cluster.controller.committed())?;
             broker.images = vec![recovered.image.clone(); recovered.shards.len()];
             let start = |setup| broker.node.start_shard(setup, &cluster.env);
             let all = Vec::from_iter(recovered.shards.into_iter().map(start));
@@ -217,8 +223,19 @@ impl Cluster {
         let (broker, env) = (&mut self.brokers[id.0 as usize - 1], &mut self.env);
         env.trace.note(env.now, "down", &[id.0 as u64], &ending);
         let kernel_runs = matches!(ending, Ending::Stopped | Ending::Kill);
+        // A life that ends before it has served may not have stored its registration.
+        let was_starting = broker.is_running() && !broker.has_served;
+        if was_starting || broker.has_had_disk_faults || ending == Ending::Wipe {
+            self.audit.doubted.insert(id);
+        }
+        broker.has_power = kernel_runs;
+        if let Some(quorum) = self.controller.quorum().filter(|_| !self.is_over) {
+            quorum.on_broker_ended(env, id, kernel_runs);
+        }
         // Even after a stop: the append of a closed connection may reach a shard that has stopped.
         broker.node.end_process(env, End::Sudden, kernel_runs);
+        // A power cut between two lives is no start, whose absence would make the next one unclean.
+        broker.node.start -= u32::from(!broker.is_running());
         (broker.phase, broker.node.fuse, broker.front) = (Phase::Down, None, Front::default());
         (broker.is_ill, broker.has_had_disk_faults, broker.has_served) = (false, false, false);
         (broker.frozen, broker.unread) = (Vec::new(), Vec::new());
@@ -330,7 +347,7 @@ impl Cluster {
         let broker = &mut self.brokers[id.0 as usize - 1];
         self.audit.observe(broker, shard, &mut self.counters, &mut self.env)?;
         if let Some(image) = effects.published.take() {
-            check_image(&image, &self.controller)?;
+            check_image(&image, self.controller.committed())?;
             broker.images[usize::from(shard.0)] = image;
         }
         let (peers, replies) = (take(&mut effects.peers), take(&mut effects.replies));

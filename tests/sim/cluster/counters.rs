@@ -64,6 +64,20 @@ pub enum Path {
     RemoteVerification,
     /// A request has arrived after its connection was given up.
     LateRequest,
+    /// A controller has fenced a broker because of a probe.
+    FencedByEvidence,
+    /// A committed batch did not start at the log end offset.
+    VoidEntry,
+    /// A leader has begun a second time in one epoch.
+    SecondActivation,
+    /// A controller has installed the leader's snapshot.
+    StandbySnapshot,
+    /// A leader of the quorum has handed over.
+    HandOver,
+    /// A voter was added or removed.
+    VoterChange,
+    /// A quorum has begun again from a survivor.
+    Recovery,
 }
 
 /// How often each path was reached.

@@ -4,7 +4,8 @@ use corelog_core::metadata::record::BrokerId;
 
 use super::broker::{Ending, Freeze};
 use super::network::{CLIENTS, Weather};
-use super::{Action, Cluster, Path};
+use super::quorum::QuorumFault;
+use super::{Action, Cluster};
 use crate::sim::scenario::{Errors, Faults};
 use crate::sim::world::Step;
 
@@ -29,6 +30,8 @@ pub(super) enum Fault {
     CutLink,
     Flapping,
     Failover,
+    /// Only under Corelog's controllers.
+    Quorum(QuorumFault),
 }
 
 impl Fault {
@@ -86,11 +89,16 @@ impl Cluster {
             }
             Fault::Isolation | Fault::CutLink | Fault::Flapping => self.cut_links(fault, id, lasts),
             Fault::Failover => {
-                if self.controller.fail_over(self.env.now, lasts / 4) {
-                    self.counters.count(Path::QuorumTruncation);
-                }
-                self.after_controller()?;
+                let path = self.controller.fail_over(&mut self.env, lasts / 4);
+                path.into_iter().for_each(|path| self.counters.count(path));
             }
+            Fault::Quorum(_) => {}
+        }
+        match (fault, self.controller.quorum()) {
+            (Fault::Quorum(fault), Some(quorum)) => quorum.inject(&mut self.env, fault, lasts),
+            (Fault::PowerCutOfAll, Some(quorum)) => quorum.cut_power(&mut self.env),
+            (Fault::Pause, Some(quorum)) => quorum.on_broker_paused(&mut self.env, id, lasts),
+            _ => {}
         }
         if let Fault::Pause
         | Fault::HungDisk
@@ -100,7 +108,7 @@ impl Cluster {
         {
             self.after(lasts, Action::Repair(id));
         }
-        Ok(())
+        self.after_controller()
     }
 
     fn cut_links(&mut self, fault: Fault, id: BrokerId, lasts: u64) {
@@ -140,6 +148,9 @@ impl Cluster {
         self.env.trace.note(self.env.now, "heal", &[], &());
         (self.is_healed, self.network.weather) = (true, Weather::CALM);
         self.restore(None);
+        if let Some(quorum) = self.controller.quorum() {
+            quorum.heal(&mut self.env);
+        }
         for id in self.plan.brokers.clone() {
             self.repair(id);
             self.broker(id).node.fuse = None;

@@ -138,7 +138,7 @@ impl Cluster {
     /// The caller has given up. The broker learns that in one of two cases, so the other requests
     /// show whether the core replies to all.
     pub(super) fn abandon(&mut self, call: CallId, to: BrokerId) {
-        if !self.controller.is_voter(to) && self.env.rng.schedule.one_in(2) {
+        if !self.plan.is_voter(to) && self.env.rng.schedule.one_in(2) {
             self.cancel(to, call);
         }
     }

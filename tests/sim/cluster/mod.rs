@@ -1,21 +1,24 @@
-//! A cluster under one seed: three to five brokers that run the core on simulated disks, a model of
-//! Kafka's controllers, a network, clients and faults. After the faults everything is healed, and
-//! the cluster must come to rest. `docs/simulator.md` lists the checks.
+//! A cluster under one seed: three to five brokers that run the core on simulated disks, their
+//! controllers, a network, clients and faults. After the faults everything is healed, and the
+//! cluster must come to rest. `docs/simulator.md` lists the checks.
 //!
 //! - `plan`: the choices of a seed; `faults`: their execution
 //! - `broker`: a process and its machine; `front`, `sessions`: its request handlers
-//! - `controller`, `network`, `clients`
+//! - `controllers`: either `quorum`, which runs Corelog's, or `controller`, a model of Kafka's
+//! - `network`, `clients`
 //! - `audit`: the checks; `run`: the phases of a run; `counters`: the paths that it has reached
 
 mod audit;
 mod broker;
 mod clients;
 mod controller;
+mod controllers;
 mod counters;
 mod faults;
 mod front;
 mod network;
 mod plan;
+mod quorum;
 mod run;
 mod sessions;
 #[cfg(test)]
@@ -29,7 +32,7 @@ use corelog_core::metadata::record::BrokerId;
 use self::audit::Audit;
 use self::broker::Broker;
 use self::clients::Clients;
-use self::controller::Controller;
+use self::controllers::Controllers;
 pub use self::counters::{Counters, Path};
 use self::front::Response;
 use self::network::{CallId, Network, Packet};
@@ -83,7 +86,7 @@ struct Cluster {
     actions: u64,
     events: u64,
     brokers: Vec<Broker>,
-    controller: Controller,
+    controller: Controllers,
     network: Network,
     clients: Clients,
     audit: Audit,
@@ -96,10 +99,10 @@ struct Cluster {
 impl Cluster {
     fn new(seed: u64, detail: Detail) -> Cluster {
         let mut setup = Rng::stream(seed, "cluster");
-        let plan = Plan::draw(&mut setup);
+        let plan = Plan::draw(seed, &mut setup);
         Cluster {
             brokers: plan.brokers.iter().map(|id| Broker::new(*id, &plan, &mut setup)).collect(),
-            controller: Controller::new(plan.controller.clone(), Rng::stream(seed, "controller")),
+            controller: Controllers::new(&plan, Rng::stream(seed, "controller")),
             network: Network::new(plan.weather, Rng::stream(seed, "network")),
             clients: Clients::draw(&plan, Rng::stream(seed, "clients")),
             env: Env::new(seed, setup, Faults::default(), detail),
@@ -129,7 +132,7 @@ impl Cluster {
     fn advance(&mut self) -> Step<()> {
         let node = self.env.queue.first_key_value().map_or(u64::MAX, |((at, _), _)| *at);
         let agenda = self.agenda.first_key_value().map_or(u64::MAX, |((at, _), _)| *at);
-        let first = node.min(agenda).min(self.controller.deadline);
+        let first = node.min(agenda).min(self.controller.deadline());
         // A recovery takes time of its own, in which other events become due.
         self.env.now = self.env.now.max(first);
         self.events += 1;
@@ -142,7 +145,7 @@ impl Cluster {
             let (_, action) = self.agenda.pop_first().expect("it has a first time");
             self.act(action)
         } else {
-            self.controller.tick(self.env.now);
+            self.controller.tick(&mut self.env);
             self.after_controller()
         }
     }
@@ -163,18 +166,6 @@ impl Cluster {
             Action::Cut(links) if !self.is_healed => self.network.cut(&links),
             Action::Restore(links) => self.restore(Some(&links)),
             Action::Stop(..) | Action::Kill(..) | Action::Cut(_) => {}
-        }
-        Ok(())
-    }
-
-    /// Audits the controller's commits, and sends its responses.
-    fn after_controller(&mut self) -> Step<()> {
-        let trace = &mut self.env.trace;
-        self.audit.follow(&self.controller, &mut self.counters, |id, state| {
-            trace.note(self.env.now, "partition", &[state.epoch as u64], &(id, state));
-        })?;
-        for (call, result) in std::mem::take(&mut self.controller.responses) {
-            self.respond(call, Response::Peer(result));
         }
         Ok(())
     }

@@ -124,6 +124,11 @@ impl Network {
         self.cuts.extend(links);
     }
 
+    /// Whether no connection can be made between two hosts.
+    pub(super) fn is_cut(&self, one: BrokerId, other: BrokerId) -> bool {
+        self.cuts.contains(&(one, other)) || self.cuts.contains(&(other, one))
+    }
+
     pub(super) fn is_awaited(&self, call: CallId) -> bool {
         self.calls.contains_key(&call)
     }
@@ -173,11 +178,11 @@ impl Cluster {
         if let Some(connection) = network.connections.get(&caller).filter(|one| one.to == to) {
             return Some(*connection);
         }
-        if [(caller.host(), to), (to, caller.host())].iter().any(|one| network.cuts.contains(one)) {
+        if network.is_cut(caller.host(), to) {
             return None;
         }
-        let start = match self.controller.is_voter(to) {
-            true => Some(0),
+        let start = match self.plan.is_voter(to) {
+            true => self.controller.start_of(to),
             false => Some(self.broker(to)).filter(|one| one.accepts()).map(|one| one.node.start),
         };
         let Some(start) = start else {
@@ -186,8 +191,21 @@ impl Cluster {
             return None;
         };
         let connection = Connection { to, start, home: self.network.rng.bits() };
+        self.close(caller);
         self.network.connections.insert(caller, connection);
         Some(connection)
+    }
+
+    /// The caller closes its connection, which a controller notices unless the link is cut.
+    fn close(&mut self, caller: Caller) {
+        let closed = self.network.connections.remove(&caller);
+        if let Some(Connection { to, start, home }) = closed
+            && self.plan.is_voter(to)
+            && !self.network.cuts.contains(&(caller.host(), to))
+            && let Some(quorum) = self.controller.quorum()
+        {
+            quorum.on_closed(&self.env, to, start, home);
+        }
     }
 
     /// Ends the connection of a call.
@@ -201,13 +219,13 @@ impl Cluster {
             self.network.held.push(Action::Request(packet));
             return Ok(());
         }
-        if !self.network.is_awaited(packet.call) {
+        let is_late = !self.network.is_awaited(packet.call);
+        if is_late {
             self.counters.count(Path::LateRequest);
         }
         match &packet.ask {
-            Ask::Peer(request) if self.controller.is_voter(packet.to) => {
-                let link = (packet.from, packet.to);
-                self.controller.serve(self.env.now, packet.call, link, request);
+            Ask::Peer(request) if self.plan.is_voter(packet.to) => {
+                self.controller.serve(&mut self.env, &packet, request, is_late);
                 self.after_controller()
             }
             _ => {
@@ -244,7 +262,7 @@ impl Cluster {
         let Some(call) = self.network.calls.remove(&id) else { return Ok(()) };
         self.agenda.remove(&call.timeout);
         if result.is_err() {
-            self.network.connections.remove(&call.caller);
+            self.close(call.caller);
             self.abandon(id, call.to);
         }
         self.audit.transactions.on_call_ended(id, result.is_ok());
@@ -264,6 +282,10 @@ impl Cluster {
 
     /// A process has ended. Its peers learn that only if its kernel still runs.
     pub(super) fn disconnect(&mut self, host: BrokerId, kernel_runs: bool) {
+        let own = self.network.connections.keys().filter(|caller| caller.host() == host);
+        for caller in Vec::from_iter(own.copied().filter(|_| kernel_runs)) {
+            self.close(caller);
+        }
         let network = &mut self.network;
         network.connections.retain(|caller, _| caller.host() != host);
         let own = network.calls.extract_if(.., |_, call| call.caller.host() == host);

@@ -8,10 +8,12 @@ use corelog_core::io::cluster::{ClusterSettings, ReplicationSettings};
 use corelog_core::log::LogConfig;
 use corelog_core::metadata::name::TRANSACTION_STATE;
 use corelog_core::metadata::record::BrokerId;
+use corelog_core::quorum::settings::ControllerSettings;
 
-use super::controller;
 use super::faults::Fault;
 use super::network::{Weather, address};
+use super::quorum::QuorumFault;
+use super::{controller, quorum};
 use crate::sim::rng::Rng;
 use crate::sim::scenario::{BatchSizes, Geometry};
 
@@ -30,7 +32,10 @@ pub(super) const TRANSIENT: &str = "transient";
 #[derive(Debug)]
 pub(super) struct Plan {
     pub(super) brokers: Vec<BrokerId>,
+    /// Its voters are the hosts of the controllers, whichever kind they are.
     pub(super) controller: controller::Settings,
+    /// `None` under the model of Kafka's controllers.
+    pub(super) quorum: Option<quorum::Settings>,
     pub(super) settings: Arc<ClusterSettings>,
     pub(super) sizes: BatchSizes,
     /// The most directories of a broker.
@@ -58,9 +63,51 @@ pub(crate) struct TopicPlan {
 }
 
 impl Plan {
-    pub(super) fn draw(rng: &mut Rng) -> Plan {
+    /// Every third seed has Kafka's controllers.
+    pub(super) fn draw(seed: u64, rng: &mut Rng) -> Plan {
+        if seed.is_multiple_of(3) {
+            return Plan::draw_with(&[101, 103, 103], rng);
+        }
+        let mut plan = Plan::draw_with(&[101, 103, 103, 103, 105], rng);
+        let quorum = plan.draw_quorum(rng);
+        let voters = &mut Arc::make_mut(&mut plan.settings).voters;
+        voters.iter_mut().zip(&quorum.nodes).for_each(|((id, _), node)| *id = *node);
+        let mut faults = QuorumFault::ALL.map(Fault::Quorum);
+        rng.shuffle(&mut faults);
+        plan.faults.extend(&faults[..rng.pick(&[0, 1, 1, 3])]);
+        Plan { quorum: Some(quorum), ..plan }
+    }
+
+    fn draw_quorum(&self, rng: &mut Rng) -> quorum::Settings {
+        let (hosts, session_ms) = (&self.controller.voters, self.settings.session_timeout_ms);
+        let combined = if rng.one_in(3) { &[][..] } else { &self.brokers[..] };
+        let nodes = hosts.iter().enumerate().map(|(at, host)| *combined.get(at).unwrap_or(host));
+        let machine = ControllerSettings {
+            short_session_ms: session_ms,
+            session_ms: 3 * session_ms,
+            balance_interval_ms: Some(rng.pick(&[100, 500])),
+            unclean_interval_ms: rng.pick(&[500, 300_000]),
+            idle_interval_ms: Some(self.controller.idle_us / 1000),
+            snapshot_bytes: rng.pick(&[1_500, 5_000, 1 << 20]),
+            producer_id_block: self.controller.producer_id_block,
+            batch_records: rng.pick(&[1, 3, 10_000]),
+            ..ControllerSettings::default()
+        };
+        quorum::Settings {
+            nodes: nodes.collect(),
+            machine,
+            commit_us: self.controller.commit_us,
+            lag_us: rng.pick(&[5_000, 100_000, 1_000_000]),
+            election_us: session_ms * rng.pick(&[100, 300]),
+            refusals: rng.pick(&[0, 0, 20, 100]),
+            lies: rng.pick(&[0, 0, 2, 10]),
+        }
+    }
+
+    /// `last_voters` has the choices for the host of the last controller.
+    fn draw_with(last_voters: &[i32], rng: &mut Rng) -> Plan {
         let brokers = Vec::from_iter((1..=rng.pick(&[3, 3, 3, 4, 5])).map(BrokerId));
-        let voters = Vec::from_iter((101..=rng.pick(&[101, 103, 103])).map(BrokerId));
+        let voters = Vec::from_iter((101..=rng.pick(last_voters)).map(BrokerId));
         let settings = Arc::new(draw_settings(&voters, rng));
         let controller = controller::Settings {
             voters,
@@ -88,6 +135,7 @@ impl Plan {
             topics: names.iter().map(|name| TopicPlan::draw(name, rng)).collect(),
             brokers,
             controller,
+            quorum: None,
             settings,
             sizes: BatchSizes::draw(rng),
             directories: rng.pick(&[1, 1, 1, 2]),
@@ -97,6 +145,11 @@ impl Plan {
             fault_gap_us: rng.pick(&[200_000, 500_000, 1_000_000]),
             heal_at: rng.within(1_500_000..=4_500_000),
         }
+    }
+
+    /// Whether a controller is on this host.
+    pub(super) fn is_voter(&self, host: BrokerId) -> bool {
+        self.controller.voters.contains(&host)
     }
 
     pub(super) fn topic(&self, name: &str) -> Option<&TopicPlan> {

@@ -36,6 +36,7 @@ pub struct Summary {
 pub fn run(seed: u64, detail: Detail) -> Result<Summary, Broken> {
     let mut cluster = Cluster::new(seed, detail);
     cluster.env.trace.note(0, "plan", &[], &(&cluster.plan.faults, &cluster.plan.controller));
+    cluster.env.trace.note(0, "plan", &[], &cluster.plan.quorum);
     let result = cluster.run();
     let Cluster { env, events, counters, .. } = cluster;
     let hash = env.trace.hash();
@@ -112,12 +113,29 @@ impl Cluster {
         if let Some((id, name, why)) = partition {
             return Some(format!("{id:?} of {name} is not at rest: {why}"));
         }
+        if let Some(why) = self.unrest_of_quorum() {
+            return Some(why);
+        }
         if let Some(client) = self.clients.unfinished() {
             return Some(format!("a client does not succeed: {client:?}"));
         }
         let mut brokers = self.brokers.iter();
         let open = brokers.find_map(|one| Some((one.node.id, one.front.stuck(self.env.now)?)));
         open.map(|(id, request)| format!("{id:?} does not respond to {request:?}"))
+    }
+
+    /// K16: Corelog's controllers give each partition to its preferred replica, unless that is
+    /// drained, and to a drained one only if all are.
+    fn unrest_of_quorum(&mut self) -> Option<String> {
+        if let Some(why) = self.controller.quorum()?.unrest(self.env.now) {
+            return Some(why);
+        }
+        let (state, drained) = (self.controller.state(), self.controller.state().drained());
+        let misplaced = state.partitions.iter().find(|(_, one)| match one.replicas[0] {
+            first if !drained.contains(&first) => one.leader != first,
+            _ => drained.contains(&one.leader) && one.isr.iter().any(|id| !drained.contains(id)),
+        });
+        misplaced.map(|(id, one)| format!("K16: {drained:?} are drained, and {id:?} is {one:?}"))
     }
 
     /// The operator's part: an unclean election for a partition whose last candidate was wiped, or
@@ -128,7 +146,7 @@ impl Cluster {
         for (id, ledger) in &self.audit.ledgers {
             let state = &ledger.state;
             if state.leader == BrokerId::NONE && !ledger.wiped.is_empty() {
-                self.controller.execute_directly(self.env.now, Admin::ElectUnclean(*id));
+                self.controller.execute_directly(&mut self.env, Admin::ElectUnclean(*id));
                 let mut replicas = state.replicas.iter().zip(&state.directories);
                 if replicas
                     .all(|(id, directory)| !self.controller.state().is_online(*id, *directory))

@@ -5,8 +5,11 @@ use crate::sim::trace::Detail;
 
 #[test]
 fn a_seed_repeats() {
-    let summary = || run(1, Detail::Hash).expect("the seed passes");
-    assert_eq!(summary(), summary());
+    // Under Kafka's controllers, and under Corelog's.
+    for seed in [0, 1] {
+        let summary = || run(seed, Detail::Hash).expect("the seed passes");
+        assert_eq!(summary(), summary());
+    }
 }
 
 #[test]
@@ -32,6 +35,13 @@ fn a_few_seeds_reach_the_rare_paths() {
         Path::RemoteMarker,
         Path::RemoteVerification,
         Path::LateRequest,
+        Path::FencedByEvidence,
+        Path::VoidEntry,
+        Path::SecondActivation,
+        Path::StandbySnapshot,
+        Path::HandOver,
+        Path::VoterChange,
+        Path::Recovery,
     ];
     let mut counters = Counters::default();
     for seed in 0..200 {

@@ -3,12 +3,12 @@
 use corelog_core::metadata::Image;
 use corelog_core::metadata::image::PartitionEpochs;
 
-use crate::sim::cluster::controller::{Controller, State};
+use crate::sim::cluster::controller::{Batch, State};
 use crate::sim::cluster::ensure;
 use crate::sim::world::{Step, broken};
 
-pub(crate) fn check_image(image: &Image, controller: &Controller) -> Step<()> {
-    let (version, log) = (image.version() as i64, controller.committed());
+pub(crate) fn check_image(image: &Image, log: &[Batch]) -> Step<()> {
+    let version = image.version() as i64;
     match log.binary_search_by_key(&version, |batch| batch.end.0) {
         Ok(at) => {
             let (state, features) = (&log[at].state, image.features().iter());

@@ -21,10 +21,10 @@ pub(super) use self::ledger::Ledger;
 use self::replica::View;
 use self::transactions::Transactions;
 use super::broker::Broker;
-use super::controller::{Controller, Partition, Source, State};
+use super::controller::{self, Partition, Source, State};
 use super::counters::{Counters, Path};
 use super::ensure;
-use super::plan::{CONSUMER_OFFSETS, EXPIRING};
+use super::plan::{CONSUMER_OFFSETS, EXPIRING, TopicPlan};
 use crate::sim::world::env::Env;
 use crate::sim::world::{Halt, Step};
 
@@ -37,6 +37,8 @@ pub(super) struct Audit {
     applied: usize,
     /// The first directory of each broker that was wiped.
     new_disks: BTreeMap<BrokerId, DirectoryId>,
+    /// Brokers that had a reason not to claim a clean shutdown.
+    pub(super) doubted: BTreeSet<BrokerId>,
     pub(super) producer_ids: BTreeSet<ProducerId>,
     /// The member that owns a partition in an epoch of the consumer group.
     pub(super) owners: BTreeMap<(i32, TopicPartition), String>,
@@ -54,11 +56,10 @@ impl Audit {
     /// Takes in the controller's newly committed batches; `note` gets each changed partition.
     pub(super) fn follow(
         &mut self,
-        controller: &Controller,
+        log: &[controller::Batch],
         counters: &mut Counters,
         mut note: impl FnMut(TopicPartition, &Partition),
     ) -> Step<()> {
-        let log = controller.committed();
         for at in std::mem::replace(&mut self.applied, log.len())..log.len() {
             if at == 0 || !Rc::ptr_eq(&log[at].state, &log[at - 1].state) {
                 for (id, state) in &log[at].state.partitions {
@@ -93,6 +94,7 @@ impl Audit {
                     Source::Eligible => Path::EligibleElection,
                     Source::LastLeader | Source::AnyReplica => Path::UncleanElection,
                 });
+                check_election(&ledger.topic, new, &self.doubted)?;
             }
             if ledger.state.is_reassigning() && !new.is_reassigning() {
                 counters.count(Path::ReassignmentEnded);
@@ -186,6 +188,19 @@ impl Audit {
         }
         if self.are_transactions_safe() { self.transactions.check(&visible) } else { Ok(()) }
     }
+}
+
+/// K15: an election is clean, unless the topic allows otherwise or a replica may have lost records.
+fn check_election(topic: &TopicPlan, new: &Partition, doubted: &BTreeSet<BrokerId>) -> Step<()> {
+    let is_excused = match new.source {
+        Source::Isr | Source::Eligible => true,
+        Source::LastLeader => doubted.contains(&new.leader),
+        // The operator's election.
+        Source::AnyReplica => !doubted.is_empty(),
+    };
+    let is_allowed = is_excused || topic.allows_unclean_election();
+    ensure!(is_allowed, "K15: {} has an unclean election: {new:?}", topic.name);
+    Ok(())
 }
 
 fn is_whole(ledger: &Ledger) -> bool {

@@ -7,6 +7,7 @@ use corelog_core::id::{TopicId, TopicPartition};
 use corelog_core::io::peer::Envelope;
 use corelog_core::io::request::{Reply, Request};
 use corelog_core::metadata::record::BrokerId;
+use corelog_core::quorum::settings::DRAINED_NODES;
 
 use super::{Client, Context};
 use crate::sim::cluster::controller::Admin;
@@ -52,7 +53,12 @@ impl Operator {
         let rates = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
         let lists =
             ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
-        Some(match cx.rng.below(10) {
+        Some(match cx.rng.below(if cx.plan.quorum.is_some() { 12 } else { 10 }) {
+            10.. => {
+                let drained = some_brokers(cx.rng.pick(&[0, 1, 1, 2, 3]), cx);
+                let list = Vec::from_iter(drained.iter().map(|id| id.0.to_string())).join(",");
+                Admin::Configure(None, DRAINED_NODES, Some(list).filter(|list| !list.is_empty()))
+            }
             0..4 if is_reassigning => Admin::CancelReassignment(id),
             0..4 => {
                 let count = cx.rng.within(topic.min_isr as u64..=3).max(topic.replicas as u64 - 1);

@@ -20,7 +20,7 @@ use corelog_core::record::{BatchBuilder, BatchHeader, NewRecord};
 
 use super::audit::Audit;
 use super::audit::batch::fingerprint;
-use super::controller::Controller;
+use super::controllers::Controllers;
 use super::counters::Counters;
 use super::front::{Ask, Response};
 use super::network::Caller;
@@ -69,7 +69,7 @@ struct Context<'a> {
     rng: &'a mut Rng,
     serial: &'a mut u32,
     audit: &'a mut Audit,
-    controller: &'a mut Controller,
+    controller: &'a mut Controllers,
     counters: &'a mut Counters,
 }
 

@@ -23,8 +23,8 @@ use crate::sim::world::node::WALL;
 pub(crate) struct Batch {
     /// The offset after its last record.
     pub(crate) end: Offset,
-    epoch: LeaderEpoch,
-    bytes: Bytes,
+    pub(crate) epoch: LeaderEpoch,
+    pub(crate) bytes: Bytes,
     /// The metadata at `end`.
     pub(crate) state: Rc<State>,
 }

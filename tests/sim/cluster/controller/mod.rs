@@ -18,8 +18,9 @@ use corelog_core::metadata::record::BrokerId;
 
 pub(super) use self::admin::Admin;
 use self::brokers::Session;
-use self::log::{Batch, Poll};
-pub(super) use self::state::{Partition, Source, State};
+pub(super) use self::log::Batch;
+use self::log::Poll;
+pub(super) use self::state::{Partition, Registration, Source, State};
 use super::network::{CallId, PeerResult};
 use crate::sim::rng::Rng;
 
@@ -106,15 +107,6 @@ impl Controller {
         controller.flush();
         (controller.committed, controller.commit_at) = (controller.log.len(), None);
         controller
-    }
-
-    /// The committed metadata.
-    pub(super) fn state(&self) -> &State {
-        &self.log[self.committed - 1].state
-    }
-
-    pub(super) fn is_voter(&self, id: BrokerId) -> bool {
-        self.settings.voters.contains(&id)
     }
 
     /// Whether no change waits for its commit.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use corelog_core::id::{BrokerEpoch, LeaderEpoch, Offset, TopicId, TopicPartition};
 use corelog_core::io::peer::Register;
 use corelog_core::metadata::record::{BrokerId, DirectoryId, LeaderRecovery};
+use corelog_core::quorum::settings::DRAINED_NODES;
 
 use crate::sim::cluster::plan::TopicPlan;
 
@@ -72,6 +73,12 @@ impl State {
 
     pub(crate) fn topic_id(&self, name: &str) -> Option<TopicId> {
         self.topics.iter().find(|(_, topic)| topic.name == name).map(|(id, _)| *id)
+    }
+
+    /// The nodes that the operator has drained, which only Corelog's controllers heed.
+    pub(crate) fn drained(&self) -> Vec<BrokerId> {
+        let ids = self.configs.get(DRAINED_NODES).into_iter().flat_map(|list| list.split(','));
+        ids.map(|id| BrokerId(id.parse().expect("a node id"))).collect()
     }
 
     pub(crate) fn is_active(&self, broker: BrokerId) -> bool {
