@@ -1,7 +1,7 @@
 //! Runs seeds of the simulator: `sim --seeds N [--from S] [--scenario NAME]`, or one of them to
 //! look at: `sim --seed N [--scenario NAME] [--verbose]`. With `--cluster` in place of a
 //! scenario, the seeds are those of a cluster. With `--partition-changes`, each prints a case for a
-//! differential test.
+//! differential test. `sim --scale [PARTITIONS]` measures a controller of a large cluster.
 
 mod partition_changes;
 
@@ -13,12 +13,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use corelog_tests::sim::cluster::{self, Counters};
 use corelog_tests::sim::rng::mix;
+use corelog_tests::sim::scale;
 use corelog_tests::sim::scenario::Scenario;
 use corelog_tests::sim::trace::Detail;
 use corelog_tests::sim::world::{Broken, run};
 
 const USAGE: &str = "usage: sim (--seed N [--verbose] | --seeds N [--from S] [--fail-fast]) \
-                     [--scenario NAME | --cluster | --partition-changes]";
+                     [--scenario NAME | --cluster | --partition-changes]\n       \
+                     sim --scale [PARTITIONS]";
 
 #[derive(Default)]
 struct Options {
@@ -30,6 +32,8 @@ struct Options {
     cluster: bool,
     partition_changes: bool,
     fail_fast: bool,
+    /// The partitions of the cluster that is measured.
+    scale: Option<u64>,
 }
 
 fn main() -> ExitCode {
@@ -40,6 +44,12 @@ fn main() -> ExitCode {
             return ExitCode::from(2);
         }
     };
+    if let Some(partitions) = options.scale {
+        let result = scale::run(partitions, &mut std::io::stdout());
+        return result
+            .inspect_err(|error| eprintln!("{error}"))
+            .map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS);
+    }
     if options.partition_changes {
         return partition_changes::print(options.from, if options.one { 1 } else { options.seeds });
     }
@@ -63,6 +73,7 @@ fn options(mut args: impl Iterator<Item = String>) -> Result<Options, String> {
             "--verbose" => options.verbose = true,
             "--cluster" => options.cluster = true,
             "--partition-changes" => options.partition_changes = true,
+            "--scale" => options.scale = Some(value().map_or(Ok(1_000_000), number)?),
             "--fail-fast" => options.fail_fast = true,
             _ => return Err(format!("unknown option {arg}")),
         }

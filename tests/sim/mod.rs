@@ -6,13 +6,15 @@
 //! - [`world`]: the queue of events; shards, effects, restarts
 //! - [`workload`]: the clients
 //! - [`model`]: what may be answered
-//! - [`cluster`]: several brokers under a model of the controllers
+//! - [`cluster`]: several brokers under Corelog's controllers, or a model of Kafka's
+//! - [`scale`]: the cost of a million partitions for a controller
 //! - [`trace`]: a run as one number; [`rng`]: where chance comes from
 
 pub mod cluster;
 pub mod disk;
 pub mod model;
 pub mod rng;
+pub mod scale;
 pub mod scenario;
 pub mod trace;
 pub mod workload;
