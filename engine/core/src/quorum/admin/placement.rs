@@ -1,9 +1,10 @@
 //! Places new partitions on a cluster's brokers.
 //!
-//! Each replica goes to the best remaining broker: an undrained one, then an active one, then one
-//! in the rack with the fewest replicas of the partition, then the one with the fewest of the topic
-//! and of the command. A hash of the topic id breaks ties, so separate commands spread evenly on
-//! average, and a new broker does not attract every new topic.
+//! Each replica goes to the best remaining broker: one in the rack with the fewest replicas of the
+//! partition, then an undrained one, then an active one, then the one with the fewest of the topic
+//! and of the command. A rack's outage ends, and a placement stays. A hash of the topic id breaks
+//! ties, so separate commands spread evenly on average, and a new broker does not attract every new
+//! topic.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -150,7 +151,7 @@ impl<'a> ClusterPlacer<'a> {
         let best = remaining.min_by_key(|(_, one)| {
             let successions = succeeds.map_or(0, |leader| one.successions[leader]);
             let load = (successions, one.topic.followers + one.command.followers);
-            (one.is_drained, !one.is_active, rack_replicas[one.rack], load, one.tie_breaker)
+            (rack_replicas[one.rack], one.is_drained, !one.is_active, load, one.tie_breaker)
         });
         best.expect("the replication factor is at most the number of candidates").0
     }

@@ -77,8 +77,8 @@ proptest! {
             // No unused broker would be a better follower.
             for unused in usable.iter().copied().filter(|id| !chosen.contains(id)) {
                 for follower in chosen[1..].iter().copied() {
-                    let instead = (rank(unused), in_rack(unused) + 1);
-                    prop_assert!((rank(follower), in_rack(follower)) <= instead, "{:?}", chosen);
+                    let instead = (in_rack(unused) + 1, rank(unused));
+                    prop_assert!((in_rack(follower), rank(follower)) <= instead, "{:?}", chosen);
                 }
             }
         }
