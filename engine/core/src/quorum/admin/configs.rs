@@ -3,7 +3,8 @@
 //!
 //! An eligible leader replica has every committed record only if all leaders and the controller
 //! agree on `min.insync.replicas` (KIP-966). So while the feature is enabled, that config has a
-//! cluster-wide value and no value per broker, and a change clears the ELRs.
+//! cluster-wide value and no value per broker, and lowering it clears the ELRs. Kafka also clears
+//! them when it rises, which can leave an offline partition without a clean leader.
 
 use crate::metadata::command::{AlterConfigs, Alteration, Altered, Configured};
 use crate::metadata::record::{ConfigRecord, ConfigResource};
@@ -21,7 +22,9 @@ pub(super) fn decide(
 ) -> (Vec<Record>, Vec<Result<Altered, AlterRefusal>>) {
     let has_elr = image.features().contains_key(ELR_VERSION);
     let (mut records, results) = alter::decide(image, command, |one| check(one, has_elr));
-    let mut clearing = if has_elr { clear_elrs(&records) } else { Vec::new() };
+    // ELRs outlast their feature.
+    let mut clearing =
+        clear_elrs(image, if image.knows_feature(ELR_VERSION) { &records } else { &[] });
     records.append(&mut clearing);
     for (alteration, result) in command.alterations.iter().zip(&results) {
         records.extend(reload(alteration).filter(|_| *result == Ok(Altered::Done)));
@@ -69,16 +72,26 @@ fn is_at_least(text: &str, min: i32) -> bool {
     text.trim().parse::<i32>().is_ok_and(|number| number >= min)
 }
 
-/// The records that clear the ELRs of the topics whose `min.insync.replicas` these records change.
-fn clear_elrs(records: &[Record]) -> Vec<Record> {
+/// The records that clear the ELRs of the topics whose `min.insync.replicas` these records may
+/// lower.
+fn clear_elrs(image: &Image, records: &[Record]) -> Vec<Record> {
+    let number = |text: Option<&String>| text.and_then(|text| text.trim().parse::<i32>().ok());
+    let default = number(image.broker_configs(None).get(MIN_ISR));
+    let may_fall = |old: Option<i32>, new: Option<i32>| old.is_none() || new < old;
     let mut clearing = Vec::new();
     for record in records {
-        if let Record::Config(ConfigRecord { resource, resource_name, name, .. }) = record
+        if let Record::Config(ConfigRecord { resource, resource_name, name, value }) = record
             && name == MIN_ISR
         {
+            let new = number(value.as_ref());
+            let own = image.topic(resource_name).and_then(|it| number(it.configs.get(MIN_ISR)));
             match resource {
-                ConfigResource::Topic => clearing.push(clear_elr::record(Some(resource_name))),
-                ConfigResource::Broker => return vec![clear_elr::record(None)],
+                ConfigResource::Topic if may_fall(own.or(default), new.or(default)) => {
+                    clearing.push(clear_elr::record(Some(resource_name)));
+                }
+                ConfigResource::Broker if !resource_name.is_empty() || may_fall(default, new) => {
+                    return vec![clear_elr::record(None)];
+                }
                 _ => {}
             }
         }

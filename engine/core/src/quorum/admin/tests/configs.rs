@@ -33,10 +33,10 @@ fn replace(image: &Image, of: Configured, to: Pairs<'_>) -> Command {
 }
 
 #[test]
-fn a_change_of_the_minimum_isr_clears_the_elrs_that_it_affects() {
+fn lowering_the_minimum_isr_clears_the_elrs_that_it_affects() {
     let topic = || Configured::Topic("a".into());
     // The feature, the change, the records, and whether `a` and `b` keep their ELRs.
-    let table: [(bool, Configured, Pairs<'_>, &[&str], [bool; 2]); 8] = [
+    let table: [(bool, Configured, Pairs<'_>, &[&str], [bool; 2]); 10] = [
         (
             true,
             topic(),
@@ -48,9 +48,23 @@ fn a_change_of_the_minimum_isr_clears_the_elrs_that_it_affects() {
         (true, ALL, &[(MIN_ISR, "1")], &["/min.insync.replicas=1", "clear_elr"], [false; 2]),
         (true, ALL, &[(MIN_ISR, "2")], &[], [true; 2]),
         (true, ONE, &[("store", "x")], &["1/store=x"], [true; 2]),
-        (false, topic(), &[(MIN_ISR, "1")], &["a/min.insync.replicas=1"], [true; 2]),
-        (false, ALL, &[], &["/min.insync.replicas=null"], [true; 2]),
-        (false, ONE, &[(MIN_ISR, "1")], &["1/store=null", "1/min.insync.replicas=1"], [true; 2]),
+        (true, topic(), &[(MIN_ISR, "2")], &["a/min.insync.replicas=2"], [true; 2]),
+        (true, ALL, &[(MIN_ISR, "3")], &["/min.insync.replicas=3"], [true; 2]),
+        (
+            false,
+            topic(),
+            &[(MIN_ISR, "1")],
+            &["a/min.insync.replicas=1", "clear_elr"],
+            [false, true],
+        ),
+        (false, ALL, &[], &["/min.insync.replicas=null", "clear_elr"], [false; 2]),
+        (
+            false,
+            ONE,
+            &[(MIN_ISR, "1")],
+            &["1/store=null", "1/min.insync.replicas=1", "clear_elr"],
+            [false; 2],
+        ),
     ];
     for (has_elr, of, to, expected, keeps) in table {
         let mut cluster = cluster(has_elr);
