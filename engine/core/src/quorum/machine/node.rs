@@ -127,10 +127,15 @@ impl Context<'_> {
             Ok(()) => PeerError::NotLeaderOrFollower,
             Err(error) => error,
         };
+        // Without a leader, an epoch below its own makes a Java broker retry without a backoff.
+        let floor = |epoch| if has_leader { leader.epoch } else { leader.epoch.max(epoch) };
+        let leader = |epoch| Leader { epoch: floor(epoch), voter: leader.voter.clone() };
         let response = match request {
-            Request::Fetch(_, fetch) => Ok(Response::Fetch(leader, Err(error(fetch.epoch)))),
+            Request::Fetch(_, fetch) => {
+                Ok(Response::Fetch(leader(fetch.epoch), Err(error(fetch.epoch))))
+            }
             Request::FetchSnapshot(fetch) => {
-                Ok(Response::FetchSnapshot(leader, Err(error(fetch.epoch))))
+                Ok(Response::FetchSnapshot(leader(fetch.epoch), Err(error(fetch.epoch))))
             }
             _ => Err(PeerError::NotController.into()),
         };
