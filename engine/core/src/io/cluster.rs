@@ -13,13 +13,11 @@ pub const CORELOG_VERSION: &str = "corelog.version";
 /// The longest time between two heartbeats of a broker that registers with [`CORELOG_VERSION`].
 pub const SHORT_HEARTBEAT_MS: u64 = 500;
 
+/// The default session of such a broker.
+pub const SHORT_SESSION_MS: u64 = 3_000;
+
 /// Kafka's defaults.
 const KAFKA: Pace = Pace { heartbeat_ms: 2_000, session_ms: 9_000, fetch_timeout_ms: 2_000 };
-
-/// The defaults under Corelog's controllers. A broker must find the successor of a silent
-/// controller within one session.
-const SHORT: Pace =
-    Pace { heartbeat_ms: SHORT_HEARTBEAT_MS, session_ms: 3_000, fetch_timeout_ms: 1_000 };
 
 /// The times that depend on the kind of the controllers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -117,7 +115,7 @@ impl ClusterSettings {
         }
     }
 
-    /// The configured times. Under Corelog's controllers, shorter ones replace Kafka's defaults.
+    /// The configured times. Under Corelog's controllers they are shorter.
     #[must_use]
     pub fn pace(&self, image: &Image) -> Pace {
         let configured = Pace {
@@ -128,14 +126,13 @@ impl ClusterSettings {
         if !has_corelog_controllers(image) {
             return configured;
         }
-        let choose = |time: fn(&Pace) -> u64| match time(&configured) == time(&KAFKA) {
-            true => time(&SHORT),
-            false => time(&configured),
-        };
+        let is_default = configured.session_ms == KAFKA.session_ms;
+        let session_ms = if is_default { SHORT_SESSION_MS } else { configured.session_ms };
         Pace {
-            heartbeat_ms: configured.heartbeat_ms.min(SHORT.heartbeat_ms),
-            session_ms: choose(|pace| pace.session_ms),
-            fetch_timeout_ms: choose(|pace| pace.fetch_timeout_ms),
+            heartbeat_ms: configured.heartbeat_ms.min(SHORT_HEARTBEAT_MS),
+            session_ms,
+            // The broker must find the successor of a silent controller within one session.
+            fetch_timeout_ms: configured.fetch_timeout_ms.min(session_ms.div_ceil(3)),
         }
     }
 }

@@ -248,7 +248,7 @@ impl Lifecycle {
             image,
             offset: observer.metadata_offset(),
             is_caught_up: observer.is_caught_up(),
-            controller: observer.active_controller(),
+            controller: observer.heartbeat_target(image),
             failure,
             is_unfit: health.advance(has_failed, is_dispensable, step).is_some(),
             is_placed: directories.is_placed(),

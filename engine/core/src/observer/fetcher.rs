@@ -29,6 +29,9 @@ const SNAPSHOT_BYTES: u32 = 1 << 20;
 /// Milliseconds that the leader may wait for records, as in Kafka.
 const MAX_WAIT_MS: u64 = 500;
 
+/// How often the timeout doubles for a large batch or a snapshot on a slow link.
+const MAX_DOUBLINGS: u32 = 5;
+
 /// Why a response has brought no progress.
 enum Setback {
     /// The request is retried, possibly at another controller.
@@ -49,6 +52,8 @@ pub(super) struct Fetcher {
     request: Option<(EffectId, Address)>,
     /// The earliest time of the next request, while the buffer is full.
     pause: Option<Instant>,
+    /// Requests that were sent and have timed out, since the last response from the log.
+    timeouts: u32,
 }
 
 impl Fetcher {
@@ -67,6 +72,7 @@ impl Fetcher {
             high_watermark: None,
             request: None,
             pause: None,
+            timeouts: 0,
         }
     }
 
@@ -133,6 +139,8 @@ impl Fetcher {
             }),
         };
         let to = self.quorum.target().clone();
+        // One timeout may be a silent leader's. More mean that the response needs longer.
+        let timeout_ms = timeout_ms << self.timeouts.saturating_sub(1).min(MAX_DOUBLINGS);
         let id = cx.send_to_peer(Channel::Observer, to.clone(), timeout_ms, request);
         self.request = Some((id, to));
     }
@@ -143,6 +151,13 @@ impl Fetcher {
         cx: &mut Context<'_>,
     ) -> Result<(), ObserverFailure> {
         let (_, from) = self.request.take().expect("a request is in flight");
+        match &response {
+            Err(PeerFailure::TimedOut) => self.timeouts = self.timeouts.saturating_add(1),
+            Ok(PeerResponse::FetchMetadata(_, Ok(MetadataFetched::Records(..)))) => {
+                self.timeouts = 0
+            }
+            _ => {}
+        }
         let (leader, result) = match response {
             Ok(response) => self.take(response),
             Err(failure) => (None, Err(Setback::Retry(failure))),

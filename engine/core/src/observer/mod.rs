@@ -21,6 +21,7 @@ use std::sync::Arc;
 
 use crate::file::SnapshotId;
 use crate::id::{CallId, EffectId, Instant, Offset, ShardId};
+use crate::io::cluster::has_corelog_controllers;
 use crate::io::context::Context;
 use crate::io::event::Outcome;
 use crate::io::job::{Finished, Job, RunJob};
@@ -95,6 +96,14 @@ impl Observer {
     /// The quorum's leader, if it has served the latest fetch.
     pub(crate) fn active_controller(&self) -> Option<Address> {
         self.fetcher.quorum.active().cloned()
+    }
+
+    /// The receiver of heartbeats. A short session cannot wait until a busy leader serves a fetch.
+    pub(crate) fn heartbeat_target(&self, image: &Image) -> Option<Address> {
+        match has_corelog_controllers(image) {
+            true => self.fetcher.quorum.expected().cloned(),
+            false => self.active_controller(),
+        }
     }
 
     /// Another channel has lost its connection to this controller, or got NOT_CONTROLLER. It is not

@@ -68,6 +68,11 @@ impl Quorum {
         self.leader.as_ref().filter(|_| self.is_confirmed)
     }
 
+    /// The leader that a controller has named, confirmed or not.
+    pub(super) fn expected(&self) -> Option<&Address> {
+        self.leader.as_ref()
+    }
+
     /// The address for the next request.
     pub(super) fn target(&self) -> &Address {
         self.leader.as_ref().unwrap_or(&self.settings.controllers[self.next])

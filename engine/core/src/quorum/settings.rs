@@ -1,6 +1,6 @@
 //! The settings of a controller.
 
-pub use crate::io::cluster::{CORELOG_VERSION, SHORT_HEARTBEAT_MS};
+pub use crate::io::cluster::{CORELOG_VERSION, SHORT_HEARTBEAT_MS, SHORT_SESSION_MS};
 
 /// The level of `kraft.version`: voters can be added and removed (KIP-853).
 pub const KRAFT_LEVEL: i16 = 1;
@@ -38,7 +38,7 @@ pub struct ControllerSettings {
 impl Default for ControllerSettings {
     fn default() -> ControllerSettings {
         ControllerSettings {
-            short_session_ms: 3_000,
+            short_session_ms: SHORT_SESSION_MS,
             session_ms: 9_000,
             balance_interval_ms: Some(10_000),
             unclean_interval_ms: 300_000,
