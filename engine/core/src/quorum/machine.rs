@@ -91,6 +91,7 @@ impl QuorumController {
             }
             event => notify(leadership.as_mut(), event, cx),
         }
+        leadership.iter_mut().for_each(|leadership| leadership.release_held(cx));
     }
 
     /// When [`Event::Timer`] is due.

@@ -50,7 +50,7 @@ fn adopt_single_node(draft: &mut Draft<'_>) {
     }
     // The process that has registered has ended: its directory now belongs to a cluster's node.
     if let Some(broker) = latest.filter(|broker| !broker.is_fenced) {
-        heartbeat::fence(draft, &broker);
+        heartbeat::fence(draft, std::slice::from_ref(&broker));
         draft.notice(ControllerNotice::Grown(broker.id));
     }
 }

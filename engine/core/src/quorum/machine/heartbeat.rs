@@ -8,7 +8,7 @@ use crate::metadata::image::RegisteredBroker;
 use crate::metadata::record::DirectoryId;
 use crate::quorum::draft::Draft;
 use crate::quorum::notice::{BrokerNotice, ControllerNotice};
-use crate::quorum::partitions::{self, Departure};
+use crate::quorum::partitions::{self, Departure, has_elr};
 use crate::quorum::records::{BrokerChange, change_broker};
 
 /// A broker's state after a heartbeat.
@@ -48,7 +48,7 @@ pub(super) fn decide(
     };
     match next {
         State::Fenced | State::ShutDown if !broker.is_fenced => {
-            fence(draft, broker);
+            fence(draft, std::slice::from_ref(broker));
             draft.notice(ControllerNotice::Broker(broker.id, BrokerNotice::Fenced));
         }
         State::Unfenced if broker.is_fenced => {
@@ -68,18 +68,24 @@ pub(super) fn decide(
     next
 }
 
-/// The broker's record comes last: a next leader that lacks it gives the broker a session, and
+/// The brokers' records come last: a next leader that lacks one gives the broker a session, and
 /// fences it when that expires.
-pub(super) fn fence(draft: &mut Draft<'_>, broker: &RegisteredBroker) {
-    partitions::remove_broker(draft, broker.id, Departure::Clean);
-    draft.write(change_broker(broker, BrokerChange::Fence));
+pub(super) fn fence(draft: &mut Draft<'_>, brokers: &[RegisteredBroker]) {
+    let (ids, has_elr) = (brokers.iter().map(|broker| broker.id), has_elr(draft.image()));
+    // Without an ELR, only the last broker that leaves an ISR can be elected later.
+    for some in Vec::from_iter(ids).chunks(if has_elr { brokers.len() } else { 1 }) {
+        partitions::remove_brokers(draft, some, Departure::Clean);
+    }
+    brokers.iter().for_each(|broker| draft.write(change_broker(broker, BrokerChange::Fence)));
 }
 
 fn update_directories(draft: &mut Draft<'_>, broker: &RegisteredBroker, heartbeat: &Heartbeat) {
     let (failed, online): (Vec<DirectoryId>, Vec<DirectoryId>) =
         broker.directories.iter().partition(|id| heartbeat.offline_directories.contains(id));
     if !failed.is_empty() {
-        partitions::remove_directories(draft, broker.id, &failed);
+        if !broker.is_fenced {
+            partitions::remove_directories(draft, broker.id, &failed);
+        }
         // In the record an empty list means no change, so the last directory stays registered.
         if !online.is_empty() {
             draft.write(change_broker(broker, BrokerChange::Online(&online)));

@@ -4,6 +4,7 @@
 
 mod brokers;
 mod requests;
+mod returns;
 mod voters;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -59,6 +60,8 @@ pub(super) struct Leadership {
     active_at: Offset,
     pipeline: Pipeline,
     queue: VecDeque<Queued>,
+    /// Departures that wait for the silent brokers.
+    held: BTreeMap<BrokerId, Queued>,
     sessions: Sessions,
     tasks: Tasks,
     observers: Observers,
@@ -79,6 +82,7 @@ impl Leadership {
             active_at: Offset::ZERO,
             pipeline: Pipeline::new(epoch, cx),
             queue: VecDeque::new(),
+            held: BTreeMap::new(),
             sessions: Sessions::new(now),
             tasks: Tasks::default(),
             observers: Observers::default(),
@@ -113,7 +117,8 @@ impl Leadership {
         cx.node.probes.clear_all();
         self.pipeline.abandon(cx);
         self.observers.redirect(cx);
-        self.queue.iter().for_each(|queued| cx.redirect(queued.call, &queued.request));
+        let waiting = self.queue.iter().chain(self.held.values());
+        waiting.for_each(|queued| cx.redirect(queued.call, &queued.request));
         if let Some(change) = self.voter_change {
             cx.respond(change.call, Err(PeerError::NotController.into()));
         }
@@ -155,6 +160,10 @@ impl Leadership {
 
     /// Runs before every event.
     pub(super) fn note_step(&mut self, cx: &mut Context<'_>) {
+        if !self.is_active {
+            // A broker sends heartbeats only to a controller that has served its fetch.
+            return self.sessions.skip_to(cx.now.instant);
+        }
         let late_ms = self.sessions.note_step(cx.now.instant, cx.settings);
         if late_ms >= 2 * tick_ms(cx.settings) {
             self.notice_rarely(Condition::Stalled, ControllerNotice::Stalled(late_ms), cx);
@@ -191,6 +200,7 @@ impl Leadership {
 
     pub(super) fn on_disconnected(&mut self, connection: ConnectionId, cx: &mut Context<'_>) {
         self.observers.on_disconnected(connection, cx);
+        self.drop_held(connection, cx);
         self.queue.retain(|queued| {
             if queued.connection == connection {
                 cx.respond(queued.call, Err(PeerError::RequestTimedOut.into()));
@@ -214,7 +224,7 @@ impl Leadership {
 
     pub(super) fn next_deadline(&self, settings: &ControllerSettings) -> Option<Instant> {
         let deadlines = [
-            self.sessions.next_deadline(settings),
+            self.sessions.next_deadline(settings).filter(|_| self.is_active),
             self.observers.next_deadline(),
             self.tasks.next_deadline().filter(|_| self.has_room()),
             self.next_no_op(settings),

@@ -14,6 +14,8 @@ use crate::quorum::settings::{CORELOG_VERSION, ControllerSettings};
 pub(super) struct Session {
     /// `None` before the first heartbeat, and after the session's end.
     pub(super) expires: Option<Instant>,
+    /// Whether the broker has shown this leader that it runs.
+    pub(super) is_heard: bool,
     /// The connection of the last heartbeat.
     pub(super) connection: Option<ConnectionId>,
     /// The last record that the broker has applied.
@@ -53,6 +55,7 @@ impl Sessions {
     pub(super) fn of(&mut self, broker: &RegisteredBroker) -> &mut Session {
         self.all.entry(broker.id).or_insert(Session {
             expires: None,
+            is_heard: false,
             connection: None,
             metadata_offset: Offset(-1),
             registered_at: Offset(broker.epoch.0),
@@ -63,6 +66,12 @@ impl Sessions {
 
     pub(super) fn is_live(&self, broker: BrokerId) -> bool {
         self.all.get(&broker).is_some_and(|session| session.expires.is_some())
+    }
+
+    /// Whether every unfenced broker has shown that it runs.
+    pub(super) fn has_heard_all(&self, image: &Image) -> bool {
+        let mut unfenced = image.brokers().filter(|broker| !broker.is_fenced);
+        unfenced.all(|broker| self.all.get(&broker.id).is_some_and(|session| session.is_heard))
     }
 
     pub(super) fn remove(&mut self, broker: BrokerId) {
@@ -89,13 +98,20 @@ impl Sessions {
     /// or busy cannot have received heartbeats. Returns those milliseconds.
     pub(super) fn note_step(&mut self, now: Instant, settings: &ControllerSettings) -> u64 {
         let due = std::mem::replace(&mut self.last_step, now).plus_ms(tick_ms(settings));
-        let (late_ms, mut has_sessions) = (now.ms_since(due), false);
-        if late_ms > 0 {
-            for expires in self.all.values_mut().filter_map(|session| session.expires.as_mut()) {
-                (*expires, has_sessions) = (expires.plus_ms(late_ms), true);
-            }
-        }
-        if has_sessions { late_ms } else { 0 }
+        let late_ms = now.ms_since(due);
+        if late_ms > 0 && self.extend(late_ms) { late_ms } else { 0 }
+    }
+
+    /// Extends all sessions by the whole time since the last step.
+    pub(super) fn skip_to(&mut self, now: Instant) {
+        let last = std::mem::replace(&mut self.last_step, now);
+        self.extend(now.ms_since(last));
+    }
+
+    /// Returns whether there is any session.
+    fn extend(&mut self, ms: u64) -> bool {
+        let all = self.all.values_mut().filter_map(|session| session.expires.as_mut());
+        all.map(|expires| *expires = expires.plus_ms(ms)).count() > 0
     }
 
     pub(super) fn next_deadline(&self, settings: &ControllerSettings) -> Option<Instant> {
@@ -103,12 +119,20 @@ impl Sessions {
         Some(first.min(self.last_step.plus_ms(tick_ms(settings))))
     }
 
-    /// Ends the session that has expired first, if any has.
-    pub(super) fn take_expired(&mut self, now: Instant) -> Option<BrokerId> {
-        let expired =
-            self.all.iter_mut().filter(|(_, one)| one.expires.is_some_and(|at| at <= now));
-        let (id, session) = expired.min_by_key(|(_, session)| session.expires)?;
-        session.expires = None;
-        Some(*id)
+    /// Ends the sessions that have expired. Machines that fail together have sent their last
+    /// heartbeats up to a tick apart, so sessions that expire within the next tick end with them.
+    pub(super) fn take_expired(
+        &mut self,
+        now: Instant,
+        settings: &ControllerSettings,
+    ) -> Vec<BrokerId> {
+        if !self.all.values().any(|session| session.expires.is_some_and(|at| at <= now)) {
+            return Vec::new();
+        }
+        let limit = now.plus_ms(tick_ms(settings));
+        let ended = |(id, session): (&BrokerId, &mut Session)| {
+            session.expires.take_if(|at| *at < limit).map(|_| *id)
+        };
+        self.all.iter_mut().filter_map(ended).collect()
     }
 }

@@ -39,6 +39,8 @@ pub enum PartitionNotice {
 pub enum ChangeCause {
     /// This broker was fenced, shuts down, has restarted or was unregistered.
     Departure(BrokerId),
+    /// The sessions of so many brokers have expired together.
+    Departures(usize),
     /// Directories of this broker have failed.
     FailedDirectories(BrokerId),
     /// Partitions had no leader.
@@ -97,6 +99,7 @@ impl fmt::Display for ChangeCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             ChangeCause::Departure(broker) => write!(f, "broker {} leaves its ISRs", broker.0),
+            ChangeCause::Departures(count) => write!(f, "{count} brokers leave their ISRs"),
             ChangeCause::FailedDirectories(broker) => {
                 write!(f, "directories of broker {} have failed", broker.0)
             }

@@ -18,12 +18,24 @@ pub enum Departure {
 
 /// Takes a broker out of its ISRs and moves its leaderships, whatever its registration says.
 pub fn remove_broker(draft: &mut Draft<'_>, broker: BrokerId, departure: Departure) {
+    remove_brokers(draft, &[broker], departure);
+}
+
+/// The same for brokers that leave at once, so that all of them stay eligible where none is left.
+pub fn remove_brokers(draft: &mut Draft<'_>, brokers: &[BrokerId], departure: Departure) {
+    assert!(departure == Departure::Clean || brokers.len() == 1, "{brokers:?} leave uncleanly");
+    let has_any = |ids: &[BrokerId]| ids.iter().any(|id| brokers.contains(id));
     let (planner, is_unclean) = (Planner::new(draft), departure == Departure::Unclean);
     let affected = Partition::all(planner.image).filter(|Partition { state, .. }| {
-        state.isr.contains(&broker) || is_unclean && state.eligible_leaders.contains(&broker)
+        has_any(state.isr) || is_unclean && has_any(state.eligible_leaders)
     });
-    let plans = affected.filter_map(|one| planner.plan_removal(&one, broker, is_unclean)).collect();
-    write_all(draft, ChangeCause::Departure(broker), plans);
+    let plans =
+        affected.filter_map(|one| planner.plan_removal(&one, brokers, is_unclean)).collect();
+    let cause = match brokers {
+        [broker] => ChangeCause::Departure(*broker),
+        _ => ChangeCause::Departures(brokers.len()),
+    };
+    write_all(draft, cause, plans);
 }
 
 /// Takes a broker out of the ISRs of its replicas in directories that have failed.
@@ -35,7 +47,7 @@ pub fn remove_directories(draft: &mut Draft<'_>, broker: BrokerId, failed: &[Dir
     let affected = Partition::all(planner.image).filter(|one| {
         one.state.isr.contains(&broker) && one.topic.replicas(one.index).any(has_failed)
     });
-    let plans = affected.filter_map(|one| planner.plan_removal(&one, broker, false)).collect();
+    let plans = affected.filter_map(|one| planner.plan_removal(&one, &[broker], false)).collect();
     write_all(draft, ChangeCause::FailedDirectories(broker), plans);
 }
 

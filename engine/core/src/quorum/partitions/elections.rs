@@ -19,7 +19,15 @@ pub fn elect_for_leaderless(draft: &mut Draft<'_>) {
     let planner = Planner::new(draft);
     let offline = Partition::all(planner.image).filter(|one| may_come_online(planner.image, one));
     let plans = offline.filter_map(|one| hold(&planner, &one, planner.election(one.topic)));
-    let plans = plans.collect();
+    let plans: Vec<_> = plans.collect();
+    let ids = plans.iter().map(|plan| &plan.built.change);
+    let ids = Vec::from_iter(ids.map(|one| TopicPartition { topic: one.topic, index: one.index }));
+    write_all(draft, ChangeCause::Offline, plans);
+    // A reassignment may have lacked only an ISR, and no later change need come to complete it.
+    let planner = Planner::new(draft);
+    let elected = ids.into_iter().filter_map(|id| Partition::get(planner.image, id).ok());
+    let moving = elected.filter(|one| !one.state.removing.is_empty());
+    let plans = moving.filter_map(|one| hold(&planner, &one, ElectionKind::Online)).collect();
     write_all(draft, ChangeCause::Offline, plans);
 }
 

@@ -115,7 +115,7 @@ pub fn assign_directory(
     }
     if !draft.image().broker(broker).is_some_and(|broker| is_online(broker, directory)) {
         let moved = Partition::get(draft.image(), partition)?;
-        if let Some(plan) = Planner::new(draft).plan_removal(&moved, broker, false) {
+        if let Some(plan) = Planner::new(draft).plan_removal(&moved, &[broker], false) {
             write(draft, plan);
         }
     }

@@ -22,9 +22,12 @@ mod writer;
 mod tests;
 
 pub use brokers::{default_directory, drained_nodes, is_cordoned};
-pub use departure::{Departure, has_leaderships, remove_broker, remove_directories};
+pub use departure::{
+    Departure, has_leaderships, remove_broker, remove_brokers, remove_directories,
+};
 pub use elections::{balance_leaders, elect, elect_for_leaderless, elect_uncleanly};
 pub use isr::{alter_isr, assign_directory};
+pub use planner::has_elr;
 pub use reassignment::reassign;
 
 /// The feature of eligible leader replicas (KIP-966).

@@ -1,9 +1,10 @@
-//! Plans the change of a partition: gives the builder its inputs from the image, and adds three
+//! Plans the change of a partition: gives the builder its inputs from the image, and adds four
 //! rules that Kafka does not have.
 //!
 //! - A drained node leads only if no other replica can be elected as cleanly.
 //! - A sole replica can always be elected.
 //! - The ELR holds only replicas.
+//! - An election that gives the ISR its minimum empties the ELR.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,6 +24,12 @@ use crate::quorum::settings::ControllerSettings;
 
 const MIN_ISR: &str = "min.insync.replicas";
 const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
+
+/// Whether the cluster has eligible leader replicas.
+#[must_use]
+pub fn has_elr(image: &Image) -> bool {
+    image.features().contains_key(ELR_VERSION)
+}
 
 /// A partition of the image.
 #[derive(Clone, Copy)]
@@ -92,7 +99,7 @@ impl<'a> Planner<'a> {
             drained: drained_nodes(image),
             settings: draft.settings(),
             cluster_defaults: image.broker_configs(None),
-            has_elr: image.features().contains_key(ELR_VERSION),
+            has_elr: has_elr(image),
         }
     }
 
@@ -108,30 +115,30 @@ impl<'a> Planner<'a> {
 
     /// The change towards a target; `None` if the partition stays as it is.
     pub(super) fn plan(&self, partition: &Partition<'_>, target: Target<'_>) -> Option<Plan> {
-        self.plan_excluding(partition, target, None)
+        self.plan_excluding(partition, target, &[])
     }
 
-    /// The change that takes a broker out of the ISR. `is_unclean` takes it out of the ELR too.
+    /// The change that takes brokers out of the ISR. `is_unclean` takes the first out of the ELR.
     pub(super) fn plan_removal(
         &self,
         partition: &Partition<'_>,
-        broker: BrokerId,
+        brokers: &[BrokerId],
         is_unclean: bool,
     ) -> Option<Plan> {
         let target = Target {
             election: self.election(partition.topic),
-            isr: &without(partition.state.isr, &[broker]),
-            unclean_shutdown: is_unclean.then_some(broker),
+            isr: &without(partition.state.isr, brokers),
+            unclean_shutdown: is_unclean.then_some(brokers[0]),
             ..Target::of(&partition.state)
         };
-        self.plan_excluding(partition, target, Some(broker))
+        self.plan_excluding(partition, target, brokers)
     }
 
     fn plan_excluding(
         &self,
         partition: &Partition<'_>,
         target: Target<'_>,
-        excluded: Option<BrokerId>,
+        excluded: &[BrokerId],
     ) -> Option<Plan> {
         let Partition { topic, index, state } = *partition;
         let target = Target { election: self.adjusted_election(&state, &target), ..target };
@@ -139,7 +146,7 @@ impl<'a> Planner<'a> {
         let directories = Vec::from_iter(directories);
         let is_acceptable = |id: BrokerId| {
             let broker =
-                self.image.broker(id).filter(|one| one.is_active() && excluded != Some(id));
+                self.image.broker(id).filter(|one| one.is_active() && !excluded.contains(&id));
             let replica = state.replicas.iter().position(|other| *other == id);
             broker.zip(replica).is_some_and(|(broker, at)| is_online(broker, directories[at]))
         };
@@ -161,6 +168,7 @@ impl<'a> Planner<'a> {
             }
         }
         drop_removed_from_elr(&mut built, &state);
+        empty_elr_at_minimum(&mut built, &state, builder.min_isr);
         let unclean = built.change.leader.filter(|_| built.leadership.is_unclean());
         let unclean = unclean.map(|leader| (topic.name.clone(), leader));
         (!built.is_empty()).then_some(Plan { built, previous_leader: state.leader, unclean })
@@ -199,4 +207,14 @@ fn drop_removed_from_elr(built: &mut Built, state: &PartitionState<'_>) {
     let mut kept = elr.take().unwrap_or_else(|| state.eligible_leaders.to_vec());
     kept.retain(|id| replicas.contains(id));
     *elr = (kept != state.eligible_leaders).then_some(kept);
+}
+
+/// The builder computes the ELR before its election. With a minimum of 1 the elected replica commits
+/// records at once, which the other eligible ones lack.
+fn empty_elr_at_minimum(built: &mut Built, state: &PartitionState<'_>, min_isr: usize) {
+    let Some(change) = &mut built.change.replicas else { return };
+    let [Some(isr), _, _, _, elr, _] = &mut change.lists else { return };
+    if isr.len() >= min_isr {
+        *elr = (!state.eligible_leaders.is_empty()).then(Vec::new);
+    }
 }

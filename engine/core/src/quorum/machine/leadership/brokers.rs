@@ -68,7 +68,7 @@ impl Leadership {
         if let Ok(broker) = registered(self.pipeline.image(), id, heartbeat.epoch) {
             let session = self.sessions.of(broker);
             session.expires = Some(cx.now.instant.plus_ms(timeout_ms(broker, cx.settings)));
-            session.connection = Some(connection);
+            (session.is_heard, session.connection) = (true, Some(connection));
             session.metadata_offset = heartbeat.metadata_offset;
             cx.node.probes.clear(id);
         }
@@ -112,13 +112,16 @@ impl Leadership {
         self.pipeline.respond_at(session.decided_until, call, response, cx);
     }
 
-    /// Fences one broker after the other, so that each decision sees the previous one.
     pub(super) fn expire_sessions(&mut self, cx: &mut Context<'_>) {
-        while let Some(id) = self.sessions.take_expired(cx.now.instant) {
-            if let Some(broker) = self.unfenced(id) {
-                cx.node.counters.expired_sessions += 1;
-                self.fence(&broker, BrokerNotice::Expired(timeout_ms(&broker, cx.settings)), cx);
-            }
+        let expired = self.sessions.take_expired(cx.now.instant, cx.settings);
+        let brokers = Vec::from_iter(expired.into_iter().filter_map(|id| self.unfenced(id)));
+        for broker in &brokers {
+            cx.node.counters.expired_sessions += 1;
+            let notice = BrokerNotice::Expired(timeout_ms(broker, cx.settings));
+            cx.notice(ControllerNotice::Broker(broker.id, notice));
+        }
+        if !brokers.is_empty() {
+            self.fence(&brokers, cx);
         }
     }
 
@@ -132,7 +135,8 @@ impl Leadership {
     ) {
         if let Some(broker) = self.unfenced(id).filter(|broker| broker.epoch == epoch) {
             cx.node.counters.dead_brokers += 1;
-            self.fence(&broker, BrokerNotice::Dead(address), cx);
+            cx.notice(ControllerNotice::Broker(id, BrokerNotice::Dead(address)));
+            self.fence(&[broker], cx);
         }
     }
 
@@ -140,14 +144,15 @@ impl Leadership {
         self.pipeline.image().broker(id).filter(|broker| !broker.is_fenced).cloned()
     }
 
-    /// Fences a broker that has not asked for it, and ends its session.
-    fn fence(&mut self, broker: &RegisteredBroker, why: BrokerNotice, cx: &mut Context<'_>) {
-        cx.notice(ControllerNotice::Broker(broker.id, why));
-        let is_written = self.write(cx, |draft| heartbeat::fence(draft, broker)).is_some();
-        let session = self.sessions.of(broker);
-        let retry_at = cx.now.instant.plus_ms(timeout_ms(broker, cx.settings).max(1));
-        session.expires = (!is_written).then_some(retry_at);
-        (session.shutdown_offset, session.decided_until) = (None, self.pipeline.end());
-        cx.node.probes.clear(broker.id);
+    /// Fences brokers that have not asked for it, and ends their sessions.
+    fn fence(&mut self, brokers: &[RegisteredBroker], cx: &mut Context<'_>) {
+        let is_written = self.write(cx, |draft| heartbeat::fence(draft, brokers)).is_some();
+        for broker in brokers {
+            let session = self.sessions.of(broker);
+            let retry_at = cx.now.instant.plus_ms(timeout_ms(broker, cx.settings).max(1));
+            session.expires = (!is_written).then_some(retry_at);
+            (session.shutdown_offset, session.decided_until) = (None, self.pipeline.end());
+            cx.node.probes.clear(broker.id);
+        }
     }
 }

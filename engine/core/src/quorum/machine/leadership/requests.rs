@@ -55,7 +55,7 @@ impl Leadership {
     }
 
     pub(super) fn execute(&mut self, queued: Queued, cx: &mut Context<'_>) {
-        let Queued { call, connection, request } = queued;
+        let Some(Queued { call, connection, request }) = self.hold(queued, cx) else { return };
         let response = match request {
             Request::Fetch(observer, fetch) => {
                 return self.observers.fetch((call, connection), observer, fetch, cx);

@@ -3,6 +3,7 @@
 mod brokers;
 mod leading;
 mod observers;
+mod power_loss;
 mod probes;
 mod seeds;
 mod voters;

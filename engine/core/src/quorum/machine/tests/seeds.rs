@@ -109,6 +109,7 @@ fn a_broker_that_is_ahead_of_a_survivor_installs_its_snapshot() {
     let mut lost = Rig::cluster(settings());
     let (survivor, epoch) = (lost.image().clone(), lost.epoch);
     lost.fail_over();
+    lost.run(500, &[2, 3]);
     lost.allocate();
     lost.beat(1, |beat| beat.wants_fence = true);
     lost.admin(create_topic(2, &[&[2]]));
