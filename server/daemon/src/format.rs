@@ -6,8 +6,8 @@ use corelog_config::broker::Config;
 use corelog_core::id::TopicId;
 use corelog_core::metadata::record::DirectoryId;
 use corelog_drive::{Formatted, Settings, random_id};
+use corelog_quorum::Options;
 use corelog_quorum::host::{self, Format};
-use corelog_quorum::{Founding, Options};
 
 use crate::ownership::{self, Home};
 use crate::refusal::Refusal;
@@ -73,9 +73,6 @@ fn format_quorum(
                       has never been a voter";
         return if ignores_formatted { Ok(false) } else { Err(Refusal::new(fact, remedy)) };
     }
-    if matches!(founding, Founding::Alone) {
-        check_first(&options)?;
-    }
     // A wiped disk gets the same --initial-controllers again, and must not vote as its former self.
     let voter = random_id();
     let id = given.unwrap_or(voter);
@@ -84,20 +81,6 @@ fn format_quorum(
     host::format(&path, &options, format)?;
     home.plan_format(settings, Some(id));
     Ok(true)
-}
-
-/// Refuses a second quorum of a cluster that is running.
-fn check_first(options: &Options) -> Result<(), Refusal> {
-    let others = options.bootstrap.iter().filter(|one| **one != options.endpoints[0].1);
-    let mut answers = probe::survey(others.cloned()).into_iter();
-    let id = options.cluster_id.as_deref();
-    match answers.find(|(_, it)| Some(&it.cluster_id[..]) == id && !it.voters.is_empty()) {
-        None => Ok(()),
-        Some((address, _)) => Err(Refusal::new(
-            format!("this cluster has a quorum at {address}, and --standalone would found another"),
-            "nothing was changed: use --no-initial-controllers, and add this node as a voter",
-        )),
-    }
 }
 
 fn check_id(config: &Config, id: &str) -> Result<(), Refusal> {

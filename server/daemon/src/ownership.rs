@@ -50,7 +50,7 @@ pub(crate) fn check_roles(settings: &Settings) -> Result<Vec<Formatted>, Refusal
 /// A single node's changes would be missing from a quorum that was seeded before them.
 fn check_no_quorum(settings: &Settings) -> Result<(), Refusal> {
     let mut paths = settings.data_dirs.iter().map(|path| path.join(QUORUM_DIRECTORY));
-    let Some(path) = paths.find(|path| path.is_dir() && host::is_formatted(path)) else {
+    let Some(path) = paths.find(|path| host::is_formatted(path)) else {
         return Ok(());
     };
     Err(Refusal::new(
@@ -76,7 +76,8 @@ impl Home {
         let meta = Formatted::with_metadata(settings);
         let meta = meta.map_err(|error| remedy::of_run(&error, true))?;
         let all = &settings.data_dirs;
-        let with_quorum = || all.iter().find(|path| path.join(QUORUM_DIRECTORY).is_dir());
+        let with_quorum =
+            || all.iter().find(|path| host::is_formatted(&path.join(QUORUM_DIRECTORY)));
         let directory = meta.as_ref().map(|meta| &meta.path).or_else(with_quorum);
         Ok(Home { directory: directory.unwrap_or(&all[0]).clone(), meta })
     }

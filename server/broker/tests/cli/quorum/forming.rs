@@ -60,7 +60,6 @@ fn a_standalone_voter_gains_a_new_node_and_a_former_broker() {
     cluster.configure(3, "broker", &cluster.servers(3));
     printed(cluster.format(1, &["--standalone"]));
     let [first] = cluster.start([1]);
-    refused(&cluster.format(2, &["--standalone"]), 1, &["would found another"]);
     printed(cluster.format(2, &["--no-initial-controllers"]));
     let [mut second, broker] = cluster.start([2, 3]);
     create(&broker, "t", 3);
@@ -76,6 +75,12 @@ fn a_standalone_voter_gains_a_new_node_and_a_former_broker() {
     let [former] = cluster.start([1]);
     has(&former, "t");
     assert!(cluster.data(1).join("quorum").is_dir());
+
+    drop(former);
+    fs::remove_dir_all(cluster.data(1)).expect("it is ours");
+    cluster.configure(1, "broker,controller", &cluster.servers(3));
+    printed(cluster.format(1, &["--standalone"]));
+    has(&cluster.start([1])[0], "t");
 }
 
 #[test]
