@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use corelog_config::broker::Config;
 use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::BrokerId;
+use corelog_core::quorum::seed::fence_lost_nodes;
 use corelog_quorum::Options;
 use corelog_quorum::host::Survivor;
 
@@ -80,7 +81,11 @@ impl Recovery {
     ///
     /// # Errors
     /// The directory cannot be written.
-    pub fn commit(self) -> Result<(), Vec<Refusal>> {
+    pub fn commit(mut self) -> Result<(), Vec<Refusal>> {
+        let lost = self.voters.iter().filter(|one| one.state == VoterState::Gone);
+        let lost = Vec::from_iter(lost.map(|one| BrokerId(one.node)));
+        let image = &mut self.survivor.image;
+        *image = fence_lost_nodes(image, &lost, &self.options.controller);
         Ok(self.survivor.recover(&self.options, controller::now()).map_err(Refusal::from)?)
     }
 }

@@ -10,7 +10,9 @@ use crate::metadata::image::{GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION, TRA
 use crate::metadata::record::BrokerId;
 use crate::metadata::snapshot::Snapshot;
 use crate::metadata::{Image, Record};
-use crate::quorum::partitions::ELR_VERSION;
+use crate::quorum::draft::Draft;
+use crate::quorum::partitions::{Departure, ELR_VERSION, remove_broker};
+use crate::quorum::records::BrokerChange;
 use crate::quorum::settings::ControllerSettings;
 use crate::quorum::voters::VoterSet;
 use crate::quorum::{admin, control, records};
@@ -43,6 +45,22 @@ impl QuorumSnapshot {
     pub fn encode(&self) -> Result<Bytes, String> {
         self.metadata.encode_with(&[control::kraft_version(), control::voters(&self.voters)])
     }
+}
+
+/// A survivor's metadata with the brokers of the lost voters fenced. With a session they would stay
+/// in their ISRs while the survivor's restarting broker leaves, and it could never lead again.
+///
+/// # Panics
+///
+/// If the records contradict the metadata.
+#[must_use]
+pub fn fence_lost_nodes(image: &Image, lost: &[BrokerId], settings: &ControllerSettings) -> Image {
+    let mut draft = Draft::new(settings, image.clone());
+    for broker in lost.iter().filter_map(|id| image.broker(*id)).filter(|it| !it.is_fenced) {
+        remove_broker(&mut draft, broker.id, Departure::Clean);
+        draft.write(records::change_broker(broker, BrokerChange::Fence));
+    }
+    draft.finish().expect("registered brokers can be fenced").image
 }
 
 /// The metadata with which a quorum begins.

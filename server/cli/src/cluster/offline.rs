@@ -97,8 +97,8 @@ impl Grown {
 impl fmt::Display for Grown {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Grown { node_id, topics, voters, controller, .. } = self;
-        let cluster = Escaped(&self.cluster_id);
-        writeln!(f, "Node {node_id} is the founder of cluster {cluster}, with {topics} topics.")?;
+        let (cluster, topics) = (Escaped(&self.cluster_id), output::counted(*topics, "topic"));
+        writeln!(f, "Node {node_id} is the founder of cluster {cluster}, with {topics}.")?;
         match voters.len() {
             1 => writeln!(
                 f,
@@ -190,10 +190,11 @@ impl Survey {
 impl fmt::Display for Survey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Survey { epoch, end_offset, topics, brokers, .. } = self;
+        let topics = output::counted(*topics, "topic");
         let time = self.last_record.as_deref().unwrap_or("an unknown time");
         writeln!(
             f,
-            "{} has the metadata up to offset {end_offset} and epoch {epoch}: {topics} topics and \
+            "{} has the metadata up to offset {end_offset} and epoch {epoch}: {topics} and \
              the brokers {brokers:?}. Its last record is from {time}.\n",
             Escaped(&self.directory)
         )?;

@@ -20,7 +20,7 @@ fn a_survivor_founds_a_new_quorum_with_the_topics() {
 
     let unconfirmed = cluster.run(3, &ask);
     refused(&unconfirmed, 1, &["add --yes"]);
-    for words in ["1 topics and the brokers [1, 2, 3]", "silent or wiped", "will be lost"] {
+    for words in ["1 topic and the brokers [1, 2, 3]", "silent or wiped", "will be lost"] {
         assert!(text(&unconfirmed.stdout).contains(words), "{}", text(&unconfirmed.stdout));
     }
     assert!(printed(cluster.run(3, &recover)).contains("remove `quorum`"));
