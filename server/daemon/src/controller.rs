@@ -112,12 +112,18 @@ impl Controller {
         &self.home
     }
 
-    /// Gives `settings` the cluster's id, for which an unformatted node waits. Returns `false` if
-    /// a stop is requested first.
+    /// Gives `settings` the cluster's id. Returns `false` if a stop is requested first.
+    ///
+    /// Unless its broker has data to recover meanwhile, the node first waits for a leader: the
+    /// preallocation of new journals would delay the syncs of the first election.
     pub(crate) fn identify(&self, settings: &mut Settings, stop: &Stop) -> Result<bool, Refusal> {
+        let has_started = self.home.meta.as_ref().is_some_and(|meta| meta.has_started);
+        if stop.is_requested() || !(has_started || self.wait_for_leader(stop)?) {
+            return Ok(false);
+        }
         if let Some(meta) = &self.home.meta {
             settings.cluster_id = Some(meta.cluster_id.clone());
-            return Ok(!stop.is_requested());
+            return Ok(true);
         }
         let handle = self.running.handle();
         let Some(id) = self.wait(stop, || handle.cluster_id())? else { return Ok(false) };

@@ -21,6 +21,8 @@ pub struct Formatted {
     pub id: [u8; 16],
     /// Its `node.id`.
     pub node_id: i32,
+    /// Whether a broker has started in it.
+    pub has_started: bool,
     /// Whether it is the directory with the metadata, which decides for the others.
     pub has_metadata: bool,
     /// Whether it belongs to a node of a cluster, and not to a single node.
@@ -65,6 +67,7 @@ impl Formatted {
             cluster_id: meta.cluster_id.clone(),
             id: meta.directory_id,
             node_id: meta.node_id,
+            has_started: meta.settled > 0,
             has_metadata: meta.has_metadata(),
             is_in_cluster: meta.is_in_cluster(),
         }
