@@ -135,6 +135,7 @@ def run_faults(report: Report, options: Options, chosen: argparse.Namespace) -> 
 
 def run_power(report: Report, options: Options, chosen: argparse.Namespace) -> None:
     power.run(report, options, chosen.rounds)
+    power.run_planted(report, options)
 
 
 def run_scenarios(report: Report, options: Options, chosen: argparse.Namespace) -> None:

@@ -3,10 +3,11 @@
 import contextlib
 import itertools
 import random
+import socket
 import threading
 
 from . import checks
-from .admin import NotYet, ask, describe_quorum, eventually, partitions, require
+from .admin import NotYet, ask, connect, describe_quorum, eventually, partitions, require
 from .client import LEDGER, Client
 from .launch import Cluster
 from .nodes import Node
@@ -36,11 +37,12 @@ class TopicChanges(Client):
         self.changing = threading.Lock()
 
     def step(self) -> None:
-        with self.changing:
-            if brokers := [node for node in self.cluster.brokers if node.is_running]:
-                self.change(self.chance.choice(brokers))
+        if brokers := [node for node in self.cluster.brokers if node.is_running]:
+            broker = self.chance.choice(brokers)
+            with self.changing, connect(broker, seconds=CHANGE_S) as connection:
+                self.change(broker, connection)
 
-    def change(self, broker: Node) -> None:
+    def change(self, broker: Node, over: socket.socket) -> None:
         value: int | None = next(self.values)
         if len(self.live) < LIVE_TOPICS:
             topic, send = f"{PREFIX}{len(self.permitted)}", self.create
@@ -51,7 +53,7 @@ class TopicChanges(Client):
                 value, send = None, self.delete
         self.permitted[topic].add(value)
         try:
-            code = send(broker, topic, value)
+            code = send(broker, over, topic, value)
             require(code == 0, f"{broker} responds with error {code}")
         except NotYet as why:
             self.settings["logger"].warning("%s may have become %s: %s", topic, value, why)
@@ -61,22 +63,22 @@ class TopicChanges(Client):
             self.live.append(topic)
         self.progress += 1
 
-    def create(self, broker: Node, topic: str, value: int | None) -> int:
+    def create(self, broker: Node, over: socket.socket, topic: str, value: int | None) -> int:
         fields = {
             "name": topic, "num_partitions": 1, "replication_factor": self.replication_factor,
             "assignments": [], "configs": [{"name": CONFIG, "value": str(value)}]}
-        response = ask(broker, "CreateTopics", 7, seconds=CHANGE_S, topics=[fields],
+        response = ask(broker, "CreateTopics", 7, over=over, topics=[fields],
                        timeout_ms=CHANGE_S * 1000)
         return int(response.topics[0].error_code)
 
-    def alter(self, broker: Node, topic: str, value: int | None) -> int:
+    def alter(self, broker: Node, over: socket.socket, topic: str, value: int | None) -> int:
         configs = [{"name": CONFIG, "config_operation": SET, "value": str(value)}]
-        response = ask(broker, "IncrementalAlterConfigs", 1, seconds=CHANGE_S, resources=[
+        response = ask(broker, "IncrementalAlterConfigs", 1, over=over, resources=[
             {"resource_type": TOPIC, "resource_name": topic, "configs": configs}])
         return int(response.responses[0].error_code)
 
-    def delete(self, broker: Node, topic: str, _: int | None) -> int:
-        response = ask(broker, "DeleteTopics", 5, seconds=CHANGE_S, topic_names=[topic],
+    def delete(self, broker: Node, over: socket.socket, topic: str, _: int | None) -> int:
+        response = ask(broker, "DeleteTopics", 5, over=over, topic_names=[topic],
                        timeout_ms=CHANGE_S * 1000)
         return int(response.responses[0].error_code)
 

@@ -79,14 +79,19 @@ def wipe(stage: Stage, node: Node) -> None:
 
 
 def damage(stage: Stage, node: Node) -> None:
-    """The node goes on as a voter if it can do without the byte, and else asks to be added."""
+    """The node must notice, and ask to be added. Only an unfinished file is merely removed."""
     stage.loss, former = checks.MINORITY_DAMAGE_LOSS, stage.admin.identities()[node.id]
     stage.chance.choice((node.kill, node.stop))()
-    stage.note(f"damaged {voters.damage_byte(node, stage.chance)}")
-    stage.expect_errors(node, *voters.DAMAGE)
+    path, position = voters.damage_byte(node, stage.chance)
+    damaged = path.read_bytes()
+    stage.note(f"damaged byte {position} of {path.name}")
+    stage.expect_errors(node, voters.DAMAGE)
     restart(stage, node)
     if voters.is_replaced(stage, node):
         voters.rejoin(stage, node, former)
+    else:
+        is_kept = path.exists() and path.read_bytes()[position] == damaged[position]
+        assert not is_kept, f"{node} votes with damage in byte {position} of {path}"
 
 
 def kill_all(stage: Stage, _: Node) -> None:

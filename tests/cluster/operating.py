@@ -238,6 +238,7 @@ def truncation(stage: Stage) -> None:
         assert "was truncated to offset 3" in follow.errors.read_text()
     finally:
         follow.close()
+    stage.expect_unclean_election("lossy")
     stage.expect_errors(first, "lossy-0.*below its high watermark")
     first.start()
 

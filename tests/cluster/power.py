@@ -6,6 +6,7 @@ under a real ext4. After a cut the disk has all flushed writes, and the others w
 
 import contextlib
 import functools
+import os
 import random
 import shutil
 import signal
@@ -13,7 +14,7 @@ import struct
 import subprocess
 import time
 import uuid
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from protocol import Unsupported
@@ -23,7 +24,6 @@ from . import checks, machine
 from .admin import require, until
 from .client import LEDGER
 from .launch import ARRANGEMENTS, Cluster
-from .metadata import MetadataLog
 from .nodes import LAUNCHED, Node
 from .operating import corelog
 from .stage import Options, Stage
@@ -32,7 +32,7 @@ from .workload import Ledger
 
 DISK_BYTES = 8 << 30
 SECTOR = 512
-# An entry of the recording (dm-log-writes) has a sector with these fields, and then its bytes.
+# After the recording's first sector, each entry has one with these fields, and then its bytes.
 ENTRY = struct.Struct("<QQQ")
 FLUSH, DISCARD = 1, 4
 RECORDER = [
@@ -50,28 +50,28 @@ BOOT_ID = "/proc/sys/kernel/random/boot_id"
 RESUMED = "resumes the epoch of its previous run"
 # So that some cuts meet a snapshot of the quorum or of a broker.
 SNAPSHOTS = {"metadata.log.max.record.bytes.between.snapshots": 16 << 10}
-PLANTED_ROUNDS = 5
+FREEZE_TRIES = 200
 
 # A position on the disk, and the bytes for it.
 Write = tuple[int, memoryview]
 
 
-def writes(recording: memoryview) -> tuple[list[Write], list[Write]]:
-    """The writes before the last flush, and those after it."""
+def writes(entries: memoryview) -> tuple[list[Write], list[Write], int]:
+    """The writes before the last flush, those after it, and the end of that flush's entry."""
     flushed: list[Write] = []
     cached: list[Write] = []
-    at = SECTOR
-    while at + SECTOR <= len(recording):
-        sector, sectors, flags = ENTRY.unpack_from(recording, at)
+    at = flushed_end = 0
+    while at + SECTOR <= len(entries):
+        sector, sectors, flags = ENTRY.unpack_from(entries, at)
         start, at = at + SECTOR, at + SECTOR * (1 if flags & DISCARD else 1 + sectors)
-        if at > len(recording):
+        if at > len(entries):
             break
         if flags & FLUSH:
             flushed += cached
-            cached = []
-        else:
-            cached.append((sector * SECTOR, recording[start:at]))
-    return flushed, cached
+            cached, flushed_end = [], at
+        elif start < at:
+            cached.append((sector * SECTOR, entries[start:at]))
+    return flushed, cached, flushed_end
 
 
 def survivors(cached: Sequence[Write], chance: random.Random) -> Iterator[Write]:
@@ -89,6 +89,8 @@ class RecordedDisk:
         self.directory, self.point = directory, directory / "disk"
         self.durable, self.export = directory / "durable.img", directory / "export"
         self.recorder: subprocess.Popen[bytes] | None = None
+        # A planted fault: a cut loses the entries from this position on, flushed or not.
+        self.lies_from: int | None = None
         self.point.mkdir(parents=True)
         with open(self.durable, "wb") as file:
             file.truncate(DISK_BYTES)
@@ -111,11 +113,28 @@ class RecordedDisk:
         until(is_exported, pause_s=0.02)
         machine.run("mount", "-o", "loop,noinit_itable", self.export, self.point)
 
-    def cut(self, nodes: Sequence[Node]) -> None:
-        """No write ends any more. The nodes die before their writes fail."""
+    def entries(self, start: int = 0) -> memoryview:
+        with open(self.directory / "writes.log", "rb") as recording:
+            recording.seek(SECTOR + start)
+            return memoryview(recording.read())
+
+    def freeze(self, chance: random.Random) -> None:
+        """Stops the disk, if possible at a moment when it has writes that are not flushed."""
         assert self.recorder is not None
-        self.recorder.send_signal(signal.SIGSTOP)
-        time.sleep(PAUSE_S)
+        start, wanted = 0, chance.randint(1, 3)
+        for _ in range(FREEZE_TRIES):
+            self.recorder.send_signal(signal.SIGCONT)
+            time.sleep(chance.uniform(0, 0.004))
+            self.recorder.send_signal(signal.SIGSTOP)
+            os.waitid(os.P_PID, self.recorder.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+            _, cached, flushed_end = writes(self.entries(start))
+            start += flushed_end
+            if len(cached) >= wanted:
+                return
+
+    def cut(self, nodes: Sequence[Node]) -> None:
+        """The nodes die before their writes to the frozen disk fail."""
+        assert self.recorder is not None
         try:
             for node in nodes:
                 node.send(signal.SIGKILL)
@@ -127,7 +146,7 @@ class RecordedDisk:
 
     def restore(self, chance: random.Random) -> int:
         """Returns the number of writes that had not been flushed."""
-        flushed, cached = writes(memoryview((self.directory / "writes.log").read_bytes()))
+        flushed, cached, _ = writes(self.entries()[:self.lies_from])
         with open(self.durable, "r+b") as image:
             for position, data in (*flushed, *survivors(cached, chance)):
                 image.seek(position)
@@ -178,10 +197,11 @@ def cut_power(stage: Stage) -> None:
     cluster, workload = stage.cluster, stage.workload
     assert isinstance(cluster, PoweredCluster) and cluster.disk is not None
     stage.loss = checks.LATE_SYNC_LOSS
-    log = MetadataLog(stage.admin)
-    with recovering_cleanly(stage, log):
+    with recovering_cleanly(stage):
         workload.ledger.pause_s = BUSY_PAUSE_S
         time.sleep(stage.chance.uniform(*LOAD_S))
+        cluster.disk.freeze(stage.chance)
+        time.sleep(PAUSE_S)
         cluster.disk.cut(cluster.nodes)
         workload.ledger.pause_s = Ledger.pause_s
         unflushed = cluster.disk.restore(stage.chance)
@@ -197,28 +217,51 @@ def cut_power(stage: Stage) -> None:
     stage.check_logs()
 
 
-def acknowledge_early(stage: Stage) -> None:
-    """With `write.caching` the brokers acknowledge before the sync, and a round must notice."""
+def late_syncs(stage: Stage) -> str:
+    """The disk confirms flushes that it has not done. Topic changes stop, to leave one loss."""
+    cluster, changes = stage.cluster, stage.workload.changes
+    assert isinstance(cluster, PoweredCluster) and cluster.disk is not None and changes is not None
+    changes.over.set()
+    changes.join()
+    cluster.disk.lies_from = len(cluster.disk.entries())
+    stage.workload.ledger.await_progress()
+    return checks.LATE_SYNC_LOSS
+
+
+def write_caching(stage: Stage) -> str:
+    """After a crash, a broker with such a topic cannot claim to have all its records."""
     corelog(stage, f"topic alter {LEDGER} --config write.caching=true")
     stage.workload.await_progress()
+    return checks.UNCLEAN_ELECTIONS
+
+
+def fail(plant: Callable[[Stage], str], stage: Stage) -> None:
+    """A round must find the anomaly that `plant` returns."""
+    expected = plant(stage)
     try:
-        for _ in range(PLANTED_ROUNDS):
-            cut_power(stage)
+        cut_power(stage)
     except checks.Anomaly as anomaly:
-        if anomaly.after(stage.loss).name != checks.LATE_SYNC_LOSS:
+        if anomaly.after(stage.loss).name != expected:
             raise
-        stage.note(f"as expected: {anomaly}")
+        stage.note(f"as planted: {anomaly}")
         stage.close(keeps_files=stage.options.keeps_files)
     else:
-        raise AssertionError(f"{PLANTED_ROUNDS} power cuts have lost no cached record")
+        raise AssertionError(f"the round has not found {expected}")
+
+
+def powered(report: Report, options: Options, name: str, is_light: bool) -> Stage:
+    return Stage(report, options, name, is_light=is_light, make=PoweredCluster, is_isolated=False,
+                 controller_settings=SNAPSHOTS, **ARRANGEMENTS["combined"])
 
 
 def run(report: Report, options: Options, rounds: int) -> None:
-    powered = functools.partial(
-        Stage, report, options, make=PoweredCluster, is_isolated=False,
-        controller_settings=SNAPSHOTS, **ARRANGEMENTS["combined"])
-    with powered("power", is_light=not options.is_long) as stage:
+    with powered(report, options, "power", is_light=not options.is_long) as stage:
         for number in range(1, rounds + 1):
             stage.test(f"round-{number}", cut_power, is_checked=False)
-    with powered("power/planted", is_light=True) as stage:
-        stage.test("write-caching", acknowledge_early, is_checked=False)
+
+
+def run_planted(report: Report, options: Options) -> None:
+    with powered(report, options, "power/planted", is_light=True) as stage:
+        for plant in (late_syncs, write_caching):
+            stage.test(plant.__name__.replace("_", "-"), functools.partial(fail, plant),
+                       is_checked=False)

@@ -189,6 +189,7 @@ def forced_election(stage: Stage) -> None:
     """kafka-leader-election elects a stale replica of a topic that allows no unclean election."""
     topic, first, second = "forced", stage.cluster.broker(1), stage.cluster.broker(2)
     log = MetadataLog(stage.admin)
+    stage.expect_unclean_election(topic)
     stage.admin.create(topic, [(1, 2)])
     send_all(stage, topic, range(3))
     second.stop()

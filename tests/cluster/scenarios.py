@@ -124,6 +124,9 @@ def lone_leader(stage: Stage) -> None:
     follower.stop()
     stage.admin.await_partitions(topic, lambda one: one.isr == {1})
     send_all(stage, topic, range(3, 8))
+    if not isinstance(leader, CorelogBroker):
+        # A killed Java broker cannot claim to have all its records.
+        stage.expect_unclean_election(topic)
     leader.kill()
     follower.start()
     stage.admin.await_partitions(topic, lambda one: one.leader != 1)
@@ -154,6 +157,7 @@ def unclean_election(stage: Stage) -> None:
         assert counted_unclean_elections(stage) > 0, "no metric counts the unclean election"
     # The new leader refuses records until it has told the controller that it has recovered.
     until(lambda: require(send(stage, "unclean", range(100, 101)) == [0], "no record is accepted"))
+    stage.expect_unclean_election("unclean")
     stage.expect_errors(first, "unclean-0.*below its high watermark")
     first.start()
     expect_numbers(stage, "unclean", [0, 1, 2, 100])

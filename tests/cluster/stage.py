@@ -133,6 +133,10 @@ class Stage:
         """Lets the node log these errors during the current test."""
         self.expected.setdefault(node, []).extend(patterns)
 
+    def expect_unclean_election(self, topic: str) -> None:
+        for node in self.cluster.controllers:
+            self.expect_errors(node, f"unclean election of .* {topic}-0")
+
     def check(self) -> None:
         for node in self.cluster.nodes:
             node.check_running()

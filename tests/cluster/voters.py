@@ -6,6 +6,7 @@ import re
 import shlex
 import subprocess
 from collections.abc import Iterator
+from pathlib import Path
 
 from . import checks
 from .admin import PATIENCE_S, require, until
@@ -16,8 +17,7 @@ from .stage import Stage
 ADD_VOTER = re.compile("`corelog (cluster add-voter [^`]*)`")
 UNCLEAN_METRIC = "kafka_controller_controllerstats_uncleanleaderelections_total"
 # The error of a node that finds its quorum directory damaged.
-DAMAGE = ("quorum.*damaged", "damaged.*quorum")
-TAIL_BYTES = 64
+DAMAGE = "quorum directory .* is damaged"
 
 
 def standby(stage: Stage) -> Node:
@@ -44,21 +44,16 @@ def rejoin(stage: Stage, node: Node, former: object) -> None:
     assert stage.admin.identities()[node.id] != former, f"{node} votes as its former self"
 
 
-def damage_byte(node: Node, chance: random.Random) -> str:
-    """Changes a byte of the stopped node's quorum directory, often near the end of a file."""
-    paths = [path for path in sorted((node.data / "quorum").rglob("*")) if path.is_file()]
-    files = {path: size for path in paths
-             if path.name != "lock" and (size := len(path.read_bytes().rstrip(b"\0")))}
-    assert files, f"{node} has no files in quorum/"
-    path = chance.choice(list(files))
-    size = files[path]
-    position = chance.randrange(max(0, size - TAIL_BYTES) if chance.random() < 0.3 else 0, size)
-    with open(path, "r+b") as file:
-        file.seek(position)
-        changed = file.read(1)[0] ^ chance.randrange(1, 256)
-        file.seek(position)
-        file.write(bytes([changed]))
-    return f"byte {position} of {size} in {path.relative_to(node.data)}"
+def damage_byte(node: Node, chance: random.Random) -> tuple[Path, int]:
+    """Changes a byte in the stopped node's quorum directory, but no zero: most space is unused."""
+    files = sorted(path for path in (node.data / "quorum").iterdir() if path.stat().st_size)
+    newest = max(files, key=lambda path: path.stat().st_mtime)
+    path = chance.choice((newest, chance.choice(files)))
+    data = bytearray(path.read_bytes())
+    position = chance.choice([at for at, byte in enumerate(data) if byte])
+    data[position] ^= chance.randrange(1, 256)
+    path.write_bytes(data)
+    return path, position
 
 
 def is_replaced(stage: Stage, node: Node) -> bool:
@@ -82,9 +77,9 @@ def counted_unclean_elections(stage: Stage) -> float:
 
 
 @contextlib.contextmanager
-def recovering_cleanly(stage: Stage, log: MetadataLog | None = None) -> Iterator[None]:
+def recovering_cleanly(stage: Stage) -> Iterator[None]:
     """Afterwards the voters are the same and have caught up, and no election was unclean."""
-    log = log or MetadataLog(stage.admin)
+    log = MetadataLog(stage.admin)
     identities, processes = stage.admin.identities(), [one.process for one in stage.cluster.nodes]
     counted = counted_unclean_elections(stage)
     yield
