@@ -177,12 +177,17 @@ pub(super) struct View {
     pub(super) is_corelog: bool,
     pub(super) cluster_id: Option<String>,
     pub(super) leader: Option<i32>,
-    /// Their addresses. Empty on a Corelog controller that has not joined a quorum.
+    /// Their addresses. A Corelog controller that has not joined a quorum names its leader at most.
     pub(super) voters: BTreeMap<i32, String>,
     pub(super) defaults: Option<Configs>,
 }
 
 impl View {
+    /// Whether this controller, which should be a voter with this id, has not joined the quorum.
+    pub(super) fn lacks_log(&self, id: i32) -> bool {
+        self.is_corelog && !self.voters.contains_key(&id)
+    }
+
     pub(super) fn take(controller: &mut Connection) -> Result<View, Failure> {
         let is_corelog =
             controller.serves(CORELOG_QUORUM_KEY) || controller.supports(CORELOG_VERSION);

@@ -314,13 +314,17 @@ impl Control {
         address.zip(self.view_of(address)?.as_ref().ok())
     }
 
-    /// The voters with their addresses: from the leader, else from any controller, else from the
+    /// The voters with their addresses: from the leader, else from any voter, else from the
     /// brokers' settings.
     pub(super) fn voters(&self) -> BTreeMap<i32, Option<String>> {
         if let Some(quorum) = &self.quorum {
             return quorum.voters.iter().map(|voter| (voter.id, voter.address.clone())).collect();
         }
-        if let Some(view) = self.views().find(|view| !view.voters.is_empty()) {
+        let of_voter = self.controllers.iter().find_map(|(address, controller)| {
+            let view = controller.view.as_ref().ok()?;
+            (view.voters.len() > 1 || view.voters.values().eq([address])).then_some(view)
+        });
+        if let Some(view) = of_voter {
             return view.voters.iter().map(|(id, at)| (*id, Some(at.clone()))).collect();
         }
         self.controllers.iter().filter_map(|(at, one)| Some((one.id?, Some(at.clone())))).collect()

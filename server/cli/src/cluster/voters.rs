@@ -269,7 +269,7 @@ fn check_replaced(
 ) -> Result<(), Failure> {
     let node = voter.id;
     let evidence = match view {
-        Ok(view) if view.is_corelog && !view.voters.contains_key(&node) => return Ok(()),
+        Ok(view) if view.lacks_log(node) => return Ok(()),
         Ok(view) if view.is_corelog => format!("the node at {address} has the quorum's log"),
         _ if newcomer(quorum, node).is_some() => return Ok(()),
         Ok(_) => format!("the node at {address} does not fetch with a new directory"),

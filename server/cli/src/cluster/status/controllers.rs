@@ -42,7 +42,7 @@ fn no_leader(survey: &Survey) -> Finding {
     let (mut running, mut missing) = (0, Vec::new());
     for (id, address) in &voters {
         match control.view_of(address.as_ref()) {
-            Some(Ok(view)) if view.is_corelog && view.voters.is_empty() => {
+            Some(Ok(view)) if view.lacks_log(*id) => {
                 missing.push(format!("node {id} runs without the quorum's log"));
             }
             Some(Ok(_)) => running += 1,
@@ -99,7 +99,7 @@ fn of_voter(survey: &Survey, voter: &Replica) -> Option<Finding> {
         None => format!("voter {id} has been silent since the last election"),
     };
     Some(match survey.control.view_of(voter.address.as_ref()) {
-        Some(Ok(view)) if view.is_corelog && !view.voters.contains_key(&id) => Finding::fault(
+        Some(Ok(view)) if view.lacks_log(id) => Finding::fault(
             "voter_wiped",
             format!("node {id} runs, but has lost the quorum's log and cannot vote"),
             format!("run {add}"),

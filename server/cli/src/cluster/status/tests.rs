@@ -30,7 +30,7 @@ fn silence(survey: &mut Survey, view: Result<View, String>) {
 }
 
 fn empty() -> Result<View, String> {
-    Ok(View { is_corelog: true, ..View::default() })
+    Ok(View { is_corelog: true, voters: [(2, "c2:1".to_owned())].into(), ..View::default() })
 }
 
 fn lose_leader(survey: &mut Survey, down: &[i32]) {
@@ -57,8 +57,8 @@ fn a_healthy_cluster_has_no_findings() {
 #[test]
 fn faults_of_the_quorum_have_remedies() {
     fn one_down_one_wiped(survey: &mut Survey) {
-        lose_leader(survey, &[1]);
-        *survey.view_mut(3) = empty();
+        lose_leader(survey, &[2]);
+        *survey.view_mut(1) = empty();
     }
     fn cut_off(survey: &mut Survey) {
         let view = survey.view_mut(3).clone();
@@ -67,7 +67,7 @@ fn faults_of_the_quorum_have_remedies() {
     let cases: [Case; 9] = [
         (|s| lose_leader(s, &[2, 3]), "no_majority", "1 of 3 voters can vote (node 2: down;"),
         (|s| lose_leader(s, &[1, 2, 3]), "no_majority", "0 of 3 voters"),
-        (one_down_one_wiped, "no_majority", "node 3 runs without the quorum's log"),
+        (one_down_one_wiped, "no_majority", "node 1 runs without the quorum's log"),
         (|s| lose_leader(s, &[1]), "no_controller", "an election"),
         (|s| s.control.source_failure = Some(String::new()), "broker_cut_off", "may be old"),
         (|s| s.quorum_mut().voters[1].state = State::Lagging, "voter_lagging", "voter 2 is"),
