@@ -14,7 +14,7 @@ use serde::Serialize;
 use super::configs::{self, Kind, Operation};
 use super::moves::plan::{Goal, elections};
 use super::nodes::{self, BULK};
-use super::quorum::majority;
+use super::quorum::{Quorum, majority};
 use super::reassignments::elect_preferred;
 use super::survey::Survey;
 use super::{NodeArguments, ids, print_verdict, some_partitions};
@@ -64,7 +64,7 @@ pub(super) fn drain(NodeArguments { node, client }: &NodeArguments) -> Result<Ex
     }
     let (mut least, mut deadline) = (usize::MAX, Instant::now());
     loop {
-        let drained = Drained::new(&cluster.retrying(Survey::complete)?, *node);
+        let drained = Drained::new(&cluster.retrying(confirmed_survey)?, *node);
         let pending = counted(drained.pending, "leadership");
         if drained.pending == 0 {
             return print_verdict(client.output, &drained, drained.safe_to_stop);
@@ -79,6 +79,14 @@ pub(super) fn drain(NodeArguments { node, client }: &NodeArguments) -> Result<Ex
         progress::set(format_args!("node {node} has {pending} to hand over"));
         thread::sleep(PAUSE);
     }
+}
+
+/// A voter that has stopped a moment ago must not count towards a majority.
+fn confirmed_survey(cluster: &mut Cluster) -> Result<Survey, Failure> {
+    let quorum = Quorum::confirmed(&mut nodes::open(cluster.any()?.address())?)?;
+    let mut survey = Survey::complete(cluster)?;
+    survey.control.quorum = Some(quorum);
+    Ok(survey)
 }
 
 fn check(survey: &Survey, node: i32) -> Result<(), Failure> {
@@ -157,12 +165,14 @@ impl Drained {
     fn new(survey: &Survey, node: i32) -> Drained {
         let mut found = Drained { node, quorum_survives: true, ..Drained::default() };
         let drained = survey.drained();
+        // A broker that has just stopped is still in its ISRs.
+        let running: BTreeSet<i32> = survey.reports().map(|(id, ..)| id).collect();
         let is_successor = |id: &i32| *id != node && !drained.contains(id);
         for (topic, partition) in survey.partitions().filter(|(_, one)| one.in_sync.contains(&node))
         {
             let name = || format!("{}-{}", topic.name, partition.index);
-            let others = || partition.in_sync.iter().filter(|id| **id != node);
-            let others = || others().filter(|id| !partition.offline.contains(id));
+            let others =
+                || partition.in_sync.iter().filter(|id| **id != node && running.contains(id));
             if partition.leader == Some(node) && others().any(is_successor) {
                 found.pending += 1;
             } else if partition.leader == Some(node) {
@@ -270,11 +280,12 @@ mod tests {
 
     #[test]
     fn each_danger_of_a_stop_is_named() {
-        let changes: [(Change, &str); 5] = [
+        let changes: [(Change, &str); 6] = [
             (|_| {}, "it is safe to stop"),
             (|survey| survey.partition_mut().in_sync = vec![1, 3], "it is safe to stop"),
             (|survey| survey.add_topic("u", &[&[2]]), "1 partition (u-0) would be offline"),
             (|survey| survey.partition_mut().in_sync = vec![1, 2], "(t-0) would fall below"),
+            (|survey| survey.broker_mut(3).report = Err(String::new()), "would fall below"),
             (|survey| survey.quorum_mut().voters[2].state = State::Silent, "lose its majority"),
         ];
         for (change, words) in changes {

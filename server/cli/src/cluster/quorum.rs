@@ -1,5 +1,8 @@
 //! The quorum as its leader describes it.
 
+use std::thread;
+use std::time::{Duration, Instant};
+
 use corelog_wire::messages::describe_quorum::{
     DescribeQuorumRequest, DescribeQuorumResponse, PartitionRequest, ReplicaState, TopicRequest,
 };
@@ -11,9 +14,10 @@ use crate::client::{Connection, address};
 use crate::failure::{Failure, check};
 
 /// A healthy follower is heard several times in this many milliseconds.
-pub(super) const SILENT_MS: i64 = 3_000;
+const SILENT_MS: i64 = 3_000;
 /// A follower that has not reached the leader's log end for so long lags.
 const LAGGING_MS: i64 = 5_000;
+const PAUSE: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Debug, Default, Serialize)]
 pub(super) struct Quorum {
@@ -72,6 +76,30 @@ impl Quorum {
             partitions: vec![PartitionRequest { partition_index: 0 }],
         }];
         Quorum::new(node.call(&DescribeQuorumRequest { topics })?)
+    }
+
+    /// The same, where a voter is silent unless the leader hears from it from now on. A recent
+    /// contact proves nothing: the node may have stopped since, and even have lost its disk.
+    pub(super) fn confirmed(node: &mut Connection) -> Result<Quorum, Failure> {
+        let first = Quorum::describe(node)?;
+        let deadline = Instant::now() + Duration::from_millis(SILENT_MS.unsigned_abs());
+        loop {
+            let mut quorum = Quorum::describe(node)?;
+            if quorum.epoch != first.epoch {
+                return Err(Failure::NoQuorum("the leader keeps changing".to_owned()));
+            }
+            let (elapsed, has_times) = (quorum.now.saturating_sub(first.now), quorum.now >= 0);
+            for voter in quorum.voters.iter_mut().filter(|voter| voter.state != State::Leader) {
+                if has_times && voter.last_contact_ms_ago.is_none_or(|ago| ago >= elapsed) {
+                    voter.state = State::Silent;
+                }
+            }
+            let has_silent = quorum.voters.iter().any(|voter| voter.state == State::Silent);
+            if !has_silent || Instant::now() > deadline {
+                return Ok(quorum);
+            }
+            thread::sleep(PAUSE);
+        }
     }
 
     fn new(response: DescribeQuorumResponse) -> Result<Quorum, Failure> {

@@ -7,6 +7,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::add_raft_voter::{AddRaftVoterRequest, Listener};
 use corelog_wire::messages::remove_raft_voter::RemoveRaftVoterRequest;
@@ -14,7 +15,7 @@ use corelog_wire::uuid::Uuid;
 use serde::Serialize;
 
 use super::nodes::{self, BULK, View, symptom};
-use super::quorum::{Quorum, Replica, SILENT_MS, State, majority};
+use super::quorum::{Quorum, Replica, State, majority};
 use super::{NodeArguments, ids};
 use crate::client::{Connection, address, is_transient};
 use crate::failure::{Failure, check};
@@ -115,7 +116,7 @@ impl Route {
 
     /// A controller that does not lead adds the other voters to the route, the leader in front.
     fn describe(&mut self, node: &mut Connection) -> Result<Quorum, Failure> {
-        let failure = match Quorum::describe(node) {
+        let failure = match Quorum::confirmed(node) {
             Err(failure) if is_transient(&failure, true) => failure,
             done => return done,
         };
@@ -155,10 +156,10 @@ impl Addition<'_> {
     /// Returns the ids of the voters.
     fn attempt(&mut self, leader: &mut Connection, quorum: Quorum) -> Result<Vec<i32>, Failure> {
         let (node, address) = (self.node, address(self.host, self.port.into()));
-        check_dynamic::<AddRaftVoterRequest>(leader)?;
+        check_dynamic(leader)?;
         let mut voters: Vec<i32> = quorum.voters.iter().map(|voter| voter.id).collect();
         if let Some(voter) = quorum.voter(node) {
-            if is_alive(leader, &quorum, voter)? {
+            if voter.state != State::Silent {
                 return match &voter.address {
                     Some(known) if *known != address => Err(Failure::Declined(format!(
                         "node {node} is a running voter at {known}; to replace it, run `corelog \
@@ -175,6 +176,11 @@ impl Addition<'_> {
             ));
             self.change = Change::Replaced;
             remove_identity(leader, voter)?;
+        } else if nodes::open(&address).is_ok_and(|listener| nodes::is_broker(&listener)) {
+            return Err(Failure::Declined(format!(
+                "{address} is a broker's listener; give the address of the node's controller \
+                 listener, which it has if process.roles includes controller"
+            )));
         } else {
             voters.push(node);
             voters.sort_unstable();
@@ -216,37 +222,14 @@ fn view_at(address: &str) -> Result<View, Failure> {
 }
 
 /// A single node does not serve the requests that change voters.
-fn check_dynamic<R: corelog_wire::api::Request>(leader: &Connection) -> Result<(), Failure> {
-    match leader.serves(R::API as i16) {
+fn check_dynamic(leader: &Connection) -> Result<(), Failure> {
+    match leader.serves(ApiKey::AddRaftVoter as i16) {
         true => Ok(()),
         false => Err(Failure::Declined(format!(
-            "{} does not serve {}, so its voters cannot change; a single node first becomes a \
-             cluster with `corelog cluster grow`",
+            "{} does not serve AddRaftVoter; a single node first becomes a cluster with `corelog \
+             cluster grow`",
             leader.address(),
-            R::API,
         ))),
-    }
-}
-
-/// Whether the leader hears from a voter from now on. Its last contact alone proves nothing: a
-/// node can lose its disk and restart within a second.
-fn is_alive(leader: &mut Connection, first: &Quorum, voter: &Replica) -> Result<bool, Failure> {
-    let deadline = Instant::now() + Duration::from_millis(SILENT_MS.unsigned_abs());
-    loop {
-        let quorum = Quorum::describe(leader)?;
-        let same = quorum.voter(voter.id).filter(|one| one.directory_id == voter.directory_id);
-        let (Some(same), true) = (same, quorum.epoch == first.epoch) else {
-            return Err(Failure::NoQuorum("the quorum is changing".to_owned()));
-        };
-        let elapsed = quorum.now.saturating_sub(first.now);
-        if same.state == State::Leader || same.last_contact_ms_ago.is_some_and(|ago| ago < elapsed)
-        {
-            return Ok(true);
-        }
-        if Instant::now() > deadline {
-            return Ok(false);
-        }
-        thread::sleep(PAUSE);
     }
 }
 
@@ -306,12 +289,7 @@ pub(super) fn run_remove(arguments: &VoterArguments) -> Result<(), Failure> {
 /// Returns whether the node was a voter, and the remaining ones.
 pub(super) fn remove(route: &mut Route, node: i32) -> Result<(bool, Vec<i32>), Failure> {
     let mut was_voter = false;
-    let voters = route.attempt(|leader, mut quorum| {
-        if quorum.voter(node).is_some() && check_removal(&quorum, node).is_err() {
-            // A new leader has not heard from its followers yet.
-            thread::sleep(Duration::from_secs(1));
-            quorum = Quorum::describe(leader)?;
-        }
+    let voters = route.attempt(|leader, quorum| {
         if let Some(voter) = quorum.voter(node) {
             check_removal(&quorum, node)?;
             was_voter = true;

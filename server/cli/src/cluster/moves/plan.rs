@@ -142,8 +142,8 @@ impl Plan {
     pub(super) fn warnings(&self, survey: &Survey, goal: Goal<'_>) -> Vec<String> {
         let mut warnings = Vec::new();
         let skipped = unavailable(survey, goal);
-        if goal == Goal::Balance && !skipped.is_empty() {
-            warnings.push(format!("{}; such a broker keeps its replicas", skipped.join(", ")));
+        if !skipped.is_empty() && (goal == Goal::Balance || !self.moves.is_empty()) {
+            warnings.push(format!("{}; such a broker gets no replicas", skipped.join(", ")));
         }
         if !self.leaderless.is_empty() {
             let partitions = some_partitions(&self.leaderless);

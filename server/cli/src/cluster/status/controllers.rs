@@ -51,10 +51,17 @@ fn no_leader(survey: &Survey) -> Finding {
         }
     }
     if voters.is_empty() {
-        let failures = control.controllers.iter().map(|(address, one)| match &one.view {
-            Ok(_) => format!("{address} has not joined a quorum"),
-            Err(why) => why.clone(),
-        });
+        if let Some((address, _)) = control.controllers.iter().find(|(_, one)| one.view.is_ok()) {
+            return Finding::fault(
+                "no_majority",
+                format!(
+                    "no majority is known: the controller at {address} has not joined a quorum"
+                ),
+                "start the other voters, since a new cluster needs all of them; its log names the \
+                 missing ones",
+            );
+        }
+        let failures = control.controllers.values().filter_map(|one| one.view.clone().err());
         missing.extend(failures.chain(control.source_failure.clone()));
     }
     if running >= majority(voters.len()) {

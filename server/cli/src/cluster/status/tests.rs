@@ -64,7 +64,13 @@ fn faults_of_the_quorum_have_remedies() {
         let view = survey.view_mut(3).clone();
         silence(survey, view);
     }
-    let cases: [Case; 9] = [
+    fn unformed(survey: &mut Survey) {
+        lose_leader(survey, &[2, 3]);
+        *survey.view_mut(1) = Ok(View::default());
+        survey.control.controllers.values_mut().for_each(|controller| controller.id = None);
+    }
+    let cases: [Case; 10] = [
+        (unformed, "no_majority", "c1:1 has not joined a quorum"),
         (|s| lose_leader(s, &[2, 3]), "no_majority", "1 of 3 voters can vote (node 2: down;"),
         (|s| lose_leader(s, &[1, 2, 3]), "no_majority", "0 of 3 voters"),
         (one_down_one_wiped, "no_majority", "node 1 runs without the quorum's log"),
