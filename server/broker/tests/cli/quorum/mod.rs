@@ -4,5 +4,7 @@ mod dev;
 mod format;
 mod forming;
 mod growth;
+mod moving;
 mod nodes;
+mod operating;
 mod recover;
