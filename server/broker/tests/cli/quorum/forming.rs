@@ -186,3 +186,28 @@ fn a_voter_that_cannot_start_says_why() {
     let single = ["start", "--set", "controller.quorum.voters="];
     refused(&cluster.run(3, &single), 1, &["the settings are a single node's"]);
 }
+
+#[test]
+fn a_failed_controller_ends_its_process_unless_that_has_a_broker() {
+    let cluster = Cluster::new();
+    let more = format!("{}\nmetadata.log.max.record.bytes.between.snapshots=1", cluster.servers(2));
+    let break_disk = |node| {
+        let data = cluster.data(node);
+        fs::rename(data.join("quorum"), data.join("gone")).expect("it is ours");
+    };
+    cluster.configure(1, "controller", &more);
+    printed(cluster.format(1, &["--standalone"]));
+    let [mut controller] = cluster.start([1]);
+    break_disk(1);
+    controller.logged_after("ERROR the quorum directory has an I/O error");
+    assert_eq!(controller.terminate().0.code(), Some(1));
+
+    cluster.configure(2, "broker,controller", &more);
+    printed(cluster.format(2, &["--standalone"]));
+    let [mut combined] = cluster.start([2]);
+    create(&combined, "t", 1);
+    break_disk(2);
+    combined.logged_after("the controller has stopped, and the broker goes on");
+    printed(combined.feed(&["produce", "t"], b"more\n"));
+    assert!(combined.terminate().0.success());
+}

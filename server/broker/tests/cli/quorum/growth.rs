@@ -31,7 +31,7 @@ fn check_grown(broker: &BrokerProcess) {
 }
 
 fn check_clean(log: &str) {
-    assert!(!log.contains("unclean election") && !log.contains("truncat"), "{log}");
+    assert!(!log.contains("unclean") && !log.contains("truncat"), "{log}");
 }
 
 #[test]
