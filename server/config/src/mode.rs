@@ -8,6 +8,7 @@ use super::cluster;
 use super::cluster_settings::{CLUSTER, CLUSTER_DEFAULTS, CONTROLLER};
 use super::controller::QUORUM_DIRECTORY;
 use super::form;
+use super::listener;
 use super::notice::{Detail, Notice};
 use super::origin::Origin;
 use super::roles::{self, CLUSTER_WIDE, ROLES, SERVERS, VOTERS};
@@ -131,6 +132,7 @@ fn decide(settings: &Settings, intent: Intent) -> Choice {
         }
         Owner::Cluster => Choice::Cluster,
         _ if !is_combined || intent == Intent::Voter => Choice::Cluster,
+        _ if !has_others && lists_another_server(settings) => Choice::Single(Some(JOIN.to_owned())),
         _ if !has_others => Choice::Single(None),
         Owner::Nobody => Choice::Cluster,
         Owner::SingleNode(_) if has_several_voters => Choice::Cluster,
@@ -140,6 +142,20 @@ fn decide(settings: &Settings, intent: Intent) -> Choice {
         }
     }
 }
+
+/// Whether a bootstrap server seems not to be this node, as it is in Kafka's stock file.
+fn lists_another_server(settings: &Settings) -> bool {
+    let own = ["listeners", "advertised.listeners"].map(|name| listener::specs(settings, name));
+    let own = || own.iter().flatten().map(|spec| &spec.address);
+    cluster::bootstrap_servers(settings).iter().any(|server| {
+        let is_local = matches!(&*server.host, "localhost" | "127.0.0.1" | "::1");
+        own().all(|one| one.port != server.port)
+            || (!is_local && own().all(|one| one.host != server.host))
+    })
+}
+
+const JOIN: &str = ", since only one controller is listed; to join its cluster, list several, or \
+                    format an empty directory with --no-initial-controllers";
 
 const GROW: &str = "to found a cluster with its data, stop it and run `corelog cluster grow` with \
                     these settings";

@@ -102,8 +102,9 @@ impl fmt::Display for Grown {
         match voters.len() {
             1 => writeln!(
                 f,
-                "1. Start it. It is the only voter, at {controller}.\n2. Start other nodes with \
-                 empty directories. Each controller logs the command that makes it a voter."
+                "1. Start it. It is the only voter, at {controller}.\n2. Format other nodes with \
+                 `corelog format --cluster-id {cluster} --no-initial-controllers`, and start \
+                 them. Each controller logs the command that makes it a voter."
             )?,
             _ => writeln!(
                 f,

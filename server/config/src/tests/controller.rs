@@ -84,6 +84,18 @@ fn settings_and_directories_choose_the_kind_of_node() {
 }
 
 #[test]
+fn a_single_node_that_lists_another_server_says_how_to_join_it() {
+    let table = [("localhost:9093", false), ("a:9093", false), ("b:9093", true), ("a:1", true)];
+    for (server, warns) in table {
+        let found = properties(&format!(
+            "{NODE}advertised.listeners=a:9092\ncontroller.quorum.bootstrap.servers={server}"
+        ));
+        let has_warning = found.notices.iter().any(|one| one.why.contains("--no-initial"));
+        assert_eq!((kind(&found), has_warning), ("single", warns), "{server}");
+    }
+}
+
+#[test]
 fn controller_listeners_are_advertised_as_in_kafka() {
     let alone = "process.roles=controller\nnode.id=1\nlisteners=CONTROLLER://:9093\n";
     let two = "controller.listener.names=b,a\nlisteners=A://h:1,B://0.0.0.0:2";
