@@ -209,7 +209,7 @@ fn drop_removed_from_elr(built: &mut Built, state: &PartitionState<'_>) {
     *elr = (kept != state.eligible_leaders).then_some(kept);
 }
 
-/// The builder computes the ELR before its election. With a minimum of 1 the elected replica commits
+/// The builder computes the ELR before its election. With a minimum of 1 the new leader commits
 /// records at once, which the other eligible ones lack.
 fn empty_elr_at_minimum(built: &mut Built, state: &PartitionState<'_>, min_isr: usize) {
     let Some(change) = &mut built.change.replicas else { return };
