@@ -194,6 +194,10 @@ impl Addition<'_> {
             (Err(failure), Some(observer)) if failure.has_code(ErrorCode::InvalidRequest) => {
                 self.add(leader, &quorum, observer.directory_id)
             }
+            (Err(failure), None) if failure.has_code(ErrorCode::InvalidRequest) => {
+                let hint = format!("check that node {node} runs, and that this is its address");
+                Err(Failure::Declined(format!("{failure}; {hint}")))
+            }
             (result, _) => result,
         };
         match result {

@@ -82,8 +82,8 @@ fn no_majority(evidence: String) -> Finding {
     Finding::fault(
         "no_majority",
         format!("the quorum has no majority: {evidence}; {EFFECT}"),
-        "start the missing voters; if they are lost for good, run `corelog cluster recover` on \
-         a survivor",
+        "start the missing voters; if they are lost for good, `corelog cluster recover` restarts a \
+         Corelog quorum from a survivor",
     )
 }
 
@@ -146,8 +146,8 @@ fn non_voters(survey: &Survey, quorum: &Quorum) -> Vec<Finding> {
         let (problem, remedy) = match survey.brokers.contains_key(&id) {
             true => ("is a controller but no voter", format!("to make it one, run {add}")),
             false => (
-                "follows the metadata log, but is neither a broker nor a voter",
-                format!("if it is a controller, run {add}"),
+                "has just fetched the metadata log, but is neither a broker nor a voter",
+                format!("if it is a controller that should vote, run {add}"),
             ),
         };
         Finding::note("not_a_voter", format!("node {id} {problem}"), remedy)
