@@ -10,12 +10,14 @@
 //! - `types`, `codec`: openraft's types, and their bytes on disk and on the wire
 //! - [`store`]: the quorum directory
 //! - `message`, `network`: the requests between controllers, and their sender
+//! - [`inspect`]: a view of those requests, for the simulator
 //! - [`node`]: one running controller
 //! - [`host`]: a node on tokio
 
 mod codec;
 pub mod error;
 pub mod host;
+pub mod inspect;
 mod message;
 mod network;
 pub mod node;

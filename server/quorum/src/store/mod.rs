@@ -4,6 +4,7 @@
 //! - `create`, `load`: a new directory; the check of an existing one
 //! - `space`, `writer`: preallocation; the ordered writes
 //! - `handle`, `raft`: the open store; openraft's view of it
+//! - `summary`: a view of a loaded directory, for the simulator
 //! - `survivor`: recovery after a majority is lost
 
 mod create;
@@ -13,6 +14,7 @@ mod load;
 mod raft;
 mod sector;
 mod space;
+mod summary;
 mod survivor;
 #[cfg(test)]
 mod tests;
@@ -24,4 +26,5 @@ pub(crate) use files::Standing;
 pub(crate) use handle::{Store, first_snapshot};
 pub use load::{Contents, LoadError, load};
 pub(crate) use raft::{Applied, RaftLog, StateMachine};
+pub use summary::{Members, Summary};
 pub use survivor::{Replayed, recover, replay};

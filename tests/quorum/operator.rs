@@ -1,0 +1,148 @@
+//! An operator who replaces lost voters, and changes the voters and the drained node.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use corelog_core::metadata::Command;
+use corelog_core::metadata::command::{AlterConfigs, Alteration, Configured, Mode};
+use corelog_core::metadata::record::DirectoryId;
+use corelog_core::quorum::request::{Request, VoterChange};
+use corelog_core::quorum::settings::DRAINED_NODES;
+use corelog_core::quorum::voters::{Voter, VoterId};
+
+use crate::client::{ADMIN_HOST, Session};
+use crate::machine::node_id;
+use crate::plan::{Plan, Start};
+use crate::runtime::{sleep, spawn};
+use crate::world::{Host, World, world};
+
+/// The state that the operator works towards.
+pub(crate) struct Intent {
+    pub(crate) voters: BTreeSet<Host>,
+    pub(crate) drained: Option<Host>,
+    /// The intact voters whose removal has been requested, and so may happen at any later time.
+    pub(crate) removed: BTreeSet<VoterId>,
+    /// The directories that faults may still destroy.
+    pub(crate) losses: u32,
+    pub(crate) is_busy: bool,
+}
+
+impl Intent {
+    pub(crate) fn new(plan: &Plan) -> Intent {
+        let (voters, removed) = ((1..=plan.voters).collect(), BTreeSet::new());
+        Intent { voters, drained: None, removed, losses: 2, is_busy: false }
+    }
+}
+
+#[derive(Debug)]
+pub(crate) enum Task {
+    /// Deletes the directory of a node that is in another quorum.
+    Wipe(Host),
+    Add(Host),
+    Remove(VoterId),
+    Drain(Option<Host>),
+}
+
+impl World {
+    pub(crate) fn start_operator(&mut self) {
+        spawn(self.new_process(ADMIN_HOST), operate());
+    }
+
+    /// Deletes the quorum directory, or the whole disk.
+    pub(crate) fn wipe(&mut self, host: Host, is_whole: bool) {
+        self.kill(host);
+        self.note("wipe", &[host.into(), is_whole.into()], &());
+        let (is_formatted, down_us) = (self.plan.start != Start::Unformatted, self.some_units(3));
+        let machine = self.machine(host);
+        (machine.directory, machine.is_damaged, machine.recovers) = (None, false, None);
+        if is_whole {
+            (machine.meta, machine.needs_format) = (None, is_formatted);
+        }
+        self.start_after(host, down_us);
+    }
+
+    /// Whether a node is in a quorum that is not the cluster's, or whose seed nobody has.
+    fn is_stray(&mut self, host: Host) -> bool {
+        let Some(own) = self.stored(host).filter(|_| self.machines[&host].recovers.is_none())
+        else {
+            return false;
+        };
+        let all = Vec::from_iter(self.plan.hosts().flat_map(|host| self.stored(host)));
+        let quorum = self.audit.quorum.or(own.quorum);
+        let Some(seeded) = all.iter().find(|it| it.quorum == quorum && it.snapshot.is_some())
+        else {
+            return own.quorum.is_some() && self.audit.quorum.is_none();
+        };
+        let known = self.machines[&host].node.as_ref().and_then(|node| node.client().cluster_id());
+        own.quorum.is_some_and(|own| Some(own) != quorum)
+            || known.is_some() && known != seeded.cluster_id
+    }
+
+    pub(crate) fn next_task(&mut self) -> Option<Task> {
+        if self.audit.may_have_strays
+            && let Some(host) = self.plan.hosts().find(|host| self.is_stray(*host))
+        {
+            return Some(Task::Wipe(host));
+        }
+        let history = self.audit.history().filter(|_| self.audit.quorum != self.audit.retired)?;
+        let voters = || history.voters.iter().map(|voter| voter.id);
+        let host_of = |id: VoterId| id.node.0 as Host;
+        let is_missing = |host: &&Host| voters().all(|id| host_of(id) != **host);
+        let is_unwanted = |id: &VoterId| !self.intent.voters.contains(&host_of(*id));
+        let drained = history.image().broker_configs(None).get(DRAINED_NODES).cloned();
+        let is_drained = drained == self.intent.drained.map(|host| host.to_string());
+        (voters().find(|id| !self.is_intact(*id)).map(Task::Remove))
+            .or(self.intent.voters.iter().find(is_missing).copied().map(Task::Add))
+            .or(voters().find(is_unwanted).map(Task::Remove))
+            .or((!is_drained).then_some(Task::Drain(self.intent.drained)))
+    }
+
+    /// Begins the next task, and returns its request if it has one.
+    fn begin_task(&mut self) -> Option<Request> {
+        let task = self.next_task()?;
+        self.note("operator", &[ADMIN_HOST.into()], &task);
+        let timeout_ms = self.rng.pick(&[1, 30, 30, 30]) * self.plan.unit / 10_000;
+        let change = match task {
+            Task::Wipe(host) => {
+                self.wipe(host, self.audit.retired.is_none());
+                return None;
+            }
+            Task::Add(host) => {
+                let id = VoterId { node: node_id(host), directory: DirectoryId([0; 16]) };
+                let id = self.identity(host).filter(|_| self.rng.one_in(2)).unwrap_or(id);
+                VoterChange::Add(Voter {
+                    id,
+                    endpoints: vec![("CONTROLLER".into(), self.address(host))],
+                })
+            }
+            Task::Remove(id) => {
+                self.intent.removed.insert(id);
+                VoterChange::Remove(id)
+            }
+            Task::Drain(host) => return self.drain(host),
+        };
+        Some(Request::ChangeVoters(change, timeout_ms))
+    }
+
+    fn drain(&self, host: Option<Host>) -> Option<Request> {
+        let from = self.audit.history()?.image().broker_configs(None);
+        let mut to = BTreeMap::clone(&from);
+        to.remove(DRAINED_NODES);
+        to.extend(host.map(|host| (DRAINED_NODES.to_owned(), host.to_string())));
+        let alterations = vec![Alteration { of: Configured::Broker(None), from, to: Arc::new(to) }];
+        let command = AlterConfigs { alterations, mode: Mode::Apply, max_groups: 0 };
+        Some(Request::Admin(Command::AlterConfigs(command)))
+    }
+}
+
+async fn operate() {
+    let mut session = Session::default();
+    loop {
+        sleep(world(|w| w.rng.within(w.plan.unit / 10..=w.plan.unit / 2))).await;
+        if let Some(request) = world(World::begin_task) {
+            world(|w| w.intent.is_busy = true);
+            drop(session.call(request, 4).await);
+            world(|w| w.intent.is_busy = false);
+        }
+    }
+}
