@@ -173,7 +173,7 @@ pub enum VoterChange {
 /// The leader of the quorum, as one node knows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leader {
-    /// The highest epoch that the node knows.
+    /// The highest epoch that the node knows to have had a leader.
     pub epoch: LeaderEpoch,
     /// The leader of that epoch. A node names itself only while it is the active controller.
     pub voter: Option<Voter>,

@@ -362,7 +362,10 @@ impl<P: Platform> Shared<P> {
     /// The leader to name to brokers, in an epoch of at least `floor`.
     pub(super) fn other_leader(&self, view: View, floor: LeaderEpoch) -> Leader {
         let voter = view.leader.filter(|id| *id != self.id()).and_then(|id| self.member(id));
-        let mut leader = Leader { epoch: epoch_of(view.term), voter };
+        // A campaign may end without a leader, and a broker never returns to an earlier epoch.
+        let logged = self.store.last().map_or(0, |last| last.leader_id.term);
+        let term = if view.leader.is_some() { view.term } else { logged };
+        let mut leader = Leader { epoch: epoch_of(term), voter };
         if leader.voter.is_none()
             && let Some(hint) = self.volatile().hint.clone().filter(|it| it.epoch >= leader.epoch)
         {

@@ -1,7 +1,12 @@
 //! Forming, restarts and failover, with their times.
 
+use corelog_core::quorum::io::ConnectionId;
+
 use super::cluster::{now_ms, simulate, sleep};
 use super::options;
+use crate::message::{Envelope, Message, Rpc};
+use crate::store::{Summary, load};
+use crate::types::{NodeId, Vote, term_of};
 
 #[test]
 fn a_quorum_forms_at_once_when_its_last_voter_starts() {
@@ -105,13 +110,33 @@ fn false_evidence_on_one_follower_causes_no_election() {
         let (leader, [follower, _]) = cluster.formed().await;
         cluster.world().firewalled.insert(follower);
         for connection in 0..2_000 {
-            cluster.node(follower).disconnected(corelog_core::quorum::io::ConnectionId(connection));
+            cluster.node(follower).disconnected(ConnectionId(connection));
         }
         sleep(20).await;
         cluster.world().firewalled.clear();
         sleep(3_000).await;
         assert_eq!(cluster.world().leaderships.len(), 1);
         assert_eq!(cluster.status(follower).await.leader.voter.unwrap().id.node.0, leader);
+    });
+}
+
+#[test]
+fn brokers_are_not_told_the_epoch_of_a_campaign_without_a_winner() {
+    simulate(async |cluster| {
+        let (leader, [follower, _]) = cluster.formed().await;
+        let epoch = cluster.status(leader).await.leader.epoch;
+        let stored = async || load(&cluster.disk(follower)).await.unwrap().summary();
+        let Summary { cluster_id, quorum, .. } = stored().await;
+        let [from, to] = [leader, follower].map(|node| NodeId(cluster.node(node).id()));
+        let envelope =
+            Envelope { cluster_id: cluster_id.unwrap(), quorum: quorum.unwrap(), from, to };
+        let transfer = Rpc::Transfer(Vote::new_committed(term_of(epoch), from), to, None);
+        cluster.world().silent.insert(follower);
+        let frame = Message::Raft(envelope, transfer).frame(0);
+        cluster.node(follower).receive(ConnectionId(u64::MAX), frame).await;
+        sleep(3_000).await;
+        assert_eq!(stored().await.vote, Some((term_of(epoch) + 1, to.0)));
+        assert_eq!(cluster.status(follower).await.leader.epoch, epoch);
     });
 }
 

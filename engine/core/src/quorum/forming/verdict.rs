@@ -134,7 +134,9 @@ fn as_outsider(own: &NodeStatus, peers: &[Peer<'_>], verdict: &mut Verdict) {
 
 /// If a majority is reachable and nobody knows a leader, the voter with the longest log campaigns.
 fn as_member(own: &NodeStatus, member: &Member, peers: &[Peer<'_>], verdict: &mut Verdict) {
-    if let Some(leader) = leader(peers).filter(|(leader, _)| leader.epoch >= member.epoch) {
+    // A removed voter may have campaigned, and no leader will ever hear of that epoch.
+    let is_current = |leader: &Member| leader.epoch >= member.epoch || !has_voter(leader, own);
+    if let Some(leader) = leader(peers).filter(|(leader, _)| is_current(leader)) {
         return follow(own, leader, verdict);
     }
     let mut statuses: Vec<&NodeStatus> = peers.iter().map(|peer| peer.1).collect();
