@@ -88,8 +88,10 @@ pub(super) struct State {
     pub(super) end: u64,
     /// The number after that of the last segment.
     pub(super) segments: u64,
+    /// The position after the last torn commit that a start has found.
+    pub(super) torn_end: u64,
 }
-fields!(State: standing, vote, purged, snapshot, start, end, segments);
+fields!(State: standing, vote, purged, snapshot, start, end, segments, torn_end);
 
 /// The name of a snapshot and of its mark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -79,15 +79,21 @@ impl Store {
         disk: Arc<dyn Disk>,
         contents: Contents,
     ) -> io::Result<(Arc<Store>, Boxed<io::Result<()>>)> {
-        let Contents { identity, state, log, snapshot, seed, leftovers } = contents;
+        let Contents { identity, mut state, log, snapshot, seed, leftovers } = contents;
         let space = Arc::new(Space::new(disk.clone(), &identity, state.segments, log.end));
+        if log.written_end > log.end.max(state.torn_end) {
+            // If this process is killed, the next one may read blank sectors that are not durable.
+            state.torn_end = log.written_end;
+            disk.overwrite(STATE, 0, state.file(space.sealer)).await?;
+        }
         // The last writes of a killed process may be in the page cache only, and must be durable
         // before they are acknowledged. A torn commit becomes blank again.
         let unsynced = log.last.filter(|_| log.end > state.end);
         let start = unsynced.as_ref().map_or(log.end, |(start, _)| *start);
         let last = unsynced.map(|(_, records)| space.sealer.commit(start, &records));
         let tail =
-            [last.unwrap_or_default(), space.sealer.blank(log.end..log.written_end)].concat();
+            [last.unwrap_or_default(), space.sealer.blank(log.end..log.end.max(state.torn_end))]
+                .concat();
         let state_write = disk.overwrite(STATE, 0, state.file(space.sealer));
         let (tail_written, state_written) =
             join(space.write(start, tail.into()), state_write).await;

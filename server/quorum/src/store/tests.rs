@@ -13,6 +13,7 @@ use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::{AsyncRuntime, EntryPayload, StorageError};
 use openraft_rt_sim::SimRuntime;
 
+use super::files::segment_name;
 use super::sector::SECTOR;
 use super::*;
 use crate::codec::seal;
@@ -170,6 +171,26 @@ fn a_crash_at_any_write_leaves_the_state_before_or_after_it_and_the_store_contin
             assert_eq!(on_disk(disk.state().files.clone()), in_memory(&store));
         });
     }
+}
+
+#[test]
+fn a_start_erases_a_torn_commit_again_since_the_previous_start_may_not_have_synced() {
+    run(async {
+        let (disk, store) = created().await;
+        let first = segment_name(0);
+        let blank = disk.state().files[&first].clone();
+        store.append([entry(1, 0, 2_200)]);
+        store.flush().await.unwrap();
+        let mut torn = disk.state().files.clone();
+        torn.insert(first, blank);
+        let disk = MemoryDisk::of(torn);
+        for start in 0..2 {
+            disk.state().history = Some(Vec::new());
+            assert_eq!(open(&disk).await.last(), None);
+            let history = disk.state().history.take().unwrap();
+            assert!(history.iter().any(|(name, _)| *name == segment_name(1)), "start {start}");
+        }
+    });
 }
 
 #[test]
