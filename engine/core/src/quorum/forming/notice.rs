@@ -39,6 +39,8 @@ pub enum FormingNotice {
     NotVoter(Asked, Address),
     /// This node is no voter of the quorum, which has no leader.
     NotVoterWithoutLeader,
+    /// This node has joined a quorum whose metadata no responding node has.
+    NoMetadata,
     /// The quorum has no leader, so many voters, and these do not respond.
     NoMajority(usize, Vec<Asked>),
 }
@@ -50,9 +52,12 @@ impl FormingNotice {
         use FormingNotice::*;
         match self {
             WaitingForVoter(..) | WaitingForFounder(_) | NoQuorum(_) => Severity::Info,
-            VoterLost(_) | Lost | NotVoter(..) | NotVoterWithoutLeader | NoMajority(..) => {
-                Severity::Warning
-            }
+            VoterLost(_)
+            | Lost
+            | NotVoter(..)
+            | NotVoterWithoutLeader
+            | NoMetadata
+            | NoMajority(..) => Severity::Warning,
             WrongNode(..) | OtherVoters(..) | OtherCluster(..) | OtherQuorum(_) | OnlyJoins(_)
             | SeveralSeeds(_) => Severity::Error,
         }
@@ -69,6 +74,7 @@ impl FormingNotice {
                 | NoQuorum(_)
                 | Lost
                 | NotVoterWithoutLeader
+                | NoMetadata
                 | NoMajority(..)
         )
     }
@@ -113,6 +119,10 @@ impl FormingNotice {
                 "this node is not a voter of the controller quorum, and cannot become one while \
                  the quorum has no leader. Start a majority of its voters. {RECOVER}"
             ),
+            NoMetadata => "this node has joined a controller quorum, but no node that responds \
+                 has its metadata. Start the other voters. If the cluster is new and the node that \
+                 formed it has lost its disk, start all nodes with empty data directories"
+                .to_owned(),
             NoMajority(voters, missing) => format!(
                 "the controller quorum has no leader: it needs {} of its {voters} voters, and is \
                  waiting for {}. {RECOVER}",

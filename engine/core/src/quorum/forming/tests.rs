@@ -165,6 +165,7 @@ fn the_voter_with_the_longest_log_campaigns_once_a_majority_has_no_leader() {
     let alone = NoMajority(3, vec![asked(2), asked(3)]);
     let foreign = member(2, |member| member.quorum = QuorumId([2; 16]));
     let without_1 = member(3, |m| (m.leader, m.voters) = (Some(voter(3)), vec![voter(3)]));
+    let joined = |node| member(node, |member| member.voters.clear());
     let campaigned = member(1, |member| member.epoch = LeaderEpoch(6));
     let rows = [
         (idle(1), vec![idle(2)], true, vec![]),
@@ -180,6 +181,8 @@ fn the_voter_with_the_longest_log_campaigns_once_a_majority_has_no_leader() {
         (idle(1), vec![foreign], false, vec![OtherQuorum(asked(2)), alone]),
         (campaigned, vec![without_1.clone()], false, vec![NotVoter(asked(1), address(3))]),
         (idle(1), vec![without_1], false, vec![NotVoter(asked(1), address(3))]),
+        (joined(2), vec![wiped(1), fresh(3)], false, vec![NoMetadata]),
+        (joined(2), vec![idle(1)], false, vec![]),
         (ahead(4), vec![idle(1), idle(2)], false, vec![NotVoterWithoutLeader]),
     ];
     for (row, (own, peers, campaigns, notices)) in rows.into_iter().enumerate() {

@@ -148,6 +148,8 @@ fn as_member(own: &NodeStatus, member: &Member, peers: &[Peer<'_>], verdict: &mu
     if !has_voter(member, own) {
         if !member.voters.is_empty() {
             verdict.notices.push(FormingNotice::NotVoterWithoutLeader);
+        } else if members.clone().all(|(_, member)| member.voters.is_empty()) {
+            verdict.notices.push(FormingNotice::NoMetadata);
         }
         return;
     }
