@@ -181,6 +181,9 @@ impl Leadership {
         self.observers.wake_all(cx);
         if !std::mem::replace(&mut self.is_active, true) {
             cx.notice(ControllerNotice::Active(self.pipeline.epoch()));
+            // The previous leader may have handed over to be removed, and would get the leadership
+            // back before the operator has repeated that request here.
+            self.watch_drain(drain_interval_ms(cx.settings), cx);
             for queued in std::mem::take(&mut self.queue) {
                 self.dispatch(queued, cx);
             }
@@ -190,7 +193,7 @@ impl Leadership {
         {
             self.execute(queued, cx);
         }
-        self.watch_drain(cx);
+        self.watch_drain(0, cx);
         true
     }
 

@@ -83,12 +83,12 @@ impl Leadership {
         }
     }
 
-    /// Begins the hand-over once the drain of this node is committed.
-    pub(super) fn watch_drain(&mut self, cx: &Context<'_>) {
+    /// Begins the hand-over so many milliseconds after the drain of this node is committed.
+    pub(super) fn watch_drain(&mut self, delay_ms: u64, cx: &Context<'_>) {
         if !self.tasks.is_scheduled(Task::HandOver)
             && drained_nodes(&cx.node.image).contains(&cx.node.own.id.node)
         {
-            self.tasks.schedule(Task::HandOver, cx.now.instant);
+            self.tasks.schedule(Task::HandOver, cx.now.instant.plus_ms(delay_ms));
         }
     }
 

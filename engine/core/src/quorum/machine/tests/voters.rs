@@ -97,7 +97,9 @@ fn a_drained_leader_keeps_handing_over_to_undrained_voters() {
         let expected = vec![successors.to_vec(); if successors.is_empty() { 0 } else { 2 }];
         assert_eq!(rig.transfers(), expected, "{drained}");
         rig.fail_over();
-        rig.wait(1_000);
+        rig.wait(999);
+        assert!(rig.transfers().is_empty(), "{drained}: it must be able to remove its predecessor");
+        rig.wait(1_001);
         assert_eq!(rig.transfers(), expected, "{drained}, when it is elected again");
         rig.configure(DRAINED_NODES, "9");
         rig.wait(5_000);
