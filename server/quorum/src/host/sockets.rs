@@ -15,6 +15,7 @@ use rustix::net::sockopt;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::oneshot;
+use tokio::time::timeout;
 
 use crate::message::MAX_REPLY_BYTES;
 use crate::platform::{Connection, Exchange, NetworkError, lock};
@@ -43,34 +44,76 @@ fn other(error: impl ToString) -> NetworkError {
     NetworkError::Other(error.to_string())
 }
 
-/// Resolves each name on a thread of its own, one at a time, so a resolver that hangs takes few
-/// threads and delays neither other names nor the disk.
+/// The time for which a lookup is awaited if its name has been resolved before.
+const PATIENCE: Duration = Duration::from_millis(20);
+
+/// The names from which on the results of those that are not being looked up are forgotten.
+const MAX_NAMES: usize = 16_384;
+
+type LookUp = fn(&str) -> io::Result<Vec<SocketAddr>>;
+
+fn look_up(host: &str) -> io::Result<Vec<SocketAddr>> {
+    Ok((host, 0).to_socket_addrs()?.take(MAX_ADDRESSES).collect())
+}
+
 #[derive(Default)]
-pub(super) struct Resolver(Mutex<BTreeMap<Arc<str>, Arc<tokio::sync::Mutex<()>>>>);
+struct Name {
+    /// Held during a lookup.
+    turn: Arc<tokio::sync::Mutex<()>>,
+    /// The last successful result, also if nobody has waited for it.
+    known: Mutex<Option<Vec<SocketAddr>>>,
+}
+
+impl Name {
+    async fn refresh(
+        self: Arc<Self>,
+        host: Arc<str>,
+        look_up: LookUp,
+    ) -> io::Result<Vec<SocketAddr>> {
+        let (turn, (sender, receiver)) = (self.turn.clone().lock_owned().await, oneshot::channel());
+        let resolve = move || {
+            let found = look_up(&host).inspect(|found| *lock(&self.known) = Some(found.clone()));
+            drop((sender.send(found), turn));
+        };
+        std::thread::Builder::new().name("quorum-resolve".into()).spawn(resolve)?;
+        receiver.await.map_err(io::Error::other)?
+    }
+}
+
+/// Resolves each name on a thread of its own, one at a time, so a resolver that hangs takes few
+/// threads and delays neither other names nor the disk. While it is slow or fails, the last result
+/// is used: a request has less time than a name server may take.
+#[derive(Default)]
+pub(super) struct Resolver(Mutex<BTreeMap<Arc<str>, Arc<Name>>>);
 
 impl Resolver {
-    async fn resolve(&self, address: &Address) -> Result<Vec<SocketAddr>, NetworkError> {
+    async fn resolve(&self, address: &Address, look_up: LookUp) -> io::Result<Vec<SocketAddr>> {
         let Address { host, port } = address.clone();
         if let Ok(ip) = host.parse::<IpAddr>() {
             return Ok(vec![SocketAddr::new(ip, port)]);
         }
-        let turn = {
-            let mut turns = lock(&self.0);
-            turns.retain(|_, turn| Arc::strong_count(turn) > 1);
-            turns.entry(host.clone()).or_default().clone()
+        let name = {
+            let mut names = lock(&self.0);
+            if names.len() >= MAX_NAMES {
+                names.retain(|_, name| Arc::strong_count(name) > 1);
+            }
+            names.entry(host.clone()).or_default().clone()
         };
-        let (turn, (sender, receiver)) = (turn.lock_owned().await, oneshot::channel());
-        let resolve = move || {
-            let found = (&*host, port).to_socket_addrs();
-            drop((sender.send(found.map(|all| all.take(MAX_ADDRESSES).collect())), turn));
+        let known = lock(&name.known).clone();
+        let fresh = name.refresh(host, look_up);
+        let mut found = match known {
+            Some(known) => {
+                timeout(PATIENCE, fresh).await.ok().and_then(Result::ok).unwrap_or(known)
+            }
+            None => fresh.await?,
         };
-        std::thread::Builder::new().name("quorum-resolve".into()).spawn(resolve).map_err(other)?;
-        receiver.await.map_err(other)?.map_err(other)
+        found.iter_mut().for_each(|address| address.set_port(port));
+        Ok(found)
     }
 
     /// Tries all addresses of a host at once.
     pub(super) async fn connect(&self, address: &Address) -> Result<Outbound, NetworkError> {
-        let addresses = self.resolve(address).await?;
+        let addresses = self.resolve(address, look_up).await.map_err(other)?;
         let mut attempts: FuturesUnordered<_> = addresses.into_iter().map(connect).collect();
         let (mut is_refused, mut unusable, mut failure) = (false, None, None);
         while let Some(attempt) = attempts.next().await {
@@ -131,5 +174,40 @@ impl Connection for Outbound {
                 _ => other(error),
             })
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Lookups wait while the test holds it.
+    static GATE: Mutex<()> = Mutex::new(());
+
+    fn gated(_: &str) -> io::Result<Vec<SocketAddr>> {
+        drop(lock(&GATE));
+        Ok(vec![([10, 0, 0, 1], 0).into()])
+    }
+
+    #[test]
+    fn the_last_result_serves_while_lookups_are_late_or_fail() {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
+        let (resolver, address) = (Resolver::default(), Address { host: "n1".into(), port: 9 });
+        let resolve = |look_up: LookUp, ms| {
+            let limit = Duration::from_millis(ms);
+            let found = async { timeout(limit, resolver.resolve(&address, look_up)).await };
+            runtime.block_on(found).ok().and_then(Result::ok)
+        };
+        let failing: LookUp = |_| Err(io::Error::other("no name server responds"));
+        let expected = Some(vec![([10, 0, 0, 1], 9).into()]);
+        assert_eq!(resolve(failing, 60_000), None);
+        let gate = lock(&GATE);
+        assert_eq!(resolve(gated, 200), None);
+        drop(gate);
+        // The first of these waits for the abandoned lookup.
+        resolve(failing, 60_000);
+        assert_eq!(resolve(failing, 60_000), expected);
+        let _gate = lock(&GATE);
+        assert_eq!(resolve(gated, 60_000), expected);
     }
 }
