@@ -86,6 +86,7 @@ pub(super) async fn start<P: Platform>(shared: &Arc<Shared<P>>) -> Result<(), Qu
     shared.volatile().campaign = (shared.store.vote().map_or(0, |vote| vote.leader_id.term), None);
     assert!(shared.raft.set(raft.clone()).is_ok(), "a node joins one quorum");
     shared.spawn(watch::leadership(shared.clone(), raft.clone()));
+    shared.spawn(watch::disk(shared.clone()));
     shared.spawn(watch::suspicion(shared.clone(), raft));
     Ok(())
 }

@@ -83,6 +83,8 @@ pub(super) struct Volatile {
     /// The term whose leadership this node has handed over.
     pub(super) resigned: Option<u64>,
     pub(super) is_stopping: bool,
+    /// Whether a write has been waiting for the disk for many election timeouts.
+    pub(super) is_disk_stalled: bool,
     /// Whether another controller has asked for the status since the survey's last step.
     pub(super) was_asked: bool,
     /// The controllers that have asked lately, without being members.
@@ -347,7 +349,8 @@ impl<P: Platform> Shared<P> {
             (voters.collect::<Vec<_>>(), metrics.state == ServerState::Leader)
         });
         let ((voters, is_leader), view) = (known.unwrap_or_default(), self.view());
-        let is_able = !self.volatile().is_stopping && !self.store.is_exhausted();
+        let is_stalled = self.volatile().is_disk_stalled;
+        let is_able = !self.volatile().is_stopping && !is_stalled && !self.store.is_exhausted();
         Member {
             quorum,
             can_campaign: is_able && !is_leader && !voters.is_empty(),

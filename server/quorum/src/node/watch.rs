@@ -1,5 +1,7 @@
-//! Watches the leadership: openraft's state, and the connections of a leader that may have died.
+//! Watches the leadership: openraft's state, the disk, and the connections of a leader that may
+//! have died.
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use openraft::AsyncRuntime;
@@ -15,6 +17,9 @@ use crate::platform::{NetworkError, Platform, within};
 /// The time for which a leader is asked after its connection has ended. A dead process's port can
 /// stay open for some milliseconds.
 const SUSPICION_MS: u64 = 1_000;
+
+/// The election timeouts after which an unfinished write counts as stalled.
+const STALL_TIMEOUTS: u32 = 10;
 
 /// Tells the driver and the survey of each change of the leader, and does a leader's upkeep.
 pub(super) async fn leadership<P: Platform>(shared: Arc<Shared<P>>, raft: Raft<P>) {
@@ -66,6 +71,33 @@ fn upkeep<P: Platform>(shared: &Arc<Shared<P>>) {
             }
             drop(alone);
         });
+    }
+}
+
+/// Hands the leadership over while the disk stalls. Heartbeats need no disk, so the lease would
+/// stay live although nothing can be proposed once the preallocated segments are used up.
+pub(super) async fn disk<P: Platform>(shared: Arc<Shared<P>>) {
+    let interval = millis(shared.timing.election_ms);
+    loop {
+        P::Runtime::sleep(interval).await;
+        let (mut settled, limit) = (pin!(shared.store.settle()), STALL_TIMEOUTS * interval);
+        if within::<P::Runtime, _>(limit, &mut settled).await.is_some() {
+            continue;
+        }
+        tracing::warn!(
+            "a write of the quorum directory has taken more than {} ms. This controller leaves \
+             the leadership to others until it completes. Check the disk",
+            limit.as_millis()
+        );
+        shared.volatile().is_disk_stalled = true;
+        loop {
+            changes::transfer(&shared, &changes::voter_ids(&shared)).await;
+            if within::<P::Runtime, _>(interval, &mut settled).await.is_some() {
+                break;
+            }
+        }
+        shared.volatile().is_disk_stalled = false;
+        tracing::info!("the stalled write of the quorum directory has completed");
     }
 }
 

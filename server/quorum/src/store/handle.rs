@@ -199,6 +199,13 @@ impl Store {
         receiver.await.map_err(|_| io::Error::other("the store has stopped"))
     }
 
+    /// Waits for the writes that have begun, also those of segments.
+    pub(crate) async fn settle(&self) {
+        self.space.settle().await;
+        // The writer's task reports an error.
+        drop(self.flush().await);
+    }
+
     /// Records the end of the log, so that the next start also notices a lost last commit.
     pub(crate) async fn close(&self) -> io::Result<()> {
         self.change(|_| {});

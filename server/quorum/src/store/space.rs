@@ -94,6 +94,11 @@ impl Space {
         self.grow_to(self.promised.load(Relaxed) + sectors + MARGIN_SECTORS).await
     }
 
+    /// Waits for the segment that is being created, if any.
+    pub(super) async fn settle(&self) {
+        drop(self.growing.lock().await);
+    }
+
     /// Creates segments up to a position. Must not be cancelled: a creation that outlived the lock
     /// could replace a segment that is in use.
     pub(super) async fn grow_to(&self, end: u64) -> io::Result<()> {

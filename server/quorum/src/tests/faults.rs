@@ -14,6 +14,22 @@ fn syncs_that_take_longer_than_the_lease_cause_no_election() {
 }
 
 #[test]
+fn a_leader_whose_disk_hangs_hands_over() {
+    simulate(async |cluster| {
+        let (leader, _) = cluster.formed().await;
+        cluster.disk(leader).state().latency_ms = 10_000;
+        sleep(7_000).await;
+        let next = cluster.active_within(200).await;
+        assert_ne!(next, leader);
+        cluster.write(next, 0..10).await;
+        cluster.disk(leader).state().latency_ms = 2;
+        sleep(5_000).await;
+        cluster.expect(leader, 0..10).await;
+        assert_eq!(cluster.world().leaderships.len(), 2);
+    });
+}
+
+#[test]
 fn an_election_succeeds_with_slow_syncs() {
     for latency_ms in [100, 300, 450] {
         simulate(async |cluster| {
