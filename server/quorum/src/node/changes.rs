@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use corelog_core::io::peer::PeerError;
 use corelog_core::metadata::record::DirectoryId;
-use corelog_core::quorum::forming::NodeStatus;
+use corelog_core::quorum::forming::{NodeStatus, Stage};
 use corelog_core::quorum::request::{ControllerError, Refused, VoterChange};
 use corelog_core::quorum::voters::{Voter, VoterId};
 use openraft::errors::{ClientWriteError, RaftError};
@@ -126,6 +126,11 @@ async fn identify<P: Platform>(shared: &Shared<P>, asked: &Voter) -> Result<Vote
     if cluster_id.is_some() && *cluster_id != shared.client.cluster_id() {
         let message = format!("Node {node} at {address} belongs to another cluster.");
         return Err(refused(PeerError::InconsistentClusterId, message));
+    }
+    if matches!(status.stage, Stage::Unformed { has_seed: true, .. }) {
+        return invalid(format!(
+            "Node {node} has the data of a single node, which cannot join an existing quorum."
+        ));
     }
     let accepted = [Some(ANY_DIRECTORY), Some(id.directory), *data_directory];
     if !accepted.contains(&Some(asked.id.directory)) {

@@ -77,6 +77,7 @@ impl<P: Platform> Node<P> {
         shared.spawn_on(Thread::Controller, Driver::new(shared.clone(), proposals).run(inputs));
         shared.spawn(proposer::run(shared.clone(), queue));
         shared.spawn(survey::run(shared.clone()));
+        shared.spawn(survey::report_rivals(shared.clone()));
         Ok(Node(shared))
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use corelog_core::metadata::image::Address;
-use corelog_core::quorum::forming::{Action, Forming, NodeStatus, Step};
+use corelog_core::quorum::forming::{Action, Forming, NodeStatus, Step, rivalry};
 use corelog_core::quorum::request::Leader;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
@@ -14,10 +14,14 @@ use super::shared::{Shared, log, millis};
 use super::{member, moves};
 use crate::error::QuorumError;
 use crate::network::ask_status;
+use crate::options::Options;
 use crate::platform::Platform;
 
 /// The time between two attempts to seed a quorum on a full disk.
 const FULL_DISK_MS: u64 = 5_000;
+
+/// The time between two looks of a leader at the configured controllers.
+const RIVALS_MS: u64 = 60_000;
 
 pub(super) async fn run<P: Platform>(shared: Arc<Shared<P>>) {
     loop {
@@ -27,6 +31,27 @@ pub(super) async fn run<P: Platform>(shared: Arc<Shared<P>>) {
         set_hint(&shared, None);
         while shared.view().leader.is_some() {
             shared.survey.notified().await;
+        }
+    }
+}
+
+/// The other controllers of the settings.
+fn configured(options: &Options) -> Vec<Address> {
+    let others = options.voters.iter().filter(|(id, _)| *id != options.node);
+    others.map(|(_, address)| address).chain(&options.bootstrap).cloned().collect()
+}
+
+/// Logs a second quorum, which no survey finds while each of the two has a leader.
+pub(super) async fn report_rivals<P: Platform>(shared: Arc<Shared<P>>) {
+    loop {
+        P::Runtime::sleep(millis(RIVALS_MS)).await;
+        for address in configured(&shared.options) {
+            if shared.leading_term().is_some()
+                && let Ok(other) = shared.ask(&address).await
+            {
+                let notices = rivalry(&shared.status(), &address, &other);
+                notices.iter().for_each(|notice| log(notice.severity(), notice));
+            }
         }
     }
 }
@@ -53,10 +78,7 @@ async fn ask<P: Platform>(
 
 /// Returns when the node has a leader.
 async fn survey<P: Platform>(shared: &Arc<Shared<P>>) -> Result<(), QuorumError> {
-    let options = &shared.options;
-    let others = options.voters.iter().filter(|(id, _)| *id != options.node);
-    let configured = others.map(|(_, address)| address).chain(&options.bootstrap);
-    let mut forming = Forming::new(shared.instant(), configured.cloned().collect());
+    let mut forming = Forming::new(shared.instant(), configured(&shared.options));
     let mut requests = FuturesUnordered::new();
     while shared.view().leader.is_none() {
         if std::mem::take(&mut shared.volatile().was_asked) {

@@ -1,14 +1,18 @@
 //! Voters that are wiped, added, removed and moved.
 
+use corelog_core::id::Timestamp;
 use corelog_core::io::peer::PeerError;
 use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::DirectoryId;
 use corelog_core::quorum::request::{
     ControllerError, QuorumDescription, Request, Response, VoterChange,
 };
+use corelog_core::quorum::seed::Seed;
 
 use super::cluster::{Cluster, simulate, sleep};
-use super::{address, options, voter};
+use super::{address, empty_format, options, voter};
+use crate::options::Format;
+use crate::store::create;
 
 async fn change(cluster: &Cluster, leader: i32, change: VoterChange) -> Option<ControllerError> {
     cluster.call(leader, Request::ChangeVoters(change, 3_000)).await.err().map(|it| it.error)
@@ -57,6 +61,24 @@ fn a_wiped_voter_waits_and_redirects_until_it_is_replaced() {
             let is_current = progress.end == description.high_watermark;
             assert_eq!(is_current, voter.id.node.0 != other, "{description:?}");
         }
+    });
+}
+
+#[test]
+fn a_node_with_a_single_nodes_seed_is_not_added_and_keeps_it() {
+    simulate(async |cluster| {
+        let (leader, _) = cluster.formed().await;
+        let mut options = options(4);
+        options.voters.push((options.node, address(4)));
+        let seed = Seed::new_cluster(&options.controller, &[], Timestamp(1)).ok();
+        let format = Format { seed, ..empty_format(200) };
+        create(&cluster.disk(4), &options, format, false, 16).await.unwrap();
+        let before = cluster.disk(4).state().files["seed"].clone();
+        cluster.start_with(options).await;
+        sleep(1_000).await;
+        let invalid = Some(ControllerError::Peer(PeerError::InvalidRequest));
+        assert_eq!(change(&cluster, leader, add(4, 4)).await, invalid);
+        assert_eq!(cluster.disk(4).state().files["seed"], before);
     });
 }
 

@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub use notice::{Asked, FormingNotice};
 pub use status::{Member, NodeStatus, QuorumId, Stage};
 use verdict::Responses;
-pub use verdict::{Action, Verdict};
+pub use verdict::{Action, Verdict, rivalry};
 
 use crate::id::Instant;
 use crate::metadata::image::Address;

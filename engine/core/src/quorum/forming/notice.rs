@@ -25,6 +25,8 @@ pub enum FormingNotice {
     OtherCluster(Asked, Arc<str>, Arc<str>),
     /// A node is in another quorum of this cluster.
     OtherQuorum(Asked),
+    /// This node has the metadata of a single node, and another one has a quorum without them.
+    UnusedSeed(Asked),
     /// A listed voter only joins existing quorums.
     OnlyJoins(Asked),
     /// A listed voter has lost its quorum directory.
@@ -59,7 +61,7 @@ impl FormingNotice {
             | NoMetadata
             | NoMajority(..) => Severity::Warning,
             WrongNode(..) | OtherVoters(..) | OtherCluster(..) | OtherQuorum(_) | OnlyJoins(_)
-            | SeveralSeeds(_) => Severity::Error,
+            | UnusedSeed(_) | SeveralSeeds(_) => Severity::Error,
         }
     }
 
@@ -154,8 +156,14 @@ impl FormingNotice {
                 node(asked)
             ),
             OtherQuorum(asked) => format!(
-                "{} is in another quorum of this cluster. After `corelog cluster recover`, stop \
-                 each other former voter, delete its quorum directory, and start it again",
+                "{} is in another quorum of this cluster. After `corelog cluster recover`, or a \
+                 second `corelog format --standalone`, keep one of the two: stop each node of the \
+                 other, delete its quorum directory, and start it again",
+                node(asked)
+            ),
+            UnusedSeed(asked) => format!(
+                "{NOT_FORMED}: this node has the data of a single node, but {} already has a \
+                 quorum with this cluster id. Start the other nodes with empty data directories",
                 node(asked)
             ),
             OnlyJoins(asked) => format!(

@@ -159,6 +159,27 @@ fn a_node_that_finds_a_quorum_forms_no_other() {
 }
 
 #[test]
+fn a_node_with_a_seed_stays_out_of_another_quorum_of_its_cluster() {
+    let other = member(3, |m| (m.leader, m.voters) = (Some(voter(3)), vec![voter(3)]));
+    let notices = vec![FormingNotice::UnusedSeed(asked(3))];
+    let verdict = decide(&of("a", seeded(1)), &[fresh(2), other]);
+    assert_eq!(verdict, Verdict { notices, ..Verdict::default() });
+}
+
+#[test]
+fn a_leader_reports_a_second_quorum_of_its_cluster() {
+    let second = member(4, |member| member.quorum = QuorumId([2; 16]));
+    let rows = [
+        (second, vec![FormingNotice::OtherQuorum(asked(4))]),
+        (idle(4), vec![]),
+        (fresh(4), vec![]),
+    ];
+    for (other, notices) in rows {
+        assert_eq!(rivalry(&led_by(1, 1), &address(4), &other), notices);
+    }
+}
+
+#[test]
 fn the_voter_with_the_longest_log_campaigns_once_a_majority_has_no_leader() {
     use FormingNotice::*;
     let ahead = |node| member(node, |member| member.last_entry = (5, 11));

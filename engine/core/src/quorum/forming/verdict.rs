@@ -47,10 +47,15 @@ pub(super) fn verdict(own: &NodeStatus, addresses: &[Address], responses: &Respo
     let responded = responses.iter().filter_map(|(at, status)| Some((at, status.as_ref().ok()?)));
     let others = responded.filter(|(_, status)| status.voter.id != own.voter.id);
     let peers = without_foreigners(own, others.collect(), &mut verdict.notices);
-    let has_members = peers.iter().any(|(_, status)| status.member().is_some());
+    let members = peers.iter().filter(|(_, status)| status.member().is_some());
+    let members = Vec::from_iter(members.map(|(at, it)| (it.voter.id.node, (*at).clone())));
     match &own.stage {
         Stage::Member(member) => as_member(own, member, &peers, &mut verdict),
-        _ if has_members => as_outsider(own, &peers, &mut verdict),
+        // Joining would drop the seed, and with it the node's topics.
+        Stage::Unformed { has_seed: true, .. } if !members.is_empty() => {
+            verdict.notices.extend(members.into_iter().map(FormingNotice::UnusedSeed));
+        }
+        _ if !members.is_empty() => as_outsider(own, &peers, &mut verdict),
         Stage::Lost => verdict.notices.push(FormingNotice::Lost),
         Stage::Joining => verdict.notices.push(FormingNotice::NoQuorum(addresses.to_vec())),
         Stage::Unformed { voters, .. } => {
@@ -62,6 +67,15 @@ pub(super) fn verdict(own: &NodeStatus, addresses: &[Address], responses: &Respo
     verdict.notices.sort();
     verdict.notices.dedup();
     verdict
+}
+
+/// The notices of a node that has a leader about another one: that it is in another quorum, or in
+/// another cluster.
+#[must_use]
+pub fn rivalry(own: &NodeStatus, at: &Address, other: &NodeStatus) -> Vec<FormingNotice> {
+    let mut notices = Vec::new();
+    without_foreigners(own, vec![(at, other)], &mut notices);
+    notices
 }
 
 /// Leaves out the nodes of other clusters and quorums. Without a cluster id of its own, a node
