@@ -1,39 +1,31 @@
 """The waits of a producer while a node fails or restarts, and while a cluster starts."""
 
 import contextlib
-import functools
+import itertools
 import random
 import signal
+import socket
 import threading
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import Self
 
-from cluster.admin import PATIENCE_S, Admin, ask, partitions, require, until
+from cluster.admin import Admin, NotYet, ask, connect, partitions, require, until
 from cluster.launch import Cluster
 from cluster.nodes import Node
 from cluster.scenarios import produce
-from confluent_kafka import KafkaError, Message, Producer
 
 TOPIC = "failover"
 # Each node leads the partition of its id less one.
 REPLICAS = ((1, 2, 3), (2, 3, 1), (3, 1, 2))
-SEND_EVERY_S = 0.02
+SEND_PAUSE_S, RETRY_S = 0.02, 0.1
+# Short, so that the producer leaves a paused leader before either system has replaced it.
+TIMEOUT_S = 0.5
 # A fault comes at a random phase of the heartbeats, which are up to 2 s apart.
 BEFORE_S = (1.0, 3.0)
 AFTER_S = 1
 POLL_S = 0.01
 TOPIC_ALREADY_EXISTS = 36
-# With its default timeouts, librdkafka would stay at a paused leader for longer than any failover.
-PRODUCER = {
-    "acks": "all", "enable.idempotence": False, "linger.ms": 0, "message.timeout.ms": 0,
-    "retry.backoff.ms": 100, "retry.backoff.max.ms": 100,
-    "reconnect.backoff.ms": 100, "reconnect.backoff.max.ms": 100,
-    "topic.metadata.refresh.interval.ms": 100, "metadata.max.age.ms": 900_000,
-    "request.timeout.ms": 500, "socket.timeout.ms": 500,
-    "enable.sparse.connections": False, "log_level": 0,
-}
 
 
 @dataclass(frozen=True)
@@ -54,54 +46,68 @@ FAILURES = {
 ROLLING = "rolling"
 
 
-class Probe(threading.Thread):
-    """Sends records to all partitions at a fixed rate, and notes the wait of each."""
+def write(leader: Node, index: int, over: socket.socket | None = None) -> None:
+    """One record with acks=all."""
+    code = produce(leader, TOPIC, 100, over, index).responses[0].partition_responses[0].error_code
+    require(code == 0, f"{leader} responds with error {code}")
 
-    def __init__(self, bootstrap: str) -> None:
+
+class Producer(threading.Thread):
+    """Writes one record after the other to a partition, and notes the longest wait.
+
+    It has no timer but its own: librdkafka's would add up to a second to some failovers.
+    """
+
+    def __init__(self, cluster: Cluster, index: int) -> None:
         super().__init__(daemon=True)
-        self.producer = Producer(PRODUCER | {"bootstrap.servers": bootstrap})
+        self.cluster, self.index = cluster, index
+        self.turns = itertools.cycle(cluster.brokers)
+        self.leader: Node | None = None
+        self.connection: socket.socket | None = None
         self.over = threading.Event()
         self.longest_s = 0.0
-        # When the latest acknowledged record of each partition was sent.
-        self.acknowledged = [0.0 for _ in REPLICAS]
-        self.errors: list[KafkaError] = []
-
-    def __enter__(self) -> Self:
-        self.start()
-        self.await_acknowledgements()
-        self.longest_s = 0.0
-        return self
-
-    def __exit__(self, kind: object, *_: object) -> None:
-        self.over.set()
-        self.join()
-        if kind is None and (self.producer.flush(PATIENCE_S) or self.errors):
-            raise ChildProcessError(f"not all records were acknowledged: {self.errors[:1]}")
+        # When the latest acknowledged record was first sent.
+        self.acknowledged = 0.0
 
     def run(self) -> None:
-        while not self.over.is_set():
+        while not self.over.wait(SEND_PAUSE_S):
             sent = time.monotonic()
-            for index in range(len(REPLICAS)):
-                self.producer.produce(TOPIC, bytes(100), partition=index,
-                                      on_delivery=functools.partial(self.on_delivery, sent))
-            while (left := sent + SEND_EVERY_S - time.monotonic()) > 0:
-                self.producer.poll(max(left, 0.001))
-
-    def on_delivery(self, sent: float, error: KafkaError | None, message: Message) -> None:
-        if error is not None:
-            self.errors.append(error)
-        else:
+            while not self.attempt():
+                if self.over.wait(RETRY_S):
+                    return
             self.longest_s = max(self.longest_s, time.monotonic() - sent)
-            self.acknowledged[message.partition()] = sent
+            self.acknowledged = sent
+        self.disconnect()
 
-    def await_acknowledgements(self) -> None:
-        """Until each partition has acknowledged a record that is sent from now on."""
-        now = time.monotonic()
-        until(lambda: require(min(self.acknowledged) > now, "the producer makes no progress"))
+    def attempt(self) -> bool:
+        """After a failure it asks for the leader: the other nodes in turn."""
+        try:
+            if self.leader is None or self.connection is None:
+                other = next(node for node in self.turns if node is not self.leader)
+                partition = partitions(other, TOPIC, TIMEOUT_S)[self.index]
+                require(partition.leader >= 0, "no leader")
+                self.leader = self.cluster.broker(partition.leader)
+                self.connection = connect(self.leader, seconds=TIMEOUT_S)
+            write(self.leader, self.index, self.connection)
+        except (NotYet, OSError):
+            self.disconnect()
+            return False
+        return True
+
+    def disconnect(self) -> None:
+        if self.connection is not None:
+            self.connection.close()
+        self.connection = None
+
+
+def await_acknowledgements(producers: list[Producer]) -> None:
+    """Until each has written a record that is sent from now on."""
+    now = time.monotonic()
+    until(lambda: require(all(one.acknowledged > now for one in producers), "a producer is stuck"))
 
 
 class Failover:
-    """Each sample starts with full ISRs, preferred leaders and a new producer."""
+    """Each sample starts with full ISRs, preferred leaders and new producers."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster, self.admin = cluster, Admin(cluster)
@@ -113,12 +119,22 @@ class Failover:
 
     def longest_wait_ms(self, disturb: Callable[[], None]) -> float:
         self.settle()
-        with Probe(self.cluster.bootstrap) as probe:
+        producers = [Producer(self.cluster, index) for index in range(len(REPLICAS))]
+        try:
+            for producer in producers:
+                producer.start()
+            await_acknowledgements(producers)
             time.sleep(random.uniform(*BEFORE_S))
+            for producer in producers:
+                producer.longest_s = 0
             disturb()
-            probe.await_acknowledgements()
+            await_acknowledgements(producers)
             time.sleep(AFTER_S)
-        return probe.longest_s * 1000
+            await_acknowledgements(producers)
+        finally:
+            for producer in producers:
+                producer.over.set()
+        return max(producer.longest_s for producer in producers) * 1000
 
     def measure(self, name: str) -> float:
         if name == ROLLING:
@@ -157,18 +173,14 @@ def first_record_ms(cluster: Cluster) -> float:
         result, = ask(first, "CreateTopics", 7, topics=[fields], timeout_ms=8000).topics
         require(result.error_code in (0, TOPIC_ALREADY_EXISTS), f"creating {TOPIC}: {result}")
 
-    def leader() -> Node:
+    def write_first() -> None:
         partition, = partitions(first, TOPIC)
         require(partition.leader >= 0, partition.describe())
-        return cluster.broker(partition.leader)
-
-    def write() -> None:
-        code = produce(leader(), TOPIC, 100).responses[0].partition_responses[0].error_code
-        require(code == 0, f"the first record gets error {code}")
+        write(cluster.broker(partition.leader), 0)
 
     started = time.monotonic()
     for node in cluster.brokers:
         node.launch()
-    for attempt in (create, write):
+    for attempt in (create, write_first):
         until(attempt, pause_s=POLL_S)
     return (time.monotonic() - started) * 1000

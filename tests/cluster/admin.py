@@ -102,9 +102,9 @@ class Partition:
         return f"{self} has leader {self.leader}, replicas {self.replicas}, ISR {sorted(self.isr)}"
 
 
-def partitions(node: Node, topic: str | None = None) -> list[Partition]:
+def partitions(node: Node, topic: str | None = None, seconds: float = REQUEST_S) -> list[Partition]:
     """The partitions of one topic or of all, as this broker knows them."""
-    response = ask(node, "Metadata", 9, topics=topic and [{"name": topic}],
+    response = ask(node, "Metadata", 9, seconds=seconds, topics=topic and [{"name": topic}],
                    allow_auto_topic_creation=False)
     found = [
         Partition(one.name, part.partition_index, part.leader_id, tuple(part.replica_nodes),

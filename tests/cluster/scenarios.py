@@ -206,13 +206,13 @@ def rack_fetch(stage: Stage) -> None:
     assert numbers == list(range(len(numbers))), "the follower serves other records"
 
 
-def produce(node: Node, topic: str, size: int, over: socket.socket | None = None,
+def produce(node: Node, topic: str, size: int, over: socket.socket | None = None, index: int = 0,
             **producer: int) -> Any:
-    """The response to one Produce 10 request, with a record of that size for partition 0."""
+    """The response to one Produce 10 request, with a record of that size."""
     batch = MemoryRecordsBuilder(2, 0, batch_size=2 * RECORD_BYTES, **producer)
     batch.append(timestamp=None, key=b"0", value=bytes(size))
     batch.close()
-    parts = [{"index": 0, "records": bytes(batch.buffer())}]
+    parts = [{"index": index, "records": bytes(batch.buffer())}]
     return ask(node, "Produce", 10, over=over, transactional_id=None, acks=-1, timeout_ms=8000,
                topic_data=[{"name": topic, "partition_data": parts}])
 
