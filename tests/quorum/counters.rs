@@ -66,6 +66,8 @@ paths! {
     VoterAdded,
     /// A voter was removed.
     VoterRemoved,
+    /// A leader has committed its own removal.
+    LeaderRemoved,
     /// A voter's new address was committed.
     VoterMoved,
     /// A node has started on a log that ends in a joint membership.

@@ -8,7 +8,7 @@ use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber};
 
 use crate::runtime::current;
-use crate::world::{check, world};
+use crate::world::{check, is_running, world};
 
 struct Logs {
     shows_openraft: bool,
@@ -45,6 +45,10 @@ impl Subscriber for Logs {
     }
 
     fn event(&self, event: &Event<'_>) {
+        // openraft also logs when the nodes of a finished run are dropped.
+        if !is_running() {
+            return;
+        }
         let is_error = is_own(event.metadata()) && *event.metadata().level() == Level::ERROR;
         // A model broker that has lost its epoch causes these.
         let is_error = is_error && !format!("{:?}", Line(event)).contains("unclean election");

@@ -90,6 +90,11 @@ pub(crate) fn end() -> World {
     WORLD.take().expect("a run has begun")
 }
 
+/// Whether a run is between its beginning and its end.
+pub(crate) fn is_running() -> bool {
+    SEED.get().is_some()
+}
+
 /// Fails the run, unless it has failed already. No task runs afterwards.
 pub(crate) fn fail(why: impl Display) {
     FAILURE.with_borrow_mut(|failure| _ = failure.get_or_insert_with(|| why.to_string()));

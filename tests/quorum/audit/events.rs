@@ -13,6 +13,7 @@ use corelog_core::record::BatchHeader;
 use super::History;
 use crate::broker::single_node;
 use crate::counters::Path;
+use crate::machine::node_id;
 use crate::runtime::{ProcessId, now};
 use crate::world::{Host, World, check, fail};
 
@@ -182,7 +183,9 @@ impl World {
             return;
         }
         let new = controller.voters.clone();
+        let own = node_id(self.processes[process].host);
         match std::mem::replace(&mut history.voters, new.clone()) {
+            _ if !nodes.contains(&own) => self.count(Path::LeaderRemoved),
             old if old.is_empty() || old == new => {}
             old if old.len() < new.len() => self.count(Path::VoterAdded),
             old if old.len() > new.len() => self.count(Path::VoterRemoved),

@@ -80,6 +80,11 @@ pub(super) fn next_repair<P: Platform>(shared: &Shared<P>, of: &Membership) -> O
 pub(super) async fn repair<P: Platform>(shared: &Shared<P>) -> Result<BTreeSet<NodeId>, Refused> {
     loop {
         let membership = committed(shared).await?;
+        if membership.voter_ids().all(|id| id != shared.id()) {
+            // This node was elected during its own removal, and has completed it.
+            transfer(shared, &voter_ids(shared)).await;
+            return Err(PeerError::NotController.into());
+        }
         match next_repair(shared, &membership) {
             Some(change) => commit(shared, change).await?,
             None => return Ok(membership.voter_ids().collect()),
