@@ -45,6 +45,11 @@ impl Move {
         self.bytes.saturating_mul(self.adding().count() as u64)
     }
 
+    /// Whether a cancellation keeps a replica of the ISR.
+    pub(super) fn is_cancellable(&self, topics: &[Topic]) -> bool {
+        self.find(topics).is_none_or(|found| self.from.iter().any(|id| found.in_sync.contains(id)))
+    }
+
     /// Its partition among topics that are sorted by name.
     pub(super) fn find<'a>(&self, topics: &'a [Topic]) -> Option<&'a Partition> {
         let at = topics.binary_search_by(|topic| topic.name.cmp(&self.topic)).ok()?;

@@ -25,7 +25,7 @@ use crate::failure::Failure;
 use crate::output::{Table, counted};
 use crate::progress;
 use mover::Mover;
-use plan::{Goal, Plan, Share};
+use plan::{Goal, Pending, Plan, Share};
 use throttle::Throttle;
 
 /// After so many plans, something else keeps changing the partitions.
@@ -103,8 +103,8 @@ pub(super) fn relocate(
     }
     let mut mover = Mover::new(cluster, Throttle::new(&survey, arguments.throttle));
     for round in 0.. {
-        let open = plan::in_progress(&survey);
-        if open.is_empty() && plan.moves.is_empty() {
+        let pending = plan.pending(&survey, goal);
+        if pending.is_empty() && plan.moves.is_empty() {
             break;
         }
         if round == MOST_ROUNDS {
@@ -112,9 +112,9 @@ pub(super) fn relocate(
             return Err(Failure::Declined(why.to_owned()));
         }
         // Sizes keep changing, so `balance` ends with its first undisturbed plan.
-        let is_final = match open.is_empty() {
+        let is_final = match pending.is_empty() {
             true => mover.carry_out(std::mem::take(&mut plan.moves))? && goal == Goal::Balance,
-            false => finish(&mut mover, open, goal).map(|()| false)?,
+            false => finish(&mut mover, pending).map(|()| false)?,
         };
         survey = mover.cluster.persisting(Survey::complete)?;
         plan = Plan::new(&survey, goal)?;
@@ -134,12 +134,10 @@ pub(super) fn relocate(
     Ok(Outcome::new(moves, elections, &before, &plan.before))
 }
 
-/// Waits for the reassignments in progress, and cancels those onto a broker that is to be emptied.
-fn finish(mover: &mut Mover<'_>, open: Vec<Move>, goal: Goal<'_>) -> Result<(), Failure> {
-    let is_futile = |one: &Move| one.adding().any(|broker| goal == Goal::Evacuate(broker));
-    let (futile, open): (Vec<Move>, Vec<Move>) = open.into_iter().partition(is_futile);
-    cancel(mover.cluster, &futile)?;
-    mover.adopt(open)
+/// Waits for the reassignments in progress, some of them with new targets.
+fn finish(mover: &mut Mover<'_>, pending: Pending) -> Result<(), Failure> {
+    cancel(mover.cluster, &pending.cancelled)?;
+    mover.adopt(pending.kept, &pending.retargeted)
 }
 
 /// Cancels reassignments, and waits until the brokers know.

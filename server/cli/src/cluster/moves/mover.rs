@@ -49,14 +49,16 @@ impl<'a> Mover<'a> {
         Mover { cluster, throttle, in_flight: Vec::new(), done: Vec::new(), stalls }
     }
 
-    /// Waits for reassignments that are in progress already.
-    pub(super) fn adopt(&mut self, open: Vec<Move>) -> Result<(), Failure> {
-        if !open.is_empty() {
-            let count = counted(open.len(), "reassignment");
+    /// Waits for reassignments that are in progress already, after setting these new targets.
+    pub(super) fn adopt(&mut self, kept: Vec<Move>, retargeted: &[Move]) -> Result<(), Failure> {
+        self.in_flight = kept;
+        self.in_flight.extend_from_slice(retargeted);
+        if !self.in_flight.is_empty() {
+            let count = counted(self.in_flight.len(), "reassignment");
             progress::note(format_args!("waiting for {count} in progress"));
         }
-        self.in_flight = open;
         self.throttle.cover(self.cluster, &self.in_flight)?;
+        self.cluster.persisting(|cluster| reassignments::start(cluster.any()?, retargeted))?;
         self.run(VecDeque::new()).map(drop)
     }
 

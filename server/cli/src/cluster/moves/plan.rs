@@ -40,6 +40,22 @@ pub(in crate::cluster) struct Plan {
     pub(super) leaderless: Vec<String>,
 }
 
+/// The treatment of the reassignments in progress.
+#[derive(Debug, Default)]
+pub(super) struct Pending {
+    pub(super) kept: Vec<Move>,
+    /// Those onto a broker that is being emptied, with their new targets.
+    pub(super) retargeted: Vec<Move>,
+    /// To be cancelled before their new targets are set.
+    pub(super) cancelled: Vec<Move>,
+}
+
+impl Pending {
+    pub(super) fn is_empty(&self) -> bool {
+        self.kept.is_empty() && self.retargeted.is_empty() && self.cancelled.is_empty()
+    }
+}
+
 /// A partition's replicas before and after its reassignment in progress.
 fn replicas<'a>(survey: &'a Survey, topic: &Topic, partition: &'a Partition) -> [&'a [i32]; 2] {
     match survey.reassignments.as_ref().and_then(|open| open.get(&topic.name, partition.index)) {
@@ -117,6 +133,32 @@ impl Plan {
             }
         }
         Ok(plan)
+    }
+
+    /// A reassignment onto a broker that is being emptied gets the planned target. Without a
+    /// leader it has none, and is left alone.
+    pub(super) fn pending(&self, survey: &Survey, goal: Goal<'_>) -> Pending {
+        let planned: BTreeMap<_, _> =
+            self.moves.iter().map(|one| ((one.topic.as_str(), one.partition), &one.to)).collect();
+        let mut pending = Pending::default();
+        for open in in_progress(survey) {
+            if !open.adding().any(|broker| goal == Goal::Evacuate(broker)) {
+                pending.kept.push(open);
+                continue;
+            }
+            let to = planned.get(&(open.topic.as_str(), open.partition)).map(|to| (*to).clone());
+            let Some(to) = to else { continue };
+            // If a target adds no replica, Apache's controllers keep waiting for the former ones.
+            let adds_none = to.iter().all(|id| open.from.contains(id) || open.to.contains(id));
+            let cancels = adds_none && open.is_cancellable(&survey.topics);
+            if cancels {
+                pending.cancelled.push(open.clone());
+            }
+            if !cancels || to != open.from {
+                pending.retargeted.push(Move { to, ..open });
+            }
+        }
+        pending
     }
 
     /// Refuses a plan that gives a broker more bytes than it has free.
@@ -311,6 +353,27 @@ mod tests {
             survey.add_topic("u", &[replicas]);
             let warnings = Plan::new(&survey, goal).expect("a plan").warnings(&survey, goal);
             assert_eq!(warnings.len(), expected, "{warnings:?}");
+        }
+    }
+
+    #[test]
+    fn a_reassignment_onto_an_emptied_broker_keeps_its_factor_and_its_isr() {
+        // The reassignment, the ISR, the new target, and whether it is cancelled first.
+        for (from, to, in_sync, target, cancels) in [
+            (vec![1], vec![1, 2, 3], vec![2], Some(vec![1, 2, 4]), false),
+            (vec![1, 2, 4], vec![1, 2, 3], vec![1], None, true),
+            (vec![1, 2, 4], vec![1, 2, 3], vec![3], Some(vec![1, 2, 4]), false),
+            (vec![1, 2, 4], vec![1, 2, 3], vec![], None, false),
+        ] {
+            let (mut survey, goal) = (with_fourth_broker(), Goal::Evacuate(3));
+            survey.topics[0].partitions.truncate(1);
+            let partition = survey.partition_mut();
+            (partition.leader, partition.in_sync) = (in_sync.first().copied(), in_sync);
+            let open = Move { topic: "t".to_owned(), from, to, ..Move::default() };
+            survey.reassignments = Some(Open(vec![open]));
+            let mut pending = Plan::new(&survey, goal).expect("a plan").pending(&survey, goal);
+            assert_eq!(pending.retargeted.pop().map(|one| one.to), target);
+            assert_eq!((pending.cancelled.len(), pending.kept.len()), (usize::from(cancels), 0));
         }
     }
 }
