@@ -169,7 +169,9 @@ impl Addition<'_> {
                 };
             }
             let view = view_at(&address).map_err(|failure| symptom(&failure));
-            check_replaced(&quorum, voter, &address, &view)?;
+            check_replaced(&quorum, voter, &address, &view, || {
+                self.add(leader, &quorum, Uuid::ZERO)
+            })?;
             progress::note(format_args!(
                 "removing the former identity of node {node}, directory {}",
                 voter.directory_id
@@ -247,17 +249,23 @@ fn newcomer(quorum: &Quorum, node: i32) -> Option<&Replica> {
         .min_by_key(|one| one.last_contact_ms_ago)
 }
 
-/// A silent voter is removed only on evidence that its node runs with another identity.
+/// A silent voter is removed only if the leader has seen its node with another identity. `add`
+/// asks Corelog's leader to add the node: it checks the node id and the cluster id at the address,
+/// succeeds without a change for the voter itself, and refuses another identity as a duplicate.
 fn check_replaced(
     quorum: &Quorum,
     voter: &Replica,
     address: &str,
     view: &Result<View, String>,
+    add: impl FnOnce() -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     let node = voter.id;
     let evidence = match view {
-        Ok(view) if view.lacks_log(node) => return Ok(()),
-        Ok(view) if view.is_corelog => format!("the node at {address} has the quorum's log"),
+        Ok(view) if view.is_corelog => match add() {
+            Ok(()) => format!("the node at {address} has the quorum's log"),
+            Err(failure) if failure.has_code(ErrorCode::DuplicateVoter) => return Ok(()),
+            Err(failure) => return Err(failure),
+        },
         _ if newcomer(quorum, node).is_some() => return Ok(()),
         Ok(_) => format!("the node at {address} does not fetch with a new directory"),
         Err(why) => why.clone(),
@@ -359,27 +367,29 @@ mod tests {
 
     #[test]
     fn a_voter_is_replaced_only_if_its_node_has_another_identity() {
-        let view = |is_corelog, voters: &[i32]| {
-            let voters = voters.iter().map(|id| (*id, String::new())).collect();
-            Ok(View { is_corelog, voters, ..View::default() })
-        };
-        // The node's view, the directory id of an observer with its id, and the verdict.
-        for (view, observer, is_replaced) in [
-            (view(true, &[]), None, true),
-            (view(true, &[1, 2, 3]), None, false),
-            (view(true, &[1, 2, 3]), Some(7), false),
-            (view(false, &[1, 2, 3]), Some(7), true),
-            (view(false, &[]), None, false),
-            (Err(String::new()), None, false),
-            (Err(String::new()), Some(0), false),
-            (Err(String::new()), Some(7), true),
+        use ErrorCode::{DuplicateVoter, InconsistentClusterId, InvalidRequest};
+        let view = |is_corelog| Ok(View { is_corelog, ..View::default() });
+        // The node's view, the leader's response to an addition, the directory id of an observer
+        // with the node's id, and the verdict.
+        for (view, code, observer, is_replaced) in [
+            (view(true), DuplicateVoter, None, true),
+            (view(true), ErrorCode::None, None, false),
+            (view(true), ErrorCode::None, Some(7), false),
+            (view(true), InvalidRequest, Some(7), false),
+            (view(true), InconsistentClusterId, None, false),
+            (view(false), InvalidRequest, Some(7), true),
+            (view(false), DuplicateVoter, None, false),
+            (Err(String::new()), InvalidRequest, None, false),
+            (Err(String::new()), InvalidRequest, Some(0), false),
+            (Err(String::new()), InvalidRequest, Some(7), true),
         ] {
             let mut quorum = Survey::healthy().quorum_mut().clone();
             let fetching =
                 |id| Replica { id: 3, directory_id: Uuid([id; 16]), ..Replica::default() };
             quorum.observers.extend(observer.map(fetching));
-            let found = check_replaced(&quorum, &quorum.voters[2], "c3:1", &view);
-            assert_eq!(found.is_ok(), is_replaced, "{view:?} {observer:?}");
+            let add = || check(code, None, String::new);
+            let found = check_replaced(&quorum, &quorum.voters[2], "c3:1", &view, add);
+            assert_eq!(found.is_ok(), is_replaced, "{view:?} {code:?} {observer:?}");
         }
     }
 
