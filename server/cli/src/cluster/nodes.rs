@@ -183,8 +183,9 @@ pub(super) struct View {
 }
 
 impl View {
-    /// Whether this controller, which should be a voter with this id, has not joined the quorum.
-    pub(super) fn lacks_log(&self, id: i32) -> bool {
+    /// Whether this controller, which should be the voter with this id, may lack the log.
+    /// An intact voter also lacks itself after a restart, until it has applied its addition.
+    pub(super) fn may_lack_log(&self, id: i32) -> bool {
         self.is_corelog && !self.voters.contains_key(&id)
     }
 

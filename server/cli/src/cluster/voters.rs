@@ -240,7 +240,7 @@ fn check_dynamic(leader: &Connection) -> Result<(), Failure> {
 }
 
 /// An observer with this node id that is not the voter, and fetches now.
-fn newcomer(quorum: &Quorum, node: i32) -> Option<&Replica> {
+pub(super) fn newcomer(quorum: &Quorum, node: i32) -> Option<&Replica> {
     let former = quorum.voter(node).map(|voter| voter.directory_id);
     let observers =
         quorum.observers.iter().filter(|one| one.id == node && one.state != State::Silent);

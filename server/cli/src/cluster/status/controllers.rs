@@ -3,6 +3,7 @@
 use super::Finding;
 use crate::cluster::quorum::{Quorum, Replica, State, majority};
 use crate::cluster::survey::Survey;
+use crate::cluster::voters::newcomer;
 use crate::output::{counted, duration};
 
 const EFFECT: &str = "leaders keep serving, but no leader, ISR or topic can change";
@@ -22,7 +23,7 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     if heard < majority(count) {
         findings.push(no_majority(format!("its leader hears {heard} of {count} voters")));
     }
-    findings.extend(quorum.voters.iter().filter_map(|voter| of_voter(survey, voter)));
+    findings.extend(quorum.voters.iter().filter_map(|voter| of_voter(survey, quorum, voter)));
     if !survey.is_single_node() {
         findings.extend(non_voters(survey, quorum));
     }
@@ -42,7 +43,7 @@ fn no_leader(survey: &Survey) -> Finding {
     let (mut running, mut missing) = (0, Vec::new());
     for (id, address) in &voters {
         match control.view_of(address.as_ref()) {
-            Some(Ok(view)) if view.lacks_log(*id) => {
+            Some(Ok(view)) if view.is_corelog && view.voters.is_empty() => {
                 missing.push(format!("node {id} runs without the quorum's log"));
             }
             Some(Ok(_)) => running += 1,
@@ -87,7 +88,7 @@ fn no_majority(evidence: String) -> Finding {
     )
 }
 
-fn of_voter(survey: &Survey, voter: &Replica) -> Option<Finding> {
+fn of_voter(survey: &Survey, quorum: &Quorum, voter: &Replica) -> Option<Finding> {
     let id = voter.id;
     if voter.state == State::Lagging {
         let lag = voter.lag.map_or("far".to_owned(), |lag| format!("{lag} offsets"));
@@ -106,11 +107,13 @@ fn of_voter(survey: &Survey, voter: &Replica) -> Option<Finding> {
         None => format!("voter {id} has been silent since the last election"),
     };
     Some(match survey.control.view_of(voter.address.as_ref()) {
-        Some(Ok(view)) if view.lacks_log(id) => Finding::fault(
-            "voter_wiped",
-            format!("node {id} runs, but has lost the quorum's log and cannot vote"),
-            format!("run {add}"),
-        ),
+        Some(Ok(view)) if view.may_lack_log(id) && newcomer(quorum, id).is_some() => {
+            Finding::fault(
+                "voter_wiped",
+                format!("node {id} runs, but has lost the quorum's log and cannot vote"),
+                format!("run {add}"),
+            )
+        }
         Some(Ok(_)) => Finding::fault(
             "voter_silent",
             format!("{problem}, although it runs"),

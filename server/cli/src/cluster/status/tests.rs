@@ -1,5 +1,7 @@
 //! Each state of a cluster has its finding, and no other.
 
+use corelog_wire::uuid::Uuid;
+
 use super::findings;
 use super::page::Page;
 use crate::cluster::configs::{Configs, TEMPORARY_THROTTLE, THROTTLED_RATES};
@@ -29,7 +31,7 @@ fn silence(survey: &mut Survey, view: Result<View, String>) {
     *survey.view_mut(3) = view;
 }
 
-fn empty() -> Result<View, String> {
+fn unlisted() -> Result<View, String> {
     Ok(View { is_corelog: true, voters: [(2, "c2:1".to_owned())].into(), ..View::default() })
 }
 
@@ -58,7 +60,16 @@ fn a_healthy_cluster_has_no_findings() {
 fn faults_of_the_quorum_have_remedies() {
     fn one_down_one_wiped(survey: &mut Survey) {
         lose_leader(survey, &[2]);
-        *survey.view_mut(1) = empty();
+        *survey.view_mut(1) = Ok(View { is_corelog: true, ..View::default() });
+    }
+    fn restarted(survey: &mut Survey) {
+        lose_leader(survey, &[2]);
+        *survey.view_mut(3) = unlisted();
+    }
+    fn wiped(survey: &mut Survey) {
+        silence(survey, unlisted());
+        let observer = Replica { id: 3, directory_id: Uuid([7; 16]), ..Replica::default() };
+        survey.quorum_mut().observers.push(observer);
     }
     fn cut_off(survey: &mut Survey) {
         let view = survey.view_mut(3).clone();
@@ -69,7 +80,7 @@ fn faults_of_the_quorum_have_remedies() {
         *survey.view_mut(1) = Ok(View::default());
         survey.control.controllers.values_mut().for_each(|controller| controller.id = None);
     }
-    let cases: [Case; 10] = [
+    let cases: [Case; 12] = [
         (unformed, "no_majority", "c1:1 has not joined a quorum"),
         (|s| lose_leader(s, &[2, 3]), "no_majority", "1 of 3 voters can vote (node 2: down;"),
         (|s| lose_leader(s, &[1, 2, 3]), "no_majority", "0 of 3 voters"),
@@ -79,7 +90,9 @@ fn faults_of_the_quorum_have_remedies() {
         (|s| s.quorum_mut().voters[1].state = State::Lagging, "voter_lagging", "voter 2 is"),
         (|s| silence(s, Err(String::new())), "voter_silent", "cluster decommission 3`"),
         (cut_off, "voter_silent", "although it runs"),
-        (|s| silence(s, empty()), "voter_wiped", "`corelog cluster add-voter 3 --address c3:1`"),
+        (restarted, "no_controller", "an election"),
+        (|s| silence(s, unlisted()), "voter_silent", "although it runs"),
+        (wiped, "voter_wiped", "`corelog cluster add-voter 3 --address c3:1`"),
     ];
     check(&cases, true);
 }
