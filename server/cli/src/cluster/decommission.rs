@@ -116,7 +116,7 @@ fn check_possible(survey: &Survey, node: i32) -> Result<(), Failure> {
 /// A broker that runs would register again, even a fenced one.
 fn is_running(cluster: &mut Cluster, node: i32, address: &str) -> Result<bool, Failure> {
     let is_unfenced = cluster.persisting(|cluster| Ok(cluster.brokers()?.contains(&node)))?;
-    Ok(is_unfenced || nodes::open(address).is_ok())
+    Ok(is_unfenced || nodes::is_listening(node, address))
 }
 
 fn await_stop(cluster: &mut Cluster, node: i32, address: &str) -> Result<(), Failure> {

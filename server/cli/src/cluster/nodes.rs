@@ -126,6 +126,14 @@ impl Report {
     }
 }
 
+/// Whether this broker listens at an address. Another one refuses to describe its settings.
+pub(super) fn is_listening(id: i32, address: &str) -> bool {
+    open(address).is_ok_and(|mut broker| {
+        is_broker(&broker)
+            && !settings(&mut broker, id).is_err_and(|why| why.has_code(ErrorCode::InvalidRequest))
+    })
+}
+
 fn settings(broker: &mut Connection, id: i32) -> Result<Configs, Failure> {
     let own = [ROLES, VOTERS, SERVERS, CONTROLLER_LISTENERS, CORELOG_SETTING];
     let keys = [&own[..], &LISTENERS, &THROTTLED_RATES].concat();
