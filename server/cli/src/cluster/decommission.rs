@@ -69,10 +69,15 @@ fn decommission(
     let was_voter = survey.control.voters().contains_key(&node);
     let result = |state, outcome| Ok(Decommissioned { node, state, was_voter, outcome });
     if !survey.has_node(node) {
-        if survey.drained().contains(&node) && !arguments.moves.dry_run {
+        if arguments.moves.dry_run {
+            return result(State::Unknown, Outcome::default());
+        }
+        // The survey lacks brokers without this listener, and fenced ones before Kafka 4.0.
+        let state = if unregister(cluster, node)? { State::Removed } else { State::Unknown };
+        if survey.drained().contains(&node) {
             set_drained(cluster, node, false)?;
         }
-        return result(State::Unknown, Outcome::default());
+        return result(state, Outcome::default());
     }
     check_possible(&survey, node)?;
     if arguments.moves.dry_run {
@@ -84,18 +89,16 @@ fn decommission(
     if was_voter {
         voters::remove(&mut Route::new(cluster.candidates()), node)?;
     }
-    if let Some(address) = address {
-        if is_running(cluster, node, &address)? {
-            if arguments.no_wait {
-                return result(State::AwaitingStop, outcome);
-            }
-            await_stop(cluster, node, &address)?;
+    if is_running(cluster, node, address.as_deref())? {
+        if arguments.no_wait {
+            return result(State::AwaitingStop, outcome);
         }
-        // A new topic may have needed the node meanwhile.
-        let survey = cluster.persisting(Survey::complete)?;
-        outcome.extend(relocate(cluster, survey, goal, &arguments.moves)?);
-        unregister(cluster, node)?;
+        await_stop(cluster, node, address.as_deref())?;
     }
+    // A new topic may have needed the node meanwhile.
+    let survey = cluster.persisting(Survey::complete)?;
+    outcome.extend(relocate(cluster, survey, goal, &arguments.moves)?);
+    unregister(cluster, node)?;
     set_drained(cluster, node, false)?;
     result(State::Removed, outcome)
 }
@@ -114,12 +117,12 @@ fn check_possible(survey: &Survey, node: i32) -> Result<(), Failure> {
 }
 
 /// A broker that runs would register again, even a fenced one.
-fn is_running(cluster: &mut Cluster, node: i32, address: &str) -> Result<bool, Failure> {
+fn is_running(cluster: &mut Cluster, node: i32, address: Option<&str>) -> Result<bool, Failure> {
     let is_unfenced = cluster.persisting(|cluster| Ok(cluster.brokers()?.contains(&node)))?;
-    Ok(is_unfenced || nodes::is_listening(node, address))
+    Ok(is_unfenced || address.is_some_and(|address| nodes::is_listening(node, address)))
 }
 
-fn await_stop(cluster: &mut Cluster, node: i32, address: &str) -> Result<(), Failure> {
+fn await_stop(cluster: &mut Cluster, node: i32, address: Option<&str>) -> Result<(), Failure> {
     progress::note(format_args!(
         "node {node} is empty: stop node {node} now, since a running broker would register again; \
          or interrupt this, and run it again afterwards"
@@ -131,13 +134,14 @@ fn await_stop(cluster: &mut Cluster, node: i32, address: &str) -> Result<(), Fai
     Ok(())
 }
 
-fn unregister(cluster: &mut Cluster, node: i32) -> Result<(), Failure> {
+/// Returns whether the broker was registered.
+fn unregister(cluster: &mut Cluster, node: i32) -> Result<bool, Failure> {
     cluster.persisting(|cluster| {
         let response = cluster.any()?.call(&UnregisterBrokerRequest { broker_id: node })?;
         let what = || format!("broker {node} cannot be unregistered");
         match response.error_code {
-            ErrorCode::BrokerIdNotRegistered => Ok(()),
-            code => check(code, response.error_message, what),
+            ErrorCode::BrokerIdNotRegistered => Ok(false),
+            code => check(code, response.error_message, what).map(|()| true),
         }
     })
 }
