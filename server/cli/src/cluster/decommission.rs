@@ -13,7 +13,7 @@ use serde::Serialize;
 use super::drain::{set_drained, try_drain};
 use super::moves::plan::{Goal, Plan};
 use super::moves::{MoveArguments, Outcome, relocate};
-use super::survey::Survey;
+use super::survey::{Survey, describe_brokers};
 use super::voters::{self, Route};
 use super::{NodeArguments, nodes};
 use crate::client::Cluster;
@@ -89,16 +89,27 @@ fn decommission(
     if was_voter {
         voters::remove(&mut Route::new(cluster.candidates()), node)?;
     }
-    if is_running(cluster, node, address.as_deref())? {
+    // A new topic may get a replica on the node for as long as it is registered.
+    let mut empty_again = |cluster: &mut Cluster| -> Result<(), Failure> {
+        let survey = cluster.persisting(Survey::complete)?;
+        outcome.extend(relocate(cluster, survey, goal, &arguments.moves)?);
+        Ok(())
+    };
+    loop {
+        empty_again(cluster)?;
+        if !is_running(cluster, node, address.as_deref())? {
+            break;
+        }
         if arguments.no_wait {
             return result(State::AwaitingStop, outcome);
         }
         await_stop(cluster, node, address.as_deref())?;
     }
-    // A new topic may have needed the node meanwhile.
-    let survey = cluster.persisting(Survey::complete)?;
-    outcome.extend(relocate(cluster, survey, goal, &arguments.moves)?);
     unregister(cluster, node)?;
+    cluster.await_brokers(|_, broker| {
+        Ok(describe_brokers(broker)?.brokers.iter().all(|one| one.broker_id != node))
+    });
+    empty_again(cluster)?;
     set_drained(cluster, node, false)?;
     result(State::Removed, outcome)
 }

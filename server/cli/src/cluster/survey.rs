@@ -7,7 +7,7 @@ use std::thread::{self, ScopedJoinHandle};
 
 use corelog_client::ClientError;
 use corelog_core::quorum::settings::DRAINED_NODES;
-use corelog_wire::messages::describe_cluster::DescribeClusterRequest;
+use corelog_wire::messages::describe_cluster::{DescribeClusterRequest, DescribeClusterResponse};
 
 use super::configs::{self, Configs, Kind, MIN_ISR, THROTTLED_REPLICAS};
 use super::nodes::{self, BULK, Report, View, symptom};
@@ -113,10 +113,7 @@ impl Survey {
                 ..Survey::default()
             });
         }
-        let include_fenced_brokers = node.version::<DescribeClusterRequest>()? >= FENCED_FROM;
-        let cluster =
-            node.call(&DescribeClusterRequest { include_fenced_brokers, ..Default::default() })?;
-        check(cluster.error_code, cluster.error_message, || "the cluster".to_owned())?;
+        let cluster = describe_brokers(&mut node)?;
         let listed =
             cluster.brokers.iter().map(|one| (one.broker_id, address(&one.host, one.port)));
         let listed: Vec<_> = listed.collect();
@@ -234,6 +231,17 @@ impl Survey {
             || self.control.voters().contains_key(&id)
             || self.partitions().any(|(_, partition)| partition.replicas.contains(&id))
     }
+}
+
+/// The registered brokers, with the fenced ones if this broker can list them.
+pub(super) fn describe_brokers(
+    broker: &mut Connection,
+) -> Result<DescribeClusterResponse, Failure> {
+    let include_fenced_brokers = broker.version::<DescribeClusterRequest>()? >= FENCED_FROM;
+    let cluster =
+        broker.call(&DescribeClusterRequest { include_fenced_brokers, ..Default::default() })?;
+    check(cluster.error_code, cluster.error_message.clone(), || "the cluster".to_owned())?;
+    Ok(cluster)
 }
 
 fn topics_with_configs(
