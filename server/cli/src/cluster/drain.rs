@@ -39,6 +39,8 @@ struct Drained {
     /// The other partitions that would refuse `acks=all`.
     would_be_under_min_isr: Vec<String>,
     quorum_survives: bool,
+    /// The other drained nodes, which count as stopped.
+    also_drained: Vec<i32>,
     /// Leaderships, that of the quorum too, which the controllers have yet to move.
     #[serde(skip)]
     pending: usize,
@@ -163,36 +165,48 @@ pub(super) fn set_drained(cluster: &mut Cluster, node: i32, drains: bool) -> Res
 
 impl Drained {
     fn new(survey: &Survey, node: i32) -> Drained {
-        let mut found = Drained { node, quorum_survives: true, ..Drained::default() };
         let drained = survey.drained();
+        let also_drained = drained.iter().copied().filter(|id| *id != node).collect();
+        let mut found = Drained { node, also_drained, quorum_survives: true, ..Drained::default() };
         // A broker that has just stopped is still in its ISRs.
         let running: BTreeSet<i32> = survey.reports().map(|(id, ..)| id).collect();
         let is_successor = |id: &i32| *id != node && !drained.contains(id);
-        for (topic, partition) in survey.partitions().filter(|(_, one)| one.in_sync.contains(&node))
-        {
+        let survives = |id: &i32| is_successor(id) && running.contains(id);
+        for (topic, partition) in survey.partitions() {
             let name = || format!("{}-{}", topic.name, partition.index);
-            let others =
-                || partition.in_sync.iter().filter(|id| **id != node && running.contains(id));
-            if partition.leader == Some(node) && others().any(is_successor) {
+            let in_sync = &partition.in_sync;
+            if partition.leader == Some(node) && in_sync.iter().any(survives) {
                 found.pending += 1;
             } else if partition.leader == Some(node) {
                 found.still_leads.push(name());
             }
-            match others().count() {
-                0 if partition.leader.is_none() => {}
-                0 => found.would_be_offline.push(name()),
-                count if count < survey.min_isr(&topic.name, partition.replicas.len()) => {
-                    found.would_be_under_min_isr.push(name());
+            // The ISR and the number of replicas, now and once a reassignment has completed.
+            let open = survey.reassignments.as_ref();
+            let later = open.and_then(|open| open.get(&topic.name, partition.index)).map(|one| {
+                let joins = |id: &i32| in_sync.contains(id) || !one.from.contains(id);
+                (one.to.iter().copied().filter(joins).collect::<Vec<_>>(), one.to.len())
+            });
+            let later = later.as_ref().map(|(isr, replicas)| (isr, *replicas));
+            let (mut is_offline, mut is_short) = (false, false);
+            for (isr, replicas) in later.into_iter().chain([(in_sync, partition.replicas.len())]) {
+                if isr.contains(&node) && partition.leader.is_some() {
+                    let count = isr.iter().copied().filter(survives).count();
+                    is_offline |= count == 0;
+                    is_short |= count < survey.min_isr(&topic.name, replicas);
                 }
-                _ => {}
+            }
+            if is_offline {
+                found.would_be_offline.push(name());
+            } else if is_short {
+                found.would_be_under_min_isr.push(name());
             }
         }
         if let Some(quorum) = survey.control.quorum.as_ref().filter(|one| one.voter(node).is_some())
         {
-            found.quorum_survives = quorum.healthy_without(node) >= majority(quorum.voters.len());
-            let has_successor =
-                quorum.voters.iter().any(|one| one.is_healthy() && is_successor(&one.id));
-            found.pending += usize::from(quorum.leader == node && has_successor);
+            let others = quorum.voters.iter().filter(|one| one.is_healthy());
+            let others = others.filter(|one| is_successor(&one.id)).count();
+            found.quorum_survives = others >= majority(quorum.voters.len());
+            found.pending += usize::from(quorum.leader == node && others > 0);
         }
         found.safe_to_stop = found.quorum_survives
             && found.would_be_offline.is_empty()
@@ -238,6 +252,10 @@ impl fmt::Display for Drained {
                  other voters",
             )?;
         }
+        if !self.also_drained.is_empty() {
+            let others = ids(self.also_drained.iter().copied());
+            write!(f, "\ndrained node {others} counts as stopped; undrain it if it keeps running")?;
+        }
         Ok(())
     }
 }
@@ -259,6 +277,7 @@ mod tests {
     use crate::cluster::configs::Configs;
     use crate::cluster::nodes::View;
     use crate::cluster::quorum::State;
+    use crate::cluster::reassignments::{Move, Open};
 
     type Change = fn(&mut Survey);
 
@@ -280,7 +299,15 @@ mod tests {
 
     #[test]
     fn each_danger_of_a_stop_is_named() {
-        let changes: [(Change, &str); 6] = [
+        fn moving(survey: &mut Survey) {
+            survey.add_topic("u", &[&[1]]);
+            let (topic, from, to) = ("u".to_owned(), vec![1], vec![2]);
+            survey.reassignments = Some(Open(vec![Move { topic, from, to, ..Move::default() }]));
+        }
+        let changes: [(Change, &str); 9] = [
+            (moving, "1 partition (u-0) would be offline"),
+            (|survey| survey.set_defaults(&[(DRAINED_NODES, "1,2")]), "would fall below"),
+            (|survey| survey.set_defaults(&[(DRAINED_NODES, "1,2")]), "lose its majority"),
             (|_| {}, "it is safe to stop"),
             (|survey| survey.partition_mut().in_sync = vec![1, 3], "it is safe to stop"),
             (|survey| survey.add_topic("u", &[&[2]]), "1 partition (u-0) would be offline"),
