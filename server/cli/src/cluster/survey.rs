@@ -191,6 +191,11 @@ impl Survey {
         &usable.map(|(id, ..)| id).collect::<BTreeSet<i32>>() - &self.drained()
     }
 
+    /// The brokers that have cordoned all their directories. No reassignment may name one.
+    pub(super) fn cordoned(&self) -> BTreeSet<i32> {
+        self.reports().filter(|(.., report)| report.disks.is_cordoned).map(|(id, ..)| id).collect()
+    }
+
     /// A single node names its broker listener as that of its only voter.
     pub(super) fn is_single_node(&self) -> bool {
         let voters = self.control.voters();

@@ -65,8 +65,8 @@ fn replicas<'a>(survey: &'a Survey, topic: &Topic, partition: &'a Partition) -> 
 }
 
 /// The planner's input, in the order of [`Survey::partitions`].
-fn input(survey: &Survey) -> (Vec<balance::Broker>, Vec<balance::Partition>) {
-    let available = survey.available();
+fn input(survey: &Survey, goal: Goal<'_>) -> (Vec<balance::Broker>, Vec<balance::Partition>) {
+    let (available, cordoned) = (survey.available(), survey.cordoned());
     let brokers = survey.brokers.iter().map(|(id, broker)| balance::Broker {
         id: BrokerId(*id),
         rack: broker.rack.clone(),
@@ -82,7 +82,8 @@ fn input(survey: &Survey) -> (Vec<balance::Broker>, Vec<balance::Partition>) {
                 replicas: target.iter().copied().map(BrokerId).collect(),
                 out_of_sync: out_of_sync.copied().map(BrokerId).collect(),
                 bytes: survey.bytes(&topic.name, partition),
-                is_pinned: partition.leader.is_none(),
+                is_pinned: partition.leader.is_none()
+                    || (goal == Goal::Balance && target.iter().any(|id| cordoned.contains(id))),
             });
         }
     }
@@ -91,10 +92,10 @@ fn input(survey: &Survey) -> (Vec<balance::Broker>, Vec<balance::Partition>) {
 
 impl Plan {
     /// # Errors
-    /// Too few brokers are available.
+    /// Too few brokers are available, or a partition that must move stays on a cordoned one.
     pub(in crate::cluster) fn new(survey: &Survey, goal: Goal<'_>) -> Result<Plan, Failure> {
         let all: Vec<(&Topic, &Partition)> = survey.partitions().collect();
-        let (brokers, partitions) = input(survey);
+        let (brokers, partitions) = input(survey, goal);
         let wanted = match goal {
             Goal::Balance => balance::Goal::Balance,
             Goal::Evacuate(id) => balance::Goal::Evacuate(BrokerId(id)),
@@ -132,6 +133,7 @@ impl Plan {
                 plan.leaderless.push(format!("{}-{}", topic.name, partition.index));
             }
         }
+        check_cordoned(survey, &plan.moves)?;
         Ok(plan)
     }
 
@@ -208,6 +210,22 @@ impl Plan {
         }
         warnings
     }
+}
+
+/// Controllers refuse a target with a cordoned broker, even if that has the replica already.
+fn check_cordoned(survey: &Survey, moves: &[Move]) -> Result<(), Failure> {
+    for id in survey.cordoned() {
+        let names: Vec<String> =
+            moves.iter().filter(|one| one.to.contains(&id)).map(Move::name).collect();
+        if !names.is_empty() {
+            return Err(Failure::Declined(format!(
+                "{} cannot be reassigned while broker {id} keeps a replica and has cordoned all \
+                 its directories: take one out of its cordoned.log.dirs, or decommission it first",
+                some_partitions(&names)
+            )));
+        }
+    }
+    Ok(())
 }
 
 fn count(shares: &mut BTreeMap<i32, Share>, replicas: &[i32], bytes: u64) {
@@ -374,6 +392,19 @@ mod tests {
             let mut pending = Plan::new(&survey, goal).expect("a plan").pending(&survey, goal);
             assert_eq!(pending.retargeted.pop().map(|one| one.to), target);
             assert_eq!((pending.cancelled.len(), pending.kept.len()), (usize::from(cancels), 0));
+        }
+    }
+
+    #[test]
+    fn no_target_names_a_cordoned_broker() {
+        let mut survey = with_fourth_broker();
+        survey.add_topic("u", &[&[1, 2][..]; 8]);
+        survey.report_mut(2).disks.is_cordoned = true;
+        assert!(Plan::new(&survey, Goal::Balance).expect("a plan").moves.is_empty());
+        assert_eq!(Plan::new(&survey, Goal::Evacuate(2)).expect("a plan").moves.len(), 11);
+        for goal in [Goal::Evacuate(1), Goal::Factor("u", 3)] {
+            let text = Plan::new(&survey, goal).expect_err("refused").to_string();
+            assert!(text.contains("while broker 2 keeps a replica"), "{text}");
         }
     }
 }
