@@ -11,8 +11,8 @@ use corelog_wire::messages::unregister_broker::UnregisterBrokerRequest;
 use serde::Serialize;
 
 use super::drain::{set_drained, try_drain};
-use super::moves::plan::{Goal, Plan};
-use super::moves::{MoveArguments, Outcome, relocate};
+use super::moves::plan::Goal;
+use super::moves::{MoveArguments, Outcome, relocate, settled_plan};
 use super::survey::{Survey, describe_brokers};
 use super::voters::{self, Route};
 use super::{NodeArguments, nodes};
@@ -65,7 +65,7 @@ fn decommission(
     node: i32,
     arguments: &DecommissionArguments,
 ) -> Result<Decommissioned, Failure> {
-    let (survey, goal) = (cluster.retrying(Survey::complete)?, Goal::Evacuate(node));
+    let (mut survey, goal) = (cluster.retrying(Survey::complete)?, Goal::Evacuate(node));
     let was_voter = survey.control.voters().contains_key(&node);
     let result = |state, outcome| Ok(Decommissioned { node, state, was_voter, outcome });
     if !survey.has_node(node) {
@@ -80,6 +80,7 @@ fn decommission(
         return result(state, Outcome::default());
     }
     check_possible(&survey, node)?;
+    settled_plan(cluster, &mut survey, goal)?.check_space(&survey)?;
     if arguments.moves.dry_run {
         return result(State::Planned, relocate(cluster, survey, goal, &arguments.moves)?);
     }
@@ -124,7 +125,7 @@ fn check_possible(survey: &Survey, node: i32) -> Result<(), Failure> {
     if let Some(quorum) = survey.control.quorum.as_ref().filter(|one| one.voter(node).is_some()) {
         voters::check_removal(quorum, node)?;
     }
-    Plan::new(survey, Goal::Evacuate(node))?.check_space(survey)
+    Ok(())
 }
 
 /// A broker that runs would register again, even a fenced one.

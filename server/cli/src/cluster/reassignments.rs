@@ -106,6 +106,20 @@ impl Open {
         Ok(Open(moves))
     }
 
+    /// Adds those of an earlier list that have ended, but are still in progress in these topics.
+    pub(super) fn add_ended(&mut self, earlier: Open, topics: &[Topic]) {
+        let mut ended = earlier.0;
+        ended.retain(|one| {
+            let is_moving = |found: &Partition| {
+                found.replicas.len() > one.to.len()
+                    && one.from.iter().chain(&one.to).all(|id| found.replicas.contains(id))
+            };
+            self.get(&one.topic, one.partition).is_none() && one.find(topics).is_some_and(is_moving)
+        });
+        self.0.extend(ended);
+        self.0.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
+    }
+
     pub(super) fn get(&self, topic: &str, partition: i32) -> Option<&Move> {
         let at =
             self.0.binary_search_by(|one| (&*one.topic, one.partition).cmp(&(topic, partition)));
@@ -218,4 +232,24 @@ pub(super) fn await_partitions(
         let topics = topics_of(broker, moves)?;
         Ok(moves.iter().all(|one| one.find(&topics).is_none_or(|found| is_expected(one, found))))
     });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::survey::Survey;
+
+    #[test]
+    fn an_ended_reassignment_counts_while_the_metadata_shows_it() {
+        let (topic, from, to) = ("t".to_owned(), vec![1], vec![2]);
+        let one = Move { topic, from, to, ..Move::default() };
+        for (replicas, listed, expected) in
+            [(vec![2, 1], 0, 1), (vec![2, 1], 1, 1), (vec![2], 0, 0), (vec![1], 0, 0)]
+        {
+            let (mut survey, mut open) = (Survey::healthy(), Open(vec![one.clone(); listed]));
+            survey.partition_mut().replicas = replicas;
+            open.add_ended(Open(vec![one.clone()]), &survey.topics);
+            assert_eq!(open.0.len(), expected);
+        }
+    }
 }

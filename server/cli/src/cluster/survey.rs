@@ -155,12 +155,21 @@ impl Survey {
 
     /// A survey with the quorum and the reassignments, as a change of the cluster needs it.
     pub(super) fn complete(cluster: &mut Cluster) -> Result<Survey, Failure> {
-        let survey = Survey::take(nodes::open(cluster.any()?.address())?)?;
-        match &survey.control.source_failure {
-            None if survey.reassignments.is_some() => Ok(survey),
-            None => Err(Failure::NoQuorum("reassignments cannot be listed".to_owned())),
-            Some(why) => Err(Failure::NoQuorum(why.clone())),
+        let mut node = nodes::open(cluster.any()?.address())?;
+        let list = |node: &mut Connection| {
+            let failed = |why| format!("reassignments cannot be listed: {}", symptom(&why));
+            Open::list(node).map_err(|why| Failure::NoQuorum(failed(why)))
+        };
+        // A reassignment may start or end while the broker describes the topics.
+        let earlier = list(&mut node)?;
+        let mut survey = Survey::take(node)?;
+        if let Some(why) = &survey.control.source_failure {
+            return Err(Failure::NoQuorum(why.clone()));
         }
+        let mut open = list(&mut nodes::open(&survey.source)?)?;
+        open.add_ended(earlier, &survey.topics);
+        survey.reassignments = Some(open);
+        Ok(survey)
     }
 
     /// The reports of the brokers that have responded, the source's first.

@@ -11,6 +11,8 @@ pub(super) mod throttle;
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::thread;
+use std::time::Duration;
 
 use clap::Args;
 use corelog_config::setting::Unit;
@@ -30,6 +32,8 @@ use throttle::Throttle;
 
 /// After so many plans, something else keeps changing the partitions.
 const MOST_ROUNDS: usize = 20;
+/// For a broker to learn that a reassignment has ended.
+const METADATA_LAG: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Args)]
 pub(super) struct MoveArguments {
@@ -82,6 +86,21 @@ pub(crate) fn set_factor(
     relocate(cluster, survey, Goal::Factor(topic, factor), &arguments)
 }
 
+/// Plans, and surveys again before it refuses: a broker that lags shows the old and the new
+/// replicas of a completed reassignment, which looks like a higher replication factor.
+pub(super) fn settled_plan(
+    cluster: &mut Cluster,
+    survey: &mut Survey,
+    goal: Goal<'_>,
+) -> Result<Plan, Failure> {
+    if let Ok(plan) = Plan::new(survey, goal) {
+        return Ok(plan);
+    }
+    thread::sleep(METADATA_LAG);
+    *survey = cluster.persisting(Survey::complete)?;
+    Plan::new(survey, goal)
+}
+
 /// Reaches a goal, starting from a complete survey.
 pub(super) fn relocate(
     cluster: &mut Cluster,
@@ -89,7 +108,7 @@ pub(super) fn relocate(
     goal: Goal<'_>,
     arguments: &MoveArguments,
 ) -> Result<Outcome, Failure> {
-    let mut plan = Plan::new(&survey, goal)?;
+    let mut plan = settled_plan(cluster, &mut survey, goal)?;
     plan.check_space(&survey)?;
     plan.warnings(&survey, goal).iter().for_each(|why| progress::note(format!("warning: {why}")));
     let before = plan.before.clone();
@@ -117,7 +136,7 @@ pub(super) fn relocate(
             false => finish(&mut mover, pending).map(|()| false)?,
         };
         survey = mover.cluster.persisting(Survey::complete)?;
-        plan = Plan::new(&survey, goal)?;
+        plan = settled_plan(mover.cluster, &mut survey, goal)?;
         if is_final {
             break;
         }
