@@ -20,9 +20,9 @@ pub(super) const CLUSTER: &[Setting] = &[
          other nodes suffice. It counts only as a dynamic config of all brokers, which `corelog \
          cluster drain` sets.",
     ),
-    row("replication.throttle.temporary", Kind::Bool).live().doc(
-        "Set for all brokers by `corelog cluster` with `--throttle`, while their two replication \
-         rates are that command's. It removes all three when it is done. It has no other effect.",
+    row("replication.throttle.temporary", long(0, LONG_MAX).of(Unit::Bytes)).live().doc(
+        "The rate that `corelog cluster` has set for all brokers with `--throttle`. A later run \
+         removes it, and the two replication rates if they equal it. It has no other effect.",
     ),
     row("security.inter.broker.protocol", Kind::Text(Form::Any)).default("PLAINTEXT").doc(
         "The name of the listener for other brokers, unless `inter.broker.listener.name` is set.",

@@ -18,8 +18,8 @@ pub(super) const THROTTLED_RATES: [&str; 2] =
 /// A topic's replicas to which those rates apply.
 pub(super) const THROTTLED_REPLICAS: [&str; 2] =
     ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
-/// Set while the rates of all brokers are those of a `--throttle`. Only its presence counts, since
-/// a Java broker hides the value of a config that it does not know.
+/// The rate of a `--throttle`, while that is set for all brokers. A Java broker hides the value of
+/// a config that it does not know.
 pub(super) const TEMPORARY_THROTTLE: &str = "replication.throttle.temporary";
 pub(super) const MIN_ISR: &str = "min.insync.replicas";
 

@@ -1,7 +1,7 @@
 //! Throttles new replicas with Kafka's four configs (KIP-73), and removes only its own values.
 //!
 //! The rates are defaults of all brokers, so they can be removed while a broker is down. A third
-//! default marks them as ours. In a topic's lists, our entries stand between two that name no
+//! default records our rate. In a topic's lists, our entries stand between two that name no
 //! partition. A later run therefore recognizes the throttle of one that was killed.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,8 +43,31 @@ enum Rates {
     Operators,
     /// An earlier run has set them.
     Leftover,
-    /// This run has set them.
+    /// An earlier run has set them, and an operator has changed one since.
+    Changed,
+    /// This run has set them. An operator may adjust them while it lasts.
     Ours,
+}
+
+impl Rates {
+    fn is_marked(self) -> bool {
+        matches!(self, Rates::Leftover | Rates::Changed | Rates::Ours)
+    }
+
+    /// The defaults to delete, given their current values.
+    fn removable(self, current: &Configs) -> Vec<&'static str> {
+        let is_ours = |name: &&str| match current.get(TEMPORARY_THROTTLE) {
+            _ if self == Rates::Ours => true,
+            Some(_) => !is_changed(current, name),
+            None => self == Rates::Leftover && current.has(TEMPORARY_THROTTLE),
+        };
+        THROTTLED_RATES.into_iter().filter(is_ours).chain([TEMPORARY_THROTTLE]).collect()
+    }
+}
+
+/// Whether a rate differs from the recorded one.
+fn is_changed(defaults: &Configs, name: &str) -> bool {
+    defaults.get(TEMPORARY_THROTTLE).zip(defaults.get(name)).is_some_and(|(ours, set)| ours != set)
 }
 
 impl Throttle {
@@ -54,6 +77,7 @@ impl Throttle {
         };
         let topics = survey.topic_configs.iter().filter(|(_, configs)| is_marked(configs));
         let rates = match survey.defaults().next() {
+            Some(all) if THROTTLED_RATES.iter().any(|name| is_changed(all, name)) => Rates::Changed,
             Some(all) if all.has(TEMPORARY_THROTTLE) => Rates::Leftover,
             Some(all) if THROTTLED_RATES.iter().any(|name| all.has(name)) => Rates::Operators,
             _ => Rates::Unset,
@@ -73,13 +97,13 @@ impl Throttle {
 
     /// Whether a `--throttle` is in force.
     pub(in crate::cluster) fn is_set(&self) -> bool {
-        !self.topics.is_empty() || matches!(self.rates, Rates::Leftover | Rates::Ours)
+        !self.topics.is_empty() || self.rates.is_marked()
     }
 
     /// The brokers whose rates an operator has set, if there are any.
     pub(in crate::cluster) fn operators_rates(&self) -> Option<String> {
         match self.rates {
-            Rates::Operators => Some("all brokers".to_owned()),
+            Rates::Operators | Rates::Changed => Some("all brokers".to_owned()),
             _ if self.overriding.is_empty() => None,
             _ => Some(format!("broker {}", ids(self.overriding.iter().copied()))),
         }
@@ -100,7 +124,7 @@ impl Throttle {
         let Some(rate) = self.rate else { return self.remove(cluster) };
         let wanted = lists(moves);
         if !wanted.is_empty() && matches!(self.rates, Rates::Unset | Rates::Leftover) {
-            set_rates(cluster, Operation::Set, rate)?;
+            set_rates(cluster, rate)?;
             self.rates = Rates::Ours;
         }
         self.set_lists(cluster, wanted)
@@ -112,8 +136,13 @@ impl Throttle {
         }
         let last = self.topics.keys().next_back().cloned();
         self.set_lists(cluster, BTreeMap::new())?;
-        if matches!(self.rates, Rates::Leftover | Rates::Ours) {
-            set_rates(cluster, Operation::Delete, 0)?;
+        if self.rates.is_marked() {
+            cluster.persisting(|cluster| {
+                let broker = cluster.any()?;
+                let names = self.rates.removable(&nodes::defaults(broker)?).into_iter();
+                let changes = names.map(|name| (name, Operation::Delete, String::new()));
+                configs::alter(broker, Kind::Broker, &[("", changes.collect())])
+            })?;
             self.rates = Rates::Unset;
         }
         cluster.await_brokers(|_, broker| {
@@ -147,10 +176,10 @@ impl Throttle {
     }
 }
 
-/// Sets or deletes the rates and their mark, atomically.
-fn set_rates(cluster: &mut Cluster, operation: Operation, rate: i64) -> Result<(), Failure> {
-    let mut changes = THROTTLED_RATES.map(|name| (name, operation, rate.to_string())).to_vec();
-    changes.push((TEMPORARY_THROTTLE, operation, "true".to_owned()));
+/// Sets the rates and their record, atomically.
+fn set_rates(cluster: &mut Cluster, rate: i64) -> Result<(), Failure> {
+    let names = THROTTLED_RATES.into_iter().chain([TEMPORARY_THROTTLE]);
+    let changes: Vec<Change> = names.map(|name| (name, Operation::Set, rate.to_string())).collect();
     let resources = [("", changes)];
     cluster.persisting(|cluster| configs::alter(cluster.any()?, Kind::Broker, &resources))
 }
@@ -227,7 +256,8 @@ mod tests {
         for (defaults, expected) in [
             (&[][..], Rates::Unset),
             (&[rate], Rates::Operators),
-            (&[rate, (TEMPORARY_THROTTLE, "true")], Rates::Leftover),
+            (&[rate, (TEMPORARY_THROTTLE, "5")], Rates::Leftover),
+            (&[rate, (TEMPORARY_THROTTLE, "6")], Rates::Changed),
         ] {
             let mut survey = Survey::healthy();
             survey.set_defaults(defaults);
@@ -247,6 +277,20 @@ mod tests {
         let moves: Vec<Move> = (990_000..992_000).map(moved).collect();
         for (.., value) in changes(&Configs::default(), lists(&moves)[""].as_ref()) {
             assert!((20_000..=32_767).contains(&value.len()), "{}", value.len());
+        }
+    }
+
+    #[test]
+    fn a_later_run_deletes_only_the_recorded_rate() {
+        let ([leader, follower], mark) = (THROTTLED_RATES, TEMPORARY_THROTTLE);
+        let changed = [(leader, "5"), (follower, "9"), (mark, "5")];
+        for (rates, current, expected) in [
+            (Rates::Leftover, &changed[..], &[leader, mark][..]),
+            (Rates::Changed, &changed[..], &[leader, mark][..]),
+            (Rates::Leftover, &changed[..2], &[mark][..]),
+            (Rates::Ours, &changed[..], &[leader, follower, mark][..]),
+        ] {
+            assert_eq!(rates.removable(&Configs::of(current)), expected, "{rates:?}");
         }
     }
 }

@@ -148,7 +148,7 @@ fn notes_leave_a_cluster_healthy() {
         (two_voters, "even_voters", "2 voters survive no more failures than 1"),
         (grown, "internal_topic_factor", "__i --replication-factor 3 --config min.insync"),
         (reassigning, "reassigning", "1 partition (t-0) being reassigned"),
-        (|s| s.set_defaults(&[(TEMPORARY_THROTTLE, "true")]), "leftover_throttle", "--cancel"),
+        (|s| s.set_defaults(&[(TEMPORARY_THROTTLE, "1")]), "leftover_throttle", "--cancel"),
         (|s| s.set_defaults(&[(THROTTLED_RATES[0], "1")]), "throttle", "on all brokers"),
         (|s| s.broker_mut(1).rack = Some("a".into()), "rack_missing", "broker 2,3 has no rack"),
         (racks, "rack_violation", "1 partition (u-0) in fewer racks"),
