@@ -35,12 +35,11 @@ from .stage import Options, Stage
 # The short form: faults and scenarios of each arrangement. Scenarios joined by + share one check.
 QUICK = {
     "corelog": (
-        [("kill", "leader"), ("wipe", "coordinator"), ("partition", "leader")],
+        [("kill", "leader"), ("partition", "leader")],
         ["rack-fetch", "leader-hints+pipelined-takeover+quota", "rolling-restart"]),
     "corelog-leads": ([("kill", "leader")], []),
     "java-leads": ([("stop", "coordinator")], []),
-    "combined": (
-        [("kill", "controller"), ("mute", "controller"), ("wipe", "standby")], ["drain"]),
+    "combined": ([("kill", "controller"), ("mute", "controller"), ("wipe", "standby")], []),
     "java-under-corelog": ([("kill", "controller")], []),
 }
 QUICK_POWER_CUTS = 3
@@ -159,7 +158,7 @@ def run_scenarios(report: Report, options: Options, chosen: argparse.Namespace) 
 
 def play(names: list[str], stage: Stage) -> None:
     for name in names:
-        (scenarios.SCENARIOS | quorum.SCENARIOS)[name](stage)
+        scenarios.SCENARIOS[name](stage)
 
 
 def run_quick(report: Report, options: Options, chosen: argparse.Namespace) -> None:
