@@ -42,7 +42,7 @@ pub(super) const CLUSTER: &[Setting] = &[
     ),
     millis("controller.quorum.fetch.timeout.ms").default("2s").doc(
         "After this time without a response the broker asks another controller. Under \
-             Corelog's controllers the default is 1 s.",
+             Corelog's controllers it is at most a third of the session.",
     ),
     row("controller.quorum.retry.backoff.ms", int(0, INT_MAX).of(Unit::Millis))
         .default("20")

@@ -2,6 +2,8 @@
 //! cluster (docs/directories.md).
 
 use std::fs;
+use std::io::ErrorKind;
+use std::net::{SocketAddr, ToSocketAddrs, UdpSocket};
 use std::path::{Path, PathBuf};
 
 use super::cluster;
@@ -132,6 +134,7 @@ fn decide(settings: &Settings, intent: Intent) -> Choice {
         }
         Owner::Cluster => Choice::Cluster,
         _ if !is_combined || intent == Intent::Voter => Choice::Cluster,
+        Owner::Nobody if !has_others && lists_another_machine(settings) => Choice::Cluster,
         _ if !has_others && lists_another_server(settings) => Choice::Single(Some(JOIN.to_owned())),
         _ if !has_others => Choice::Single(None),
         Owner::Nobody => Choice::Cluster,
@@ -152,6 +155,24 @@ fn lists_another_server(settings: &Settings) -> bool {
         own().all(|one| one.port != server.port)
             || (!is_local && own().all(|one| one.host != server.host))
     })
+}
+
+/// Whether such a server is certainly on another machine. A wiped voter with that file must not
+/// start as a second cluster.
+fn lists_another_machine(settings: &Settings) -> bool {
+    // Only an address of this machine can be bound.
+    let is_foreign = |address: &SocketAddr| {
+        let bound = UdpSocket::bind((address.ip(), 0));
+        bound.is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
+    };
+    let (own, names) =
+        (listener::specs(settings, "listeners"), listener::controller_names(settings));
+    own.iter().any(|spec| names.contains(&spec.name))
+        && lists_another_server(settings)
+        && cluster::bootstrap_servers(settings).iter().any(|server| {
+            let found = (&*server.host, server.port).to_socket_addrs();
+            found.is_ok_and(|all| all.len() > 0 && all.as_slice().iter().all(is_foreign))
+        })
 }
 
 const JOIN: &str = ", since only one controller is listed; to join its cluster, list several, or \

@@ -84,14 +84,19 @@ fn settings_and_directories_choose_the_kind_of_node() {
 }
 
 #[test]
-fn a_single_node_that_lists_another_server_says_how_to_join_it() {
-    let table = [("localhost:9093", false), ("a:9093", false), ("b:9093", true), ("a:1", true)];
-    for (server, warns) in table {
+fn a_lone_bootstrap_server_is_joined_only_on_another_machine() {
+    for (server, expected, warns) in [
+        ("localhost:9093", "single", false),
+        ("a:9093", "single", false),
+        ("127.0.0.2:9093", "single", true),
+        ("localhost:1", "single", true),
+        ("192.0.2.1:9093", "combined", false),
+    ] {
         let found = properties(&format!(
             "{NODE}advertised.listeners=a:9092\ncontroller.quorum.bootstrap.servers={server}"
         ));
         let has_warning = found.notices.iter().any(|one| one.why.contains("--no-initial"));
-        assert_eq!((kind(&found), has_warning), ("single", warns), "{server}");
+        assert_eq!((kind(&found), has_warning), (expected, warns), "{server}");
     }
 }
 
