@@ -41,6 +41,7 @@ pub use peer::link::PeerLink;
 pub use peer::protocol::{PeerFuture, PeerProtocol, PeerSession};
 pub use recording::{Digest, RecordedCall, Recording, ShardRecording};
 pub use run::growth::Growth;
+pub use run::metadata_copy::metadata_copy;
 pub use run::{Ready, run};
 pub use runtime::log_rate::LogRate;
 pub use settings::{Roles, Settings};

@@ -1,6 +1,7 @@
 //! A run from start to end: lock and recover the data directories, start the shards, wait.
 
 pub(crate) mod growth;
+pub(crate) mod metadata_copy;
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;

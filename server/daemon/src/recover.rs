@@ -3,16 +3,18 @@
 use std::path::PathBuf;
 
 use corelog_config::broker::Config;
+use corelog_core::id::LeaderEpoch;
+use corelog_core::metadata::Image;
 use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::seed::fence_lost_nodes;
 use corelog_quorum::Options;
-use corelog_quorum::host::Survivor;
+use corelog_quorum::host::{QuorumError, Survivor};
 
 use crate::ownership::Home;
 use crate::probe::{self, Described};
 use crate::refusal::Refusal;
-use crate::{controller, run_settings};
+use crate::{controller, remedy, run_settings};
 
 /// One voter of the old quorum.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,7 +54,7 @@ pub struct Recovery {
 }
 
 impl Recovery {
-    /// Reads the survivor and asks the other voters. Changes nothing.
+    /// Reads the survivor and asks the other voters. Changes no metadata.
     ///
     /// # Errors
     /// The node runs, has no quorum, or its quorum can come back.
@@ -65,15 +67,23 @@ impl Recovery {
         }
         let home = Home::find(&run_settings::for_storage(config))?;
         let (path, options) = (home.quorum(), controller::options(config, home.meta.as_ref()));
-        let survivor = Survivor::read(&path).map_err(Refusal::from)?;
-        let listed = survivor.voters.iter().map(|one| (one.id.node, one.endpoints[0].1.clone()));
-        let listed: Vec<_> = listed.collect();
+        let survivor = Survivor::read_or(&path, || broker_copy(config, &home).map_err(Refusals));
+        let survivor = survivor.map_err(|Refusals(all)| all)?;
+        let known = survivor.voters.iter().map(|one| (one.id.node, one.endpoints[0].1.clone()));
+        let (listed, bootstrap) = match survivor.voters.is_empty() {
+            true => (options.voters.clone(), &options.bootstrap[..]),
+            false => (known.collect(), &[][..]),
+        };
         let others = listed.iter().filter(|(node, _)| *node != survivor.id.node);
-        let mut answers = probe::survey(others.map(|(_, address)| address.clone()));
+        let others = others.map(|(_, address)| address).chain(bootstrap);
+        let mut answers = probe::survey(others.cloned());
         answers
             .retain(|(_, it)| options.cluster_id.as_deref().is_none_or(|id| id == it.cluster_id));
         let voters = states(survivor.id.node, &listed, &answers);
-        check(&voters)?;
+        match survivor.voters.is_empty() {
+            true => check_last_copy(&answers)?,
+            false => check(&voters, survivor.is_joint)?,
+        }
         Ok(Recovery { path, voters, survivor, options })
     }
 
@@ -87,6 +97,38 @@ impl Recovery {
         let image = &mut self.survivor.image;
         *image = fence_lost_nodes(image, &lost, &self.options.controller);
         Ok(self.survivor.recover(&self.options, controller::now()).map_err(Refusal::from)?)
+    }
+}
+
+struct Refusals(Vec<Refusal>);
+
+impl From<QuorumError> for Refusals {
+    fn from(error: QuorumError) -> Refusals {
+        Refusals(vec![error.into()])
+    }
+}
+
+/// The metadata of this node's broker, if it has any.
+fn broker_copy(config: &Config, home: &Home) -> Result<Option<(Image, LeaderEpoch)>, Vec<Refusal>> {
+    if home.meta.is_none() || !config.controller.as_ref().is_some_and(|own| own.has_broker) {
+        return Ok(None);
+    }
+    let copy = corelog_drive::metadata_copy(&run_settings::of(config)?);
+    let copy = copy.map_err(|error| remedy::of_run(&error, true))?;
+    Ok(Some(copy).filter(|(image, _)| image.version() > 0))
+}
+
+/// A broker's copy is the last resort.
+fn check_last_copy(answers: &[(Address, Described)]) -> Result<(), Refusal> {
+    match answers.iter().find(|(_, it)| !it.voters.is_empty()) {
+        None => Ok(()),
+        Some((address, _)) => Err(Refusal::new(
+            format!(
+                "this node has lost its quorum directory, and the controller at {address} has one"
+            ),
+            "nothing was changed: start this node and run the command that it logs, or recover \
+             from that controller if its quorum has no majority",
+        )),
     }
 }
 
@@ -107,12 +149,13 @@ fn states(
     listed.iter().map(voter).collect()
 }
 
-/// The survivor counts towards a majority, since it can be started.
-fn check(voters: &[OldVoter]) -> Result<(), Refusal> {
+/// The survivor counts towards a majority, since it can be started. During a change of the voters,
+/// a majority of the earlier ones may not suffice.
+fn check(voters: &[OldVoter], is_joint: bool) -> Result<(), Refusal> {
     let left = Vec::from_iter(voters.iter().filter(|one| one.state != VoterState::Gone));
     let fact = match left.iter().find(|one| one.state == VoterState::Leading) {
         Some(leader) => format!("node {} at {} leads a quorum", leader.node, leader.address),
-        None if left.len() > voters.len() / 2 => format!(
+        None if !is_joint && left.len() > voters.len() / 2 => format!(
             "{} of the {} voters are left, counting this one, and that is a majority",
             left.len(),
             voters.len()
@@ -155,7 +198,9 @@ mod tests {
             };
             let answers =
                 Vec::from_iter(nodes.clone().skip(1).zip(others.chars()).filter_map(answer));
-            let found = check(&states(BrokerId(0), &listed, &answers)).err();
+            let voters = states(BrokerId(0), &listed, &answers);
+            assert_eq!(check(&voters, true).is_err(), others.contains('L'), "{others}");
+            let found = check(&voters, false).err();
             assert_eq!(found.is_some(), refusal.is_some(), "{others}: {found:?}");
             assert!(
                 found.zip(refusal).is_none_or(|(it, words)| it.what.contains(words)),

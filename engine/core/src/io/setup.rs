@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::file::{RescueFile, SnapshotId};
 use crate::group::GroupSettings;
-use crate::id::{DirectoryIndex, LeaderEpoch, ShardId, TopicPartition};
+use crate::id::{DirectoryIndex, LeaderEpoch, Offset, ShardId, TopicPartition};
 use crate::io::cluster::ClusterSettings;
 use crate::io::event::Adopted;
 use crate::io::lifecycle::MembershipSetup;
@@ -193,6 +193,16 @@ impl ShardLimits {
 }
 
 impl ShardSetup {
+    /// On shard 0, the epoch of the image's last record.
+    #[must_use]
+    pub fn metadata_epoch(&self) -> LeaderEpoch {
+        let end = Offset(self.image.version().cast_signed());
+        let is_metadata = |one: &&Adopted| one.partition == TopicPartition::METADATA;
+        let of_log = || self.partitions.iter().find(is_metadata)?.log.epochs.at(end.plus(-1));
+        let snapshot = self.snapshots.read.filter(|snapshot| snapshot.end == end);
+        snapshot.map(|id| id.epoch).or_else(of_log).unwrap_or(LeaderEpoch(0))
+    }
+
     /// Where partitions are at the start.
     #[must_use]
     pub fn placement(&self) -> Placement {

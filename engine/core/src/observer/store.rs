@@ -126,8 +126,7 @@ impl Store {
         let adopted = setup.partitions.iter().find(|one| one.partition == TopicPartition::METADATA);
         let log = adopted.map(|adopted| &adopted.log);
         let snapshot = setup.snapshots.read.filter(|snapshot| snapshot.end == end);
-        let epoch = snapshot.map(|id| id.epoch).or_else(|| log?.epochs.at(end.plus(-1)));
-        let epoch = epoch.unwrap_or(LeaderEpoch(0));
+        let epoch = setup.metadata_epoch();
         // A crash has interrupted the installation of this snapshot.
         let interrupted = snapshot.filter(|_| log.is_some_and(|log| log.end.offset < end));
         let store = Store {

@@ -62,7 +62,8 @@ fn unusable(path: &Path, error: LoadError) -> QuorumError {
         LoadError::Failed(error) => error,
         LoadError::Damaged(why) => QuorumError::new(
             format!("the quorum directory {} is damaged: {why}", path.display()),
-            "Check the disk. If a majority is lost, recover from another voter",
+            "Check the disk. Recover from another voter; if none is left, start this node once, \
+             which sets the directory aside, and recover again",
         ),
     }
 }
@@ -71,8 +72,10 @@ fn unusable(path: &Path, error: LoadError) -> QuorumError {
 pub struct Survivor {
     /// Its identity.
     pub id: VoterId,
-    /// The last voters that it knows.
+    /// The last voters that it knows; none if the metadata are its broker's copy.
     pub voters: VoterSet,
+    /// Whether a change of them was in progress, which may need another majority.
+    pub is_joint: bool,
     /// The highest epoch that it knows.
     pub epoch: LeaderEpoch,
     /// The time of its last record.
@@ -89,21 +92,33 @@ impl Survivor {
     /// # Errors
     /// It is in use, damaged, or has no quorum.
     pub fn read(path: &Path) -> Result<Survivor, QuorumError> {
+        Survivor::read_or(path, || Ok::<_, QuorumError>(None))
+    }
+
+    /// The same, but a directory without metadata takes those of `copy`, with their last epoch.
+    ///
+    /// # Errors
+    /// Also those of `copy`.
+    pub fn read_or<E: From<QuorumError>>(
+        path: &Path,
+        copy: impl FnOnce() -> Result<Option<(Image, LeaderEpoch)>, E>,
+    ) -> Result<Survivor, E> {
         let path = path.to_owned();
-        Worker::quorum()?.run(async move {
+        let (directory, contents) = Worker::quorum()?.run(async move {
             let directory = Directory::lock(&path).await?;
             let contents = store::load(&directory).await.map_err(|error| unusable(&path, error))?;
-            let Replayed { voters, epoch, last_record, image } = store::replay(&contents)?;
-            Ok(Survivor {
-                id: contents.id(),
-                voters,
-                epoch,
-                last_record,
-                image,
-                directory,
-                contents,
-            })
-        })
+            Ok::<_, QuorumError>((directory, contents))
+        })?;
+        let copy = if store::has_metadata(&contents) { None } else { copy()? };
+        let Replayed { voters, is_joint, epoch, last_record, image } = match copy {
+            None => store::replay(&contents)?,
+            Some((image, epoch)) => {
+                let (voters, last_record) = (VoterSet::default(), Timestamp::NONE);
+                Replayed { voters, is_joint: false, epoch, last_record, image }
+            }
+        };
+        let id = contents.id();
+        Ok(Survivor { id, voters, is_joint, epoch, last_record, image, directory, contents })
     }
 
     /// Makes the node the only voter of a new quorum, all or nothing.

@@ -27,4 +27,4 @@ pub(crate) use handle::{Store, first_snapshot};
 pub use load::{Contents, LoadError, load};
 pub(crate) use raft::{Applied, RaftLog, StateMachine};
 pub use summary::{Members, Summary};
-pub use survivor::{Replayed, recover, replay};
+pub use survivor::{Replayed, has_metadata, recover, replay};

@@ -25,12 +25,20 @@ use crate::types::{SnapshotFile, batch_of, epoch_of, voters_of};
 pub struct Replayed {
     /// The last voters that it knows.
     pub voters: VoterSet,
+    /// Whether a change of them was in progress, which may need another majority.
+    pub is_joint: bool,
     /// The highest epoch that it knows.
     pub epoch: LeaderEpoch,
     /// The time of its last record.
     pub last_record: Timestamp,
     /// The metadata.
     pub image: Image,
+}
+
+/// Whether the node has the metadata of a quorum.
+#[must_use]
+pub fn has_metadata(contents: &Contents) -> bool {
+    contents.snapshot.is_some()
 }
 
 /// Applies the whole log.
@@ -49,6 +57,7 @@ pub fn replay(contents: &Contents) -> Result<Replayed, QuorumError> {
         |batch: &[u8]| BatchHeader::parse(batch).map_or(Timestamp::NONE, |h| h.max_timestamp);
     let mut last_record = time(&bytes);
     let mut voters = voters_of(stored.meta.last_membership.membership());
+    let mut is_joint = stored.meta.last_membership.membership().get_joint_config().len() > 1;
     let own = Voter { id: contents.id(), endpoints: voters[0].endpoints.clone() };
     let mut machine = QuorumController::new(own, [0; 16], ControllerSettings::default());
     let mut events =
@@ -58,7 +67,7 @@ pub fn replay(contents: &Contents) -> Result<Replayed, QuorumError> {
             continue;
         }
         if let EntryPayload::Membership(membership) = &entry.payload {
-            voters = voters_of(membership);
+            (voters, is_joint) = (voters_of(membership), membership.get_joint_config().len() > 1);
         } else if let Some(batch) = batch_of(entry) {
             last_record = time(batch);
             events.push(Event::Committed(batch.clone()));
@@ -74,7 +83,7 @@ pub fn replay(contents: &Contents) -> Result<Replayed, QuorumError> {
         }
     }
     let epoch = epoch_of(contents.state.vote.map_or(0, |vote| vote.leader_id.term)).max(id.epoch);
-    Ok(Replayed { voters, epoch, last_record, image: Image::clone(machine.image()) })
+    Ok(Replayed { voters, is_joint, epoch, last_record, image: Image::clone(machine.image()) })
 }
 
 /// Makes a stopped node the only voter of a new quorum, in one write of its state.
@@ -90,8 +99,8 @@ pub async fn recover<R: AsyncRuntime>(
 ) -> Result<(), QuorumError> {
     contents.check_owner(options)?;
     let own = Voter { id: contents.id(), endpoints: options.endpoints.clone() };
-    let cluster_id = contents.state.standing.cluster_id.clone();
-    let cluster_id = cluster_id.expect("a member of a quorum has a cluster id");
+    let cluster_id = contents.state.standing.cluster_id.clone().or(options.cluster_id.clone());
+    let cluster_id = cluster_id.expect("a node with metadata has a cluster id");
     let snapshot = first_snapshot(seed, Arc::from([own]))
         .map_err(|why| QuorumError::bug(format!("cannot encode the metadata: {why}")))?;
     let (store, writer) = Store::open::<R>(disk, contents).await.map_err(QuorumError::io)?;

@@ -1,8 +1,10 @@
 //! `corelog cluster recover`, after a majority is lost.
 
 use std::fs;
+use std::io::{BufRead, BufReader};
+use std::process::Stdio;
 
-use super::nodes::{Cluster, add_as_logged, create, has};
+use super::nodes::{Cluster, add_as_logged, create, has, stop};
 use crate::{printed, refused, text};
 
 #[test]
@@ -30,4 +32,26 @@ fn a_survivor_founds_a_new_quorum_with_the_topics() {
     add_as_logged(&mut second);
     drop(survivor);
     create(&second, "after", 2);
+}
+
+#[test]
+fn a_sole_voter_without_its_quorum_directory_recovers_from_its_broker() {
+    let cluster = Cluster::new();
+    cluster.configure(1, "broker,controller", &cluster.servers(1));
+    printed(cluster.format(1, &["--standalone"]));
+    let [node] = cluster.start([1]);
+    create(&node, "t", 1);
+    drop(node);
+    fs::remove_dir_all(cluster.data(1).join("quorum")).expect("it is ours");
+    let mut start = cluster.command(1, &["start"]);
+    let mut waiting = start.stderr(Stdio::piped()).spawn().expect("it starts");
+    let mut log = BufReader::new(waiting.stderr.take().expect("piped")).lines();
+    assert!(log.any(|line| line.expect("text").contains("corelog cluster recover")));
+    waiting.kill().and_then(|()| waiting.wait()).expect("our own child");
+
+    printed(cluster.run(1, &["cluster", "recover", "--yes"]));
+    let [node] = cluster.start([1]);
+    has(&node, "t");
+    create(&node, "after", 1);
+    stop([node]);
 }
