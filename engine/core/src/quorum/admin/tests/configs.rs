@@ -36,7 +36,8 @@ fn replace(image: &Image, of: Configured, to: Pairs<'_>) -> Command {
 fn lowering_the_minimum_isr_clears_the_elrs_that_it_affects() {
     let topic = || Configured::Topic("a".into());
     // The feature, the change, the records, and whether `a` and `b` keep their ELRs.
-    let table: [(bool, Configured, Pairs<'_>, &[&str], [bool; 2]); 10] = [
+    type Row<'a> = (bool, Configured, Pairs<'a>, &'a [&'a str], [bool; 2]);
+    let table: [Row<'_>; 10] = [
         (
             true,
             topic(),

@@ -80,7 +80,7 @@ fn decisions_see_those_in_flight_and_each_response_waits_for_its_commit() {
 
 #[test]
 fn the_end_of_a_leadership_refuses_every_request_that_waits() {
-    let ends: [(&str, fn(&mut Rig)); 3] = [
+    let ends: [(&str, Action); 3] = [
         ("another leader", |rig| rig.follow(Some(2))),
         ("another leader's batch", |rig| {
             let mut other = Rig::cluster(settings());

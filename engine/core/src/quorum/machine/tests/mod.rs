@@ -42,6 +42,9 @@ const PARTITION: TopicPartition =
 
 const NOT_CONTROLLER: ControllerError = ControllerError::Peer(PeerError::NotController);
 
+/// A step of a table's row.
+type Action = fn(&mut Rig);
+
 /// Voter 1 of three.
 struct Rig {
     controller: QuorumController,

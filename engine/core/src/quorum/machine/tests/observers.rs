@@ -115,7 +115,7 @@ fn a_follower_names_the_leader_or_is_not_available() {
 
 #[test]
 fn a_long_poll_ends_at_a_commit_its_deadline_or_the_end_of_its_connection() {
-    let rows: [(fn(&mut Rig), usize); 3] = [
+    let rows: [(Action, usize); 3] = [
         (Rig::commit, 1),
         (
             |rig| {

@@ -56,7 +56,7 @@ fn only_a_refusal_at_an_address_that_was_open_fences_a_broker() {
 
 #[test]
 fn a_probe_says_nothing_about_a_broker_that_was_heard_from_since() {
-    let rows: [(&str, fn(&mut Rig), bool); 4] = [
+    let rows: [(&str, Action, bool); 4] = [
         ("nothing", |_| {}, true),
         ("a heartbeat", |rig| _ = rig.beat(1, |_| {}), false),
         ("a resumption", |rig| _ = rig.register(registration(1, 1)), false),
