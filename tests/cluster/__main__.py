@@ -25,6 +25,7 @@ from . import (
     parking,
     power,
     quorum,
+    scale,
     scenarios,
     selftest,
 )
@@ -151,6 +152,8 @@ def run_scenarios(report: Report, options: Options, chosen: argparse.Namespace) 
         listeners.run(report, options, name)
     if "combined" in chosen.arrangement:
         growing.run(report, options)
+        if options.is_long:
+            scale.run(report, options)
     joining.run_static(report, options)
     joining.run_refusals(report, options)
     joining.run_snapshot(report, options)
