@@ -208,7 +208,7 @@ fn the_operator_hears_of_silent_controllers_and_of_their_return() {
         broker.respond(Channel::Observer, Err(PeerFailure::TimedOut));
         broker.leap(1_000);
     }
-    assert_eq!((&asked[..5], broker.status().controller), (&[1, 1, 2, 1, 2][..], None));
+    assert_eq!((&asked[..5], broker.status().controller), (&[1, 2, 1, 2, 1][..], None));
     broker.follow(&controller);
     assert_eq!(broker.status().controller, Some(address(1)));
     use ObserverNotice::{ActiveController, NoController};
