@@ -225,8 +225,9 @@ mod tests {
     #[test]
     fn this_process_uses_something() {
         let own = Pid::own();
-        assert!(own.resident().expect("an account") > 100 << 10);
-        assert!(own.peak().expect("an account") >= own.resident().expect("an account"));
+        let resident = own.resident().expect("an account");
+        assert!(resident > 100 << 10);
+        assert!(own.peak().expect("an account") >= resident);
         let before = Usage::now(Some(own)).expect("an account");
         let work = || {
             (0..3).for_each(|_| std::thread::sleep(Duration::from_millis(1)));
