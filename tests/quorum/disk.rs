@@ -159,7 +159,10 @@ impl Directory {
             return;
         };
         let file = self.files.get_mut(&write.name).expect("an overwritten file exists");
-        assert!(position % SECTOR == 0 && write.bytes.len() % SECTOR == 0, "whole sectors");
+        assert!(
+            position % SECTOR == 0 && write.bytes.len().is_multiple_of(SECTOR),
+            "whole sectors"
+        );
         let mut cached = BytesMut::from(&file.cached[..]);
         cached[position..position + length].copy_from_slice(&bytes);
         file.cached = cached.freeze();
