@@ -11,6 +11,7 @@ use corelog_core::quorum::forming::{Member, NodeStatus, QuorumId, Stage};
 use corelog_core::quorum::voters::Voter;
 
 use crate::codec::{Codec, Decoded, fields, require, seal, split, take, unseal, variants};
+use crate::store::check_cluster_id;
 use crate::types::{Entry, LogId, NodeId, SnapshotMeta, Vote};
 
 pub(crate) const API_KEY: i16 = 32_000;
@@ -201,6 +202,11 @@ impl Reply {
 
     pub(crate) fn of_frame(frame: Bytes, correlation: i32) -> Decoded<Reply> {
         let (found, reply) = <(i32, Reply)>::decode(unseal(frame)?)?;
+        if let Reply::Status(status) = &reply {
+            // A node without a cluster id stores that of a status.
+            let fits = check_cluster_id(status.cluster_id.as_deref()).is_ok();
+            require(fits, "its cluster id is too long")?;
+        }
         require(found == correlation, "it has another correlation id").map(|()| reply)
     }
 }

@@ -139,6 +139,15 @@ fn a_request_that_openraft_would_panic_on_is_refused() {
 }
 
 #[test]
+fn a_status_whose_cluster_id_cannot_be_stored_is_refused() {
+    for (length, fits) in [(255, true), (256, false)] {
+        let (cluster_id, stage) = (Some("c".repeat(length).into()), Stage::Joining);
+        let status = NodeStatus { voter: voter(1), data_directory: None, cluster_id, stage };
+        assert_eq!(Reply::of_frame(Reply::Status(status).frame(5), 5).is_ok(), fits, "{length}");
+    }
+}
+
+#[test]
 fn a_later_version_is_refused_with_its_correlation_id() {
     let mut frame = BytesMut::from(&Message::Status(None).frame(5)[..]);
     frame[3] = 1;
