@@ -110,7 +110,8 @@ impl FormingNotice {
             ),
             Lost => format!(
                 "this node has lost its quorum directory, so it forms no new quorum, and no other \
-                 controller has one. Start the other voters. {RECOVER}"
+                 controller that responds has one. Start the other voters. {RECOVER}. If no voter \
+                 has a quorum directory left, run it on a stopped node that is also a broker"
             ),
             NotVoter((id, address), leader) => format!(
                 "this node is not a voter of the controller quorum. To make it one, run \
@@ -163,7 +164,9 @@ impl FormingNotice {
             ),
             UnusedSeed(asked) => format!(
                 "{NOT_FORMED}: this node has the data of a single node, but {} already has a \
-                 quorum with this cluster id. Start the other nodes with empty data directories",
+                 quorum with this cluster id, and the two cannot be merged. To keep that quorum's \
+                 topics, start this node with empty data directories. To keep this node's instead, \
+                 start the other nodes with empty ones",
                 node(asked)
             ),
             OnlyJoins(asked) => format!(

@@ -167,6 +167,17 @@ fn a_node_with_a_seed_stays_out_of_another_quorum_of_its_cluster() {
 }
 
 #[test]
+fn remedies_cover_a_restored_single_node_and_the_loss_of_every_voter() {
+    let rows = [
+        (FormingNotice::UnusedSeed(asked(3)), "start this node with empty data directories"),
+        (FormingNotice::Lost, "run it on a stopped node that is also a broker"),
+    ];
+    for (notice, remedy) in rows {
+        assert!(notice.to_string().contains(remedy), "{notice}");
+    }
+}
+
+#[test]
 fn a_leader_reports_a_second_quorum_of_its_cluster() {
     let second = member(4, |member| member.quorum = QuorumId([2; 16]));
     let rows = [
