@@ -10,7 +10,7 @@ use crate::metadata::command::{AlterConfigs, Alteration, Altered, Configured};
 use crate::metadata::record::{ConfigRecord, ConfigResource};
 use crate::metadata::refusal::AlterRefusal;
 use crate::metadata::{Image, Record, alter, clear_elr};
-use crate::quorum::partitions::ELR_VERSION;
+use crate::quorum::partitions::{ELR_VERSION, has_elr};
 use crate::quorum::settings::DRAINED_NODES;
 
 pub(super) const MIN_ISR: &str = "min.insync.replicas";
@@ -20,7 +20,7 @@ pub(super) fn decide(
     image: &Image,
     command: &AlterConfigs,
 ) -> (Vec<Record>, Vec<Result<Altered, AlterRefusal>>) {
-    let has_elr = image.features().contains_key(ELR_VERSION);
+    let has_elr = has_elr(image);
     let (mut records, results) = alter::decide(image, command, |one| check(one, has_elr));
     // ELRs outlast their feature.
     let mut clearing =

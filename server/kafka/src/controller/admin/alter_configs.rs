@@ -21,7 +21,7 @@ use corelog_wire::messages::incremental_alter_configs::{
 use crate::api::{alter_configs, incremental_alter_configs};
 use crate::config_changes::{self, Changes, GROUPS, ResourceChanges, response};
 use crate::config_resource::{BROKER, CLIENT_METRICS};
-use crate::controller::admin::{decide, live_config, mode, status, yield_now};
+use crate::controller::admin::{decide, live_config, mode, yield_now};
 use crate::controller::call::{ControllerCall, ControllerHandler};
 use crate::translate::{ApiError, invalid_request};
 
@@ -174,7 +174,7 @@ async fn check_node(call: &ControllerCall, image: &Image, id: BrokerId) -> Resul
     if image.broker(id).is_some() || image.controller(id).is_some() {
         return Ok(());
     }
-    if status(call).await?.voters.iter().any(|voter| voter.id.node == id) {
+    if call.status().await?.voters.iter().any(|voter| voter.id.node == id) {
         return Ok(());
     }
     let why = format!("Node {} is not registered; start it, or name another node.", id.0);

@@ -6,7 +6,7 @@ use corelog_wire::messages::describe_configs::{
 };
 
 use crate::api::describe_configs::{describe_resource, settings};
-use crate::controller::admin::{live_config, status, yield_now};
+use crate::controller::admin::{live_config, yield_now};
 use crate::controller::call::{ControllerCall, ControllerHandler};
 use crate::limits::{Limit, LogLimit};
 use crate::translate::ApiError;
@@ -16,7 +16,7 @@ const MAX_RESPONSE_MEMORY: u64 = 64 << 20;
 
 impl ControllerHandler for DescribeConfigsRequest {
     async fn answer(&self, call: &ControllerCall) -> Result<DescribeConfigsResponse, ApiError> {
-        let image = status(call).await?.image;
+        let image = call.status().await?.image;
         if settings(&image, self).request > MAX_RESPONSE_MEMORY {
             let why = format!(
                 "The response would take more than {MAX_RESPONSE_MEMORY} bytes of the \

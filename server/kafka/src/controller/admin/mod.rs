@@ -20,7 +20,7 @@ use corelog_core::io::dynamic::DynamicConfigs;
 use corelog_core::metadata::command::Mode;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::{Command, Image, Outcome};
-use corelog_core::quorum::request::{ControllerStatus, Request, Response};
+use corelog_core::quorum::request::{Request, Response};
 
 use crate::controller::call::ControllerCall;
 use crate::limits::{Limit, LogLimit};
@@ -36,14 +36,6 @@ async fn decide(call: &ControllerCall, command: Command) -> Result<Outcome, ApiE
         call.log_limit(limit, why);
     }
     result.map_err(|refusal| translate::command(&refusal))
-}
-
-/// This controller's own view, whether it is active or not.
-async fn status(call: &ControllerCall) -> Result<Box<ControllerStatus>, ApiError> {
-    match call.ask(Request::Status).await? {
-        Response::Status(status) => Ok(status),
-        other => unreachable!("a request for the status has the response {other:?}"),
-    }
 }
 
 /// The controller's settings with the dynamic configs over them.
