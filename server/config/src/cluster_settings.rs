@@ -16,9 +16,9 @@ pub(super) const CLUSTER: &[Setting] = &[
              the quorum stores its voters, and this list only says where to find them.",
     ),
     row("drained.nodes", Kind::List(Form::NodeId)).live().doc(
-        "Nodes that Corelog's controllers keep free of leaderships and of new replicas, as far as \
-         other nodes suffice. It counts only as a dynamic config of all brokers, which `corelog \
-         cluster drain` sets.",
+        "Nodes that Corelog's controllers keep free of leaderships, as far as other nodes \
+         suffice. They get new replicas only if other nodes or racks are too few. It counts only \
+         as a dynamic config of all brokers, which `corelog cluster drain` sets.",
     ),
     row("replication.throttle.temporary", long(0, LONG_MAX).of(Unit::Bytes)).live().doc(
         "The rate that `corelog cluster` has set for all brokers with `--throttle`. A later run \

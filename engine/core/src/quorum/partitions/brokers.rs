@@ -11,7 +11,8 @@ use crate::quorum::settings::DRAINED_NODES;
 /// Kafka's reserved id for a replica in an unknown offline directory.
 const LOST: DirectoryId = DirectoryId(2u128.to_be_bytes());
 
-/// The nodes that lead, and get new replicas, only where no other broker can.
+/// The nodes that lead only where no other broker can. They get new replicas only if other nodes
+/// or racks are too few.
 #[must_use]
 pub fn drained_nodes(image: &Image) -> BTreeSet<BrokerId> {
     let configs = image.broker_configs(None);
