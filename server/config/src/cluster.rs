@@ -172,6 +172,7 @@ pub(super) fn parse(s: &Settings) -> Option<ClusterSettings> {
         inter_broker_listener: inter_broker_listener(s).into(),
         heartbeat_interval_ms: s.count("broker.heartbeat.interval.ms"),
         session_timeout_ms: s.count("broker.session.timeout.ms"),
+        is_session_set: s.origin("broker.session.timeout.ms") != Origin::Default,
         registration_timeout_ms: s.count("initial.broker.registration.timeout.ms"),
         quorum_fetch_timeout_ms: s.count("controller.quorum.fetch.timeout.ms"),
         quorum_backoff_ms: s.count("controller.quorum.retry.backoff.ms"),

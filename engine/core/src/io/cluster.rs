@@ -51,6 +51,8 @@ pub struct ClusterSettings {
     pub heartbeat_interval_ms: u64,
     /// `broker.session.timeout.ms`
     pub session_timeout_ms: u64,
+    /// Whether the operator has set it, so that it holds under Corelog's controllers too.
+    pub is_session_set: bool,
     /// `initial.broker.registration.timeout.ms`
     pub registration_timeout_ms: u64,
     /// `controller.quorum.fetch.timeout.ms`
@@ -103,6 +105,7 @@ impl ClusterSettings {
             inter_broker_listener: "PLAINTEXT".into(),
             heartbeat_interval_ms: KAFKA.heartbeat_ms,
             session_timeout_ms: KAFKA.session_ms,
+            is_session_set: false,
             registration_timeout_ms: 60_000,
             quorum_fetch_timeout_ms: KAFKA.fetch_timeout_ms,
             quorum_backoff_ms: 20,
@@ -126,8 +129,10 @@ impl ClusterSettings {
         if !has_corelog_controllers(image) {
             return configured;
         }
-        let is_default = configured.session_ms == KAFKA.session_ms;
-        let session_ms = if is_default { SHORT_SESSION_MS } else { configured.session_ms };
+        let session_ms = match self.is_session_set {
+            true => configured.session_ms,
+            false => configured.session_ms.min(SHORT_SESSION_MS),
+        };
         Pace {
             heartbeat_ms: configured.heartbeat_ms.min(SHORT_HEARTBEAT_MS),
             session_ms,

@@ -183,6 +183,18 @@ fn the_controllers_settings_arrive_from_a_file_and_from_the_environment() {
 }
 
 #[test]
+fn a_session_that_is_set_to_kafkas_default_counts_for_both_roles() {
+    for (more, expected) in
+        [("", (false, 3_000)), ("broker.session.timeout.ms=9000", (true, 9_000))]
+    {
+        let found = properties(&combined(more));
+        let broker = found.config.cluster.expect("a cluster");
+        let controller = found.config.controller.expect("a controller");
+        assert_eq!((broker.is_session_set, controller.settings.short_session_ms), expected);
+    }
+}
+
+#[test]
 fn other_nodes_ignore_the_controllers_settings_and_do_not_describe_them() {
     let written = "auto.leader.rebalance.enable=true\nmetadata.max.idle.interval.ms=x\n\
                    leader.imbalance.check.interval.seconds=1";

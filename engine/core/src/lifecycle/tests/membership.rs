@@ -407,16 +407,18 @@ fn the_kind_of_the_controllers_sets_the_pace() {
     // The controller's feature; the configured interval and session; then the heartbeats in 10 s,
     // and the longest wait for the handover without a controller.
     for (feature, (interval, session), heartbeats, handover_ms) in [
-        ("kraft.version", (2_000, 9_000), 5, 9_000),
-        (CORELOG_VERSION, (2_000, 9_000), 20, 3_000),
-        (CORELOG_VERSION, (5_000, 18_000), 20, 18_000),
-        (CORELOG_VERSION, (250, 1_000), 40, 1_000),
+        ("kraft.version", (2_000, None), 5, 9_000),
+        (CORELOG_VERSION, (2_000, None), 20, 3_000),
+        (CORELOG_VERSION, (2_000, Some(9_000)), 20, 9_000),
+        (CORELOG_VERSION, (5_000, Some(18_000)), 20, 18_000),
+        (CORELOG_VERSION, (250, Some(1_000)), 40, 1_000),
     ] {
         let mut controller = Controller::new();
         controller.register_controller(feature);
         let settings = ClusterSettings {
             heartbeat_interval_ms: interval,
-            session_timeout_ms: session,
+            session_timeout_ms: session.unwrap_or(SESSION_MS),
+            is_session_set: session.is_some(),
             ..settings()
         };
         let mut run = Run::new(controller, first_start(), settings);
@@ -429,6 +431,6 @@ fn the_kind_of_the_controllers_sets_the_pace() {
         assert_eq!(found, (feature == CORELOG_VERSION, heartbeats), "{feature} {interval}");
         run.controller.error = Some(PeerFailure::TimedOut);
         run.machine.leave(run.now);
-        assert!(run.time_to_leave().abs_diff(handover_ms) <= 100, "{feature} {session}");
+        assert!(run.time_to_leave().abs_diff(handover_ms) <= 100, "{feature} {session:?}");
     }
 }
