@@ -33,15 +33,16 @@ impl Leadership {
     /// Returns the request unless it must wait.
     pub(super) fn hold(&mut self, queued: Queued, cx: &mut Context<'_>) -> Option<Queued> {
         let Some(broker) = self.departing(&queued.request) else { return Some(queued) };
-        let session = self.sessions.of(&broker);
-        session.is_heard = true;
-        session.expires = Some(cx.now.instant.plus_ms(timeout_ms(&broker, cx.settings)));
+        self.sessions.of(&broker).is_heard = true;
         if let Some(earlier) = self.held.remove(&broker.id) {
             cx.respond(earlier.call, Err(PeerError::RequestTimedOut.into()));
         }
         if self.sessions.has_heard_all(self.pipeline.image()) {
             return Some(queued);
         }
+        // Only while it waits: a registration that is refused must not keep the old one unfenced.
+        let expires = cx.now.instant.plus_ms(timeout_ms(&broker, cx.settings));
+        self.sessions.of(&broker).expires = Some(expires);
         self.held.insert(broker.id, queued);
         None
     }

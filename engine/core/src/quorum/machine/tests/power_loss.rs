@@ -89,3 +89,14 @@ fn sessions_begin_when_the_controller_is_active() {
     rig.wait(100);
     assert_eq!(rig.fenced(), [1, 2, 3]);
 }
+
+#[test]
+fn refused_registrations_do_not_extend_the_previous_session() {
+    let mut rig = Rig::cluster(settings());
+    for _ in 0..6 {
+        let invalid = BrokerRegistration { directories: Vec::new(), ..clean_return(&rig, 1) };
+        assert!(rig.register(invalid).is_err());
+        rig.run(500, &[2, 3]);
+    }
+    assert_eq!(rig.fenced(), [1]);
+}
