@@ -42,7 +42,8 @@ pub(super) const CLUSTER: &[Setting] = &[
     ),
     millis("controller.quorum.fetch.timeout.ms").default("2s").doc(
         "After this time without a response the broker asks another controller. Under \
-             Corelog's controllers it is at most a third of the session.",
+             Corelog's controllers it is at most a third of the session. It doubles, up to five \
+             times, for a controller that keeps responding too slowly.",
     ),
     row("controller.quorum.retry.backoff.ms", int(0, INT_MAX).of(Unit::Millis))
         .default("20")

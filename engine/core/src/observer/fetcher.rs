@@ -1,5 +1,6 @@
 //! Fetches the metadata log and its snapshots from the quorum's leader (KIP-595, KIP-630).
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -52,8 +53,9 @@ pub(super) struct Fetcher {
     request: Option<(EffectId, Address)>,
     /// The earliest time of the next request, while the buffer is full.
     pause: Option<Instant>,
-    /// Requests that were sent and have timed out, since the last response from the log.
-    timeouts: u32,
+    /// Requests that were sent and have timed out, by controller, since the last response from the
+    /// log. One that is silent must not get the time that a slow one needs.
+    timeouts: BTreeMap<Address, u32>,
 }
 
 impl Fetcher {
@@ -72,7 +74,7 @@ impl Fetcher {
             high_watermark: None,
             request: None,
             pause: None,
-            timeouts: 0,
+            timeouts: BTreeMap::new(),
         }
     }
 
@@ -140,7 +142,8 @@ impl Fetcher {
         };
         let to = self.quorum.target().clone();
         // One timeout may be a silent leader's. More mean that the response needs longer.
-        let timeout_ms = timeout_ms << self.timeouts.saturating_sub(1).min(MAX_DOUBLINGS);
+        let doublings = self.timeouts.get(&to).map_or(0, |count| count - 1);
+        let timeout_ms = timeout_ms << doublings.min(MAX_DOUBLINGS);
         let id = cx.send_to_peer(Channel::Observer, to.clone(), timeout_ms, request);
         self.request = Some((id, to));
     }
@@ -152,9 +155,10 @@ impl Fetcher {
     ) -> Result<(), ObserverFailure> {
         let (_, from) = self.request.take().expect("a request is in flight");
         match &response {
-            Err(PeerFailure::TimedOut) => self.timeouts = self.timeouts.saturating_add(1),
+            Err(PeerFailure::TimedOut) => *self.timeouts.entry(from.clone()).or_default() += 1,
+            Err(PeerFailure::Unreachable(_)) => _ = self.timeouts.remove(&from),
             Ok(PeerResponse::FetchMetadata(_, Ok(MetadataFetched::Records(..)))) => {
-                self.timeouts = 0
+                self.timeouts.clear();
             }
             _ => {}
         }

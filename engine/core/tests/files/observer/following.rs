@@ -226,3 +226,33 @@ fn the_operator_hears_of_silent_controllers_and_of_their_return() {
         "{notices:?}"
     );
 }
+
+#[test]
+fn the_fetch_timeout_doubles_only_for_a_controller_that_is_slow() {
+    let unreachable = || PeerFailure::Unreachable("timed out".into());
+    let timeout_ms = |broker: &Broker, port: u16| {
+        let sent = broker.request(Channel::Observer).expect("a fetch");
+        assert_eq!(sent.address, address(port));
+        sent.timeout_ms
+    };
+    // Controller 1 fails in this way, and controller 2 is silent.
+    let round = |broker: &mut Broker, failure: PeerFailure| {
+        [(1, failure), (2, unreachable())].map(|(port, failure)| {
+            let seconds = timeout_ms(broker, port) / 1_000;
+            broker.respond(Channel::Observer, Err(failure));
+            broker.leap(1_000);
+            seconds
+        })
+    };
+    for recovers in [false, true] {
+        let (controller, mut broker) = started();
+        for seconds in [2, 2, 4, 8, 16, 32, 64, 64] {
+            assert_eq!(round(&mut broker, PeerFailure::TimedOut), [seconds, 2]);
+        }
+        match recovers {
+            true => broker.follow(&controller),
+            false => assert_eq!(round(&mut broker, unreachable()), [64, 2]),
+        }
+        assert_eq!(timeout_ms(&broker, 1), 2_000, "{recovers}");
+    }
+}
