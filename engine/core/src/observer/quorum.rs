@@ -68,9 +68,11 @@ impl Quorum {
         self.leader.as_ref().filter(|_| self.is_confirmed)
     }
 
-    /// The leader that a controller has named, confirmed or not.
+    /// The leader that a controller has named, confirmed or not. A sole controller has no other to
+    /// name it again after a slow fetch.
     pub(super) fn expected(&self) -> Option<&Address> {
-        self.leader.as_ref()
+        let controllers = &self.settings.controllers;
+        self.leader.as_ref().or(controllers.first().filter(|_| controllers.len() == 1))
     }
 
     /// The address for the next request.
@@ -276,6 +278,16 @@ mod tests {
         assert_eq!((quorum.active(), quorum.target()), (None, &address(1)));
         assert_eq!(reply(&mut quorum, Serves(1, 0, 1), now), None);
         assert_eq!(quorum.active(), Some(&address(1)));
+    }
+
+    #[test]
+    fn a_named_leader_is_expected_until_a_request_to_it_fails() {
+        let (mut quorum, now) = (quorum(&[]), Instant::default());
+        reply(&mut quorum, Names(7, 4, 9), now);
+        quorum.suspect(&address(9));
+        assert_eq!((quorum.active(), quorum.expected()), (None, Some(&address(9))));
+        reply(&mut quorum, Silence, now);
+        assert_eq!(quorum.expected(), None);
     }
 
     #[test]

@@ -161,7 +161,7 @@ impl Leadership {
     /// Runs before every event.
     pub(super) fn note_step(&mut self, cx: &mut Context<'_>) {
         if !self.is_active {
-            // A broker sends heartbeats only to a controller that has served its fetch.
+            // Brokers may not find this leader before it is active.
             return self.sessions.skip_to(cx.now.instant);
         }
         let late_ms = self.sessions.note_step(cx.now.instant, cx.settings);

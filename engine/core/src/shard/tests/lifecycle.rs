@@ -4,11 +4,14 @@ use std::sync::Arc;
 
 use super::{Disk, World, append};
 use crate::id::{Instant, LeaderEpoch, Now, Offset, ShardId, Ticket, Timestamp, TopicPartition};
+use crate::io::cluster::CORELOG_VERSION;
 use crate::io::effect::{Effects, FileAction};
 use crate::io::event::{Adopted, Event, Failure, Outcome};
 use crate::io::lifecycle::{ClusterFailure, MembershipSetup};
 use crate::io::message::Message;
-use crate::io::peer::{MetadataFetched, PeerRequest, PeerResponse, QuorumLeader, SendToPeer};
+use crate::io::peer::{
+    MetadataFetched, PeerFailure, PeerRequest, PeerResponse, QuorumLeader, SendToPeer,
+};
 use crate::io::request::{Append, AppendError, Request};
 use crate::io::setup::ShardSetup;
 use crate::lifecycle::tests::controller::{
@@ -30,6 +33,8 @@ struct Broker {
     polls: Vec<(SendToPeer, Instant)>,
     /// Whether shard 1 has stopped running.
     is_stalled: bool,
+    /// Whether metadata fetches time out.
+    is_slow: bool,
 }
 
 fn setups(membership: MembershipSetup, ids: &[DirectoryId]) -> [ShardSetup; 2] {
@@ -47,7 +52,8 @@ fn setups(membership: MembershipSetup, ids: &[DirectoryId]) -> [ShardSetup; 2] {
 impl Broker {
     fn start(controller: Controller, membership: MembershipSetup, ids: &[DirectoryId]) -> Broker {
         let shards = setups(membership, ids).map(World::new);
-        let mut broker = Broker { shards, controller, polls: Vec::new(), is_stalled: false };
+        let mut broker =
+            Broker { shards, controller, polls: Vec::new(), is_stalled: false, is_slow: false };
         broker.pass(200);
         broker
     }
@@ -93,7 +99,10 @@ impl Broker {
                         self.polls.push((sent, until));
                         continue;
                     }
-                    Ok(self.records_from(fetch.offset))
+                    match self.is_slow {
+                        true => Err(PeerFailure::TimedOut),
+                        false => Ok(self.records_from(fetch.offset)),
+                    }
                 }
                 // These never get a response.
                 PeerRequest::Fetch(_)
@@ -159,6 +168,21 @@ fn a_resumed_broker_leads_only_in_a_new_leader_epoch() {
     let (resumed, after) = epochs(&broker.controller);
     assert_eq!((resumed, after.leader.0), (epoch, before.leader.0 + 2));
     assert_eq!(broker.produce(append(0, 10)), Some(Ok(())));
+}
+
+#[test]
+fn only_corelogs_controller_gets_heartbeats_while_it_serves_no_fetch() {
+    for feature in [CORELOG_VERSION, "kraft.version"] {
+        let mut controller = Controller::new();
+        controller.register_controller(feature);
+        let mut broker = Broker::start(controller, first_start(), &[DIRECTORY]);
+        broker.is_slow = true;
+        broker.pass(1_000);
+        broker.controller.heartbeats.clear();
+        broker.pass(3_000);
+        let has_heartbeats = !broker.controller.heartbeats.is_empty();
+        assert_eq!(has_heartbeats, feature == CORELOG_VERSION, "{feature}");
+    }
 }
 
 #[test]
