@@ -184,9 +184,11 @@ fn a_balance_outlasts_its_broker_the_controller_and_a_stall() {
     let faster =
         ["leader", "follower"].map(|side| format!("{side}.replication.throttled.rate=10MiB"));
     printed(ask(&four, &format!("config set broker all {}", faster.join(" "))));
+    balance.says("was changed for all brokers, and stays");
     balance.succeeds();
     has_replicas(&four, &[6, 6, 6, 6]);
-    assert_eq!(throttles(&four), [""; 0]);
+    let left = throttles(&four);
+    assert!(left.len() == 2 && left.iter().all(|line| line.contains("throttled.rate")), "{left:?}");
     assert_eq!(records(&four), before);
 }
 

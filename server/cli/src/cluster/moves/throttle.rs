@@ -45,21 +45,21 @@ enum Rates {
     Leftover,
     /// An earlier run has set them, and an operator has changed one since.
     Changed,
-    /// This run has set them. An operator may adjust them while it lasts.
-    Ours,
+    /// This run has set them to this rate. An operator may change them while it lasts.
+    Ours(i64),
 }
 
 impl Rates {
     fn is_marked(self) -> bool {
-        matches!(self, Rates::Leftover | Rates::Changed | Rates::Ours)
+        matches!(self, Rates::Leftover | Rates::Changed | Rates::Ours(_))
     }
 
     /// The defaults to delete, given their current values.
     fn removable(self, current: &Configs) -> Vec<&'static str> {
-        let is_ours = |name: &&str| match current.get(TEMPORARY_THROTTLE) {
-            _ if self == Rates::Ours => true,
-            Some(_) => !is_changed(current, name),
-            None => self == Rates::Leftover && current.has(TEMPORARY_THROTTLE),
+        let is_ours = |name: &&str| match (current.get(TEMPORARY_THROTTLE), self) {
+            (Some(_), _) => !is_changed(current, name),
+            (None, Rates::Ours(rate)) => current.get(name).is_none_or(|it| it.parse() == Ok(rate)),
+            (None, _) => self == Rates::Leftover && current.has(TEMPORARY_THROTTLE),
         };
         THROTTLED_RATES.into_iter().filter(is_ours).chain([TEMPORARY_THROTTLE]).collect()
     }
@@ -125,7 +125,7 @@ impl Throttle {
         let wanted = lists(moves);
         if !wanted.is_empty() && matches!(self.rates, Rates::Unset | Rates::Leftover) {
             set_rates(cluster, rate)?;
-            self.rates = Rates::Ours;
+            self.rates = Rates::Ours(rate);
         }
         self.set_lists(cluster, wanted)
     }
@@ -137,12 +137,12 @@ impl Throttle {
         let last = self.topics.keys().next_back().cloned();
         self.set_lists(cluster, BTreeMap::new())?;
         if self.rates.is_marked() {
-            cluster.persisting(|cluster| {
-                let broker = cluster.any()?;
-                let names = self.rates.removable(&nodes::defaults(broker)?).into_iter();
-                let changes = names.map(|name| (name, Operation::Delete, String::new()));
-                configs::alter(broker, Kind::Broker, &[("", changes.collect())])
-            })?;
+            for name in cluster.persisting(|cluster| remove_rates(cluster, self.rates))? {
+                progress::note(format_args!(
+                    "warning: {name} was changed for all brokers, and stays; remove it with \
+                     `corelog config set broker all --unset {name}`"
+                ));
+            }
             self.rates = Rates::Unset;
         }
         cluster.await_brokers(|_, broker| {
@@ -182,6 +182,17 @@ fn set_rates(cluster: &mut Cluster, rate: i64) -> Result<(), Failure> {
     let changes: Vec<Change> = names.map(|name| (name, Operation::Set, rate.to_string())).collect();
     let resources = [("", changes)];
     cluster.persisting(|cluster| configs::alter(cluster.any()?, Kind::Broker, &resources))
+}
+
+/// Deletes our rates and their record, atomically. Returns the rates that stay.
+fn remove_rates(cluster: &mut Cluster, rates: Rates) -> Result<Vec<&'static str>, Failure> {
+    let broker = cluster.any()?;
+    let current = nodes::defaults(broker)?;
+    let names = rates.removable(&current);
+    let changes = names.iter().map(|name| (*name, Operation::Delete, String::new()));
+    configs::alter(broker, Kind::Broker, &[("", changes.collect())])?;
+    let stays = |name: &&'static str| current.has(name) && !names.contains(name);
+    Ok(THROTTLED_RATES.into_iter().filter(stays).collect())
 }
 
 /// Any old replica may be the leader that sends, and each new one fetches.
@@ -281,14 +292,18 @@ mod tests {
     }
 
     #[test]
-    fn a_later_run_deletes_only_the_recorded_rate() {
+    fn a_run_deletes_only_the_recorded_rate() {
         let ([leader, follower], mark) = (THROTTLED_RATES, TEMPORARY_THROTTLE);
         let changed = [(leader, "5"), (follower, "9"), (mark, "5")];
         for (rates, current, expected) in [
             (Rates::Leftover, &changed[..], &[leader, mark][..]),
             (Rates::Changed, &changed[..], &[leader, mark][..]),
             (Rates::Leftover, &changed[..2], &[mark][..]),
-            (Rates::Ours, &changed[..], &[leader, follower, mark][..]),
+            (Rates::Ours(5), &changed[..], &[leader, mark][..]),
+            // A Java broker hides the record.
+            (Rates::Ours(5), &changed[..2], &[leader, mark][..]),
+            // A broker that lags has no rates yet.
+            (Rates::Ours(5), &changed[..0], &[leader, follower, mark][..]),
         ] {
             assert_eq!(rates.removable(&Configs::of(current)), expected, "{rates:?}");
         }
