@@ -141,7 +141,8 @@ fn states(
         let state = match answers.iter().find(|(from, _)| from == address) {
             _ if *node == own => VoterState::Survivor,
             Some((_, it)) if it.leader == *node => VoterState::Leading,
-            Some((_, it)) if it.voters.contains(node) => VoterState::Running,
+            // After a restart it lists the voters of its snapshot, which may lack itself.
+            Some((_, it)) if !it.voters.is_empty() => VoterState::Running,
             _ => VoterState::Gone,
         };
         OldVoter { node: node.0, address: address.clone(), state }
@@ -175,13 +176,14 @@ mod tests {
 
     #[test]
     fn a_quorum_that_can_come_back_is_not_replaced() {
-        // The other voters: Running, Leading, Wiped but running, or Silent.
+        // The other voters: Running, Leading, running from an Old snapshot, Wiped, or Silent.
         let table = [
             ("", Some("1 of the 1")),
             ("S", None),
             ("SS", None),
             ("WW", None),
             ("RS", Some("2 of the 3")),
+            ("OS", Some("2 of the 3")),
             ("RSSW", None),
             ("RRSS", Some("3 of the 5")),
             ("LSSS", Some("node 1 at c:1 leads")),
@@ -190,8 +192,9 @@ mod tests {
             let nodes = (0..=others.len()).map(|id| BrokerId(id as i32));
             let address = |node: BrokerId| Address { host: "c".into(), port: node.0 as u16 };
             let listed = Vec::from_iter(nodes.clone().map(|node| (node, address(node))));
-            let answer = |(node, state)| {
-                let voters = nodes.clone().filter(|_| state != 'W').collect();
+            let answer = |(node, state): (BrokerId, char)| {
+                let is_known = |one: &BrokerId| state != 'W' && (state != 'O' || *one != node);
+                let voters = nodes.clone().filter(is_known).collect();
                 let leader = if state == 'L' { node } else { BrokerId::NONE };
                 let described = Described { cluster_id: "id".to_owned(), voters, leader };
                 (state != 'S').then(|| (address(node), described))
