@@ -151,12 +151,13 @@ fn states(
 }
 
 /// The survivor counts towards a majority, since it can be started. During a change of the voters,
-/// a majority of the earlier ones may not suffice.
+/// those that are left must also be a majority of one voter more.
 fn check(voters: &[OldVoter], is_joint: bool) -> Result<(), Refusal> {
     let left = Vec::from_iter(voters.iter().filter(|one| one.state != VoterState::Gone));
+    let count = voters.len() + usize::from(is_joint);
     let fact = match left.iter().find(|one| one.state == VoterState::Leading) {
         Some(leader) => format!("node {} at {} leads a quorum", leader.node, leader.address),
-        None if !is_joint && left.len() > voters.len() / 2 => format!(
+        None if left.len() > count / 2 => format!(
             "{} of the {} voters are left, counting this one, and that is a majority",
             left.len(),
             voters.len()
@@ -184,6 +185,8 @@ mod tests {
             ("WW", None),
             ("RS", Some("2 of the 3")),
             ("OS", Some("2 of the 3")),
+            ("R", Some("2 of the 2")),
+            ("RR", Some("3 of the 3")),
             ("RSSW", None),
             ("RRSS", Some("3 of the 5")),
             ("LSSS", Some("node 1 at c:1 leads")),
@@ -202,7 +205,8 @@ mod tests {
             let answers =
                 Vec::from_iter(nodes.clone().skip(1).zip(others.chars()).filter_map(answer));
             let voters = states(BrokerId(0), &listed, &answers);
-            assert_eq!(check(&voters, true).is_err(), others.contains('L'), "{others}");
+            let survives_a_change = matches!(others, "R" | "RR" | "LSSS");
+            assert_eq!(check(&voters, true).is_err(), survives_a_change, "{others}");
             let found = check(&voters, false).err();
             assert_eq!(found.is_some(), refusal.is_some(), "{others}: {found:?}");
             assert!(
