@@ -18,7 +18,7 @@ use corelog_metrics::monitor::Monitor;
 use corelog_quorum::host::{self, Listeners, Peer, QuorumError, Survivor};
 use corelog_quorum::{Handle, Options, Running, Service};
 
-use crate::ownership::Home;
+use crate::ownership::{AS_SINGLE_NODE, Home};
 use crate::probe::{is_storable, retry_pause};
 use crate::refusal::Refusal;
 use crate::run_settings;
@@ -177,13 +177,17 @@ impl Controller {
 }
 
 fn wait_remedy(options: &Options, home: &Home, is_new: bool) -> String {
-    match (is_new, options.voters.is_empty()) {
-        (true, true) => format!(
+    let start = match is_new && options.voters.is_empty() {
+        true => format!(
             "start the controllers of controller.quorum.bootstrap.servers; to found a cluster \
              here instead, stop this node, remove {} and run `corelog format --standalone`",
             home.quorum().display()
         ),
-        _ => "start a majority of the voters, or all of them for a new cluster".to_owned(),
+        false => "start a majority of the voters, or all of them for a new cluster".to_owned(),
+    };
+    match is_new {
+        true => format!("{start}; {AS_SINGLE_NODE}, and remove {}", home.quorum().display()),
+        false => start,
     }
 }
 

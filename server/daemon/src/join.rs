@@ -10,7 +10,7 @@ use corelog_core::io::cluster::ClusterSettings;
 use corelog_core::metadata::image::Address;
 use corelog_drive::{Settings, Stop};
 
-use crate::ownership::check_roles;
+use crate::ownership::{AS_SINGLE_NODE, check_roles};
 use crate::probe::{Probe, probe, retry_pause};
 use crate::refusal::Refusal;
 
@@ -124,10 +124,13 @@ impl Inquiry {
             (None, _) => {}
         }
         (waited >= self.limit).then(|| {
+            let single = if self.is_known { String::new() } else { format!("; {AS_SINGLE_NODE}") };
             Err(Refusal::new(
                 format!("no controller has answered within {:?}: {}", self.limit, self.causes()),
-                "nothing was changed: start the controllers, or correct their addresses in \
-                 controller.quorum.bootstrap.servers or controller.quorum.voters",
+                format!(
+                    "nothing was changed: start the controllers, or correct their addresses in \
+                     controller.quorum.bootstrap.servers or controller.quorum.voters{single}"
+                ),
             ))
         })
     }

@@ -9,6 +9,10 @@ use corelog_quorum::host;
 use crate::refusal::Refusal;
 use crate::remedy;
 
+/// For an empty directory whose settings were written for a release that ignored controllers.
+pub(crate) const AS_SINGLE_NODE: &str = "if this is meant to be a single node, leave out \
+    process.roles, controller.quorum.voters and controller.quorum.bootstrap.servers";
+
 /// The formatted directories.
 pub(crate) fn formatted(settings: &Settings) -> Vec<Formatted> {
     settings.data_dirs.iter().filter_map(|path| Formatted::read(path)).collect()

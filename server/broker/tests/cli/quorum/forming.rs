@@ -160,10 +160,12 @@ fn a_voter_outwaits_the_registration_timeout_and_a_signal_ends_its_wait() {
         let mut child = start.stderr(Stdio::piped()).spawn().expect("the binary starts");
         let mut log = BufReader::new(child.stderr.take().expect("piped")).lines();
         let waits =
-            log.by_ref().map_while(Result::ok).any(|it| it.contains("without a time limit"));
+            log.by_ref().map_while(Result::ok).find(|it| it.contains("without a time limit"));
         kill_process(Pid::from_child(&child), Signal::TERM).expect("our own child");
         let status = child.wait().expect("it ends");
-        assert!(waits && status.success(), "{roles}: {status}, {:?}", Vec::from_iter(log));
+        assert!(status.success(), "{roles}: {status}, {:?}", Vec::from_iter(log));
+        let waits = waits.expect("a warning");
+        assert_eq!(waits.contains("meant to be a single node"), !is_formatted, "{waits}");
         assert_eq!(cluster.data(1).join("meta.properties").exists(), is_formatted);
     }
 }
