@@ -128,10 +128,12 @@ impl Report {
 
 /// Whether this broker listens at an address. Another one refuses to describe its settings.
 pub(super) fn is_listening(id: i32, address: &str) -> bool {
-    open(address).is_ok_and(|mut broker| {
-        is_broker(&broker)
-            && !settings(&mut broker, id).is_err_and(|why| why.has_code(ErrorCode::InvalidRequest))
-    })
+    open(address).is_ok_and(|mut node| is_broker(&node) && !is_another(&settings(&mut node, id)))
+}
+
+/// Whether the response to a request for a broker's settings is certainly another broker's.
+fn is_another(settings: &Result<Configs, Failure>) -> bool {
+    settings.as_ref().is_err_and(|why| why.has_code(ErrorCode::InvalidRequest))
 }
 
 fn settings(broker: &mut Connection, id: i32) -> Result<Configs, Failure> {
@@ -222,6 +224,19 @@ impl View {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_refusal_of_the_id_shows_another_broker() {
+        for (code, expected) in [
+            (ErrorCode::None, false),
+            (ErrorCode::InvalidRequest, true),
+            (ErrorCode::ClusterAuthorizationFailed, false),
+            (ErrorCode::RequestTimedOut, false),
+        ] {
+            let settings = check(code, None, String::new).map(|()| Configs::default());
+            assert_eq!(is_another(&settings), expected, "{code:?}");
+        }
+    }
 
     #[test]
     fn a_node_has_the_controller_address_of_its_settings() {

@@ -240,6 +240,22 @@ mod tests {
     use crate::cluster::survey::Survey;
 
     #[test]
+    fn a_cancellation_must_keep_a_replica_of_the_isr() {
+        for (topic, in_sync, expected) in [
+            ("t", vec![2, 3], true),
+            ("t", vec![3], false),
+            ("t", vec![], false),
+            ("deleted", vec![], true),
+        ] {
+            let mut survey = Survey::healthy();
+            survey.partition_mut().in_sync = in_sync;
+            let (topic, from, to) = (topic.to_owned(), vec![1, 2], vec![1, 3]);
+            let one = Move { topic, from, to, ..Move::default() };
+            assert_eq!(one.is_cancellable(&survey.topics), expected);
+        }
+    }
+
+    #[test]
     fn an_ended_reassignment_counts_while_the_metadata_shows_it() {
         let (topic, from, to) = ("t".to_owned(), vec![1], vec![2]);
         let one = Move { topic, from, to, ..Move::default() };

@@ -245,3 +245,17 @@ fn a_dead_broker_is_decommissioned_unless_it_has_the_only_replica() {
     assert_eq!(column(&status["nodes"], "id"), [1, 2, 3]);
     assert_eq!(records(&one), before);
 }
+
+#[test]
+fn a_dead_broker_is_decommissioned_while_another_has_its_address() {
+    let (cluster, [one, _two, _three]) = three();
+    let four = add_broker(&cluster);
+    has_replicas(&one, &[0, 0, 0, 0]);
+    let listener = format!("listeners=PLAINTEXT://{}", four.address());
+    drop(four);
+    finding(&one, "broker_fenced");
+    cluster.configure(5, "broker", &format!("{}\n{listener}", cluster.voters(3)));
+    let _five = cluster.start([5]);
+    assert_eq!(result(&one, "cluster decommission 4 --no-wait")["state"], "removed");
+    status_when(&one, |status| column(&status["nodes"], "id") == [1, 2, 3, 5]);
+}

@@ -267,6 +267,15 @@ mod tests {
     }
 
     #[test]
+    fn a_later_run_adds_its_moves_and_sets_the_final_shares() {
+        let shares = |replicas| BTreeMap::from([(2, Share { replicas, ..Share::default() })]);
+        let one = Move { from: vec![1], to: vec![2], bytes: 7, ..Move::default() };
+        let mut outcome = Outcome::new(vec![one.clone()], 1, &shares(0), &shares(1));
+        outcome.extend(Outcome::new(vec![one.clone()], 2, &shares(1), &shares(2)));
+        assert_eq!(outcome, Outcome::new(vec![one; 2], 3, &shares(0), &shares(2)));
+    }
+
+    #[test]
     fn a_dry_run_prints_its_moves_and_their_effect() {
         let topic = "t".to_owned();
         let moves = vec![Move { topic, partition: 0, from: vec![1], to: vec![2], bytes: 2048 }];

@@ -346,6 +346,19 @@ mod tests {
     }
 
     #[test]
+    fn a_broker_that_is_not_listed_is_emptied() {
+        let mut survey = Survey::healthy();
+        assert!(!survey.has_node(4));
+        survey.add_topic("late", &[&[4, 1]]);
+        survey.partition_mut().leader = Some(1);
+        assert!(survey.has_node(4));
+        let plan = Plan::new(&survey, Goal::Evacuate(4)).expect("a plan");
+        assert_eq!(plan.moves.iter().map(Move::name).collect::<Vec<_>>(), ["late-0"]);
+        let to = &plan.moves[0].to;
+        assert!(to.len() == 2 && to.contains(&1) && !to.contains(&4), "{to:?}");
+    }
+
+    #[test]
     fn a_partition_without_a_leader_is_named() {
         let mut survey = with_fourth_broker();
         survey.partition_mut().leader = None;
