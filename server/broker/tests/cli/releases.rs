@@ -160,7 +160,7 @@ fn the_directory_of_each_release_opens_whole() {
             check_transactions_and_groups(&fixture, &broker);
             let (status, log) = broker.terminate();
             assert!(status.success() && !log.contains(" ERROR "), "{log}");
-            let says_so = is_upgrade && fixture.expected["format"] == 1;
+            let says_so = is_upgrade && matches!(fixture.expected["format"].as_u64(), Some(1 | 2));
             assert_eq!(log.contains(UPGRADED), says_so, "{log}");
         }
     }

@@ -89,14 +89,16 @@ fn the_directory_of_each_release_stays_single_until_it_is_told_to_grow() {
 
 #[test]
 fn a_releases_directory_grows_by_itself_after_a_start_as_a_single_node() {
-    let (cluster, fixture) = (Cluster::new(), Fixture::unpack(&releases::archives()[0]));
-    let data = format!("log.dirs={}", fixture.data.0.display());
-    cluster.configure(1, BOTH, &data);
-    stop(cluster.start([1]));
-    cluster.configure(1, BOTH, &format!("{data}\n{}", cluster.voters(2)));
-    cluster.configure(2, BOTH, &cluster.voters(2));
-    let nodes = cluster.start([1, 2]);
-    releases::check_topics(&fixture, &nodes[1]);
+    for archive in releases::archives() {
+        let (cluster, fixture) = (Cluster::new(), Fixture::unpack(&archive));
+        let data = format!("log.dirs={}", fixture.data.0.display());
+        cluster.configure(1, BOTH, &data);
+        stop(cluster.start([1]));
+        cluster.configure(1, BOTH, &format!("{data}\n{}", cluster.voters(2)));
+        cluster.configure(2, BOTH, &cluster.voters(2));
+        let nodes = cluster.start([1, 2]);
+        releases::check_topics(&fixture, &nodes[1]);
+    }
 }
 
 #[test]
