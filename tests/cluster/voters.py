@@ -71,9 +71,9 @@ def is_replaced(stage: Stage, node: Node) -> bool:
 
 
 def counted_unclean_elections(stage: Stage) -> float:
-    """By the metrics of Corelog's controllers, since their starts."""
+    """By the metrics of Corelog's running controllers, since their starts."""
     nodes = [node for node in stage.cluster.controllers if isinstance(node, CorelogNode)]
-    return sum(scrape(node)[UNCLEAN_METRIC] for node in nodes)
+    return sum(scrape(node)[UNCLEAN_METRIC] for node in nodes if node.is_running)
 
 
 @contextlib.contextmanager
