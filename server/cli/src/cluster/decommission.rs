@@ -13,6 +13,7 @@ use serde::Serialize;
 use super::drain::{set_drained, try_drain};
 use super::moves::plan::Goal;
 use super::moves::{MoveArguments, Outcome, relocate, settled_plan};
+use super::quorum::Quorum;
 use super::survey::{Survey, describe_brokers};
 use super::voters::{self, Route};
 use super::{NodeArguments, nodes};
@@ -22,6 +23,8 @@ use crate::output::print;
 use crate::progress;
 
 const PAUSE: Duration = Duration::from_millis(500);
+/// After so many pauses a stopped broker counts as a silent observer.
+const PAUSES_TO_SILENCE: usize = 8;
 
 #[derive(Debug, Args)]
 pub(crate) struct DecommissionArguments {
@@ -73,7 +76,12 @@ fn decommission(
             return result(State::Unknown, Outcome::default());
         }
         // The survey lacks brokers without this listener, and fenced ones before Kafka 4.0.
-        let state = if unregister(cluster, node)? { State::Removed } else { State::Unknown };
+        let state = if unregister(cluster, node)? {
+            check_silent(cluster, node)?;
+            State::Removed
+        } else {
+            State::Unknown
+        };
         if survey.drained().contains(&node) {
             set_drained(cluster, node, false)?;
         }
@@ -106,7 +114,9 @@ fn decommission(
         }
         await_stop(cluster, node, address.as_deref())?;
     }
-    unregister(cluster, node)?;
+    if unregister(cluster, node)? && address.is_none() {
+        check_silent(cluster, node)?;
+    }
     cluster.await_brokers(|_, broker| {
         Ok(describe_brokers(broker)?.brokers.iter().all(|one| one.broker_id != node))
     });
@@ -144,6 +154,21 @@ fn await_stop(cluster: &mut Cluster, node: i32, address: Option<&str>) -> Result
         thread::sleep(PAUSE);
     }
     Ok(())
+}
+
+/// A broker without a known address shows only by its fetches that it runs. This follows the
+/// unregistration, which tells it from a controller that is no voter and may keep fetching.
+fn check_silent(cluster: &mut Cluster, node: i32) -> Result<(), Failure> {
+    for _ in 0..=PAUSES_TO_SILENCE {
+        if !cluster.persisting(|cluster| Quorum::describe(cluster.any()?))?.hears_observer(node) {
+            return Ok(());
+        }
+        thread::sleep(PAUSE);
+    }
+    Err(Failure::Declined(format!(
+        "broker {node} is empty, but still runs and would register again; stop it, and run this \
+         again"
+    )))
 }
 
 /// Returns whether the broker was registered.

@@ -153,6 +153,13 @@ impl Quorum {
         self.voters.iter().find(|voter| voter.id == id)
     }
 
+    /// Whether a node that is no voter has fetched the metadata log in the last seconds.
+    pub(super) fn hears_observer(&self, id: i32) -> bool {
+        let is_heard =
+            |one: &Replica| one.state != State::Silent && one.last_contact_ms_ago.is_some();
+        self.observers.iter().any(|one| one.id == id && is_heard(one))
+    }
+
     /// The number of healthy voters other than this node.
     pub(super) fn healthy_without(&self, id: i32) -> usize {
         self.voters.iter().filter(|voter| voter.id != id && voter.is_healthy()).count()

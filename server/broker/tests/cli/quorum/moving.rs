@@ -5,9 +5,9 @@ use std::process::{Child, Stdio};
 
 use serde_json::{Value, json};
 
-use super::nodes::{Cluster, eventually};
+use super::nodes::{Cluster, PORTS, eventually};
 use super::operating::{ask, column, finding, healthy, leader, result, status_when, three};
-use crate::broker::{BrokerProcess, corelog};
+use crate::broker::{BrokerProcess, corelog, run};
 use crate::{printed, refused};
 
 /// At this rate no partition of [`fill`] is copied while a test runs.
@@ -257,5 +257,28 @@ fn a_dead_broker_is_decommissioned_while_another_has_its_address() {
     cluster.configure(5, "broker", &format!("{}\n{listener}", cluster.voters(3)));
     let _five = cluster.start([5]);
     assert_eq!(result(&one, "cluster decommission 4 --no-wait")["state"], "removed");
+    status_when(&one, |status| column(&status["nodes"], "id") == [1, 2, 3, 5]);
+}
+
+#[test]
+fn a_running_broker_without_the_queried_listener_is_not_reported_as_removed() {
+    let (cluster, [one, _two, _three]) = three();
+    let four = add_broker(&cluster);
+    let [own, other] = [5, 50].map(|port| format!("{}:{}", cluster.host, PORTS + port));
+    let listeners = format!(
+        "listeners=PLAINTEXT://{own},OTHER://{other}\n\
+         listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OTHER:PLAINTEXT,CONTROLLER:PLAINTEXT"
+    );
+    cluster.configure(5, "broker", &format!("{}\n{listeners}", cluster.voters(3)));
+    let _five = cluster.start([5]);
+    has_replicas(&one, &[0; 5]);
+    let decommission = || {
+        let mut command = corelog();
+        command.args(["cluster", "decommission", "4", "--bootstrap", &other]);
+        run(command, b"")
+    };
+    refused(&decommission(), 1, &["broker 4 is empty, but still runs"]);
+    drop(four);
+    printed(decommission());
     status_when(&one, |status| column(&status["nodes"], "id") == [1, 2, 3, 5]);
 }
