@@ -119,6 +119,14 @@ fn of_voter(survey: &Survey, quorum: &Quorum, voter: &Replica) -> Option<Finding
             format!("{problem}, although it runs"),
             format!("check its log and its network; if its disk was replaced, run {add}"),
         ),
+        _ if survey.brokers.get(&id).is_some_and(|broker| broker.report.is_ok()) => Finding::fault(
+            "voter_silent",
+            format!("{problem}, although its broker runs"),
+            format!(
+                "read its log, and restart it; if it should only be a broker, run `corelog cluster \
+                 remove-voter {id}`"
+            ),
+        ),
         _ => Finding::fault(
             "voter_silent",
             problem,

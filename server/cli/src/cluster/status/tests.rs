@@ -88,13 +88,26 @@ fn faults_of_the_quorum_have_remedies() {
         (|s| lose_leader(s, &[1]), "no_controller", "an election"),
         (|s| s.control.source_failure = Some(String::new()), "broker_cut_off", "may be old"),
         (|s| s.quorum_mut().voters[1].state = State::Lagging, "voter_lagging", "voter 2 is"),
-        (|s| silence(s, Err(String::new())), "voter_silent", "cluster decommission 3`"),
+        (|s| silence(s, Err(String::new())), "voter_silent", "although its broker runs"),
         (cut_off, "voter_silent", "although it runs"),
         (restarted, "no_controller", "an election"),
         (|s| silence(s, unlisted()), "voter_silent", "although it runs"),
         (wiped, "voter_wiped", "`corelog cluster add-voter 3 --address c3:1`"),
     ];
     check(&cases, true);
+}
+
+#[test]
+fn only_a_silent_voter_whose_broker_is_down_is_to_be_decommissioned() {
+    for (is_broker_down, command) in [(true, "decommission 3`"), (false, "remove-voter 3`")] {
+        let mut survey = Survey::healthy();
+        silence(&mut survey, Err(String::new()));
+        if is_broker_down {
+            survey.broker_mut(3).report = Err(String::new());
+        }
+        let found = findings(&survey);
+        assert!(found[0].kind == "voter_silent" && found[0].remedy.contains(command), "{found:?}");
+    }
 }
 
 #[test]
