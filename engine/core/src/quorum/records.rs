@@ -9,11 +9,8 @@ use crate::metadata::image::{Address, RegisteredBroker};
 use crate::metadata::record::{ConfigRecord, ConfigResource, DirectoryId, Value};
 use crate::quorum::admin;
 use crate::quorum::request::BrokerRegistration;
-use crate::quorum::settings::CORELOG_VERSION;
+use crate::quorum::settings::{CORELOG_VERSION, MIN_ISR};
 use crate::quorum::voters::Voter;
-
-/// The config that eligible leader replicas need as a default of the whole cluster.
-pub(super) const MIN_ISR: &str = "min.insync.replicas";
 
 /// Kafka's number of the security protocol of controller listeners.
 const PLAINTEXT: i16 = 0;

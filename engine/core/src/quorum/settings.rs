@@ -8,6 +8,12 @@ pub const KRAFT_LEVEL: i16 = 1;
 /// The dynamic config of all brokers that lists the ids of drained nodes.
 pub const DRAINED_NODES: &str = "drained.nodes";
 
+/// The config that eligible leader replicas need as a default of the whole cluster.
+pub(super) const MIN_ISR: &str = "min.insync.replicas";
+
+/// The config that allows unclean elections, of a topic or as a default.
+pub(super) const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
+
 /// How the active controller decides, and when a voter writes a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ControllerSettings {

@@ -5,6 +5,9 @@ use std::sync::Arc;
 use crate::metadata::image::Address;
 use crate::metadata::record::{BrokerId, DirectoryId};
 
+/// The directory id with which a request leaves the identity to the node itself.
+pub const ANY_DIRECTORY: DirectoryId = DirectoryId([0; 16]);
+
 /// A voter's identity. A node that has lost its votes or its log returns with another one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct VoterId {

@@ -4,10 +4,9 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use corelog_core::io::peer::PeerError;
-use corelog_core::metadata::record::DirectoryId;
 use corelog_core::quorum::forming::{NodeStatus, Stage};
 use corelog_core::quorum::request::{ControllerError, Refused, VoterChange};
-use corelog_core::quorum::voters::{Voter, VoterId};
+use corelog_core::quorum::voters::{ANY_DIRECTORY, Voter, VoterId};
 use openraft::errors::{ClientWriteError, RaftError};
 use openraft::{AsyncRuntime, ChangeMembers};
 
@@ -21,9 +20,6 @@ const POLL_MS: u64 = 5;
 
 /// The longest time that a change may take.
 const MAX_CHANGE_MS: u64 = 86_400_000;
-
-/// The directory id that stands for the one that a node reports.
-const ANY_DIRECTORY: DirectoryId = DirectoryId([0; 16]);
 
 type Change = ChangeMembers<NodeId, Endpoints>;
 

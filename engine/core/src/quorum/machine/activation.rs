@@ -8,7 +8,8 @@ use crate::quorum::admin;
 use crate::quorum::draft::Draft;
 use crate::quorum::notice::ControllerNotice;
 use crate::quorum::partitions::{self, Departure, ELR_VERSION};
-use crate::quorum::records::{self, MIN_ISR};
+use crate::quorum::records;
+use crate::quorum::settings::MIN_ISR;
 use crate::quorum::voters::Voter;
 
 pub(super) fn decide(draft: &mut Draft<'_>, own: &Voter, incarnation: [u8; 16]) {

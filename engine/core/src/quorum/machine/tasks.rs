@@ -7,10 +7,7 @@ use crate::id::Instant;
 use crate::metadata::record::BrokerId;
 use crate::metadata::{Image, Record};
 use crate::quorum::partitions::drained_nodes;
-use crate::quorum::settings::ControllerSettings;
-
-/// The config that allows unclean elections, of a topic or as a default.
-const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
+use crate::quorum::settings::{ControllerSettings, UNCLEAN_ELECTION};
 
 /// A periodic task of the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -20,10 +20,7 @@ use crate::quorum::partitions::ELR_VERSION;
 use crate::quorum::partitions::brokers::{default_directory, drained_nodes, is_online};
 use crate::quorum::partitions::builder::{Built, ChangeBuilder, ElectionKind, Target, without};
 use crate::quorum::request::{ControllerError, Refused};
-use crate::quorum::settings::ControllerSettings;
-
-const MIN_ISR: &str = "min.insync.replicas";
-const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
+use crate::quorum::settings::{ControllerSettings, MIN_ISR, UNCLEAN_ELECTION};
 
 /// Whether the cluster has eligible leader replicas.
 #[must_use]

@@ -3,7 +3,7 @@
 use super::{Condition, Leadership};
 use crate::id::{CallId, Instant};
 use crate::io::peer::PeerError;
-use crate::metadata::record::{DirectoryId, MAX_STRING};
+use crate::metadata::record::MAX_STRING;
 use crate::quorum::control;
 use crate::quorum::io::Effect;
 use crate::quorum::machine::node::{Context, Node};
@@ -11,10 +11,7 @@ use crate::quorum::machine::tasks::{Task, drain_interval_ms};
 use crate::quorum::notice::ControllerNotice;
 use crate::quorum::partitions::drained_nodes;
 use crate::quorum::request::{ControllerError, Refused, Response, VoterChange};
-use crate::quorum::voters::{Voter, VoterId};
-
-/// The directory id with which a request leaves the identity to the node itself.
-const ANY_DIRECTORY: DirectoryId = DirectoryId([0; 16]);
+use crate::quorum::voters::{ANY_DIRECTORY, Voter, VoterId};
 
 /// The request for a change that is in progress.
 #[derive(Debug)]

@@ -7,7 +7,7 @@ use crate::metadata::registration::{RegisterBroker, Registration};
 use crate::metadata::replay::{Input, Replay};
 use crate::metadata::{Controller, Delta, Record, batch};
 use crate::quorum::partitions::ELR_VERSION;
-use crate::quorum::records::MIN_ISR;
+use crate::quorum::settings::MIN_ISR;
 use crate::record::batch::split;
 
 fn min_isr(image: &Image, of: Option<BrokerId>) -> Option<String> {
