@@ -50,7 +50,12 @@ fn replication(survey: &Survey) -> Vec<Finding> {
         names[state].push(format!("{}-{}", topic.name, partition.index));
     }
     let states = [
-        ("offline", "without a leader", "start a broker that has an eligible replica"),
+        (
+            "offline",
+            "without a leader",
+            "start the brokers of the replicas; if none is eligible, `kafka-leader-election.sh \
+             --election-type unclean` elects one that may lack records",
+        ),
         (
             "under_min_isr",
             "under min.insync.replicas, refusing acks=all",

@@ -116,13 +116,14 @@ fn faults_of_brokers_and_partitions_have_remedies() {
         let broker = survey.broker_mut(2);
         (broker.is_fenced, broker.report) = (true, Err("a\nb".to_owned()));
     }
-    let cases: [Case; 8] = [
+    let cases: [Case; 9] = [
         (dead, "broker_fenced", "broker 2 is fenced (a\\nb)"),
         (|s| s.broker_mut(2).is_fenced = true, "broker_fenced", "runs, but is fenced"),
         (|s| s.broker_mut(2).report = Err(String::new()), "broker_unreachable", "advertised"),
         (|s| s.report_mut(2).disks.failed.push("/d".into()), "directory_failed", "/d of broker 2"),
         (|s| s.add_topic("u", &[&[1, 9]]), "broker_unregistered", "decommission 9`"),
         (|s| s.partition_mut().leader = None, "offline", "1 partition (t-0) without a leader"),
+        (|s| s.partition_mut().leader = None, "offline", "--election-type unclean"),
         (|s| s.partition_mut().in_sync = vec![1], "under_min_isr", "refusing acks=all"),
         (|s| s.partition_mut().in_sync = vec![1, 2], "under_replicated", "(t-0)"),
     ];
