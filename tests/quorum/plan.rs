@@ -106,7 +106,7 @@ impl Plan {
             rng.pick(&[Start::Unformatted, Start::Formatted, Start::Listed, Start::Alone]);
         let spares = if faults.contains(&Fault::ChangeVoters) { rng.pick(&[0, 1, 2]) } else { 0 };
         if voters == 1 && spares > 0 {
-            // A sole static voter would form a new quorum after a wipe, whoever else is a voter.
+            // A sole static voter would form a new quorum after a wipe, despite added voters.
             start = Start::Alone;
         }
         let founder = if start == Start::Alone { 1 } else { rng.within(1..=u64::from(voters)) };

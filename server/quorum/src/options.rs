@@ -45,7 +45,7 @@ pub enum Founding {
 /// The contents of a new quorum directory.
 #[derive(Debug)]
 pub struct Format {
-    /// The voter's directory id: that of `meta.properties`.
+    /// The voter's directory id, which may differ from that of `meta.properties`.
     pub directory: DirectoryId,
     /// The way in which it gets a quorum.
     pub founding: Founding,

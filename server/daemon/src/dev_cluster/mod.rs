@@ -70,7 +70,7 @@ fn check_stopped(nodes: &[Node]) -> Result<(), Refusal> {
     }
 }
 
-/// The process that runs in a data directory, whoever has started it.
+/// The process that runs in a data directory, even if this process has not started it.
 fn holder(directory: &Path) -> Option<Pid> {
     let lock = fs::canonicalize(directory.join("lock")).ok()?;
     let pid: i32 = fs::read_to_string(&lock).ok()?.trim().parse().ok()?;

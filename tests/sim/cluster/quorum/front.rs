@@ -1,5 +1,5 @@
 //! Translates the requests of brokers and of the operator for a controller, and checks that its
-//! responses claim only what is committed.
+//! responses report only committed state.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

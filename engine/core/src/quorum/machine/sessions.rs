@@ -1,4 +1,4 @@
-//! The sessions of brokers. Only the leader has them, and a new one starts them afresh.
+//! The sessions of brokers. Only the leader has them, and a new one restarts them.
 
 use std::collections::BTreeMap;
 

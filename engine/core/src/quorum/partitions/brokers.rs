@@ -1,4 +1,4 @@
-//! What registrations and configs say about a broker's fitness for replicas and leaderships.
+//! A broker's fitness for replicas and leaderships, by its registration and the configs.
 
 use std::collections::BTreeSet;
 

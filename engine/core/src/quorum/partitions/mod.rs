@@ -4,7 +4,7 @@
 //! Modules, lowest first:
 //!
 //! - [`builder`]: the change record of one partition, equal to Kafka's
-//! - `brokers`: what the registrations and configs say about brokers
+//! - `brokers`: each broker's fitness for replicas and leaderships
 //! - `planner`: the builder's inputs from the image, and the rules that Kafka does not have
 //! - `writer`: writes changes into the draft, and counts and logs them
 //! - `departure`, `elections`, `isr`, `reassignment`: the operations
