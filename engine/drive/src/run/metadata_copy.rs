@@ -2,6 +2,7 @@
 
 use corelog_core::id::LeaderEpoch;
 use corelog_core::metadata::Image;
+use corelog_core::metadata::registration::{RunState, StoredRegistration};
 
 use crate::clock::Clock;
 use crate::error::{IoContext, RunError};
@@ -22,10 +23,17 @@ pub fn metadata_copy(settings: &Settings) -> Result<(Image, LeaderEpoch), RunErr
     let (mut directories, clock) = (DataDirectories::open(settings)?, Clock::start());
     let mut recovered =
         directories.recover(|all, at, role| plan(settings, all, at, role, clock))?;
-    recovered.plan_membership(membership::plan(settings, cluster, &directories, &[])?);
+    let facts = membership::plan(settings, cluster, &directories, &[])?;
+    let previous = facts.stored.as_deref().and_then(StoredRegistration::decode);
+    recovered.plan_membership(facts);
     let (first, shard) = (&directories.usable[0], &recovered.shards[0]);
+    let mut stored = shard.membership.as_ref().expect("the membership is planned").stored.clone();
+    // No shard runs, so a clean stop stays one. A recovery with doubts has dropped the epoch.
+    if previous.is_some_and(|previous| previous.state == RunState::Stopped) {
+        stored.state = RunState::Stopped;
+    }
     // Otherwise the next start would take this one for an interrupted recovery.
-    let text = shard.membership.as_ref().expect("the membership is planned").stored.encode();
+    let text = stored.encode();
     membership::write(&first.layout, text.as_bytes()).context("writing to", first.path())?;
     Ok((Image::clone(&recovered.image), shard.metadata_epoch()))
 }

@@ -55,3 +55,24 @@ fn a_sole_voter_without_its_quorum_directory_recovers_from_its_broker() {
     create(&node, "after", 1);
     stop([node]);
 }
+
+#[test]
+fn reading_a_brokers_metadata_keeps_a_clean_stop_and_a_crash_apart() {
+    for (is_clean, state) in [(true, "state=stopped"), (false, "state=running")] {
+        let cluster = Cluster::new();
+        cluster.configure(1, "broker,controller", &cluster.servers(1));
+        printed(cluster.format(1, &["--standalone"]));
+        let [node] = cluster.start([1]);
+        create(&node, "t", 1);
+        if is_clean {
+            stop([node]);
+        } else {
+            drop(node);
+        }
+        fs::remove_dir_all(cluster.data(1).join("quorum")).expect("it is ours");
+        refused(&cluster.run(1, &["cluster", "recover"]), 1, &["add --yes"]);
+        let stored = fs::read_to_string(cluster.data(1).join("registration.properties"));
+        let stored = stored.expect("it is readable");
+        assert!(stored.contains(state) && !stored.contains("broker.epoch=-1"), "{stored}");
+    }
+}
