@@ -112,7 +112,7 @@ pub(super) const CONTROLLER: &[Setting] = &[
         .doc("Give each partition's leadership back to its first replica once that is in sync."),
     row("leader.imbalance.check.interval.seconds", long(1, LONG_MAX).of(Unit::Count))
         .default("10")
-        .doc("The seconds between two checks for such partitions. Kafka's default is 300."),
+        .doc("The seconds from a change to the check for such partitions. Kafka's default is 300."),
     row("unclean.leader.election.interval.ms", long(1, LONG_MAX).of(Unit::Millis))
         .default("5m")
         .doc(

@@ -26,7 +26,7 @@ pub(super) const FAMILIES: &[Family] = &[
         .help("The node.id of the quorum's leader; -1 if this node knows none.")
         .of_node(|n, out| out.status(n, |c| c.leader.voter.as_ref().map_or(-1, |v| v.id.node.0))),
     gauge("kafka_server_raftmetrics_current_epoch", &[])
-        .help("The highest epoch of the quorum that this node knows.")
+        .help("The highest epoch that this node knows to have had a leader.")
         .of_node(|n, out| out.status(n, |c| c.leader.epoch.0)),
     gauge("kafka_server_raftmetrics_high_watermark", &[])
         .help("The end of the committed metadata log on this node.")
