@@ -76,12 +76,7 @@ fn decommission(
             return result(State::Unknown, Outcome::default());
         }
         // The survey lacks brokers without this listener, and fenced ones before Kafka 4.0.
-        let state = if unregister(cluster, node)? {
-            check_silent(cluster, node)?;
-            State::Removed
-        } else {
-            State::Unknown
-        };
+        let state = if unregister(cluster, node, None)? { State::Removed } else { State::Unknown };
         if survey.drained().contains(&node) {
             set_drained(cluster, node, false)?;
         }
@@ -114,9 +109,7 @@ fn decommission(
         }
         await_stop(cluster, node, address.as_deref())?;
     }
-    if unregister(cluster, node)? && address.is_none() {
-        check_silent(cluster, node)?;
-    }
+    unregister(cluster, node, address.as_deref())?;
     cluster.await_brokers(|_, broker| {
         Ok(describe_brokers(broker)?.brokers.iter().all(|one| one.broker_id != node))
     });
@@ -172,15 +165,19 @@ fn check_silent(cluster: &mut Cluster, node: i32) -> Result<(), Failure> {
 }
 
 /// Returns whether the broker was registered.
-fn unregister(cluster: &mut Cluster, node: i32) -> Result<bool, Failure> {
-    cluster.persisting(|cluster| {
+fn unregister(cluster: &mut Cluster, node: i32, address: Option<&str>) -> Result<bool, Failure> {
+    let was_registered = cluster.persisting(|cluster| {
         let response = cluster.any()?.call(&UnregisterBrokerRequest { broker_id: node })?;
         let what = || format!("broker {node} cannot be unregistered");
         match response.error_code {
             ErrorCode::BrokerIdNotRegistered => Ok(false),
             code => check(code, response.error_message, what).map(|()| true),
         }
-    })
+    })?;
+    if was_registered && address.is_none() {
+        check_silent(cluster, node)?;
+    }
+    Ok(was_registered)
 }
 
 impl fmt::Display for Decommissioned {
