@@ -15,7 +15,7 @@ use corelog_core::quorum::request::{ControllerStatus, Request, Response};
 use corelog_drive::{Formatted, Settings, Stop};
 use corelog_kafka::controller::{ControllerService, Pending, Quorum};
 use corelog_metrics::monitor::Monitor;
-use corelog_quorum::host::{self, Listeners, Peer, QuorumError, Survivor};
+use corelog_quorum::host::{self, Boxed, Listeners, Peer, QuorumError, Survivor};
 use corelog_quorum::{Handle, Options, Running, Service};
 
 use crate::ownership::{AS_SINGLE_NODE, Home};
@@ -231,6 +231,10 @@ impl Quorum for LocalQuorum {
 
     fn now(&self) -> id::Instant {
         id::Instant(u64::try_from(self.started.elapsed().as_micros()).unwrap_or(u64::MAX))
+    }
+
+    fn sleep(&self, ms: u64) -> Boxed<()> {
+        host::sleep(Duration::from_millis(ms))
     }
 }
 

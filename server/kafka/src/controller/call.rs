@@ -35,6 +35,9 @@ pub trait Quorum: Send + Sync {
 
     /// The monotonic time.
     fn now(&self) -> Instant;
+
+    /// Completes after so many milliseconds.
+    fn sleep(&self, ms: u64) -> Pin<Box<dyn Future<Output = ()> + Send>>;
 }
 
 /// Everything about a request but its body.

@@ -2,7 +2,7 @@
 
 use corelog_core::metadata::name::CLUSTER_METADATA;
 use corelog_core::quorum::request::{
-    Leader, QuorumDescription, ReplicaProgress, Request, Response,
+    ControllerStatus, Leader, QuorumDescription, ReplicaProgress, Request, Response,
 };
 use corelog_core::quorum::voters::Voter;
 use corelog_wire::error_code::ErrorCode;
@@ -23,6 +23,10 @@ use crate::translate::ApiError;
 /// Kafka's `EndpointType`.
 const BROKERS: i8 = 1;
 const CONTROLLERS: i8 = 2;
+
+/// How long DescribeCluster waits for an election, and the time between two looks at it.
+const ELECTION_WAIT_MS: u64 = 1_000;
+const POLL_MS: u64 = 5;
 
 impl ControllerHandler for DescribeQuorumRequest {
     async fn answer(&self, call: &ControllerCall) -> Result<DescribeQuorumResponse, ApiError> {
@@ -124,6 +128,19 @@ fn node(voter: &Voter) -> Node {
     Node { node_id: voter.id.node.0, listeners: listeners.collect() }
 }
 
+/// After a response without a leader, Java's admin client does not ask again, and its call times
+/// out. It asks at just that moment when a leader has handed over.
+async fn status_after_election(call: &ControllerCall) -> Result<Box<ControllerStatus>, ApiError> {
+    let deadline = call.quorum.now().plus_ms(ELECTION_WAIT_MS);
+    loop {
+        let status = call.status().await?;
+        if status.leader.voter.is_some() || call.quorum.now() >= deadline {
+            return Ok(status);
+        }
+        call.quorum.sleep(POLL_MS).await;
+    }
+}
+
 impl ControllerHandler for DescribeClusterRequest {
     async fn answer(&self, call: &ControllerCall) -> Result<DescribeClusterResponse, ApiError> {
         let Some(cluster_id) = call.quorum.cluster_id() else {
@@ -139,7 +156,7 @@ impl ControllerHandler for DescribeClusterRequest {
             let why = "This is a controller; ask with endpoint type 2, or ask a broker.";
             return Err(ApiError::new(code, why));
         }
-        let status = call.status().await?;
+        let status = status_after_election(call).await?;
         // A node that is no voter may know only the leader.
         let leader = status.leader.voter.as_ref();
         let is_listed = |leader: &Voter| status.voters.iter().any(|v| v.id.node == leader.id.node);

@@ -35,6 +35,12 @@ pub use crate::platform::Boxed;
 use crate::platform::random_id;
 use crate::store::{self, Contents, LoadError, Replayed};
 
+/// A timer for a [`Service`], whose futures run on the controller's thread.
+#[must_use]
+pub fn sleep(duration: Duration) -> Boxed<()> {
+    Box::pin(tokio::time::sleep(duration))
+}
+
 /// Whether `path` is a quorum directory that [`format`] has completed or a start has made.
 #[must_use]
 pub fn is_formatted(path: &Path) -> bool {

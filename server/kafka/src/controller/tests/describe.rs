@@ -88,3 +88,15 @@ fn describe_cluster_lists_the_voters_on_the_listener_of_the_request() {
         assert_eq!(front.call(version, &request).error_code, expected);
     }
 }
+
+#[test]
+fn describe_cluster_waits_a_second_for_an_election() {
+    let request = DescribeClusterRequest { endpoint_type: 2, ..Default::default() };
+    // The end of the election; then the named controller, and the wait.
+    for (end_ms, controller, wait_ms) in [(0, 2, 0), (230, 2, 230), (60_000, -1, 1_000)] {
+        let front = Front::standby();
+        *front.quorum.election_end.lock().unwrap() = Instant(0).plus_ms(end_ms);
+        assert_eq!(front.call(2, &request).controller_id, controller, "{end_ms}");
+        assert_eq!(front.quorum.now(), Instant(0).plus_ms(wait_ms), "{end_ms}");
+    }
+}

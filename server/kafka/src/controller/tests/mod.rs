@@ -6,7 +6,7 @@ mod hostile;
 mod members;
 
 use std::future::ready;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
@@ -33,12 +33,18 @@ struct FakeQuorum {
     cluster_id: Option<&'static str>,
     decide: Decide,
     requests: Mutex<Vec<Request>>,
+    /// Only sleeps advance it.
+    now: Mutex<Instant>,
+    /// It knows no leader until then.
+    election_end: Mutex<Instant>,
 }
 
 impl Quorum for FakeQuorum {
     fn call(&self, _: ConnectionId, request: Request) -> Pending {
         if matches!(request, Request::Status) {
-            return Box::pin(ready(Ok(Response::Status(Box::new(status())))));
+            let mut status = status();
+            status.leader.voter.take_if(|_| self.now() < *self.election_end.lock().unwrap());
+            return Box::pin(ready(Ok(Response::Status(Box::new(status)))));
         }
         let response = (self.decide)(&request);
         self.requests.lock().unwrap().push(request);
@@ -54,7 +60,13 @@ impl Quorum for FakeQuorum {
     }
 
     fn now(&self) -> Instant {
-        Instant(0)
+        *self.now.lock().unwrap()
+    }
+
+    fn sleep(&self, ms: u64) -> Pin<Box<dyn Future<Output = ()> + Send>> {
+        let mut now = self.now.lock().unwrap();
+        *now = now.plus_ms(ms);
+        Box::pin(ready(()))
     }
 }
 
@@ -109,7 +121,13 @@ impl Front {
             unknown: UnknownNames::Refused,
         };
         let config = Arc::new(load(&sources).expect("a valid configuration").config);
-        let quorum = Arc::new(FakeQuorum { cluster_id, decide, requests: Mutex::default() });
+        let quorum = Arc::new(FakeQuorum {
+            cluster_id,
+            decide,
+            requests: Mutex::default(),
+            now: Mutex::default(),
+            election_end: Mutex::default(),
+        });
         let listeners = vec!["CONTROLLER".into(), "OTHER".into(), "THIRD".into()];
         let service = ControllerService::new(config, listeners, quorum.clone());
         Front { service, quorum, listener: 0 }

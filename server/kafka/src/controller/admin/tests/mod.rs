@@ -5,7 +5,7 @@ mod configs;
 mod partitions;
 mod topics;
 
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, Waker};
 
@@ -120,6 +120,10 @@ impl Quorum for FakeQuorum {
 
     fn now(&self) -> Instant {
         self.0.lock().unwrap().now
+    }
+
+    fn sleep(&self, _: u64) -> Pin<Box<dyn Future<Output = ()> + Send>> {
+        unreachable!("no admin request sleeps")
     }
 }
 
