@@ -11,9 +11,7 @@ use crate::metadata::record::{ConfigRecord, ConfigResource};
 use crate::metadata::refusal::AlterRefusal;
 use crate::metadata::{Image, Record, alter, clear_elr};
 use crate::quorum::partitions::{ELR_VERSION, has_elr};
-use crate::quorum::settings::DRAINED_NODES;
-
-pub(super) const MIN_ISR: &str = "min.insync.replicas";
+use crate::quorum::settings::{DRAINED_NODES, MIN_ISR};
 
 /// The records, and the result of each alteration.
 pub(super) fn decide(

@@ -9,10 +9,10 @@ use crate::metadata::record::{ConfigRecord, ConfigResource};
 use crate::metadata::refusal::{FeatureFault, FeatureRefusal};
 use crate::metadata::registration::cluster_features;
 use crate::metadata::{Image, Record, clear_elr, features};
-use crate::quorum::admin::configs::MIN_ISR;
 use crate::quorum::draft::Draft;
 use crate::quorum::partitions::ELR_VERSION;
-use crate::quorum::settings::KRAFT_LEVEL;
+use crate::quorum::records::min_isr;
+use crate::quorum::settings::{KRAFT_LEVEL, MIN_ISR};
 
 /// The features that a controller can finalize, with their levels. It writes only the newest
 /// versions of the records, so `metadata.version` has one level.
@@ -81,12 +81,7 @@ fn check_nodes(image: &Image, update: &FeatureUpdate) -> Result<(), FeatureFault
 fn elr_preconditions(draft: &Draft<'_>) -> Vec<Record> {
     let (image, mut records) = (draft.image(), Vec::new());
     if !image.broker_configs(None).contains_key(MIN_ISR) {
-        records.push(Record::Config(ConfigRecord {
-            resource: ConfigResource::Broker,
-            resource_name: String::new(),
-            name: MIN_ISR.to_owned(),
-            value: Some(draft.settings().min_insync_replicas.to_string()),
-        }));
+        records.push(min_isr(draft.settings().min_insync_replicas.to_string()));
     }
     // An unregistered broker keeps its configs. Those of brokers precede the first topic.
     for record in image.records().take_while(|record| !matches!(record, Record::Topic { .. })) {

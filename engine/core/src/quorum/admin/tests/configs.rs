@@ -5,9 +5,9 @@ use crate::metadata::command::*;
 use crate::metadata::record::BrokerId;
 use crate::metadata::refusal::AlterRefusal;
 use crate::metadata::{Image, Record};
-use crate::quorum::admin::configs::MIN_ISR;
 use crate::quorum::partitions::ELR_VERSION;
 use crate::quorum::settings::DRAINED_NODES;
+use crate::quorum::settings::MIN_ISR;
 
 const ALL: Configured = Configured::Broker(None);
 const ONE: Configured = Configured::Broker(Some(BrokerId(1)));

@@ -4,11 +4,11 @@ use super::{Cluster, State, broker_config, broker_record, controller_record, ids
 use crate::metadata::command::*;
 use crate::metadata::record::BrokerId;
 use crate::metadata::refusal::FeatureFault;
-use crate::quorum::admin::configs::MIN_ISR;
 use crate::quorum::admin::enable_elr;
 use crate::quorum::draft::Draft;
 use crate::quorum::partitions::ELR_VERSION;
 use crate::quorum::settings::CORELOG_VERSION;
+use crate::quorum::settings::MIN_ISR;
 
 fn update(updates: &[(&str, i16, bool)]) -> Command {
     let update = |&(name, level, is_downgrade): &(&str, i16, bool)| FeatureUpdate {
