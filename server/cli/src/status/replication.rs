@@ -26,7 +26,11 @@ pub(super) fn advice(state: &Replication) -> Vec<String> {
         );
     }
     let partitions = [
-        (&state.leaderless, "without a leader", "start a broker that has an eligible replica"),
+        (
+            &state.leaderless,
+            "without a leader",
+            "start a broker that has an eligible replica; `corelog cluster status` tells more",
+        ),
         (
             &state.under_min_isr,
             "under min.insync.replicas and refusing acks=all",
