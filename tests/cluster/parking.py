@@ -20,6 +20,7 @@ from .nodes import scrape
 from .operating import MANAGER
 from .scenarios import hosted
 from .stage import SETTINGS, Options, Stage
+from .voters import rejoin
 from .workload import compare
 
 COUNT = 80
@@ -129,11 +130,14 @@ def paused_follower(stage: Stage) -> None:
 def wiped_follower(stage: Stage) -> None:
     """It fetches all records again, without a write that would wake their partitions."""
     follower = stage.cluster.broker(2)
+    voter = stage.admin.identities().get(follower.id)
     with parked(stage, "wiped") as topic:
         follower.stop()
         topic.await_isr(1, 3)
         stage.cluster.replace_disk(follower)
         follower.start()
+        if voter is not None:
+            rejoin(stage, follower, voter)
         topic.await_isr(1, 2, 3)
         topic.check()
         await_parking()
