@@ -7,6 +7,7 @@ import subprocess
 import threading
 import time
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -37,6 +38,11 @@ def corelog(stage: Stage, words: str, *first: Node, given: str = "") -> str:
                           capture_output=True, timeout=COMMAND_S)
     assert done.returncode == 0, f"corelog {words}: {done.stderr}"
     return done.stdout
+
+
+def require_output(stage: Stage, words: str, expected: str) -> None:
+    printed = corelog(stage, words)
+    require(expected in printed, f"corelog {words} prints {printed}")
 
 
 def ask(stage: Stage, words: str, *first: Node) -> Any:
@@ -269,7 +275,11 @@ def coordinators(stage: Stage) -> None:
         victim = stage.admin.coordinator(*key)
         victim.kill()
         printed = corelog(stage, words, victim)
-        assert expected in printed, f"corelog {words} prints {printed}"
+        if words.endswith(" list") and not isinstance(victim, CorelogBroker):
+            # A new Java coordinator lists nothing, and no error, until it has begun to load.
+            until(partial(require_output, stage, words, expected))
+        else:
+            assert expected in printed, f"corelog {words} prints {printed}"
         victim.start()
     assert "Ongoing" not in corelog(stage, "transaction describe open")
 
