@@ -25,7 +25,7 @@ pub enum ClientError {
     Advertised { node: i32, address: String, error: Box<ClientError> },
     #[error("the cluster has no broker {0} at the moment")]
     NoBroker(i32),
-    #[error("{address} did not answer {api} within {} s", .after.as_secs())]
+    #[error("{address} did not answer {api} within {} s{}", .after.as_secs(), delay(*.api))]
     Silent { address: String, api: ApiKey, after: Duration },
     #[error("{address} closed the connection on {api}{}", hint(*.api))]
     Closed { address: String, api: ApiKey },
@@ -44,5 +44,34 @@ fn hint(api: ApiKey) -> &'static str {
     match api {
         ApiKey::ApiVersions => ": does it expect TLS or SASL? Only PLAINTEXT is spoken here",
         _ => "",
+    }
+}
+
+/// A broker holds these requests for a minute while its cluster has no active controller.
+fn delay(api: ApiKey) -> &'static str {
+    match api {
+        ApiKey::CreateTopics
+        | ApiKey::DeleteTopics
+        | ApiKey::CreatePartitions
+        | ApiKey::IncrementalAlterConfigs
+        | ApiKey::AlterPartitionReassignments
+        | ApiKey::ElectLeaders => {
+            "; the change may still take effect. `corelog cluster status` shows whether a \
+             controller is active"
+        }
+        _ => "",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_request_for_the_controller_points_to_the_quorum() {
+        for (api, expected) in [(ApiKey::CreateTopics, true), (ApiKey::Fetch, false)] {
+            let error = ClientError::Silent { address: "a:1".into(), api, after: Duration::ZERO };
+            assert_eq!(error.to_string().contains("cluster status"), expected, "{error}");
+        }
     }
 }
