@@ -2,7 +2,7 @@
 
 /// Why an operation on the quorum has failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{fault}. {remedy}")]
+#[error("{fault}; {remedy}")]
 pub struct QuorumError {
     /// The fault, and its place.
     pub fault: String,
@@ -19,12 +19,12 @@ impl QuorumError {
     pub(crate) fn io(error: impl std::fmt::Display) -> QuorumError {
         QuorumError::new(
             format!("the quorum directory has an I/O error: {error}"),
-            "Check the disk, its free space and the directory's permissions, and start again",
+            "check the disk, its free space and the directory's permissions, and start again",
         )
     }
 
     /// A state that only a bug explains.
     pub(crate) fn bug(fault: impl Into<String>) -> QuorumError {
-        QuorumError::new(fault, "Keep the quorum directory, and report this as a bug")
+        QuorumError::new(fault, "keep the quorum directory, and report this as a bug")
     }
 }

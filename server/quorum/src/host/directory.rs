@@ -83,7 +83,10 @@ impl Directory {
             }
         }
         let fault = format!("{} is in use by another process", path.display());
-        Err(QuorumError::new(fault, "Stop that process, or give this node its own log.dirs"))
+        Err(QuorumError::new(
+            fault,
+            "stop that process; if it is another node, give each its own log.dirs",
+        ))
     }
 
     fn of(path: &Path, handle: File) -> Directory {

@@ -79,7 +79,7 @@ pub(super) fn bind(address: SocketAddr) -> Result<TcpListener, QuorumError> {
     };
     listen().map_err(|error: io::Error| {
         let fault = format!("cannot listen on {address} for the controller: {error}");
-        QuorumError::new(fault, "Stop the process that uses this port, or correct `listeners`")
+        QuorumError::new(fault, "stop the process that uses this port, or correct `listeners`")
     })
 }
 

@@ -54,10 +54,10 @@ pub fn is_formatted(path: &Path) -> bool {
 pub fn format(path: &Path, options: &Options, format: Format) -> Result<(), QuorumError> {
     if path.exists() {
         let fault = format!("{} exists already", path.display());
-        return Err(QuorumError::new(fault, "Format an empty directory"));
+        return Err(QuorumError::new(fault, "format an empty directory"));
     }
     Seed::new_cluster(&options.controller, &format.features, system::wall())
-        .map_err(|why| QuorumError::new(why, "Correct the features"))?;
+        .map_err(|why| QuorumError::new(why, "correct the features"))?;
     let (path, options) = (path.to_owned(), options.clone());
     let create = async move { Directory::create(&path, &options, format, false, None).await };
     Worker::quorum()?.run(create).map(drop)
@@ -68,7 +68,7 @@ fn unusable(path: &Path, error: LoadError) -> QuorumError {
         LoadError::Failed(error) => error,
         LoadError::Damaged(why) => QuorumError::new(
             format!("the quorum directory {} is damaged: {why}", path.display()),
-            "Check the disk. Recover from another voter; if none is left, start this node once, \
+            "check the disk. Recover from another voter; if none is left, start this node once, \
              which sets the directory aside, and recover again",
         ),
     }

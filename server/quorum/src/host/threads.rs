@@ -21,7 +21,7 @@ impl Worker {
     pub(super) fn start(name: &str, helpers: &str, grace: Duration) -> Result<Worker, QuorumError> {
         let failed = |error| {
             let fault = format!("cannot start the thread {name}: {error}");
-            QuorumError::new(fault, "Raise the limits on threads and open files")
+            QuorumError::new(fault, "raise the limits on threads and open files")
         };
         let runtime = Builder::new_current_thread().enable_all().thread_name(helpers).build();
         let runtime = runtime.map_err(failed)?;

@@ -255,7 +255,7 @@ impl<P: Platform> Driver<P> {
             Effect::Notice(notice) => log(notice.severity(), &notice),
             Effect::Fail(why) => shared.fail(QuorumError::new(
                 format!("cannot replay the quorum's log: {why}"),
-                "Upgrade this node if a newer release leads the quorum; otherwise report a bug",
+                "upgrade this node if a newer release leads the quorum; otherwise report a bug",
             )),
         }
     }

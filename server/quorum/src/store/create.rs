@@ -55,7 +55,7 @@ pub(crate) fn check_cluster_id(id: Option<&str>) -> Result<(), QuorumError> {
         0..=MAX_CLUSTER_ID_BYTES => Ok(()),
         length => Err(QuorumError::new(
             format!("the cluster id has {length} bytes"),
-            format!("Use one of at most {MAX_CLUSTER_ID_BYTES} bytes"),
+            format!("use one of at most {MAX_CLUSTER_ID_BYTES} bytes"),
         )),
     }
 }

@@ -60,7 +60,7 @@ impl Contents {
         };
         Err(QuorumError::new(
             format!("the quorum directory belongs to {fault}"),
-            "Correct node.id, cluster.id or log.dirs",
+            "correct node.id, cluster.id or log.dirs",
         ))
     }
 }
@@ -153,7 +153,7 @@ impl Reader<'_> {
             (MAGIC, VERSION) => Identity::decode(file).map_err(damaged),
             (MAGIC, version) => Err(LoadError::Failed(QuorumError::new(
                 format!("the quorum directory has format {version}; this release reads {VERSION}"),
-                "Start the newer release of Corelog that wrote it",
+                "start the newer release of Corelog that wrote it",
             ))),
             _ => Err(damaged("it has another type")),
         }

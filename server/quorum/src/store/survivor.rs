@@ -48,7 +48,7 @@ pub fn has_metadata(contents: &Contents) -> bool {
 pub fn replay(contents: &Contents) -> Result<Replayed, QuorumError> {
     let Some(stored) = &contents.snapshot else {
         let fault = "this node has never received the metadata of a quorum";
-        return Err(QuorumError::new(fault, "Recover from another voter"));
+        return Err(QuorumError::new(fault, "recover from another voter"));
     };
     let failed = |why| QuorumError::bug(format!("cannot replay the quorum's log: {why}"));
     let SnapshotFile { id, bytes, .. } = stored.snapshot.clone();
