@@ -5,6 +5,7 @@
 use std::io::{self, IoSlice};
 use std::net::SocketAddr;
 use std::os::fd::{AsFd, OwnedFd};
+use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
@@ -78,7 +79,8 @@ fn socket_for(address: SocketAddr) -> io::Result<OwnedFd> {
 }
 
 /// Begins to connect a non-blocking socket, with TCP_NODELAY and SO_KEEPALIVE. It becomes writable
-/// when the attempt has ended; [`check_connected`] tells how.
+/// when the attempt has ended; [`check_connected`] tells how. Closing it discards undelivered bytes,
+/// so that a request cannot arrive long after its timeout, behind its own retry.
 ///
 /// # Errors
 /// Out of descriptors or ports, or no route.
@@ -86,6 +88,7 @@ pub fn connect(address: SocketAddr) -> io::Result<OwnedFd> {
     let socket = socket_for(address)?;
     set_nodelay(&socket)?;
     sockopt::set_socket_keepalive(&socket, true)?;
+    sockopt::set_socket_linger(&socket, Some(Duration::ZERO))?;
     match rustix::net::connect(&socket, &address) {
         // An interrupted attempt goes on.
         Ok(()) | Err(Errno::INPROGRESS | Errno::INTR) => Ok(socket),
@@ -266,6 +269,20 @@ mod tests {
         let own = bind_unshared(any).expect("bound");
         let _ = rustix::net::connect(&own, &local_address(&own).expect("bound"));
         assert_eq!(outcome(&own), refused, "connected to itself");
+    }
+
+    #[test]
+    fn a_closed_outbound_socket_delivers_nothing_more() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("listen");
+        let socket = connect(listener.local_addr().expect("bound")).expect("begun");
+        let (mut peer, _) = listener.accept().expect("accept");
+        let sends = std::iter::from_fn(|| send(&socket, &[0; 1 << 16], Rest::None).ok());
+        let sent: usize = sends.sum();
+        rustix::net::shutdown(&socket, rustix::net::Shutdown::Both).expect("shutdown");
+        drop(socket);
+        let mut received = Vec::new();
+        let end = peer.read_to_end(&mut received).map_err(|error| error.kind());
+        assert_eq!((end, received.len() < sent), (Err(ErrorKind::ConnectionReset), true));
     }
 
     #[test]

@@ -26,7 +26,7 @@ use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 use crate::broker::{BrokerProcess, Directory};
 use crate::transactions::{numbered, send, write};
 use crate::wire::RawConnection;
-use crate::{printed, refused};
+use crate::{json, printed, refused};
 
 const ID: &str = "orders";
 const GROUP: &str = "g";
@@ -305,33 +305,54 @@ fn the_markers_of_one_producer_share_a_result() {
     }
 }
 
+/// The requests and the hang-up arrive together, as after a network partition.
+fn deliver_late(broker: &BrokerProcess, send_requests: impl FnOnce(&mut RawConnection)) {
+    let mut abandoned = RawConnection::open(broker.address());
+    abandoned.call(0, &ApiVersionsRequest::default());
+    std::thread::sleep(Duration::from_millis(1_500));
+
+    let pid = Pid::from_raw(broker.pid() as i32).expect("a pid");
+    kill_process(pid, Signal::STOP).expect("it runs");
+    waitpid(Some(pid), WaitOptions::UNTRACED).expect("it stops");
+    send_requests(&mut abandoned);
+    let mut socket = abandoned.hang_up();
+    kill_process(pid, Signal::CONT).expect("it runs");
+    std::io::copy(&mut socket, &mut std::io::sink()).expect("the broker closes it");
+}
+
 #[test]
 fn a_delayed_end_from_an_abandoned_connection_does_not_end_a_later_transaction() {
     for requests_ahead in [0, 1] {
         let mut producer = Producer::start();
-        let mut abandoned = RawConnection::open(producer.broker.address());
-        abandoned.call(0, &ApiVersionsRequest::default());
         let InitProducerIdResponse { producer_id, producer_epoch, .. } = producer.identity;
         let end = |committed| {
             let transactional_id = ID.into();
             EndTxnRequest { transactional_id, producer_id, producer_epoch, committed }
         };
         assert_eq!(producer.add(3), ErrorCode::None);
-        std::thread::sleep(Duration::from_millis(1_500));
-
-        // The requests and the hang-up arrive together, as after a network partition.
-        let pid = Pid::from_raw(producer.broker.pid() as i32).expect("a pid");
-        kill_process(pid, Signal::STOP).expect("it runs");
-        waitpid(Some(pid), WaitOptions::UNTRACED).expect("it stops");
-        for _ in 0..requests_ahead {
-            abandoned.send("test", 0, &ApiVersionsRequest::default());
-        }
-        abandoned.send("test", 3, &end(true));
-        let mut socket = abandoned.hang_up();
-        kill_process(pid, Signal::CONT).expect("it runs");
-
-        std::io::copy(&mut socket, &mut std::io::sink()).expect("the broker closes it");
+        deliver_late(&producer.broker, |abandoned| {
+            for _ in 0..requests_ahead {
+                abandoned.send("test", 0, &ApiVersionsRequest::default());
+            }
+            abandoned.send("test", 3, &end(true));
+        });
         let aborted = producer.connection.call(3, &end(false)).error_code;
         assert_eq!(aborted, ErrorCode::None, "{requests_ahead} requests ahead");
     }
+}
+
+#[test]
+fn a_delayed_marker_from_an_abandoned_connection_is_not_written() {
+    let mut producer = Producer::start();
+    let request = |partition| {
+        let topic = WritableTxnMarkerTopic { name: "t".into(), partition_indexes: vec![partition] };
+        let marker =
+            WritableTxnMarker { producer_id: 9, topics: vec![topic], ..Default::default() };
+        WriteTxnMarkersRequest { markers: vec![marker] }
+    };
+    deliver_late(&producer.broker, |abandoned| abandoned.send("test", 1, &request(0)));
+    producer.connection.call(1, &request(1));
+    let described = json(producer.broker.ask(&["topic", "describe", "t", "-o", "json"]));
+    let ends = [0, 1].map(|index| described["partitions"][index]["latest"].as_i64());
+    assert_eq!(ends, [Some(0), Some(1)]);
 }

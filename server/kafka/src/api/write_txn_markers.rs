@@ -29,6 +29,10 @@ impl Handler for WriteTxnMarkersRequest {
     const COST: Cost<Self> = Cost { per_element: 1 << 10, ..Cost::DEFAULT };
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
+        // The sender has retried, and a second marker could end the producer's next transaction.
+        if call.client.liveness.is_abandoned() {
+            return Err(Close::because("the sender hung up before its WriteTxnMarkers arrived"));
+        }
         let broker = &call.broker;
         let timeout_ms = broker.config.cluster.as_ref().map(|cluster| cluster.request_timeout_ms);
         let deadline = timeout_ms.map(|ms| broker.shard.instant().plus_ms(ms));
