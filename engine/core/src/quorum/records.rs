@@ -6,10 +6,10 @@ use std::sync::Arc;
 use crate::id::BrokerEpoch;
 use crate::metadata::Record;
 use crate::metadata::image::{Address, RegisteredBroker};
-use crate::metadata::record::{ConfigRecord, ConfigResource, DirectoryId, Value};
+use crate::metadata::record::{DirectoryId, Value};
 use crate::quorum::admin;
 use crate::quorum::request::BrokerRegistration;
-use crate::quorum::settings::{CORELOG_VERSION, MIN_ISR};
+use crate::quorum::settings::CORELOG_VERSION;
 use crate::quorum::voters::Voter;
 
 /// Kafka's number of the security protocol of controller listeners.
@@ -32,16 +32,6 @@ pub(super) fn no_op() -> Record {
 
 pub(super) fn feature_level(name: &str, level: i16) -> Record {
     Record::FeatureLevel { name: name.to_owned(), level }
-}
-
-/// Sets `min.insync.replicas` of all brokers.
-pub(super) fn min_isr(value: String) -> Record {
-    Record::Config(ConfigRecord {
-        resource: ConfigResource::Broker,
-        resource_name: String::new(),
-        name: MIN_ISR.to_owned(),
-        value: Some(value),
-    })
 }
 
 /// A registration that amends `same`, or else a fenced one in `epoch`.

@@ -94,7 +94,7 @@ impl Seed {
         }
         let min_isr = levels
             .contains(&(ELR_VERSION, 1))
-            .then(|| records::min_isr(settings.min_insync_replicas.to_string()));
+            .then(|| admin::min_isr_record(settings.min_insync_replicas.to_string()));
         let levels = levels.iter().map(|(name, level)| records::feature_level(name, *level));
         let mut image = Image::default();
         for record in levels.chain(min_isr) {

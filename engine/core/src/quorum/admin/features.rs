@@ -11,7 +11,6 @@ use crate::metadata::registration::cluster_features;
 use crate::metadata::{Image, Record, clear_elr, features};
 use crate::quorum::draft::Draft;
 use crate::quorum::partitions::ELR_VERSION;
-use crate::quorum::records::min_isr;
 use crate::quorum::settings::{KRAFT_LEVEL, MIN_ISR};
 
 /// The features that a controller can finalize, with their levels. It writes only the newest
@@ -76,12 +75,22 @@ fn check_nodes(image: &Image, update: &FeatureUpdate) -> Result<(), FeatureFault
     Ok(())
 }
 
+/// Sets `min.insync.replicas` of all brokers.
+pub(crate) fn min_isr_record(value: String) -> Record {
+    Record::Config(ConfigRecord {
+        resource: ConfigResource::Broker,
+        resource_name: String::new(),
+        name: MIN_ISR.to_owned(),
+        value: Some(value),
+    })
+}
+
 /// The records that give `min.insync.replicas` one value for all brokers. They also clear the ELRs
 /// that remain from before the feature was disabled, whose members may have missed records since.
 fn elr_preconditions(draft: &Draft<'_>) -> Vec<Record> {
     let (image, mut records) = (draft.image(), Vec::new());
     if !image.broker_configs(None).contains_key(MIN_ISR) {
-        records.push(min_isr(draft.settings().min_insync_replicas.to_string()));
+        records.push(min_isr_record(draft.settings().min_insync_replicas.to_string()));
     }
     // An unregistered broker keeps its configs. Those of brokers precede the first topic.
     for record in image.records().take_while(|record| !matches!(record, Record::Topic { .. })) {

@@ -16,6 +16,7 @@ use crate::metadata::command::{MAX_RECORDS, Mode};
 use crate::metadata::{Command, Outcome, Record, Refusal, create, delete, grow, quotas};
 use crate::quorum::draft::Draft;
 
+pub(crate) use features::min_isr_record;
 pub use features::{controller_features, enable_elr};
 use placement::ClusterPlacer;
 

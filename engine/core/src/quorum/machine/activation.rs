@@ -41,7 +41,7 @@ fn adopt_single_node(draft: &mut Draft<'_>) {
         // No broker may then have a `min.insync.replicas` of its own, so the cluster inherits it.
         let own = latest.as_ref().map(|broker| draft.image().broker_configs(Some(broker.id)));
         if let Some(value) = own.and_then(|configs| configs.get(MIN_ISR).cloned()) {
-            draft.write(records::min_isr(value));
+            draft.write(admin::min_isr_record(value));
         }
         admin::enable_elr(draft);
     }
