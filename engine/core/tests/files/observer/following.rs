@@ -210,7 +210,7 @@ fn the_operator_hears_of_silent_controllers_and_of_their_return() {
     }
     assert_eq!((&asked[..5], broker.status().controller), (&[1, 2, 1, 2, 1][..], None));
     broker.follow(&controller);
-    assert_eq!(broker.status().controller, Some(address(1)));
+    assert_eq!(broker.status().controller, Some(address(2)), "the next one in turn");
     use ObserverNotice::{ActiveController, NoController};
     let notices = broker.observer_notices();
     assert!(
