@@ -109,6 +109,13 @@ impl Survivor {
         path: &Path,
         copy: impl FnOnce() -> Result<Option<(Image, LeaderEpoch)>, E>,
     ) -> Result<Survivor, E> {
+        if !is_formatted(path) {
+            Err(QuorumError::new(
+                format!("the quorum directory {} does not exist", path.display()),
+                "recover from another voter; if none is left, start this node once, stop it, and \
+                 recover again",
+            ))?;
+        }
         let path = path.to_owned();
         let (directory, contents) = Worker::quorum()?.run(async move {
             let directory = Directory::lock(&path).await?;

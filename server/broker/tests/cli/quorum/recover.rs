@@ -34,6 +34,17 @@ fn a_survivor_founds_a_new_quorum_with_the_topics() {
     create(&second, "after", 2);
 }
 
+/// Removes it from node 1, and follows the remedy of a recovery.
+fn lose_quorum_directory(cluster: &Cluster) {
+    fs::remove_dir_all(cluster.data(1).join("quorum")).expect("it is ours");
+    refused(&cluster.run(1, &["cluster", "recover"]), 1, &["start this node once"]);
+    let mut start = cluster.command(1, &["start"]);
+    let mut waiting = start.stderr(Stdio::piped()).spawn().expect("it starts");
+    let mut log = BufReader::new(waiting.stderr.take().expect("piped")).lines();
+    assert!(log.any(|line| line.expect("text").contains("corelog cluster recover")));
+    waiting.kill().and_then(|()| waiting.wait()).expect("our own child");
+}
+
 #[test]
 fn a_sole_voter_without_its_quorum_directory_recovers_from_its_broker() {
     let cluster = Cluster::new();
@@ -42,12 +53,7 @@ fn a_sole_voter_without_its_quorum_directory_recovers_from_its_broker() {
     let [node] = cluster.start([1]);
     create(&node, "t", 1);
     drop(node);
-    fs::remove_dir_all(cluster.data(1).join("quorum")).expect("it is ours");
-    let mut start = cluster.command(1, &["start"]);
-    let mut waiting = start.stderr(Stdio::piped()).spawn().expect("it starts");
-    let mut log = BufReader::new(waiting.stderr.take().expect("piped")).lines();
-    assert!(log.any(|line| line.expect("text").contains("corelog cluster recover")));
-    waiting.kill().and_then(|()| waiting.wait()).expect("our own child");
+    lose_quorum_directory(&cluster);
 
     printed(cluster.run(1, &["cluster", "recover", "--yes"]));
     let [node] = cluster.start([1]);
@@ -69,7 +75,7 @@ fn reading_a_brokers_metadata_keeps_a_clean_stop_and_a_crash_apart() {
         } else {
             drop(node);
         }
-        fs::remove_dir_all(cluster.data(1).join("quorum")).expect("it is ours");
+        lose_quorum_directory(&cluster);
         refused(&cluster.run(1, &["cluster", "recover"]), 1, &["add --yes"]);
         let stored = fs::read_to_string(cluster.data(1).join("registration.properties"));
         let stored = stored.expect("it is readable");
