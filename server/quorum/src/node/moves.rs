@@ -7,8 +7,9 @@
 use std::sync::Arc;
 
 use corelog_core::quorum::voters::Voter;
+use openraft::AsyncRuntime;
 
-use super::shared::Shared;
+use super::shared::{Shared, millis};
 use crate::platform::Platform;
 use crate::types::{Endpoints, NodeId};
 
@@ -20,13 +21,25 @@ pub(super) fn consider<P: Platform>(shared: &Arc<Shared<P>>, reported: Voter) {
     if known != reported.endpoints && shared.volatile().verifying.insert(id) {
         let task = shared.clone();
         shared.spawn(async move {
-            verify(&task, id, known, reported.endpoints).await;
+            // Another member reports again, but nobody reports the leader to itself.
+            while !verify(&task, id, known.clone(), reported.endpoints.clone()).await
+                && id == task.id()
+                && task.leading_term().is_some()
+            {
+                P::Runtime::sleep(millis(task.timing.lease_ms)).await;
+            }
             task.volatile().verifying.remove(&id);
         });
     }
 }
 
-async fn verify<P: Platform>(shared: &Shared<P>, id: NodeId, known: Endpoints, mut new: Endpoints) {
+/// Returns whether the member has responded at either address.
+async fn verify<P: Platform>(
+    shared: &Shared<P>,
+    id: NodeId,
+    known: Endpoints,
+    mut new: Endpoints,
+) -> bool {
     let (node, old_address, new_address) = (id.0.node.0, known[0].1.clone(), new[0].1.clone());
     if shared.ask(&old_address).await.is_ok_and(|status| status.voter.id == id.0) {
         if old_address != new_address && shared.volatile().explained.insert(id) {
@@ -41,9 +54,10 @@ async fn verify<P: Platform>(shared: &Shared<P>, id: NodeId, known: Endpoints, m
             tracing::info!("controller {node} has moved from {old_address} to {new_address}");
         }
     } else {
-        return;
+        return false;
     }
     if new != known {
         shared.peers.set_moved(id, new);
     }
+    true
 }
