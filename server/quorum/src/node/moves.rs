@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use corelog_core::metadata::image::Address;
 use corelog_core::quorum::voters::Voter;
 use openraft::AsyncRuntime;
 
@@ -31,6 +32,14 @@ pub(super) fn consider<P: Platform>(shared: &Arc<Shared<P>>, reported: Voter) {
             task.volatile().verifying.remove(&id);
         });
     }
+}
+
+/// The verified address of a voter that the membership still has at `recorded`.
+pub(super) fn successor<P: Platform>(shared: &Shared<P>, recorded: &Address) -> Option<Address> {
+    let status = shared.status();
+    let voter = status.member()?.voters.iter().find(|it| it.endpoints[0].1 == *recorded)?;
+    let (_, address) = shared.peers.moved(NodeId(voter.id))?.first()?.clone();
+    (address != *recorded).then_some(address)
 }
 
 /// Returns whether the member has responded at either address.

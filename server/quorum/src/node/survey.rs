@@ -67,7 +67,14 @@ async fn ask<P: Platform>(
     at: Address,
 ) -> (Address, Result<NodeStatus, String>) {
     let asker = Some((shared.own.clone(), shared.store.standing().quorum));
-    let status = ask_status(&*shared.platform, &at, asker, millis(shared.timing.election_ms)).await;
+    let timeout = millis(shared.timing.election_ms);
+    let status = ask_status(&*shared.platform, &at, asker.clone(), timeout).await;
+    if status.is_err()
+        && let Some(moved) = moves::successor(shared, &at)
+    {
+        // Only the request counts: it tells a leader the address of this node, which may be new.
+        drop(ask_status(&*shared.platform, &moved, asker, timeout).await);
+    }
     if let Ok(status) = &status
         && status.voter.id != shared.own.id
     {
