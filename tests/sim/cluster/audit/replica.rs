@@ -79,6 +79,10 @@ impl Replica {
             let is_ahead = newest.is_some_and(|(_, offset)| offset >= self.view.end.offset);
             ensure!(!is_ahead, "K9: {producer:?} is ahead of the log");
             let scanned = last.remove(&producer.id).map(|(any, data)| {
+                // A manifest lacks the batches that a later write has displaced. If a crash takes
+                // that write, only its time remains.
+                let is_displaced = newest.is_none() && producer.timestamp > any.max_timestamp;
+                let data = data.filter(|_| !is_displaced);
                 let newest = data.map(|data| (data.last_sequence(), data.last_offset()));
                 (any.producer_epoch, newest, open.get(&producer.id).copied())
             });
