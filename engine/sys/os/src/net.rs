@@ -79,8 +79,8 @@ fn socket_for(address: SocketAddr) -> io::Result<OwnedFd> {
 }
 
 /// Begins to connect a non-blocking socket, with TCP_NODELAY and SO_KEEPALIVE. It becomes writable
-/// when the attempt has ended; [`check_connected`] tells how. Closing it discards undelivered bytes,
-/// so that a request cannot arrive long after its timeout, behind its own retry.
+/// when the attempt has ended; [`check_connected`] tells how. Closing it discards undelivered
+/// bytes, so that a request cannot arrive long after its timeout, behind its own retry.
 ///
 /// # Errors
 /// Out of descriptors or ports, or no route.

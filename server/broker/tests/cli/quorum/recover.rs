@@ -4,6 +4,8 @@ use std::fs;
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
+use rustix::process::{Pid, Signal, kill_process};
+
 use super::nodes::{Cluster, add_as_logged, create, has, stop};
 use crate::{printed, refused, text};
 
@@ -34,15 +36,17 @@ fn a_survivor_founds_a_new_quorum_with_the_topics() {
     create(&second, "after", 2);
 }
 
-/// Removes it from node 1, and follows the remedy of a recovery.
-fn lose_quorum_directory(cluster: &Cluster) {
+/// Removes it from node 1, and follows the remedy of a recovery: a start, which `signal` ends.
+fn lose_quorum_directory(cluster: &Cluster, signal: Signal) {
     fs::remove_dir_all(cluster.data(1).join("quorum")).expect("it is ours");
     refused(&cluster.run(1, &["cluster", "recover"]), 1, &["start this node once"]);
     let mut start = cluster.command(1, &["start"]);
     let mut waiting = start.stderr(Stdio::piped()).spawn().expect("it starts");
     let mut log = BufReader::new(waiting.stderr.take().expect("piped")).lines();
     assert!(log.any(|line| line.expect("text").contains("corelog cluster recover")));
-    waiting.kill().and_then(|()| waiting.wait()).expect("our own child");
+    kill_process(Pid::from_child(&waiting), signal).expect("our own child");
+    log.for_each(drop);
+    waiting.wait().expect("our own child");
 }
 
 #[test]
@@ -53,7 +57,7 @@ fn a_sole_voter_without_its_quorum_directory_recovers_from_its_broker() {
     let [node] = cluster.start([1]);
     create(&node, "t", 1);
     drop(node);
-    lose_quorum_directory(&cluster);
+    lose_quorum_directory(&cluster, Signal::KILL);
 
     printed(cluster.run(1, &["cluster", "recover", "--yes"]));
     let [node] = cluster.start([1]);
@@ -75,7 +79,7 @@ fn reading_a_brokers_metadata_keeps_a_clean_stop_and_a_crash_apart() {
         } else {
             drop(node);
         }
-        lose_quorum_directory(&cluster);
+        lose_quorum_directory(&cluster, if is_clean { Signal::TERM } else { Signal::KILL });
         refused(&cluster.run(1, &["cluster", "recover"]), 1, &["add --yes"]);
         let stored = fs::read_to_string(cluster.data(1).join("registration.properties"));
         let stored = stored.expect("it is readable");
