@@ -28,6 +28,8 @@ use crate::plan::{Plan, Start};
 use crate::runtime::{HARNESS, ProcessId, Runtime, now, sleep, spawn, spawn_on, within};
 use crate::world::{Host, World, check, fail, world};
 
+const FIRST_PORT: u16 = 9093;
+
 const CLUSTER_ID: &str = "simulated";
 
 /// The way in which a process ends.
@@ -52,6 +54,8 @@ pub(crate) enum Point {
 
 pub(crate) struct Machine {
     pub(crate) port: u16,
+    /// Whether its settings list all nodes as bootstrap servers, even beside static voters.
+    lists_all: bool,
     /// Its quorum directory, with the identity in it.
     pub(crate) directory: Option<(usize, VoterId)>,
     /// The cluster id and the directory id of its `meta.properties`.
@@ -78,7 +82,8 @@ pub(crate) struct Machine {
 impl Machine {
     pub(crate) fn new(host: Host, plan: &Plan) -> Machine {
         Machine {
-            port: 9093,
+            port: FIRST_PORT,
+            lists_all: false,
             directory: None,
             meta: None,
             needs_format: plan.start != Start::Unformatted,
@@ -136,9 +141,21 @@ impl World {
         hosts.map(|host| (node_id(host), self.address(host))).collect()
     }
 
+    /// Gives a node another port. Once all voters have moved, the operator lists their addresses.
+    pub(crate) fn move_port(&mut self, host: Host) {
+        self.machine(host).port += 1;
+        let voters = &self.audit.history().expect("there is a quorum").voters;
+        let is_voter = |host: Host| voters.iter().any(|voter| voter.id.node == node_id(host));
+        let mut unmoved = self.machines.iter().filter(|(_, it)| it.port == FIRST_PORT);
+        if !unmoved.any(|(host, _)| is_voter(*host)) {
+            self.machine(host).lists_all = true;
+        }
+    }
+
     fn options(&self, host: Host) -> Options {
         let is_static = matches!(self.plan.start, Start::Unformatted | Start::Formatted);
-        let others = self.plan.hosts().filter(|other| *other != host && !is_static);
+        let lists_all = !is_static || self.machines[&host].lists_all;
+        let others = self.plan.hosts().filter(|other| *other != host && lists_all);
         let (cluster_id, data_directory) = self.machines[&host].meta.clone().unzip();
         Options {
             node: node_id(host),

@@ -161,7 +161,7 @@ impl World {
             (Fault::Stop, _) => self.stop(host, Some(us)),
             (Fault::Move, _) if self.audit.quorum.is_some() => {
                 self.crash(host, Crash::Kill);
-                self.machine(host).port += 1;
+                self.move_port(host);
             }
             (Fault::Pause, Some(it)) => self.processes[it].paused_until = until,
             (Fault::Stall, Some(it)) => self.processes[it].stalled_until = until,
