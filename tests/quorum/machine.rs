@@ -144,7 +144,8 @@ impl World {
     /// Gives a node another port. Once all voters have moved, the operator lists their addresses.
     pub(crate) fn move_port(&mut self, host: Host) {
         self.machine(host).port += 1;
-        let voters = &self.audit.history().expect("there is a quorum").voters;
+        // A quorum has no history before its first commit.
+        let Some(voters) = self.audit.history().map(|history| &history.voters) else { return };
         let is_voter = |host: Host| voters.iter().any(|voter| voter.id.node == node_id(host));
         let mut unmoved = self.machines.iter().filter(|(_, it)| it.port == FIRST_PORT);
         if !unmoved.any(|(host, _)| is_voter(*host)) {
