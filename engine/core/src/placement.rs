@@ -2,12 +2,18 @@
 //! which of those owns the partition is computed anew at every start: layout on disk does not
 //! depend on it.
 
+mod assignment;
+mod shard_map;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::id::{BrokerEpoch, DirectoryIndex, ShardId, TopicPartition};
 use crate::metadata::Image;
 use crate::metadata::record::{BrokerId, DirectoryId};
+
+pub use assignment::{Slot, assign};
+pub use shard_map::ShardMap;
 
 /// Kafka's reserved id for a replica that is older than directory assignments.
 pub(crate) const MIGRATING: DirectoryId = DirectoryId(0u128.to_be_bytes());
@@ -40,7 +46,7 @@ pub enum Location {
 #[derive(Clone, Debug)]
 pub struct Placement {
     broker: BrokerId,
-    shards: u16,
+    map: Arc<ShardMap>,
     directories: Arc<[DirectoryId]>,
     image: Arc<Image>,
     is_clustered: bool,
@@ -58,8 +64,32 @@ impl Placement {
         directories: Arc<[DirectoryId]>,
         image: Arc<Image>,
     ) -> Placement {
-        assert!((1..=usize::from(shards)).contains(&directories.len()), "{shards} shards");
-        Placement { broker, shards, directories, image, is_clustered: false }
+        let map = Arc::new(ShardMap::round_robin(shards, directories.len()));
+        Placement { broker, map, directories, image, is_clustered: false }
+    }
+
+    /// The same with the shards on the cores and in the directories of `map`, if there is one.
+    ///
+    /// # Panics
+    /// If the map has another number of shards or directories.
+    #[must_use]
+    pub fn mapped(self, map: Option<Arc<ShardMap>>) -> Placement {
+        let Some(map) = map else { return self };
+        let size = |map: &ShardMap| (map.shards(), map.directories());
+        assert_eq!(size(&map), size(&self.map), "shards and directories of the map");
+        Placement { map, ..self }
+    }
+
+    /// The core and the directory of each shard.
+    #[must_use]
+    pub fn shard_map(&self) -> &Arc<ShardMap> {
+        &self.map
+    }
+
+    /// The CPU number of a shard.
+    #[must_use]
+    pub fn core_of(&self, shard: ShardId) -> u16 {
+        self.map.core_of(shard)
     }
 
     /// The same for a broker in a cluster, or for a single node.
@@ -106,18 +136,19 @@ impl Placement {
 
     /// All shards.
     pub fn shards(&self) -> impl ExactSizeIterator<Item = ShardId> + use<> {
-        (0..self.shards).map(ShardId)
+        (0..self.map.shards()).map(ShardId)
     }
 
     /// The shards of a directory.
     pub fn shards_of(&self, of: DirectoryIndex) -> impl ExactSizeIterator<Item = ShardId> + use<> {
-        (of.0..self.shards).step_by(self.directories.len()).map(ShardId)
+        let shards = self.map.shards_of(of).clone();
+        (0..shards.len()).map(move |at| shards[at])
     }
 
     /// Where a shard has its journal and its partitions.
     #[must_use]
     pub fn directory_of(&self, shard: ShardId) -> DirectoryIndex {
-        DirectoryIndex(shard.0 % self.directories.len() as u16)
+        self.map.directory_of(shard)
     }
 
     /// Where this broker's replica of a partition is. One whose directory the metadata do not name
@@ -179,7 +210,7 @@ impl Placement {
     #[must_use]
     pub fn owner(&self, partition: TopicPartition) -> ShardId {
         if self.directories.len() == 1 {
-            return owner(partition, self.shards);
+            return owner(partition, self.map.shards());
         }
         match self.directory(partition) {
             Some(directory) if self.image.has(partition) => self.owner_in(directory, partition),
@@ -191,9 +222,8 @@ impl Placement {
     #[must_use]
     pub fn owner_in(&self, directory: DirectoryIndex, partition: TopicPartition) -> ShardId {
         // Of a topic's partitions a directory has about one in so many.
-        let step = self.directories.len() as u16;
-        let nth = turn(partition) / u32::from(step) % self.shards_of(directory).len() as u32;
-        ShardId(directory.0 + step * nth as u16)
+        let shards = self.map.shards_of(directory);
+        shards[turn(partition) as usize / self.directories.len() % shards.len()]
     }
 }
 

@@ -2,10 +2,10 @@
 
 pub(crate) mod growth;
 pub(crate) mod metadata_copy;
+mod shards;
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
-use std::num::TryFromIntError;
 use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
 use std::time::Duration;
@@ -17,7 +17,6 @@ use corelog_core::journal::commit::Incarnation;
 use corelog_core::limits::DirectLimits;
 use corelog_core::metadata::record::Broker;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
-use corelog_os::cpu::CoreId;
 use corelog_os::file;
 use corelog_os::heap::{give_back_freed_memory, keep_freed_memory};
 use corelog_os::preflight::{self, Needs};
@@ -30,10 +29,9 @@ use crate::connection::framing::Framing;
 use crate::connection::registry::ConnectionLimit;
 use crate::connection::service::Service;
 use crate::error::{IoContext, RunError};
-use crate::memory::fetch_memory::FetchMemory;
 use crate::runtime::mailbox::Mailbox;
 use crate::runtime::tasks::executor;
-use crate::settings::Settings;
+use crate::settings::{Settings, ShardSettings};
 use crate::shard::handle::ShardHandle;
 use crate::shard::start::{RunContext, ShardParts, run_shard};
 use crate::shard::stop::{Stop, Urgency};
@@ -85,16 +83,18 @@ pub fn run<S: Service>(
 ) -> Result<(), RunError> {
     let clock = Clock::start();
     keep_freed_memory();
-    let cores = cores(&settings)?;
-    let connections = check_host(&settings, cores.len().max(settings.data_dirs.len()))?;
+    check_cores(&settings)?;
+    let connections = check_host(&settings, settings.shards(&settings.data_dirs).len())?;
     let mut directories = DataDirectories::open(&settings)?;
     accept::check_free(&settings.listen)?;
     let mut recovered =
         directories.recover(|all, at, role| plan(&settings, all, at, role, clock))?;
+    let shard_settings = shards_in(&settings, &directories.usable);
     let mut addresses = settings.listen.clone();
-    let listeners = listen(&settings, &mut addresses, recovered.shards.len())?;
+    let listeners = listen(&settings, &mut addresses, &shard_settings)?;
     plan_registration(&settings, &directories, &addresses, &mut recovered)?;
-    let (Recovered { shards, image, report }, identity) = (recovered, directories.identity());
+    let Recovered { shards, image, report } = recovered;
+    let identity = Identity { shards: shard_settings.clone(), ..directories.identity() };
     let mailboxes = mailboxes(shards.len()).context("making eventfds for", "the shards")?;
     stop.set_shards(&mailboxes);
     let context = RunContext {
@@ -105,16 +105,14 @@ pub fn run<S: Service>(
         stop: stop.clone(),
         shutdown_progress: Arc::default(),
         connection_limit: Arc::new(ConnectionLimit::new(connections)),
-        cores,
+        shards: shard_settings,
         record: settings.record.clone(),
-        request_bytes: settings.request_bytes,
-        work_bytes: settings.work_bytes,
-        fetch_memory: FetchMemory::of(settings.answer_bytes),
         idle_connection_ms: settings.idle_connection_ms,
     };
     let mut helpers = HelperThreads::default();
     let mut parts = Vec::new();
-    for (setup, listeners) in shards.into_iter().zip(listeners) {
+    for (mut setup, listeners) in shards.into_iter().zip(listeners) {
+        context.shard(setup.id).memory.apply(&mut setup.limits);
         let mailbox = &context.mailboxes[usize::from(setup.id.0)];
         let helper_setup = helper_setup(&settings, &context, &directories.usable, &setup);
         let helpers = helpers.start(&helper_setup, setup.id, mailbox)?;
@@ -127,7 +125,7 @@ pub fn run<S: Service>(
         ready(&Ready { identity, addresses, report, took: clock.running() });
         Ok(())
     };
-    run_shards(parts, &settings.cores, &stop, ready, service)?;
+    run_shards(parts, &stop, ready, service)?;
     drop(helpers);
     if stop.urgency() == Urgency::Graceful
         && let Err(error) = membership::note_stopped(&directories.usable[0])
@@ -142,7 +140,7 @@ pub fn run<S: Service>(
 fn listen(
     settings: &Settings,
     addresses: &mut [SocketAddr],
-    shards: usize,
+    shards: &[ShardSettings],
 ) -> Result<Vec<Vec<ListeningSocket>>, RunError> {
     let (max_bytes, max_skipped) = (settings.max_frame_bytes, settings.max_skipped_bytes);
     let framing = Framing::SizePrefix { max_bytes, max_skipped };
@@ -165,12 +163,12 @@ fn helper_setup(
             true => SpareLimits::of(&shard.limits, shard.shards),
             false => SpareLimits::NONE,
         },
-        cores: context.cores.clone(),
+        cores: context.shard(shard.id).helper_cores.clone(),
         clock: context.clock,
         journal_bytes: shard.limits.journal_file_bytes,
         start: shard.start,
         shards: shard.shards.into(),
-        chunks: context.fetch_memory.chunks,
+        chunks: context.fetch_memory(shard.id).chunks,
     }
 }
 
@@ -178,13 +176,17 @@ fn mailboxes(shards: usize) -> io::Result<Arc<[Arc<Mailbox>]>> {
     (0..shards).map(|_| Mailbox::new().map(Arc::new)).collect()
 }
 
-fn cores(settings: &Settings) -> Result<Vec<CoreId>, RunError> {
+/// The shards of a run on these directories.
+fn shards_in(settings: &Settings, directories: &[DataDirectory]) -> Arc<[ShardSettings]> {
+    settings.shards(&directories.iter().map(DataDirectory::path).collect::<Vec<_>>())
+}
+
+fn check_cores(settings: &Settings) -> Result<(), RunError> {
     if settings.cores.is_empty() {
         return Err(RunError::NoCores);
     }
-    let cores = settings.cores.iter().map(|core| u16::try_from(*core).map(CoreId));
-    let cores: Result<Vec<_>, TryFromIntError> = cores.collect();
-    cores.map_err(io::Error::other).context("reading the cores of", "the settings")
+    let checked = settings.cores.iter().try_for_each(|core| u16::try_from(*core).map(drop));
+    checked.map_err(io::Error::other).context("reading the cores of", "the settings")
 }
 
 /// What a run of this many shards needs of the host; says how many connections it can have.
@@ -244,12 +246,17 @@ fn plan(
     role: Role,
     clock: Clock,
 ) -> BootPlan {
-    let (meta, shards) = (&all[at].meta, settings.cores.len().max(all.len()));
+    let (meta, shards) = (&all[at].meta, shards_in(settings, all));
+    let own: Vec<_> = shards.iter().filter(|shard| usize::from(shard.directory.0) == at).collect();
+    // Recovery caches as many journal bytes as the directory's shards have for their tails.
+    let tails = own.iter().fold(0u64, |sum, shard| sum.saturating_add(shard.memory.tail_bytes));
+    let tail_bytes = tails / own.len() as u64;
     BootPlan {
         start: meta.start,
         settled: meta.settled,
-        incarnations: (0..shards).map(|_| Incarnation(random())).collect(),
-        limits: limits(settings, &all[at], shards.div_ceil(all.len())),
+        incarnations: shards.iter().map(|_| Incarnation(random())).collect(),
+        shard_map: Some(shards::map_of(&shards, all.len())),
+        limits: ShardLimits { tail_bytes, ..limits(settings, &all[at], own.len()) },
         defaults: settings.defaults.clone(),
         directories: all.iter().map(|one| DirectoryId(one.meta.directory_id)).collect(),
         role,
@@ -276,7 +283,6 @@ fn limits(settings: &Settings, directory: &DataDirectory, shards: usize) -> Shar
 /// Runs the shards to their end. The first error is the run's.
 fn run_shards<S: Service>(
     parts: Vec<ShardParts>,
-    cores: &[usize],
     stop: &Stop,
     ready: impl FnOnce() -> Result<(), RunError>,
     service: impl Fn(ShardHandle) -> S + Clone + Send + 'static,
@@ -284,8 +290,8 @@ fn run_shards<S: Service>(
     let (sender, started) = channel();
     let mut executors = Vec::new();
     let mut result = Ok(());
-    for (parts, core) in parts.into_iter().zip(cores.iter().cycle()) {
-        match spawn(parts, *core, service.clone(), sender.clone()) {
+    for parts in parts {
+        match spawn(parts, service.clone(), sender.clone()) {
             Ok(executor) => executors.push(executor),
             Err(error) => result = result.and(Err(error)),
         }
@@ -310,11 +316,11 @@ fn run_shards<S: Service>(
 
 fn spawn<S: Service>(
     parts: ShardParts,
-    core: usize,
     service: impl Fn(ShardHandle) -> S + Send + 'static,
     started: Sender<Result<(), RunError>>,
 ) -> Result<ExecutorJoinHandle<Result<(), RunError>>, RunError> {
     let ShardId(number) = parts.setup.id;
+    let core = usize::from(parts.context.shard(parts.setup.id).core.0);
     executor(Placement::Fixed(core), &format!("corelog-{number}"))
         .spawn(move || run_shard(parts, service, started))
         .map_err(executor_error)

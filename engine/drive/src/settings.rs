@@ -1,12 +1,15 @@
 //! What a run needs to know. Nothing below reads a configuration file or the environment.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use corelog_core::id::DirectoryIndex;
 use corelog_core::io::setup::ShardLimits;
 use corelog_core::log::LogConfig;
 use corelog_core::metadata::registration::Registration;
+use corelog_os::cpu::CoreId;
 
 use crate::recording::Recording;
 
@@ -33,9 +36,13 @@ pub struct Settings {
     /// The absolute paths in the static `cordoned.log.dirs`.
     pub cordoned_dirs: Vec<PathBuf>,
     /// One shard for each core, pinned to it; with more directories, one for each of those. Not
-    /// empty.
+    /// empty. A core that is listed several times runs several shards.
     pub cores: Vec<usize>,
-    /// Addresses that every shard listens on. With port 0 the kernel chooses one port for all.
+    /// The settings of cores, by CPU number. A core without an entry has the defaults.
+    pub per_core: BTreeMap<usize, CoreSettings>,
+    /// The NUMA nodes of the disks of `data_dirs`, where they are known.
+    pub disk_nodes: BTreeMap<PathBuf, u16>,
+    /// Addresses that the shards listen on. With port 0 the kernel chooses one port for all.
     pub listen: Vec<SocketAddr>,
     /// The cluster that this directory must belong to. `None`: whichever it belongs to, and a
     /// random one for a fresh directory.
@@ -78,4 +85,83 @@ pub struct Settings {
     pub features: Vec<(&'static str, i16)>,
     /// Where everything that the shards are given and want is noted, if anywhere.
     pub record: Option<Recording>,
+}
+
+impl Settings {
+    /// The memory of a shard whose core has no setting for it.
+    pub(crate) fn default_memory(&self) -> ShardMemory {
+        ShardMemory {
+            total_bytes: self.limits.cleaner.memory_bytes,
+            dirty_bytes: self.limits.dirty_bytes,
+            tail_bytes: self.limits.tail_bytes,
+            index_bytes: self.limits.index_bytes,
+            request_bytes: self.request_bytes,
+            work_bytes: self.work_bytes,
+            answer_bytes: self.answer_bytes,
+        }
+    }
+}
+
+/// The settings of one core, for each of its shards.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct CoreSettings {
+    /// The core's NUMA node, if it is known.
+    pub numa_node: Option<u16>,
+    /// The entries of [`Settings::data_dirs`] that it may serve. If none is usable, it serves any.
+    pub data_dirs: Vec<PathBuf>,
+    /// The indexes of [`Settings::listen`] that it accepts. `None`: all.
+    pub listeners: Option<Vec<usize>>,
+    /// The cores of its helper threads. `None`: those of [`Settings::cores`] on its NUMA node.
+    pub helper_cores: Option<Vec<usize>>,
+    /// Microseconds that it may poll before it sleeps.
+    pub poll_us: u32,
+    /// `None`: the budgets in [`Settings`].
+    pub memory: Option<ShardMemory>,
+}
+
+/// The memory budgets of one shard, in bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ShardMemory {
+    /// The shard's whole memory, of which the other fields are parts.
+    pub total_bytes: u64,
+    /// Replaces [`ShardLimits::dirty_bytes`].
+    pub dirty_bytes: u64,
+    /// Replaces [`ShardLimits::tail_bytes`].
+    pub tail_bytes: u64,
+    /// Replaces [`ShardLimits::index_bytes`].
+    pub index_bytes: u64,
+    /// Replaces [`Settings::request_bytes`].
+    pub request_bytes: u64,
+    /// Replaces [`Settings::work_bytes`].
+    pub work_bytes: u64,
+    /// Replaces [`Settings::answer_bytes`].
+    pub answer_bytes: u64,
+}
+
+impl ShardMemory {
+    /// Sets the engine's budgets.
+    pub(crate) fn apply(&self, limits: &mut ShardLimits) {
+        limits.dirty_bytes = self.dirty_bytes;
+        limits.tail_bytes = self.tail_bytes;
+        limits.index_bytes = self.index_bytes;
+    }
+}
+
+/// The settings of one shard, with all defaults resolved.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ShardSettings {
+    /// The core of its thread.
+    pub core: CoreId,
+    /// The directory of its journal and partitions.
+    pub directory: DirectoryIndex,
+    /// The cores of its helper threads and io_uring workers.
+    pub helper_cores: Vec<CoreId>,
+    /// The NUMA node of its core, if it is known.
+    pub numa_node: Option<u16>,
+    /// The indexes of [`Settings::listen`] that it accepts.
+    pub listeners: Vec<usize>,
+    /// Microseconds that it may poll before it sleeps.
+    pub poll_us: u32,
+    /// Its budgets.
+    pub memory: ShardMemory,
 }

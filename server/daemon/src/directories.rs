@@ -34,9 +34,9 @@ pub(super) fn log(ready: &Ready, settings: &Settings) {
 
 fn log_those_in_use(ready: &Ready, settings: &Settings) {
     let directories = &ready.identity.directories;
-    let shards = settings.cores.len().max(directories.len());
     for (index, directory) in directories.iter().enumerate() {
-        let shards = (index..shards).step_by(directories.len()).count();
+        let all = ready.identity.shards.iter();
+        let shards = all.filter(|shard| usize::from(shard.directory.0) == index).count();
         if settings.data_dirs.len() > 1 {
             let (path, id) = (directory.path.display(), Uuid(directory.id));
             let metadata = directory.id == ready.identity.directory_id;

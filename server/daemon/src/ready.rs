@@ -66,6 +66,7 @@ mod tests {
             directory_id: [2; 16],
             directories: vec![directory("/disk/a", 2), directory("/disk/b", 3)],
             unusable: vec![("/disk/c".into(), "why".into())],
+            shards: [].into(),
         };
         let addresses = ["127.0.0.1:9092", "[::1]:9092"];
         let ready = Ready {

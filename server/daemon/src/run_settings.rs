@@ -92,6 +92,8 @@ fn with(config: &Config, cores: Vec<usize>, listen: Vec<SocketAddr>) -> Settings
         lost_dirs: config.lost_dirs.clone(),
         cordoned_dirs: config.cordoned_dirs.clone(),
         cores,
+        per_core: BTreeMap::new(),
+        disk_nodes: BTreeMap::new(),
         listen,
         cluster_id: config.cluster_id.clone().filter(|id| config.cluster.is_some() || is_uuid(id)),
         roles: Some(match (&config.cluster, &config.controller) {

@@ -55,7 +55,7 @@ use crate::journal::commit::Incarnation;
 use crate::log::{LogConfig, LogImage};
 use crate::metadata::Image;
 use crate::metadata::record::{Broker, DirectoryId};
-use crate::placement::Placement;
+use crate::placement::{Placement, ShardMap};
 
 pub use growth::Founder;
 pub use membership::{DirectoryFacts, MembershipPlan};
@@ -73,6 +73,8 @@ pub struct BootPlan {
     pub settled: u32,
     /// One random incarnation for each shard; their number is the number of shards.
     pub incarnations: Vec<Incarnation>,
+    /// The shards' cores and directories. `None`: [round-robin](ShardMap::round_robin).
+    pub shard_map: Option<Arc<ShardMap>>,
     /// Bounds of each shard.
     pub limits: ShardLimits,
     /// How logs are kept unless their topic says otherwise.
@@ -108,6 +110,12 @@ impl BootPlan {
         }
     }
 
+    /// The number of shards in the directory that is recovered.
+    #[must_use]
+    pub fn shards_in_directory(&self) -> usize {
+        self.placement(&Arc::default()).shards_of(self.directory()).len()
+    }
+
     /// Whether the metadata log is a copy of the controllers'.
     fn is_in_cluster(&self) -> bool {
         self.limits.cluster.is_some()
@@ -116,6 +124,7 @@ impl BootPlan {
     fn placement(&self, image: &Arc<Image>) -> Placement {
         let shards = self.incarnations.len() as u16;
         Placement::new(self.broker.id, shards, self.directories.clone(), image.clone())
+            .mapped(self.shard_map.clone())
             .in_cluster(self.limits.cluster.is_some())
     }
 }

@@ -384,6 +384,7 @@ impl Settle {
             broker: plan.broker.id,
             id,
             shards: plan.incarnations.len() as u16,
+            shard_map: plan.shard_map.clone(),
             directories: plan.directories.clone(),
             lost: plan.lost.clone(),
             start: plan.start,

@@ -15,7 +15,7 @@ use crate::limits::{COPY_SLAB_BYTES, DirectLimits, ManifestLimits};
 use crate::log::{LogConfig, Retention};
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::metadata::{Command, Controller, Image};
-use crate::placement::Placement;
+use crate::placement::{Placement, ShardMap};
 use crate::transaction::TransactionSettings;
 
 /// Bounds of a shard's cleaner.
@@ -110,6 +110,8 @@ pub struct ShardSetup {
     pub id: ShardId,
     /// How many there are.
     pub shards: u16,
+    /// Their cores and directories. `None`: [round-robin](ShardMap::round_robin).
+    pub shard_map: Option<Arc<ShardMap>>,
     /// The directories in use; the first has the metadata.
     pub directories: Arc<[DirectoryId]>,
     /// Directories that the operator has given up.
@@ -207,6 +209,7 @@ impl ShardSetup {
     #[must_use]
     pub fn placement(&self) -> Placement {
         Placement::new(self.broker, self.shards, self.directories.clone(), self.image.clone())
+            .mapped(self.shard_map.clone())
             .in_cluster(self.limits.cluster.is_some())
     }
 
@@ -228,6 +231,7 @@ impl ShardSetup {
             broker: BrokerId(1),
             id: ShardId(0),
             shards: 1,
+            shard_map: None,
             directories: [DirectoryId([3; 16])].into(),
             lost: Vec::new(),
             start,

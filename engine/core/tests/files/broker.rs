@@ -103,6 +103,7 @@ pub(crate) fn plan(directory: &Directory, shards: u16) -> BootPlan {
         start: directory.starts,
         settled: directory.settled,
         incarnations: (0..shards).map(incarnation).collect(),
+        shard_map: None,
         limits: ShardLimits {
             journal_file_bytes: journal_bytes(directory),
             manifest: directory.manifest_limits,

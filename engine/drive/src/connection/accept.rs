@@ -1,4 +1,4 @@
-//! Listening and accepting. Every shard has a socket of its own for every listener; the kernel
+//! Listening and accepting. A shard has a socket of its own for each of its listeners; the kernel
 //! spreads connections over them.
 
 use std::cell::RefCell;
@@ -28,6 +28,7 @@ use crate::ring::ShardRing;
 use crate::runtime::log_rate::LogRate;
 use crate::runtime::tasks::Tasks;
 use crate::runtime::timers::Timers;
+use crate::settings::ShardSettings;
 use crate::threads::bulk::BulkThread;
 use crate::transport::Transport;
 
@@ -63,31 +64,32 @@ fn bind_once(address: &SocketAddr) -> io::Result<()> {
     }
 }
 
-/// Listens on every address once for each shard; the first listener of an address decides its port.
-/// Answers the sockets by shard. With `opens_later` they refuse connections until
+/// Listens on every address once for each shard that accepts it; the first socket of an address
+/// decides its port. Answers the sockets by shard. With `opens_later` they refuse connections until
 /// [`Acceptor::open`].
 pub(crate) fn listen(
     addresses: &mut [SocketAddr],
     framing: Framing,
-    shards: usize,
+    shards: &[ShardSettings],
     opens_later: bool,
 ) -> Result<Vec<Vec<ListeningSocket>>, RunError> {
-    let mut by_shard: Vec<Vec<ListeningSocket>> = (0..shards).map(|_| Vec::new()).collect();
+    let mut by_shard: Vec<Vec<ListeningSocket>> = shards.iter().map(|_| Vec::new()).collect();
     for (index, address) in addresses.iter_mut().enumerate() {
-        let mut sockets = Vec::with_capacity(shards);
-        for _ in 0..shards {
+        let mut sockets = Vec::new();
+        for shard in (0..shards.len()).filter(|at| shards[*at].listeners.contains(&index)) {
             let bound =
                 if opens_later { net::reserve(*address) } else { net::listen(*address, BACKLOG) };
             let socket = bound.and_then(|socket| {
                 *address = net::local_address(&socket)?;
                 Ok(socket)
             });
-            sockets.push(socket.map_err(|error| RunError::Bind { address: *address, error })?);
+            let socket = socket.map_err(|error| RunError::Bind { address: *address, error })?;
+            sockets.push((shard, socket));
         }
         let listener = Arc::new(Listener { index, address: *address, framing });
-        for (of_shard, socket) in by_shard.iter_mut().zip(sockets) {
+        for (shard, socket) in sockets {
             let socket = Arc::new(socket);
-            of_shard.push(ListeningSocket { listener: listener.clone(), socket });
+            by_shard[shard].push(ListeningSocket { listener: listener.clone(), socket });
         }
     }
     Ok(by_shard)

@@ -8,13 +8,13 @@ use std::sync::mpsc::Sender;
 
 use corelog_core::boot::BootRefusal;
 use corelog_core::file::JournalFile;
+use corelog_core::id::ShardId;
 use corelog_core::io::request::{AppendError, MetadataError};
 use corelog_core::io::setup::ShardSetup;
 use corelog_core::metadata::Image;
 use corelog_core::shard::Shard;
 use corelog_core::shard::registration::Standing;
 use corelog_os::SharedFd;
-use corelog_os::cpu::CoreId;
 
 use crate::clock::Clock;
 use crate::connection::accept::{Acceptor, ListeningSocket, receive_buffer};
@@ -30,6 +30,7 @@ use crate::runtime::mailbox::Mailbox;
 use crate::runtime::stall::StallDetector;
 use crate::runtime::tasks::Tasks;
 use crate::runtime::timers::Timers;
+use crate::settings::ShardSettings;
 use crate::shard::effects::EffectHandler;
 use crate::shard::event_loop::{ShardLoop, Turn};
 use crate::shard::handle::ShardHandle;
@@ -56,20 +57,28 @@ pub(crate) struct RunContext {
     pub(crate) stop: Stop,
     pub(crate) shutdown_progress: Arc<ShutdownProgress>,
     pub(crate) connection_limit: Arc<ConnectionLimit>,
-    /// Where helper threads and kernel workers may run.
-    pub(crate) cores: Vec<CoreId>,
+    /// By shard id.
+    pub(crate) shards: Arc<[ShardSettings]>,
     pub(crate) record: Option<Recording>,
-    pub(crate) request_bytes: u64,
-    pub(crate) work_bytes: u64,
-    pub(crate) fetch_memory: FetchMemory,
     pub(crate) idle_connection_ms: u64,
 }
 
 impl RunContext {
+    /// The settings of one shard.
+    pub(crate) fn shard(&self, id: ShardId) -> &ShardSettings {
+        &self.shards[usize::from(id.0)]
+    }
+
+    /// The division of one shard's memory for fetches.
+    pub(crate) fn fetch_memory(&self, id: ShardId) -> FetchMemory {
+        FetchMemory::of(self.shard(id).memory.answer_bytes)
+    }
+
     /// The budgets of one shard.
-    fn budgets(&self, has_followers: bool) -> Budgets {
-        let bytes = [self.request_bytes, self.work_bytes, self.fetch_memory.records];
-        Budgets::new(bytes, has_followers)
+    fn budgets(&self, setup: &ShardSetup) -> Budgets {
+        let memory = self.shard(setup.id).memory;
+        let bytes = [memory.request_bytes, memory.work_bytes, self.fetch_memory(setup.id).records];
+        Budgets::new(bytes, setup.limits.cluster.is_some())
     }
 }
 
@@ -175,7 +184,7 @@ fn prepare<S: Service>(
 ) -> Result<ShardLoop<S>, RunError> {
     let ring = Rc::new(RefCell::new(open_ring(&parts)?));
     let ShardParts { context, setup, helpers, listeners, .. } = parts;
-    let (clock, budgets) = (context.clock, context.budgets(setup.limits.cluster.is_some()));
+    let (clock, budgets) = (context.clock, context.budgets(&setup));
     let mailbox = context.mailboxes[usize::from(setup.id.0)].clone();
     let stall_detector = Rc::new(StallDetector::new(setup.id, clock));
     let tasks = Rc::new(Tasks::new(mailbox, stall_detector.clone()));
@@ -263,9 +272,10 @@ fn connections(
 /// The shard's ring, with the journal files that it has.
 fn open_ring(parts: &ShardParts) -> Result<ShardRing, RunError> {
     let ShardParts { context, setup, layouts, lock, .. } = parts;
-    let (RunContext { cores, mailboxes, .. }, layout) = (context, layouts.own());
-    let mailbox = mailboxes[usize::from(setup.id.0)].clone();
-    let ring = ShardRing::new(layouts.clone(), lock, cores, mailbox, context.fetch_memory.reads);
+    let (cores, layout) = (&context.shard(setup.id).helper_cores, layouts.own());
+    let reads = context.fetch_memory(setup.id).reads;
+    let mailbox = context.mailboxes[usize::from(setup.id.0)].clone();
+    let ring = ShardRing::new(layouts.clone(), lock, cores, mailbox, reads);
     let mut ring = ring.context("making a ring for", layout.root())?;
     for slot in &setup.formatted {
         let journal = JournalFile { shard: setup.id, slot: slot.0 };

@@ -4,6 +4,7 @@
 use std::fs;
 use std::ops::Range;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::thread;
 
 use corelog_core::boot::{BootPlan, Recovered, Role};
@@ -166,6 +167,7 @@ impl DataDirectories {
             directory_id: meta.directory_id,
             directories: self.usable.iter().map(named).collect(),
             unusable: self.unusable.clone(),
+            shards: Arc::default(),
         }
     }
 }

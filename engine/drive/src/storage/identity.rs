@@ -1,8 +1,11 @@
 //! Which directory, broker and start this is.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use corelog_core::id::TopicId;
+
+use crate::settings::ShardSettings;
 
 /// Facts about the directory and the run, known once recovery is done.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,6 +22,8 @@ pub struct Identity {
     pub directories: Vec<LogDirectory>,
     /// Those of the settings that are not, and why.
     pub unusable: Vec<(PathBuf, String)>,
+    /// The shards of the run, by id. Empty if the directories are opened without a run.
+    pub shards: Arc<[ShardSettings]>,
 }
 
 /// A data directory in use.

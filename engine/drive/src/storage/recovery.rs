@@ -44,7 +44,7 @@ pub(crate) fn recover(
     let root = file::open_directory(layout.root()).context("opening", layout.root())?;
     file::sync_filesystem(&root).context("syncing", layout.root())?;
     // What the directory's shards will have for their logs.
-    let shards = (plan.incarnations.len() / plan.directories.len()) as u64;
+    let shards = plan.shards_in_directory() as u64;
     let read = ReadFiles::new(plan.limits.tail_bytes.saturating_mul(shards));
     let files = RecoveryFiles { layout, sweeper, root, read, is_new: Mutex::default() };
     let mut boot = Boot::new(plan);

@@ -6,6 +6,7 @@ pub(crate) mod client;
 pub(crate) mod dir;
 pub(crate) mod service;
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
@@ -28,6 +29,8 @@ pub(crate) fn settings(dir: &Path, shards: usize) -> Settings {
         lost_dirs: Vec::new(),
         cordoned_dirs: Vec::new(),
         cores: (0..shards).map(|shard| usize::from(cores[shard % cores.len()].0)).collect(),
+        per_core: BTreeMap::new(),
+        disk_nodes: BTreeMap::new(),
         listen: vec![SocketAddr::from(([127, 0, 0, 1], 0))],
         cluster_id: None,
         roles: None,

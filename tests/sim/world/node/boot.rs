@@ -55,6 +55,7 @@ impl Node {
             start: self.start,
             settled: self.directories[FIRST].settled,
             incarnations: (0..shards).map(|_| Incarnation(env.rng.setup.id())).collect(),
+            shard_map: None,
             limits: self.geometry.limits.clone(),
             defaults: self.geometry.defaults.clone(),
             broker: Broker { id: self.id, directory: self.directories[FIRST].id },
