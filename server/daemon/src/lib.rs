@@ -37,6 +37,7 @@ mod lines;
 mod logging;
 mod panic_hook;
 mod signals;
+mod systemd;
 
 mod cluster_notice;
 mod limit_log;

@@ -8,6 +8,7 @@ use std::path::Path;
 use corelog_drive::Ready;
 
 use super::run_settings::{comma_separated, resolved};
+use super::systemd::Systemd;
 
 /// `corelog ready on ADDRESS[,ADDRESS...], data in DIR[,DIR...], cores N[,N...], cluster ID`,
 /// with the directories that are in use.
@@ -25,22 +26,26 @@ impl<'a> ReadyLine<'a> {
         ReadyLine { addresses, directories, cores, cluster_id: &identity.cluster_id }
     }
 
-    /// The node runs whether or not anybody reads the line.
-    pub(super) fn print(&self) {
+    /// Tells systemd, and prints the line. The node runs whether or not anybody reads it.
+    pub(super) fn announce(&self, systemd: &Systemd) {
+        systemd.ready(format!("serving on {}", self.joined_addresses()));
         let mut out = io::stdout().lock();
         let _ = writeln!(out, "{self}").and_then(|()| out.flush());
+    }
+
+    fn joined_addresses(&self) -> String {
+        Vec::from_iter(self.addresses.iter().map(ToString::to_string)).join(",")
     }
 }
 
 impl fmt::Display for ReadyLine<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let addresses: Vec<String> = self.addresses.iter().map(ToString::to_string).collect();
         let paths: Vec<_> =
             self.directories.iter().map(|path| resolved(path).display().to_string()).collect();
         write!(
             f,
             "corelog ready on {}, data in {}, cores {}, cluster {}",
-            addresses.join(","),
+            self.joined_addresses(),
             paths.join(","),
             comma_separated(self.cores),
             self.cluster_id

@@ -10,6 +10,7 @@ use super::controller::Controller;
 use super::ownership::{self, Home};
 use super::ready::ReadyLine;
 use super::refusal::{FAILED, MISCONFIGURED, Refusal, refuse};
+use super::systemd::Systemd;
 use super::{control, directories, grow, join, logging, panic_hook, remedy, run_settings, signals};
 use corelog_config::broker::Config;
 use corelog_config::controller::ControllerConfig;
@@ -40,7 +41,9 @@ pub fn start(loaded: Loaded) -> ExitCode {
         Ok(received) => received,
         Err(refusal) => return refuse(&[refusal], FAILED),
     };
-    let node = Node { config: Arc::new(config), monitor: Monitor::new(stop.clone()), stop };
+    let monitor = Monitor::new(stop.clone());
+    let systemd = Systemd::start(monitor.clone(), stop.clone());
+    let node = Node { config: Arc::new(config), monitor, stop, systemd };
     match node.run(settings) {
         Err(refusals) => refuse(&refusals, FAILED),
         Ok(()) if received.at_once() => ExitCode::from(signals::NOT_GRACEFUL),
@@ -55,17 +58,21 @@ struct Node {
     config: Arc<Config>,
     monitor: Arc<Monitor>,
     stop: Stop,
+    systemd: Systemd,
 }
 
 impl Node {
     fn run(&self, mut settings: Settings) -> Result<(), Vec<Refusal>> {
-        let Node { config, monitor, stop } = self;
+        let Node { config, monitor, stop, systemd } = self;
         if config.controller.as_ref().is_some_and(|own| !own.has_broker) {
             monitor.set_controller_only();
         }
         control::start(config, monitor.clone())?;
         if let Some(own) = &config.controller {
             return self.run_voter(own, settings);
+        }
+        if config.cluster.is_some() {
+            systemd.starting("waiting for a controller");
         }
         join::prepare(&mut settings, stop)?;
         if config.cluster.is_some() && stop.is_requested() {
@@ -94,7 +101,9 @@ impl Node {
         let most = getrlimit(Resource::Nofile).maximum;
         // If this fails, the current limit bounds the controller's connections.
         let _ = setrlimit(Resource::Nofile, Rlimit { current: most, maximum: most });
+        self.systemd.starting("loading the metadata log");
         let controller = Controller::start(&self.config, own, home, &self.monitor)?;
+        self.systemd.starting("waiting for a leader of the quorum");
         let ended = match controller.identify(&mut settings, &self.stop) {
             Ok(true) if own.has_broker => self.run_broker(settings),
             Ok(true) => self.run_controller(own, &controller, &settings),
@@ -106,9 +115,13 @@ impl Node {
     }
 
     fn run_broker(&self, settings: Settings) -> Result<(), Vec<Refusal>> {
-        let Node { config, monitor, stop } = self;
+        let Node { config, monitor, stop, systemd } = self;
+        systemd.starting(match config.cluster {
+            Some(_) => "recovering the data, then registering with the controllers",
+            None => "recovering the data",
+        });
         let service = corelog_kafka::service(config.clone(), monitor.clone(), super::notice::log);
-        let ended = run(settings, stop.clone(), monitor, service);
+        let ended = run(settings, stop.clone(), monitor, systemd, service);
         ended.map_err(|error| remedy::of_run(&error, config.cluster.is_some()))
     }
 
@@ -131,7 +144,7 @@ impl Node {
                 cores: &run_settings::allowed_cores().unwrap_or_default(),
                 cluster_id: settings.cluster_id.as_deref().expect("the node is identified"),
             };
-            line.print();
+            line.announce(&self.systemd);
         }
         Ok(controller.wait_for_stop(&self.stop)?)
     }
@@ -141,6 +154,7 @@ fn run<S: corelog_drive::Service>(
     settings: Settings,
     stop: Stop,
     monitor: &Monitor,
+    systemd: &Systemd,
     service: impl Fn(corelog_drive::ShardHandle) -> S + Clone + Send + 'static,
 ) -> Result<(), RunError> {
     let seen = settings.clone();
@@ -148,7 +162,7 @@ fn run<S: corelog_drive::Service>(
         monitor.set_ready(ready);
         log_recovery(ready);
         directories::log(ready, &seen);
-        ReadyLine::of_broker(ready, &seen.cores).print();
+        ReadyLine::of_broker(ready, &seen.cores).announce(systemd);
     };
     corelog_drive::run(settings, stop, ready, service)
 }
@@ -294,7 +308,8 @@ mod tests {
             drop(shard.submit(Request::Produce(vec![backwards()])));
             service(shard)
         };
-        run(settings, Stop::new(), &monitor, broken).expect("it goes on");
+        let systemd = Systemd::start(monitor.clone(), Stop::new());
+        run(settings, Stop::new(), &monitor, &systemd, broken).expect("it goes on");
     }
 
     fn backwards() -> Append {

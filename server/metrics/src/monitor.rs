@@ -1,5 +1,7 @@
 //! How the control thread asks shards: a queue of questions to each, and a task there that answers.
 
+mod ping;
+
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -21,6 +23,7 @@ use super::histogram::Histogram;
 use super::report::{Check, Problem};
 use super::telemetry::Telemetry;
 use super::traffic::Counts;
+pub use ping::Pings;
 
 /// Questions that wait for one shard.
 const QUEUE: usize = 16;
@@ -33,6 +36,7 @@ pub(super) const TOPICS: usize = 4_000;
 
 /// What a shard is asked. Each is one short step.
 pub(super) enum Question {
+    Ping(oneshot::Sender<()>),
     Snapshot(oneshot::Sender<Snapshot>),
     Clients(oneshot::Sender<Vec<(Arc<str>, Counts)>>),
     /// The topics behind this one, [`TOPICS`] at most.

@@ -29,6 +29,7 @@ mod quorum;
 mod quotas;
 mod releases;
 mod requests;
+mod systemd;
 mod timeouts;
 mod transaction_errors;
 mod transaction_requests;

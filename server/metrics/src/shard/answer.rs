@@ -40,6 +40,7 @@ fn answer(counters: &ShardCounters, question: Question, submitted: &mut Submitte
     let ShardCounters { shard, totals, topics, clients } = counters;
     shard.label_task("metrics");
     match question {
+        Question::Ping(asker) => asker.send(()).unwrap_or_default(),
         Question::Snapshot(asker) => {
             let (usage, now, image) = (shard.usage(), shard.now(), shard.image());
             drop(asker.send(Snapshot { totals: totals.borrow().clone(), usage, now, image }));

@@ -8,3 +8,4 @@ mod moving;
 mod nodes;
 mod operating;
 mod recover;
+mod systemd;
