@@ -49,7 +49,8 @@ impl<T> Answers<T> {
 
     /// All that there are.
     pub(crate) fn take(&mut self) -> Vec<T> {
-        self.take_parts().into_iter().flatten().collect()
+        // Unlike `flatten`, this reuses the vector's memory.
+        self.take_parts().into_iter().map(|part| part.expect("every part is answered")).collect()
     }
 
     /// The same, with the places of those that lack.

@@ -28,6 +28,8 @@ use fetch::FetchJoin;
 enum Join {
     /// In a cluster with its calls, which may wait long enough to be cancelled.
     Produce(Answers<Result<Appended, AppendError>>, Vec<(ShardId, CallId)>),
+    /// A produce that is a single call, whose answer is the reply.
+    WholeProduce(ShardId, CallId),
     Lookup(LookupJoin),
     Describe(Answers<Result<Described, ReadError>>),
     Move(Answers<Result<(), ReadError>>),
@@ -107,6 +109,11 @@ impl Home {
         if parts.is_empty() {
             return cx.reply(ticket, Reply::Produce(Vec::new()));
         }
+        if let Some(to) = sole_owner(&parts, &cx.placement) {
+            let id = self.call_append(ticket, to, (Vec::new(), parts), cx);
+            self.joins.insert(ticket, Join::WholeProduce(to, id));
+            return;
+        }
         let owners = by_owner(parts.iter().map(|part| part.partition), &cx.placement);
         let (answers, mut sent) = (Answers::new(parts.len()), Vec::new());
         let mut parts: Vec<Option<Append>> = parts.into_iter().map(Some).collect();
@@ -121,16 +128,28 @@ impl Home {
             };
             for indexes in calls.into_iter().filter(|indexes| !indexes.is_empty()) {
                 let asked = indexes.iter().filter_map(|at| parts[*at as usize].take()).collect();
-                let id = self.calls.open(ticket, indexes, cx);
+                let id = self.call_append(ticket, to, (indexes, asked), cx);
                 if self.is_in_cluster {
                     sent.push((to, id));
-                    cx.send(to, Message::Call(id, Call::Append(asked)));
-                } else {
-                    self.calls.send(to, id, Call::Append(asked), cx);
                 }
             }
         }
         self.joins.insert(ticket, Join::Produce(answers, sent));
+    }
+
+    fn call_append(
+        &mut self,
+        ticket: Ticket,
+        to: ShardId,
+        (indexes, parts): (Vec<u32>, Vec<Append>),
+        cx: &mut Context<'_>,
+    ) -> CallId {
+        let id = self.calls.open(ticket, indexes, cx);
+        match self.is_in_cluster {
+            true => cx.send(to, Message::Call(id, Call::Append(parts))),
+            false => self.calls.send(to, id, Call::Append(parts), cx),
+        }
+        id
     }
 
     fn look_up(&mut self, ticket: Ticket, parts: Vec<Lookup>, cx: &mut Context<'_>) {
@@ -247,6 +266,9 @@ impl Home {
             (Some(Join::Produce(parts, _)), Answer::Append(results)) => {
                 parts.put_all(&indexes, results).then(|| Reply::Produce(parts.take()))
             }
+            (Some(Join::WholeProduce(..)), Answer::Append(results)) => {
+                Some(Reply::Produce(results))
+            }
             (Some(Join::Lookup(LookupJoin { parts, .. })), Answer::Lookup(results)) => {
                 parts.put_all(&indexes, results).then(|| Reply::Lookup(parts.take()))
             }
@@ -279,10 +301,12 @@ impl Home {
             Some(Join::Lookup(LookupJoin { calls, .. }) | Join::Produce(_, calls)) => {
                 calls.into_iter().for_each(|(to, id)| self.calls.cancel(to, id, cx));
             }
+            Some(Join::WholeProduce(to, id)) if self.is_in_cluster => self.calls.cancel(to, id, cx),
             Some(Join::Metadata(id)) => self.calls.cancel(METADATA_SHARD, id, cx),
             Some(Join::Coordinator(to, id)) => self.calls.cancel(to, id, cx),
             Some(Join::Delete(delete)) => self.end_delete(ticket, &delete, cx),
-            Some(Join::Describe(_) | Join::Move(_) | Join::Producers) | None => {}
+            Some(Join::WholeProduce(..) | Join::Describe(_) | Join::Move(_) | Join::Producers)
+            | None => {}
         }
     }
 
@@ -316,6 +340,14 @@ impl Home {
     pub(crate) fn held(&self) -> (usize, usize) {
         (self.joins.len() + self.deadlines.len(), self.calls.held())
     }
+}
+
+/// The owner of all these batches, if they have the same one and can be a single call.
+fn sole_owner(parts: &[Append], placement: &Placement) -> Option<ShardId> {
+    let kind = |part: &Append| (placement.owner(part.partition), part.transaction.is_some());
+    let (first, others) = parts.split_first()?;
+    let first = kind(first);
+    others.iter().all(|part| kind(part) == first).then_some(first.0)
 }
 
 /// The places of parts by owner; owners in order.

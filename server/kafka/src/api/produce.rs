@@ -146,8 +146,10 @@ async fn draft(
     request: &ProduceRequest,
     acks: Option<RequiredAcks>,
 ) -> (ProduceDraft, Vec<Append>) {
-    let mut draft = ProduceDraft::default();
-    let mut appends = Vec::new();
+    let batches = request.topic_data.iter().map(|data| data.partition_data.len()).sum();
+    let mut draft = ProduceDraft { places: Vec::with_capacity(batches), ..ProduceDraft::default() };
+    draft.response.responses.reserve_exact(request.topic_data.len());
+    let mut appends = Vec::with_capacity(batches);
     let level = if acks == Some(RequiredAcks::All) { Acks::All } else { Acks::Leader };
     for data in &request.topic_data {
         call.broker.shard.yield_if_needed().await;
