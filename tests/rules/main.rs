@@ -138,6 +138,8 @@ const BANNED: &[(&str, &[&str])] = &[
 /// Where a clock may be read; everything else is given the time.
 const CLOCKS: &[&str] = &[
     "engine/drive/src/clock.rs",
+    // When slabs are prefaulted, which no decision depends on.
+    "engine/sys/mem/src/pool.rs",
     // Time-outs of the command line's client, and the time in front of log lines.
     "server/cli/src/",
     "server/daemon/src/",

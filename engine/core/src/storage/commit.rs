@@ -206,6 +206,7 @@ impl Commits {
     fn keep(&mut self, mut buffer: SlabWriter) {
         if self.buffers.len() < SPARE_BUFFERS
             && buffer.capacity() == JOURNAL_BUFFER
+            && !buffer.is_replaced()
             && buffer.reuse()
         {
             self.buffers.push(buffer);

@@ -102,6 +102,7 @@ pub(crate) async fn run_shard<S: Service>(
 ) -> Result<(), RunError> {
     let _abort = AbortOnPanic;
     let (stop, layout) = (parts.context.stop.clone(), parts.layouts.own().clone());
+    prefault_slabs(&parts);
     let registered = async {
         let mut event_loop = prepare(parts, service)?;
         // Making the shard was no step: nobody could be waiting yet.
@@ -153,6 +154,16 @@ pub(crate) async fn run_shard<S: Service>(
         Standing::Excluded(failure) => Err(RunError::Cluster(failure)),
         _ => result,
     }
+}
+
+/// The thread that prefaults inherits the shard's memory policy, and must not inherit its core.
+fn prefault_slabs(parts: &ShardParts) {
+    let cores = parts.context.shard(parts.setup.id).helper_cores.clone();
+    corelog_mem::use_pool(format!("corelog-slabs-{}", parts.setup.id.0), move || {
+        if let Err(error) = corelog_os::cpu::pin_current_thread(&cores) {
+            tracing::warn!(%error, "a helper thread runs on any core");
+        }
+    });
 }
 
 fn handover(setup: &ShardSetup) -> Handover {

@@ -5,6 +5,8 @@
 //! the writer goes on behind it. Consumers are served from such slices and the disk is written from
 //! them, without a copy.
 
+mod pool;
+
 use std::alloc::{Layout, alloc, dealloc, handle_alloc_error};
 use std::fmt;
 use std::ops::{Deref, Range};
@@ -14,6 +16,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use rustix::mm::{Advice, madvise};
 use rustix::param::page_size;
+
+use pool::{Mapping, Pool};
+pub use pool::{POOLED_BYTES, pooled_bytes, use_pool};
 
 /// What O_DIRECT asks of memory, positions and lengths, in bytes.
 pub const BLOCK: usize = 4096;
@@ -27,6 +32,8 @@ pub const fn align_up(bytes: usize) -> usize {
 struct Memory {
     start: NonNull<u8>,
     capacity: usize,
+    /// `None` for memory of the heap.
+    pooled: Option<(Mapping, Arc<Pool>)>,
 }
 
 // SAFETY: `Memory` is a plain owned allocation. Bytes below a writer's length are never written
@@ -38,17 +45,33 @@ unsafe impl Sync for Memory {}
 
 impl Memory {
     fn new(capacity: usize) -> Memory {
+        if capacity == POOLED_BYTES
+            && let Some((mapping, pool)) = pool::take()
+        {
+            return Memory { start: mapping.start(), capacity, pooled: Some((mapping, pool)) };
+        }
         let layout = Self::layout(capacity);
         // SAFETY: the layout's size is not zero (`layout` asserts it).
         let start = unsafe { alloc(layout) };
         let Some(start) = NonNull::new(start) else { handle_alloc_error(layout) };
-        Memory { start, capacity }
+        Memory { start, capacity, pooled: None }
+    }
+
+    /// Whether the pool has taken over from this slab of the heap.
+    fn is_replaced(&self) -> bool {
+        self.capacity == POOLED_BYTES && self.pooled.is_none() && pool::is_busy()
     }
 
     fn layout(capacity: usize) -> Layout {
         assert!(capacity > 0 && capacity.is_multiple_of(BLOCK), "whole blocks only: {capacity}");
-        Layout::from_size_align(capacity, BLOCK).expect("a slab is far smaller than isize::MAX")
+        Layout::from_size_align(capacity, alignment(capacity, page_size()))
+            .expect("a slab is far smaller than isize::MAX")
     }
+}
+
+/// A slab that can go back to the kernel starts on a page, which on arm64 may have 16 or 64 KiB.
+fn alignment(capacity: usize, page: usize) -> usize {
+    if capacity >= WORTH_GIVING_BACK.max(page) { page.max(BLOCK) } else { BLOCK }
 }
 
 /// Whether freed memory goes back to the kernel.
@@ -65,15 +88,17 @@ pub fn give_back_freed_slabs(gives_back: bool) {
 
 impl Drop for Memory {
     fn drop(&mut self) {
+        if let Some((mapping, pool)) = self.pooled.take() {
+            return pool.give_back(mapping);
+        }
         // Where pages are larger than blocks, the last one may be shared.
+        let pages = self.capacity - self.capacity % page_size();
         let gives_back = self.capacity >= WORTH_GIVING_BACK && GIVES_BACK.load(Ordering::Relaxed);
-        if gives_back && self.capacity.is_multiple_of(page_size()) {
+        if pages > 0 && (gives_back || self.is_replaced()) {
             // SAFETY: whole pages of an allocation that nobody reads any more. They hold zeros
             // then, as if they had never been touched. The kernel refuses a start amid a page, and
             // a refusal changes nothing.
-            let _ = unsafe {
-                madvise(self.start.as_ptr().cast(), self.capacity, Advice::LinuxDontNeed)
-            };
+            let _ = unsafe { madvise(self.start.as_ptr().cast(), pages, Advice::LinuxDontNeed) };
         }
         // SAFETY: allocated in `new` with this very layout, and freed once.
         unsafe { dealloc(self.start.as_ptr(), Self::layout(self.capacity)) }
@@ -121,6 +146,12 @@ impl SlabWriter {
     #[must_use]
     pub fn capacity(&self) -> usize {
         self.memory.capacity
+    }
+
+    /// Whether a new slab of its size would be faster: one of huge pages, from the thread's pool.
+    #[must_use]
+    pub fn is_replaced(&self) -> bool {
+        self.memory.is_replaced()
     }
 
     /// Bytes that still fit.
@@ -283,6 +314,14 @@ mod tests {
         assert_eq!((&*hello, writer.room()), (&b"hello"[..], 0));
         assert_eq!(&*hello.slice(1..3), b"el");
         assert!(!hello.is_aligned() && writer.slice(0..BLOCK).is_aligned());
+    }
+
+    #[test]
+    fn slabs_that_can_be_given_back_start_on_a_page() {
+        let kib = [(4, 4, 4), (1024, 4, 4), (32, 16, 4), (64, 16, 16), (32, 64, 4), (68, 64, 64)];
+        for (capacity, page, expected) in kib {
+            assert_eq!(alignment(capacity << 10, page << 10), expected << 10, "{capacity} KiB");
+        }
     }
 
     #[test]

@@ -33,6 +33,7 @@ impl Counting {
         if !block.is_null() {
             let change = to.wrapping_sub(from);
             let live = self.live.fetch_add(change, Relaxed).wrapping_add(change);
+            let live = live + corelog_mem::pooled_bytes();
             if live > self.peak.load(Relaxed) {
                 self.peak.fetch_max(live, Relaxed);
             }

@@ -1,0 +1,271 @@
+//! Prefaulted slabs for a thread that takes many.
+//!
+//! The first touch of a page is a fault: up to 2.5 ms a megabyte in a virtual machine. A pool moves
+//! that cost to a thread of its own, and gets huge pages, which O_DIRECT pins in one step. The
+//! thread runs only while slabs are taken quickly, and leaves the pool empty when it ends.
+
+use std::cell::RefCell;
+use std::ptr::{self, NonNull};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use rustix::mm::{Advice, MapFlags, ProtFlags, madvise, mmap_anonymous, munmap};
+
+/// Bytes of a pooled slab. Slabs of other sizes come from the heap.
+pub const POOLED_BYTES: usize = 1 << 20;
+
+/// Bytes that are mapped at a time.
+const REGION_BYTES: usize = 64 << 20;
+
+/// Bytes of a huge page, where pages have 4 KiB.
+const HUGE_PAGE: usize = 2 << 20;
+
+/// The thread starts when this many slabs were missed within [`IDLE`].
+const BUSY_MISSES: usize = 16;
+
+/// The thread ends when no slab was taken for this long.
+const IDLE: Duration = Duration::from_secs(1);
+
+/// The thread keeps the number of free slabs between these.
+const FEWEST: usize = 6;
+const MOST: usize = 16;
+
+/// Slabs of all pools that are in use.
+static TAKEN: AtomicUsize = AtomicUsize::new(0);
+
+thread_local! {
+    static OWN: RefCell<Option<Arc<Pool>>> = const { RefCell::new(None) };
+}
+
+/// Gives the calling thread a pool. The pool's thread calls `place` first, to choose its cores.
+pub fn use_pool(name: String, place: impl Fn() + Send + Sync + 'static) {
+    let (state, changed) = (Mutex::default(), Condvar::new());
+    OWN.set(Some(Arc::new(Pool { state, changed, name, place: Box::new(place) })));
+}
+
+/// Bytes of pooled slabs that are in use. No allocator counts them.
+#[must_use]
+pub fn pooled_bytes() -> usize {
+    TAKEN.load(Relaxed) * POOLED_BYTES
+}
+
+/// Whether the calling thread's next slab will be a pooled one.
+pub(crate) fn is_busy() -> bool {
+    let is_busy = |own: &RefCell<Option<Arc<Pool>>>| {
+        own.borrow().as_ref().is_some_and(|pool| !pool.state().free.is_empty())
+    };
+    OWN.try_with(is_busy).unwrap_or(false)
+}
+
+/// A mapping of [`POOLED_BYTES`].
+pub(crate) struct Mapping(NonNull<u8>);
+
+// SAFETY: it is the only owner of its pages.
+unsafe impl Send for Mapping {}
+
+impl Mapping {
+    pub(crate) fn start(&self) -> NonNull<u8> {
+        self.0
+    }
+
+    /// Maps a region without touching it. Its first slab comes last; none if the kernel refuses.
+    fn region() -> Vec<Mapping> {
+        let (len, access) = (REGION_BYTES + HUGE_PAGE, ProtFlags::READ | ProtFlags::WRITE);
+        // SAFETY: a new mapping at an address that the kernel chooses.
+        let all = unsafe { mmap_anonymous(ptr::null_mut(), len, access, MapFlags::PRIVATE) };
+        let Some(all) = all.ok().and_then(NonNull::new) else { return Vec::new() };
+        // SAFETY: advice about the new mapping. After a refusal its pages are small.
+        let _ = unsafe { madvise(all.as_ptr(), len, Advice::LinuxHugepage) };
+        let head = all.addr().get().next_multiple_of(HUGE_PAGE) - all.addr().get();
+        let starts = (head..head + REGION_BYTES).step_by(POOLED_BYTES).rev();
+        // SAFETY: the slabs lie in the mapping, and do not overlap.
+        starts.map(|at| Mapping(unsafe { all.cast::<u8>().add(at) })).collect()
+    }
+
+    fn advise(&self, advice: Advice) {
+        // SAFETY: whole pages of a free slab, whose contents nothing reads.
+        let _ = unsafe { madvise(self.0.as_ptr().cast(), POOLED_BYTES, advice) };
+    }
+}
+
+impl Drop for Mapping {
+    fn drop(&mut self) {
+        // SAFETY: whole pages that only this value refers to. A refusal leaks them.
+        let _ = unsafe { munmap(self.0.as_ptr().cast(), POOLED_BYTES) };
+    }
+}
+
+/// The free slabs of one thread. Any thread may return one.
+pub(crate) struct Pool {
+    state: Mutex<State>,
+    changed: Condvar,
+    name: String,
+    place: Box<dyn Fn() + Send + Sync>,
+}
+
+type Locked<'a> = MutexGuard<'a, State>;
+
+#[derive(Default)]
+struct State {
+    free: Vec<Mapping>,
+    /// Slabs without pages. Unmapping them would split mappings, whose number the kernel limits.
+    cold: Vec<Mapping>,
+    is_running: bool,
+    /// Whether a slab was asked for since the thread last looked.
+    is_wanted: bool,
+    /// The first of the recent misses, and their number.
+    misses: Option<(Instant, usize)>,
+}
+
+impl State {
+    /// Counts a miss; whether there are enough to start the thread.
+    fn miss(&mut self, now: Instant) -> bool {
+        let recent = self.misses.filter(|(since, _)| now.duration_since(*since) < IDLE);
+        let (since, count) = recent.unwrap_or((now, 0));
+        self.misses = Some((since, count + 1));
+        count + 1 >= BUSY_MISSES
+    }
+}
+
+/// A free slab of the calling thread's pool, if it has one.
+pub(crate) fn take() -> Option<(Mapping, Arc<Pool>)> {
+    OWN.with_borrow(|own| own.as_ref().and_then(|pool| Some((pool.take()?, pool.clone()))))
+}
+
+impl Pool {
+    fn state(&self) -> Locked<'_> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn take(self: &Arc<Self>) -> Option<Mapping> {
+        let mut state = self.state();
+        state.is_wanted = true;
+        let slab = state.free.pop();
+        TAKEN.fetch_add(usize::from(slab.is_some()), Relaxed);
+        if state.is_running && state.free.len() < FEWEST {
+            self.changed.notify_one();
+        } else if !state.is_running && slab.is_none() && state.miss(Instant::now()) {
+            self.start(&mut state);
+        }
+        slab
+    }
+
+    /// Returns a slab. The thread releases its pages: a deleted log returns thousands at once.
+    pub(crate) fn give_back(self: Arc<Self>, slab: Mapping) {
+        let mut state = self.state();
+        TAKEN.fetch_sub(1, Relaxed);
+        state.free.push(slab);
+        if state.free.len() > MOST {
+            match state.is_running {
+                true => self.changed.notify_one(),
+                false => self.start(&mut state),
+            }
+        }
+    }
+
+    /// Starts the thread. Without one, slabs come from the heap.
+    fn start(self: &Arc<Self>, state: &mut State) {
+        let pool = self.clone();
+        let thread = thread::Builder::new().name(self.name.clone());
+        state.is_running = thread.spawn(move || pool.run()).is_ok();
+        state.misses = None;
+    }
+
+    fn run(&self) {
+        (self.place)();
+        let mut state = self.state();
+        loop {
+            let is_wanted = std::mem::take(&mut state.is_wanted);
+            state = self.balance(state, is_wanted);
+            let waited = self.changed.wait_timeout(state, IDLE);
+            let (woken, timeout) = waited.unwrap_or_else(PoisonError::into_inner);
+            state = woken;
+            if timeout.timed_out() && !state.is_wanted {
+                break;
+            }
+        }
+        state.is_running = false;
+        let free = std::mem::take(&mut state.free);
+        drop(self.release(state, free));
+    }
+
+    /// Releases surplus slabs, and prefaults missing ones if any `is_wanted`, without the lock.
+    fn balance<'a>(&'a self, mut state: Locked<'a>, is_wanted: bool) -> Locked<'a> {
+        loop {
+            let surplus = state.free.len().saturating_sub(MOST);
+            if surplus > 0 {
+                let oldest = state.free.drain(..surplus).collect();
+                state = self.release(state, oldest);
+            } else if is_wanted && state.free.len() < FEWEST {
+                let mut cold = Vec::from_iter(state.cold.pop());
+                drop(state);
+                if cold.is_empty() {
+                    cold = Mapping::region();
+                }
+                let Some(slab) = cold.pop() else { return self.state() };
+                slab.advise(Advice::LinuxPopulateWrite);
+                state = self.state();
+                state.free.push(slab);
+                state.cold.extend(cold);
+            } else {
+                return state;
+            }
+        }
+    }
+
+    /// Gives the pages of free slabs back to the kernel.
+    fn release<'a>(&'a self, state: Locked<'a>, slabs: Vec<Mapping>) -> Locked<'a> {
+        drop(state);
+        slabs.iter().for_each(|slab| slab.advise(Advice::LinuxDontNeed));
+        let mut state = self.state();
+        state.cold.extend(slabs);
+        state
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{BLOCK, SlabWriter};
+
+    fn wait_until(pool: &Pool, holds: impl Fn(&State) -> bool) {
+        let deadline = Instant::now() + Duration::from_secs(60);
+        while !holds(&pool.state()) {
+            assert!(Instant::now() < deadline, "the pool has not settled");
+            thread::sleep(Duration::from_millis(2));
+        }
+    }
+
+    #[test]
+    fn only_quick_misses_start_the_thread() {
+        for (apart_ms, starts) in [(1, true), (60, true), (70, false), (2_000, false)] {
+            let (mut state, first) = (State::default(), Instant::now());
+            let times = (0..100).map(|nth| first + Duration::from_millis(nth * apart_ms));
+            assert_eq!(times.into_iter().any(|now| state.miss(now)), starts, "{apart_ms} ms");
+        }
+    }
+
+    #[test]
+    fn a_busy_thread_gets_pooled_slabs_and_an_idle_pool_holds_none() {
+        use_pool("pool".into(), || {});
+        let pool = OWN.with_borrow(|own| own.clone().expect("it was just set"));
+        let mut held = Vec::new();
+        while held.len() < 2 * MOST {
+            let mut slab = SlabWriter::new(POOLED_BYTES);
+            if slab.memory.pooled.is_some() {
+                slab.append(&vec![held.len() as u8; POOLED_BYTES]);
+                held.push(slab.slice(0..POOLED_BYTES));
+            }
+        }
+        assert!(SlabWriter::new(BLOCK).memory.pooled.is_none());
+        for (nth, slice) in held.iter().enumerate() {
+            assert!(slice.iter().all(|byte| usize::from(*byte) == nth), "slab {nth} is shared");
+        }
+        wait_until(&pool, |state| !state.is_running && state.free.is_empty());
+
+        thread::spawn(move || drop(held)).join().expect("any thread may return slabs");
+        wait_until(&pool, |state| !state.is_running && state.free.is_empty());
+    }
+}
