@@ -35,15 +35,10 @@ const WORKERS: WorkerLimits = WorkerLimits { bounded: 4, unbounded: 2 };
 
 /// What an operation in flight is for.
 enum RingOp {
-    Journal {
-        id: EffectId,
-        len: usize,
-    },
+    Journal { id: EffectId, len: usize },
     Open(Opening),
     Read(SegmentRead),
     Ready(Sender<io::Result<()>>),
-    /// Another thread has woken the shard.
-    Wake,
 }
 
 /// A shard's ring. Stays on the shard's thread.
@@ -53,7 +48,6 @@ pub(crate) struct ShardRing {
     reads: SegmentReads,
     /// Taken from the ring and not handled yet.
     completed: VecDeque<Completion<RingOp>>,
-    mailbox: Arc<Mailbox>,
 }
 
 impl ShardRing {
@@ -72,14 +66,8 @@ impl ShardRing {
         ring.place_workers(cores)?;
         let (journals, completed) = (Vec::new(), VecDeque::new());
         let reads = SegmentReads::new(layouts, reads);
-        let mut ring = ShardRing { ring, journals, reads, completed, mailbox };
-        ring.poll_waker();
-        Ok(ring)
-    }
-
-    fn poll_waker(&mut self) {
-        let fd = self.mailbox.waker().descriptor();
-        self.submit(Op::Poll { fd, until: Readiness::Readable }, RingOp::Wake);
+        ring.watch(mailbox.waker().descriptor());
+        Ok(ShardRing { ring, journals, reads, completed })
     }
 
     /// Sets the file of a journal slot.
@@ -188,10 +176,6 @@ impl ShardRing {
                     self.submit_all(more);
                 }
                 RingOp::Ready(sender) => sender.send(result.map(|_| ())),
-                RingOp::Wake => {
-                    self.mailbox.waker().clear();
-                    self.poll_waker();
-                }
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Wakes a thread that sleeps in its io_uring, by an eventfd that the ring polls.
+//! Wakes a thread that sleeps in its io_uring, by an eventfd that the ring watches.
 //!
 //! Before it sleeps, a thread marks itself as sleeping and looks at its queues once more. Who adds
 //! to a queue calls [`ThreadWaker::wake`] afterwards. That costs a system call only if the thread
@@ -26,7 +26,7 @@ impl ThreadWaker {
         Ok(ThreadWaker { sleeping: AtomicBool::new(false), eventfd: EventFd::new()? })
     }
 
-    /// The eventfd, for the thread's ring to poll: readable after a wake.
+    /// The eventfd, for the thread's ring to watch. A wake writes to it.
     pub(crate) fn descriptor(&self) -> SharedFd {
         self.eventfd.descriptor()
     }
@@ -52,12 +52,6 @@ impl ThreadWaker {
             let _ = self.eventfd.notify();
         }
     }
-
-    /// Resets the eventfd, before it is polled again.
-    pub(crate) fn clear(&self) {
-        // The count is of no interest.
-        let _ = self.eventfd.drain();
-    }
 }
 
 #[cfg(test)]
@@ -82,7 +76,7 @@ mod tests {
         waker.wake();
         waker.wake();
         assert!(is_woken(&waker));
-        waker.clear();
+        assert_eq!(waker.eventfd.drain().expect("read"), 1);
         waker.wake();
         assert!(!is_woken(&waker), "the mark is gone");
         waker.prepare_sleep();

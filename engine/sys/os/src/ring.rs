@@ -8,12 +8,13 @@
 //!
 //! Nothing reaches the kernel before [`Ring::flush`] or [`Ring::wait`], and the kernel does nothing
 //! for the ring while its thread runs. It lives on the thread that made it, which sleeps in
-//! [`Ring::wait`]; to be woken by others it polls an [`EventFd`](crate::event::EventFd).
+//! [`Ring::wait`]; to be woken by others it [watches](Ring::watch) an eventfd.
 
 mod op;
 mod table;
 #[cfg(test)]
 mod tests;
+mod watch;
 
 use std::collections::VecDeque;
 use std::io;
@@ -24,9 +25,11 @@ use std::time::Duration;
 
 use io_uring::{EnterFlags, IoUring, cqueue, opcode, squeue, types};
 
+use crate::SharedFd;
 use crate::cpu::{self, CoreId};
 pub use op::{Op, Readiness};
 use table::{Held, Table};
+use watch::{WATCH, Watch};
 
 /// Marks entries whose completion concerns nobody: cancellations.
 const UNOWNED: u64 = u64::MAX;
@@ -74,6 +77,7 @@ pub struct Ring<T> {
     queued: VecDeque<squeue::Entry>,
     /// Completed, not yet handed out.
     finished: VecDeque<Completion<T>>,
+    watch: Option<Watch>,
     /// The kernel accepts submissions from the thread that made the ring, and no other.
     this_thread: PhantomData<*const ()>,
 }
@@ -93,6 +97,7 @@ impl<T> Ring<T> {
             table: Table::new(),
             queued: VecDeque::new(),
             finished: VecDeque::new(),
+            watch: None,
             this_thread: PhantomData,
         })
     }
@@ -111,6 +116,17 @@ impl<T> Ring<T> {
         let entry = op.entry(&mut vectors);
         let number = self.table.insert(Held { op, payload, vectors });
         self.queued.push_back(entry.user_data(number));
+    }
+
+    /// From now on a write to this eventfd ends the current [`Ring::wait`], or else the next one.
+    /// It yields no completion, and the eventfd need not be read.
+    ///
+    /// # Panics
+    /// If the ring watches one already.
+    pub fn watch(&mut self, eventfd: SharedFd) {
+        assert!(self.watch.is_none(), "a ring watches one eventfd");
+        let watch = self.watch.insert(Watch::new(eventfd));
+        self.queued.push_back(watch.entry());
     }
 
     /// Hands what is queued to the kernel; a system call only if there is something.
@@ -133,13 +149,17 @@ impl<T> Ring<T> {
     }
 
     /// Flushes, then sleeps until an operation has completed or the time is over; without a time
-    /// limit and with nothing in flight it returns at once. It may end early: by a signal, or when
-    /// a cancellation has been dealt with.
+    /// limit and with nothing in flight or watched it returns at once. It may end early: by a
+    /// signal, or when a cancellation has been dealt with.
     ///
     /// # Errors
     /// As [`Ring::flush`].
     pub fn wait(&mut self, limit: Option<Duration>) -> io::Result<()> {
-        self.sleep(limit).map(drop)
+        let slept = self.sleep(limit);
+        if let Some(watch) = &mut self.watch {
+            watch.is_woken = false;
+        }
+        slept.map(drop)
     }
 
     fn sleep(&mut self, limit: Option<Duration>) -> io::Result<Slept> {
@@ -148,8 +168,9 @@ impl<T> Ring<T> {
             self.flush()?;
         }
         self.reap();
-        let nothing_to_come = limit.is_none() && self.table.len() == 0;
-        if nothing_to_come || !self.finished.is_empty() {
+        let nothing_to_come = limit.is_none() && self.table.len() == 0 && self.watch.is_none();
+        let is_woken = self.watch.as_ref().is_some_and(|watch| watch.is_woken);
+        if nothing_to_come || is_woken || !self.finished.is_empty() {
             return self.flush().map(|()| Slept::UntilWoken);
         }
         let slept = match self.submit_and_sleep(limit) {
@@ -217,7 +238,8 @@ impl<T> Ring<T> {
                 let before = self.finished.len();
                 self.reap();
                 let unsent = self.queued.len() + self.uring.submission().len();
-                match (self.finished.len() > before, self.table.len() > unsent) {
+                let held = self.table.len() + usize::from(self.watch.is_some());
+                match (self.finished.len() > before, held > unsent) {
                     (true, _) => Ok(true),
                     (false, true) => Ok(false),
                     (false, false) => Err(error),
@@ -252,6 +274,8 @@ impl<T> Ring<T> {
         for entry in self.uring.completion() {
             if let Some(held) = self.table.take(entry.user_data()) {
                 self.finished.push_back(Completion::new(held, &entry));
+            } else if let (WATCH, Some(watch)) = (entry.user_data(), &mut self.watch) {
+                self.queued.extend(watch.complete(&entry));
             }
         }
     }
@@ -283,6 +307,8 @@ impl<T> Ring<T> {
 
 impl<T> Drop for Ring<T> {
     fn drop(&mut self) {
+        // The eventfd stays open meanwhile, and its cancelled poll is not renewed.
+        let _watch = self.watch.take();
         self.drop_queued();
         self.cancel_all();
         let mut rounds = 0;

@@ -20,7 +20,7 @@ use corelog_core::io::effect::{ReadIndex, WriteSegment};
 use corelog_core::io::event::Outcome;
 use corelog_os::SharedFd;
 use corelog_os::cpu::{CoreId, pin_current_thread};
-use corelog_os::ring::{Completion, Op, Readiness, Ring, WorkerLimits};
+use corelog_os::ring::{Completion, Ring, WorkerLimits};
 use crossbeam_queue::SegQueue;
 
 use crate::clock::Clock;
@@ -152,8 +152,6 @@ impl BulkThread {
 
 /// What an operation in flight is for.
 enum BulkOp {
-    /// A command has come while the thread slept.
-    Wake,
     Write(SegmentWrite),
     /// The next step of a transfer, by its number.
     Transfer(usize),
@@ -181,7 +179,7 @@ impl BulkWorker {
         ring.hold(&setup.lock)?;
         ring.limit_workers(WORKERS)?;
         ring.place_workers(&setup.cores)?;
-        poll_waker(&mut ring, commands.0.waker.descriptor());
+        ring.watch(commands.0.waker.descriptor());
         Ok(BulkWorker {
             commands,
             ring,
@@ -251,10 +249,6 @@ impl BulkWorker {
         for completion in completions {
             let Completion { payload, op, result, .. } = completion;
             match payload {
-                BulkOp::Wake => {
-                    self.commands.0.waker.clear();
-                    poll_waker(&mut self.ring, self.commands.0.waker.descriptor());
-                }
                 BulkOp::Write(write) => {
                     drop(op);
                     self.segments.complete(write, result, &mut self.ring);
@@ -299,10 +293,6 @@ impl BulkWorker {
         self.commands.0.waker.end_sleep();
         waited
     }
-}
-
-fn poll_waker(ring: &mut Ring<BulkOp>, fd: SharedFd) {
-    ring.submit(Op::Poll { fd, until: Readiness::Readable }, BulkOp::Wake);
 }
 
 #[cfg(test)]

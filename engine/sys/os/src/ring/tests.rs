@@ -279,6 +279,32 @@ fn a_poll_completes_when_another_thread_makes_it_ready() {
 }
 
 #[test]
+fn each_write_to_a_watched_eventfd_ends_one_wait() {
+    let (mut ring, wake) = (ring::<()>(), EventFd::new().expect("eventfd"));
+    ring.watch(wake.descriptor());
+    let is_woken = |ring: &mut Ring<()>| {
+        ring.flush().expect("flush");
+        ring.completions().for_each(drop);
+        ring.watch.as_ref().is_some_and(|watch| watch.is_woken)
+    };
+    // 100 polls overflow the completion queue, which may end the multishot poll.
+    for others in [0, 0, 100, 0, 0] {
+        assert!(!is_woken(&mut ring), "{others}: nothing was written");
+        (0..others).for_each(|_| ring.submit(poll_ready(), ()));
+        ring.flush().expect("flush");
+        wake.notify().expect("notify");
+        assert!(is_woken(&mut ring), "{others}: taking completions keeps the wake-up");
+        // A renewed poll completes once at its start.
+        while is_woken(&mut ring) {
+            ring.wait(None).expect("wait");
+        }
+    }
+    let other = thread::spawn(move || wake.notify());
+    ring.wait(None).expect("wait");
+    other.join().expect("no panic").expect("notify");
+}
+
+#[test]
 fn a_peer_that_hangs_up_is_noticed_behind_what_it_has_sent() {
     let mut ring = ring();
     let (ours, mut theirs) = UnixStream::pair().expect("pair");
