@@ -26,6 +26,8 @@ pub(crate) struct EffectHandler<S> {
     pub(crate) state: Rc<ShardState>,
     pub(crate) service: Rc<S>,
     pub(crate) peers: Peers,
+    /// The shards to wake at the end of the turn, with repeats. Kept for its capacity.
+    pub(crate) receivers: RefCell<Vec<usize>>,
 }
 
 impl<S: Service> EffectHandler<S> {
@@ -39,6 +41,7 @@ impl<S: Service> EffectHandler<S> {
             effects.journal.drain(..).for_each(|write| ring.write_journal(write));
             ring.flush()?;
         }
+        let wakes_bulk = !effects.segments.is_empty() || !effects.indexes.is_empty();
         effects.segments.drain(..).for_each(|write| self.helpers.bulk.write(write));
         let removed =
             BTreeSet::from_iter(effects.files.iter().filter_map(|one| removed_by(&one.action)));
@@ -50,6 +53,9 @@ impl<S: Service> EffectHandler<S> {
         effects.files.drain(..).for_each(|effect| self.helpers.files.perform(effect));
         effects.reads.drain(..).for_each(|read| ring.read_file(read));
         effects.indexes.drain(..).for_each(|read| self.helpers.bulk.read_index(read));
+        if wakes_bulk {
+            self.helpers.bulk.wake();
+        }
         for job in effects.jobs.drain(..) {
             let HelperHandles { work, clean, .. } = &self.helpers;
             let can_wait = matches!(job.job, Job::Clean(_) | Job::Snapshot(_));
@@ -71,22 +77,25 @@ impl<S: Service> EffectHandler<S> {
 
     /// Any shard may have sent a file to a client, and have it open still.
     fn tell_removed(&self, removed: &Removals) {
-        let others = self.mailboxes.iter().filter(|one| !Arc::ptr_eq(one, self.state.mailbox()));
-        others.for_each(|other| other.send(MailboxMessage::Removed(removed.clone())));
+        let others = (0..self.mailboxes.len()).filter(|to| *to != usize::from(self.state.id().0));
+        others.for_each(|to| self.push(to, MailboxMessage::Removed(removed.clone())));
+    }
+
+    fn push(&self, to: usize, message: MailboxMessage) {
+        self.mailboxes[to].push(message);
+        self.receivers.borrow_mut().push(to);
     }
 
     /// Sends all messages, then wakes each receiver once.
     fn send(&self, effects: &mut Effects) {
         let from = self.state.id();
-        let mut receivers = Vec::new();
         for (to, message) in effects.messages.drain(..) {
-            let to = usize::from(to.0);
-            self.mailboxes[to].push(MailboxMessage::FromShard(from, message));
-            if !receivers.contains(&to) {
-                receivers.push(to);
-            }
+            self.push(usize::from(to.0), MailboxMessage::FromShard(from, message));
         }
-        receivers.into_iter().for_each(|to| self.mailboxes[to].wake());
+        let mut receivers = self.receivers.borrow_mut();
+        receivers.sort_unstable();
+        receivers.dedup();
+        receivers.drain(..).for_each(|to| self.mailboxes[to].wake());
     }
 }
 

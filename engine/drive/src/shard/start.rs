@@ -222,6 +222,7 @@ fn prepare<S: Service>(
         mailboxes: context.mailboxes,
         state: state.clone(),
         service,
+        receivers: RefCell::default(),
     };
     Ok(ShardLoop {
         recorder: context.record.map(|recording| recording.begin(&setup)),

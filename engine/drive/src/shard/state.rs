@@ -97,7 +97,6 @@ impl ShardState {
     /// Hands the core an event in its next turn.
     pub(crate) fn push(&self, event: Event) {
         self.inbox.borrow_mut().push(event);
-        self.mailbox.wake();
     }
 
     pub(crate) fn has_events(&self) -> bool {

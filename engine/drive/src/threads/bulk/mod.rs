@@ -114,12 +114,19 @@ impl BulkThread {
         Ok((bulk, thread))
     }
 
+    /// Queues a write. [`wake`](Self::wake) has to follow the last command.
     pub(crate) fn write(&self, write: WriteSegment) {
-        self.send(BulkCommand::Write(write));
+        self.0.queue.push(BulkCommand::Write(write));
     }
 
+    /// Queues a read. [`wake`](Self::wake) has to follow the last command.
     pub(crate) fn read_index(&self, read: ReadIndex) {
-        self.send(BulkCommand::ReadIndex(read));
+        self.0.queue.push(BulkCommand::ReadIndex(read));
+    }
+
+    /// Wakes the thread if it sleeps.
+    pub(crate) fn wake(&self) {
+        self.0.waker.wake();
     }
 
     pub(crate) fn transfer(&self, transfer: Transfer) {
@@ -215,12 +222,21 @@ impl BulkWorker {
             let now = self.clock.instant();
             self.transfers.set_writing(self.segments.is_busy(now));
             self.complete();
+            self.wake_shard();
             self.transfers.expire(now);
             self.transfers.advance(&mut self.ring);
             self.answer_forgets();
+            self.wake_shard();
             self.sleep()?;
         }
         Ok(())
+    }
+
+    /// Results of writes are only pushed to the mailbox, so that one wake-up covers them all.
+    fn wake_shard(&self) {
+        if !self.mailbox.is_empty() {
+            self.mailbox.wake();
+        }
     }
 
     fn perform(&mut self, command: BulkCommand) {

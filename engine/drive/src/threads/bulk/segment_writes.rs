@@ -177,7 +177,7 @@ impl SegmentWrites {
     }
 
     fn report(&self, id: EffectId, outcome: Outcome) {
-        self.mailbox.send(MailboxMessage::EffectDone(id, outcome));
+        self.mailbox.push(MailboxMessage::EffectDone(id, outcome));
     }
 
     /// Opens a segment that has so many bytes, or makes it when it need not have any. What is
