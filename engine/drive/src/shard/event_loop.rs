@@ -3,7 +3,8 @@
 //! has all appends.
 //!
 //! The loop sleeps in the shard's ring (why: [`crate::runtime::tasks`]), when no task was ready
-//! and, the thread being marked as sleeping, nothing else has come meanwhile.
+//! and, the thread being marked as sleeping, nothing else has come meanwhile. While requests keep
+//! coming it polls first ([`IdlePoll`]). It is not marked then, so no other thread has to wake it.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -23,6 +24,7 @@ use crate::connection::accept::Acceptor;
 use crate::connection::service::Service;
 use crate::recording::{Digest, RecordedCall, Recorder};
 use crate::ring::ShardRing;
+use crate::runtime::idle_poll::IdlePoll;
 use crate::runtime::mailbox::MailboxMessage;
 use crate::runtime::stall::StallDetector;
 use crate::runtime::tasks::Tasks;
@@ -73,10 +75,11 @@ pub(crate) struct Turn {
     effects: Effects,
     phase: ShutdownPhase,
     measured: Instant,
+    idle_poll: IdlePoll,
 }
 
 impl Turn {
-    pub(crate) fn new(now: Instant) -> Turn {
+    pub(crate) fn new(now: Instant, poll_us: u32) -> Turn {
         Turn {
             events: Vec::new(),
             waiting: VecDeque::new(),
@@ -84,6 +87,7 @@ impl Turn {
             effects: Effects::default(),
             phase: ShutdownPhase::Running,
             measured: now,
+            idle_poll: IdlePoll::new(poll_us),
         }
     }
 }
@@ -142,7 +146,7 @@ impl<S: Service> ShardLoop<S> {
             }
             let ran = self.tasks.run_ready().await;
             if !ran && goes_on(&self.shard) {
-                self.sleep()?;
+                self.wait_for_work()?;
             } else if self.turn.waiting.is_empty() && !self.state.has_events() {
                 // If there are events, the next turn does it.
                 self.ring.borrow_mut().flush()?;
@@ -312,6 +316,42 @@ impl<S: Service> ShardLoop<S> {
                     ShutdownPhase::Over
                 }
             };
+        }
+    }
+
+    /// Polls if recent idle periods were short, then sleeps.
+    fn wait_for_work(&mut self) -> io::Result<()> {
+        if !self.turn.idle_poll.is_enabled() {
+            return self.sleep();
+        }
+        let start = self.clock.instant();
+        if self.has_work(start) {
+            return self.ring.borrow_mut().flush();
+        }
+        if !self.poll(start)? {
+            self.sleep()?;
+        }
+        self.turn.idle_poll.record(self.clock.instant().0 - start.0);
+        Ok(())
+    }
+
+    /// Spins on the ring and the mailbox. Returns whether there is work. The kernel defers
+    /// completions and raises a flag for them, so only a completion costs a system call.
+    fn poll(&mut self, start: Instant) -> io::Result<bool> {
+        let window_us = self.turn.idle_poll.window_us();
+        if window_us == 0 {
+            return Ok(false);
+        }
+        self.ring.borrow_mut().flush()?;
+        let (start_of_spin, deadline) = (self.clock.instant(), self.next_deadline());
+        loop {
+            let now = self.clock.instant();
+            let has_work = self.has_work(now) || deadline.is_some_and(|due| due <= now);
+            if has_work || now.0 - start.0 >= window_us {
+                self.state.polled_us.update(|total| total + (now.0 - start_of_spin.0));
+                return Ok(has_work);
+            }
+            std::hint::spin_loop();
         }
     }
 

@@ -6,6 +6,7 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use corelog_core::id::{DirectoryIndex, Instant, Now, ShardId, Ticket};
 use corelog_core::io::event::Event;
@@ -112,6 +113,7 @@ impl ShardHandle {
         };
         Usage {
             cpu_time: thread_cpu_time(),
+            poll_time: Duration::from_micros(self.0.polled_us.get()),
             stalls: self.0.tasks.stalls(),
             holds_back_appends: self.0.pressure.get() == Pressure::Full,
             memory: [

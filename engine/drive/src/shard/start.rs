@@ -215,6 +215,7 @@ fn prepare<S: Service>(
         receive_buffer: receive_buffer(),
         log_rates: Rc::default(),
     });
+    let turn = Turn::new(clock.instant(), context.shard(setup.id).poll_us);
     let effect_handler = EffectHandler {
         peers: Peers::new(service.peer_protocol(), &ring, &tasks, &timers, clock, state.mailbox()),
         ring: ring.clone(),
@@ -237,7 +238,7 @@ fn prepare<S: Service>(
         timers,
         stop: context.stop,
         shutdown_progress: context.shutdown_progress,
-        turn: Turn::new(clock.instant()),
+        turn,
         stall_detector,
     })
 }

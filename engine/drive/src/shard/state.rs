@@ -35,6 +35,8 @@ pub(crate) struct ShardState {
     pub(super) image: RefCell<Arc<Image>>,
     pub(super) pressure: Cell<Pressure>,
     pub(super) waiting_for_disk: RefCell<Vec<Waker>>,
+    /// Microseconds spent polling before sleeps.
+    pub(super) polled_us: Cell<u64>,
     pub(super) budgets: Budgets,
     pub(super) work: WorkThread,
     pub(super) tasks: Rc<Tasks>,
@@ -83,6 +85,7 @@ impl ShardState {
             image: RefCell::new(own_copy(&image)),
             pressure: Cell::new(Pressure::Open),
             waiting_for_disk: RefCell::default(),
+            polled_us: Cell::new(0),
             budgets,
             work,
             tasks,

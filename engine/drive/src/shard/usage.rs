@@ -7,6 +7,9 @@ use std::time::Duration;
 pub struct Usage {
     /// Processor time of its thread since the start.
     pub cpu_time: Duration,
+    /// The part of it spent polling for work (`poll.us`). It is wall time, so subtract it with
+    /// saturation.
+    pub poll_time: Duration,
     /// Steps that took too long.
     pub stalls: u64,
     /// Whether producers have to wait for the disk.
