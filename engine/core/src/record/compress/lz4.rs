@@ -15,6 +15,7 @@ use std::io::{self, Read, Write};
 use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
 use twox_hash::XxHash32;
 
+use super::lz4_buffer::BlockBuffer;
 use super::{Strictness, cut, cut_array, invalid, lz4_block};
 
 const MAGIC: u32 = 0x184d_2204;
@@ -51,7 +52,7 @@ pub(super) struct Reader<'a> {
     strictness: Strictness,
     block: Block<'a>,
     /// Where compressed blocks are expanded to.
-    expanded: Vec<u8>,
+    expanded: BlockBuffer,
 }
 
 enum BlockChecksums {
@@ -101,7 +102,7 @@ impl<'a> Reader<'a> {
             has_content_checksum: flags & CONTENT_CHECKSUM != 0,
             strictness,
             block: Block::Stored(&[]),
-            expanded: Vec::new(),
+            expanded: BlockBuffer::take(),
         })
     }
 
@@ -130,11 +131,8 @@ impl<'a> Reader<'a> {
             return Ok(Block::Stored(bytes));
         }
         let most = self.block_len_max.min(len * MAX_EXPANSION);
-        if self.expanded.len() < most {
-            self.expanded.resize(most, 0);
-        }
-        let len = lz4_flex::block::decompress_into(bytes, &mut self.expanded[..most])
-            .map_err(|e| io::Error::new(io::ErrorKind::InvalidData, e))?;
+        let len = self.expanded.decompress(bytes, most);
+        let len = len.map_err(|e| io::Error::new(io::ErrorKind::InvalidData, e))?;
         let is_unfinished = lz4_block::ends_too_early(bytes, self.block_len_max - len);
         self.strictness.refuse_if(is_unfinished, "LZ4 block has a match too close to its end")?;
         Ok(Block::Expanded { taken: 0, len })
@@ -148,7 +146,7 @@ impl Read for Reader<'_> {
                 Block::EndMark => return Ok(0),
                 Block::Stored(bytes) => bytes.read(out)?,
                 Block::Expanded { taken, len } => {
-                    let read = (&self.expanded[*taken..*len]).read(out)?;
+                    let read = (&self.expanded.bytes()[*taken..*len]).read(out)?;
                     *taken += read;
                     read
                 }

@@ -17,6 +17,7 @@
 mod gzip;
 mod lz4;
 mod lz4_block;
+mod lz4_buffer;
 mod snappy;
 
 use std::fmt;
