@@ -3,6 +3,7 @@
 //! depend on it.
 
 mod assignment;
+mod pinning;
 mod shard_map;
 
 use std::collections::BTreeMap;
@@ -209,18 +210,31 @@ impl Placement {
     /// nobody has newer metadata.
     #[must_use]
     pub fn owner(&self, partition: TopicPartition) -> ShardId {
-        if self.directories.len() == 1 {
-            return owner(partition, self.map.shards());
-        }
-        match self.directory(partition) {
-            Some(directory) if self.image.has(partition) => self.owner_in(directory, partition),
-            _ => ShardId(0),
+        self.routed_directory(partition).map_or(ShardId(0), |one| self.owner_in(one, partition))
+    }
+
+    /// The owner that a partition would have if no topic were pinned. It creates the log.
+    #[must_use]
+    pub fn default_owner(&self, partition: TopicPartition) -> ShardId {
+        let directory = self.routed_directory(partition);
+        directory.map_or(ShardId(0), |one| self.default_owner_in(one, partition))
+    }
+
+    /// The directory whose shards answer for a partition.
+    fn routed_directory(&self, partition: TopicPartition) -> Option<DirectoryIndex> {
+        match self.directories.len() {
+            1 => Some(DirectoryIndex::METADATA),
+            _ => self.directory(partition).filter(|_| self.image.has(partition)),
         }
     }
 
-    /// Who owns a partition when it is in this directory.
+    /// The default owner of a partition when it is in this directory.
     #[must_use]
-    pub fn owner_in(&self, directory: DirectoryIndex, partition: TopicPartition) -> ShardId {
+    pub fn default_owner_in(
+        &self,
+        directory: DirectoryIndex,
+        partition: TopicPartition,
+    ) -> ShardId {
         // Of a topic's partitions a directory has about one in so many.
         let shards = self.map.shards_of(directory);
         shards[turn(partition) as usize / self.directories.len() % shards.len()]

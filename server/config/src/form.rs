@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{self, PathBuf};
 
 use corelog_core::id::TopicId;
+use corelog_core::metadata::image::CoreSet;
 
 use super::listener::ListenerSpec;
 use super::setting::Form;
@@ -34,6 +35,7 @@ impl Form {
             Form::ProtocolMap => text.split(',').all(is_mapping),
             Form::AddressCounts => address_counts(text).is_some(),
             Form::Cores => cores(text).is_some(),
+            Form::CoreRange => CoreSet::parse(text).is_some(),
             Form::Path => !text.contains(',') && !text.contains('\0'),
             Form::Directories => directories(text).is_some(),
             Form::DirectoryId => id(text).is_some(),
@@ -60,6 +62,7 @@ impl Form {
             Form::ProtocolMap => "NAME:PROTOCOL,NAME:PROTOCOL,...",
             Form::AddressCounts => "IP addresses with numbers, such as 10.0.0.1:200,[::1]:5",
             Form::Cores => "\"all\", or numbers and ranges such as 0,1,4-7",
+            Form::CoreRange => "a core from 0 to 1023, or a range such as 4-5",
             Form::Path => "one path, without commas",
             Form::Directories => "1 to 256 paths, comma-separated, none twice or within another",
             Form::DirectoryId => "the 22 characters of a directory.id",
@@ -155,6 +158,7 @@ mod tests {
             (Form::ProtocolMap, "A:PLAINTEXT, B:SSL", "A:PLAINTEXT, B:SSL"),
             (Form::Cores, "all", "all"),
             (Form::Cores, "0,1,4-7", "0,1,4-7"),
+            (Form::CoreRange, "4-5", "4-5"),
             (Form::Path, "/var/lib/corelog", "/var/lib/corelog"),
             (Form::Directories, "/a, /ab,c", "/a, /ab,c"),
             (Form::ClusterId, "MkU3OEVBNTcwNTJENDM2Qk", "MkU3OEVBNTcwNTJENDM2Qk"),
@@ -180,6 +184,8 @@ mod tests {
             (Form::Cores, "1,1"),
             (Form::Cores, "0-1024"),
             (Form::Cores, "1,"),
+            (Form::CoreRange, "all"),
+            (Form::CoreRange, "1024"),
             (Form::Path, "/a,/b"),
             (Form::Directories, "/a,"),
             (Form::Directories, "a,./a/"),

@@ -126,6 +126,8 @@ pub enum Form {
     AddressCounts,
     /// `all`, or numbers and ranges: `0,1,4-7`.
     Cores,
+    /// One core or a range of cores: `2`, `4-5`.
+    CoreRange,
     /// One directory or file.
     Path,
     /// Directories, comma-separated; none is another one, or within it.

@@ -176,6 +176,10 @@ pub(super) const TOPIC: &[Setting] = &[
         "With `acks=all` a batch is refused while fewer replicas are in sync, or fewer than there \
          are.",
     ),
+    topic_row("pinned.cores", Kind::List(Form::CoreRange), &[]).default("").doc(
+        "The cores that serve this topic, such as `2,4-5`. Other topics leave them, unless they \
+         are pinned to them too. Empty: not pinned. Applies while running, without copying data.",
+    ),
     topic_row("preallocate", Kind::Bool, &[same("log.preallocate")])
         .default("false")
         .effect(Effect::Never("only the journal is preallocated, segments grow as they fill"))

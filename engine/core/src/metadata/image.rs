@@ -5,6 +5,7 @@ mod brokers;
 mod error;
 mod kept;
 mod other;
+mod pins;
 mod quotas;
 mod records;
 mod scram;
@@ -24,6 +25,7 @@ use crate::metadata::sorted::Sorted;
 pub use brokers::{Address, Features, RegisteredBroker, RegisteredController};
 pub use error::{LoadError, LoadFault, ReplayError};
 use kept::Kept;
+pub use pins::{CoreSet, PINNED_CORES, Pins};
 pub use quotas::{ClientQuotas, Quotas};
 pub(super) use records::History;
 pub use topic::{Configs, PartitionEpochs, PartitionState, Topic};
@@ -65,6 +67,7 @@ pub struct Image {
     brokers: Arc<BTreeMap<Option<BrokerId>, Configs>>,
     client_metrics: Arc<BTreeMap<String, Configs>>,
     quotas: ClientQuotas,
+    pins: Pins,
     partitions: u64,
     directories: Arc<BTreeMap<DirectoryId, u64>>,
     next_producer_id: ProducerId,
@@ -183,6 +186,12 @@ impl Image {
     #[must_use]
     pub fn quotas(&self) -> &ClientQuotas {
         &self.quotas
+    }
+
+    /// The topics that are pinned to cores.
+    #[must_use]
+    pub fn pins(&self) -> &Pins {
+        &self.pins
     }
 
     /// How many partitions all topics have together.
@@ -388,6 +397,9 @@ impl Image {
         if let Some(topic) = id.and_then(|id| self.topic_mut(id)) {
             set_config(&mut topic.configs, record);
         }
+        if let Some(id) = id.filter(|_| record.name == PINNED_CORES) {
+            self.pins.set(id, record.value.as_deref());
+        }
     }
 
     fn replay_group_config(&mut self, record: &ConfigRecord) {
@@ -415,6 +427,7 @@ impl Image {
         self.removed.insert((id, self.version), |(other, _)| other.cmp(&id));
         self.ids.remove(|(other, _)| other.cmp(&topic.name));
         self.collidable.remove(collidable_place(&topic.name));
+        self.pins.set(id, None);
         self.partitions -= u64::from(topic.partitions);
         topic.partitions_from(0).for_each(|one| self.reassign(topic.directory(one.index), None));
         Ok(())

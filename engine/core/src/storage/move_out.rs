@@ -86,7 +86,7 @@ enum Stage {
 impl Departure {
     fn ask(&mut self, step: MoveStep, cx: &mut Context<'_>) {
         self.is_waiting = true;
-        let next_owner = cx.placement.owner_in(self.to, self.partition);
+        let next_owner = cx.placement.default_owner_in(self.to, self.partition);
         cx.send(next_owner, Message::Move(self.partition, step));
     }
 }

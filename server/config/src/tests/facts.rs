@@ -184,12 +184,15 @@ const KAFKA_BROKER: &[(&str, &str, Option<&str>)] = &[
 ];
 
 #[test]
-fn topic_settings_are_kafkas_and_one_of_ours() {
+fn topic_settings_are_kafkas_and_two_of_ours() {
     let ours = table::topic()
         .map(|row| (row.name, format!("{:?}", row.kind.config_type()), default_text(row).unwrap()));
-    let kafkas = KAFKA_TOPIC.iter().chain(&[("write.caching", "Boolean", "false")]);
-    let kafkas =
-        kafkas.map(|(name, kind, default)| (*name, (*kind).to_owned(), (*default).to_owned()));
+    let own = [("pinned.cores", "List", ""), ("write.caching", "Boolean", "false")];
+    let mut kafkas: Vec<_> = KAFKA_TOPIC.iter().chain(&own).collect();
+    kafkas.sort_unstable();
+    let kafkas = kafkas
+        .into_iter()
+        .map(|(name, kind, default)| (*name, (*kind).to_owned(), (*default).to_owned()));
     assert_eq!(ours.collect::<Vec<_>>(), kafkas.collect::<Vec<_>>());
 }
 

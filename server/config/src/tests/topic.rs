@@ -60,6 +60,7 @@ fn its_own_settings_count() {
         ("index.interval.bytes", "7"),
         ("file.delete.delay.ms", "8"),
         ("write.caching", "TRUE"),
+        ("pinned.cores", "2, 4-5"),
         ("unclean.leader.election.enable", "true"),
     ]);
     let expected = TopicConfig {
