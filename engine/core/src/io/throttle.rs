@@ -1,11 +1,12 @@
 //! A replication throttle (KIP-73). The rate is the broker's, and partitions may be spread unevenly
 //! over shards. So every shard keeps a copy of one token bucket and tells the others its spending.
-//! Bytes that exceed the credit become a debt, which keeps the long-term rate exact.
+//! Bytes that exceed the credit become a debt, which keeps the long-term rate exact. The shards
+//! that have spent lately divide the credit, so that they do not all spend the same bytes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::id::{Instant, PartitionIndex, TopicId, TopicPartition};
+use crate::id::{Instant, PartitionIndex, ShardId, TopicId, TopicPartition};
 use crate::io::context::Context;
 use crate::io::message::Message;
 use crate::map::Map;
@@ -24,6 +25,9 @@ const IN_SYNC_DEBT_US: i128 = 1_000_000;
 /// Milliseconds between two broadcasts of a shard's spending, at least.
 const BROADCAST_MS: u64 = 50;
 
+/// Milliseconds for which a shard that has spent counts as active, at least.
+const ACTIVE_MS: u64 = 1_000;
+
 /// A shard's copy of a throttle.
 #[derive(Debug)]
 pub(crate) struct Throttle {
@@ -39,6 +43,9 @@ pub(crate) struct Throttle {
     /// Bytes that the other shards have not been told.
     unreported: u64,
     next_broadcast: Instant,
+    /// The shards that have spent lately, each with the end of its activity.
+    active: BTreeMap<ShardId, Instant>,
+    next_expiry: Instant,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -87,6 +94,8 @@ impl Throttle {
             topics: Map::default(),
             unreported: 0,
             next_broadcast: Instant::default(),
+            active: BTreeMap::new(),
+            next_expiry: Instant::default(),
         }
     }
 
@@ -117,14 +126,27 @@ impl Throttle {
             let wait = u64::try_from((rate - 1 - credit) / rate).unwrap_or(u64::MAX);
             return Err(Instant(refilled.0.saturating_add(wait)));
         }
+        let share = self.share_of(credit, cx);
+        if share < 0 {
+            return Err(self.next_broadcast.max(cx.now.instant.plus_ms(1)));
+        }
         // If all shards start at once, they borrow a quarter of a second together.
         let loan = rate / 4 / cx.placement.shards().len() as i128;
-        Ok(u64::try_from((credit / UNIT).max(loan).max(1)).unwrap_or(u64::MAX))
+        Ok(u64::try_from(share.max(loan).max(1)).unwrap_or(u64::MAX))
+    }
+
+    /// This shard's bytes of a credit, assuming that every active shard has as many unreported
+    /// bytes. A shard that becomes active assumes that all others do too.
+    fn share_of(&self, credit: i128, cx: &Context<'_>) -> i128 {
+        let is_active = self.active.contains_key(&cx.shard);
+        let shards = if is_active { self.active.len() } else { cx.placement.shards().len() };
+        let shards = shards as i128;
+        (credit / UNIT - i128::from(self.unreported) * (shards - 1)).div_euclid(shards)
     }
 
     /// Charges bytes that this shard has transferred for a replica that is out of sync.
     pub(crate) fn spend(&mut self, bytes: u64, cx: &mut Context<'_>) {
-        self.on_spent(bytes, cx);
+        self.on_spent(cx.shard, bytes, cx);
         if self.bucket.is_some() && cx.placement.shards().len() > 1 {
             self.unreported = self.unreported.saturating_add(bytes);
             self.on_tick(cx);
@@ -133,15 +155,18 @@ impl Throttle {
 
     /// Charges the bytes of an in-sync replica. They count, as in Kafka, but their debt is bounded.
     pub(crate) fn spend_in_sync(&mut self, bytes: u64, cx: &mut Context<'_>) {
-        let Some(bucket) = self.refill(cx) else { return };
-        let most = (bucket.credit + bucket.rate * IN_SYNC_DEBT_US).max(0) / UNIT;
+        let Some(bucket) = self.refill(cx).copied() else { return };
+        let most = self.share_of(bucket.credit + bucket.rate * IN_SYNC_DEBT_US, cx).max(0);
         self.spend(bytes.min(u64::try_from(most).unwrap_or(u64::MAX)), cx);
     }
 
-    /// Charges bytes that another shard has transferred.
-    pub(crate) fn on_spent(&mut self, bytes: u64, cx: &Context<'_>) {
-        if let Some(bucket) = self.refill(cx) {
+    /// Charges bytes that a shard has transferred.
+    pub(crate) fn on_spent(&mut self, shard: ShardId, bytes: u64, cx: &Context<'_>) {
+        if let Some(bucket) = self.refill(cx)
+            && bytes > 0
+        {
             bucket.credit -= i128::from(bytes) * UNIT;
+            self.active.insert(shard, cx.now.instant.plus_ms(ACTIVE_MS));
         }
     }
 
@@ -164,6 +189,10 @@ impl Throttle {
     /// The bucket, with the image's rate and the credit earned up to now.
     fn refill(&mut self, cx: &Context<'_>) -> Option<&mut Bucket> {
         let (image, now) = (cx.placement.image(), cx.now.instant);
+        if self.next_expiry <= now {
+            self.next_expiry = now.plus_ms(ACTIVE_MS);
+            self.active.retain(|_, until| *until > now);
+        }
         if let Some(bucket) = &mut self.bucket {
             let elapsed = i128::from(now.0.saturating_sub(bucket.refilled.0));
             let credit = bucket.credit.saturating_add(elapsed.saturating_mul(bucket.rate));
@@ -187,6 +216,61 @@ impl Throttle {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::id::{BrokerEpoch, Now};
+    use crate::io::effect::Effects;
+    use crate::io::setup::ShardSetup;
+
+    const RATE: u64 = 10_000_000;
+
+    /// The bytes that so many of 128 shards transfer in a second, starting with a full bucket. A
+    /// transfer takes 10 ms, and so does a message.
+    fn transferred(active: u16) -> u64 {
+        let placement = Arc::new(ShardSetup { shards: 128, ..ShardSetup::small([]) }.placement());
+        let full = |_| Throttle {
+            version: Some(placement.image().version()),
+            bucket: Some(Bucket {
+                rate: RATE.into(),
+                credit: i128::from(RATE) * BURST_US,
+                refilled: Instant(0),
+            }),
+            ..Throttle::new("", "", Message::LeaderThrottle)
+        };
+        let mut throttles: Vec<Throttle> = (0..active).map(full).collect();
+        let (mut total, mut sent) = (0, Vec::new());
+        for ms in (0..1_000).step_by(10) {
+            let arrived: Vec<(ShardId, u64)> = std::mem::take(&mut sent);
+            for (shard, throttle) in (0..).map(ShardId).zip(&mut throttles) {
+                let cx = &mut Context {
+                    shard,
+                    placement: placement.clone(),
+                    is_fenced: false,
+                    broker_epoch: BrokerEpoch(1),
+                    now: Now { instant: Instant(0).plus_ms(ms), ..Now::default() },
+                    fx: &mut Effects::default(),
+                    own: Default::default(),
+                    names: Default::default(),
+                };
+                for (from, bytes) in arrived.iter().filter(|(from, _)| *from != shard) {
+                    throttle.on_spent(*from, *bytes, cx);
+                }
+                let bytes = throttle.allowance(cx).unwrap_or(0);
+                throttle.spend(bytes, cx);
+                total += bytes;
+                if let Some((_, Message::LeaderThrottle(bytes))) = cx.fx.messages.first() {
+                    sent.push((shard, *bytes));
+                }
+            }
+        }
+        total
+    }
+
+    #[test]
+    fn any_number_of_active_shards_keeps_the_rate() {
+        for active in [1, 2, 64, 128] {
+            let bytes = transferred(active);
+            assert!((RATE * 5 / 4..=2 * RATE).contains(&bytes), "{active} shards: {bytes} bytes");
+        }
+    }
 
     #[test]
     fn a_list_names_the_replicas_of_one_broker() {

@@ -24,7 +24,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use crate::id::{CallId, EffectId, Instant, TopicPartition};
+use crate::id::{CallId, EffectId, Instant, ShardId, TopicPartition};
 use crate::io::cluster::{ClusterSettings, ReplicationSettings};
 use crate::io::context::Context;
 use crate::io::followers::FollowerFacts;
@@ -127,8 +127,8 @@ impl Lanes {
     }
 
     /// Another shard has fetched bytes of throttled replicas.
-    pub(crate) fn on_throttled(&mut self, bytes: u64, cx: &Context<'_>) {
-        self.throttle.on_spent(bytes, cx);
+    pub(crate) fn on_throttled(&mut self, from: ShardId, bytes: u64, cx: &Context<'_>) {
+        self.throttle.on_spent(from, bytes, cx);
     }
 
     pub(crate) fn on_tick(&mut self, partitions: &mut Partitions, cx: &mut Context<'_>) {

@@ -1,7 +1,7 @@
 //! Reads of replicated logs: which replica serves which reader, and the progress that a follower's
 //! fetch reports.
 
-use crate::id::{Instant, LeaderEpoch};
+use crate::id::{Instant, LeaderEpoch, ShardId};
 use crate::io::context::Context;
 use crate::io::request::{FetchPart, Fetched, Reader};
 use crate::log::{Found, Isolation, Oversize, Plan, ReadError, Want};
@@ -53,8 +53,8 @@ impl Replication {
 
 impl Partitions {
     /// Another shard has sent so many bytes of throttled replicas.
-    pub(crate) fn on_throttle_spent(&mut self, bytes: u64, cx: &Context<'_>) {
-        self.replication.throttle.on_spent(bytes, cx);
+    pub(crate) fn on_throttle_spent(&mut self, from: ShardId, bytes: u64, cx: &Context<'_>) {
+        self.replication.throttle.on_spent(from, bytes, cx);
     }
 
     /// Checks the reader and plans its read; `want` becomes the read that it is allowed.

@@ -24,7 +24,7 @@ impl Shard {
             Message::ShardOffline => self.on_shard_offline(from, cx),
             Message::Move(partition, step) => storage.on_move_step((from, partition), step, cx),
             Message::MoveDone(result) => storage.on_move_done(result, cx),
-            Message::LeaderThrottle(bytes) => self.partitions.on_throttle_spent(bytes, cx),
+            Message::LeaderThrottle(bytes) => self.partitions.on_throttle_spent(from, bytes, cx),
             Message::Pressure(pressure) => self.full_shards.on_pressure(from, pressure),
             Message::Disk(intake) => self.on_intake(from, intake, cx),
             Message::Weigh => disk_reports::weigh(from, storage, cx),
@@ -46,7 +46,7 @@ impl Shard {
                 channel.on_alter_isr(from, changes);
             }
             Message::IsrAltered(decided) => self.partitions.on_isr_altered(decided, cx),
-            Message::FollowerThrottle(bytes) => self.lanes.on_throttled(bytes, cx),
+            Message::FollowerThrottle(bytes) => self.lanes.on_throttled(from, bytes, cx),
             Message::Lifecycle(message) => self.on_lifecycle_message(from, message, cx),
             Message::Group(id, call) => self.on_group_call(OwnerCall { from, id }, call, cx),
             Message::Transaction(id, call) => {
