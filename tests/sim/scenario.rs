@@ -278,6 +278,7 @@ impl Geometry {
             copy_slab_bytes: rng.pick(&[4096, 16_384, 1 << 20]),
             move_bytes_per_second: rng.pick(&[0, 0, 300_000, 5_000_000]),
             dirty_bytes: capacity / rng.within(2..=4),
+            directory_dirty_bytes: None,
             tail_bytes: rng.spread(16 << 10..=1 << 20),
             index_bytes: rng.pick(&[0, 100, 1 << 20]),
             manifest: manifest(rng),
@@ -286,7 +287,7 @@ impl Geometry {
             cleaner: CleanerLimits {
                 is_enabled: true,
                 backoff_ms: rng.pick(&[300, 5_000]),
-                map_bytes: rng.pick(&[25 << 6, 64 << 10]),
+                map_bytes: rng.pick(&[25 << 3, 25 << 6, 64 << 10]),
                 piece_bytes: rng.pick(&[500, 64 << 10]),
                 memory_bytes: u64::MAX,
                 bytes_per_second: rng.pick(&[0, 100_000]),

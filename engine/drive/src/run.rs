@@ -41,6 +41,7 @@ use crate::storage::identity::{Identity, random};
 use crate::storage::journal_size;
 use crate::storage::layout::Layouts;
 use crate::storage::membership;
+use crate::storage::reserve::dirty_bytes;
 use crate::storage::spares::SpareLimits;
 use crate::storage::upgrade;
 use crate::threads::{HelperSetup, HelperThreads};
@@ -113,6 +114,7 @@ pub fn run<S: Service>(
     let mut parts = Vec::new();
     for (mut setup, listeners) in shards.into_iter().zip(listeners) {
         context.shard(setup.id).memory.apply(&mut setup.limits);
+        setup.limits.directory_dirty_bytes = Some(dirty_bytes(&context.shards, setup.directory()));
         let mailbox = &context.mailboxes[usize::from(setup.id.0)];
         let helper_setup = helper_setup(&settings, &context, &directories.usable, &setup);
         let helpers = helpers.start(&helper_setup, setup.id, mailbox)?;
@@ -160,7 +162,7 @@ fn helper_setup(
         lock: lock.clone(),
         sweeper: sweeper.clone(),
         spares: match settings.recycles_segments {
-            true => SpareLimits::of(&shard.limits, shard.shards),
+            true => SpareLimits::of(&shard.limits, dirty_bytes(&context.shards, own)),
             false => SpareLimits::NONE,
         },
         cores: context.shard(shard.id).helper_cores.clone(),

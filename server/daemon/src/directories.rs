@@ -36,13 +36,15 @@ fn log_those_in_use(ready: &Ready, settings: &Settings) {
     let directories = &ready.identity.directories;
     for (index, directory) in directories.iter().enumerate() {
         let all = ready.identity.shards.iter();
-        let shards = all.filter(|shard| usize::from(shard.directory.0) == index).count();
+        let own = all.filter(|shard| usize::from(shard.directory.0) == index);
+        let dirty: Vec<u64> = own.map(|shard| shard.memory.dirty_bytes).collect();
+        let shards = dirty.len();
         if settings.data_dirs.len() > 1 {
             let (path, id) = (directory.path.display(), Uuid(directory.id));
             let metadata = directory.id == ready.identity.directory_id;
             tracing::info!(%id, shards, metadata, "data directory {path} is in use");
         }
-        let told = storage::look(&directory.path, shards, &settings.limits);
+        let told = storage::look(&directory.path, &dirty, &settings.limits);
         if let Some(forgetful) = told.forgetful {
             tracing::warn!("{forgetful}");
         }

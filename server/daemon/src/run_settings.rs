@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use corelog_core::id::TopicId;
 use corelog_core::io::cluster::ClusterSettings;
-use corelog_core::io::dynamic::{LEAST_BACKOFF_MS, part_of_keys, part_of_rate};
+use corelog_core::io::dynamic::{LEAST_BACKOFF_MS, rate_limit};
 use corelog_core::io::setup::{CleanerLimits, ShardLimits};
 use corelog_core::limits::{COPY_SLAB_BYTES, DirectLimits, ManifestLimits};
 use corelog_core::log::{Acknowledge, Compaction, LogConfig, ProducerMemory, Retention};
@@ -83,7 +83,7 @@ pub(super) fn for_storage(config: &Config) -> Settings {
 }
 
 fn with(config: &Config, cores: Vec<usize>, listen: Vec<SocketAddr>) -> Settings {
-    let limits = limits(config, cores.len().max(config.data_dirs.len()));
+    let limits = limits(config);
     // Followers have fetch sessions of their own.
     let session_caches = 1 + u64::from(config.cluster.is_some());
     Settings {
@@ -188,7 +188,7 @@ fn address(bind: &Address, any: IpAddr) -> io::Result<SocketAddr> {
     first.copied().ok_or_else(|| io::ErrorKind::NotFound.into())
 }
 
-fn limits(config: &Config, shards: usize) -> ShardLimits {
+fn limits(config: &Config) -> ShardLimits {
     ShardLimits {
         journal_file_bytes: config.journal.file_bytes,
         // At most 64, says the table of settings.
@@ -197,13 +197,14 @@ fn limits(config: &Config, shards: usize) -> ShardLimits {
         direct: DirectLimits { least: config.journal.direct_bytes, ..DirectLimits::default() },
         copy_slab_bytes: COPY_SLAB_BYTES,
         dirty_bytes: config.memory.dirty,
+        directory_dirty_bytes: None,
         tail_bytes: config.memory.tail,
         index_bytes: config.memory.indexes,
         manifest: ManifestLimits::default(),
         metadata: config.metadata_log,
         retention_check_ms: config.topics.retention_check_ms,
-        cleaner: cleaner(config.topics.cleaner, config.memory.total, shards),
-        move_bytes_per_second: part_of_rate(config.move_bytes_per_second, shards),
+        cleaner: cleaner(config.topics.cleaner, config.memory.total),
+        move_bytes_per_second: rate_limit(config.move_bytes_per_second),
         disk_reserve: config.disk_reserve_bytes,
         groups: config.groups.coordinator.clone(),
         transactions: config.transactions.coordinator.clone(),
@@ -222,15 +223,15 @@ fn cluster(config: &Config) -> Option<Arc<ClusterSettings>> {
     Some(Arc::new(ClusterSettings { registration_timeout_ms: u64::MAX, ..cluster }))
 }
 
-/// A shard's part of the bounds of compaction.
-fn cleaner(all: Cleaner, memory_bytes: u64, shards: usize) -> CleanerLimits {
+/// The bounds of compaction.
+fn cleaner(all: Cleaner, memory_bytes: u64) -> CleanerLimits {
     CleanerLimits {
         is_enabled: all.is_enabled,
         backoff_ms: all.backoff_ms.max(LEAST_BACKOFF_MS),
-        map_bytes: part_of_keys(all.key_bytes, shards),
+        map_bytes: all.key_bytes,
         piece_bytes: all.piece_bytes,
         memory_bytes,
-        bytes_per_second: part_of_rate(all.bytes_per_second, shards),
+        bytes_per_second: rate_limit(all.bytes_per_second),
     }
 }
 
@@ -315,7 +316,7 @@ mod tests {
         let percent = (1u64 << 30) / 100;
         assert_eq!(settings.data_dirs, ["/d", "/e"].map(Path::new));
         assert_eq!(settings.lost_dirs, [[9; 16]]);
-        assert_eq!(limits.move_bytes_per_second, 1 << 20);
+        assert_eq!(limits.move_bytes_per_second, 2 << 20);
         assert_eq!(settings.cores, [1]);
         let listen: Vec<String> = settings.listen.iter().map(SocketAddr::to_string).collect();
         assert_eq!(listen, ["127.0.0.1:0", "[::]:9093"]);
@@ -337,7 +338,7 @@ mod tests {
     #[test]
     fn every_live_setting_has_the_effect_that_it_has_at_a_start() {
         let of_engine = |limits: ShardLimits, logs: LogConfig| format!("{limits:?} {logs:?}");
-        let started = |config: &Config| of_engine(limits(config, 2), log_defaults(config));
+        let started = |config: &Config| of_engine(limits(config), log_defaults(config));
         let of_front = |config: &Config| {
             (
                 TopicConfig::restore(config, &BTreeMap::new()).0,
@@ -369,7 +370,7 @@ mod tests {
             let dynamic = DynamicConfigs { own, ..DynamicConfigs::default() };
             let after = before.with_dynamic(&dynamic.cluster, &dynamic.own).expect(name);
             let logs = dynamic.log_defaults(&log_defaults(&before));
-            let live = of_engine(dynamic.limits(&limits(&before, 2), 2), logs);
+            let live = of_engine(dynamic.limits(&limits(&before)), logs);
             assert_eq!(live, started(&after), "{name}");
             let differs = live != started(&before) || of_front(&after) != of_front(&before);
             assert!(
@@ -387,8 +388,8 @@ mod tests {
             let before = config("memory.per.core=512MiB");
             let (after, problems) = before.restore_dynamic(&dynamic.cluster, &dynamic.own);
             assert_eq!(problems.len(), 1, "{name}");
-            let live = dynamic.limits(&limits(&before, 2), 2);
-            assert_eq!(format!("{live:?}"), format!("{:?}", limits(&after, 2)), "{name}");
+            let live = dynamic.limits(&limits(&before));
+            assert_eq!(format!("{live:?}"), format!("{:?}", limits(&after)), "{name}");
         }
     }
 

@@ -28,14 +28,14 @@ pub(super) struct Warnings {
     pub(super) small: Option<Refusal>,
 }
 
-/// Checks the file system of a directory that so many shards write to. Without warnings if it
-/// cannot be examined.
-pub(super) fn look(directory: &Path, shards: usize, limits: &ShardLimits) -> Warnings {
+/// Checks the file system of a directory whose shards have so much dirty memory each. Without
+/// warnings if it cannot be examined.
+pub(super) fn look(directory: &Path, dirty: &[u64], limits: &ShardLimits) -> Warnings {
     let directory = resolved(directory);
     let Ok(found) = statfs(&directory) else { return Warnings { forgetful: None, small: None } };
     Warnings {
         forgetful: forgetful(&directory, found.f_type as u32),
-        small: small(&directory, total(&found), &Taken::by(shards as u64, limits)),
+        small: small(&directory, total(&found), &Taken::by(dirty, limits)),
     }
 }
 
@@ -62,11 +62,11 @@ struct Taken {
 }
 
 impl Taken {
-    fn by(cores: u64, limits: &ShardLimits) -> Taken {
+    fn by(dirty: &[u64], limits: &ShardLimits) -> Taken {
+        let cores = dirty.len() as u64;
         let (files, file_bytes) = (u64::from(limits.journal_files), limits.journal_file_bytes);
         let journals = cores.saturating_mul(files).saturating_mul(file_bytes);
-        let dirty = cores.saturating_mul(limits.dirty_bytes);
-        let kept_back = limits.disk_reserve.saturating_add(dirty);
+        let kept_back = limits.disk_reserve.saturating_add(dirty.iter().sum());
         Taken { journals, cores, files, file_bytes, kept_back }
     }
 }

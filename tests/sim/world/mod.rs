@@ -34,6 +34,7 @@ use crate::sim::scenario::{BatchSizes, Geometry, Plan, Scenario};
 use crate::sim::trace::Detail;
 use crate::sim::workload::{Answer, Setting, Workload};
 
+pub use self::node::loans::LoanPath;
 pub use self::run::{Broken, Summary, run};
 
 /// The directory that has the metadata.

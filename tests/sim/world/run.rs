@@ -1,7 +1,7 @@
 //! The lives of a broker: each starts, is looked at, works, and ends in one of many ways. The last
 //! one is without faults and must bring everything to an end.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use corelog_core::boot::Recovered;
 use corelog_core::id::{ShardId, Ticket};
@@ -12,7 +12,7 @@ use corelog_core::shard::registration::Standing;
 
 use super::node::{End, NodeDue};
 use super::replies::DIRECT;
-use super::{Due, FIRST, Halt, SPACE_EVERY, Step, World, broken, check};
+use super::{Due, FIRST, Halt, LoanPath, SPACE_EVERY, Step, World, broken, check};
 use crate::sim::model::Excuses;
 use crate::sim::scenario::{Faults, Geometry, Scenario};
 use crate::sim::trace::Detail;
@@ -31,6 +31,8 @@ pub struct Summary {
     pub starts: u32,
     /// Moves of partitions that have ended well.
     pub moves: u64,
+    /// The paths of the key buffer's loans that were reached.
+    pub loan_paths: BTreeSet<LoanPath>,
 }
 
 /// A broken promise.
@@ -56,6 +58,7 @@ pub fn run(seed: u64, scenario: Scenario, detail: Detail) -> Result<Summary, Bro
             events: world.events,
             starts: world.model.start,
             moves: world.moves,
+            loan_paths: world.node.loan_paths,
         }),
         Err(why) => Err(Broken {
             why,
@@ -139,6 +142,7 @@ impl World {
         if self.stop()? != End::Clean {
             return broken("it does not stop");
         }
+        self.await_loans()?;
         self.check_holdings()?;
         self.check_places()?;
         self.end(End::Clean);
@@ -149,6 +153,18 @@ impl World {
         self.verify_transactions()?;
         self.check_places()?;
         self.node.directories.indexes().try_for_each(|on| self.check_leftovers(on))
+    }
+
+    /// After a stop, every loan of the key buffer is returned.
+    fn await_loans(&mut self) -> Step<()> {
+        let until = self.env.now + PATIENCE;
+        while !self.node.has_no_loans() {
+            self.advance()?;
+            if self.env.now > until {
+                return broken("a loan of the key buffer is never returned");
+            }
+        }
+        Ok(())
     }
 
     /// Starts the broker; whether it runs.

@@ -13,6 +13,9 @@ use crate::map::Map;
 /// Bytes that a key takes: its hash, its offset, and a byte of the table.
 const ENTRY_BYTES: u64 = 25;
 
+/// More keys than any memory holds, and too few to overflow a size.
+const MAX_KEYS: u64 = 1 << 48;
+
 /// The latest offsets of keys.
 #[derive(Clone)]
 pub struct OffsetMap {
@@ -27,11 +30,22 @@ impl OffsetMap {
     /// when it grows.
     #[must_use]
     pub fn new(secret: [u8; 16], bytes: u64) -> OffsetMap {
-        let slots = usize::try_from(bytes / ENTRY_BYTES).unwrap_or(usize::MAX).max(8);
-        // A table has a power of two of slots, and is full at seven eighths.
-        let slots = 1 << slots.ilog2();
+        let slots = usize::try_from(Self::bytes_within(bytes) / ENTRY_BYTES).unwrap_or(usize::MAX);
         let (hasher, offsets) = (SipHasher24::new_with_key(&secret), Map::default());
         OffsetMap { hasher, offsets, most: slots / 8 * 7, end: Offset::ZERO }
+    }
+
+    /// The size of the largest table within so many bytes, or of the smallest table. A table has a
+    /// power of two of slots, and is full at seven eighths.
+    #[must_use]
+    pub fn bytes_within(bytes: u64) -> u64 {
+        ENTRY_BYTES << (bytes / ENTRY_BYTES).max(8).ilog2()
+    }
+
+    /// The size of the smallest table for so many keys.
+    #[must_use]
+    pub fn bytes_for(keys: u64) -> u64 {
+        ENTRY_BYTES * (keys.min(MAX_KEYS) * 8).div_ceil(7).max(8).next_power_of_two()
     }
 
     /// All records before this offset that were to be taken in have been.
@@ -116,6 +130,17 @@ mod tests {
             "{}",
             map.offsets.allocation_size()
         );
+    }
+
+    #[test]
+    fn a_table_sized_for_its_keys_holds_them() {
+        for keys in [0, 7, 8, 56, 57, 896, 897] {
+            let bytes = OffsetMap::bytes_for(keys);
+            let mut map = OffsetMap::new([1; 16], 1 << 20);
+            assert!((0..keys).all(|key| map.note(&key.to_be_bytes(), Offset::ZERO)));
+            assert!(map.offsets.allocation_size() as u64 <= bytes + 64, "{keys}");
+            assert!(OffsetMap::new([1; 16], bytes).most as u64 >= keys, "{keys}");
+        }
     }
 
     #[test]

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use crate::id::{BrokerEpoch, CallId, EffectId, Now, ShardId, Ticket};
 use crate::io::effect::{Effects, FileAction, FileEffect, Notice};
+use crate::io::loan::ToLender;
 use crate::io::message::{METADATA_SHARD, Message};
 use crate::io::peer::{Channel, PeerRequest, SendToPeer};
 use crate::io::request::Reply;
@@ -67,6 +68,10 @@ impl Context<'_> {
     /// [`Answer::Metadata`]: crate::io::message::Answer::Metadata
     pub(crate) fn send_command(&mut self, call: CallId, command: Command) {
         self.send(METADATA_SHARD, Message::Command(call, command));
+    }
+
+    pub(crate) fn send_to_lender(&mut self, message: ToLender) {
+        self.send(METADATA_SHARD, Message::ToLender(message));
     }
 
     /// Sends a request to a broker or controller. Returns the id of its [`Event::Peer`].

@@ -61,19 +61,19 @@ impl DynamicConfigs {
         defaults
     }
 
-    /// The limits of one of so many shards: these configs over the static ones.
+    /// The limits of a shard: these configs over the static ones.
     #[must_use]
-    pub fn limits(&self, at_start: &ShardLimits, shards: usize) -> ShardLimits {
+    pub fn limits(&self, at_start: &ShardLimits) -> ShardLimits {
         let mut limits = at_start.clone();
         let rate = |name| {
             let bytes: f64 = self.get(name)?;
-            Some(part_of_rate((bytes < i64::MAX as f64).then_some(bytes as u64), shards))
+            Some(rate_limit((bytes < i64::MAX as f64).then_some(bytes as u64)))
         };
         if let Some(ms) = self.get("log.cleaner.backoff.ms") {
             limits.cleaner.backoff_ms = LEAST_BACKOFF_MS.max(ms);
         }
         if let Some(bytes) = self.buffer("log.cleaner.dedupe.buffer.size", at_start) {
-            limits.cleaner.map_bytes = part_of_keys(bytes, shards);
+            limits.cleaner.map_bytes = bytes;
         }
         if let Some(bytes) = self.buffer("log.cleaner.io.buffer.size", at_start) {
             limits.cleaner.piece_bytes =
@@ -111,14 +111,8 @@ pub fn largest_buffer(name: &str, memory: u64) -> Option<u64> {
     }
 }
 
-/// A shard's part of so many bytes for the keys of logs that are compacted: a mebibyte at least.
+/// A rate as [`ShardLimits`] has it, where 0 is no limit.
 #[must_use]
-pub fn part_of_keys(all: u64, shards: usize) -> u64 {
-    (all / shards as u64).max(1 << 20)
-}
-
-/// A shard's part of so many bytes a second; 0 is no bound.
-#[must_use]
-pub fn part_of_rate(all: Option<u64>, shards: usize) -> u64 {
-    all.map_or(0, |bytes| (bytes / shards as u64).max(1))
+pub fn rate_limit(bytes_per_second: Option<u64>) -> u64 {
+    bytes_per_second.map_or(0, |bytes| bytes.max(1))
 }

@@ -12,6 +12,7 @@ use crate::group::request::GroupError;
 use crate::id::{BrokerEpoch, CallId, Offset, ShardId, TopicId, TopicPartition};
 use crate::io::disk::Intake;
 use crate::io::lifecycle::LifecycleMessage;
+use crate::io::loan::{FromLender, ToLender};
 use crate::io::moving::MoveStep;
 use crate::io::peer::{CommittedIsr, Envelope, IsrChange, PeerError, PeerFailure};
 use crate::io::request::{
@@ -53,6 +54,10 @@ pub enum Message {
     Move(TopicPartition, MoveStep),
     /// Its answer: the step is done, or why it is not.
     MoveDone(Result<(), String>),
+    /// About the key buffer and the rates of compaction and moves (to shard 0).
+    ToLender(ToLender),
+    /// The same from shard 0.
+    FromLender(FromLender),
     /// Whether the shard that says so would rather not be sent more bytes.
     Pressure(Pressure),
     /// Whether the shard that says so has room on the disk (to the first of its directory).

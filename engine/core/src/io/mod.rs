@@ -11,6 +11,7 @@ mod failure;
 pub mod followers;
 pub mod job;
 pub mod lifecycle;
+pub mod loan;
 pub mod message;
 pub mod moving;
 pub mod notice;

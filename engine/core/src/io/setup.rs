@@ -25,13 +25,13 @@ pub struct CleanerLimits {
     pub is_enabled: bool,
     /// Milliseconds between two looks for something to clean (`log.cleaner.backoff.ms`).
     pub backoff_ms: u64,
-    /// Bytes of memory for the keys of one cleaning (`log.cleaner.dedupe.buffer.size`).
+    /// Bytes of the key buffer, which all shards share (`log.cleaner.dedupe.buffer.size`).
     pub map_bytes: u64,
     /// Bytes that are read in one go, unless a batch is larger (`log.cleaner.io.buffer.size`).
     pub piece_bytes: u32,
     /// Bytes that bound dynamic configs of the last two (`memory.per.core`).
     pub memory_bytes: u64,
-    /// Bytes a second that are read and written at most; 0 is no bound
+    /// Bytes a second that all shards together read and write at most; 0 is no bound
     /// (`log.cleaner.io.max.bytes.per.second`).
     pub bytes_per_second: u64,
 }
@@ -76,6 +76,8 @@ pub struct ShardLimits {
     pub copy_slab_bytes: usize,
     /// Bytes that may be in memory and journal only.
     pub dirty_bytes: u64,
+    /// The sum of `dirty_bytes` over the directory's shards; `None` if all have the same.
+    pub directory_dirty_bytes: Option<u64>,
     /// Bytes of slabs, for what is unflushed and what consumers at the tail read.
     pub tail_bytes: u64,
     /// Bytes of indexes that have been read from their files.
@@ -88,7 +90,7 @@ pub struct ShardLimits {
     pub retention_check_ms: u64,
     /// How logs are compacted.
     pub cleaner: CleanerLimits,
-    /// Bytes a second that are copied to other directories at most; 0 is no bound
+    /// Bytes a second that all shards together copy to other directories at most; 0 is no bound
     /// (`replica.alter.log.dirs.io.max.bytes.per.second`).
     pub move_bytes_per_second: u64,
     /// Bytes of the disk that produce leaves free.
@@ -155,6 +157,14 @@ impl ShardLimits {
         (!self.direct.take_all_beyond(journaled)).then_some(journaled)
     }
 
+    /// Bytes of the disk that producers leave free in a directory of so many shards: the reserve,
+    /// and room for all records that are not in a segment yet.
+    #[must_use]
+    pub fn reserved_disk_bytes(&self, shards: u16) -> u64 {
+        let uniform = self.dirty_bytes.saturating_mul(shards.into());
+        self.disk_reserve.saturating_add(self.directory_dirty_bytes.unwrap_or(uniform))
+    }
+
     /// Little memory and small journal files. For tests and benchmarks, which change of it what
     /// they want otherwise.
     #[must_use]
@@ -166,6 +176,7 @@ impl ShardLimits {
             direct: DirectLimits::NOTHING,
             copy_slab_bytes: COPY_SLAB_BYTES,
             dirty_bytes: 1 << 20,
+            directory_dirty_bytes: None,
             tail_bytes: 1 << 20,
             index_bytes: 1 << 20,
             manifest: ManifestLimits::default(),

@@ -76,7 +76,7 @@ impl Applying {
     /// The shard's limits by the changes that have been taken in.
     pub(super) fn limits(&self) -> ShardLimits {
         let dynamic = DynamicConfigs::of(self.before.image(), self.broker);
-        dynamic.limits(&self.limits, self.before.shards().len())
+        dynamic.limits(&self.limits)
     }
 
     /// The metadata that have been taken in whole.

@@ -2,6 +2,7 @@
 //! left. For tests and metrics.
 
 use crate::id::TopicPartition;
+use crate::io::loan::BufferUsage;
 use crate::log::Log;
 use crate::shard::Shard;
 
@@ -67,6 +68,18 @@ impl Shard {
     #[must_use]
     pub fn is_moving(&self) -> bool {
         self.partitions.storage().is_moving()
+    }
+
+    /// Bytes of the cleaner's key buffer that this shard has borrowed.
+    #[must_use]
+    pub fn borrowed_key_bytes(&self) -> u64 {
+        self.partitions.storage().borrowed_key_bytes()
+    }
+
+    /// On shard 0, the state of that buffer.
+    #[must_use]
+    pub fn key_buffer(&self) -> Option<BufferUsage> {
+        self.partitions.storage().key_buffer()
     }
 
     /// Bytes of slabs.

@@ -142,6 +142,7 @@ impl Message {
                 Answer::Metadata(_) | Answer::Forward(_) => "a command's answer",
                 Answer::Group(_) | Answer::Transaction(_) => "a coordinator's answer",
             }),
+            Message::ToLender(_) | Message::FromLender(_) => Label::of("a loan of the key buffer"),
             Message::LeaderThrottle(_) => Label::of("the leaders' throttle"),
             Message::Wake(_) => Label::of("a fetch that is woken"),
             Message::Cancel(_) => Label::of("a call that nobody waits for"),

@@ -24,6 +24,8 @@ impl Shard {
             Message::ShardOffline => self.on_shard_offline(from, cx),
             Message::Move(partition, step) => storage.on_move_step((from, partition), step, cx),
             Message::MoveDone(result) => storage.on_move_done(result, cx),
+            Message::ToLender(message) => storage.on_message_to_lender(from, message, cx),
+            Message::FromLender(message) => storage.on_message_from_lender(message, cx),
             Message::LeaderThrottle(bytes) => self.partitions.on_throttle_spent(from, bytes, cx),
             Message::Pressure(pressure) => self.full_shards.on_pressure(from, pressure),
             Message::Disk(intake) => self.on_intake(from, intake, cx),

@@ -1,14 +1,16 @@
 //! The cleaner of a shard: which log is compacted next, and when (Kafka's `LogCleanerManager`). One
-//! at a time, the dirtiest first; how that goes is `cleaning`'s.
+//! at a time, the dirtiest first; how that goes is `cleaning`'s. Each compaction borrows the memory
+//! for its keys from the `lender`.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
 use crate::cleaner::{OffsetMap, Uncleanable, Worked};
-use crate::id::{AgingTime, Instant};
+use crate::id::{Instant, Offset};
 use crate::io::context::Context;
 use crate::io::event::{Health, Outcome};
+use crate::io::loan::{Concurrency, Grant, LoanRequest, ToLender};
 use crate::io::setup::{CleanerLimits, ShardSetup};
 use crate::log::Dirt;
 use crate::storage::LogSlot;
@@ -16,6 +18,7 @@ use crate::storage::cleaning::Cleaning;
 use crate::storage::cleaning_step::{CleanerView, Progress, Step, Stopped};
 use crate::storage::merge::Lacks;
 use crate::storage::pauses::{Beside, Pauses};
+use crate::storage::rate_share::RateShare;
 
 /// Logs that are looked at in one step.
 const LOGS: usize = if cfg!(test) { 2 } else { 1_000 };
@@ -37,8 +40,22 @@ pub(super) struct Cleaner {
     dirtiest: Option<(Dirt, LogSlot)>,
     has_compacted: bool,
     cleaning: Option<Cleaning>,
+    loan: Loan,
     pauses: Pauses,
+    /// The end of the last pause in favor of producers.
+    yields_until: Instant,
+    rate: RateShare,
     runs: BTreeMap<LogSlot, Runs>,
+}
+
+/// The shard's part of the key buffer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Loan {
+    None,
+    /// Requested for this log.
+    Requested(LogSlot),
+    /// So many bytes, held until the job that frees the keys has ended.
+    Held(u64),
 }
 
 /// How cleaning a log has gone since the start.
@@ -52,6 +69,10 @@ pub(super) struct Runs {
     failures: u32,
     /// Not before this is it tried again.
     again: Instant,
+    /// An estimate of the keys of its next compaction; 0 if there is none.
+    expected_keys: u64,
+    /// Whether its next compaction must be the first in the directory.
+    needs_idle_directory: bool,
 }
 
 impl Cleaner {
@@ -64,7 +85,10 @@ impl Cleaner {
             dirtiest: None,
             has_compacted: false,
             cleaning: None,
+            loan: Loan::None,
             pauses: Pauses::default(),
+            yields_until: Instant::default(),
+            rate: RateShare::new(setup.limits.cleaner.bytes_per_second),
             runs: BTreeMap::new(),
         }
     }
@@ -75,7 +99,7 @@ impl Cleaner {
 
     /// There is a log that is to be compacted now and then.
     pub(super) fn wake(&mut self) {
-        if self.limits.is_enabled && self.cleaning.is_none() {
+        if self.limits.is_enabled && self.loan == Loan::None {
             self.due.get_or_insert_default();
         }
     }
@@ -84,9 +108,30 @@ impl Cleaner {
     fn pause(&mut self, began: Instant, now: Instant, bytes: u64, is_busy: bool) {
         let took_us = now.0.saturating_sub(began.0);
         let for_others = if is_busy { self.pauses.after(took_us) } else { 0 };
-        let for_rate = bytes.saturating_mul(1_000_000).checked_div(self.limits.bytes_per_second);
-        let for_rate = for_rate.unwrap_or(0).saturating_sub(took_us);
-        self.due = Some(Instant(now.0.saturating_add(for_others.max(for_rate))));
+        self.yields_until = Instant(now.0.saturating_add(for_others));
+        self.rate.charge(began, bytes);
+        self.due = Some(self.yields_until.max(self.rate.ready_at()));
+    }
+
+    /// Whether a compaction waits for the end of a pause.
+    pub(super) fn is_paused(&self) -> bool {
+        self.cleaning.is_some() && self.due.is_some()
+    }
+
+    pub(super) fn borrowed_key_bytes(&self) -> u64 {
+        match self.loan {
+            Loan::Held(bytes) => bytes,
+            Loan::None | Loan::Requested(_) => 0,
+        }
+    }
+
+    /// Other compactions have started or ended.
+    pub(super) fn set_concurrency(&mut self, concurrency: Concurrency, now: Instant) {
+        self.rate.set_shards(concurrency.compactions, now);
+        if let Some(cleaning) = &mut self.cleaning {
+            cleaning.set_earlier_copy_bytes(concurrency.earlier_copy_bytes);
+            self.due = self.due.map(|_| self.yields_until.max(self.rate.ready_at()));
+        }
     }
 
     /// Whether a step is under way.
@@ -103,14 +148,24 @@ impl Cleaner {
     }
 
     /// A log has been cleaned as far as can be, or not.
-    fn ended(&mut self, slot: LogSlot, how: Result<(), Stopped>, now: Instant) {
-        self.due = Some(now);
+    /// `how` has the number of keys.
+    fn ended(&mut self, slot: LogSlot, how: Result<u64, Stopped>, now: Instant) {
+        self.due = None;
         let why = match how {
-            Ok(()) => {
-                self.runs.insert(slot, Runs { cleaned: Some(now), ..Runs::default() });
+            Ok(keys) => {
+                let (cleaned, expected_keys) = (Some(now), keys + keys / 2);
+                self.runs.insert(slot, Runs { cleaned, expected_keys, ..Runs::default() });
                 return;
             }
             Err(Stopped::Changed) => return,
+            Err(Stopped::NeedsLargerLoan) => {
+                self.runs.entry(slot).or_default().expected_keys = u64::MAX;
+                return;
+            }
+            Err(Stopped::NeedsIdleDirectory) => {
+                self.runs.entry(slot).or_default().needs_idle_directory = true;
+                return;
+            }
             Err(Stopped::Failed(why)) => why,
         };
         let runs = self.runs.entry(slot).or_default();
@@ -155,6 +210,7 @@ impl Cleaner {
     pub(super) fn set_limits(&mut self, limits: CleanerLimits, now: Instant) {
         if self.limits != limits {
             self.limits = limits;
+            self.rate.set_rate(limits.bytes_per_second, now);
             self.due = self.due.map(|due| due.min(now));
             self.cleaning.iter_mut().for_each(|one| one.set_piece_bytes(limits.piece_bytes));
         }
@@ -166,11 +222,8 @@ impl Cleaner {
             return;
         }
         self.due = None;
-        if view.is_offline {
+        if view.is_offline || view.is_stopping {
             return self.abandon_cleaning(view, cx);
-        }
-        if view.is_stopping {
-            return;
         }
         match self.cleaning {
             Some(_) => self.clean_on(view, cx),
@@ -178,7 +231,7 @@ impl Cleaner {
         }
     }
 
-    /// Looks at some more logs; at the end of all, begins with the dirtiest.
+    /// Looks at some more logs; at the end of all, requests a loan for the dirtiest.
     fn look_for_dirt(&mut self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) {
         let (now, time) = (cx.now.instant, view.time.at(cx.now));
         let from = self.after.map_or(Bound::Unbounded, Bound::Excluded);
@@ -200,7 +253,7 @@ impl Cleaner {
             return;
         }
         match self.dirtiest.take() {
-            Some((_, slot)) => self.begin_cleaning(slot, time, view, cx),
+            Some((dirt, slot)) => self.request_loan(slot, dirt, view, cx),
             None if std::mem::take(&mut self.has_compacted) => {
                 self.due = Some(now.plus_ms(self.limits.backoff_ms));
             }
@@ -208,20 +261,54 @@ impl Cleaner {
         }
     }
 
-    /// Begins to compact a log.
-    fn begin_cleaning(
+    fn request_loan(
         &mut self,
         slot: LogSlot,
-        now: AgingTime,
+        dirt: Dirt,
+        view: &CleanerView<'_>,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(log) = view.logs.get(&slot).map(|stored| &stored.log) else { return self.wake() };
+        let sources = log.sources(Offset::ZERO, dirt.until);
+        let sizes = || sources.iter().map(|source| source.end.bytes);
+        // Segments are merged up to `segment.bytes`; a larger one is copied alone.
+        let merged = sizes().sum::<u64>().min(log.config().segment_bytes);
+        let Runs { expected_keys, needs_idle_directory, .. } = self.runs(slot);
+        self.loan = Loan::Requested(slot);
+        cx.send_to_lender(ToLender::Borrow(LoanRequest {
+            expected_keys,
+            max_keys: dirt.until.0.abs_diff(dirt.from.0),
+            copy_bytes: sizes().fold(merged, u64::max),
+            needs_idle_directory,
+        }));
+    }
+
+    /// Starts the compaction, unless its log has been deleted or truncated since the request.
+    pub(super) fn on_grant(
+        &mut self,
+        grant: Grant,
+        concurrency: Concurrency,
         view: &mut CleanerView<'_>,
         cx: &mut Context<'_>,
     ) {
-        let Some(stored) = view.logs.get(&slot) else { return self.wake() };
-        // The log may have been truncated since the step that chose it.
-        let Some(dirt) = stored.log.dirt(now) else { return self.wake() };
-        let buffers = (OffsetMap::new(self.secret, self.limits.map_bytes), self.limits.piece_bytes);
-        self.cleaning = Some(Cleaning::new((slot, &stored.log), dirt, buffers, now, cx));
+        let Loan::Requested(slot) = self.loan else { panic!("{grant:?} with {:?}", self.loan) };
+        self.loan = Loan::Held(grant.key_bytes);
+        let time = view.time.at(cx.now);
+        let log = view.logs.get(&slot).map(|stored| &stored.log);
+        let Some((log, dirt)) = log.and_then(|log| Some((log, log.dirt(time)?))) else {
+            return self.return_loan(cx);
+        };
+        let map = OffsetMap::new(self.secret, grant.key_bytes);
+        let buffers = (map, !grant.is_largest, self.limits.piece_bytes);
+        self.cleaning = Some(Cleaning::new((slot, log), dirt, buffers, time, cx));
+        self.set_concurrency(concurrency, cx.now.instant);
         self.clean_on(view, cx);
+    }
+
+    fn return_loan(&mut self, cx: &mut Context<'_>) {
+        self.loan = Loan::None;
+        cx.send_to_lender(ToLender::Return);
+        self.due = Some(cx.now.instant);
     }
 
     /// A cleaning outlives its effects and jobs.
@@ -231,7 +318,12 @@ impl Cleaner {
 
     /// Ends the process if a cleaning is stuck, or has a step due while another is in flight.
     pub(super) fn check(&self, is_stopping: bool) {
-        self.cleaning.iter().for_each(|one| one.check_progress(self.due.is_some(), is_stopping));
+        if let Some(cleaning) = &self.cleaning {
+            cleaning.check_progress(self.due.is_some(), is_stopping);
+            let needed = OffsetMap::bytes_for(cleaning.keys().unwrap_or(0));
+            let loan = self.loan;
+            assert!(needed <= self.borrowed_key_bytes(), "keys take {needed} bytes of {loan:?}");
+        }
     }
 
     /// The next step, after a pause or at once.
@@ -240,9 +332,16 @@ impl Cleaner {
         self.settle_step(step, view, cx);
     }
 
-    /// The shard is offline: nothing is cleaned any more.
-    fn abandon_cleaning(&mut self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) {
+    /// Ends the compaction, if there is one, as soon as none of its effects is in flight.
+    pub(super) fn abandon_cleaning(&mut self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) {
         self.settle_step(Err(Stopped::Changed), view, cx);
+    }
+
+    /// The same if its log has changed or left, or the shard is offline or stops.
+    pub(super) fn abandon_if_obsolete(&mut self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) {
+        if self.cleaning().goes_on(view).is_err() {
+            self.abandon_cleaning(view, cx);
+        }
     }
 
     /// An effect that the cleaning waited for has ended.
@@ -263,6 +362,9 @@ impl Cleaner {
         view: &mut CleanerView<'_>,
         cx: &mut Context<'_>,
     ) {
+        if matches!(worked, Ok(Worked::Freed)) {
+            return self.return_loan(cx);
+        }
         let step = self.cleaning().on_worked(worked, view, cx);
         self.settle_step(step, view, cx);
     }
@@ -273,8 +375,9 @@ impl Cleaner {
             self.pause(began, cx.now.instant, bytes, is_busy);
         }
         let Some(cleaning) = &mut self.cleaning else { return };
+        let keys = cleaning.keys();
         let how = match step {
-            Ok(Progress::Done) => Some(Ok(())),
+            Ok(Progress::Done) => Some(Ok(keys.unwrap_or(0))),
             step => cleaning.settle(step.err(), view, cx).map(Err),
         };
         if let Some(how) = how
@@ -282,6 +385,11 @@ impl Cleaner {
         {
             self.ended(cleaning.slot(), how, cx.now.instant);
             cleaning.free(view, cx);
+        } else if let Some(needed) = keys.map(OffsetMap::bytes_for)
+            && needed < self.borrowed_key_bytes()
+        {
+            self.loan = Loan::Held(needed);
+            cx.send_to_lender(ToLender::Shrink(needed));
         }
     }
 }
@@ -295,7 +403,7 @@ mod tests {
         // Bytes a second, and when the step after one of 10 ms and a megabyte is due.
         for (rate, due_ms) in [(1_000_000, 1_000), (50_000_000, 20), (1 << 40, 10)] {
             let mut cleaner = Cleaner::new(&ShardSetup::small([]));
-            cleaner.limits.bytes_per_second = rate;
+            cleaner.rate = RateShare::new(rate);
             cleaner.pause(Instant(0), Instant(0).plus_ms(10), 1_000_000, false);
             assert_eq!(cleaner.next_deadline(), Some(Instant(0).plus_ms(due_ms)), "{rate}");
         }

@@ -24,7 +24,7 @@ use crate::io::event::{Failure, Health, Outcome};
 use crate::io::job::{Job, RunJob};
 use crate::log::{CleanedSegment, Dirt, Log, Source, whole_index};
 use crate::position::Layout;
-use crate::storage::cleaning_step::{CleanerView, Progress, Step, Stopped};
+use crate::storage::cleaning_step::{CleanerView, Progress, Stage, Step, Stopped, check_disk};
 use crate::storage::merge::{Lacks, Merge};
 use crate::storage::reading::Reading;
 use crate::storage::{LogSlot, Operation};
@@ -44,6 +44,10 @@ pub(super) struct Cleaning {
     until: Offset,
     rules: Rules,
     map: Arc<OffsetMap>,
+    /// Whether a full map ends the compaction, so that it restarts with a larger one.
+    may_grow: bool,
+    /// Disk space for the compactions in this directory that started earlier.
+    earlier_copy_bytes: u64,
     reading: Reading,
     piece_bytes: u32,
     stage: Stage,
@@ -60,36 +64,12 @@ pub(super) struct Cleaning {
     moved: u64,
 }
 
-#[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "a shard has one at a time")]
-enum Stage {
-    /// The last records of producers behind this one are still to be looked up.
-    Producers(Option<ProducerId>),
-    /// So are aborted transactions with markers from there on.
-    Aborted(Offset),
-    Gathering,
-    Writing(Merge),
-    /// The last file has taken its place, or was not needed.
-    Replaced,
-}
-
-impl Stage {
-    /// The file that is being written.
-    #[track_caller]
-    fn merge(&mut self, partition: TopicPartition) -> &mut Merge {
-        match self {
-            Stage::Writing(merge) => merge,
-            other => invariant::fail(partition, || format!("a cleaning writes in stage {other:?}")),
-        }
-    }
-}
-
 impl Cleaning {
     /// Begins to compact a log.
     pub(super) fn new(
         (slot, log): (LogSlot, &Log),
         dirt: Dirt,
-        (map, piece_bytes): (OffsetMap, u32),
+        (map, may_grow, piece_bytes): (OffsetMap, bool, u32),
         time: AgingTime,
         cx: &Context<'_>,
     ) -> Cleaning {
@@ -105,6 +85,8 @@ impl Cleaning {
             until: dirt.until,
             rules: Rules { now, horizon, producers: Arc::default(), aborted: Arc::default() },
             map: Arc::new(map),
+            may_grow,
+            earlier_copy_bytes: 0,
             reading: Reading::of(log.sources(dirt.from, dirt.until)),
             piece_bytes,
             stage: Stage::Producers(None),
@@ -123,6 +105,15 @@ impl Cleaning {
 
     pub(super) fn set_piece_bytes(&mut self, bytes: u32) {
         self.piece_bytes = bytes;
+    }
+
+    pub(super) fn set_earlier_copy_bytes(&mut self, bytes: u64) {
+        self.earlier_copy_bytes = bytes;
+    }
+
+    /// The number of its keys, once all are gathered.
+    pub(super) fn keys(&self) -> Option<u64> {
+        matches!(self.stage, Stage::Writing(_) | Stage::Replaced).then(|| self.map.len() as u64)
     }
 
     /// What the file that is being made has yet to get.
@@ -181,7 +172,7 @@ impl Cleaning {
     ) -> Step {
         self.under_way -= 1;
         match worked? {
-            Worked::Freed => Ok(Progress::Waiting),
+            Worked::Freed => unreachable!("keys are freed after the end of a compaction"),
             Worked::Gathered(gathered) => self.take_keys(gathered, view),
             Worked::Filtered(filtered) => self.take_filtered(filtered, view, cx),
         }
@@ -218,12 +209,12 @@ impl Cleaning {
 
     /// Frees what may be large, as a job.
     pub(super) fn free(self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) {
-        let id = Operation::Nothing.begin(view.pending, cx);
+        let id = Operation::Cleaning.begin(view.pending, cx);
         cx.fx.jobs.push(RunJob { id, job: Job::Clean(Box::new(Work::Free(self.map, self.rules))) });
     }
 
     /// `Ok` if its log is still what it was and the shard goes on.
-    fn goes_on(&self, view: &CleanerView<'_>) -> Result<(), Stopped> {
+    pub(super) fn goes_on(&self, view: &CleanerView<'_>) -> Result<(), Stopped> {
         let is_over = view.is_offline || view.is_stopping;
         let stored = view.logs.get(&self.slot).ok_or(Stopped::Changed)?;
         let is_same = stored.log.layout() == self.layout && stored.is_open();
@@ -260,8 +251,9 @@ impl Cleaning {
         let stored = view.logs.get(&self.slot).ok_or(Stopped::Changed)?;
         let merge = self.stage.merge(self.partition);
         let next = self.rest.front().copied();
-        let has_room = |next: &Source| view.disk.has_room_for(merge.file.len() + next.end.bytes);
-        let next = next.filter(has_room);
+        let taken = self.earlier_copy_bytes.saturating_add(merge.file.len());
+        let next =
+            next.filter(|next| view.disk.has_room_in_total(taken.saturating_add(next.end.bytes)));
         if let Some(next) = next.filter(|next| merge.add(*next, stored.log.config().segment_bytes))
         {
             self.rest.pop_front();
@@ -332,6 +324,9 @@ impl Cleaning {
             if !(self.from..=self.until).contains(&self.map.end()) {
                 return Err(Uncleanable::Damaged(taken.bytes).into());
             }
+            if self.may_grow && self.until.0.abs_diff(self.from.0) > self.map.len() as u64 {
+                return Err(Stopped::NeedsLargerLoan);
+            }
             self.until = self.map.end();
             self.reading = Reading::default();
         } else {
@@ -353,9 +348,7 @@ impl Cleaning {
             view.starts.insert(self.slot);
             return Ok(Progress::Done);
         };
-        if !view.disk.has_room_for(first.end.bytes) {
-            return Err(Stopped::Failed("the disk has no room for another copy".to_owned()));
-        }
+        check_disk(view.disk, first.end.bytes, self.earlier_copy_bytes)?;
         let segment = log.next_cleaned(first.segment);
         let left = std::mem::take(&mut self.left).carried_on();
         let file = CleanedFile::new(log.config().index_spacing, left);

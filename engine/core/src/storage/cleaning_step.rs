@@ -1,12 +1,14 @@
-//! The input and the result of one step of the cleaner.
+//! The input, the stage and the result of one step of the cleaner.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cleaner::Uncleanable;
-use crate::id::Instant;
+use crate::id::{Instant, Offset, ProducerId, TopicPartition};
+use crate::invariant;
 use crate::storage::disk::DiskRoom;
 use crate::storage::index::Indexes;
 use crate::storage::memory::Memory;
+use crate::storage::merge::Merge;
 use crate::storage::steady_time::SteadyTime;
 use crate::storage::{LogSlot, Pending, Stored};
 
@@ -26,11 +28,40 @@ pub(super) struct CleanerView<'a> {
     pub(super) departing: Option<LogSlot>,
 }
 
+/// The phase of a compaction.
+#[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "a shard has one at a time")]
+pub(super) enum Stage {
+    /// The last records of producers behind this one are still to be looked up.
+    Producers(Option<ProducerId>),
+    /// So are aborted transactions with markers from there on.
+    Aborted(Offset),
+    Gathering,
+    Writing(Merge),
+    /// The last file has taken its place, or was not needed.
+    Replaced,
+}
+
+impl Stage {
+    /// The file that is being written.
+    #[track_caller]
+    pub(super) fn merge(&mut self, partition: TopicPartition) -> &mut Merge {
+        match self {
+            Stage::Writing(merge) => merge,
+            other => invariant::fail(partition, || format!("a cleaning writes in stage {other:?}")),
+        }
+    }
+}
+
 /// What ends a cleaning before its time.
 #[derive(Debug)]
 pub(super) enum Stopped {
     /// The log is gone, or no longer what it was: nothing is wrong.
     Changed,
+    /// The log has more keys than the loan holds, and the buffer has room for a larger one.
+    NeedsLargerLoan,
+    /// The disk has room for its next file, but not beside the files of earlier compactions.
+    NeedsIdleDirectory,
     /// This.
     Failed(String),
 }
@@ -54,3 +85,14 @@ pub(super) enum Progress {
 
 /// Whether a cleaning goes on.
 pub(super) type Step = Result<Progress, Stopped>;
+
+/// `Ok` if the disk has room for a file of `bytes` beside the files of earlier compactions.
+pub(super) fn check_disk(disk: &DiskRoom, bytes: u64, earlier_bytes: u64) -> Result<(), Stopped> {
+    if disk.has_room_in_total(bytes.saturating_add(earlier_bytes)) {
+        Ok(())
+    } else if disk.has_room_in_total(bytes) {
+        Err(Stopped::NeedsIdleDirectory)
+    } else {
+        Err(Stopped::Failed("the disk has no room for another copy".to_owned()))
+    }
+}

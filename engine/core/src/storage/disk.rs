@@ -39,8 +39,7 @@ pub(crate) struct DiskRoom {
 
 impl DiskRoom {
     pub(crate) fn new(limits: &ShardLimits, shards: u16) -> DiskRoom {
-        let of_shards = limits.dirty_bytes.saturating_mul(u64::from(shards));
-        let kept_back = limits.disk_reserve.saturating_add(of_shards);
+        let kept_back = limits.reserved_disk_bytes(shards);
         DiskRoom {
             shards: shards.into(),
             free: u64::MAX,
@@ -64,9 +63,13 @@ impl DiskRoom {
     /// Whether each shard may write so much that frees more later. It does not shut producers out;
     /// once they are, the operator's reserve may be used for it.
     pub(super) fn has_room_for(&self, bytes: u64) -> bool {
+        self.has_room_in_total(bytes.saturating_mul(self.shards))
+    }
+
+    /// The same for bytes that the directory's shards write together.
+    pub(super) fn has_room_in_total(&self, bytes: u64) -> bool {
         let left = if self.is_open() { self.kept_back } else { self.kept_back - self.reserve };
-        let wanted = bytes.saturating_mul(self.shards);
-        self.free.saturating_sub(left) >= wanted && !self.is_full()
+        self.free.saturating_sub(left) >= bytes && !self.is_full()
     }
 
     /// Whether it is to be found out if writes are taken again.
@@ -181,5 +184,23 @@ impl Storage {
     /// Bytes of the disk that are free, as far as is known.
     pub(crate) fn disk_free(&self) -> u64 {
         self.disk.free
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_dirty_memory_of_every_shard_of_the_directory_is_reserved() {
+        for (directory_dirty_bytes, reserved) in [(None, 1_285), (Some(2_000), 2_005)] {
+            let small = ShardLimits { dirty_bytes: 10, disk_reserve: 5, ..ShardLimits::small() };
+            let mut disk = DiskRoom::new(&ShardLimits { directory_dirty_bytes, ..small }, 128);
+            for (free, is_open) in [(reserved, true), (reserved - 1, false)] {
+                disk.measured(free, 0);
+                disk.judge(0, false);
+                assert_eq!(disk.is_open(), is_open, "{free} of {reserved} bytes");
+            }
+        }
     }
 }

@@ -184,6 +184,7 @@ impl Storage {
         self.flush(cx);
         self.with_departures(|departures, view| departures.move_on(view, cx));
         self.with_arrivals(|arrivals, view| arrivals.attend_arrivals(view, cx));
+        self.attend_loans(cx);
         self.check();
     }
 
@@ -205,6 +206,7 @@ impl Storage {
             self.deleted_files.next_deadline(),
             self.expiry.next_deadline(),
             self.cleaner.next_deadline(),
+            self.lender.as_ref().and_then(|lender| lender.next_deadline()),
             self.departures.next_deadline(),
         ];
         times.into_iter().flatten().min()

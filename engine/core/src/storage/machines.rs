@@ -71,6 +71,7 @@ impl Storage {
     /// See [`Cleaner::set_limits`].
     pub(crate) fn set_cleaner_limits(&mut self, limits: CleanerLimits, now: Instant) {
         self.cleaner.set_limits(limits, now);
+        self.lender.iter_mut().for_each(|lender| lender.resize(limits.map_bytes));
     }
 
     /// An effect that the cleaning waited for has ended.

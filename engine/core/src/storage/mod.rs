@@ -11,6 +11,7 @@
 //! - `retention`: records that are too old or too many; `steady_time`: how old they are
 //! - `retention_report`: the log lines for deleted records
 //! - `cleaner`: which log is compacted; `cleaning`: one that is; `reading`: its segments
+//! - `lender`, `loans`, `rate_share`: the key buffer and the rates, which all shards share
 //! - `move_out`, `move_in`: logs that go to another directory, and come from one
 //! - `machines`, `cleaning_step`: the parts of the storage that the cleaner and the moves borrow
 //! - `memory`, `disk`: how much room there is
@@ -32,6 +33,8 @@ mod in_flight;
 mod index;
 mod invariants;
 mod late;
+mod lender;
+mod loans;
 mod logs;
 mod machines;
 mod memory;
@@ -40,6 +43,7 @@ mod move_in;
 mod move_out;
 mod offline;
 mod pauses;
+mod rate_share;
 mod reading;
 mod release;
 mod removal;
@@ -56,7 +60,7 @@ use crate::file::SegmentId;
 use crate::id::{DirectoryIndex, EffectId, ShardId, Ticket, TopicPartition};
 use crate::io::context::Context;
 use crate::io::event::{Adopted, Failure, Health, Outcome};
-use crate::io::message::CallPart;
+use crate::io::message::{CallPart, METADATA_SHARD};
 use crate::io::setup::{ShardLimits, ShardSetup};
 use crate::journal::commit::Seq;
 use crate::journal::ring::FileSlot;
@@ -70,6 +74,7 @@ use deletion::DeletedFiles;
 use disk::DiskRoom;
 use flusher::Flusher;
 use index::{Indexes, Rebuild};
+use lender::Lender;
 use memory::Memory;
 use move_in::Arrivals;
 use move_out::Departures;
@@ -234,6 +239,8 @@ pub(crate) struct Storage {
     deleted_files: DeletedFiles,
     expiry: Expiry,
     cleaner: Cleaner,
+    /// On shard 0.
+    lender: Option<Lender>,
     departures: Departures,
     arrivals: Arrivals,
     departed: Departed,
@@ -272,6 +279,8 @@ impl Storage {
                 u64::from(setup.limits.transactions.max_timeout_ms.unsigned_abs()),
             ),
             cleaner: Cleaner::new(setup),
+            lender: (setup.id == METADATA_SHARD)
+                .then(|| Lender::new(setup.limits.cleaner.map_bytes)),
             departures: Departures::new(&setup.limits),
             arrivals: Arrivals::new(setup),
             departed: Departed::default(),

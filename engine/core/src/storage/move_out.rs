@@ -11,6 +11,7 @@ use crate::id::{CallId, DirectoryIndex, Instant, TopicPartition};
 use crate::io::context::Context;
 use crate::io::effect::{Notice, ReadFile, ReadIndex};
 use crate::io::event::{Health, Outcome};
+use crate::io::loan::ToLender;
 use crate::io::message::{Answer, Message};
 use crate::io::moving::MoveStep;
 use crate::io::request::{AppendError, FutureLog, MetadataError};
@@ -19,6 +20,7 @@ use crate::log::{Copies, Difference, Log, ReadError};
 use crate::metadata::Command;
 use crate::storage::cut::Cutting;
 use crate::storage::flusher::Flusher;
+use crate::storage::rate_share::RateShare;
 use crate::storage::{LogSlot, Operation, Pending, StorageNews, Stored};
 
 /// The parts of the storage that departures borrow for one step.
@@ -58,7 +60,9 @@ pub(super) struct Departures {
     pause: Option<Instant>,
     /// Logs that have gone over to another directory, for reads that were under way.
     moved: BTreeSet<LogSlot>,
-    bytes_per_second: u64,
+    rate: RateShare,
+    /// Whether the lender counts this shard among those that share the rate.
+    is_reported: bool,
     piece_bytes: u32,
 }
 
@@ -98,7 +102,8 @@ impl Departures {
             current: None,
             pause: None,
             moved: BTreeSet::new(),
-            bytes_per_second: limits.move_bytes_per_second,
+            rate: RateShare::new(limits.move_bytes_per_second),
+            is_reported: false,
             piece_bytes: limits.copy_slab_bytes as u32,
         }
     }
@@ -202,9 +207,26 @@ impl Departures {
 
     /// Another rate ends a pause that followed from the old one.
     pub(super) fn set_move_rate(&mut self, bytes_per_second: u64, now: Instant) {
-        if self.bytes_per_second != bytes_per_second {
-            self.bytes_per_second = bytes_per_second;
+        if self.rate.set_rate(bytes_per_second, now) {
             self.pause = self.pause.map(|end| end.min(now));
+        }
+    }
+
+    /// So many shards share the rate.
+    pub(super) fn set_movers(&mut self, shards: u16, now: Instant) {
+        self.rate.set_shards(shards, now);
+        self.pause = self.pause.map(|end| if end > now { self.rate.ready_at() } else { end });
+    }
+
+    /// Tells the lender when this shard starts or ends its moves.
+    pub(super) fn report_activity(&mut self, cx: &mut Context<'_>) {
+        let is_active = !self.is_empty();
+        if std::mem::replace(&mut self.is_reported, is_active) != is_active {
+            cx.send_to_lender(if is_active {
+                ToLender::MovesStarted
+            } else {
+                ToLender::MovesEnded
+            });
         }
     }
 
@@ -256,8 +278,8 @@ impl Departures {
         current.is_waiting = true;
         match difference {
             Difference::Bytes(segment, at, len) => {
-                let us = (u64::from(len) * 1_000_000).checked_div(self.bytes_per_second);
-                self.pause = us.map(|us| Instant(cx.now.instant.0 + us));
+                self.rate.charge(cx.now.instant, len.into());
+                self.pause = Some(self.rate.ready_at()).filter(|end| *end > cx.now.instant);
                 let id = Operation::Departing(difference).begin(view.pending, cx);
                 cx.fx.reads.push(ReadFile { id, segment, at, len });
             }

@@ -70,10 +70,11 @@ pub(crate) struct Broker {
     pub(crate) replaced_manifests: u32,
     /// If appends to manifests wait for the test: those that do, with their shards.
     pub(crate) held_appends: Option<Vec<(usize, FileEffect)>>,
+    pub(crate) segment_bytes_written: u64,
     dead: bool,
 }
 
-fn limits() -> ShardLimits {
+pub(crate) fn limits() -> ShardLimits {
     ShardLimits {
         journal_file_bytes: JOURNAL_BYTES,
         journal_files: 3,
@@ -84,11 +85,6 @@ fn limits() -> ShardLimits {
         },
         ..ShardLimits::small()
     }
-}
-
-/// Bytes of the disk that are kept for what has been accepted.
-pub(crate) fn kept_back(shards: u16) -> u64 {
-    limits().dirty_bytes * u64::from(shards)
 }
 
 fn journal_bytes(directory: &Directory) -> u64 {
@@ -108,6 +104,7 @@ pub(crate) fn plan(directory: &Directory, shards: u16) -> BootPlan {
             journal_file_bytes: journal_bytes(directory),
             manifest: directory.manifest_limits,
             cluster: directory.cluster.clone(),
+            cleaner: directory.cleaner.unwrap_or(limits().cleaner),
             ..limits()
         },
         defaults: Arc::new(LogConfig { segment_bytes: 24 << 10, ..LogConfig::default() }),
@@ -139,14 +136,11 @@ impl Broker {
                     }
                     directory.settled = directory.starts;
                     let least_epoch = directory.least_epoch;
-                    match directory.cluster {
-                        Some(_) => {
-                            recovered.shards.iter_mut().for_each(|one| one.is_fenced = false)
-                        }
-                        None => recovered.plan_registration(RegistrationPlan {
-                            least_epoch,
-                            ..Default::default()
-                        }),
+                    if directory.cluster.is_some() {
+                        recovered.shards.iter_mut().for_each(|one| one.is_fenced = false);
+                    } else {
+                        let plan = RegistrationPlan { least_epoch, ..Default::default() };
+                        recovered.plan_registration(plan);
                     }
                     let mut broker = Broker {
                         directory: directory.clone(),
@@ -162,6 +156,7 @@ impl Broker {
                         failing: BTreeSet::new(),
                         replaced_manifests: 0,
                         held_appends: None,
+                        segment_bytes_written: 0,
                         dead: false,
                     };
                     broker.begin();
@@ -471,6 +466,7 @@ impl Broker {
                     place += bytes.len() as u64;
                 }
             });
+            self.segment_bytes_written += place - write.at;
             if written {
                 events.push((at, Event::Done(write.id, Outcome::Done)));
             }

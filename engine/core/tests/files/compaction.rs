@@ -10,7 +10,7 @@ use corelog_core::placement::owner;
 use corelog_core::record::records::Records;
 use corelog_core::record::{BatchBuilder, Codec, NewRecord, batch};
 
-use super::broker::{Broker, kept_back, partition};
+use super::broker::{Broker, limits, partition};
 use super::directory::{Directory, Name};
 use super::{PARTITIONS, SHARDS};
 
@@ -180,7 +180,7 @@ fn with_room_for_some_segments_nothing_is_lost() {
         let mut broker = written();
         // What was written by then is not taken off.
         broker.pass(10_000);
-        broker.disk_free(kept_back(SHARDS) + room * u64::from(SHARDS));
+        broker.disk_free(limits().reserved_disk_bytes(SHARDS) + room);
         broker.pass(A_WHILE_MS);
         let is_cleaned = |segment: &&SegmentId| segment.generation.cleaning > 0;
         cleaned.push(files(&broker.directory).iter().filter(is_cleaned).count());

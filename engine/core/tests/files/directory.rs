@@ -9,6 +9,7 @@ use corelog_core::boot::effect::{BootAnswer, BootEffect};
 use corelog_core::file::{EntryFile, JournalFile, ManifestName, RescueFile, SegmentId, SnapshotId};
 use corelog_core::id::{LeaderEpoch, TopicPartition};
 use corelog_core::io::cluster::ClusterSettings;
+use corelog_core::io::setup::CleanerLimits;
 use corelog_core::limits::ManifestLimits;
 
 /// A file of the core's.
@@ -54,6 +55,8 @@ pub(crate) struct Directory {
     pub(crate) journal_bytes: Option<u64>,
     /// How manifests are written.
     pub(crate) manifest_limits: ManifestLimits,
+    /// The cleaner's limits, if they are not the default.
+    pub(crate) cleaner: Option<CleanerLimits>,
     /// `None` for a single node.
     pub(crate) cluster: Option<Arc<ClusterSettings>>,
 }

@@ -16,6 +16,7 @@ mod fetches;
 mod generations;
 mod lengths;
 mod lookups;
+mod many_shards;
 mod newer;
 mod observer;
 mod replicas;

@@ -59,7 +59,7 @@ impl DataDirectory {
             fs::create_dir_all(&directory).context("creating", directory)?;
         }
         file::sync_directory(layout.root()).context("syncing", layout.root())?;
-        let scarce = scarce_bytes(&settings.limits, settings.cores.len() as u64);
+        let scarce = scarce_bytes(&settings.limits, settings.dirty_bytes_at(path));
         let sweeper =
             Sweeper::start(&layout, meta.start, scarce).context("reading", layout.removed())?;
         let (is_fresh, sweeper) = (!layout.meta().exists(), Arc::new(sweeper));

@@ -15,6 +15,7 @@ mod orphans;
 mod read_files;
 pub(crate) mod recovery;
 pub(crate) mod replace;
+pub(crate) mod reserve;
 pub(crate) mod segment_file;
 pub(crate) mod spares;
 pub(crate) mod spliced;

@@ -38,8 +38,8 @@ impl SpareLimits {
     /// None is kept.
     pub(crate) const NONE: SpareLimits = SpareLimits { age_ms: 0, free: u64::MAX };
 
-    pub(crate) fn of(limits: &ShardLimits, shards: u16) -> SpareLimits {
-        let free = scarce_bytes(limits, shards.into());
+    pub(crate) fn of(limits: &ShardLimits, directory_dirty_bytes: u64) -> SpareLimits {
+        let free = scarce_bytes(limits, directory_dirty_bytes);
         SpareLimits { age_ms: limits.retention_check_ms.saturating_add(IDLE_MS), free }
     }
 }

@@ -25,9 +25,8 @@ const DOUBLE_AFTER: Duration = Duration::from_secs(10);
 
 /// With fewer bytes free, space matters more than speed or latency: twice as many as when producers
 /// are refused.
-pub(super) fn scarce_bytes(limits: &ShardLimits, shards: u64) -> u64 {
-    let dirty = limits.dirty_bytes.saturating_mul(shards);
-    limits.disk_reserve.saturating_add(dirty).saturating_mul(2)
+pub(super) fn scarce_bytes(limits: &ShardLimits, directory_dirty_bytes: u64) -> u64 {
+    limits.disk_reserve.saturating_add(directory_dirty_bytes).saturating_mul(2)
 }
 
 /// How fast space is freed.

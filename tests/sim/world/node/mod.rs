@@ -3,6 +3,7 @@
 
 mod boot;
 mod files;
+pub(crate) mod loans;
 mod perform;
 #[cfg(test)]
 mod tests;
@@ -20,6 +21,7 @@ use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_core::shard::Shard;
 
 use self::files::Doing;
+use self::loans::LoanPath;
 use self::perform::Writing;
 use super::directories::Directories;
 use super::env::Env;
@@ -133,6 +135,8 @@ pub(crate) struct Node {
     told_of_loss: BTreeSet<ShardId>,
     /// The replicas whose files were removed while the manifest had no room to record that.
     removed_unrecorded: BTreeSet<TopicPartition>,
+    /// Those that any of its lives has reached.
+    pub(crate) loan_paths: BTreeSet<LoanPath>,
 }
 
 impl Node {
@@ -156,6 +160,7 @@ impl Node {
             fuse: None,
             told_of_loss,
             removed_unrecorded: BTreeSet::new(),
+            loan_paths: BTreeSet::new(),
         }
     }
 
@@ -307,6 +312,7 @@ impl Node {
         }
         self.host(id).shard.end_of_turn(now, &mut effects);
         self.host(id).shard.check();
+        self.audit_loans(env, &effects)?;
         Ok((effects, only_time))
     }
 

@@ -1,8 +1,10 @@
-//! Stored data and truncation do not break the cleaner's invariants.
+//! Stored data and truncation do not break the cleaner's invariants, and loans are returned.
 
 use super::*;
 use crate::io::request::{Delete, DeletedRange, Deletion};
+use crate::io::setup::{CleanerLimits, ShardLimits};
 use crate::log::LogConfig;
+use crate::shard::apply::Change;
 
 const BACKOFF_MS: u64 = 15_000;
 
@@ -60,4 +62,77 @@ fn a_log_that_is_truncated_after_it_was_chosen_is_cleaned_up_to_its_new_end() {
     let storage = world.shard.partitions.storage();
     let log = storage.logs().next().expect("a log");
     assert_eq!((log.image().cleaned, log.watermarks().end().offset), (Offset(3), Offset(3)));
+}
+
+#[test]
+fn a_loan_is_returned_on_every_path() {
+    type Interruption = fn(&mut World);
+    let rows: [(&str, Interruption); 5] = [
+        ("deletion", |world| {
+            world.act(|shard, cx| shard.apply(Change::Removed(partition(0)), cx));
+        }),
+        ("truncation", |world| {
+            let range = DeletedRange::From(Offset::ZERO);
+            let parts = vec![Deletion { partition: partition(0), range }];
+            let deadline = world.now.instant.plus_ms(1_000);
+            world.ask(Request::Delete(Delete { parts, deadline }));
+        }),
+        ("offline", |world| world.act(|shard, cx| shard.partitions.storage_mut().go_offline(cx))),
+        ("stop", |world| world.step(Event::Stop(Ticket(u64::MAX)))),
+        ("config", |world| {
+            let config = Arc::new(LogConfig::default());
+            world.act(|shard, cx| shard.apply(Change::Configured(partition(0), config), cx));
+        }),
+    ];
+    for (path, interrupt) in rows {
+        for is_paused in [false, true] {
+            let mut world = borrowing(is_paused);
+            interrupt(&mut world);
+            run_jobs(&mut world);
+            assert_eq!(loans(&world), (0, 0), "{path}, paused is {is_paused}");
+        }
+    }
+}
+
+#[test]
+fn a_smaller_buffer_restarts_a_compaction_within_it() {
+    for is_paused in [false, true] {
+        let mut world = borrowing(is_paused);
+        assert_eq!(loans(&world), (400, 400));
+        set_limits(&mut world, 200);
+        run_jobs(&mut world);
+        assert_eq!(loans(&world), (200, 200), "paused is {is_paused}");
+    }
+}
+
+/// A compaction that waits for its first job, or for the end of a long pause after that.
+fn borrowing(is_paused: bool) -> World {
+    let mut world = dirty(1);
+    set_limits(&mut world, 1 << 20);
+    world.pass(1);
+    if is_paused {
+        world.run_job();
+    }
+    assert_eq!(world.jobs.is_empty(), is_paused);
+    assert_ne!(loans(&world), (0, 0));
+    world
+}
+
+/// Sets the buffer's size, and a rate of one byte per second.
+fn set_limits(world: &mut World, map_bytes: u64) {
+    let limits = CleanerLimits { map_bytes, bytes_per_second: 1, ..ShardLimits::small().cleaner };
+    world.shard.partitions.storage_mut().set_cleaner_limits(limits, world.now.instant);
+    world.settle();
+}
+
+fn run_jobs(world: &mut World) {
+    world.settle();
+    while !world.jobs.is_empty() {
+        world.run_job();
+    }
+}
+
+/// Bytes that are borrowed, and that are lent.
+fn loans(world: &World) -> (u64, u64) {
+    (world.shard.borrowed_key_bytes(), world.shard.key_buffer().expect("shard 0").lent_bytes)
 }

@@ -32,6 +32,7 @@ use crate::io::context::Context;
 use crate::io::effect::{Effects, FileAction, FileEffect, Notice};
 use crate::io::event::{Adopted, Event, Failure, Outcome};
 use crate::io::job::RunJob;
+use crate::io::loan::{Concurrency, FromLender, Grant, ToLender};
 use crate::io::message::{Answer, Call, Message};
 use crate::io::request::{Append, AppendError, Fetch, FetchPart, Reply, Request};
 use crate::io::setup::ShardSetup;
@@ -149,6 +150,7 @@ impl World {
     /// Ends the turn, and what the disk ends, until nothing is left to do.
     fn settle(&mut self) {
         loop {
+            self.grant_loan();
             self.shard.end_of_turn(self.now, &mut self.fx);
             self.shard.check();
             self.take_effects();
@@ -159,6 +161,19 @@ impl World {
             for (id, outcome) in ended {
                 self.shard.step(self.now, Event::Done(id, outcome), &mut self.fx);
             }
+        }
+    }
+
+    /// Responds as shard 0 if another shard has requested a loan of the key buffer.
+    fn grant_loan(&mut self) {
+        let is_request = |(_, message): &mut (ShardId, Message)| {
+            matches!(message, Message::ToLender(ToLender::Borrow(_)))
+        };
+        if self.fx.messages.extract_if(.., is_request).count() > 0 {
+            let grant = Grant { key_bytes: 1 << 20, is_largest: true };
+            let alone = Concurrency { compactions: 1, earlier_copy_bytes: 0 };
+            let message = Message::FromLender(FromLender::Grant(grant, alone));
+            self.shard.step(self.now, Event::Message(ShardId(0), message), &mut self.fx);
         }
     }
 
