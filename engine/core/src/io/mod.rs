@@ -20,3 +20,4 @@ pub mod request;
 pub mod role;
 pub mod setup;
 pub(crate) mod throttle;
+pub mod traffic;

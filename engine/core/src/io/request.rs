@@ -15,6 +15,7 @@ use crate::io::disk::Health;
 use crate::io::followers::ClusterFacts;
 use crate::io::peer::{Envelope, PeerFailure};
 use crate::io::role::{ReplicaCounts, Role};
+use crate::io::traffic::LogTraffic;
 use crate::log::{EpochEnd, Isolation, LogDescription, Offsets, Piece, ReadError};
 use crate::metadata;
 use crate::metadata::record::BrokerId;
@@ -136,6 +137,8 @@ pub struct Surveyed {
     pub role: Role,
     /// If it leads: its replicas.
     pub replicas: ReplicaCounts,
+    /// The work of its owner.
+    pub traffic: LogTraffic,
 }
 
 /// One validated batch for one partition.
@@ -447,6 +450,8 @@ pub struct Described {
     pub log: LogDescription,
     /// Where it is.
     pub directory: DirectoryIndex,
+    /// The CPU number of the shard that serves it.
+    pub core: u16,
     /// Its copy, if it is being moved.
     pub future: Option<FutureLog>,
     /// Milliseconds since it was compacted last; `None` if it was not.

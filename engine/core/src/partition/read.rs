@@ -158,6 +158,7 @@ impl Partitions {
         match plan {
             Plan::Ready(found) => {
                 let len = found.pieces.iter().map(|piece| piece.len()).sum();
+                self.storage.count_read(slot, len);
                 let fetched = fetched(slot, None, found, &self.storage);
                 self.read_done(reader, fetched, cx);
                 len

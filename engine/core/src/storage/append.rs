@@ -286,6 +286,7 @@ impl Storage {
         let base = log.append_copied(cx.now, &prepared, copied);
         let (grown, end) = (log.tail_memory() - before, log.watermarks().end().offset);
         self.memory.appended(stored.share, append.batch.len() as u64, grown);
+        stored.traffic.count_append(append.batch.len() as u64);
         self.has_more(slot, cx.now);
         Ok(Appending { end, answer: Appended { base, append_time, log_start } })
     }

@@ -33,11 +33,19 @@ impl Storage {
                     log_end: stored.log.watermarks().end().offset,
                     role,
                     replicas,
+                    traffic: stored.traffic,
                     is_uncleanable: self.cleaner.has_failed(*slot),
                 });
             }
         }
         Reply::Survey(logs, rest.next().map(|(slot, _)| slot.0))
+    }
+
+    /// Counts a read of so many bytes for the survey.
+    pub(crate) fn count_read(&mut self, slot: LogSlot, bytes: u64) {
+        if let Some(stored) = self.logs.get_mut(&slot) {
+            stored.traffic.count_read(bytes);
+        }
     }
 
     /// Describes a log as it is now.
@@ -52,6 +60,7 @@ impl Storage {
         Ok(Described {
             log: log.describe(time),
             directory: self.directory,
+            core: self.core,
             future: self.departures.future(slot, log),
             cleaned_ms_ago: runs.cleaned.map(|at| now.instant.ms_since(at)),
             uncleanable: runs.failure,

@@ -62,6 +62,7 @@ use crate::io::context::Context;
 use crate::io::event::{Adopted, Failure, Health, Outcome};
 use crate::io::message::{CallPart, METADATA_SHARD};
 use crate::io::setup::{ShardLimits, ShardSetup};
+use crate::io::traffic::LogTraffic;
 use crate::journal::commit::Seq;
 use crate::journal::ring::FileSlot;
 use crate::log::{Allocation, CopiedBatch, Difference, Log, LogConfig, ReadError};
@@ -186,6 +187,7 @@ struct Stored {
     evictable: Option<u64>,
     /// The key under which the flusher has sorted it.
     aged: Option<Seq>,
+    traffic: LogTraffic,
 }
 
 /// Where what a failed segment would not take is.
@@ -210,6 +212,7 @@ enum Queued {
 #[derive(Debug)]
 pub(crate) struct Storage {
     shard: ShardId,
+    core: u16,
     directory: DirectoryIndex,
     /// Those of its directory.
     shards: u16,
@@ -255,6 +258,7 @@ impl Storage {
         let shards = setup.placement().shards_of(directory).len() as u16;
         Storage {
             shard: setup.id,
+            core: setup.placement().core_of(setup.id),
             directory,
             shards,
             directories: vec![Health::Online; setup.directories.len()],
@@ -303,8 +307,9 @@ impl Storage {
             self.flusher.wants_sync(slot);
         }
         let (queued, rescue, cutting) = (Queued::No, Rescue::None, Cutting::No);
-        let (share, evictable, aged) = (Share::Leaders, None, None);
-        let stored = Stored { log, health, rescue, cutting, share, queued, evictable, aged };
+        let (share, evictable, aged, traffic) = (Share::Leaders, None, None, LogTraffic::default());
+        let stored =
+            Stored { log, health, rescue, cutting, share, queued, evictable, aged, traffic };
         self.logs.insert(slot, stored);
         slot
     }
