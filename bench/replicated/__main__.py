@@ -24,6 +24,7 @@ from .scenarios import (
     FAILOVERS,
     FIRST_RECORD,
     IDLE,
+    IN_FLIGHT,
     LOADS,
     LONGEST_WAIT,
     SATURATION,
@@ -53,6 +54,8 @@ def parse_options() -> argparse.Namespace:
     add("--scale", type=float, default=1, help="factor for all durations (default: 1)")
     add("--jvm-warm-up", type=int, default=60, metavar="SECONDS",
         help="Kafka's extra warm-up, before scaling (default: %(default)s)")
+    add("--keep-warm", action="store_true",
+        help="one Kafka cluster serves the loads of all rounds, and idles in between")
     add("--rounds", type=int, default=1, help="repetitions (default: 1)")
     add("--samples", type=int, default=3,
         help="faults, rolling restarts and starts in a round (default: %(default)s)")
@@ -112,14 +115,36 @@ class Comparison:
         # The scenarios of a group share a cluster. Idle nodes are new, and no load has filled them.
         groups = [[name for name in group if name in chosen]
                   for group in (LOADS, FAILOVERS, [START, EMPTY], [SATURATION], [IDLE])]
+        if self.options.keep_warm and "kafka" in self.systems and groups[0]:
+            self.run_warm(groups.pop(0))
         for number in range(1, self.options.rounds + 1):
             for names in filter(None, groups):
-                for system in self.systems if number % 2 else reversed(self.systems):
+                for system in self.in_turn(number):
                     if START in names or EMPTY in names:
                         for _ in range(self.options.samples if START in names else 1):
                             self.measure_start(system, names, number)
                     elif system == "corelog" or SATURATION not in names:
                         self.measure(system, names, number)
+
+    def in_turn(self, number: int) -> list[str]:
+        return self.systems if number % 2 else self.systems[::-1]
+
+    def run_warm(self, names: list[str]) -> None:
+        """All rounds of the loads, with one Kafka cluster. It has no topics while Corelog runs."""
+        with self.cluster("kafka", 1, is_idle=False) as kafka:
+            kafka.cluster.start()
+            log("kafka: warming the JVMs")
+            kafka.warm_jvms(self.options.jvm_warm_up, names)
+            for name in names:
+                kafka.delete(name)
+            for number in range(1, self.options.rounds + 1):
+                for system in self.in_turn(number):
+                    if system != "kafka":
+                        self.measure(system, names, number)
+                        continue
+                    for name in names:
+                        self.measure_one(kafka, system, name, number)
+                        kafka.delete(name)
 
     @contextlib.contextmanager
     def cluster(self, system: str, number: int, is_idle: bool) -> Iterator[Driver]:
@@ -154,13 +179,19 @@ class Comparison:
             driver.cluster.start()
             if system == "kafka" and names[0] in LOADS:
                 log(f"{system}: warming the JVMs")
-                driver.warm_jvms(self.options.jvm_warm_up)
+                driver.warm_jvms(self.options.jvm_warm_up, ["small"])
             for name in names:
-                log(f"{system}: {name}")
-                try:
-                    self.record(name, system, number, self.readings(driver, name))
-                except ChildProcessError as error:
-                    self.fail(f"{system}, {name}, round {number}: {error}", driver.cluster)
+                self.measure_one(driver, system, name, number)
+
+    def measure_one(self, driver: Driver, system: str, name: str, number: int) -> None:
+        log(f"{system}: {name}")
+        try:
+            readings = self.readings(driver, name)
+            if system == "corelog" and IN_FLIGHT in readings:
+                readings |= driver.measure_bound(readings)
+            self.record(name, system, number, readings)
+        except ChildProcessError as error:
+            self.fail(f"{system}, {name}, round {number}: {error}", driver.cluster)
 
     def readings(self, driver: Driver, name: str) -> Readings:
         if name in FAILOVERS:

@@ -7,14 +7,15 @@ import subprocess
 import time
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
-from cluster.admin import Admin
+from cluster.admin import Admin, eventually, require
 from cluster.launch import Cluster
 from cluster.metadata import MetadataLog
 
 from .failover import FAILURES, ROLLING
 from .systems import BROKERS
-from .usage import Meter, resident_mib
+from .usage import Meter, pid, resident_mib
 
 # By metric: one value, or one for each broker or sample.
 Readings = dict[str, list[float]]
@@ -27,21 +28,26 @@ class Load:
     warm_up_s: float
 
 
+RETAINED = "--topic-config segment.bytes=67108864 --topic-config retention.bytes=134217728"
 # Bulk is last, so that its writeback and deletions disturb no other load.
 LOADS = {
     "small": Load(
         "170 bytes, 16 in flight",
-        "produce --partitions 12 --connections 12 --in-flight 16 --record-size 40"
+        "produce --partitions 12 --connections 96 --in-flight 16 --record-size 40"
         " --records-per-batch 1", 10),
     "latency": Load(
         "1,000 requests/s of 1 KiB",
         "open --partitions 12 --connections 12 --rate 1000 --record-size 1KiB", 5),
     "tail": Load(
         "Producer to consumer, 500/s", "tail --partitions 1 --rate 500 --record-size 1KiB", 5),
+    "java-batches": Load(
+        "16 KiB batches of 100-byte records",
+        "produce --partitions 6 --connections 3 --in-flight 5 --partitions-per-request all"
+        f" --idempotent --record-size 100 --batch-bytes 16KiB {RETAINED}", 10),
     "bulk": Load(
         "100 KiB batches",
-        "produce --partitions 12 --connections 12 --in-flight 5 --batch-bytes 100KiB"
-        " --topic-config segment.bytes=67108864 --topic-config retention.bytes=134217728", 10),
+        "produce --partitions 12 --connections 24 --in-flight 5 --batch-bytes 100KiB"
+        f" {RETAINED}", 10),
 }
 IDLE, START, EMPTY, SATURATION = "idle", "start", "empty", "saturation"
 FAILOVERS = (*FAILURES, ROLLING)
@@ -66,7 +72,29 @@ FIRST_RECORD = "time to the first record, ms"
 DISTURBANCES = ("elections of the quorum", "fenced brokers", "ISR changes")
 STEAL = "steal, %"
 DRIFT = "requests, second half ÷ first"
+CPU_PER_GB = "CPU of all brokers per GB, s"
+IN_FLIGHT = "bytes in flight"
+BOUND = "durable bound, MB/s"
+OF_BOUND = "share of the durable bound"
+# The load generator's readings of the whole machine, with their names here.
+DEVICE_COUNTS = {
+    "device writes per request": "device writes per request",
+    "device flushes per request": "device flushes per request",
+    "mean device write": "mean device write, KiB",
+}
+DELETION_S = 60
 PERCENTILES = {"p50": "p50_us", "p99": "p99_us", "p99.9": "p999_us"}
+
+
+def take_report(path: Path) -> Any:
+    """Reads the load generator's result, and removes the file, to which it would append."""
+    report = json.loads(path.read_text())
+    path.unlink()
+    return report
+
+
+def readings_of(report: Any) -> dict[str, float]:
+    return {reading["name"]: reading["value"] for reading in report["readings"]}
 
 
 @dataclass(frozen=True)
@@ -90,29 +118,57 @@ class Driver:
         self.run(name, LOADS[name].command, "--warm-up", "0s",
                  "--seconds", f"{seconds * self.scale:.3f}s", *flags)
 
-    def warm_jvms(self, seconds: int) -> None:
-        self.run_for("small", seconds)
+    def warm_jvms(self, seconds: int, names: list[str]) -> None:
+        for name in names:
+            self.run_for(name, seconds / len(names))
+
+    def delete(self, topic: str) -> None:
+        """Deletes the topic of a Kafka cluster, and waits until its files are gone."""
+        Admin(self.cluster).delete(topic)
+        eventually(lambda: require(
+            not any(any(node.data.glob(f"{topic}-*")) for node in self.cluster.brokers),
+            f"the files of topic {topic} remain"), DELETION_S)
+
+    def measure_bound(self, load: Readings) -> Readings:
+        """The durable bound for the bytes in flight of a closed loop."""
+        os.sync()
+        path = self.cluster.directory / "bound.json"
+        done = subprocess.run(
+            [str(self.bench), "bound", "--dir", str(self.cluster.directory), "--json", str(path),
+             "--bytes-in-flight", f"{load[IN_FLIGHT][0]:.0f}", "--replicas", str(BROKERS)],
+            capture_output=True, text=True, check=False)
+        if done.returncode != 0:
+            raise ChildProcessError(f"the durable bound failed: {done.stderr.strip()}")
+        bound = readings_of(take_report(path))["durable bound"]
+        return {BOUND: [bound], OF_BOUND: [load["MB/s"][0] / bound]}
 
     def measure_load(self, name: str, seconds: float = MEASURE_S) -> Readings:
         os.sync()
         self.run_for(name, LOADS[name].warm_up_s)
         path = self.cluster.directory / f"{name}.json"
         meter = Meter(self.cluster.brokers)
-        self.run_for(name, seconds, "--json", str(path))
+        self.run_for(name, seconds, "--json", str(path),
+                     "--broker-pid", str(pid(self.cluster.brokers[0])))
         usage = meter.read()
 
-        report = json.loads(path.read_text())
-        reported = {reading["name"]: reading["value"] for reading in report["readings"]}
+        report = take_report(path)
+        reported = readings_of(report)
         latencies = dict(report["latencies"])
         values = {"requests/s": reported.get("requests") or reported["achieved rate"]}
         if report["test"] == "produce":
+            values["records/s"] = reported["records"]
             values["MB/s"] = reported["throughput"]
+            values[IN_FLIGHT] = reported[IN_FLIGHT]
+            gigabytes = reported["throughput"] * reported["measured for"] / 1000
+            values[CPU_PER_GB] = sum(usage.cpu_seconds) / gigabytes
         for kind in ("answer", "receipt"):
             if kind in latencies:
                 for label, key in PERCENTILES.items():
                     values[f"{kind} {label}, ms"] = latencies[kind][key] / 1000
-        values["CPU of all brokers per request, µs"] = (
-            sum(usage.cpu_seconds) * 1e6 / latencies["answer"]["count"])
+        requests = latencies["answer"]["count"]
+        values["CPU of all brokers per request, µs"] = sum(usage.cpu_seconds) * 1e6 / requests
+        values["context switches of all brokers per request"] = usage.switches / requests
+        values |= {label: reported[key] for key, label in DEVICE_COUNTS.items() if key in reported}
         events = [second["events"] for second in report["timeline"]]
         half = len(events) // 2
         if report["test"] == "produce" and sum(events[:half]) > 0:

@@ -1,6 +1,8 @@
-"""CPU time, resident size and steal, from /proc."""
+"""CPU time, context switches, resident size and steal, from /proc."""
 
+import contextlib
 import os
+import re
 import time
 from dataclasses import dataclass
 from pathlib import Path
@@ -8,10 +10,25 @@ from pathlib import Path
 from cluster.nodes import Node
 
 
-def proc_file(node: Node, name: str) -> str:
+def pid(node: Node) -> int:
     if node.process is None or not node.is_running:
         raise ChildProcessError(f"{node} has exited; see {node.log}")
-    return Path(f"/proc/{node.process.pid}/{name}").read_text()
+    return node.process.pid
+
+
+def proc_file(node: Node, name: str) -> str:
+    return Path(f"/proc/{pid(node)}/{name}").read_text()
+
+
+def context_switches(nodes: list[Node]) -> int:
+    """Voluntary and involuntary, of the threads that are alive."""
+    total = 0
+    for node in nodes:
+        for thread in Path(f"/proc/{pid(node)}/task").iterdir():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                status = (thread / "status").read_text()
+                total += sum(map(int, re.findall(r"ctxt_switches:\s+(\d+)", status)))
+    return total
 
 
 def cpu_seconds(node: Node) -> float:
@@ -34,6 +51,7 @@ class Usage:
     seconds: float
     cpu_seconds: list[float]
     steal_percent: float
+    switches: int
 
 
 class Meter:
@@ -42,8 +60,10 @@ class Meter:
     def __init__(self, nodes: list[Node]) -> None:
         self.nodes, self.started = nodes, time.monotonic()
         self.cpu, self.ticks = [cpu_seconds(node) for node in nodes], machine_ticks()
+        self.switches = context_switches(nodes)
 
     def read(self) -> Usage:
         cpu = [cpu_seconds(node) - then for node, then in zip(self.nodes, self.cpu, strict=True)]
         ticks = [now - then for now, then in zip(machine_ticks(), self.ticks, strict=True)]
-        return Usage(time.monotonic() - self.started, cpu, 100 * ticks[-1] / max(sum(ticks), 1))
+        return Usage(time.monotonic() - self.started, cpu, 100 * ticks[-1] / max(sum(ticks), 1),
+                     context_switches(self.nodes) - self.switches)

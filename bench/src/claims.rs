@@ -102,6 +102,8 @@ pub(crate) enum Yardstick {
     DiskRead,
     /// The median of single durable writes, in microseconds.
     DiskLatency,
+    /// Synced overwrites with the scenario's bytes in flight, in the unit of the goal's rate.
+    DurableBound,
     /// The same metric of the broker that does nothing.
     Echo,
     /// The cores of the machine.
@@ -117,6 +119,7 @@ impl Yardstick {
             Yardstick::DiskWrite => "the disk's writing",
             Yardstick::DiskRead => "the disk's reading",
             Yardstick::DiskLatency => "the disk's median",
+            Yardstick::DurableBound => "the durable bound",
             Yardstick::Echo => "echo",
             Yardstick::Cores => "the cores",
             Yardstick::RoundTrip => "1 / (the disk's median + echo's)",

@@ -9,6 +9,7 @@ use serde::Serialize;
 use crate::batch::Fill;
 use crate::failure::Failure;
 use crate::produce::{Extent, Pacing, ProduceArgs};
+use crate::results::BYTES_IN_FLIGHT;
 
 /// Batches of this size unless the flags say otherwise.
 const BATCH: Fill = Fill::Bytes(100 << 10);
@@ -27,6 +28,9 @@ pub(crate) struct ClosedArgs {
     /// Send so many bytes of batches, in place of --seconds, without a warm-up
     #[arg(long, value_parser = units::bytes, conflicts_with = "seconds")]
     bytes: Option<u64>,
+    /// End before --seconds are over rather than send more bytes, the warm-up included
+    #[arg(long, value_parser = units::bytes)]
+    byte_limit: Option<u64>,
 }
 
 /// Runs the load and reports.
@@ -34,8 +38,13 @@ pub(crate) struct ClosedArgs {
 /// # Errors
 /// As [`ProduceArgs::run`].
 pub(crate) fn run(args: &ClosedArgs) -> Result<(), Failure> {
-    let extent = args.bytes.map_or(Extent::Time(args.seconds), Extent::Bytes);
-    let pacing = Pacing::Closed { in_flight: args.in_flight.max(1), extent };
+    let extent = match (args.bytes, args.byte_limit) {
+        (Some(bytes), _) => Extent::Bytes(bytes),
+        (None, Some(bytes)) => Extent::Limited { time: args.seconds, bytes },
+        (None, None) => Extent::Time(args.seconds),
+    };
+    let in_flight = args.in_flight.max(1);
+    let pacing = Pacing::Closed { in_flight, extent };
     let mut report = args.produce.result.report("produce", args);
     let outcome = args.produce.run(BATCH, pacing, &mut report)?;
     let tally = outcome.tally;
@@ -44,6 +53,10 @@ pub(crate) fn run(args: &ClosedArgs) -> Result<(), Failure> {
     report.rate("requests", tally.requests, outcome.elapsed);
     report.request_cost(outcome.usage, tally.requests);
     report.footprint(outcome.usage, outcome.elapsed);
+    let request_bytes = tally.bytes as f64 / tally.requests.max(1) as f64;
+    let requests = args.produce.connections as f64 * in_flight as f64;
+    report.reading(BYTES_IN_FLIGHT, (request_bytes * requests).round(), "");
+    report.reading("measured for", outcome.elapsed.as_secs_f64(), "s");
     report.latencies("answer", &tally.answers);
     report.timeline(outcome.timeline);
     report.errors(&tally.errors);

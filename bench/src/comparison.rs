@@ -5,7 +5,7 @@ use std::path::Path;
 
 use crate::claims::{Claim, Goal, Limit, Yardstick};
 use crate::failure::Failure;
-use crate::results::{ABSENT, Line, RAW};
+use crate::results::{ABSENT, DURABLE_BOUND, Line, RAW};
 use crate::rival::{About, ECHO};
 
 /// The system that all others are compared with.
@@ -265,12 +265,18 @@ impl Contest {
 
     /// What the machine allows in the round of a run of Corelog.
     fn limit(&self, goal: &Goal, limit: Limit, own: &Line) -> Option<f64> {
-        let disk = |name| self.machine.run(own.round)?.number(name);
+        let disk = |name| {
+            let mut runs = self.machine.runs.iter().filter(|run| run.round == own.round);
+            runs.find_map(|run| run.number(name))
+        };
         let echo = |name| self.system(ECHO)?.run(own.round)?.number(name);
         let number = match limit.of {
             Yardstick::DiskWrite => disk("sequential write")?,
             Yardstick::DiskRead => disk("sequential read")?,
             Yardstick::DiskLatency => disk("durable write p50")?,
+            Yardstick::DurableBound => {
+                disk(DURABLE_BOUND)? * own.number(&goal.metric)? / own.number("throughput")?
+            }
             Yardstick::Echo => echo(&goal.metric)?,
             Yardstick::Cores => own.cores? as f64,
             Yardstick::RoundTrip => 1e6 / (disk("durable write p50")? + echo("answer p50")?),

@@ -36,6 +36,12 @@ pub(crate) enum Failure {
     Spawn(io::Error),
     #[error("topic {0} has not shrunk meanwhile; measure for longer, or choose another --by")]
     NotCleaned(String),
+    #[error("the files of topic {0} remain a minute after its deletion")]
+    NotDeleted(String),
+    #[error("{} is no directory; set --jars to the directory of Kafka's jars", .0.display())]
+    NoJars(PathBuf),
+    #[error("{tool} printed no summary of all records; its last line is {last_line:?}")]
+    Tool { tool: &'static str, last_line: String },
     #[error("a thread panicked")]
     Thread,
     #[error("the account of a process cannot be read: {0}")]

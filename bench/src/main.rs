@@ -3,7 +3,7 @@
 //! From the top: [`compare`] starts a [`rival`] for a [`scenario`] that it has [`mod@run`]. That,
 //! or whoever writes it on a command line, names a [`measurement`] ([`closed`], [`open`],
 //! [`mod@fetch`], [`tail`], [`mixed`], [`cleaning`], [`ramp`], [`groups`], [`transactions`],
-//! [`churn`], [`raw`], [`start`])
+//! [`churn`], [`raw`], [`bound`], [`start`], [`kafka_tools`])
 //! that reads its flags, lets [`produce`] divide a topic among connections, each of which is a
 //! [`load`] that follows its [`pace`] with requests prepared by [`request`], and puts what was
 //! counted into a [`report`].
@@ -16,11 +16,13 @@ mod run;
 
 mod measurement;
 
+mod bound;
 mod churn;
 mod cleaning;
 mod closed;
 mod fetch;
 mod groups;
+mod kafka_tools;
 mod mixed;
 mod open;
 mod ramp;
@@ -31,6 +33,7 @@ mod transactions;
 
 mod rival;
 mod scenario;
+mod warm;
 
 mod produce;
 
@@ -176,6 +179,15 @@ mod tests {
             ("run f.toml --system kafka --round 2 --quick", true),
             ("compare --parent p --json f --quick open-16 tail", true),
             ("compare --json f", false),
+            ("compare --parent p --json f --keep-warm --scale 0.3 --system kafka,echo tail", true),
+            ("compare --parent p --json f --scale 0", false),
+            ("compare --parent p --json f --quick --keep-warm", false),
+            ("produce --partitions-per-request all --byte-limit 1GB", true),
+            ("produce --partitions-per-request some", false),
+            ("bound --bytes-in-flight 500KiB --replicas 3", true),
+            ("bound --bytes-in-flight 500KiB --replicas 0", false),
+            ("producer-perf-test --records 1000 --property linger.ms=0", true),
+            ("e2e-latency --records 0", false),
             ("compare --parent p --json f --rounds 0", false),
             ("table --results f --scenarios d --markdown", true),
             ("table --results f", false),

@@ -2,12 +2,14 @@
 
 use clap::{CommandFactory, Parser, Subcommand};
 
+use crate::bound;
 use crate::churn;
 use crate::cleaning;
 use crate::closed;
 use crate::failure::Failure;
 use crate::fetch;
 use crate::groups;
+use crate::kafka_tools;
 use crate::mixed;
 use crate::open;
 use crate::ramp;
@@ -44,6 +46,13 @@ pub(crate) enum Measurement {
     Transactions(transactions::TransactionsArgs),
     /// Measure the disk without a broker
     Raw(raw::RawArgs),
+    /// Measure the disk's synced overwrites with a load's bytes in flight
+    Bound(bound::BoundArgs),
+    /// Run Kafka's kafka-producer-perf-test
+    ProducerPerfTest(kafka_tools::PerfTestArgs),
+    /// Run Kafka's kafka-e2e-latency
+    #[command(name = "e2e-latency")]
+    E2eLatency(kafka_tools::ToolArgs),
     /// Start a broker, kill it, start it again, and see how long it takes
     Start(start::StartArgs),
 }
@@ -75,6 +84,9 @@ impl Measurement {
             Measurement::Settling(args) => groups::settling::run(args),
             Measurement::Transactions(args) => transactions::run(args),
             Measurement::Raw(args) => raw::run(args),
+            Measurement::Bound(args) => bound::run(args),
+            Measurement::ProducerPerfTest(args) => kafka_tools::producer_perf_test(args),
+            Measurement::E2eLatency(args) => kafka_tools::e2e_latency(args),
             Measurement::Start(args) => start::run(args),
         }
     }

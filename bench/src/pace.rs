@@ -27,6 +27,8 @@ pub(crate) enum Until {
     Instant(Instant),
     /// So many requests of this connection.
     Requests(u64),
+    /// The earlier of both.
+    First(Instant, u64),
 }
 
 /// What a connection does now.
@@ -50,6 +52,7 @@ impl Pace {
                 let over = match until {
                     Until::Instant(stop) => now >= stop,
                     Until::Requests(count) => sent >= count,
+                    Until::First(stop, count) => now >= stop || sent >= count,
                 };
                 match () {
                     () if over => Turn::Over,

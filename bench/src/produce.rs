@@ -2,6 +2,7 @@
 //! prepared before the clock starts, a thread for each connection.
 
 use std::convert::Infallible;
+use std::num::ParseIntError;
 use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -41,6 +42,13 @@ const WARMING: usize = 5;
 /// An open loop goes on for this longer than it should before it gives up, or as long again.
 const GRACE: Duration = Duration::from_secs(10);
 
+/// As `partitions_per_request`: a request has a batch for each partition of its connection.
+const ALL_PARTITIONS: usize = usize::MAX;
+
+fn partitions_per_request(text: &str) -> Result<usize, ParseIntError> {
+    if text == "all" { Ok(ALL_PARTITIONS) } else { text.parse() }
+}
+
 /// Flags of both loops.
 #[derive(Args, Clone, Debug, Serialize)]
 pub(crate) struct ProduceArgs {
@@ -54,8 +62,8 @@ pub(crate) struct ProduceArgs {
     /// Records have one of so many keys, and are where Kafka's partitioner puts their keys
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) keys: Option<u32>,
-    /// Partitions that each request has a batch for
-    #[arg(long, default_value_t = 1)]
+    /// Partitions that each request has a batch for, or `all` of its connection
+    #[arg(long, default_value_t = 1, value_parser = partitions_per_request)]
     pub(crate) partitions_per_request: usize,
     /// When the broker answers
     #[arg(long, value_enum, default_value = "all", allow_hyphen_values = true)]
@@ -93,7 +101,12 @@ impl ProduceArgs {
         if let Some(window) = self.steady {
             plan.warm(window, report)?;
         }
-        plan.run()
+        match pacing {
+            Pacing::Closed { in_flight, extent: Extent::Limited { time, bytes } } => {
+                plan.run_limited(in_flight, time, bytes)
+            }
+            _ => plan.run(),
+        }
     }
 
     /// What the partitions of `topic` get.
@@ -164,6 +177,8 @@ pub(crate) enum Extent {
     Time(Duration),
     /// Sends so many bytes of batches, all of them measured.
     Bytes(u64),
+    /// Goes on for `time`, but sends at most `bytes`, or one request on each connection.
+    Limited { time: Duration, bytes: u64 },
 }
 
 /// A load of produce requests.
@@ -248,6 +263,26 @@ impl Plan<'_> {
         Ok(Outcome { tally, measure_from, elapsed, usage, timeline })
     }
 
+    /// The warm-up is a run of its own with its share of `bytes`, so that it cannot use them up.
+    fn run_limited(
+        &self,
+        in_flight: usize,
+        time: Duration,
+        bytes: u64,
+    ) -> Result<Outcome, Failure> {
+        let run = |time, bytes, progress| {
+            let pacing = Pacing::Closed { in_flight, extent: Extent::Limited { time, bytes } };
+            Plan { pacing, warm_up: Duration::ZERO, progress, ..*self }.run()
+        };
+        let mut left = bytes;
+        if !self.warm_up.is_zero() {
+            let share = bytes as f64 * self.warm_up.div_duration_f64(self.warm_up + time);
+            left =
+                left.saturating_sub(run(self.warm_up, share as u64, Progress::Quiet)?.tally.bytes);
+        }
+        run(time, left, self.progress)
+    }
+
     /// Sends without pause, in windows of this time, until the broker is warm.
     fn warm(&self, window: Duration, report: &mut Report) -> Result<(), Failure> {
         let in_flight = match self.pacing {
@@ -281,7 +316,11 @@ impl Plan<'_> {
     /// A request with fewer partitions than the others would be a cheaper one.
     fn divides(&self, share: &Share) -> Result<(), Failure> {
         let (there, each) = (self.parts(share).len(), self.partitions_per_request.max(1));
-        if there.is_multiple_of(each) { Ok(()) } else { Err(Failure::Remainder { there, each }) }
+        if each == ALL_PARTITIONS || there.is_multiple_of(each) {
+            Ok(())
+        } else {
+            Err(Failure::Remainder { there, each })
+        }
     }
 
     fn ready(&self, share: &Share) -> Result<Ready, ClientError> {
@@ -309,6 +348,7 @@ impl Plan<'_> {
             (_, Supply::Keyed(_)) => random(SEED),
             _ => Order::InTurn,
         };
+        let batches = ready.requests.first().map_or(1, |request| request.content.batches);
         Load {
             socket: ready.connection.into_socket(),
             version: ready.version,
@@ -316,18 +356,23 @@ impl Plan<'_> {
             requests: ready.requests,
             order,
             stamp: ready.stamp,
-            pace: self.pace(place, start),
+            pace: self.pace(place, start, batches),
             measure_from: start + self.measured_after(),
             recorder: Recorder::new(),
         }
     }
 
-    fn pace(&self, place: u32, start: Instant) -> Pace {
+    /// The pace of a connection whose requests have `batches` each.
+    fn pace(&self, place: u32, start: Instant, batches: u64) -> Pace {
         match self.pacing {
             Pacing::Closed { in_flight, extent } => {
+                let each = (self.supply.batch_len() * batches * self.connections as u64).max(1);
                 let until = match extent {
                     Extent::Time(time) => Until::Instant(start + self.warm_up + time),
-                    Extent::Bytes(bytes) => Until::Requests(self.requests_for(bytes)),
+                    Extent::Bytes(bytes) => Until::Requests(bytes.div_ceil(each)),
+                    Extent::Limited { time, bytes } => {
+                        Until::First(start + self.warm_up + time, (bytes / each).max(1))
+                    }
                 };
                 Pace::Closed { in_flight, until }
             }
@@ -338,12 +383,6 @@ impl Plan<'_> {
                 Pace::Open { schedule, in_flight, stop, give_up: stop + time.max(GRACE) }
             }
         }
-    }
-
-    /// Of one connection.
-    fn requests_for(&self, bytes: u64) -> u64 {
-        let batches = self.partitions_per_request.max(1) as u64;
-        bytes.div_ceil((self.supply.batch_len() * batches * self.connections as u64).max(1))
     }
 }
 
@@ -411,6 +450,7 @@ mod tests {
             (4, 2, None),
             (16, 1, None),
             (4, 0, None),
+            (3, ALL_PARTITIONS, None),
             (1, 3, Some((8, 3))),
             (3, 3, Some((2, 3))),
             (4, 8, Some((2, 8))),

@@ -42,6 +42,11 @@ pub(crate) const ABSENT: &str = "absent";
 /// The `test` of a line about the disk alone.
 pub(crate) const RAW: &str = "raw";
 
+/// The reading of a closed loop's unacknowledged bytes.
+pub(crate) const BYTES_IN_FLIGHT: &str = "bytes in flight";
+/// The reading of the bare disk's MB/s with those bytes in flight.
+pub(crate) const DURABLE_BOUND: &str = "durable bound";
+
 /// A number with its name.
 #[derive(Clone, Debug, Deserialize, PartialEq)]
 pub(crate) struct Reading {

@@ -35,6 +35,9 @@ pub(crate) struct About {
     pub(crate) protocol: Protocol,
     /// Whether an acknowledged record is on the disk.
     pub(crate) durable: bool,
+    /// Whether it is Apache Kafka, whose JVM `compare --keep-warm` warms only once.
+    #[serde(default)]
+    pub(crate) keep_warm: bool,
     /// How it is configured, and why.
     pub(crate) note: String,
 }
@@ -103,6 +106,7 @@ impl Rival {
             title: "A broker that keeps nothing".to_owned(),
             protocol: Protocol::Kafka,
             durable: false,
+            keep_warm: false,
             note: "It answers at once: what client, sockets and codec cost.".to_owned(),
         };
         Rival { name: ECHO.to_owned(), about, words }

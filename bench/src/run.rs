@@ -4,10 +4,11 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use corelog_measure::address::Address;
+use corelog_measure::units;
 
 use crate::failure::Failure;
 use crate::measurement::{Measurement, has_flag};
-use crate::scenario::{Extent, Part, Scenario, Words};
+use crate::scenario::{Extent, Part, Scenario, Words, factor};
 
 /// Flags of `run`.
 #[derive(Args, Clone, Debug)]
@@ -35,6 +36,15 @@ pub(crate) struct RunArgs {
     /// A quarter of the times and bytes
     #[arg(long)]
     quick: bool,
+    /// A factor for the times, bytes and records
+    #[arg(long, default_value_t = 1.0, value_parser = factor, conflicts_with = "quick")]
+    scale: f64,
+    /// In place of `steady`, lengthen the warm-up by one of its windows
+    #[arg(long, conflicts_with = "quick")]
+    fixed_warm_up: bool,
+    /// The most bytes that a closed loop sends
+    #[arg(long, value_parser = units::bytes)]
+    byte_limit: Option<u64>,
 }
 
 /// Runs the scenario's loads, one after the other.
@@ -49,7 +59,11 @@ pub(crate) fn run(args: &RunArgs) -> Result<(), Failure> {
             what: "it starts brokers itself: `compare` runs it, or `start` with its flags".into(),
         });
     }
-    let extent = if args.quick { Extent::Quick } else { Extent::Full };
+    let extent = match (args.quick, args.scale, args.fixed_warm_up) {
+        (true, ..) => Extent::Quick,
+        (false, 1.0, false) => Extent::Full,
+        (false, factor, has_fixed_warm_up) => Extent::Scaled { factor, has_fixed_warm_up },
+    };
     for part in [Part::Setup, Part::Load] {
         if let Some(mut words) = scenario.words(part, extent, has_flag)? {
             args.complete(&mut words, part, &scenario.name);
@@ -83,6 +97,7 @@ impl RunArgs {
         add("bootstrap", Some(self.bootstrap.to_string()));
         add("data-dir", self.data_dir.as_ref().map(path));
         if part == Part::Load {
+            add("byte-limit", self.byte_limit.map(|bytes| bytes.to_string()));
             add("scenario", Some(name.to_owned()));
             add("system", self.system.clone());
             add("round", self.round.map(|round| round.to_string()));
@@ -110,12 +125,16 @@ mod tests {
             broker_pid: Some(7),
             json: Some("j".into()),
             quick: false,
+            scale: 1.0,
+            fixed_warm_up: false,
+            byte_limit: Some(1000),
         };
         for scenario in scenarios.iter().filter(|scenario| !scenario.starts_brokers()) {
             for (part, extent) in [
                 (Part::Setup, Extent::Full),
                 (Part::Load, Extent::Full),
                 (Part::Load, Extent::Quick),
+                (Part::Load, Extent::Scaled { factor: 0.01, has_fixed_warm_up: true }),
             ] {
                 let words = scenario.words(part, extent, has_flag);
                 let Some(mut words) = words.expect("flags") else { continue };

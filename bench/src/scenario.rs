@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use corelog_measure::units;
 use serde::Deserialize;
@@ -17,7 +18,7 @@ const COMMAND: &str = "command";
 /// The flag of what a quick run leaves out.
 const STEADY: &str = "steady";
 /// What a load can be.
-const COMMANDS: [&str; 12] = [
+const COMMANDS: [&str; 14] = [
     "produce",
     "open",
     "fetch",
@@ -29,6 +30,8 @@ const COMMANDS: [&str; 12] = [
     "groups",
     "settling",
     "transactions",
+    "producer-perf-test",
+    "e2e-latency",
     START,
 ];
 /// The one that starts brokers itself.
@@ -76,11 +79,23 @@ pub(crate) enum Part {
 }
 
 /// How long a load goes on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Extent {
     Full,
     /// A quarter of all times and bytes.
     Quick,
+    /// Times, bytes and records multiplied by `factor`.
+    Scaled {
+        factor: f64,
+        /// In place of `steady`, the warm-up is longer by one window.
+        has_fixed_warm_up: bool,
+    },
+}
+
+/// Parses a factor of [`Extent::Scaled`].
+pub(crate) fn factor(text: &str) -> Result<f64, String> {
+    let factor = text.parse().ok().filter(|factor| (0.01..=100.0).contains(factor));
+    factor.ok_or_else(|| format!("`{text}` is not a number from 0.01 to 100"))
 }
 
 /// A command line without the program's name.
@@ -204,15 +219,19 @@ impl Scenario {
             self.wrong(command.span(), &format!("`{COMMAND}` is one of {}", COMMANDS.join(", ")))
         })?;
         let mut flags = Vec::new();
+        let has_fixed_warm_up = matches!(extent, Extent::Scaled { has_fixed_warm_up: true, .. });
+        let window = load.get(STEADY).filter(|_| has_fixed_warm_up).and_then(time_of);
         for (key, value) in load.iter().filter(|(key, _)| key.get_ref() != COMMAND) {
             let flag = key.get_ref();
-            if extent == Extent::Quick && flag == STEADY {
+            if flag == STEADY && (extent == Extent::Quick || window.is_some()) {
                 continue;
             }
             if !known(name, flag) {
                 return Err(self.wrong(key.span(), &format!("`{name}` has no flag --{flag}")));
             }
-            let values = texts(value.get_ref()).ok_or_else(|| {
+            let longer = window.zip(time_of(value)).filter(|_| flag == "warm-up");
+            let longer = longer.map(|(window, own)| Value::Float((window + own).as_secs_f64()));
+            let values = texts(longer.as_ref().unwrap_or(value.get_ref())).ok_or_else(|| {
                 self.wrong(value.span(), &format!("--{flag} cannot have this value"))
             })?;
             flags.extend(values.into_iter().map(|value| match value {
@@ -231,18 +250,26 @@ impl Scenario {
 
 impl Extent {
     fn of(self, flag: &str, value: String) -> String {
-        if self == Extent::Full {
-            return value;
-        }
+        let factor = match self {
+            Extent::Full => return value,
+            Extent::Quick => 0.25,
+            Extent::Scaled { factor, .. } => factor,
+        };
+        let scaled = |count: u64| ((count as f64 * factor) as u64).to_string();
         // What is none of these is told when the flags are read.
         match flag {
             "seconds" | "warm-up" | "idle" => {
-                units::time(&value).map_or(value, |time| format!("{}", time.as_secs_f64() / 4.0))
+                units::time(&value).map_or(value, |time| (time.as_secs_f64() * factor).to_string())
             }
-            "bytes" | "fill" => units::bytes(&value).map_or(value, |bytes| (bytes / 4).to_string()),
+            "bytes" | "fill" => units::bytes(&value).map_or(value, scaled),
+            "records" | "warm-up-records" => value.parse().map_or(value, scaled),
             _ => value,
         }
     }
+}
+
+fn time_of(value: &Spanned<Value>) -> Option<Duration> {
+    units::time(&texts(value.get_ref())?.pop()??).ok()
 }
 
 /// The values of a flag, `None` for one that has none; no values where it is not set.
@@ -326,6 +353,21 @@ mod tests {
             (Part::Setup, Extent::Full, "produce "),
         ] {
             assert_eq!(words(load, part, extent).as_deref(), Ok(expected));
+        }
+    }
+
+    #[test]
+    fn a_scale_shortens_a_load_and_a_fixed_warm_up_replaces_steady() {
+        let load = "[load]\ncommand = 'produce'\nrecords = 100\nseconds = 20\nsteady = '10s'\n\
+                    warm-up = '2s'";
+        let scenario = scenario(load).expect("a scenario");
+        for (has_fixed_warm_up, expected) in [
+            (false, "--records=50 --seconds=10 --steady=10s --warm-up=1"),
+            (true, "--records=50 --seconds=10 --warm-up=6"),
+        ] {
+            let extent = Extent::Scaled { factor: 0.5, has_fixed_warm_up };
+            let words = scenario.words(Part::Load, extent, |_, _| true).expect("flags");
+            assert_eq!(words.expect("a load").flags.join(" "), expected);
         }
     }
 

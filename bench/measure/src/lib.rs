@@ -7,6 +7,7 @@
 //! [`disk`] measures the disk without a broker.
 
 pub mod address;
+pub mod devices;
 pub mod disk;
 pub mod latencies;
 pub mod mark;

@@ -2,8 +2,11 @@
 
 use std::fs;
 use std::io;
+use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+
+use crate::devices::Devices;
 
 /// A process by its id. Nothing can be read of one that has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,6 +23,12 @@ impl Pid {
         let stat = fs::read_to_string(format!("/proc/{}/stat", self.0))?;
         let ticks = parse_ticks(&stat).ok_or(io::ErrorKind::InvalidData)?;
         Ok(Duration::from_secs_f64(ticks as f64 / rustix::param::clock_ticks_per_second() as f64))
+    }
+
+    /// Minor page faults so far, which are mostly first touches of memory.
+    pub fn faults(self) -> io::Result<u64> {
+        let stat = fs::read_to_string(format!("/proc/{}/stat", self.0))?;
+        parse_faults(&stat).ok_or_else(|| io::ErrorKind::InvalidData.into())
     }
 
     /// Memory in RAM, in bytes.
@@ -64,6 +73,11 @@ fn parse_ticks(stat: &str) -> Option<u64> {
     Some(user + system)
 }
 
+/// Minor faults are the 10th field.
+fn parse_faults(stat: &str) -> Option<u64> {
+    stat.rsplit_once(')')?.1.split_ascii_whitespace().nth(7)?.parse().ok()
+}
+
 fn parse_memory(status: &str, field: &str) -> Option<u64> {
     let line = status.lines().find_map(|line| line.strip_prefix(field))?;
     let kilobytes: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
@@ -85,6 +99,8 @@ pub struct Machine {
     stolen: u64,
     /// Bytes that have gone to its block devices.
     pub written: u64,
+    /// The requests that its disks have completed.
+    pub devices: Devices,
 }
 
 impl Machine {
@@ -94,7 +110,8 @@ impl Machine {
         let machine = Machine::parse(&stat).ok_or(io::ErrorKind::InvalidData)?;
         let counters = fs::read_to_string("/proc/vmstat")?;
         let kib = counters.lines().find_map(|line| line.strip_prefix("pgpgout ")?.parse().ok());
-        Ok(Machine { written: kib.unwrap_or(0) << 10, ..machine })
+        let devices = Devices::read(Path::new("/sys/block"));
+        Ok(Machine { written: kib.unwrap_or(0) << 10, devices, ..machine })
     }
 
     /// The first line has the sums of all cores: user, nice, system, idle, iowait, irq, softirq,
@@ -104,13 +121,14 @@ impl Machine {
         let fields: Vec<u64> =
             line.split_ascii_whitespace().map_while(|field| field.parse().ok()).take(8).collect();
         let stolen = *fields.get(7)?;
-        Some(Machine { all: fields.iter().sum(), stolen, written: 0 })
+        Some(Machine { all: fields.iter().sum(), stolen, ..Machine::default() })
     }
 
     fn since(self, earlier: Machine) -> Machine {
         let all = self.all.saturating_sub(earlier.all);
         let written = self.written.saturating_sub(earlier.written);
-        Machine { all, written, stolen: self.stolen.saturating_sub(earlier.stolen) }
+        let devices = self.devices.since(earlier.devices);
+        Machine { all, written, devices, stolen: self.stolen.saturating_sub(earlier.stolen) }
     }
 
     /// What a virtual machine wanted and its host gave to others, in percent of all time. Nothing
@@ -144,11 +162,14 @@ pub struct Taken {
     pub cpu: Duration,
     /// How often a thread gave a core away.
     pub switches: u64,
+    /// Minor page faults.
+    pub faults: u64,
 }
 
 impl Taken {
     fn by(process: Pid) -> io::Result<Taken> {
-        Ok(Taken { process, cpu: process.cpu()?, switches: process.switches()? })
+        let (cpu, switches) = (process.cpu()?, process.switches()?);
+        Ok(Taken { process, cpu, switches, faults: process.faults()? })
     }
 
     fn since(self, earlier: Taken) -> Taken {
@@ -156,6 +177,7 @@ impl Taken {
             process: self.process,
             cpu: self.cpu.saturating_sub(earlier.cpu),
             switches: self.switches.saturating_sub(earlier.switches),
+            faults: self.faults.saturating_sub(earlier.faults),
         }
     }
 }
@@ -195,6 +217,7 @@ mod tests {
     fn times_follow_a_name_of_any_characters() {
         let stat = "42 (a) b (c) S 1 42 42 0 -1 4194304 100 0 0 0 250 50 7 8 20 0 4 0 99 0";
         assert_eq!(parse_ticks(stat), Some(300));
+        assert_eq!(parse_faults(stat), Some(100));
         assert_eq!(parse_ticks("42 (a) S 1"), None);
         assert_eq!(parse_ticks(""), None);
     }

@@ -177,9 +177,28 @@ impl Report {
         self.reading(name, count as f64 / elapsed.as_secs_f64(), "/s");
     }
 
-    /// Processor time for a million requests.
+    /// Processor time for a million requests. If the broker is on this machine, also its context
+    /// switches and page faults, and the machine's device writes and flushes, for one request.
     pub fn request_cost(&mut self, usage: Usage, requests: u64) {
         usage.sides().for_each(|side| self.cost(side, requests as f64 / 1e6, "1M requests"));
+        let Some(broker) = usage.broker.filter(|_| requests > 0) else { return };
+        let devices = usage.machine.devices;
+        for (name, count) in [
+            ("broker context switches per request", broker.switches),
+            ("broker page faults per request", broker.faults),
+            ("device writes per request", devices.writes),
+            ("device flushes per request", devices.flushes),
+        ] {
+            self.reading(name, count as f64 / requests as f64, "");
+        }
+        let kib = devices.bytes as f64 / 1024.0;
+        for (name, count) in
+            [("mean device write", devices.writes), ("written per device flush", devices.flushes)]
+        {
+            if count > 0 {
+                self.reading(name, kib / count as f64, "KiB");
+            }
+        }
     }
 
     /// What the host took of the machine, context switches of both sides, and the most memory that
@@ -260,12 +279,17 @@ impl fmt::Display for Report {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::devices::Devices;
     use crate::process::{Machine, Pid, Taken};
 
     fn usage(client: u64, broker: Option<u64>) -> Usage {
         let process = Pid::own();
-        let taken =
-            |millis| Taken { process, cpu: Duration::from_millis(millis), switches: millis };
+        let taken = |millis| Taken {
+            process,
+            cpu: Duration::from_millis(millis),
+            switches: millis,
+            faults: 50,
+        };
         let mut machine = Machine::default();
         machine.written = 750_000_000;
         Usage { machine, client: taken(client), broker: broker.map(taken) }
@@ -353,6 +377,20 @@ mod tests {
             tell(&mut report);
             assert_eq!(report.readings.len(), readings);
             assert_eq!(report.first_error(), error.map(|(name, count)| (name.to_owned(), count)));
+        }
+    }
+
+    #[test]
+    fn counts_are_divided_by_the_requests() {
+        for (flushes, expected) in
+            [(0, &[5.0, 0.5, 4.0, 0.0, 25.0][..]), (200, &[5.0, 0.5, 4.0, 2.0, 25.0, 50.0])]
+        {
+            let mut usage = usage(1000, Some(500));
+            usage.machine.devices = Devices { writes: 400, flushes, bytes: 10_000 << 10 };
+            let mut report = empty("produce");
+            report.request_cost(usage, 100);
+            let values: Vec<f64> = report.readings.iter().map(|reading| reading.value).collect();
+            assert_eq!(values[2..], *expected);
         }
     }
 

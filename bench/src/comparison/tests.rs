@@ -139,6 +139,34 @@ fn limits_help_where_a_rival_demands_too_much() {
 }
 
 #[test]
+fn the_durable_bound_is_that_of_the_scenario_and_round_in_the_unit_of_the_goal() {
+    let raw = |scenario: &str, round: u32, name: &str, value: u32| {
+        format!(
+            r#"{{"test":"raw","scenario":{scenario},"round":{round},
+            "readings":[{{"name":"{name}","value":{value},"unit":"MB/s"}}]}}"#
+        )
+        .replace('\n', " ")
+    };
+    let requests = r#"[{"name":"requests","value":600,"unit":"/s"},"#;
+    let lines = [
+        raw("null", 1, "sequential write", 12),
+        raw("\"s\"", 2, DURABLE_BOUND, 100),
+        raw("\"s\"", 1, DURABLE_BOUND, 8),
+        line("corelog", 1, 6.0).replace('[', requests),
+    ];
+    let compared = compare(&lines).expect("comparable");
+    for (metric, of, reached) in [
+        ("throughput", "durable-bound", 0.75),
+        ("requests", "durable-bound", 0.75),
+        ("throughput", "disk-write", 0.5),
+    ] {
+        let goal = format!("metric = '{metric}'\nat_least = 0.8\nlimit = {{ of = '{of}' }}");
+        let judgement = compared.contests[0].judge(&toml::from_str(&goal).expect("a goal"));
+        assert_eq!(judgement.reached.map(|spread| spread.median), Some(reached), "{goal}");
+    }
+}
+
+#[test]
 fn no_goal_is_met_by_what_failed_in_another_round() {
     let failed = r#"{"test":"absent","system":"corelog","scenario":"s","round":2,"why":"crash"}"#;
     let lines = [line("corelog", 1, 9.0), line("kafka", 1, 1.0), failed.to_owned()];

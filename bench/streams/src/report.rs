@@ -64,7 +64,8 @@ mod tests {
         let mut tally = Tally::new(from);
         (0..10).for_each(|n| tally.answered(from, from + n * Duration::from_millis(222)));
         tally.refused(from, "E".to_owned());
-        let used = Taken { process: Pid::own(), cpu: Duration::from_secs(1), switches: 1998 };
+        let used =
+            Taken { process: Pid::own(), cpu: Duration::from_secs(1), switches: 1998, faults: 0 };
         let outcome = Outcome {
             tally,
             usage: Usage { machine: Machine::default(), client: used, broker: Some(used) },
