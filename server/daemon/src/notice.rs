@@ -8,6 +8,7 @@ use corelog_core::id::{DirectoryIndex, ShardId, TopicId, TopicPartition};
 use corelog_core::io::disk::{DiskFull, Evidence, Shortage};
 use corelog_core::io::effect::{LateTransaction, Notice, SnapshotFault};
 use corelog_core::io::event::{Failure, FileName};
+use corelog_core::io::handover::{Delay, PinNotice};
 use corelog_core::log::{Expired, Lack};
 use corelog_core::metadata::Image;
 use corelog_drive::{LogDirectory, ShardHandle};
@@ -70,6 +71,7 @@ fn words(names: &Names<'_>, notice: &Notice) -> (Severity, Refusal) {
         Notice::NotMoved(partition, to, why) => {
             (Severity::Warn, names.not_moved(*partition, *to, why))
         }
+        Notice::Pin(notice) => (Severity::Warn, names.pin(notice)),
         Notice::IndexRebuilt(segment, Lack::Unfinished) => {
             (Severity::Once, names.index_completed(*segment))
         }
@@ -202,6 +204,39 @@ impl Names<'_> {
         Refusal::new(
             format!("partition {partition} has not moved to {to}: {why}"),
             "all of it stays where it was; ask for the move again when the cause is gone",
+        )
+    }
+
+    fn pin(&self, notice: &PinNotice) -> Refusal {
+        let (shard, here) = (self.shard.0, self.here());
+        let (partition, delay) = match notice {
+            PinNotice::NoShard(topic) => {
+                return Refusal::new(
+                    format!("no core in pinned.cores of topic {topic} serves {here}"),
+                    "its partitions there, if it has any, are treated as unpinned; add a core of \
+                     that directory to pinned.cores, or move them",
+                );
+            }
+            PinNotice::NoFreeShard => {
+                return Refusal::new(
+                    format!("topics are pinned to all cores that serve {here}"),
+                    "unpinned topics share these cores; leave one of them out of pinned.cores",
+                );
+            }
+            PinNotice::Delayed(partition, delay) => (self.partition(*partition), delay),
+        };
+        let (why, remedy) = match delay {
+            Delay::DiskFull => ("the disk is full", "free some space"),
+            Delay::Offline => ("it or its directory is offline", "see the earlier errors"),
+            Delay::Moving => ("it is moving to another directory", "wait for the move"),
+            Delay::Busy => (
+                "it waits for followers, the controller, transaction markers or a compaction",
+                "check `corelog status` if this lasts",
+            ),
+        };
+        Refusal::new(
+            format!("partition {partition} stays on shard {shard} despite pinned.cores: {why}"),
+            format!("{remedy}; the handover is tried again, and other partitions may wait too"),
         )
     }
 
@@ -466,6 +501,10 @@ mod tests {
     fn moves_name_their_target() {
         let (partition, to) = (segment().partition, DirectoryIndex(0));
         check(&Notice::Moved(partition, to), Severity::Info, "-3 has moved to /a", "nothing");
+        let pin = Notice::Pin(PinNotice::NoShard("orders".into()));
+        check(&pin, Severity::Warn, "pinned.cores of topic orders", "treated as unpinned");
+        let pin = Notice::Pin(PinNotice::Delayed(partition, Delay::DiskFull));
+        check(&pin, Severity::Warn, "-3 stays on shard", "free some space");
         let failed = Notice::NotMoved(partition, to, "why".into());
         check(&failed, Severity::Warn, "-3 has not moved to /a: why", "again");
     }

@@ -252,7 +252,7 @@ impl Reading {
             for entry in found {
                 entries.entry(entry.head.partition).or_default().push(entry);
             }
-            states.extend(manifest.partitions);
+            manifest.partitions.into_iter().for_each(|log| keep_latest(&mut states, log));
             lost.extend(manifest.lost);
             named.extend(manifest.rescues);
         }
@@ -284,6 +284,16 @@ impl Reading {
             entries,
             leftovers: Vec::new(),
         })
+    }
+}
+
+/// Adds a manifest's state of a log. Around a handover two manifests have one.
+fn keep_latest(
+    states: &mut BTreeMap<TopicPartition, LogImage>,
+    (partition, log): (TopicPartition, LogImage),
+) {
+    if states.get(&partition).is_none_or(|known| known.progress() < log.progress()) {
+        states.insert(partition, log);
     }
 }
 

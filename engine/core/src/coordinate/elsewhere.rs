@@ -56,6 +56,13 @@ impl<C: Coordinator> Coordinators<C> {
         self.follow(slot, output, partitions, cx);
     }
 
+    /// Whether a partition's coordinator has markers in flight. A successor in the same leader
+    /// epoch would not fence them.
+    pub(crate) fn awaits_markers(&self, slot: LogSlot) -> bool {
+        let is_its = |asked: &Asked| matches!(asked, Asked::Markers(of, ..) if *of == slot);
+        self.hosts.contains_key(&slot) && self.asked.values().any(is_its)
+    }
+
     /// Keeps the answers to an unloaded coordinator's calls from its successor, whose ending
     /// numbers start over.
     pub(super) fn abandon_calls(&mut self, slot: LogSlot) {

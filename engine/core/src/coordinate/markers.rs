@@ -106,7 +106,7 @@ impl<C: Coordinator> Coordinators<C> {
             Some(leader) if leader != cx.placement.broker() && leader != BrokerId::NONE => {
                 Route::Broker(leader)
             }
-            _ => Route::Shard(cx.placement.owner(partition)),
+            _ => Route::Shard(cx.route(partition)),
         }
     }
 

@@ -150,7 +150,7 @@ impl Verifier {
                 self.local.insert(call, (producer, add.partitions.len()));
                 let asked =
                     TransactionCall { partition, image, request: question::local_request(add) };
-                cx.send(cx.placement.owner(partition), Message::Transaction(call, Box::new(asked)));
+                cx.send(cx.route(partition), Message::Transaction(call, Box::new(asked)));
             }
         }
         0

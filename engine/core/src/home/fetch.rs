@@ -63,7 +63,7 @@ impl Home {
         if fetch.parts.is_empty() && fetch.deadline <= cx.now.instant {
             return cx.reply(ticket, Reply::Fetch(Vec::new()));
         }
-        let groups = by_owner(fetch.parts.iter().map(|part| part.partition), &cx.placement);
+        let groups = by_owner(fetch.parts.iter().map(|part| part.partition), cx);
         let mut owners = Vec::with_capacity(groups.len());
         for (owner, indexes) in groups {
             for indexes in indexes.chunks(PARTS) {

@@ -18,7 +18,6 @@ use crate::log::ReadError;
 use crate::map::Map;
 use crate::metadata::Command;
 use crate::partition::Partitions;
-use crate::placement::Placement;
 use calls::{Calls, OpenCall};
 use delete::DeleteJoin;
 use fetch::FetchJoin;
@@ -109,12 +108,12 @@ impl Home {
         if parts.is_empty() {
             return cx.reply(ticket, Reply::Produce(Vec::new()));
         }
-        if let Some(to) = sole_owner(&parts, &cx.placement) {
+        if let Some(to) = sole_owner(&parts, cx) {
             let id = self.call_append(ticket, to, (Vec::new(), parts), cx);
             self.joins.insert(ticket, Join::WholeProduce(to, id));
             return;
         }
-        let owners = by_owner(parts.iter().map(|part| part.partition), &cx.placement);
+        let owners = by_owner(parts.iter().map(|part| part.partition), cx);
         let (answers, mut sent) = (Answers::new(parts.len()), Vec::new());
         let mut parts: Vec<Option<Append>> = parts.into_iter().map(Some).collect();
         for (to, indexes) in owners {
@@ -188,7 +187,7 @@ impl Home {
     fn list_producers(&mut self, ticket: Ticket, partition: TopicPartition, cx: &mut Context<'_>) {
         let id = self.calls.open(ticket, Vec::new(), cx);
         self.joins.insert(ticket, Join::Producers);
-        self.calls.send(cx.placement.owner(partition), id, Call::Producers(partition), cx);
+        self.calls.send(cx.route(partition), id, Call::Producers(partition), cx);
     }
 
     /// What each owner is to be asked of a request, with a name for the call.
@@ -199,7 +198,7 @@ impl Home {
         partition: fn(&Q) -> TopicPartition,
         cx: &mut Context<'_>,
     ) -> Vec<(ShardId, CallId, Vec<Q>)> {
-        let owners = by_owner(parts.iter().map(partition), &cx.placement);
+        let owners = by_owner(parts.iter().map(partition), cx);
         let calls = owners.into_iter().map(|(to, indexes)| {
             let asked = indexes.iter().map(|index| parts[*index as usize]).collect();
             (to, self.calls.open(ticket, indexes, cx), asked)
@@ -221,7 +220,7 @@ impl Home {
         cx: &mut Context<'_>,
     ) {
         let id = self.calls.open(ticket, Vec::new(), cx);
-        let to = cx.placement.owner(partition);
+        let to = cx.route(partition);
         self.joins.insert(ticket, Join::Coordinator(to, id));
         cx.send(to, message(id));
     }
@@ -343,8 +342,8 @@ impl Home {
 }
 
 /// The owner of all these batches, if they have the same one and can be a single call.
-fn sole_owner(parts: &[Append], placement: &Placement) -> Option<ShardId> {
-    let kind = |part: &Append| (placement.owner(part.partition), part.transaction.is_some());
+fn sole_owner(parts: &[Append], cx: &Context<'_>) -> Option<ShardId> {
+    let kind = |part: &Append| (cx.route(part.partition), part.transaction.is_some());
     let (first, others) = parts.split_first()?;
     let first = kind(first);
     others.iter().all(|part| kind(part) == first).then_some(first.0)
@@ -353,11 +352,11 @@ fn sole_owner(parts: &[Append], placement: &Placement) -> Option<ShardId> {
 /// The places of parts by owner; owners in order.
 fn by_owner(
     partitions: impl Iterator<Item = TopicPartition>,
-    placement: &Placement,
+    cx: &Context<'_>,
 ) -> Vec<(ShardId, Vec<u32>)> {
     let mut owners: Vec<(ShardId, Vec<u32>)> = Vec::new();
     for (index, partition) in (0..).zip(partitions) {
-        let owner = placement.owner(partition);
+        let owner = cx.route(partition);
         match owners.binary_search_by_key(&owner, |(owner, _)| *owner) {
             Ok(at) => owners[at].1.push(index),
             Err(at) => owners.insert(at, (owner, vec![index])),

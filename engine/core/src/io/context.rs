@@ -4,8 +4,9 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use crate::id::{BrokerEpoch, CallId, EffectId, Now, ShardId, Ticket};
+use crate::id::{BrokerEpoch, CallId, EffectId, Now, ShardId, Ticket, TopicPartition};
 use crate::io::effect::{Effects, FileAction, FileEffect, Notice};
+use crate::io::handover::{Detours, HandoverMessage, HandoverStep};
 use crate::io::loan::ToLender;
 use crate::io::message::{METADATA_SHARD, Message};
 use crate::io::peer::{Channel, PeerRequest, SendToPeer};
@@ -21,6 +22,8 @@ pub(crate) struct Context<'a> {
     pub(crate) shard: ShardId,
     /// Where partitions are, as far as this shard knows.
     pub(crate) placement: Arc<Placement>,
+    /// The partitions that their owners do not serve yet.
+    pub(crate) detours: Detours,
     /// Whether the broker has yet to register this start.
     pub(crate) is_fenced: bool,
     /// The epoch of this start's registration, once it is not fenced.
@@ -61,6 +64,22 @@ impl Context<'_> {
             true => self.own.push_back(message),
             false => self.fx.messages.push((to, message)),
         }
+    }
+
+    /// The shard that gets the requests for a partition: its owner, except during a handover.
+    pub(crate) fn route(&self, partition: TopicPartition) -> ShardId {
+        self.detours.shard_of(partition).unwrap_or_else(|| self.placement.owner(partition))
+    }
+
+    /// Sends a step of a handover, which waits until the receiver has this shard's metadata.
+    pub(crate) fn send_handover(
+        &mut self,
+        to: ShardId,
+        partition: TopicPartition,
+        step: HandoverStep,
+    ) {
+        let version = self.placement.image().version();
+        self.send(to, Message::Handover(HandoverMessage::Step { partition, version, step }));
     }
 
     /// Sends a command to the controller, which answers `call` with [`Answer::Metadata`].

@@ -15,6 +15,7 @@ use crate::group::name::GroupId;
 use crate::id::{DirectoryIndex, EffectId, Offset, ProducerId, ShardId, Ticket, TopicPartition};
 use crate::io::disk::DiskFull;
 use crate::io::event::{Failure, FileName};
+use crate::io::handover::PinNotice;
 use crate::io::job::RunJob;
 use crate::io::message::Message;
 use crate::io::notice::ClusterNotice;
@@ -240,6 +241,8 @@ pub enum Notice {
     Moved(TopicPartition, DirectoryIndex),
     /// It could not be, for this reason.
     NotMoved(TopicPartition, DirectoryIndex, String),
+    /// A pin does not have its full effect.
+    Pin(PinNotice),
     /// The metadata log stays as long as it is; a snapshot is tried again.
     NoSnapshot(SnapshotFault),
     /// A limit was reached on this partition. Sent each time: the receiver bounds the rate.

@@ -11,6 +11,7 @@ use crate::group::request as group;
 use crate::group::request::GroupError;
 use crate::id::{BrokerEpoch, CallId, Offset, ShardId, TopicId, TopicPartition};
 use crate::io::disk::Intake;
+use crate::io::handover::HandoverMessage;
 use crate::io::lifecycle::LifecycleMessage;
 use crate::io::loan::{FromLender, ToLender};
 use crate::io::moving::MoveStep;
@@ -54,6 +55,8 @@ pub enum Message {
     Move(TopicPartition, MoveStep),
     /// Its answer: the step is done, or why it is not.
     MoveDone(Result<(), String>),
+    /// About logs that pass between the shards of a directory.
+    Handover(HandoverMessage),
     /// About the key buffer and the rates of compaction and moves (to shard 0).
     ToLender(ToLender),
     /// The same from shard 0.

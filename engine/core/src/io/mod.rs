@@ -9,6 +9,7 @@ pub mod effect;
 pub mod event;
 mod failure;
 pub mod followers;
+pub mod handover;
 pub mod job;
 pub mod lifecycle;
 pub mod loan;

@@ -249,6 +249,7 @@ mod tests {
                     fx: &mut Effects::default(),
                     own: Default::default(),
                     names: Default::default(),
+                    detours: Default::default(),
                 };
                 for (from, bytes) in arrived.iter().filter(|(from, _)| *from != shard) {
                     throttle.on_spent(*from, *bytes, cx);

@@ -12,7 +12,7 @@ pub(super) struct Cleaning {
     /// Records before this offset have been cleaned.
     pub(super) cleaned: Offset,
     /// The last one that was begun.
-    last: u32,
+    pub(super) last: u32,
     /// What has been replaced since a durable manifest said which segments there are; `None` if
     /// that is still true.
     replaced: Option<Vec<(SegmentId, FileLease)>>,

@@ -9,7 +9,7 @@
 //! - `start`: records that are deleted; `retention`: which are for their age or number
 //! - `cleaning`: segments that are compacted
 //! - `cut`: a log that ends earlier than it did
-//! - `moving`: what goes to another directory
+//! - `moving`: what goes to another directory; `handover`: to another shard
 
 mod aborted;
 mod append;
@@ -22,6 +22,7 @@ mod direct;
 mod epochs;
 mod flush;
 mod gallop;
+mod handover;
 mod high_watermark;
 mod index;
 mod index_file;
@@ -65,6 +66,7 @@ pub use describe::{LogDescription, OldestSegment};
 pub use direct::Allocation;
 pub use epochs::{EpochEnd, Epochs};
 pub use flush::{Finish, SyncPoint};
+pub use handover::{SettledLog, Unrecorded};
 pub use index::{Index, NotLoaded};
 pub use index_file::{
     Decoded, Lack, PAGE_BYTES, PAGE_SPAN, Page, Pages, is_first_format_index,

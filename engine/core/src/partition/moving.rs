@@ -1,16 +1,18 @@
-//! As owner: partitions that go to another directory, or come from one.
+//! As owner: partitions that go to another directory or shard, or come from one.
 
 use std::sync::Arc;
 
-use crate::id::TopicPartition;
+use crate::id::{ShardId, TopicPartition};
 use crate::invariant;
 use crate::io::context::Context;
 use crate::io::message::{Answer, Message, OwnerCall};
 use crate::io::notice::observer::ObserverNotice;
 use crate::io::request::Move;
 use crate::log::{LogConfig, ReadError};
-use crate::partition::{Partition, Partitions};
+use crate::partition::{Partition, PartitionNews, Partitions};
 use crate::placement::{Location, Placement};
+use crate::replica::Replica;
+use crate::storage::LogSlot;
 
 impl Partitions {
     pub(super) fn move_call(&mut self, call: OwnerCall, parts: &[Move], cx: &mut Context<'_>) {
@@ -41,8 +43,12 @@ impl Partitions {
     /// Why a partition is not among this shard's.
     pub(super) fn why_missing(&self, partition: TopicPartition) -> ReadError {
         let placement = &self.placement;
-        let is_moved =
-            placement.owner(partition) != self.shard || self.storage.is_arriving(partition);
+        // Then its log is on its way from another shard.
+        let is_awaited =
+            placement.default_owner(partition) != self.shard || self.storage.is_lent(partition);
+        let is_moved = is_awaited
+            || placement.owner(partition) != self.shard
+            || self.storage.is_arriving(partition);
         match placement.location(partition) {
             Location::Offline(_) => ReadError::Offline,
             Location::NotHosted => ReadError::NotLeader,
@@ -73,5 +79,79 @@ impl Partitions {
         self.all.extend(slot.map(|slot| (slot, Partition::default())));
         slot.into_iter().for_each(|slot| self.resume_replicated(slot, partition));
         self.set_config(partition, config);
+    }
+}
+
+/// Handovers between the shards of one directory.
+impl Partitions {
+    /// The first partitions from a slot on, with their slots.
+    pub(crate) fn held_from(&self, from: LogSlot, most: usize) -> Vec<(LogSlot, TopicPartition)> {
+        let slots = self.all.range(from..).take(most);
+        slots.map(|(slot, _)| (*slot, self.storage.partition_of(*slot))).collect()
+    }
+
+    /// Stops the appends to a log and the fetches of its follower; reads go on. Returns `false`,
+    /// and does nothing, if the log is busy.
+    pub(crate) fn freeze(&mut self, slot: LogSlot, cx: &mut Context<'_>) -> bool {
+        let is_busy = !self.all[&slot].cuts.is_empty() || self.is_isr_changing(slot);
+        if is_busy || !self.storage.freeze(slot) {
+            return false;
+        }
+        self.update_role(self.storage.partition_of(slot), cx);
+        true
+    }
+
+    pub(crate) fn unfreeze(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
+        self.storage.unfreeze(slot);
+        self.update_role(self.storage.partition_of(slot), cx);
+    }
+
+    /// Whether the controller may have an ISR that the metadata lack. The next shard's leader
+    /// starts from the metadata, and would not wait for all of that ISR.
+    fn is_isr_changing(&self, slot: LogSlot) -> bool {
+        let Replica::Leader(leader) = &self.all[&slot].replica else { return false };
+        let state = self.placement.image().partition(self.storage.partition_of(slot));
+        leader.has_proposal()
+            || state.is_none_or(|state| state.epochs.partition != leader.partition_epoch())
+    }
+
+    /// Whether a frozen log can leave. Its appends are acknowledged by then, so no producer sends
+    /// a stored batch again.
+    pub(crate) fn is_drained(&self, slot: LogSlot) -> bool {
+        let Partition { acks, replicated_acks, parked, .. } = &self.all[&slot];
+        let has_waiters = !acks.is_empty() || !replicated_acks.is_empty() || !parked.is_empty();
+        !has_waiters && !self.is_isr_changing(slot) && !self.storage.has_file_work(slot)
+    }
+
+    /// Sends a drained log to another shard. Returns the segments and producers that were copied.
+    pub(crate) fn hand_over(&mut self, slot: LogSlot, to: ShardId, cx: &mut Context<'_>) -> usize {
+        let partition = self.storage.partition_of(slot);
+        self.wake_watchers(slot);
+        // The turn has ended already.
+        self.wakes_due = Some(cx.now.instant);
+        self.fail_deletes(slot, ReadError::Moved, cx);
+        self.decided.extend([PartitionNews::Reset(slot), PartitionNews::Role(partition)]);
+        self.slots.remove(&partition);
+        self.all.remove(&slot);
+        self.storage.send_log(slot, to, cx)
+    }
+
+    /// Serves the log that the storage has received. It has no role yet.
+    pub(crate) fn serve_received(&mut self, slot: LogSlot) {
+        let partition = self.storage.partition_of(slot);
+        let is_new = self.slots.insert(partition, slot).is_none();
+        invariant::check(partition, is_new, || "two shards have its log".to_owned());
+        self.all.insert(slot, Partition::default());
+        self.resume_replicated(slot, partition);
+    }
+
+    /// Forgets the logs that have left, unless a read of one may be in flight. Returns whether it
+    /// did.
+    pub(crate) fn forget_moved(&mut self) -> bool {
+        let is_idle = self.reads.is_empty() && self.lookups.is_empty();
+        if is_idle {
+            self.storage.forget_moved();
+        }
+        is_idle
     }
 }

@@ -239,7 +239,6 @@ impl Partitions {
         let Some(state) = image.partition(partition) else { return Role::None };
         // A log stays open if its replica returns from an unknown directory to another than this.
         let is_hosted = state.replicas.contains(&broker)
-            && placement.owner(partition) == cx.shard
             && placement.directory(partition) == Some(placement.directory_of(cx.shard));
         let (leader, epoch) = (state.leader, state.epochs.leader);
         if !is_current || !is_hosted || leader == BrokerId::NONE || epoch < log.leader_epoch() {
@@ -255,6 +254,10 @@ impl Partitions {
             return;
         }
         let mut role = self.assigned_role(log, cx);
+        if matches!(role, Role::Follower { .. }) && self.storage.is_leaving(slot) {
+            // Its log refuses batches until the next shard has it.
+            role = Role::None;
+        }
         // An epoch starts at the log end, which must not move for an earlier role any more.
         let must_wait = match (before, role) {
             (Role::None | Role::Follower { .. }, Role::Leader { .. }) => {

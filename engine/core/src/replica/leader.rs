@@ -76,6 +76,11 @@ impl Leader {
         self.partition_epoch
     }
 
+    /// Whether the outcome of a proposal is unknown.
+    pub(crate) fn has_proposal(&self) -> bool {
+        self.pending.is_some()
+    }
+
     /// Takes the metadata's state of this leader epoch, unless a response of the controller is
     /// ahead of it. Returns the notice of a proposal that it confirms.
     pub(crate) fn update(

@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use crate::id::{Instant, Now, ShardId, TopicPartition};
+use crate::id::{Instant, Now, ShardId, TopicId, TopicPartition};
 use crate::invariant;
 use crate::io::dynamic::DynamicConfigs;
 use crate::io::setup::{ShardLimits, ShardSetup};
@@ -60,6 +60,19 @@ pub(super) enum Change {
     Altered(TopicPartition),
 }
 
+impl Change {
+    pub(super) fn partition(&self) -> TopicPartition {
+        match self {
+            Change::Created(partition, _)
+            | Change::Configured(partition, _)
+            | Change::Removed(partition)
+            | Change::Arrived(partition, _)
+            | Change::Departed(partition)
+            | Change::Altered(partition) => *partition,
+        }
+    }
+}
+
 impl Applying {
     pub(super) fn new(setup: &ShardSetup) -> Applying {
         Applying {
@@ -84,6 +97,15 @@ impl Applying {
         self.before.image()
     }
 
+    /// The config of a topic's logs by those metadata.
+    pub(super) fn config_of(&self, topic: TopicId) -> Arc<LogConfig> {
+        let defaults = DynamicConfigs::of(self.image(), self.broker).log_defaults(&self.defaults);
+        match self.image().topic_by_id(topic) {
+            Some(topic) => Arc::new(defaults.with(&topic.configs)),
+            None => Arc::new(defaults),
+        }
+    }
+
     /// The metadata has changed; whether that is to be taken in now, as nothing else is.
     pub(super) fn push(&mut self, delta: Arc<Delta>) -> bool {
         self.deltas.push_back(delta);
@@ -103,6 +125,7 @@ impl Applying {
     pub(super) fn next_piece(
         &mut self,
         shard: ShardId,
+        has_log: impl Fn(TopicPartition) -> bool,
         now: Now,
     ) -> (Vec<Change>, Option<Arc<Delta>>) {
         let Some(delta) = self.deltas.front().cloned() else { return (Vec::new(), None) };
@@ -118,7 +141,8 @@ impl Applying {
                 looks -= 1;
                 self.at.partitions += 1;
                 let partition = change.partition(index);
-                changes.extend(self.change(partition, &change.fate, shard, &after, &defaults));
+                let here = (shard, has_log(partition));
+                changes.extend(self.change(partition, &change.fate, here, &after, &defaults));
             }
             self.at = Position { change: self.at.change + 1, ..Default::default() };
             looks = looks.saturating_sub(1);
@@ -132,12 +156,13 @@ impl Applying {
         (changes, Some(delta))
     }
 
-    /// What a partition's fate means to a shard.
+    /// What a partition's fate means to a shard. A new log starts on its default owner; later
+    /// changes follow the log, which pins may have moved.
     fn change(
         &mut self,
         partition: TopicPartition,
         fate: &Fate,
-        shard: ShardId,
+        (shard, has_log): (ShardId, bool),
         after: &Placement,
         defaults: &LogConfig,
     ) -> Option<Change> {
@@ -146,18 +171,31 @@ impl Applying {
             self.at.config.get_or_insert_with(made).clone()
         };
         // A log that is in no directory in use stays with the shard that had it.
-        let was_here =
-            || self.before.owner(partition) == shard || self.before.directory(partition).is_none();
-        let is_here = || after.owner(partition) == shard;
+        let was_here = || {
+            has_log
+                || self.before.default_owner(partition) == shard
+                || self.before.directory(partition).is_none()
+        };
+        let is_here = || after.default_owner(partition) == shard;
         match fate {
             Fate::Removed => was_here().then_some(Change::Removed(partition)),
-            Fate::Elected | Fate::Altered => is_here().then_some(Change::Altered(partition)),
+            Fate::Elected | Fate::Altered => {
+                (has_log || is_here()).then_some(Change::Altered(partition))
+            }
             Fate::Created(configs) => {
                 let is_here = is_here() && after.directory(partition).is_some();
                 is_here.then(|| Change::Created(partition, config(configs)))
             }
             Fate::Configured(configs) => {
-                is_here().then(|| Change::Configured(partition, config(configs)))
+                (has_log || is_here()).then(|| Change::Configured(partition, config(configs)))
+            }
+            // Its replica is, or is again, in this shard's directory.
+            Fate::Moved(_)
+                if has_log
+                    && !is_here()
+                    && after.directory(partition) == Some(after.directory_of(shard)) =>
+            {
+                Some(Change::Altered(partition))
             }
             Fate::Moved(configs) => {
                 let (placements, here) = ((&self.before, after), (was_here(), is_here()));
@@ -229,7 +267,7 @@ mod tests {
         let [first, second] = [0, 1].map(|shard| {
             let mut applying = Applying::new(&setup);
             applying.push(Delta::from_snapshot(&old, &new).into());
-            applying.next_piece(ShardId(shard), Now::default()).0
+            applying.next_piece(ShardId(shard), |_| false, Now::default()).0
         });
         assert!(matches!(first[..], [Change::Removed(_), ..]), "{first:?}");
         assert!(matches!(second[..], [Change::Created(..), ..]), "{second:?}");

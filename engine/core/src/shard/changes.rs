@@ -17,8 +17,10 @@ impl Shard {
         let Some(placement) = self.applying.placement() else { return };
         cx.placement = Arc::new(placement);
         self.partitions.set_placement(cx.placement.clone());
+        self.handovers.follow_pins(cx);
         let before = self.applying.image().clone();
-        let (changes, applied) = self.applying.next_piece(self.id, cx.now);
+        let has_log = |partition| self.partitions.slot(partition).is_some();
+        let (changes, applied) = self.applying.next_piece(self.id, has_log, cx.now);
         changes.into_iter().for_each(|change| self.apply(change, cx));
         let Some(delta) = applied else { return };
         self.apply_limits(cx);
@@ -54,7 +56,11 @@ impl Shard {
     }
 
     pub(super) fn apply(&mut self, change: Change, cx: &mut Context<'_>) {
+        let partition = change.partition();
+        let had_log = self.partitions.slot(partition).is_some();
         match change {
+            // The shard that has the log keeps it, or reports its removal.
+            Change::Created(..) if self.partitions.storage().is_lent(partition) => {}
             Change::Created(partition, config) => {
                 let new = Adopted::created(partition, self.start, config);
                 let topic = cx.placement.image().topic_by_id(partition.topic);
@@ -77,6 +83,10 @@ impl Shard {
                 removed.into_iter().for_each(|slot| self.unload(slot, cx));
             }
         }
+        if had_log && self.partitions.slot(partition).is_none() {
+            self.note_removal(partition, cx);
+        }
+        self.handovers.consider(partition, &mut self.partitions, cx);
     }
 
     /// If a partition keeps transactions, they go on here although nobody may ask for them.

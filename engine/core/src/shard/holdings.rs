@@ -1,7 +1,7 @@
 //! What a shard holds for others, counted: when all is answered, flushed and at rest, nothing is
 //! left. For tests and metrics.
 
-use crate::id::TopicPartition;
+use crate::id::{Offset, TopicPartition};
 use crate::io::loan::BufferUsage;
 use crate::log::Log;
 use crate::shard::Shard;
@@ -58,6 +58,20 @@ impl Shard {
         }
     }
 
+    /// Ends the process unless what must hold between any two events does, sums over all partitions
+    /// included. For tests: it looks at every partition.
+    pub fn check(&self) {
+        self.partitions.check_all();
+        self.groups.check_all();
+        self.transactions.check_all();
+    }
+
+    /// The offset behind what consumers may read; for tests and metrics.
+    #[must_use]
+    pub fn high_watermark(&self, partition: TopicPartition) -> Option<Offset> {
+        self.partitions.high_watermark(partition)
+    }
+
     /// The log of a partition that is online on this shard.
     #[must_use]
     pub fn log(&self, partition: TopicPartition) -> Option<&Log> {
@@ -67,7 +81,14 @@ impl Shard {
     /// Whether a partition is on its way to or from this shard.
     #[must_use]
     pub fn is_moving(&self) -> bool {
-        self.partitions.storage().is_moving()
+        self.partitions.storage().is_moving() || self.is_handing_over()
+    }
+
+    /// The same for another shard of its own directory.
+    #[must_use]
+    pub fn is_handing_over(&self) -> bool {
+        let is_idle = self.handovers.is_idle() && self.takeovers.is_idle();
+        !is_idle || self.partitions.storage().has_transfers()
     }
 
     /// Bytes of the cleaner's key buffer that this shard has borrowed.

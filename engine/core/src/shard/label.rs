@@ -131,6 +131,7 @@ impl Message {
             Message::Call(_, Call::Move(_)) => Label::of("a request to move partitions"),
             Message::Move(partition, _) => Label::at("a step of a move", Some(*partition)),
             Message::MoveDone(_) => Label::of("a step of a move"),
+            Message::Handover(_) => Label::of("a step of a handover"),
             Message::Answer(_, answer) => Label::of(match answer {
                 Answer::Append(_) => "an append's answer",
                 Answer::Read(_) => "a read's answer",

@@ -13,7 +13,9 @@ impl Shard {
             Message::Answer(id, answer) => self.on_answer(from, id, answer, cx),
             Message::Wake(id) => self.home.on_wake(id, cx),
             Message::Cancel(id) => self.on_cancel(OwnerCall { from, id }, cx),
+            Message::Handover(message) => self.on_handover(from, message, cx),
             Message::Publish(delta) => {
+                self.note_published(&delta.image);
                 if self.applying.push(delta) {
                     self.apply_piece(cx);
                 }

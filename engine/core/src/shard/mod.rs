@@ -9,6 +9,7 @@
 mod apply;
 mod changes;
 mod disk_reports;
+mod handover;
 pub mod holdings;
 pub mod label;
 mod leadership;
@@ -20,6 +21,7 @@ mod peers;
 mod pressure;
 pub mod registration;
 mod roles;
+mod takeover;
 #[cfg(test)]
 mod tests;
 
@@ -31,10 +33,11 @@ use crate::controller::ActiveController;
 use crate::coordinate::{Coordinators, Verifier};
 use crate::group::GroupCoordinator;
 use crate::home::Home;
-use crate::id::{Instant, Now, Offset, ShardId, TopicPartition};
+use crate::id::{Instant, Now, ShardId};
 use crate::io::context::{Context, Names};
 use crate::io::effect::Effects;
 use crate::io::event::Event;
+use crate::io::handover::Detours;
 use crate::io::message::{Message, Pressure};
 use crate::io::request::Request;
 use crate::io::setup::ShardSetup;
@@ -45,8 +48,10 @@ use crate::partition::Partitions;
 use crate::publisher::Publisher;
 use crate::shard::apply::Applying;
 use crate::shard::disk_reports::DiskReports;
+use crate::shard::handover::Handovers;
 use crate::shard::pressure::FullShards;
 use crate::shard::registration::Registering;
+use crate::shard::takeover::Takeovers;
 use crate::transaction::TransactionCoordinator;
 
 /// One core's share of the broker.
@@ -71,6 +76,9 @@ pub struct Shard {
     watch: Option<Watch>,
     is_clustered: bool,
     applying: Applying,
+    handovers: Handovers,
+    takeovers: Takeovers,
+    detours: Detours,
     registering: Registering,
     disk_reports: DiskReports,
     full_shards: FullShards,
@@ -113,6 +121,9 @@ impl Shard {
             watch,
             is_clustered,
             applying,
+            handovers: Handovers::default(),
+            takeovers: Takeovers::new(&setup.image),
+            detours: Detours::default(),
             registering: Registering::new(setup.is_fenced, setup.registration),
             disk_reports,
             full_shards: FullShards::new(shards),
@@ -126,6 +137,7 @@ impl Shard {
     pub fn start(&mut self, now: Now, effects: &mut Effects) {
         self.within(now, effects, |shard, cx| {
             shard.apply_limits(cx);
+            shard.handovers.follow_pins(cx);
             shard.partitions.storage_mut().make_journal(cx);
             shard.start_registration(cx);
             shard.controller.iter_mut().for_each(|controller| controller.start(cx));
@@ -177,6 +189,7 @@ impl Shard {
             shard.full_shards.end_of_turn(shard.partitions.storage(), cx);
             shard.disk_reports.end_of_turn(shard.partitions.storage(), cx);
         });
+        self.end_handover_turn(now, effects);
         if self.is_clustered {
             // Apart, so that these see the messages that the partitions have just sent.
             self.within(now, effects, |shard, cx| {
@@ -196,14 +209,25 @@ impl Shard {
         effects: &mut Effects,
         act: impl FnOnce(&mut Shard, &mut Context<'_>),
     ) {
-        let (own, names) = (mem::take(&mut self.own), self.names);
-        let placement = self.partitions.placement().clone();
+        let (own, detours) = (mem::take(&mut self.own), mem::take(&mut self.detours));
+        let (placement, names) = (self.partitions.placement().clone(), self.names);
         let (shard, is_fenced) = (self.id, self.registering.is_fenced());
         let (broker_epoch, fx) = (self.registering.broker_epoch(), effects);
-        let cx = &mut Context { shard, placement, is_fenced, broker_epoch, now, fx, own, names };
+        let cx = &mut Context {
+            shard,
+            placement,
+            detours,
+            is_fenced,
+            broker_epoch,
+            now,
+            fx,
+            own,
+            names,
+        };
         act(self, cx);
         while self.route_next(cx) {}
-        (self.own, self.names) = (mem::take(&mut cx.own), cx.names);
+        (self.own, self.detours) = (mem::take(&mut cx.own), mem::take(&mut cx.detours));
+        self.names = cx.names;
     }
 
     /// Takes in the next thing that one part of the shard has for another; whether there was any.
@@ -228,6 +252,8 @@ impl Shard {
             self.verifier.next_deadline(),
             self.partitions.next_deadline(),
             self.applying.next_deadline(),
+            self.handovers.next_deadline(),
+            self.takeovers.next_deadline(),
             self.registering.next_deadline(),
             self.controller.as_ref().and_then(ActiveController::next_deadline),
             self.disk_reports.next_deadline(),
@@ -257,24 +283,10 @@ impl Shard {
         self.disk_reports.tell_operator(self.partitions.storage(), cx);
     }
 
-    /// Ends the process unless what must hold between any two events does, sums over all partitions
-    /// included. For tests: it looks at every partition.
-    pub fn check(&self) {
-        self.partitions.check_all();
-        self.groups.check_all();
-        self.transactions.check_all();
-    }
-
     /// Whether requests that bring bytes are welcome, whichever shard they are for.
     #[must_use]
     pub fn pressure(&self) -> Pressure {
         self.full_shards.pressure(self.partitions.storage())
-    }
-
-    /// The offset behind what consumers may read; for tests and metrics.
-    #[must_use]
-    pub fn high_watermark(&self, partition: TopicPartition) -> Option<Offset> {
-        self.partitions.high_watermark(partition)
     }
 
     /// Whether it should hear soon of free disk and memory, although nothing else happens.

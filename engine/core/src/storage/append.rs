@@ -54,6 +54,7 @@ impl Storage {
         source: Source,
         cx: &mut Context<'_>,
     ) -> Result<Option<Appending>, AppendError> {
+        self.follow_repins(slot);
         let result = match append.decided.verification {
             // No coordinator is asked about a log that takes no batch.
             Verification::PutOff => Err(match self.log(slot) {
@@ -246,8 +247,7 @@ impl Storage {
             return Err(AppendError::Busy);
         }
         let log = &mut stored.log;
-        let log_start = log.watermarks().log_start();
-        let append_time = append.append_time;
+        let (log_start, append_time) = (log.watermarks().log_start(), append.append_time);
         if let Offsets::Kept { after } = append.offsets {
             let checked = copied.and_then(|copied| copied.crc_matches(&append.batch));
             let is_intact =

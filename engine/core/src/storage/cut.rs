@@ -48,6 +48,7 @@ impl Stored {
     /// Whether the manifest is to be told of it although nothing was synced.
     pub(super) fn has_news(&self) -> bool {
         match self.cutting {
+            _ if self.is_received => true,
             Cutting::No => self.log.has_next_start() || self.log.has_replaced(),
             Cutting::Settling => self.log.has_replaced(),
             Cutting::Settled => false,
@@ -129,7 +130,7 @@ impl Storage {
     }
 
     /// Whether nothing is under way for a log, nor will be while it takes no batches.
-    fn is_settled(&self, slot: LogSlot) -> bool {
+    pub(super) fn is_settled(&self, slot: LogSlot) -> bool {
         let flusher = &self.flusher;
         let wanted = flusher.unsynced.contains(&slot) || self.preparing.contains(&slot);
         let log = self.logs.get(&slot).map(|stored| &stored.log);

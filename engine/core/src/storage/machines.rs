@@ -64,6 +64,7 @@ impl Storage {
             pending: &mut self.pending,
             disk: &self.disk,
             deleted_files: &self.deleted_files,
+            lent: &self.transfers.lent,
         };
         step(&mut self.arrivals, &mut view)
     }
@@ -100,9 +101,9 @@ impl Storage {
         self.with_departures(|departures, view| departures.move_to(slot, to, view))
     }
 
-    /// See [`Departures::is_leaving`].
+    /// Whether a log refuses appends because it goes to another directory or shard.
     pub(crate) fn is_leaving(&self, slot: LogSlot) -> bool {
-        self.departures.is_leaving(slot)
+        self.departures.is_leaving(slot) || self.transfers.frozen.contains(&slot)
     }
 
     /// See [`Departures::set_move_rate`].

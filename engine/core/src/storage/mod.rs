@@ -13,6 +13,7 @@
 //! - `cleaner`: which log is compacted; `cleaning`: one that is; `reading`: its segments
 //! - `lender`, `loans`, `rate_share`: the key buffer and the rates, which all shards share
 //! - `move_out`, `move_in`: logs that go to another directory, and come from one
+//! - `handover`: logs that pass between the shards of this directory
 //! - `machines`, `cleaning_step`: the parts of the storage that the cleaner and the moves borrow
 //! - `memory`, `disk`: how much room there is
 //! - `offline`: what happens after an I/O error
@@ -29,6 +30,7 @@ mod describe;
 mod direct;
 pub(crate) mod disk;
 mod flusher;
+mod handover;
 mod in_flight;
 mod index;
 mod invariants;
@@ -74,6 +76,7 @@ use cut::Cutting;
 use deletion::DeletedFiles;
 use disk::DiskRoom;
 use flusher::Flusher;
+use handover::Transfers;
 use index::{Indexes, Rebuild};
 use lender::Lender;
 use memory::Memory;
@@ -187,6 +190,10 @@ struct Stored {
     evictable: Option<u64>,
     /// The key under which the flusher has sorted it.
     aged: Option<Seq>,
+    /// Whether it has come from another shard, and the manifest has yet to record it.
+    is_received: bool,
+    /// The number of changes to the pins at its last append.
+    repins: u32,
     traffic: LogTraffic,
 }
 
@@ -247,6 +254,7 @@ pub(crate) struct Storage {
     departures: Departures,
     arrivals: Arrivals,
     departed: Departed,
+    transfers: Transfers,
     /// Whether a truncation has advanced since the last turn ended, and no event may follow.
     wants_turn: bool,
     news: VecDeque<StorageNews>,
@@ -288,6 +296,7 @@ impl Storage {
             departures: Departures::new(&setup.limits),
             arrivals: Arrivals::new(setup),
             departed: Departed::default(),
+            transfers: Transfers::new(setup),
             wants_turn: false,
             news: VecDeque::new(),
         }
@@ -296,6 +305,7 @@ impl Storage {
     /// Keeps one more log.
     fn insert(&mut self, adopted: Adopted) -> LogSlot {
         let Adopted { partition, log, config, epoch, health, entry } = adopted;
+        self.supersede_sent(partition);
         let slot = LogSlot(self.next_slot);
         self.next_slot += 1;
         log.segments.iter().for_each(|segment| self.expiry.time.was(segment.appended));
@@ -306,10 +316,19 @@ impl Storage {
         if health == Health::Online && log.next_sync().is_some() {
             self.flusher.wants_sync(slot);
         }
-        let (queued, rescue, cutting) = (Queued::No, Rescue::None, Cutting::No);
-        let (share, evictable, aged, traffic) = (Share::Leaders, None, None, LogTraffic::default());
-        let stored =
-            Stored { log, health, rescue, cutting, share, queued, evictable, aged, traffic };
+        let stored = Stored {
+            log,
+            health,
+            rescue: Rescue::None,
+            cutting: Cutting::No,
+            share: Share::Leaders,
+            queued: Queued::No,
+            evictable: None,
+            aged: None,
+            traffic: LogTraffic::default(),
+            is_received: false,
+            repins: 0,
+        };
         self.logs.insert(slot, stored);
         slot
     }

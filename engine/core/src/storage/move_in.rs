@@ -2,7 +2,7 @@
 //! manifest names a copy from its first byte on, as an empty log, so that a start knows it for one
 //! that it may remove.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use corelog_mem::SlabSlice;
@@ -27,6 +27,8 @@ pub(super) struct ArrivalView<'a> {
     pub(super) pending: &'a mut Pending,
     pub(super) disk: &'a DiskRoom,
     pub(super) deleted_files: &'a DeletedFiles,
+    /// The partitions of which another shard of the directory has a log, or its files.
+    pub(super) lent: &'a BTreeSet<TopicPartition>,
     pub(super) is_offline: bool,
     pub(super) is_stopping: bool,
     /// The partition that is being copied to another directory.
@@ -41,7 +43,9 @@ impl ArrivalView<'_> {
 
     /// Whether a partition that is asked to come back has not quite left yet.
     fn has_files_of(&self, partition: TopicPartition) -> bool {
-        self.departing == Some(partition) || self.deleted_files.has_log(partition)
+        self.departing == Some(partition)
+            || self.deleted_files.has_log(partition)
+            || self.lent.contains(&partition)
     }
 }
 

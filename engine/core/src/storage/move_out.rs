@@ -131,6 +131,20 @@ impl Departures {
         self.moved.contains(&slot)
     }
 
+    /// A log has gone to another shard.
+    pub(super) fn note_moved(&mut self, slot: LogSlot) {
+        self.moved.insert(slot);
+    }
+
+    pub(super) fn forget_moved(&mut self, is_gone: impl Fn(LogSlot) -> bool) {
+        self.moved.retain(|slot| !is_gone(*slot));
+    }
+
+    /// Whether a log is being moved, or is to be.
+    pub(super) fn involves(&self, slot: LogSlot) -> bool {
+        self.wanted.contains_key(&slot) || self.at(slot).is_some()
+    }
+
     fn at(&self, slot: LogSlot) -> Option<&Departure> {
         self.current.as_ref().filter(|current| current.slot == slot)
     }

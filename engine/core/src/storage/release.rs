@@ -202,7 +202,8 @@ impl Storage {
     fn record_names(&mut self, cx: &mut Context<'_>) {
         let unnamed = self.commits.is_unnamed() || !self.flusher.releasing.unnamed.is_empty();
         let has_high_watermarks = !self.flusher.high_watermarks.is_empty() && !self.lacks_disk();
-        if unnamed || has_high_watermarks || self.departed.has_unrecorded() || self.has_starts() {
+        let has_departures = self.departed.has_unrecorded() || self.has_tombstones();
+        if unnamed || has_high_watermarks || has_departures || self.has_starts() {
             self.tell_manifest(Vec::new(), cx);
         }
     }
@@ -273,7 +274,7 @@ impl Storage {
             update += 1;
         }
         writing.way = Way::Append { told, update };
-        if update == writing.logs.len() && self.departed.fill(&mut part, self.version.start) {
+        if update == writing.logs.len() && self.fill_departures(&mut part) {
             self.end_part(writing, &mut part);
         }
         part
@@ -302,10 +303,15 @@ impl Storage {
             next = LogSlot(slot.0 + 1);
         }
         writing.way = Way::Replace { written, next };
-        if self.departed.fill(&mut part, self.version.start) {
+        if self.fill_departures(&mut part) {
             self.end_part(writing, &mut part);
         }
         part
+    }
+
+    /// Adds the records of logs that have left, until the part is full. Returns whether all fit.
+    fn fill_departures(&mut self, part: &mut Part) -> bool {
+        self.departed.fill(part, self.version.start) && self.transfers.fill(part)
     }
 
     /// Adds what there is to say of a log; its entries up to there are released by that.
@@ -406,6 +412,8 @@ impl Storage {
     fn recorded(&mut self, logs: &[(LogSlot, SyncPoint)], cx: &mut Context<'_>) {
         for (slot, sync) in logs {
             let Some(partition) = self.logs.get_mut(slot) else { continue };
+            partition.is_received = false;
+            self.transfers.on_recorded(partition.log.partition(), cx);
             for segment in partition.log.set_recorded(*sync) {
                 self.index_loaded(*slot, segment);
             }

@@ -62,8 +62,31 @@ impl Departed {
         self.unrecorded.is_empty()
     }
 
-    fn is_recorded(&self, partition: TopicPartition) -> bool {
+    pub(super) fn is_recorded(&self, partition: TopicPartition) -> bool {
         !self.unrecorded.contains(&partition) && !self.recording.contains(&partition)
+    }
+
+    /// Whether every manifest has an empty log for a partition.
+    pub(super) fn has_empty_log(&self, partition: TopicPartition) -> bool {
+        self.reassigned.contains(&partition)
+    }
+
+    /// A partition's next log has come from another shard: no empty one may follow its record.
+    pub(super) fn forget_empty_log(&mut self, partition: TopicPartition) {
+        for list in [&mut self.reassigned, &mut self.unrecorded, &mut self.recording] {
+            list.remove(&partition);
+        }
+    }
+
+    /// The latest life of a partition's removed logs.
+    pub(super) fn life(&self, partition: TopicPartition) -> Option<Life> {
+        self.lives.get(&partition).copied()
+    }
+
+    /// Another shard has removed a log with this life.
+    pub(super) fn note_life(&mut self, partition: TopicPartition, life: Life) {
+        let known = self.lives.entry(partition).or_default();
+        *known = known.latest(life);
     }
 }
 
@@ -173,6 +196,7 @@ impl Storage {
         self.memory.index_unloaded(self.indexes.forget(slot));
         self.cleaner.forget(slot);
         self.departures.forget(slot);
+        self.transfers.frozen.remove(&slot);
         Some(partition.log)
     }
 }

@@ -141,7 +141,7 @@ impl BulkThread {
         let _ = done.recv();
     }
 
-    /// Closes files that another shard removes, and this one may have sent.
+    /// Closes files that another shard removes, and this one may have sent or written.
     pub(crate) fn close(&self, removed: Removals) {
         self.send(BulkCommand::Close(removed));
     }
@@ -255,7 +255,12 @@ impl BulkWorker {
                 self.transfers.forget(removed);
                 self.forgetting.push((removed, done));
             }
-            BulkCommand::Close(all) => all.0.iter().for_each(|one| self.transfers.forget(*one)),
+            BulkCommand::Close(all) => {
+                for removed in all.0.iter() {
+                    self.segments.forget(*removed);
+                    self.transfers.forget(*removed);
+                }
+            }
             BulkCommand::Stop => self.ending = true,
         }
     }

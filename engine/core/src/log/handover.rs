@@ -1,0 +1,80 @@
+//! A settled log that continues on another shard, in the same files.
+
+use crate::id::Offset;
+use crate::log::{Log, LogImage};
+
+/// The state of a log that has no write in flight and no unreleased journal entry.
+#[derive(Clone, Debug)]
+pub struct SettledLog {
+    /// The log, with the leases of the responses that still use its files.
+    pub image: LogImage,
+    /// The state that an image does not have.
+    pub unrecorded: Unrecorded,
+}
+
+/// The state of a log that no manifest has, and that its next shard needs.
+#[derive(Clone, Copy, Debug)]
+pub struct Unrecorded {
+    /// The log start offset once the pending deletions are recorded.
+    log_start: Offset,
+    /// The last compaction generation in use. The previous shard may still remove a file of it.
+    generation: u32,
+}
+
+impl Log {
+    /// Gives up a settled log. It stays valid for manifest records, and must not change again.
+    pub fn hand_over(&mut self) -> SettledLog {
+        let mut image = self.image();
+        for (new, old) in image.segments.iter_mut().zip(&mut self.segments) {
+            new.lease = std::mem::take(&mut old.lease);
+        }
+        let (log_start, generation) = (self.pending_start(), self.cleaning.last);
+        self.keep_start();
+        SettledLog { image, unrecorded: Unrecorded { log_start, generation } }
+    }
+
+    /// Completes a log that was created from the image of a [`SettledLog`].
+    pub fn resume(&mut self, unrecorded: Unrecorded) {
+        self.delete_before(unrecorded.log_start);
+        self.cleaning.last = unrecorded.generation;
+    }
+}
+
+impl LogImage {
+    /// Orders the states of one log by age. Each part never decreases while those before it stay
+    /// the same, so this also holds across truncations, deletions and compactions.
+    #[must_use]
+    pub fn progress(&self) -> impl Ord + use<> {
+        let generation = self.segments.iter().map(|segment| segment.generation.cleaning).max();
+        let compaction = (generation, self.cleaned);
+        (self.version, self.synced, self.log_start, compaction, self.committed.high_watermark)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::position::{LogVersion, Position};
+
+    #[test]
+    fn every_change_of_a_log_makes_it_later() {
+        type Change = fn(&mut LogImage);
+        let history: [(&str, Change); 7] = [
+            ("append", |log| log.synced.at = 900),
+            ("roll", |log| log.synced = Position::start_of(Offset(9))),
+            ("high watermark", |log| log.committed.high_watermark = Offset(9)),
+            ("compacted segment", |log| log.segments[0].generation.cleaning = 1),
+            ("end of a compaction", |log| log.cleaned = Offset(9)),
+            ("deletion", |log| {
+                (log.log_start, log.segments[0].generation.cleaning) = (Offset(5), 0)
+            }),
+            ("truncation", |log| *log = LogImage::empty(LogVersion { start: 1, change: 1 })),
+        ];
+        let mut log = LogImage::empty(LogVersion { start: 1, change: 0 });
+        for (name, change) in history {
+            let before = log.progress();
+            change(&mut log);
+            assert!(before < log.progress(), "{name}");
+        }
+    }
+}
