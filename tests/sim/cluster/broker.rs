@@ -8,6 +8,7 @@ use corelog_core::boot::{DirectoryFacts, MembershipPlan};
 use corelog_core::id::{ShardId, Ticket};
 use corelog_core::io::effect::{Effects, Notice, SnapshotFault};
 use corelog_core::io::event::Event;
+use corelog_core::io::handover::HandoverStep;
 use corelog_core::io::lifecycle::ClusterFailure;
 use corelog_core::io::peer::{PeerRequest, SendToPeer};
 use corelog_core::io::request::Reply;
@@ -28,7 +29,7 @@ use crate::sim::rng::Rng;
 use crate::sim::scenario::Faults;
 use crate::sim::world::directories::Directories;
 use crate::sim::world::node::{Clock, End, Node, NodeDue};
-use crate::sim::world::{FIRST, Halt, Step, broken};
+use crate::sim::world::{FIRST, Halt, Step, broken, handover_steps};
 
 const LEAVE: Ticket = Ticket(u64::MAX);
 const STOP: Ticket = Ticket(u64::MAX - 1);
@@ -345,6 +346,12 @@ impl Cluster {
 
     fn perform(&mut self, id: BrokerId, shard: ShardId, mut effects: Effects) -> Step<()> {
         let broker = &mut self.brokers[id.0 as usize - 1];
+        for (partition, step) in handover_steps(&effects) {
+            self.counters.count_handover(step);
+            if let HandoverStep::Log(log, ..) = step {
+                self.audit.on_handover((broker, shard), partition, &log.image)?;
+            }
+        }
         self.audit.observe(broker, shard, &mut self.counters, &mut self.env)?;
         if let Some(image) = effects.published.take() {
             check_image(&image, self.controller.committed())?;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use corelog_core::io::effect::Notice;
+use corelog_core::io::handover::HandoverStep;
 use corelog_core::io::notice::ClusterNotice;
 use corelog_core::io::notice::lifecycle::{LifecycleNotice, Return};
 use corelog_core::io::notice::observer::ObserverNotice;
@@ -78,6 +79,10 @@ pub enum Path {
     VoterChange,
     /// A quorum has begun again from a survivor.
     Recovery,
+    /// A log was sent to another shard.
+    ShardHandover,
+    /// A log was removed on another shard than its default owner.
+    RemovalAfterHandover,
 }
 
 /// How often each path was reached.
@@ -107,6 +112,14 @@ impl Counters {
             (_, PeerRequest::WriteMarkers(_)) => Path::RemoteMarker,
             (_, PeerRequest::AddPartitions(_)) => Path::RemoteVerification,
             _ => return,
+        });
+    }
+
+    pub(super) fn count_handover(&mut self, step: &HandoverStep) {
+        self.count(match step {
+            HandoverStep::Log(..) => Path::ShardHandover,
+            HandoverStep::Removed(_) => Path::RemovalAfterHandover,
+            HandoverStep::Recorded(_) => return,
         });
     }
 

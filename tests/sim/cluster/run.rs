@@ -100,6 +100,9 @@ impl Cluster {
         if let Some((id, _)) = ids.find(|(id, is_healthy)| !is_healthy || !state.is_active(*id)) {
             return Some(format!("{id:?} does not serve"));
         }
+        if let Some(broker) = self.brokers.iter().find(|broker| broker.node.is_moving()) {
+            return Some(format!("{:?} has a log that is not on its owner", broker.node.id));
+        }
         // A late request may delete a topic.
         if state.topics.len() < self.plan.topics.len() {
             self.recall_operator();

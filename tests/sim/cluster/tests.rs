@@ -42,6 +42,8 @@ fn a_few_seeds_reach_the_rare_paths() {
         Path::HandOver,
         Path::VoterChange,
         Path::Recovery,
+        Path::ShardHandover,
+        Path::RemovalAfterHandover,
     ];
     let mut counters = Counters::default();
     for seed in 0..200u64 {

@@ -6,6 +6,7 @@ mod deletions;
 mod fetches;
 mod groups;
 mod moves;
+pub(crate) mod pins;
 mod producers;
 mod topics;
 mod transactions;
@@ -29,6 +30,7 @@ pub use self::batches::Sizes;
 use self::fetches::Consumer;
 use self::groups::{Asked, Groups};
 use self::moves::Mover;
+use self::pins::Pinner;
 use self::producers::Producer;
 use self::transactions::Transactions;
 use crate::sim::model::{Check, Knowledge, Known, Model, Read, TopicState, Uid};
@@ -85,6 +87,7 @@ enum Wish {
     Create(TopicId),
     Delete(TopicId),
     ProducerIds,
+    Pin,
     Group(Asked),
     Transaction(transactions::Asked),
     /// A write within a transaction.
@@ -128,6 +131,7 @@ pub struct Workload {
     copies: BTreeMap<TopicPartition, (i64, i32)>,
     groups: Groups,
     mover: Mover,
+    pinner: Pinner,
     /// Those who write in transactions.
     pub(crate) transactions: Transactions,
     tickets: u64,
@@ -167,6 +171,7 @@ impl Workload {
             groups: Groups::new(&mut Rng::stream(seed, "groups")),
             transactions: Transactions::new(&mut Rng::stream(seed, "transactions")),
             mover: Mover::new(&mut Rng::stream(seed, "moves")),
+            pinner: Pinner::new(Rng::stream(seed, "pins")),
             tickets: 0,
             uids: 0,
             topics: 0,
@@ -177,6 +182,9 @@ impl Workload {
 
     /// What a client asks next; nothing when there is nothing to do for those whose turn it is.
     pub fn next(&mut self, model: &mut Model, setting: Setting) -> Option<Asking> {
+        if self.pinner.has_turn() {
+            return self.pin(model, setting);
+        }
         if self.is_for_moves(setting) {
             return self.move_partitions(model, setting);
         }
@@ -254,7 +262,7 @@ impl Workload {
         let open = self.open.get(&ticket)?;
         let home = open.home;
         match &open.wish {
-            Wish::Create(_) | Wish::Delete(_) | Wish::ProducerIds => return None,
+            Wish::Create(_) | Wish::Delete(_) | Wish::ProducerIds | Wish::Pin => return None,
             Wish::Group(_) | Wish::Cut(_) | Wish::Move(_) => return None,
             Wish::Transaction(_) | Wish::Write(_) | Wish::Committed(_) => return None,
             Wish::TransactionOffset(_) | Wish::TransactionPast => return None,
@@ -330,6 +338,7 @@ impl Workload {
             (Wish::Create(id), Answer::Metadata(result)) => topics::created(model, id, &result),
             (Wish::Delete(id), Answer::Metadata(result)) => topics::deleted(model, id, &result),
             (Wish::ProducerIds, Answer::Metadata(result)) => self.allocated(model, &result),
+            (Wish::Pin, Answer::Metadata(result)) => pins::pinned(model, &result),
             (Wish::Group(asked), Answer::Group(answer)) => {
                 self.group_answered(model, now, asked, answer)
             }
@@ -388,7 +397,10 @@ impl Workload {
     /// What must be written cannot be yet: the patience with it starts anew.
     pub fn excuse_commands(&mut self, now: u64) {
         for open in self.open.values_mut() {
-            if matches!(open.wish, Wish::Create(_) | Wish::Delete(_) | Wish::ProducerIds) {
+            if matches!(
+                open.wish,
+                Wish::Create(_) | Wish::Delete(_) | Wish::ProducerIds | Wish::Pin
+            ) {
                 open.answerable = Some(now);
             }
         }

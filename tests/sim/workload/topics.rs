@@ -213,7 +213,7 @@ fn is_refused(model: &Model, result: &Result<Outcome, MetadataError>) -> bool {
 }
 
 /// Else only a shard that is offline writes no metadata; what becomes of it the next start tells.
-fn excused(model: &Model, result: &Result<Outcome, MetadataError>) -> Check {
+pub(super) fn excused(model: &Model, result: &Result<Outcome, MetadataError>) -> Check {
     let may_fail = model.excuses.offline(TopicPartition::METADATA);
     match result {
         Err(MetadataError::Unwritten(AppendError::Offline)) if may_fail => Ok(()),

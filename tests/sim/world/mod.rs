@@ -18,10 +18,11 @@ mod verify;
 
 use std::mem::take;
 
-use corelog_core::id::{DirectoryIndex, ShardId, Ticket};
+use corelog_core::id::{DirectoryIndex, ShardId, Ticket, TopicPartition};
 use corelog_core::io::effect::{Effects, Notice, SnapshotFault};
 use corelog_core::io::event::{Event, Failure};
-use corelog_core::io::message::Pressure;
+use corelog_core::io::handover::{HandoverMessage, HandoverStep};
+use corelog_core::io::message::{Message, Pressure};
 use corelog_core::metadata::record::BrokerId;
 
 use self::directories::Directories;
@@ -97,6 +98,8 @@ struct World {
     notices: u64,
     /// Moves that have ended well.
     moves: u64,
+    /// Logs that were sent to another shard.
+    handovers: u64,
 }
 
 impl World {
@@ -110,6 +113,7 @@ impl World {
         let errors = plan.faults.errors.any();
         World {
             moves: 0,
+            handovers: 0,
             sizes,
             env: Env::new(seed, setup, plan.faults, detail),
             node: Node::new(BrokerId(1), Clock::default(), geometry, directories),
@@ -154,6 +158,9 @@ impl World {
     fn turn(&mut self, id: ShardId) -> Step<()> {
         let (effects, only_time) = self.node.take_turn(&mut self.env, id)?;
         self.perform(id, effects)?;
+        if self.node.hosts.iter().any(|host| host.shard.is_handing_over()) {
+            self.model.note_handover();
+        }
         if self.restart_at.is_none() && !self.is_stopping && !self.node.is_moving() {
             check(self.model.moves_ended())?;
         }
@@ -168,6 +175,9 @@ impl World {
             self.model.published(&image);
             self.workload.learn(image);
         }
+        let steps = handover_steps(&effects);
+        self.handovers +=
+            steps.filter(|(_, step)| matches!(step, HandoverStep::Log(..))).count() as u64;
         self.node.perform(&mut self.env, shard, effects)?;
         for (ticket, reply) in replies {
             self.node.burn()?;
@@ -238,7 +248,7 @@ impl World {
             Notice::Damaged(..) => has_faults && self.model.excuses.lost,
             Notice::Cluster(_) => false,
             Notice::Rebalanced(..) | Notice::Expired(_) | Notice::MoreExpired { .. } => true,
-            Notice::LimitReached(..) => true,
+            Notice::LimitReached(..) | Notice::Pin(_) => true,
             Notice::Moved(partition, _) => {
                 self.moves += 1;
                 self.model.was_moving(*partition, self.model.wall)
@@ -262,4 +272,16 @@ impl World {
         };
         if excused { Ok(()) } else { broken(format!("{notice:?} of shard {}", shard.0)) }
     }
+}
+
+/// The steps of handovers that a turn sends, with their partitions.
+pub(crate) fn handover_steps(
+    effects: &Effects,
+) -> impl Iterator<Item = (TopicPartition, &HandoverStep)> {
+    effects.messages.iter().filter_map(|(_, message)| match message {
+        Message::Handover(HandoverMessage::Step { partition, step, .. }) => {
+            Some((*partition, step))
+        }
+        _ => None,
+    })
 }

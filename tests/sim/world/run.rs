@@ -31,6 +31,8 @@ pub struct Summary {
     pub starts: u32,
     /// Moves of partitions that have ended well.
     pub moves: u64,
+    /// Logs that were sent to another shard of their directory.
+    pub handovers: u64,
     /// The paths of the key buffer's loans that were reached.
     pub loan_paths: BTreeSet<LoanPath>,
 }
@@ -58,6 +60,7 @@ pub fn run(seed: u64, scenario: Scenario, detail: Detail) -> Result<Summary, Bro
             events: world.events,
             starts: world.model.start,
             moves: world.moves,
+            handovers: world.handovers,
             loan_paths: world.node.loan_paths,
         }),
         Err(why) => Err(Broken {

@@ -11,7 +11,7 @@ use std::rc::Rc;
 
 use corelog_core::id::{Offset, ProducerId, ShardId, TopicPartition};
 use corelog_core::io::peer::ReplicaFetch;
-use corelog_core::log::Log;
+use corelog_core::log::{Log, LogImage};
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_core::position::Position;
 use corelog_core::replica::Role;
@@ -145,6 +145,24 @@ impl Audit {
             within(|| format!("{partition:?} of {name} on {id:?}: {view:?}"), result)?;
         }
         Ok(())
+    }
+
+    /// A log has left its shard in this turn, in which its high watermark may have risen.
+    pub(super) fn on_handover(
+        &mut self,
+        (broker, shard): (&Broker, ShardId),
+        partition: TopicPartition,
+        log: &LogImage,
+    ) -> Step<()> {
+        let id = broker.node.id;
+        let Some(ledger) = self.ledgers.get_mut(&partition) else { return Ok(()) };
+        // A new log may leave in the turn of its creation.
+        let replica = ledger.replicas.get_mut(&id).filter(|one| one.shard == Some(shard));
+        let Some(replica) = replica else { return Ok(()) };
+        let old = replica.view;
+        replica.view.high_watermark = log.committed.high_watermark;
+        let applied = broker.images[usize::from(shard.0)].partition(partition);
+        ledger.check_high_watermark(id, old, applied.map_or(-1, |state| state.epochs.partition))
     }
 
     /// K7: a follower reports only durable offsets.

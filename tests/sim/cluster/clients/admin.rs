@@ -6,6 +6,7 @@ use bytes::Bytes;
 use corelog_core::id::{TopicId, TopicPartition};
 use corelog_core::io::peer::Envelope;
 use corelog_core::io::request::{Reply, Request};
+use corelog_core::metadata::image::PINNED_CORES;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::settings::DRAINED_NODES;
 
@@ -15,12 +16,15 @@ use crate::sim::cluster::ensure;
 use crate::sim::cluster::front::{Ask, Response};
 use crate::sim::cluster::plan::TRANSIENT;
 use crate::sim::rng::Rng;
+use crate::sim::workload::pins::draw_pin;
 use crate::sim::world::Step;
 
 #[derive(Debug)]
 pub(super) struct Operator {
     /// One step in so many changes something; 0 is none.
     odds: u64,
+    /// The same for a change of a pin.
+    pin_odds: u64,
     /// The request in flight, and its envelope's content.
     sent: Option<(Admin, Bytes)>,
 }
@@ -34,7 +38,7 @@ fn some_brokers(count: usize, cx: &mut Context<'_>) -> Vec<BrokerId> {
 
 impl Operator {
     pub(super) fn new(rng: &mut Rng) -> Operator {
-        Operator { odds: rng.pick(&[0, 3, 12]), sent: None }
+        Operator { odds: rng.pick(&[0, 3, 12]), pin_odds: rng.pick(&[0, 2, 8]), sent: None }
     }
 
     fn create_missing(cx: &mut Context<'_>) -> Option<Admin> {
@@ -42,6 +46,12 @@ impl Operator {
         let topic = plan.topics.iter().find(|topic| state.topic_id(topic.name).is_none())?;
         let replicas = (0..topic.partitions).map(|_| some_brokers(topic.replicas, cx)).collect();
         Some(Admin::Create(TopicId(cx.rng.id()), topic.clone(), replicas))
+    }
+
+    fn pin(cx: &mut Context<'_>) -> Option<Admin> {
+        let all = Vec::from_iter(cx.controller.state().topics.keys().copied());
+        let topic = (!all.is_empty()).then(|| cx.rng.pick(&all))?;
+        Some(Admin::Configure(Some(topic), PINNED_CORES, draw_pin(cx.rng)))
     }
 
     fn change(cx: &mut Context<'_>) -> Option<Admin> {
@@ -86,6 +96,7 @@ impl Client for Operator {
         let request = match Operator::create_missing(cx) {
             Some(request) => request,
             None if cx.is_healed => Admin::Configure(None, "num.io.threads", None),
+            None if cx.rng.one_in(self.pin_odds) => Operator::pin(cx)?,
             None => cx.rng.one_in(self.odds).then(|| Operator::change(cx))??,
         };
         let sealed = cx.controller.seal(request.clone());
