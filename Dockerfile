@@ -1,0 +1,29 @@
+# Corelog needs io_uring, which Docker's default seccomp profile denies. docs/install.md has details.
+#
+#   docker build --tag corelog --build-arg BUILD_COMMIT=$(git rev-parse --short HEAD) .
+#   docker run --security-opt seccomp=packaging/seccomp.json --volume corelog:/var/lib/corelog \
+#     --publish 127.0.0.1:9092:9092 --env CORELOG_ADVERTISED_LISTENERS=127.0.0.1:9092 corelog
+
+FROM rust:1.95.0-bookworm AS build
+WORKDIR /src
+COPY . .
+# For `corelog --version`. The build context has no .git.
+ARG BUILD_COMMIT
+RUN cargo build --release --locked --package corelog --package corelog-bench --bins \
+    && install -D --strip --target-directory /out target/release/corelog target/release/corelog-bench
+
+FROM debian:bookworm-slim
+RUN groupadd --gid 9092 corelog \
+    && useradd --uid 9092 --gid corelog --home-dir /var/lib/corelog --shell /usr/sbin/nologin corelog \
+    && install -d -o corelog -g corelog -m 0750 /var/lib/corelog
+COPY --from=build /out/ /usr/bin/
+COPY packaging/container.toml /etc/corelog/corelog.toml
+COPY LICENSE /usr/share/doc/corelog/
+ENV CORELOG_CONFIG=/etc/corelog/corelog.toml
+# By number, so that Kubernetes can verify runAsNonRoot.
+USER 9092:9092
+WORKDIR /var/lib/corelog
+VOLUME /var/lib/corelog
+EXPOSE 9092 9404
+ENTRYPOINT ["corelog"]
+CMD ["start"]
