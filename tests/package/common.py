@@ -1,0 +1,76 @@
+"""Commands, records and results, for the tests of each way to install."""
+
+import contextlib
+import select
+import subprocess
+import traceback
+
+DEADLINE = 120
+# Enough for a fetch after a restart to be spliced from its segment.
+RECORDS = "".join(f"record {number:0100}\n" for number in range(5000))
+
+
+class Skipped(Exception):
+    pass
+
+
+def run(*command, input="", check=True):
+    """Returns the command's output, with its errors."""
+    done = subprocess.run(
+        command,
+        input=input,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        timeout=DEADLINE,
+    )
+    assert not check or done.returncode == 0, f"{command}: {done.returncode}: {done.stdout}"
+    return done.stdout
+
+
+def produce(topic, corelog="corelog", address="127.0.0.1:9092"):
+    run(corelog, "topic", "create", topic, "--bootstrap", address)
+    run(corelog, "produce", topic, "--bootstrap", address, input=RECORDS)
+    consume(topic, corelog, address)
+
+
+def consume(topic, corelog="corelog", address="127.0.0.1:9092"):
+    records = run(corelog, "consume", topic, "--bootstrap", address)
+    assert records == RECORDS, f"{topic} has {len(records)} bytes: {records[:200]}"
+
+
+@contextlib.contextmanager
+def broker(command, **options):
+    """Runs a broker and yields its address. It must stop cleanly."""
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, **options) as process:
+        try:
+            assert select.select([process.stdout], [], [], DEADLINE)[0], "no ready line"
+            line = process.stdout.readline()
+            assert line.startswith("corelog ready on "), f"exit code {process.wait(DEADLINE)}"
+            yield line.split()[3].rstrip(",")
+            process.terminate()
+            assert process.wait(DEADLINE) == 0, f"exit code {process.returncode}"
+        except Exception as error:
+            error.add_note(f"the broker's exit code: {process.poll()}")
+            raise
+        finally:
+            process.kill()
+
+
+def run_tests(tests):
+    """Runs the functions in order, and returns the exit code."""
+    passed = failed = skipped = 0
+    for test in tests:
+        name = "package/" + test.__name__.replace("_", "-")
+        try:
+            test()
+            print(f"ok {name}", flush=True)
+            passed += 1
+        except Skipped as reason:
+            print(f"skipped {name}: {reason}", flush=True)
+            skipped += 1
+        except Exception:
+            print(f"FAILED {name}:\n{traceback.format_exc()}", flush=True)
+            failed += 1
+    print(f"{passed} passed, {failed} failed, {skipped} skipped")
+    return 1 if failed else 0
