@@ -9,7 +9,12 @@
 //! Nothing reaches the kernel before [`Ring::flush`] or [`Ring::wait`], and the kernel does nothing
 //! for the ring while its thread runs. It lives on the thread that made it, which sleeps in
 //! [`Ring::wait`]; to be woken by others it [watches](Ring::watch) an eventfd.
+//!
+//! The kernel gives an operation that would block to a worker thread. If it cannot create one, it
+//! cancels the operation before any I/O. That is no failure of the disk, so the ring then performs
+//! the operation itself, and blocks ([`Ring::worker_failures`]). It retries no other error.
 
+mod blocking;
 mod op;
 mod table;
 #[cfg(test)]
@@ -38,6 +43,10 @@ const UNOWNED: u64 = u64::MAX;
 /// before it rather leaks the memory than frees what may still be written.
 const DRAIN_ROUNDS: usize = 100;
 const DRAIN_ROUND: Duration = Duration::from_millis(100);
+
+/// Operations that bypass the kernel's ring after it has lacked a worker. The kernel takes about
+/// 30 ms to give up, which would be too slow for every operation.
+const BLOCKING_OPS: u32 = 256;
 
 /// How a sleep in the kernel ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,6 +87,9 @@ pub struct Ring<T> {
     /// Completed, not yet handed out.
     finished: VecDeque<Completion<T>>,
     watch: Option<Watch>,
+    worker_failures: u64,
+    /// File operations that are still to be performed with blocking calls.
+    blocking_ops: u32,
     /// The kernel accepts submissions from the thread that made the ring, and no other.
     this_thread: PhantomData<*const ()>,
 }
@@ -98,6 +110,8 @@ impl<T> Ring<T> {
             queued: VecDeque::new(),
             finished: VecDeque::new(),
             watch: None,
+            worker_failures: 0,
+            blocking_ops: 0,
             this_thread: PhantomData,
         })
     }
@@ -111,6 +125,10 @@ impl<T> Ring<T> {
     /// Takes an operation, to be handed to the kernel by the next [`Ring::flush`] or
     /// [`Ring::wait`]. Order among operations in flight is the kernel's choice.
     pub fn submit(&mut self, op: Op, payload: T) {
+        if self.blocking_ops > 0 && blocking::may_need_worker(&op) {
+            self.blocking_ops -= 1;
+            return self.finished.push_back(blocking::perform(op, payload));
+        }
         let mut op = op;
         let mut vectors = Vec::new();
         let entry = op.entry(&mut vectors);
@@ -186,7 +204,25 @@ impl<T> Ring<T> {
     /// says that it keeps completions back. What is not taken is kept for the next call.
     pub fn completions(&mut self) -> impl Iterator<Item = Completion<T>> + '_ {
         self.reap();
-        std::iter::from_fn(|| self.finished.pop_front())
+        std::iter::from_fn(|| self.finished.pop_front().map(|done| self.perform_if_unstarted(done)))
+    }
+
+    /// Operations that the kernel has cancelled because it could not create a worker.
+    #[must_use]
+    pub fn worker_failures(&self) -> u64 {
+        self.worker_failures
+    }
+
+    /// The ring itself cancels file operations only when it is dropped, and no block device or
+    /// local file system fails with ECANCELED.
+    fn perform_if_unstarted(&mut self, done: Completion<T>) -> Completion<T> {
+        let code = done.result.as_ref().err().and_then(io::Error::raw_os_error);
+        if code != Some(libc::ECANCELED) || !blocking::may_need_worker(&done.op) {
+            return done;
+        }
+        self.worker_failures += 1;
+        self.blocking_ops = BLOCKING_OPS;
+        blocking::perform(done.op, done.payload)
     }
 
     /// Limits the kernel's worker threads for this thread's rings.

@@ -139,6 +139,66 @@ fn the_kernels_errors_surface() {
     assert_eq!(code(&run(&mut ring, splice)), Some(libc::EINVAL));
 }
 
+/// The completion of an operation that the kernel has failed with `code`, without performing it.
+fn after_error(ring: &mut Ring<()>, op: Op, code: i32) -> Completion<()> {
+    let result = Err(io::Error::from_raw_os_error(code));
+    ring.finished.push_back(Completion { payload: (), op, result, opened: None });
+    next(ring)
+}
+
+#[test]
+fn every_file_operation_that_lacked_a_worker_is_performed() {
+    let (dir, mut ring) = (TestDir::new(), ring());
+    let mut cancelled = |op| {
+        let done = after_error(&mut ring, op, libc::ECANCELED);
+        (done.result.expect("performed") as usize, done.op, done.opened)
+    };
+    let path = CString::new(dir.file("f").as_os_str().as_bytes()).expect("a path");
+    let how = OpenHow { access: Access::WriteDurable, existence: Existence::Either };
+    let file = Arc::new(cancelled(Op::Open { path, how }).2.expect("a descriptor"));
+    let at = BLOCK as u64;
+    assert_eq!(cancelled(Op::Write { file: file.clone(), at: 0, from: filled(BLOCK, 1) }).0, BLOCK);
+    let from = vec![filled(BLOCK, 2), filled(BLOCK, 3)];
+    assert_eq!(cancelled(Op::WriteVectored { file: file.clone(), at, from }).0, 2 * BLOCK);
+    assert_eq!(cancelled(Op::SyncData { file: file.clone() }).0, 0);
+    let into = AlignedBuf::zeroed(2 * BLOCK);
+    let (count, read, _) = cancelled(Op::Read { file, at, into, len: BLOCK });
+    assert!(matches!(read, Op::Read { into, .. } if into[..count] == [2; BLOCK]));
+    let file = shared(&dir.file("f"), Access::Read, Existence::Present);
+    let pipe = PipePair::new(BLOCK).expect("a pipe");
+    assert_eq!(cancelled(Op::SpliceIn { file, at: 2 * at, pipe: pipe.write_end(), len: 4 }).0, 4);
+    let mut spliced = [0; 4];
+    rustix::io::read(pipe.read_end(), &mut spliced[..]).expect("read");
+    assert_eq!(spliced, [3; 4]);
+    let written = [[1; BLOCK], [2; BLOCK], [3; BLOCK]].concat();
+    assert_eq!(fs::read(dir.file("f")).expect("read"), written);
+    assert_eq!(ring.worker_failures(), 6);
+}
+
+#[test]
+fn only_a_missing_worker_is_retried_and_the_ring_is_used_again_later() {
+    let (dir, mut ring) = (TestDir::new(), ring());
+    let file = shared(&dir.file("f"), Access::Write, Existence::Either);
+    let write = |file: &SharedFd| Op::Write { file: file.clone(), at: 0, from: filled(BLOCK, 1) };
+    for (op, error) in [
+        (write(&file), libc::EIO),
+        (write(&file), libc::ENOSPC),
+        (Op::SyncData { file: file.clone() }, libc::EIO),
+        (poll_ready(), libc::ECANCELED),
+    ] {
+        assert_eq!(code(&after_error(&mut ring, op, error)), Some(error));
+    }
+    assert_eq!((ring.worker_failures(), crate::file::size(&file).expect("a size")), (0, 0));
+
+    let full = shared(Path::new("/dev/full"), Access::Write, Existence::Present);
+    assert_eq!(code(&after_error(&mut ring, write(&full), libc::ECANCELED)), Some(libc::ENOSPC));
+    for number in 0..=BLOCKING_OPS {
+        ring.submit(write(&file), ());
+        assert_eq!(ring.table.len(), usize::from(number == BLOCKING_OPS), "{number}");
+        assert_eq!(next(&mut ring).result.ok(), Some(BLOCK as u32));
+    }
+}
+
 #[test]
 fn files_are_opened() {
     let mut ring = ring();

@@ -1,0 +1,51 @@
+//! Performs an operation with a blocking system call, for when the kernel cannot create a worker.
+
+use std::io::{self, IoSlice};
+use std::os::fd::OwnedFd;
+
+use rustix::io::{pread, pwrite, pwritev, retry_on_intr};
+use rustix::pipe::{SpliceFlags, splice};
+
+use super::{Completion, Op};
+use crate::file::OpenHow;
+
+/// Whether the kernel may need a worker for this operation.
+pub(super) fn may_need_worker(op: &Op) -> bool {
+    !matches!(op, Op::Poll { .. })
+}
+
+/// Returns the completion that the ring would have given. A failure or a short count is passed on,
+/// never retried.
+///
+/// # Panics
+/// Unless the operation [`may_need_worker`].
+pub(super) fn perform<T>(mut op: Op, payload: T) -> Completion<T> {
+    let mut opened = None;
+    let result = call(&mut op, &mut opened).map_err(io::Error::from);
+    // The kernel moves less than 2 GiB in one call.
+    Completion { payload, op, result: result.map(|count| count as u32), opened }
+}
+
+fn call(op: &mut Op, opened: &mut Option<OwnedFd>) -> rustix::io::Result<usize> {
+    match op {
+        Op::Write { file, at, from } => pwrite(&*file, &from[..], *at),
+        Op::WriteVectored { file, at, from } => {
+            let pieces: Vec<_> = from.iter().map(|piece| IoSlice::new(piece)).collect();
+            pwritev(&*file, &pieces, *at)
+        }
+        Op::SyncData { file } => rustix::fs::fdatasync(&*file).map(|()| 0),
+        Op::Read { file, at, into, len } => {
+            let len = (*len).min(into.len());
+            retry_on_intr(|| pread(&*file, &mut into[..len], *at))
+        }
+        Op::Open { path, how } => {
+            *opened = Some(rustix::fs::open(path.as_c_str(), how.flags(), OpenHow::MODE)?);
+            Ok(0)
+        }
+        Op::SpliceIn { file, at, pipe, len } => {
+            let mut at = *at;
+            splice(&*file, Some(&mut at), &*pipe, None, *len as usize, SpliceFlags::NONBLOCK)
+        }
+        Op::Poll { .. } => unreachable!("a poll needs no worker"),
+    }
+}
