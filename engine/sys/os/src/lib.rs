@@ -19,6 +19,7 @@ pub mod heap;
 pub mod lock;
 pub mod net;
 pub mod pagecache;
+pub mod timestamp;
 
 pub mod allocations;
 pub mod cpu;
