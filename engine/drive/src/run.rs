@@ -1,6 +1,7 @@
 //! A run from start to end: lock and recover the data directories, start the shards, wait.
 
 pub(crate) mod growth;
+mod host;
 pub(crate) mod metadata_copy;
 mod shards;
 
@@ -17,10 +18,9 @@ use corelog_core::journal::commit::Incarnation;
 use corelog_core::limits::DirectLimits;
 use corelog_core::metadata::record::Broker;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
+use corelog_os::cpu::{allowed_cores, pin_current_thread};
 use corelog_os::file;
 use corelog_os::heap::{give_back_freed_memory, keep_freed_memory};
-use corelog_os::preflight::{self, Needs};
-use corelog_os::process::{Allowance, Limit};
 use glommio::{ExecutorJoinHandle, Placement};
 
 use crate::clock::Clock;
@@ -45,18 +45,6 @@ use crate::storage::reserve::dirty_bytes;
 use crate::storage::spares::SpareLimits;
 use crate::storage::upgrade;
 use crate::threads::{HelperSetup, HelperThreads};
-
-/// Bytes of locked memory for each shard: what the executor registers, and the rings.
-const LOCKED_BYTES: u64 = 256 << 10;
-
-/// Descriptors that each shard may have besides connections: segments, journals, rings, pipes.
-const DESCRIPTORS: u64 = 1024;
-
-/// Descriptors of a connection.
-const OF_CONNECTION: u64 = 2;
-
-/// A host that has not even so many connections to give is no host for a broker.
-const FEWEST_CONNECTIONS: u64 = 64;
 
 /// Recovery is done, the broker is registered, and every shard accepts connections.
 #[derive(Clone, Debug)]
@@ -85,7 +73,8 @@ pub fn run<S: Service>(
     let clock = Clock::start();
     keep_freed_memory();
     check_cores(&settings)?;
-    let connections = check_host(&settings, settings.shards(&settings.data_dirs).len())?;
+    let descriptors = host::check(settings.shards(&settings.data_dirs).len())?;
+    let connections = descriptors.connections.min(settings.max_connections);
     let mut directories = DataDirectories::open(&settings)?;
     accept::check_free(&settings.listen)?;
     let mut recovered =
@@ -109,18 +98,10 @@ pub fn run<S: Service>(
         shards: shard_settings,
         record: settings.record.clone(),
         idle_connection_ms: settings.idle_connection_ms,
+        open_files: descriptors.open_files,
     };
-    let mut helpers = HelperThreads::default();
-    let mut parts = Vec::new();
-    for (mut setup, listeners) in shards.into_iter().zip(listeners) {
-        context.shard(setup.id).memory.apply(&mut setup.limits);
-        setup.limits.directory_dirty_bytes = Some(dirty_bytes(&context.shards, setup.directory()));
-        let mailbox = &context.mailboxes[usize::from(setup.id.0)];
-        let helper_setup = helper_setup(&settings, &context, &directories.usable, &setup);
-        let helpers = helpers.start(&helper_setup, setup.id, mailbox)?;
-        let (HelperSetup { layouts, lock, .. }, context) = (helper_setup, context.clone());
-        parts.push(ShardParts { context, layouts, lock, setup, helpers, listeners });
-    }
+    let (helpers, parts) =
+        start_helpers(&settings, &context, &directories.usable, shards, listeners)?;
     let ready = || {
         directories.usable[0].note_registered()?;
         give_back_freed_memory();
@@ -149,6 +130,28 @@ fn listen(
     accept::listen(addresses, framing, shards, settings.limits.cluster.is_some())
 }
 
+/// Starts the helper threads, and gives each shard its parts.
+fn start_helpers(
+    settings: &Settings,
+    context: &RunContext,
+    directories: &[DataDirectory],
+    shards: Vec<ShardSetup>,
+    listeners: Vec<Vec<ListeningSocket>>,
+) -> Result<(HelperThreads, Vec<ShardParts>), RunError> {
+    let mut helpers = HelperThreads::new(shards.len());
+    let mut parts = Vec::new();
+    for (mut setup, listeners) in shards.into_iter().zip(listeners) {
+        context.shard(setup.id).memory.apply(&mut setup.limits);
+        setup.limits.directory_dirty_bytes = Some(dirty_bytes(&context.shards, setup.directory()));
+        let mailbox = &context.mailboxes[usize::from(setup.id.0)];
+        let helper_setup = helper_setup(settings, context, directories, &setup);
+        let helpers = helpers.start(&helper_setup, setup.id, mailbox)?;
+        let (HelperSetup { layouts, lock, .. }, context) = (helper_setup, context.clone());
+        parts.push(ShardParts { context, layouts, lock, setup, helpers, listeners });
+    }
+    Ok((helpers, parts))
+}
+
 fn helper_setup(
     settings: &Settings,
     context: &RunContext,
@@ -171,6 +174,7 @@ fn helper_setup(
         start: shard.start,
         shards: shard.shards.into(),
         chunks: context.fetch_memory(shard.id).chunks,
+        open_files: context.open_files,
     }
 }
 
@@ -189,29 +193,6 @@ fn check_cores(settings: &Settings) -> Result<(), RunError> {
     }
     let checked = settings.cores.iter().try_for_each(|core| u16::try_from(*core).map(drop));
     checked.map_err(io::Error::other).context("reading the cores of", "the settings")
-}
-
-/// What a run of this many shards needs of the host; says how many connections it can have.
-fn check_host(settings: &Settings, shards: usize) -> Result<usize, RunError> {
-    // When it cannot be raised, what is enforced now is all there is.
-    let limit = Limit::OpenFiles.raise().unwrap_or_else(|_| Limit::OpenFiles.current());
-    let own = DESCRIPTORS * shards as u64;
-    let needs = Needs {
-        locked_memory: LOCKED_BYTES * shards as u64,
-        open_files: own + FEWEST_CONNECTIONS * OF_CONNECTION,
-    };
-    let obstacles = preflight::obstacles(needs);
-    if !obstacles.is_empty() {
-        return Err(RunError::Preflight(obstacles));
-    }
-    let most = settings.max_connections;
-    Ok(match limit {
-        Allowance::Unlimited => most,
-        Allowance::UpTo(files) => {
-            let possible = (files - own) / OF_CONNECTION;
-            most.min(usize::try_from(possible).unwrap_or(usize::MAX))
-        }
-    })
 }
 
 /// Plans the registration that follows recovery. `bound` has the listeners' addresses.
@@ -322,10 +303,18 @@ fn spawn<S: Service>(
     started: Sender<Result<(), RunError>>,
 ) -> Result<ExecutorJoinHandle<Result<(), RunError>>, RunError> {
     let ShardId(number) = parts.setup.id;
-    let core = usize::from(parts.context.shard(parts.setup.id).core.0);
-    executor(Placement::Fixed(core), &format!("corelog-{number}"))
-        .spawn(move || run_shard(parts, service, started))
-        .map_err(executor_error)
+    let core = parts.context.shard(parts.setup.id).core;
+    // The thread inherits this affinity. Glommio's own pinning reads the topology of all cores
+    // from sysfs, four times for each shard.
+    let shard = format!("shard {number}");
+    let allowed = allowed_cores().context("pinning", &shard)?;
+    pin_current_thread(&[core]).context("pinning", &shard)?;
+    let spawned = executor(Placement::Unbound, &format!("corelog-{number}"))
+        .spawn(move || run_shard(parts, service, started));
+    if let Err(error) = pin_current_thread(&allowed) {
+        tracing::warn!(%error, "the main thread stays on the core of {shard}");
+    }
+    spawned.map_err(executor_error)
 }
 
 fn executor_error(error: glommio::GlommioError<()>) -> RunError {

@@ -162,7 +162,7 @@ fn with_rig(test: impl AsyncFnOnce(Rig) + Send + 'static) {
         let lock = Arc::new(OwnedFd::from(std::fs::File::open(dir.path()).unwrap()));
         let (mailbox, clock) = (Arc::new(Mailbox::new().unwrap()), Clock::start());
         let cores = cpu::allowed_cores().unwrap();
-        let ring = ShardRing::new(layouts, &lock, &cores, mailbox.clone(), 0).unwrap();
+        let ring = ShardRing::new(layouts, &lock, &cores, mailbox.clone(), 0, 1).unwrap();
         let ring = Rc::new(RefCell::new(ring));
         let detector = Rc::new(StallDetector::new(ShardId(0), clock));
         let tasks = Rc::new(Tasks::new(mailbox.clone(), detector));

@@ -5,6 +5,7 @@
 //! the latest in the system call that also sleeps.
 
 pub(crate) mod reads;
+pub(crate) mod workers;
 
 use std::collections::VecDeque;
 use std::io;
@@ -18,6 +19,7 @@ use corelog_core::io::event::{Event, Outcome};
 use corelog_os::SharedFd;
 use corelog_os::cpu::CoreId;
 use corelog_os::ring::{Completion, Op, Readiness, Ring, WorkerLimits};
+use corelog_os::timestamp::Timestamp;
 
 use crate::removed::Removals;
 use crate::runtime::mailbox::Mailbox;
@@ -26,6 +28,7 @@ use crate::storage::failure::{NOT_WHOLE, failure};
 use crate::storage::layout::{Layouts, SegmentFile};
 use reads::{FileKind, ReadError};
 use reads::{Opening, SegmentRead, SegmentReads};
+use workers::WorkerWarning;
 
 /// Entries of the ring's submission queue; more may be in flight.
 const RING_ENTRIES: u32 = 64;
@@ -41,42 +44,53 @@ enum RingOp {
     Ready(Sender<io::Result<()>>),
 }
 
+/// An open journal file.
+struct Journal {
+    file: SharedFd,
+    /// Present where a stale timestamp sends a write to a kernel worker.
+    timestamp: Option<Timestamp>,
+}
+
 /// A shard's ring. Stays on the shard's thread.
 pub(crate) struct ShardRing {
     ring: Ring<RingOp>,
-    journals: Vec<Option<SharedFd>>,
+    journals: Vec<Option<Journal>>,
     reads: SegmentReads,
     /// Taken from the ring and not handled yet.
     completed: VecDeque<Completion<RingOp>>,
+    worker_warning: WorkerWarning,
 }
 
 impl ShardRing {
     /// A ring for the present thread. It holds the directory's `lock` until its last write is
-    /// complete. `reads` limits the bytes of read buffers in flight.
+    /// complete. `reads` limits the bytes of read buffers in flight, and `open_files` the segment
+    /// files that stay open for the next read.
     pub(crate) fn new(
         layouts: Layouts,
         lock: &SharedFd,
         cores: &[CoreId],
         mailbox: Arc<Mailbox>,
         reads: usize,
+        open_files: usize,
     ) -> io::Result<ShardRing> {
         let mut ring = Ring::new(RING_ENTRIES)?;
         ring.hold(lock)?;
         ring.limit_workers(WORKERS)?;
         ring.place_workers(cores)?;
         let (journals, completed) = (Vec::new(), VecDeque::new());
-        let reads = SegmentReads::new(layouts, reads);
+        let reads = SegmentReads::new(layouts, reads, open_files);
+        let worker_warning = WorkerWarning::new();
         ring.watch(mailbox.waker().descriptor());
-        Ok(ShardRing { ring, journals, reads, completed })
+        Ok(ShardRing { ring, journals, reads, completed, worker_warning })
     }
 
     /// Sets the file of a journal slot.
     pub(crate) fn set_journal(&mut self, slot: u16, file: SharedFd) {
         let slot = usize::from(slot);
         if self.journals.len() <= slot {
-            self.journals.resize(slot + 1, None);
+            self.journals.resize_with(slot + 1, || None);
         }
-        self.journals[slot] = Some(file);
+        self.journals[slot] = Some(Journal { timestamp: Timestamp::of(&file), file });
     }
 
     /// Queues the write of a commit.
@@ -85,9 +99,12 @@ impl ShardRing {
     /// When its file was not set: the core uses no slot that was not reported formatted.
     pub(crate) fn write_journal(&mut self, write: WriteJournal) {
         let WriteJournal { id, slot, at, bytes } = write;
-        let file = self.journals.get(usize::from(slot)).and_then(Option::clone);
-        let file = file.expect("a formatted journal file is open");
-        let len = bytes.len();
+        let journal = self.journals.get_mut(usize::from(slot)).and_then(Option::as_mut);
+        let journal = journal.expect("a formatted journal file is open");
+        if let Some(timestamp) = &mut journal.timestamp {
+            timestamp.update(at);
+        }
+        let (file, len) = (journal.file.clone(), bytes.len());
         self.submit(Op::Write { file, at, from: bytes }, RingOp::Journal { id, len });
     }
 
@@ -160,6 +177,7 @@ impl ShardRing {
     /// Handles completions; those for the core become events.
     pub(crate) fn complete(&mut self, events: &mut Vec<Event>) {
         self.completed.extend(self.ring.completions());
+        self.worker_warning.check(&self.ring);
         while let Some(completion) = self.completed.pop_front() {
             let Completion { payload, op, result, opened, .. } = completion;
             match payload {

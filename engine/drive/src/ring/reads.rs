@@ -26,9 +26,6 @@ use crate::storage::failure::{NOT_WHOLE, failure};
 use crate::storage::fd_cache::FdCache;
 use crate::storage::layout::{Layouts, SegmentFile};
 
-/// Descriptors kept open for the next read, of both kinds together.
-const OPEN_FILES: usize = 256;
-
 /// How a segment is open. Reads are direct, as writes are; only `splice` needs the page cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum FileKind {
@@ -82,8 +79,8 @@ pub(super) struct SegmentReads {
 }
 
 impl SegmentReads {
-    pub(super) fn new(layouts: Layouts, max_bytes: usize) -> SegmentReads {
-        let (files, opening) = (FdCache::new(OPEN_FILES), HashMap::new());
+    pub(super) fn new(layouts: Layouts, max_bytes: usize, open_files: usize) -> SegmentReads {
+        let (files, opening) = (FdCache::new(open_files), HashMap::new());
         SegmentReads { layouts, files, opening, in_flight: 0, max_bytes, queue: VecDeque::new() }
     }
 

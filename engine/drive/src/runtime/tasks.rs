@@ -24,7 +24,7 @@ use std::time::Duration;
 
 use corelog_core::id::Instant;
 use futures_lite::future::yield_now;
-use glommio::{LocalExecutorBuilder, Placement};
+use glommio::{LocalExecutorBuilder, Placement, PoolPlacement};
 
 use crate::runtime::mailbox::{Mailbox, MailboxMessage};
 use crate::runtime::stall::StallDetector;
@@ -54,6 +54,8 @@ pub(crate) fn executor(placement: Placement, name: &str) -> LocalExecutorBuilder
         .io_memory(EXECUTOR_MEMORY)
         .ring_depth(EXECUTOR_RING)
         .preempt_timer(NEVER)
+        // No thread for blocking calls: the helper threads make them.
+        .blocking_thread_pool_placement(PoolPlacement::Custom(Vec::new()))
 }
 
 /// Starts a shard's tasks and counts their runs. Stays on the shard's thread.

@@ -141,7 +141,7 @@ impl<S: Service> ShardLoop<S> {
             self.collect_events(now)?;
             if !self.turn.waiting.is_empty() {
                 self.take_turn(now)?;
-            } else if self.shard.wants_measures() {
+            } else if self.wants_measures() {
                 self.measure(now.instant);
             }
             let ran = self.tasks.run_ready().await;
@@ -240,6 +240,10 @@ impl<S: Service> ShardLoop<S> {
         self.effect_handler.perform(&mut self.turn.effects)
     }
 
+    fn wants_measures(&self) -> bool {
+        self.shard.wants_measures() || self.effect_handler.helpers.files.wants_measures()
+    }
+
     fn measure(&mut self, now: Instant) {
         if now.ms_since(self.turn.measured) >= MEASURE_MS {
             self.turn.measured = now;
@@ -285,6 +289,13 @@ impl<S: Service> ShardLoop<S> {
         ticket
     }
 
+    /// Wakes the other shards once all of them have reached a phase.
+    fn wake_if_last(&self, reached: usize) {
+        if reached == usize::from(self.state.shards()) {
+            self.stop.wake_shards();
+        }
+    }
+
     fn advance_phase(&mut self, now: Instant) {
         while let Some(step) = self.next_step(now) {
             self.turn.phase = match step {
@@ -300,14 +311,12 @@ impl<S: Service> ShardLoop<S> {
                 }
                 ShutdownStep::Drained => {
                     self.acceptor.connections.close_all();
-                    self.shutdown_progress.one_drained();
-                    self.stop.wake_shards();
+                    self.wake_if_last(self.shutdown_progress.one_drained());
                     ShutdownPhase::Drained
                 }
                 ShutdownStep::Stop => ShutdownPhase::Stopping(self.ask(Event::Stop)),
                 ShutdownStep::Stopped => {
-                    self.shutdown_progress.one_stopped();
-                    self.stop.wake_shards();
+                    self.wake_if_last(self.shutdown_progress.one_stopped());
                     ShutdownPhase::Stopped
                 }
                 ShutdownStep::Leave => {
@@ -383,7 +392,7 @@ impl<S: Service> ShardLoop<S> {
     fn next_deadline(&self) -> Option<Instant> {
         // These are looked at although nothing happens.
         let again = self.turn.measured.plus_ms(MEASURE_MS);
-        let measure = self.shard.wants_measures().then_some(again);
+        let measure = self.wants_measures().then_some(again);
         let phase = self.turn.phase.deadline();
         let deadlines = [self.shard.next_deadline(), phase, measure, self.timers.next()];
         deadlines.into_iter().flatten().min()

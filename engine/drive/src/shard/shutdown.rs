@@ -131,12 +131,14 @@ impl ShutdownProgress {
         self.is_handed_over.store(true, Ordering::SeqCst);
     }
 
-    pub(crate) fn one_drained(&self) {
-        self.drained.fetch_add(1, Ordering::SeqCst);
+    /// Returns how many shards have drained.
+    pub(crate) fn one_drained(&self) -> usize {
+        self.drained.fetch_add(1, Ordering::SeqCst) + 1
     }
 
-    pub(crate) fn one_stopped(&self) {
-        self.stopped.fetch_add(1, Ordering::SeqCst);
+    /// Returns how many shards have stopped.
+    pub(crate) fn one_stopped(&self) -> usize {
+        self.stopped.fetch_add(1, Ordering::SeqCst) + 1
     }
 }
 

@@ -61,6 +61,8 @@ pub(crate) struct RunContext {
     pub(crate) shards: Arc<[ShardSettings]>,
     pub(crate) record: Option<Recording>,
     pub(crate) idle_connection_ms: u64,
+    /// Segment files that a shard keeps open for reads, and again for writes.
+    pub(crate) open_files: usize,
 }
 
 impl RunContext {
@@ -288,7 +290,7 @@ fn open_ring(parts: &ShardParts) -> Result<ShardRing, RunError> {
     let (cores, layout) = (&context.shard(setup.id).helper_cores, layouts.own());
     let reads = context.fetch_memory(setup.id).reads;
     let mailbox = context.mailboxes[usize::from(setup.id.0)].clone();
-    let ring = ShardRing::new(layouts.clone(), lock, cores, mailbox, reads);
+    let ring = ShardRing::new(layouts.clone(), lock, cores, mailbox, reads, context.open_files);
     let mut ring = ring.context("making a ring for", layout.root())?;
     for slot in &setup.formatted {
         let journal = JournalFile { shard: setup.id, slot: slot.0 };

@@ -22,6 +22,15 @@ struct Unsynced {
     names: Names,
 }
 
+impl Unsynced {
+    /// Once the barrier is a sync of the file system, further files need not stay open for it.
+    fn add(&mut self, key: (SegmentId, SegmentPart), file: SharedFd) {
+        if self.files.len() <= MAX_SINGLE_SYNCS {
+            self.files.insert(key, file);
+        }
+    }
+}
+
 /// A segment's files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum SegmentPart {
@@ -40,12 +49,12 @@ pub(crate) enum Names {
 impl UnsyncedFiles {
     /// The file has changed.
     pub(crate) fn add(&self, segment: SegmentId, file: SharedFd) {
-        self.changes().files.insert((segment, SegmentPart::Log), file);
+        self.changes().add((segment, SegmentPart::Log), file);
     }
 
     /// The same of its index file.
     pub(crate) fn add_index(&self, segment: SegmentId, file: SharedFd) {
-        self.changes().files.insert((segment, SegmentPart::Index), file);
+        self.changes().add((segment, SegmentPart::Index), file);
     }
 
     /// Names have changed, whatever becomes of the files that they lead to.
@@ -82,5 +91,27 @@ impl UnsyncedFiles {
             return files.next().map_or(Ok(()), file::sync_data);
         }
         files.try_for_each(file::sync_data)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use corelog_core::id::{Offset, TopicPartition};
+    use corelog_os::event::EventFd;
+
+    use super::*;
+
+    #[test]
+    fn a_barrier_for_many_segments_keeps_few_open() {
+        let unsynced = UnsyncedFiles::default();
+        let file = EventFd::new().expect("eventfd").descriptor();
+        for base in 0..100 {
+            let segment = SegmentId::new(TopicPartition::METADATA, Offset(base));
+            unsynced.add(segment, file.clone());
+            unsynced.add_index(segment, file.clone());
+        }
+        assert_eq!(Arc::strong_count(&file) - 1, MAX_SINGLE_SYNCS + 1);
     }
 }

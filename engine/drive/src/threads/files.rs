@@ -6,9 +6,8 @@ use std::io::{self, ErrorKind};
 use std::mem;
 use std::os::fd::OwnedFd;
 use std::path::Path;
-use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
-use std::thread::{self, JoinHandle};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use corelog_core::file::{JournalFile, ManifestName, SegmentId, SnapshotId};
@@ -17,7 +16,6 @@ use corelog_core::io::effect::{FileAction, FileEffect};
 use corelog_core::log::{Allocation, Pages};
 use corelog_mem::give_back_freed_slabs;
 use corelog_os::SharedFd;
-use corelog_os::cpu::{CoreId, pin_current_thread};
 use corelog_os::file::{self, Access, Existence};
 use corelog_os::lock::{LockError, Patience, lock_exclusive};
 use corelog_os::memory::Memory;
@@ -35,17 +33,14 @@ use crate::storage::spares::Spares;
 use crate::storage::spliced::PendingTruncations;
 use crate::storage::sweep::Sweeper;
 use crate::storage::unsynced::{Names, UnsyncedFiles};
-use crate::threads::abort::AbortOnPanic;
 use crate::threads::bulk::BulkThread;
+use crate::threads::pool::Queue;
 
 /// Only an earlier process can hold a lock on our files, and not for long.
 const LOCK_PATIENCE: Patience = Patience { tries: 50, pause: Duration::from_millis(20) };
 
 /// Between two megabytes when a journal file is filled that no commit waits for.
 const PAUSE: Duration = Duration::from_millis(2);
-
-/// Between two looks at spares while nothing else happens.
-const SPARES_PAUSE: Duration = Duration::from_secs(1);
 
 /// The part of the memory that shards leave free: others may want it at once.
 const KEPT_FREE: u64 = 16;
@@ -57,8 +52,6 @@ pub(crate) struct FilesSetup {
     pub(crate) layout: Layout,
     /// How many there are.
     pub(crate) shards: u16,
-    /// Where this thread may run.
-    pub(crate) cores: Vec<CoreId>,
     pub(crate) journal_bytes: u64,
     pub(crate) mailbox: Arc<Mailbox>,
     pub(crate) bulk: BulkThread,
@@ -68,42 +61,64 @@ pub(crate) struct FilesSetup {
     pub(crate) clock: Clock,
 }
 
-enum FilesCommand {
-    Effect(FileEffect),
-    Measure,
+/// Gives a shard's files thread its commands. The files stay open until this is dropped and the
+/// commands have run.
+pub(crate) struct FilesThread {
+    queue: Queue,
+    shared: Arc<SharedWorker>,
 }
 
-/// Gives a shard's files thread its commands; the thread ends when this is dropped.
-#[derive(Debug)]
-pub(crate) struct FilesThread(Sender<FilesCommand>);
+struct SharedWorker {
+    /// Never contended: the queue runs one command at a time.
+    worker: Mutex<FilesWorker>,
+    /// Whether spares or truncations wait for the next measurement.
+    wants_measures: AtomicBool,
+}
 
 impl FilesThread {
-    /// Opens the shard's manifest and starts the thread.
-    pub(crate) fn start(setup: FilesSetup) -> Result<(FilesThread, JoinHandle<()>), RunError> {
+    /// Opens the shard's manifest.
+    pub(super) fn new(setup: FilesSetup, queue: Queue) -> Result<FilesThread, RunError> {
         let layout = &setup.layout;
         let manifest = ManifestFile::open(&layout.manifest(setup.manifest))?;
         let root = file::open_directory(layout.root()).context("opening", layout.root())?;
-        let (sender, commands) = channel();
-        let name = format!("corelog-files-{}", setup.manifest.shard.0);
-        let path = layout.root().to_path_buf();
         let (root, truncations) = (Arc::new(root), PendingTruncations::default());
         let worker = FilesWorker { manifest, root, has_journal: false, truncations, setup };
-        let thread = thread::Builder::new().name(name).spawn(move || worker.run(&commands));
-        Ok((FilesThread(sender), thread.context("starting a thread for", path)?))
+        let (worker, wants_measures) = (Mutex::new(worker), AtomicBool::new(false));
+        Ok(FilesThread { queue, shared: Arc::new(SharedWorker { worker, wants_measures }) })
     }
 
     pub(crate) fn perform(&self, effect: FileEffect) {
-        self.send(FilesCommand::Effect(effect));
+        self.send(move |worker| Some(worker.carry_out(effect)));
     }
 
     /// Asks how much disk and memory are free.
     pub(crate) fn measure(&self) {
-        self.send(FilesCommand::Measure);
+        self.send(|worker| {
+            worker.measure();
+            None
+        });
     }
 
-    fn send(&self, command: FilesCommand) {
-        // The thread ends only after this sender is gone, or with the process.
-        let _ = self.0.send(command);
+    /// Whether [`measure`](Self::measure) must be called even while the shard is idle.
+    pub(crate) fn wants_measures(&self) -> bool {
+        self.shared.wants_measures.load(Ordering::Acquire)
+    }
+
+    fn send(
+        &self,
+        command: impl FnOnce(&mut FilesWorker) -> Option<MailboxMessage> + Send + 'static,
+    ) {
+        let shared = self.shared.clone();
+        self.queue.push(move || {
+            let mut worker = shared.worker.lock().unwrap_or_else(PoisonError::into_inner);
+            let reply = command(&mut worker);
+            // Before the reply, which wakes the shard.
+            let is_settled = worker.setup.spares.is_empty() && worker.truncations.is_empty();
+            shared.wants_measures.store(!is_settled, Ordering::Release);
+            if let Some(reply) = reply {
+                worker.setup.mailbox.send(reply);
+            }
+        });
     }
 }
 
@@ -132,32 +147,6 @@ struct FilesWorker {
 }
 
 impl FilesWorker {
-    fn run(mut self, commands: &Receiver<FilesCommand>) {
-        let _abort = AbortOnPanic;
-        if let Err(error) = pin_current_thread(&self.setup.cores) {
-            tracing::warn!(%error, "a helper thread runs on any core");
-        }
-        while let Some(command) = self.next(commands) {
-            match command {
-                FilesCommand::Effect(effect) => {
-                    let message = self.carry_out(effect);
-                    self.setup.mailbox.send(message);
-                }
-                FilesCommand::Measure => self.measure(),
-            }
-        }
-    }
-
-    fn next(&self, commands: &Receiver<FilesCommand>) -> Option<FilesCommand> {
-        if self.setup.spares.is_empty() && self.truncations.is_empty() {
-            return commands.recv().ok();
-        }
-        match commands.recv_timeout(SPARES_PAUSE) {
-            Err(RecvTimeoutError::Timeout) => Some(FilesCommand::Measure),
-            command => command.ok(),
-        }
-    }
-
     fn measure(&mut self) {
         self.truncations.run(&self.setup.layout);
         let free = file::free_bytes(&self.root);

@@ -1,35 +1,35 @@
-//! The helper threads: four for each shard, for what may block or takes long.
+//! The helper threads, for what may block or takes long. Each shard has a bulk thread. Its files,
+//! work and clean threads come from pools, which shards with the same helper cores share.
 
 pub(crate) mod abort;
 pub(crate) mod bulk;
 pub(crate) mod files;
+mod pool;
 pub(crate) mod work;
 
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::io;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use corelog_core::file::ManifestName;
 use corelog_core::id::ShardId;
 use corelog_os::SharedFd;
-use corelog_os::cpu::CoreId;
+use corelog_os::cpu::{CoreId, pin_current_thread, yield_to_others};
 
 use crate::clock::Clock;
-use crate::error::RunError;
+use crate::error::{IoContext, RunError};
 use crate::runtime::mailbox::Mailbox;
 use crate::storage::layout::Layouts;
 use crate::storage::spares::{SpareLimits, Spares};
 use crate::storage::sweep::Sweeper;
 use crate::storage::unsynced::UnsyncedFiles;
+use crate::threads::bulk::pipes::Pipes;
 use crate::threads::bulk::{BulkSetup, BulkThread};
 use crate::threads::files::{FilesSetup, FilesThread};
-use crate::threads::work::{Purpose, WorkThread};
-
-/// Pipes of 1 MiB for all shards together: three quarters of what the kernel grants an ordinary
-/// user by default (`pipe-user-pages-soft`). Beyond that, pipes get smaller, not fewer.
-const PIPES: usize = 48;
-
-/// Pipes of a shard, at least.
-const PIPES_OF_SHARD: usize = 2;
+use crate::threads::pool::Pool;
+use crate::threads::work::WorkThread;
 
 /// What the helper threads of a shard are started with.
 pub(crate) struct HelperSetup {
@@ -46,14 +46,45 @@ pub(crate) struct HelperSetup {
     pub(crate) shards: usize,
     /// Chunks of files that each may have in memory.
     pub(crate) chunks: usize,
+    /// Segment files that the bulk thread keeps open.
+    pub(crate) open_files: usize,
 }
 
 /// The helper threads of all shards. Dropping this stops and joins them, after the shards.
-#[derive(Default)]
 pub(crate) struct HelperThreads {
     bulks: Vec<(BulkThread, JoinHandle<()>)>,
-    files: Vec<JoinHandle<()>>,
-    works: Vec<(WorkThread, JoinHandle<()>)>,
+    /// By their cores.
+    pools: BTreeMap<Vec<CoreId>, Pools>,
+    pipes: Arc<Pipes>,
+}
+
+/// The pools on one set of cores.
+struct Pools {
+    files: Pool,
+    work: Pool,
+    /// For compaction and snapshots, at low priority.
+    clean: Pool,
+}
+
+impl Pools {
+    fn start(cores: &[CoreId]) -> io::Result<Pools> {
+        let start = |name, has_low_priority: bool| {
+            let cores = cores.to_vec();
+            Pool::start(name, move || {
+                if let Err(error) = pin_current_thread(&cores) {
+                    tracing::warn!(%error, "a helper thread runs on any core");
+                }
+                if has_low_priority && let Err(error) = yield_to_others() {
+                    tracing::warn!(%error, "compaction takes the processor from others");
+                }
+            })
+        };
+        Ok(Pools {
+            files: start("corelog-files", false)?,
+            work: start("corelog-work", false)?,
+            clean: start("corelog-clean", true)?,
+        })
+    }
 }
 
 /// Where a shard sends commands for its helper threads.
@@ -65,6 +96,12 @@ pub(crate) struct HelperHandles {
 }
 
 impl HelperThreads {
+    /// For a run of this many shards.
+    pub(crate) fn new(shards: usize) -> HelperThreads {
+        let pipes = Arc::new(Pipes::new(shards));
+        HelperThreads { bulks: Vec::new(), pools: BTreeMap::new(), pipes }
+    }
+
     /// Starts the threads of one shard.
     pub(crate) fn start(
         &mut self,
@@ -81,15 +118,22 @@ impl HelperThreads {
             clock: setup.clock,
             mailbox: mailbox.clone(),
             unsynced: unsynced.clone(),
-            pipes: (PIPES / setup.shards).max(PIPES_OF_SHARD),
+            pipes: self.pipes.clone(),
+            open_files: setup.open_files,
             chunks: setup.chunks,
         })?;
         self.bulks.push((bulk.clone(), thread));
-        let (files, thread) = FilesThread::start(FilesSetup {
+        let pools = match self.pools.entry(setup.cores.clone()) {
+            Entry::Occupied(pools) => pools.into_mut(),
+            Entry::Vacant(entry) => {
+                let root = setup.layouts.own().root();
+                entry.insert(Pools::start(&setup.cores).context("starting a thread for", root)?)
+            }
+        };
+        let files = FilesSetup {
             manifest: ManifestName { start: setup.start, shard },
             layout: setup.layouts.own().clone(),
             shards: u16::try_from(setup.shards).unwrap_or(u16::MAX),
-            cores: setup.cores.clone(),
             journal_bytes: setup.journal_bytes,
             mailbox: mailbox.clone(),
             bulk: bulk.clone(),
@@ -97,17 +141,13 @@ impl HelperThreads {
             sweeper: setup.sweeper.clone(),
             spares: Spares::new(setup.layouts.own().clone(), setup.sweeper.clone(), setup.spares),
             clock: setup.clock,
-        })?;
-        self.files.push(thread);
-        let mut start = |purpose| {
-            let (cores, mailbox) = (setup.cores.clone(), mailbox.clone());
-            let (work, thread) =
-                WorkThread::start(purpose, shard, setup.layouts.own(), cores, mailbox)?;
-            self.works.push((work.clone(), thread));
-            Ok::<_, RunError>(work)
         };
-        let (work, clean) = (start(Purpose::Requests)?, start(Purpose::Cleaning)?);
-        Ok(HelperHandles { bulk, files, work, clean })
+        Ok(HelperHandles {
+            bulk,
+            files: FilesThread::new(files, pools.files.queue())?,
+            work: WorkThread::new(pools.work.queue(), mailbox.clone()),
+            clean: WorkThread::new(pools.clean.queue(), mailbox.clone()),
+        })
     }
 }
 
@@ -115,14 +155,8 @@ impl Drop for HelperThreads {
     fn drop(&mut self) {
         // Files threads use their bulk threads, so they end first. A panic would have ended the
         // process.
-        self.files.drain(..).for_each(|thread| drop(thread.join()));
-        for (bulk, thread) in self.bulks.drain(..) {
-            bulk.stop();
-            drop(thread.join());
-        }
-        for (work, thread) in self.works.drain(..) {
-            work.stop();
-            drop(thread.join());
-        }
+        self.pools.clear();
+        self.bulks.iter().for_each(|(bulk, _)| bulk.stop());
+        self.bulks.drain(..).for_each(|(_, thread)| drop(thread.join()));
     }
 }

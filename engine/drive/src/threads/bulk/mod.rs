@@ -3,6 +3,7 @@
 //! may block, to open files and make directories.
 
 pub(crate) mod chunk_cache;
+pub(crate) mod pipes;
 pub(crate) mod progress;
 mod segment_writes;
 pub(crate) mod transfers;
@@ -26,6 +27,7 @@ use crossbeam_queue::SegQueue;
 use crate::clock::Clock;
 use crate::error::{IoContext, RunError};
 use crate::removed::{Removals, Removed};
+use crate::ring::workers::WorkerWarning;
 use crate::runtime::mailbox::{Mailbox, MailboxMessage};
 use crate::runtime::thread_waker::ThreadWaker;
 use crate::storage::failure::failure;
@@ -33,6 +35,7 @@ use crate::storage::layout::{Layout, Layouts};
 use crate::storage::unsynced::UnsyncedFiles;
 use crate::threads::abort::AbortOnPanic;
 use chunk_cache::{Chunk, ChunkCache};
+use pipes::Pipes;
 use segment_writes::{SegmentWrite, SegmentWrites};
 use transfers::{Transfer, Transfers};
 
@@ -57,8 +60,9 @@ pub(crate) struct BulkSetup {
     pub(crate) clock: Clock,
     pub(crate) mailbox: Arc<Mailbox>,
     pub(crate) unsynced: Arc<UnsyncedFiles>,
-    /// Pipes that this shard may have at a time.
-    pub(crate) pipes: usize,
+    pub(crate) pipes: Arc<Pipes>,
+    /// Segment files that it keeps open for the next write.
+    pub(crate) open_files: usize,
     /// Chunks of files that it may have in memory.
     pub(crate) chunks: usize,
 }
@@ -177,6 +181,7 @@ struct BulkWorker {
     /// Who waits for the last write to what is removed.
     forgetting: Vec<(Removed, SyncSender<()>)>,
     ending: bool,
+    worker_warning: WorkerWarning,
 }
 
 impl BulkWorker {
@@ -195,6 +200,7 @@ impl BulkWorker {
                 setup.mailbox.clone(),
                 setup.unsynced,
                 setup.clock,
+                setup.open_files,
             ),
             transfers: Transfers::new(
                 setup.pipes,
@@ -206,6 +212,7 @@ impl BulkWorker {
             mailbox: setup.mailbox,
             forgetting: Vec::new(),
             ending: false,
+            worker_warning: WorkerWarning::new(),
         })
     }
 
@@ -267,6 +274,7 @@ impl BulkWorker {
 
     fn complete(&mut self) {
         let completions: Vec<_> = self.ring.completions().collect();
+        self.worker_warning.check(&self.ring);
         for completion in completions {
             let Completion { payload, op, result, .. } = completion;
             match payload {
@@ -349,7 +357,8 @@ mod tests {
         let only =
             |layout: &Layout| Layouts { all: [layout.clone()].into(), own: Default::default() };
         let ring = |layout: &Layout, lock: SharedFd| {
-            ShardRing::new(only(layout), &lock, &cores, mailbox.clone(), 1 << 20).expect("a ring")
+            ShardRing::new(only(layout), &lock, &cores, mailbox.clone(), 1 << 20, 1)
+                .expect("a ring")
         };
         assert!(outlasts(ring, drop));
         let bulk = |layout: &Layout, lock: SharedFd| {
@@ -361,7 +370,8 @@ mod tests {
                 clock: Clock::start(),
                 mailbox: mailbox.clone(),
                 unsynced: Arc::default(),
-                pipes: 1,
+                pipes: Arc::new(Pipes::new(1)),
+                open_files: 1,
                 chunks: 1 << 20,
             })
             .expect("a thread")

@@ -24,9 +24,6 @@ use crate::storage::layout::Layout;
 use crate::storage::segment_file;
 use crate::storage::unsynced::{Names, UnsyncedFiles};
 
-/// Descriptors kept open for the next write.
-const OPEN_FILES: usize = 256;
-
 /// The kernel takes no more pieces in one call.
 const MAX_PIECES: usize = 1024;
 
@@ -79,8 +76,9 @@ impl SegmentWrites {
         mailbox: Arc<Mailbox>,
         unsynced: Arc<UnsyncedFiles>,
         clock: Clock,
+        open_files: usize,
     ) -> SegmentWrites {
-        let (files, in_flight, syncing) = (FdCache::new(OPEN_FILES), Vec::new(), BTreeMap::new());
+        let (files, in_flight, syncing) = (FdCache::new(open_files), Vec::new(), BTreeMap::new());
         let started = Instant(0);
         SegmentWrites { layout, mailbox, unsynced, files, in_flight, syncing, started, clock }
     }
@@ -318,7 +316,7 @@ mod tests {
         let dir = TestDir::new();
         let mailbox = Arc::new(Mailbox::new().expect("eventfd"));
         let layout = Layout::new(dir.path());
-        let mut segments = SegmentWrites::new(layout, mailbox, Arc::default(), Clock::start());
+        let mut segments = SegmentWrites::new(layout, mailbox, Arc::default(), Clock::start(), 1);
         let mut ring = Ring::new(8).expect("a ring");
         for id in (0..3).map(EffectId) {
             let write = SegmentWrite { id, then: Then::Sync, ..write_of(&[1]) };
@@ -344,7 +342,7 @@ mod tests {
         let mailbox = Arc::new(Mailbox::new().expect("eventfd"));
         let written = Arc::new(UnsyncedFiles::default());
         let layout = Layout::new(dir.path());
-        let mut segments = SegmentWrites::new(layout, mailbox, written.clone(), Clock::start());
+        let mut segments = SegmentWrites::new(layout, mailbox, written.clone(), Clock::start(), 1);
         let mut ring = Ring::new(8).expect("a ring");
         // Not a whole block: the kernel refuses it, in a file that is there by now.
         write(&mut segments, &mut ring, BLOCK / 3);

@@ -7,24 +7,23 @@
 
 use std::collections::VecDeque;
 use std::io;
+use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
 use corelog_core::id::Instant;
 use corelog_os::net::Rest;
 use corelog_os::ring::{Op, Readiness, Ring};
-use corelog_os::splice::{self, PipePair, PipePool, Progress};
+use corelog_os::splice::{self, Progress};
 use corelog_os::{SharedFd, pagecache};
 
 use super::BulkOp;
 use super::chunk_cache::{Cached, Chunk, ChunkCache, ChunkRead, FileRange};
+use super::pipes::{LARGE_BYTES, Pipe, Pipes};
 use super::progress::TransferProgress;
 use crate::clock::Clock;
 use crate::removed::Removed;
 use crate::runtime::oneshot::Sender;
 use crate::transport::Transport;
-
-/// Capacity of a pipe: the most that an ordinary user may have.
-pub(crate) const PIPE_BYTES: usize = 1 << 20;
 
 /// Bytes of each page cache lookup, when the cache holds only part of a range.
 const PROBE_BYTES: u32 = 128 << 10;
@@ -80,7 +79,7 @@ enum TransferStep {
 
 struct ActiveTransfer {
     request: Transfer,
-    pipe: Option<PipePair>,
+    pipe: Option<Pipe>,
     /// Bytes in the pipe.
     in_pipe: u64,
     step: TransferStep,
@@ -126,7 +125,7 @@ pub(super) struct Transfers {
     free: Vec<usize>,
     /// Those that can take a step.
     ready: VecDeque<usize>,
-    pool: PipePool,
+    pool: Arc<Pipes>,
     /// Free pipes.
     pipes: usize,
     /// Those that wait for a pipe.
@@ -139,14 +138,13 @@ pub(super) struct Transfers {
 }
 
 impl Transfers {
-    /// With at most `pipes` pipes.
-    pub(super) fn new(pipes: usize, chunks: ChunkCache, clock: Clock) -> Transfers {
+    pub(super) fn new(pool: Arc<Pipes>, chunks: ChunkCache, clock: Clock) -> Transfers {
         Transfers {
             active: Vec::new(),
             free: Vec::new(),
             ready: VecDeque::new(),
-            pool: PipePool::new(PIPE_BYTES, pipes),
-            pipes,
+            pipes: pool.per_shard(),
+            pool,
             queue: VecDeque::new(),
             chunks,
             polls: 0,
@@ -282,8 +280,9 @@ impl Transfers {
             {
                 transfer.in_pipe = 0;
                 // What the pipe holds is lost with it, and spliced again when the socket is ready.
-                drop(transfer.pipe.take());
-                self.pipes += 1;
+                if let Some(pipe) = transfer.pipe.take() {
+                    self.return_pipe(pipe);
+                }
             }
         }
     }
@@ -415,7 +414,7 @@ impl Transfers {
         transfer.request.done.send(result);
     }
 
-    fn return_pipe(&mut self, pipe: PipePair) {
+    fn return_pipe(&mut self, pipe: Pipe) {
         self.pool.give_back(pipe);
         self.pipes += 1;
     }
@@ -423,7 +422,7 @@ impl Transfers {
 
 /// How many bytes from the start of a range are in the page cache, at most a pipe's capacity.
 fn cached(file: &SharedFd, range: &FileRange) -> u32 {
-    let len = (range.end - range.at).min(PIPE_BYTES as u64) as u32;
+    let len = (range.end - range.at).min(LARGE_BYTES as u64) as u32;
     if pagecache::holds(file, range.at, len) {
         return len;
     }
