@@ -31,11 +31,10 @@ const PARTITION_BYTES: u64 = (size_of::<FetchTopic>()
     + 2 * (size_of::<FetchPart>() + size_of::<Fetched>())) as u64;
 
 /// What a shard's sessions may take.
-pub(crate) fn session_limits(config: &Config, shards: u16) -> SessionLimits {
+pub(crate) fn session_limits(config: &Config) -> SessionLimits {
     let most = usize::try_from(config.memory.requests / PARTITION_BYTES).unwrap_or(usize::MAX);
-    let slots = config.fetch_session_slots;
     SessionLimits {
-        slots: if slots == 0 { 0 } else { (slots / usize::from(shards.max(1))).max(1) },
+        slots: config.fetch_session_slots,
         partitions: most,
         bytes: config.memory.fetch_sessions(),
     }
@@ -43,8 +42,8 @@ pub(crate) fn session_limits(config: &Config, shards: u16) -> SessionLimits {
 
 /// The same for the sessions of followers, which have a cache of their own. Each ends with its
 /// connection, so memory alone limits them.
-pub(crate) fn follower_session_limits(config: &Config, shards: u16) -> SessionLimits {
-    SessionLimits { slots: usize::MAX, ..session_limits(config, shards) }
+pub(crate) fn follower_session_limits(config: &Config) -> SessionLimits {
+    SessionLimits { slots: usize::MAX, ..session_limits(config) }
 }
 
 /// The session of a fetch that is being answered.

@@ -25,7 +25,7 @@ use crate::broker::Broker;
 use crate::client::Client;
 use crate::creations::Creations;
 use crate::fetch_context::{follower_session_limits, session_limits};
-use crate::fetch_sessions::SessionCache;
+use crate::fetch_sessions::{SessionCache, SessionCount};
 use crate::forwarding::opaque;
 use crate::limits::LimitLog;
 use crate::live_config::LiveConfig;
@@ -51,6 +51,8 @@ pub(crate) struct Shared {
     buckets: Arc<Buckets>,
     creations: Arc<Creations>,
     controller_versions: Arc<ControllerVersions>,
+    /// The sessions of clients.
+    fetch_sessions: SessionCount,
 }
 
 /// A shard's views of the broker for the requests of other brokers.
@@ -83,16 +85,17 @@ impl BrokerService {
         let live = Rc::new(LiveConfig::new(config.clone(), &shard));
         let view = |payer: Payer| {
             let (shard, serves_followers) = (shard.paid_by(payer), payer == Payer::Followers);
-            let limits = match serves_followers {
-                true => follower_session_limits(&config, shard.shards()),
-                false => session_limits(&config, shard.shards()),
+            let (limits, count) = match serves_followers {
+                true => (follower_session_limits(&config), SessionCount::default()),
+                false => (session_limits(&config), shared.fetch_sessions.clone()),
             };
+            let sessions = SessionCache::new(limits, shard.shard(), shard.shards()).sharing(count);
             Rc::new(Broker {
                 config: config.clone(),
                 live: live.clone(),
                 topics: TopicCache::new(config.clone()),
                 producer_ids: ProducerIdBlock::new(ProducerId(0), ProducerId(0)).into(),
-                fetch_sessions: SessionCache::new(limits, shard.shard(), shard.shards()).into(),
+                fetch_sessions: sessions.into(),
                 telemetry: monitor.telemetry.clone(),
                 limits: LimitLog::default(),
                 controller_versions: shared.controller_versions.clone(),

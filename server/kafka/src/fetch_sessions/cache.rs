@@ -7,6 +7,7 @@ use std::rc::Rc;
 
 use corelog_core::id::{Instant, ShardId};
 
+use super::count::{Counted, SessionCount};
 use super::memory::SessionMemory;
 use super::partitions::bytes_of;
 use super::session::{FetchSession, TopicNaming};
@@ -21,7 +22,7 @@ pub(crate) type SharedSession = Rc<RefCell<FetchSession>>;
 /// Bounds of one shard.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SessionLimits {
-    /// Sessions.
+    /// Sessions of all shards together.
     pub(crate) slots: usize,
     /// Partitions of one session.
     pub(crate) partitions: usize,
@@ -32,6 +33,10 @@ pub(crate) struct SessionLimits {
 /// All sessions of a shard.
 pub(crate) struct SessionCache {
     limits: SessionLimits,
+    /// Sessions that this shard may have even if other shards hold all slots. It cannot evict
+    /// theirs, which their clients may have abandoned.
+    guaranteed: usize,
+    count: SessionCount,
     memory: SessionMemory,
     ids: ShardIds,
     slots: BTreeMap<i32, Slot>,
@@ -47,6 +52,7 @@ struct Slot {
     used: Instant,
     /// Partitions, when it was used last.
     size: usize,
+    _counted: Counted,
 }
 
 /// The ids that a shard may give: no other shard gives them.
@@ -77,12 +83,23 @@ impl SessionCache {
     pub(crate) fn new(limits: SessionLimits, shard: ShardId, shards: u16) -> SessionCache {
         SessionCache {
             limits,
+            guaranteed: (limits.slots / usize::from(shards.max(1))).max(1).min(limits.slots),
+            count: SessionCount::default(),
             memory: SessionMemory::new(limits.bytes),
             ids: ShardIds::of(shard, shards),
             slots: BTreeMap::new(),
             by_use: BTreeSet::new(),
             replaceable: BTreeSet::new(),
         }
+    }
+
+    /// Shares the slots of an empty cache with the other caches of this count.
+    pub(crate) fn sharing(self, count: SessionCount) -> SessionCache {
+        SessionCache { count, ..self }
+    }
+
+    fn has_slot(&self) -> bool {
+        self.slots.len() < self.guaranteed || self.count.get() < self.limits.slots
     }
 
     /// Whether there are sessions at all.
@@ -108,7 +125,7 @@ impl SessionCache {
         if partitions > self.limits.partitions || bytes > self.limits.bytes {
             return None;
         }
-        if self.slots.len() >= self.limits.slots || !self.memory.has_room(bytes) {
+        if !self.has_slot() || !self.memory.has_room(bytes) {
             let replaced = self.replaceable_by(now, partitions)?;
             if !self.makes_room(replaced, bytes) {
                 return None;
@@ -118,7 +135,8 @@ impl SessionCache {
         let id = self.ids.choose(random, |id| self.slots.contains_key(&id));
         let session = FetchSession::new(id, naming, self.limits.partitions, self.memory.charge());
         let session = Rc::new(RefCell::new(session));
-        let slot = Slot { session: session.clone(), created: now, used: now, size: partitions };
+        let (size, _counted) = (partitions, self.count.add());
+        let slot = Slot { session: session.clone(), created: now, used: now, size, _counted };
         self.slots.insert(id, slot);
         self.by_use.insert((now, id));
         Some(session)

@@ -7,6 +7,7 @@
 //! Everything here is data: whoever asks passes the time, and lets others run between two calls.
 
 mod cache;
+mod count;
 mod memory;
 mod partitions;
 mod session;
@@ -14,5 +15,6 @@ mod session;
 mod tests;
 
 pub(crate) use cache::{SessionCache, SessionLimits, SharedSession};
+pub(crate) use count::SessionCount;
 pub(crate) use partitions::{Idle, Place};
 pub(crate) use session::{FetchSession, TooLarge, TopicNaming};

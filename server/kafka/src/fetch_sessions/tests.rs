@@ -14,6 +14,7 @@ use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
 use super::cache::{SessionCache, SessionLimits, SharedSession};
+use super::count::SessionCount;
 use super::partitions::bytes_of;
 use super::session::TopicNaming::{Ids, Names};
 
@@ -107,6 +108,20 @@ fn without_slots_or_memory_there_is_no_session() {
     assert!(open(&mut cache, 0, 1).is_none(), "a request still has it");
     drop(first);
     assert!(open(&mut cache, 0, 10).is_some());
+}
+
+#[test]
+fn a_shard_takes_the_free_slots_of_all_and_is_guaranteed_its_share() {
+    // Slots of a broker with four shards; the sessions that two of them get, one after the other.
+    for (slots, expected) in [(0, [0, 0]), (1, [1, 1]), (8, [8, 2])] {
+        let (limits, count) = (SessionLimits { slots, ..LIMITS }, SessionCount::default());
+        let shard = |id| SessionCache::new(limits, ShardId(id), 4).sharing(count.clone());
+        let fill = |cache: &mut SessionCache| (0..20).filter_map(|_| open(cache, 0, 1)).count();
+        let (mut first, mut second) = (shard(0), shard(1));
+        assert_eq!([fill(&mut first), fill(&mut second)], expected, "{slots} slots");
+        drop(first);
+        assert_eq!(expected[1] + fill(&mut second), slots, "the first shard's slots are free");
+    }
 }
 
 #[test]
