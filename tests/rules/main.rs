@@ -31,6 +31,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
         &["corelog-mem"],
         &["glommio", "tokio", "libc", "rustix", "io-uring", "tracing", "rand", "serde"],
     ),
+    ("engine/sys/crc", &[], &["libc", "rustix"]),
     ("engine/sys/mem", &[], &["libc", "io-uring"]),
     ("engine/sys/os", &["corelog-mem"], &["glommio", "tokio"]),
     ("engine/drive", &["corelog-core", "corelog-mem", "corelog-os"], &["corelog-wire", "tokio"]),
