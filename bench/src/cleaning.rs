@@ -62,7 +62,7 @@ pub(crate) fn run(args: &CleaningArgs) -> Result<(), Failure> {
 impl CleaningArgs {
     /// What the other topic has on this broker.
     fn bytes(&self, connection: &mut Connection) -> Result<i64, ClientError> {
-        let request = DescribeLogDirsRequest { topics: None, include_retention: false };
+        let request = DescribeLogDirsRequest { topics: None, ..Default::default() };
         let all = connection.call(&request)?.results.into_iter().flat_map(|one| one.topics);
         let logs = all.filter(|one| *one.name == *self.cleaned).flat_map(|one| one.partitions);
         Ok(logs.map(|log| log.partition_size).sum())

@@ -115,7 +115,9 @@ def metrics(stage: Stage) -> None:
     stage.admin.create("moving", [(1,)])
     stage.admin.reassign("moving", [(1, 3)])
     await_metrics(first, {f"{MANAGER}reassigningpartitions": 1})
-    assert corelog(stage, "topic describe moving").splitlines()[3].endswith(" +3")
+    assert [one["core"] is None for one in row["cores"]] == [
+        broker == 3 for broker in row["replicas"]], row
+    assert "+3" in corelog(stage, "topic describe moving").splitlines()[3].split()
     third.start()
     await_metrics(first, {f"{MANAGER}underreplicatedpartitions": 0,
                           f"{MANAGER}reassigningpartitions": 0})

@@ -28,7 +28,7 @@ pub struct Held {
 /// # Errors
 /// No response, or the directory is not in it, or is online without its sizes.
 pub fn held(client: &mut Client, path: &str, topic: &str) -> Result<Held, CallError> {
-    let request = DescribeLogDirsRequest { topics: None, include_retention: false };
+    let request = DescribeLogDirsRequest { topics: None, ..Default::default() };
     let response = client.call(DESCRIBE_LOG_DIRS, &request)?;
     let found = response.results.iter().find(|result| &*result.log_dir == path);
     let found = found.ok_or(CallError::Missing)?;
@@ -50,7 +50,7 @@ pub fn held(client: &mut Client, path: &str, topic: &str) -> Result<Held, CallEr
 /// # Errors
 /// No response.
 pub fn topic_bytes(client: &mut Client, topic: &str) -> Result<i64, CallError> {
-    let request = DescribeLogDirsRequest { topics: None, include_retention: false };
+    let request = DescribeLogDirsRequest { topics: None, ..Default::default() };
     let response = client.call(DESCRIBE_LOG_DIRS, &request)?;
     let topics = response.results.iter().flat_map(|result| &result.topics);
     let logs = topics.filter(|one| &*one.name == topic).flat_map(|one| &one.partitions);

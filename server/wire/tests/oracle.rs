@@ -41,6 +41,8 @@ const WITH_OURS: &[&str] = &[
 const OURS: &[&str] = &[
     "include_history",
     "include_retention",
+    "include_cores",
+    "core",
     "oldest_offset",
     "oldest_bytes",
     "expires_in_ms",

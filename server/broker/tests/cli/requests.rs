@@ -110,7 +110,11 @@ fn about_the_broker(asker: &mut Asker) {
     for topics in [None, Some(Vec::new()), Some(names().map(logs).into())] {
         for include_retention in [false, true] {
             let topics = topics.clone();
-            asker.ask_all(&DescribeLogDirsRequest { topics, include_retention });
+            asker.ask_all(&DescribeLogDirsRequest {
+                topics,
+                include_retention,
+                include_cores: include_retention,
+            });
         }
     }
     for client_instance_id in [Uuid::ZERO, UNKNOWN, UNKNOWN] {

@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde::Serialize;
 
+use super::cores::{self, Cores, ReplicaCore};
 use super::open::{self, OpenTransaction};
 use super::replicas::{self, Replicas, Survey};
 use crate::client::{
@@ -39,6 +40,8 @@ struct PartitionRow {
     latest: Option<i64>,
     #[serde(flatten)]
     replication: Replicas,
+    /// Of each replica.
+    cores: Vec<ReplicaCore>,
 }
 
 pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
@@ -53,6 +56,10 @@ pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
     let mut description = TopicDescription::new(&topic, &earliest, &latest, configs, &survey);
     description.is_in_cluster = cluster.has_several_brokers();
     description.open_transactions = open::find(&mut cluster, &topic, &latest)?;
+    let cores = Cores::ask(&mut cluster, &topic, &survey.silent);
+    for (row, partition) in description.partitions.iter_mut().zip(&topic.partitions) {
+        row.cores = cores.of(partition);
+    }
     print(client.output, &description)
 }
 
@@ -80,6 +87,7 @@ impl TopicDescription {
             earliest: earliest.get(&partition.index).copied().flatten(),
             latest: latest.get(&partition.index).copied().flatten(),
             replication: survey.replicas(partition),
+            cores: Vec::new(),
         };
         TopicDescription {
             name: topic.name.clone(),
@@ -105,6 +113,12 @@ impl fmt::Display for TopicDescription {
             rows[0].extend(replicas::HEAD.map(str::to_owned));
             for (row, partition) in rows[1..].iter_mut().zip(&self.partitions) {
                 row.extend(partition.replication.words());
+            }
+        }
+        if self.partitions.iter().any(|partition| cores::has_any(&partition.cores)) {
+            rows[0].push("core".to_owned());
+            for (row, partition) in rows[1..].iter_mut().zip(&self.partitions) {
+                row.push(cores::cell(&partition.cores, self.is_in_cluster));
             }
         }
         Table(rows).fmt(f)?;

@@ -2,6 +2,7 @@
 //! [`open`] is a part of `describe`.
 
 mod alter;
+mod cores;
 mod create;
 mod delete;
 mod delete_records;

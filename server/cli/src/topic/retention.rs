@@ -71,7 +71,11 @@ pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
 
 fn request(topic: &Topic, partitions: Vec<i32>) -> DescribeLogDirsRequest {
     let topic = DescribableLogDirTopic { topic: topic.wire_name(), partitions };
-    DescribeLogDirsRequest { topics: Some(vec![topic]), include_retention: true }
+    DescribeLogDirsRequest {
+        topics: Some(vec![topic]),
+        include_retention: true,
+        include_cores: false,
+    }
 }
 
 fn rows(name: &str, response: DescribeLogDirsResponse) -> Result<Vec<LogRow>, Failure> {

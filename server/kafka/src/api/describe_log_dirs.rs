@@ -1,5 +1,6 @@
 //! DescribeLogDirs: the data directories, with the size of each log. Kafka's rules are in
-//! `ReplicaManager.describeLogDirs`. `corelog topic retention` also asks what holds their records.
+//! `ReplicaManager.describeLogDirs`. `corelog topic retention` also asks what holds their records,
+//! and `corelog topic describe` which cores serve them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -57,7 +58,7 @@ impl Handler for DescribeLogDirsRequest {
         let logs = broker.describe(&chosen.partitions).await;
         let directories = broker.directories().await;
         call.respond_offloaded(move || {
-            let mut topics = by_directory(chosen, logs, self.include_retention);
+            let mut topics = by_directory(chosen, logs, self.include_retention, self.include_cores);
             let result = |Directory { path, online, is_cordoned }| match online {
                 Some(index) => DescribeLogDirsResult {
                     is_cordoned,
@@ -138,6 +139,7 @@ fn by_directory(
     chosen: Chosen,
     logs: Vec<Result<Described, ReadError>>,
     include_retention: bool,
+    include_cores: bool,
 ) -> BTreeMap<DirectoryIndex, Vec<DescribeLogDirsTopic>> {
     let mut logs = chosen.partitions.into_iter().zip(logs);
     let mut topics: BTreeMap<_, Vec<_>> = BTreeMap::new();
@@ -145,7 +147,8 @@ fn by_directory(
         let mut rows: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (partition, log) in logs.by_ref().take(count) {
             let (index, Ok(log)) = (partition.index.0 as i32, log) else { continue };
-            rows.entry(log.directory).or_default().push(row(index, &log, include_retention));
+            let current = row(index, &log, include_retention, include_cores);
+            rows.entry(log.directory).or_default().push(current);
             if let Some(future) = &log.future {
                 rows.entry(future.directory).or_default().push(future_row(index, future));
             }
@@ -165,7 +168,7 @@ fn future_row(partition_index: i32, future: &FutureLog) -> DescribeLogDirsPartit
         partition_size: signed(future.bytes),
         offset_lag: signed(future.lag),
         is_future_key: true,
-        retention: LogRetention::default(),
+        ..DescribeLogDirsPartition::default()
     }
 }
 
@@ -173,6 +176,7 @@ fn row(
     partition_index: i32,
     described: &Described,
     include_retention: bool,
+    include_cores: bool,
 ) -> DescribeLogDirsPartition {
     DescribeLogDirsPartition {
         partition_index,
@@ -184,6 +188,7 @@ fn row(
             true => retention(described),
             false => LogRetention::default(),
         },
+        core: if include_cores { described.core.into() } else { -1 },
     }
 }
 

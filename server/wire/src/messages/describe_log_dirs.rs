@@ -9,6 +9,7 @@ messages! {
         topics: Option<Vec<DescribableLogDirTopic>>,
         // Ours; other brokers pass it over.
         10_000 => include_retention: bool [2..],
+        10_001 => include_cores: bool [2..],
     }
 
     /// The partitions of one topic.
@@ -48,6 +49,8 @@ messages! {
         is_future_key: bool,
         // Ours: why the log has what it has.
         10_000 => retention: LogRetention [2..],
+        // Ours: the CPU number of the shard that serves it.
+        10_001 => core: i32 [2..] = -1,
     }
 
     /// The oldest segment of a log, and its compaction. -1 stands for none.
