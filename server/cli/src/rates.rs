@@ -7,7 +7,10 @@ use clap::ValueEnum;
 use serde::Serialize;
 
 use super::output::{Table, size};
-use corelog_metrics::traffic::Counts;
+use corelog_metrics::traffic::{Counts, PartitionCounts, ShardTraffic};
+
+/// Bytes that cost a core about as much as one request, append or read.
+const BYTES_PER_OPERATION: f64 = 16_384.0;
 
 /// What comes first.
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -47,6 +50,33 @@ impl Rates {
             batch_bytes: counts.batch_bytes(),
             errors: counts.errors(),
         }
+    }
+}
+
+/// An estimate of a core's work, in operations.
+pub(super) fn work(operations: u64, bytes: u64) -> f64 {
+    operations as f64 + bytes as f64 / BYTES_PER_OPERATION
+}
+
+/// A partition with traffic, on its owner.
+pub(super) struct Owned<'a> {
+    pub(super) topic: &'a str,
+    pub(super) index: u32,
+    pub(super) counts: PartitionCounts,
+    pub(super) work: f64,
+}
+
+impl Owned<'_> {
+    /// Those of a shard.
+    pub(super) fn of(shard: &ShardTraffic) -> Vec<Owned<'_>> {
+        let mut all = Vec::new();
+        for (topic, partitions) in &shard.owned {
+            for (&index, &counts) in partitions.iter().filter(|(_, one)| one.operations > 0) {
+                let bytes = counts.bytes_in.saturating_add(counts.bytes_out);
+                all.push(Owned { topic, index, counts, work: work(counts.operations, bytes) });
+            }
+        }
+        all
     }
 }
 

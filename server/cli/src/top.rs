@@ -1,5 +1,6 @@
 //! `corelog top`
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::io::{self, IsTerminal, Write};
 
@@ -8,12 +9,27 @@ use serde::Serialize;
 
 use super::failure::Failure;
 use super::http_client::WatchArguments;
-use super::output::OutputFormat;
-use super::rates::{Order, Rates, ranked, table};
-use corelog_metrics::traffic::Traffic;
+use super::output::{OutputFormat, size};
+use super::rates::{Order, Owned, Rates, printable, ranked, table};
+use corelog_metrics::traffic::{ShardTraffic, Traffic};
 
 /// Moves a terminal's cursor to the top and erases the screen.
 const CLEAR: &str = "\x1b[H\x1b[J";
+
+/// Topics that are named for each shard.
+const BUSIEST_TOPICS: usize = 3;
+
+/// The headings of [`ShardRow::cells`].
+const HEAD: [&str; 8] = [
+    "busy",
+    "connections",
+    "core",
+    "pinned",
+    "partitions",
+    "owned in/s",
+    "owned out/s",
+    "busiest topics",
+];
 
 #[derive(Debug, Args)]
 pub(super) struct TopArguments {
@@ -43,9 +59,59 @@ struct Top {
 struct ShardRow {
     #[serde(flatten)]
     rates: Rates,
-    /// The share of the time in which it ran.
+    /// The share of the time in which it ran and did not poll.
     busy: f64,
     connections: u64,
+    /// Null if the broker does not report its cores and their partitions.
+    core: Option<u16>,
+    /// Whether a topic is pinned to the core.
+    pinned: bool,
+    partitions: u64,
+    owned_bytes_in_per_second: f64,
+    owned_bytes_out_per_second: f64,
+    busiest_topics: Vec<String>,
+}
+
+impl ShardRow {
+    fn new(number: usize, shard: &ShardTraffic, seconds: f64) -> ShardRow {
+        let (mut bytes_in, mut bytes_out, mut topics) = (0.0, 0.0, BTreeMap::<&str, f64>::new());
+        for partition in Owned::of(shard) {
+            bytes_in += partition.counts.bytes_in as f64;
+            bytes_out += partition.counts.bytes_out as f64;
+            *topics.entry(partition.topic).or_default() += partition.work;
+        }
+        let mut topics = Vec::from_iter(topics);
+        topics.sort_by(|(_, one), (_, other)| other.total_cmp(one));
+        topics.truncate(BUSIEST_TOPICS);
+        ShardRow {
+            rates: Rates::new(&number.to_string(), &shard.counts, seconds),
+            busy: shard.load_seconds() / seconds,
+            connections: shard.connections,
+            core: shard.core,
+            pinned: !shard.pinned_topics.is_empty(),
+            partitions: shard.partitions,
+            owned_bytes_in_per_second: bytes_in / seconds,
+            owned_bytes_out_per_second: bytes_out / seconds,
+            busiest_topics: topics.into_iter().map(|(name, _)| name.to_owned()).collect(),
+        }
+    }
+
+    fn cells(&self) -> Vec<String> {
+        let mut cells = vec![format!("{:.0}%", self.busy * 100.0), self.connections.to_string()];
+        if let Some(core) = self.core {
+            let topics: Vec<_> = self.busiest_topics.iter().map(|name| printable(name)).collect();
+            cells.extend([
+                core.to_string(),
+                if self.pinned { "yes" } else { "no" }.to_owned(),
+                self.partitions.to_string(),
+                size(self.owned_bytes_in_per_second as i64),
+                size(self.owned_bytes_out_per_second as i64),
+                topics.join(","),
+            ]);
+        }
+        cells.resize(HEAD.len(), "?".to_owned());
+        cells
+    }
 }
 
 /// As JSON, each page is a line.
@@ -69,11 +135,8 @@ pub(super) fn run(arguments: &TopArguments) -> Result<(), Failure> {
 impl Top {
     fn new(traffic: &Traffic, order: Order, rows: usize) -> Top {
         let seconds = traffic.seconds;
-        let shards = traffic.shards.iter().enumerate().map(|(number, shard)| ShardRow {
-            rates: Rates::new(&number.to_string(), &shard.counts, seconds),
-            busy: shard.cpu_seconds / seconds,
-            connections: shard.connections,
-        });
+        let shards = traffic.shards.iter().enumerate();
+        let shards = shards.map(|(number, shard)| ShardRow::new(number, shard, seconds));
         Top {
             seconds,
             shards: shards.collect(),
@@ -86,9 +149,9 @@ impl Top {
 impl fmt::Display for Top {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut shards = table("shard", self.shards.iter().map(|shard| &shard.rates));
-        shards.0[0].extend(["busy", "connections"].map(str::to_owned));
+        shards.0[0].extend(HEAD.map(str::to_owned));
         for (row, shard) in shards.0[1..].iter_mut().zip(&self.shards) {
-            row.extend([format!("{:.0}%", shard.busy * 100.0), shard.connections.to_string()]);
+            row.extend(shard.cells());
         }
         let (clients, topics) = (table("client", &self.clients), table("topic", &self.topics));
         write!(f, "in the last {:.1} s\n\n{shards}\n\n{clients}\n\n{topics}", self.seconds)

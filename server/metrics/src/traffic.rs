@@ -54,7 +54,25 @@ impl Counts {
     }
 }
 
-/// What the connections of one shard have done.
+/// The work of a partition's owner, replication included.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartitionCounts {
+    /// Appended batches and reads.
+    pub operations: u64,
+    pub bytes_in: u64,
+    pub bytes_out: u64,
+}
+
+impl PartitionCounts {
+    fn subtract(&mut self, earlier: &PartitionCounts) {
+        self.operations = self.operations.saturating_sub(earlier.operations);
+        self.bytes_in = self.bytes_in.saturating_sub(earlier.bytes_in);
+        self.bytes_out = self.bytes_out.saturating_sub(earlier.bytes_out);
+    }
+}
+
+/// What the connections and the partitions of one shard have done. Older brokers report only the
+/// connections.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct ShardTraffic {
     pub counts: Counts,
@@ -63,6 +81,28 @@ pub struct ShardTraffic {
     pub connections: u64,
     /// By API.
     pub durations: BTreeMap<String, Histogram>,
+    /// The part of `cpu_seconds` in which it polled for work.
+    #[serde(default)]
+    pub poll_seconds: f64,
+    /// Its CPU number.
+    #[serde(default)]
+    pub core: Option<u16>,
+    /// The topics that are pinned to its core.
+    #[serde(default)]
+    pub pinned_topics: Vec<String>,
+    /// The number of online replicas that it owns.
+    #[serde(default)]
+    pub partitions: u64,
+    /// Those of them that have had traffic, by topic and index.
+    #[serde(default)]
+    pub owned: BTreeMap<String, BTreeMap<u32, PartitionCounts>>,
+}
+
+impl ShardTraffic {
+    /// Processor time without polling.
+    pub fn load_seconds(&self) -> f64 {
+        (self.cpu_seconds - self.poll_seconds).max(0.0)
+    }
 }
 
 /// All of it.
@@ -95,6 +135,10 @@ impl Traffic {
         for (shard, earlier) in self.shards.iter_mut().zip(&earlier.shards) {
             shard.counts.combine(&earlier.counts, u64::saturating_sub);
             shard.cpu_seconds -= earlier.cpu_seconds;
+            shard.poll_seconds -= earlier.poll_seconds;
+            for (own, earlier) in pairs(&mut shard.owned, &earlier.owned) {
+                pairs(own, earlier).for_each(|(own, earlier)| own.subtract(earlier));
+            }
             for (own, earlier) in pairs(&mut shard.durations, &earlier.durations) {
                 own.combine(earlier, u64::saturating_sub);
             }
@@ -108,9 +152,9 @@ impl Traffic {
 }
 
 /// The values of the names that both have.
-fn pairs<'a, T>(
-    own: &'a mut BTreeMap<String, T>,
-    other: &'a BTreeMap<String, T>,
+fn pairs<'a, K: Ord, T>(
+    own: &'a mut BTreeMap<K, T>,
+    other: &'a BTreeMap<K, T>,
 ) -> impl Iterator<Item = (&'a mut T, &'a T)> {
     own.iter_mut().filter_map(|(name, own)| Some((own, other.get(name)?)))
 }
@@ -121,7 +165,10 @@ mod tests {
 
     fn traffic(start: u32, seconds: f64, bytes_in: u64) -> Traffic {
         let counts = Counts { bytes_in, ..Counts::default() };
-        let shards = vec![ShardTraffic { counts, ..ShardTraffic::default() }];
+        let partition = PartitionCounts { bytes_in, ..PartitionCounts::default() };
+        let owned = [("t".to_owned(), [(3, partition)].into())].into();
+        let shards =
+            vec![ShardTraffic { counts, owned, poll_seconds: seconds, ..ShardTraffic::default() }];
         let topics = BTreeMap::from([("t".to_owned(), counts)]);
         Traffic { start, seconds, shards, clients: topics.clone(), topics }
     }
@@ -133,6 +180,8 @@ mod tests {
             assert_eq!(found.seconds, seconds);
             let all = [found.total(), found.topics["t"], found.clients["t"]];
             assert_eq!(all.map(|counts| counts.bytes_in), [bytes; 3]);
+            assert_eq!(found.shards[0].owned["t"][&3].bytes_in, bytes);
+            assert_eq!(found.shards[0].poll_seconds, seconds);
         }
     }
 }

@@ -151,12 +151,15 @@ groups:
           description: '`corelog top --sort errors` shows whose they are.'
 
       - alert: CorelogShardBusy
-        expr: rate(corelog_shard_cpu_seconds_total[5m]) > 0.9
+        expr: >-
+          rate(corelog_shard_cpu_seconds_total[5m]) > 0.9 unless
+          rate(corelog_shard_cpu_seconds_total[5m])
+          - rate(corelog_shard_poll_seconds_total[5m]) <= 0.9
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: 'Shard {{ $labels.shard }} of {{ $labels.instance }} is nearly always busy'
-          description: 'Spread the load over more partitions and connections, or add cores.'
+          description: '`corelog status` names the cause and its remedy.'
 
       - alert: CorelogGroupLags
         expr: corelog_group_lag_seconds > 300

@@ -259,7 +259,8 @@ pub(super) const ROWS: &[(&str, [Panel; 4])] = &[
                 title: "Busy",
                 unit: "percentunit",
                 legend: "shard {{shard}}",
-                query: "rate(corelog_shard_cpu_seconds_total{@}[])",
+                query: "rate(corelog_shard_cpu_seconds_total{@}[]) \
+                        - rate(corelog_shard_poll_seconds_total{@}[])",
             },
             Panel {
                 title: "Steps that took too long",

@@ -3,16 +3,15 @@
 use corelog_wire::api::ApiKey;
 
 use super::activity::{ROWS, latencies};
-use super::replication;
+use super::{hot_cores, replication};
 use crate::output::{counted, duration, size};
 use crate::rates::printable;
 use corelog_metrics::report::Summary;
 use corelog_metrics::traffic::Traffic;
 
-/// Where advice begins. The alert rules have the first four too.
+/// Where advice begins. The alert rules have the first three too.
 const LEAST_FREE_PERCENT: u64 = 10;
 const LONG_LAG_SECONDS: f64 = 300.0;
-const BUSY: f64 = 0.9;
 const SLOW_PRODUCE_MS: f64 = 250.0;
 const SMALL_BATCH_BYTES: u64 = 1024;
 const MANY_BATCHES_PER_SECOND: f64 = 1000.0;
@@ -46,13 +45,7 @@ pub(super) fn of_broker(broker: &Summary) -> Vec<String> {
 
 /// On shards and clients.
 pub(super) fn of_traffic(traffic: &Traffic) -> Vec<String> {
-    let mut advice = Vec::new();
-    for (number, shard) in traffic.shards.iter().enumerate() {
-        if shard.cpu_seconds > BUSY * traffic.seconds {
-            let remedy = "spread the load over more partitions and connections, or add cores";
-            advice.push(format!("shard {number} is nearly always busy: {remedy}"));
-        }
-    }
+    let mut advice = hot_cores::advice(traffic);
     let produce = latencies(traffic).into_iter().find(|one| one.api == ApiKey::Produce.name());
     if produce.is_some_and(|produce| produce.p99_ms.is_none_or(|ms| ms > SLOW_PRODUCE_MS)) {
         let remedy = "`iostat -x 1` shows whether the disk keeps up";

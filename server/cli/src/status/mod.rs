@@ -2,6 +2,7 @@
 
 mod activity;
 mod advice;
+mod hot_cores;
 mod page;
 mod replication;
 

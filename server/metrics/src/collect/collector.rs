@@ -17,7 +17,7 @@ use super::{counters, disk, health, replication};
 use crate::monitor::{Monitor, PATIENCE, Shards, Snapshot};
 use crate::report::{Check, Health, Problem, Status, Summary};
 use crate::telemetry::Pushed;
-use crate::traffic::Traffic;
+use crate::traffic::{ShardTraffic, Traffic};
 
 /// How long a scrape waits for the controller. The broker's metrics are served without it.
 const CONTROLLER_WAIT: Duration = Duration::from_secs(2);
@@ -117,10 +117,14 @@ impl Collector {
         Ok(health::problems(shards.identity.node_id, &snapshots, &directories, &logs))
     }
 
-    /// The counters alone; the engine is not asked.
+    /// The counters of shards, partitions, topics and clients.
     pub async fn traffic(&self) -> Result<Traffic, Problem> {
         let shards = self.monitor.shards()?;
-        let traffic = counters::traffic(shards, &shards.snapshots().await?).await?;
+        let snapshots = shards.snapshots().await?;
+        let mut traffic = counters::traffic(shards, &snapshots).await?;
+        let logs = logs::served(shards).await?;
+        counters::count_partitions(&mut traffic, &logs, &snapshots[0].image);
+        counters::add_partition_traffic(&mut traffic, &logs, &snapshots[0].image);
         counters::with_clients(shards, traffic).await
     }
 
@@ -157,8 +161,9 @@ impl Collector {
         let mut previous = self.previous.lock().await;
         let snapshots = shards.snapshots().await?;
         let Snapshot { image, now, .. } = &snapshots[0];
-        let traffic = counters::traffic(shards, &snapshots).await?;
+        let mut traffic = counters::traffic(shards, &snapshots).await?;
         let mut logs = logs::survey(shards, image, self.is_clustered, self.max_series).await?;
+        counters::count_partitions(&mut traffic, &logs, image);
         replication::complete(shards, &snapshots, &mut logs.replication).await?;
         let lag = self.lag(shards, &snapshots[0], &logs, &mut previous).await?;
         let mut directories = health::directories(shards).await?;
@@ -219,7 +224,7 @@ impl Collector {
 
 impl Previous {
     fn idle_until(&mut self, now: &Traffic) -> f64 {
-        let run: f64 = now.shards.iter().map(|shard| shard.cpu_seconds).sum();
+        let run: f64 = now.shards.iter().map(ShardTraffic::load_seconds).sum();
         let possible = now.seconds * now.shards.len() as f64;
         let before = std::mem::replace(&mut self.busy, (run, possible));
         (1.0 - (run - before.0) / (possible - before.1)).clamp(0.0, 1.0)

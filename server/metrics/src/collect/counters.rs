@@ -1,15 +1,20 @@
 //! Sums up the counters of all shards.
 
+use corelog_core::io::traffic::LogTraffic;
+use corelog_core::metadata::Image;
+
+use super::logs::Logs;
 use crate::monitor::{Question, Shards, Snapshot, TOPICS};
 use crate::report::Problem;
-use crate::traffic::{ShardTraffic, Traffic};
+use crate::traffic::{PartitionCounts, ShardTraffic, Traffic};
 
 /// Of shards and topics.
 pub(super) async fn traffic(shards: &Shards, snapshots: &[Snapshot]) -> Result<Traffic, Problem> {
+    let cores = shards.identity.shards.iter().map(|shard| shard.core.0);
     let mut traffic = Traffic {
         start: shards.identity.start,
         seconds: snapshots[0].now.instant.0 as f64 / 1e6,
-        shards: snapshots.iter().map(of_shard).collect(),
+        shards: snapshots.iter().zip(cores).map(|(one, core)| of_shard(one, core)).collect(),
         ..Traffic::default()
     };
     for (shard, snapshot) in snapshots.iter().enumerate() {
@@ -40,12 +45,36 @@ pub(super) async fn with_clients(shards: &Shards, mut all: Traffic) -> Result<Tr
     Ok(all)
 }
 
-fn of_shard(Snapshot { totals, usage, .. }: &Snapshot) -> ShardTraffic {
+/// Adds each shard's number of replicas. The metadata log is none.
+pub(super) fn count_partitions(all: &mut Traffic, logs: &Logs, image: &Image) {
+    for (partition, shard) in &logs.owners {
+        all.shards[*shard].partitions += u64::from(image.has(*partition));
+    }
+}
+
+/// Adds the traffic of each shard's replicas.
+pub(super) fn add_partition_traffic(all: &mut Traffic, logs: &Logs, image: &Image) {
+    for (partition, log) in logs.served.iter().filter(|(_, log)| log.traffic.operations > 0) {
+        let Some(topic) = image.topic_by_id(partition.topic) else { continue };
+        let LogTraffic { operations, bytes_in, bytes_out } = log.traffic;
+        let owned = &mut all.shards[logs.owners[partition]].owned;
+        let counts = PartitionCounts { operations, bytes_in, bytes_out };
+        owned.entry(topic.name.to_string()).or_default().insert(partition.index.0, counts);
+    }
+}
+
+fn of_shard(Snapshot { totals, usage, image, .. }: &Snapshot, core: u16) -> ShardTraffic {
+    let pins = image.pins().topics().filter(|(_, cores)| cores.contains(core));
+    let pinned = pins.filter_map(|(id, _)| Some(image.topic_by_id(id)?.name.to_string()));
     let durations = totals.durations.iter().map(|(api, all)| (api.name().to_owned(), *all));
     ShardTraffic {
         counts: totals.counts,
         cpu_seconds: usage.cpu_time.as_secs_f64(),
         connections: totals.all_connections(),
         durations: durations.collect(),
+        poll_seconds: usage.poll_time.as_secs_f64(),
+        core: Some(core),
+        pinned_topics: pinned.collect(),
+        ..ShardTraffic::default()
     }
 }

@@ -133,7 +133,7 @@ async fn count_offline(
     Ok(())
 }
 
-async fn served(shards: &Shards) -> Result<Logs, Problem> {
+pub(super) async fn served(shards: &Shards) -> Result<Logs, Problem> {
     let mut all = Logs::default();
     for shard in 0..shards.count() {
         let mut next = Some(0);

@@ -50,6 +50,18 @@ pub(super) const FAMILIES: &[Family] = &[
     counter("corelog_shard_cpu_seconds_total", &["shard"])
         .help("Processor time of the shard's thread, without its helper threads.")
         .of(|s, out| out.shards(s, |shard| shard.usage.cpu_time.as_secs_f64())),
+    counter("corelog_shard_poll_seconds_total", &["shard"])
+        .help("The part of that time spent polling for work (`poll.us`); it is not load.")
+        .of(|s, out| out.shards(s, |shard| shard.usage.poll_time.as_secs_f64())),
+    gauge("corelog_shard_core", &["shard"])
+        .help("The CPU number of the shard.")
+        .of(|s, out| out.owners(s, |shard| shard.core.map(u64::from))),
+    gauge("corelog_shard_pinned", &["shard"])
+        .help("1 while a topic is pinned to its core.")
+        .of(|s, out| out.owners(s, |shard| Some(u64::from(!shard.pinned_topics.is_empty())))),
+    gauge("corelog_shard_partitions", &["shard"])
+        .help("Online replicas that it owns.")
+        .of(|s, out| out.owners(s, |shard| Some(shard.partitions))),
     counter("corelog_shard_stalls_total", &["shard"])
         .help("Steps that held up the shard for too long; the log names them.")
         .of(|s, out| out.shards(s, |shard| shard.usage.stalls)),

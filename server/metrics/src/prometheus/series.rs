@@ -11,12 +11,19 @@ use crate::collect::{
 };
 use crate::monitor::Snapshot;
 use crate::report::{Directory, GroupLag};
-use crate::traffic::Counts;
+use crate::traffic::{Counts, ShardTraffic};
 
 impl Samples<'_> {
     pub(super) fn shards<T: Display>(&mut self, scrape: &Scrape, value: fn(&Snapshot) -> T) {
         for (number, shard) in scrape.shards.iter().enumerate() {
             self.add(&[&number], value(shard));
+        }
+    }
+
+    /// Likewise, from the shard's traffic.
+    pub(super) fn owners(&mut self, scrape: &Scrape, value: fn(&ShardTraffic) -> Option<u64>) {
+        for (number, shard) in scrape.traffic.shards.iter().enumerate() {
+            self.add_known(&[&number], value(shard));
         }
     }
 

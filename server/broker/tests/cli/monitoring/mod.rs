@@ -1,6 +1,7 @@
 //! The HTTP listener, and the commands that read it.
 
 mod commands;
+mod cores;
 mod health;
 mod lag;
 mod metrics;
