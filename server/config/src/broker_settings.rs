@@ -55,9 +55,9 @@ const MACHINE: &[Setting] = &[
         .default("9223372036854775807")
         .live()
         .doc(
-            "Bytes a second that are copied of partitions that move to another directory; each \
-             core has an equal part of it. A partition that is written faster never arrives. A \
-             restart cancels moves that are not finished.",
+            "Bytes a second that are copied of partitions that move to another directory; the \
+             cores that are moving one divide it equally. A partition that is written faster never \
+             arrives. A restart cancels moves that are not finished.",
         ),
     replication_rate("leader.replication.throttled.rate")
         .doc("Bytes a second that leaders send to throttled replicas."),
@@ -157,8 +157,8 @@ const TOPICS: &[Setting] = &[
         .live()
         .doc(
             "Memory, of all cores together and beside `memory.per.core`, for the keys of logs that \
-             are being compacted: 25 bytes or more for each, and 1 MiB or more for a core. A log \
-             with more keys is compacted in several passes.",
+             are being compacted: 25 bytes or more for each. A core borrows as much as its log \
+             needs. A log with more keys is compacted in several passes.",
         ),
     row("log.cleaner.io.buffer.size", int(0, INT_MAX).of(Unit::Bytes))
         .default("512KiB")

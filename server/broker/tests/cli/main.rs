@@ -4,6 +4,7 @@ mod answers;
 mod broker;
 mod broker_configs;
 mod cluster_requests;
+mod compaction;
 mod config_commands;
 mod config_files;
 mod configs;

@@ -1,0 +1,63 @@
+//! Compaction in a broker with many shards.
+
+use std::fs;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+
+use crate::broker::{BrokerProcess, Directory, corelog, first_core};
+use crate::{json, printed};
+
+/// Five times as many as fit 1 MiB of the key buffer.
+const KEYS: usize = 150_000;
+
+/// Bytes that the broker has written to storage.
+fn written_bytes(broker: &BrokerProcess) -> u64 {
+    let io = fs::read_to_string(format!("/proc/{}/io", broker.pid())).expect("I/O accounting");
+    let bytes = io.lines().find_map(|line| line.strip_prefix("write_bytes: ")?.parse().ok());
+    bytes.expect("write_bytes")
+}
+
+fn start(directory: &Directory, shards: &str) -> BrokerProcess {
+    let mut command = corelog();
+    command.args(["start", "--listen", "127.0.0.1:0", "--cores", &first_core(), "--data-dir"]);
+    command.arg(&directory.0);
+    let small = ["memory.per.core=64MiB", "journal.file.bytes=1MiB", "journal.files=2"];
+    let settings = small.into_iter().chain([shards, "log.cleaner.backoff.ms=100"]);
+    command.args(settings.flat_map(|setting| ["--set", setting]));
+    BrokerProcess::spawn(command)
+}
+
+fn log(broker: &BrokerProcess) -> Value {
+    json(broker.ask(&["topic", "retention", "t", "-o", "json"]))["partitions"][0].take()
+}
+
+#[test]
+fn a_log_is_compacted_in_one_pass_with_64_and_128_shards() {
+    for shards in ["shards.per.core=64", "shards.per.core=128"] {
+        let directory = Directory::new();
+        let broker = start(&directory, shards);
+        let configs = ["segment.bytes=2097152", "min.cleanable.dirty.ratio=0"];
+        let create = ["topic", "create", "t", "--config", configs[0], "--config", configs[1]];
+        printed(broker.ask(&create));
+        let lines: String = (0..2 * KEYS).map(|at| format!("{}:{at:040}\n", at % KEYS)).collect();
+        printed(broker.feed(&["produce", "t", "--key-separator", ":"], lines.as_bytes()));
+        // After a clean stop the journals are formatted and all closed segments are recorded.
+        assert!(broker.terminate().0.success());
+
+        let broker = start(&directory, shards);
+        let size = log(&broker)["bytes"].as_u64().expect("a size");
+        let before = written_bytes(&broker);
+        printed(broker.ask(&["topic", "alter", "t", "--config", "cleanup.policy=compact"]));
+        let deadline = Instant::now() + Duration::from_secs(300);
+        while log(&broker)["compaction"]["dirty_ratio"] != 0.0 {
+            assert!(Instant::now() < deadline, "{shards}: {}", log(&broker));
+            sleep(Duration::from_millis(200));
+        }
+        let written = written_bytes(&broker) - before;
+        let left = log(&broker)["bytes"].as_u64().expect("a size");
+        assert!(left < size * 3 / 4, "{shards}: {left} of {size} bytes are left");
+        assert!(written < size, "{shards}: {written} bytes written for {size}");
+    }
+}
