@@ -26,6 +26,21 @@ pub struct Disk {
     pub numa_node: Option<u16>,
 }
 
+impl Disk {
+    /// The file of one of its queue's attributes, such as `write_cache`.
+    #[must_use]
+    pub fn queue_file(&self, attribute: &str) -> PathBuf {
+        format!("/sys/block/{}/queue/{attribute}", self.name).into()
+    }
+
+    /// The files that select its I/O scheduler. With multipath, each path has its own.
+    #[must_use]
+    pub fn scheduler_files(&self) -> Vec<PathBuf> {
+        let file = |path: &PathBuf| format!("/sys/block/{}/queue/scheduler", name_of(path)).into();
+        self.paths.iter().map(file).collect()
+    }
+}
+
 impl BlockDevice {
     /// The NUMA node of all its disks.
     #[must_use]

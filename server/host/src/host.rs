@@ -42,6 +42,14 @@ impl Host {
         self.read(file)?.parse().ok()
     }
 
+    /// The value of a kernel setting. Of a list such as `[none] kyber`, the selected word.
+    #[must_use]
+    pub fn setting(&self, file: impl AsRef<Path>) -> Option<String> {
+        let text = self.read(file)?;
+        let selected = text.split_once('[').and_then(|(_, rest)| rest.split_once(']'));
+        Some(selected.map_or(text.as_str(), |(word, _)| word).to_owned())
+    }
+
     /// The sorted names in a directory.
     pub(crate) fn names(&self, directory: impl AsRef<Path>) -> Vec<String> {
         let entries = fs::read_dir(self.path(directory)).into_iter().flatten().flatten();
@@ -52,9 +60,16 @@ impl Host {
     }
 
     /// The host's name for a file, without symbolic links.
-    pub(crate) fn resolve(&self, file: impl AsRef<Path>) -> Option<PathBuf> {
+    #[must_use]
+    pub fn resolve(&self, file: impl AsRef<Path>) -> Option<PathBuf> {
         let resolved = self.path(file).canonicalize().ok()?;
         Some(Path::new("/").join(resolved.strip_prefix(&self.root).ok()?))
+    }
+
+    /// The text after `name:` in a file such as `/proc/meminfo`.
+    pub(crate) fn field(&self, file: impl AsRef<Path>, name: &str) -> Option<String> {
+        let (text, label) = (self.read(file)?, format!("{name}:"));
+        text.lines().find_map(|line| Some(line.split_once(&label)?.1.trim().to_owned()))
     }
 
     /// The NUMA node of a directory of `/sys/devices`, or of the nearest parent that has one.

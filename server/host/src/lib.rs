@@ -4,11 +4,20 @@
 //! an error. This crate changes nothing.
 
 mod block;
+mod cgroup;
 pub mod core_list;
 mod cores;
 mod host;
+mod interrupts;
+mod memory;
 mod mounts;
+mod processes;
 
 pub use block::{BlockDevice, Disk};
+pub use cgroup::CgroupLimit;
 pub use host::Host;
+pub use interrupts::{Interrupt, NetworkInterface};
 pub use mounts::Mount;
+
+#[cfg(test)]
+mod tests;

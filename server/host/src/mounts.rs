@@ -7,7 +7,7 @@ use crate::host::Host;
 /// A mounted file system.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mount {
-    id: u64,
+    pub(crate) id: u64,
     parent: u64,
     /// `MAJOR:MINOR`. All mounts of one file system have the same.
     pub device: String,
@@ -53,7 +53,11 @@ impl Host {
     /// All mounts that this process sees.
     #[must_use]
     pub fn mounts(&self) -> Vec<Mount> {
-        let table = self.read("/proc/self/mountinfo").unwrap_or_default();
+        self.mounts_of_process("self")
+    }
+
+    pub(crate) fn mounts_of_process(&self, process: &str) -> Vec<Mount> {
+        let table = self.read(format!("/proc/{process}/mountinfo")).unwrap_or_default();
         table.lines().filter_map(Mount::parse).collect()
     }
 
