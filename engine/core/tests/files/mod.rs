@@ -19,6 +19,7 @@ mod lookups;
 mod many_shards;
 mod newer;
 mod observer;
+mod pinning;
 mod replicas;
 mod retention;
 mod snapshots;

@@ -17,7 +17,7 @@ use super::{PARTITIONS, SHARDS};
 const REPLICAS: [&[(i32, u8)]; PARTITIONS as usize] =
     [&[(1, 3), (2, 20)], &[(2, 20), (1, 3)], &[(3, 30), (2, 20), (1, 3)], &[(2, 20), (3, 30)]];
 
-fn state(index: u32, replicas: &[(i32, u8)]) -> Record {
+pub(crate) fn state(index: u32, replicas: &[(i32, u8)]) -> Record {
     let brokers: Vec<_> = replicas.iter().map(|(broker, _)| BrokerId(*broker)).collect();
     Record::Partition(PartitionRecord {
         topic: TOPIC,

@@ -25,6 +25,7 @@ mod manual;
 mod member;
 mod metadata;
 mod monitoring;
+mod pinning;
 mod produce_errors;
 mod quorum;
 mod quotas;
