@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
+use corelog_measure::report::Report;
 use corelog_measure::units;
 use serde::Serialize;
 
@@ -38,6 +39,11 @@ pub(crate) struct ClosedArgs {
 /// # Errors
 /// As [`ProduceArgs::run`].
 pub(crate) fn run(args: &ClosedArgs) -> Result<(), Failure> {
+    args.produce.result.publish(&measure(args)?)
+}
+
+/// As [`run`], without publishing the report.
+pub(crate) fn measure(args: &ClosedArgs) -> Result<Report, Failure> {
     let extent = match (args.bytes, args.byte_limit) {
         (Some(bytes), _) => Extent::Bytes(bytes),
         (None, Some(bytes)) => Extent::Limited { time: args.seconds, bytes },
@@ -60,5 +66,5 @@ pub(crate) fn run(args: &ClosedArgs) -> Result<(), Failure> {
     report.latencies("answer", &tally.answers);
     report.timeline(outcome.timeline);
     report.errors(&tally.errors);
-    args.produce.result.publish(&report)
+    Ok(report)
 }

@@ -42,6 +42,8 @@ pub(crate) enum Failure {
     NoJars(PathBuf),
     #[error("{tool} printed no summary of all records; its last line is {last_line:?}")]
     Tool { tool: &'static str, last_line: String },
+    #[error("no round has results of both Corelog and Kafka for {0}")]
+    NoRatio(String),
     #[error("a thread panicked")]
     Thread,
     #[error("the account of a process cannot be read: {0}")]

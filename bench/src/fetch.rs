@@ -14,7 +14,7 @@ use clap::Args;
 use corelog_core::record::batch::{self, crc_matches};
 use corelog_measure::latencies::Latencies;
 use corelog_measure::process::{Pid, Usage, thread_ends};
-use corelog_measure::report::Second;
+use corelog_measure::report::{Report, Second};
 use corelog_measure::units;
 use corelog_wire::api::ApiKey;
 use corelog_wire::header::decode_response;
@@ -75,6 +75,11 @@ pub(crate) struct FetchArgs {
 /// # Errors
 /// A connection or the reading fails, or a CRC does not match.
 pub(crate) fn run(args: &FetchArgs) -> Result<(), Failure> {
+    args.result.publish(&measure(args)?)
+}
+
+/// As [`run`], without publishing the report.
+pub(crate) fn measure(args: &FetchArgs) -> Result<Report, Failure> {
     let topic = Topic::prepare(&args.topic)?;
     let mut report = args.result.report("fetch", args);
     if let Some(bytes) = args.fill {
@@ -91,7 +96,7 @@ pub(crate) fn run(args: &FetchArgs) -> Result<(), Failure> {
         check: if args.check_crc { Check::Crc } else { Check::Frames },
         warm_up: args.warm_up,
         broker: args.result.broker(),
-        progress: Progress::Shown,
+        progress: args.result.progress(),
     };
     let FetchOutcome { tally, elapsed, usage, timeline } = plan.run()?;
     report.throughput(tally.bytes, elapsed, usage);
@@ -100,7 +105,7 @@ pub(crate) fn run(args: &FetchArgs) -> Result<(), Failure> {
     report.footprint(usage, elapsed);
     report.latencies("answer", &tally.answers);
     report.timeline(timeline);
-    args.result.publish(&report)
+    Ok(report)
 }
 
 /// The largest responses, in bytes.

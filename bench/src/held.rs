@@ -44,9 +44,7 @@ fn release(held: &Held) {
 /// # Errors
 /// The signals cannot be waited for.
 pub(crate) fn end_on_signals(patience: Duration) -> io::Result<()> {
-    // Who starts this with `nohup` wants it to go on without a terminal.
-    let hang_up = (!is_ignored(SIGHUP)).then_some(SIGHUP);
-    let mut signals = Signals::new([SIGINT, SIGTERM].into_iter().chain(hang_up))?;
+    let mut signals = stop_signals()?;
     thread::spawn(move || {
         if let Some(signal) = signals.forever().next() {
             let held = list();
@@ -56,6 +54,16 @@ pub(crate) fn end_on_signals(patience: Duration) -> io::Result<()> {
         }
     });
     Ok(())
+}
+
+/// Catches the signals that ask this process to stop.
+///
+/// # Errors
+/// The handlers cannot be installed.
+pub(crate) fn stop_signals() -> io::Result<Signals> {
+    // Who starts this with `nohup` wants it to go on without a terminal.
+    let hang_up = (!is_ignored(SIGHUP)).then_some(SIGHUP);
+    Signals::new([SIGINT, SIGTERM].into_iter().chain(hang_up))
 }
 
 /// Whether this process was started with a signal ignored.

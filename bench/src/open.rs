@@ -46,6 +46,11 @@ enum PartitionOrder {
 /// # Errors
 /// As [`ProduceArgs::run`].
 pub(crate) fn run(args: &OpenArgs) -> Result<(), Failure> {
+    args.produce.result.publish(&measure(args)?)
+}
+
+/// As [`run`], without publishing the report.
+pub(crate) fn measure(args: &OpenArgs) -> Result<Report, Failure> {
     let order = match args.order {
         PartitionOrder::RoundRobin => Order::InTurn,
         PartitionOrder::Random => Order::Random(SEED),
@@ -56,7 +61,7 @@ pub(crate) fn run(args: &OpenArgs) -> Result<(), Failure> {
     let outcome = args.produce.run(BATCH, pacing, &mut report)?;
     report.reading("intended rate", f64::from(args.rate), "/s");
     tell(&mut report, outcome);
-    args.produce.result.publish(&report)
+    Ok(report)
 }
 
 /// What is told of an open loop.

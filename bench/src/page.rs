@@ -2,6 +2,7 @@
 
 mod axis;
 mod bars;
+pub(crate) mod chart;
 mod lines;
 mod markup;
 mod plots;
@@ -42,13 +43,36 @@ pub(crate) fn run(args: &PageArgs) -> Result<(), Failure> {
     fs::write(&args.out, html).map_err(|source| Failure::File { path: args.out.clone(), source })
 }
 
-fn page(comparison: &Comparison) -> Element {
+/// The report of one cluster's results: notes, a summary, and the plots of each scenario.
+pub(crate) fn of_one_cluster(
+    title: &str,
+    notes: &[String],
+    summary: &Grid,
+    comparison: &Comparison,
+) -> String {
+    let systems = comparison.systems().into_iter();
+    let colours: Colours<'_> = systems.map(|name| (name, "c0".to_owned())).collect();
+    let client = format!("Date and machine of the load generator: {}", table::machines(comparison));
+    let body = Element::new("body")
+        .and(Element::new("h1").text(title))
+        .and(notes.iter().map(|note| Element::new("p").text(note)))
+        .and(faint(&client))
+        .and(html(summary))
+        .and(measured(comparison).map(|contest| section(contest, &colours)));
+    format!("<!DOCTYPE html>\n{}\n", document(title, body))
+}
+
+fn document(title: &str, body: Element) -> Element {
     let meta = |name, content| Element::new("meta").with("name", name).with("content", content);
     let head = Element::new("head")
         .and(Element::new("meta").with("charset", "utf-8"))
         .and(meta("viewport", "width=device-width, initial-scale=1"))
-        .and(Element::new("title").text("Corelog beside others"))
+        .and(Element::new("title").text(title))
         .and(Element::new("style").text(STYLE));
+    Element::new("html").with("lang", "en").and(head).and(body)
+}
+
+fn page(comparison: &Comparison) -> Element {
     let systems = comparison.systems();
     let colour = |(nth, name)| (name, format!("c{}", nth % COLOURS));
     let colours: Colours<'_> = systems.into_iter().enumerate().map(colour).collect();
@@ -66,7 +90,7 @@ fn page(comparison: &Comparison) -> Element {
         .and(table::disk(&comparison.disk).iter().map(html))
         .and(table::unmeasured(comparison).map(|text| faint(&text)))
         .and(measured(comparison).map(|contest| section(contest, &colours)));
-    Element::new("html").with("lang", "en").and(head).and(body)
+    document("Corelog beside others", body)
 }
 
 fn measured(comparison: &Comparison) -> impl Iterator<Item = &Contest> {
@@ -152,7 +176,7 @@ fn legend(contest: &Contest, colours: &Colours<'_>) -> Option<Element> {
     let entries = contest.systems.iter().map(|system| entry(&system.name));
     let note = "thick: the median, thin: every round";
     let note = Element::new("span").class("faint").text(note);
-    (!contest.systems.is_empty())
+    (contest.systems.iter().map(|system| system.runs.len()).sum::<usize>() > 1)
         .then(|| Element::new("div").class("legend").and(entries).and(note))
 }
 

@@ -144,7 +144,7 @@ impl ProduceArgs {
             pacing,
             warm_up: self.warm_up,
             broker: self.result.broker(),
-            progress: Progress::Shown,
+            progress: self.result.progress(),
         }
     }
 }

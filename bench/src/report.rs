@@ -8,6 +8,7 @@ use corelog_measure::report::{Labels, Report};
 use serde::Serialize;
 
 use crate::failure::Failure;
+use crate::timeline::Progress;
 
 /// Flags of every test.
 #[derive(Args, Clone, Debug, Default, Serialize)]
@@ -21,6 +22,10 @@ pub(crate) struct ResultArgs {
     /// Fail if anything was answered with an error
     #[arg(long)]
     no_errors: bool,
+    /// Print no line for each second on a terminal
+    #[arg(long)]
+    #[serde(skip)]
+    quiet: bool,
     /// Name of the scenario, for the result
     #[arg(long)]
     #[serde(skip)]
@@ -38,6 +43,10 @@ pub(crate) struct ResultArgs {
 impl ResultArgs {
     pub(crate) fn broker(&self) -> Option<Pid> {
         self.broker_pid.map(Pid)
+    }
+
+    pub(crate) fn progress(&self) -> Progress {
+        if self.quiet { Progress::Quiet } else { Progress::Shown }
     }
 
     /// A report of a run that begins now. `settings` are its flags.

@@ -123,8 +123,14 @@ fn contest_blocks(contest: &Contest) -> Vec<Block> {
     blocks
 }
 
-/// When and on what the runs took place.
+/// When and on what the runs took place, and how to read their numbers.
 pub(crate) fn conditions(comparison: &Comparison) -> String {
+    let what = "Medians, and in parentheses the least and the most of all rounds.";
+    format!("{} {what}", machines(comparison)).trim_start().to_owned()
+}
+
+/// When and on what the runs took place.
+pub(crate) fn machines(comparison: &Comparison) -> String {
     let mut machines: Vec<String> = Vec::new();
     for run in comparison.runs() {
         let kernel = run.kernel.as_deref().unwrap_or("unknown");
@@ -138,8 +144,7 @@ pub(crate) fn conditions(comparison: &Comparison) -> String {
         started.first().into_iter().chain(started.last()).map(day).collect();
     days.dedup();
     let when = Some(days.join(" to ")).filter(|days| !days.is_empty()).map(|days| days + ".");
-    let what = "Medians, and in parentheses the least and the most of all rounds.".to_owned();
-    when.into_iter().chain(machines).chain([what]).collect::<Vec<_>>().join(" ")
+    when.into_iter().chain(machines).collect::<Vec<_>>().join(" ")
 }
 
 fn day(ms: &u64) -> String {

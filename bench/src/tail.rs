@@ -11,6 +11,7 @@ use clap::Args;
 use corelog_core::record::{Records, batch};
 use corelog_measure::latencies::Latencies;
 use corelog_measure::mark::Mark;
+use corelog_measure::report::Report;
 use corelog_measure::units;
 use corelog_wire::api::ApiKey;
 use corelog_wire::messages::fetch::{FetchPartition, FetchRequest};
@@ -26,7 +27,6 @@ use crate::produce::{Identity, Outcome, Pacing, Plan};
 use crate::report::ResultArgs;
 use crate::request::{Acks, Marking};
 use crate::supply::Supply;
-use crate::timeline::Progress;
 use crate::topic::{Topic, TopicArgs};
 
 /// How long the consumer looks for the last records after the producer has ended.
@@ -63,6 +63,11 @@ pub(crate) struct TailArgs {
 /// # Errors
 /// A connection fails, or the topic's partitions have several leaders.
 pub(crate) fn run(args: &TailArgs) -> Result<(), Failure> {
+    args.result.publish(&measure(args)?)
+}
+
+/// As [`run`], without publishing the report.
+pub(crate) fn measure(args: &TailArgs) -> Result<Report, Failure> {
     let marking = Marking::new(args.record_size)?;
     let topic = Topic::prepare(&args.topic)?;
     let supply = Supply::Same(BatchSpec::plain(args.record_size, Fill::Records(1)).build()?);
@@ -82,7 +87,7 @@ pub(crate) fn run(args: &TailArgs) -> Result<(), Failure> {
     report.latencies("sending lag", &outcome.tally.lags);
     report.timeline(outcome.timeline);
     report.errors(&outcome.tally.errors);
-    args.result.publish(&report)
+    Ok(report)
 }
 
 impl TailArgs {
@@ -100,7 +105,7 @@ impl TailArgs {
             pacing,
             warm_up: self.warm_up,
             broker: self.result.broker(),
-            progress: Progress::Shown,
+            progress: self.result.progress(),
         }
     }
 }

@@ -43,6 +43,9 @@ pub(crate) struct TopicArgs {
     /// Settings of the topic if it is made, as name=value
     #[arg(long = "topic-config", value_parser = name_and_value)]
     pub(crate) configs: Vec<(String, String)>,
+    /// Never create the topic; wait for it instead
+    #[arg(long)]
+    pub(crate) existing: bool,
 }
 
 impl TopicArgs {
@@ -54,6 +57,7 @@ impl TopicArgs {
             partitions: Some(partitions),
             replicas: None,
             configs: Vec::new(),
+            existing: false,
         }
     }
 }
@@ -105,7 +109,8 @@ impl Topic {
     pub(crate) fn prepare(args: &TopicArgs) -> Result<Topic, TopicError> {
         let mut connection = connect(&args.bootstrap)?;
         let mut found = find(&mut connection, args);
-        if matches!(found, Err(ClientError::Refused { code, .. }) if code == UNKNOWN) {
+        let is_missing = matches!(found, Err(ClientError::Refused { code, .. }) if code == UNKNOWN);
+        if is_missing && !args.existing {
             create(&mut connection, args)?;
             found = persist(|| find(&mut connection, args));
         } else if found.is_err() {
