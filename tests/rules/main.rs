@@ -70,6 +70,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     (
         "server/cli",
         &[
+            "corelog-bench",
             "corelog-client",
             "corelog-config",
             "corelog-core",

@@ -70,6 +70,9 @@ pub(super) enum Failure {
     /// A change of the cluster that is unsafe or impossible, with the reason and the remedy.
     #[error("{0}")]
     Declined(String),
+    /// The benchmark could not start, or some of its scenarios failed.
+    #[error("{0}")]
+    Bench(String),
     #[error("there is no setting `{name}` of {resource}; --all shows all there are")]
     NoSetting { resource: String, name: String },
     #[error("`{name}={value}`: the value must be whole, and {expected}")]

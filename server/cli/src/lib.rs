@@ -21,6 +21,7 @@ mod rates;
 mod separator;
 mod unread;
 
+mod bench;
 mod cluster;
 mod consume;
 mod generate;
@@ -85,6 +86,8 @@ enum Command {
     Produce(produce::ProduceArguments),
     /// Print the records of a topic.
     Consume(consume::ConsumeArguments),
+    /// Benchmark any cluster for five minutes, and write an HTML report.
+    Bench(bench::BenchArguments),
     /// Look into the files of a data directory.
     #[command(subcommand)]
     Log(log::LogCommand),
@@ -106,10 +109,17 @@ enum Command {
 impl Command {
     /// The others are quick, or have another use for the terminal.
     fn shows_progress(&self) -> bool {
-        use Command::{Config, Consume, Group, Log, Produce, Topic, Transaction};
+        use Command::{Bench, Config, Consume, Group, Log, Produce, Topic, Transaction};
         matches!(
             self,
-            Config(_) | Topic(_) | Group(_) | Transaction(_) | Produce(_) | Consume(_) | Log(_)
+            Bench(_)
+                | Config(_)
+                | Topic(_)
+                | Group(_)
+                | Transaction(_)
+                | Produce(_)
+                | Consume(_)
+                | Log(_)
         )
     }
 }
@@ -139,6 +149,7 @@ pub fn run(commit: Option<&'static str>) -> ExitCode {
         Command::Transaction(command) => transaction::run(command),
         Command::Produce(arguments) => produce::run(&arguments),
         Command::Consume(arguments) => consume::run(&arguments),
+        Command::Bench(arguments) => bench::run(&arguments),
         Command::Log(command) => log::run(&command),
         Command::Metadata(command) => metadata::run(&command),
         Command::Completion { shell } => manual::completion(Cli::command(), shell),

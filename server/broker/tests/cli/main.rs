@@ -1,6 +1,7 @@
 //! The binary as people use it: started, asked, stopped, and told wrong things.
 
 mod answers;
+mod bench;
 mod broker;
 mod broker_configs;
 mod cluster_requests;
