@@ -8,7 +8,7 @@ use corelog_core::group::GroupSettings;
 use corelog_core::group::settings::{ConsumerSettings, ConsumerTimes};
 use corelog_core::io::setup::{CleanerLimits, MetadataLimits, ShardLimits};
 use corelog_core::journal::commit::largest_batch;
-use corelog_core::limits::{DirectLimits, ManifestLimits};
+use corelog_core::limits::{DirectLimits, ManifestLimits, RouteLimits};
 use corelog_core::log::{LogConfig, Retention};
 use corelog_core::transaction::TransactionSettings;
 
@@ -152,8 +152,8 @@ impl BatchSizes {
     #[must_use]
     pub fn draw(rng: &mut Rng) -> BatchSizes {
         let journal_file = rng.pick(&[64, 64, 96, 128, 256]) << 10;
-        let can_outgrow =
-            DirectLimits { least: 1, room: 0 }.take_all_beyond(largest_batch(journal_file));
+        let can_outgrow = DirectLimits { least: 1, ..DirectLimits::NOTHING }
+            .take_all_beyond(largest_batch(journal_file));
         BatchSizes { journal_file, outgrow_journal: can_outgrow && rng.one_in(3) }
     }
 
@@ -274,6 +274,7 @@ impl Geometry {
             direct: DirectLimits {
                 least: rng.pick(least),
                 room: rng.pick(&[32_768, 131_072, 1 << 20]),
+                choice: rng.one_in(2).then_some(RouteLimits { window_us: 20_000, least_bytes: 1 }),
             },
             copy_slab_bytes: rng.pick(&[4096, 16_384, 1 << 20]),
             move_bytes_per_second: rng.pick(&[0, 0, 300_000, 5_000_000]),

@@ -97,6 +97,23 @@ pub struct DirectLimits {
     pub least: u64,
     /// Bytes that a segment's file is given ahead of them.
     pub room: u64,
+    /// If set, large runs take the journal while that is faster.
+    pub choice: Option<RouteLimits>,
+}
+
+/// How the routes of large runs are compared.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RouteLimits {
+    /// Microseconds for which a route is measured.
+    pub window_us: u64,
+    /// Bytes of large runs below which a window is no evidence.
+    pub least_bytes: u64,
+}
+
+impl Default for RouteLimits {
+    fn default() -> RouteLimits {
+        RouteLimits { window_us: 100_000, least_bytes: 512 << 10 }
+    }
 }
 
 impl DirectLimits {
@@ -108,12 +125,18 @@ impl DirectLimits {
         whole_blocks >= self.least && whole_blocks >= BLOCK as u64
     }
 
+    /// The same with the direct route only for batches of more than this size.
+    #[must_use]
+    pub fn only_beyond(self, bytes: u64) -> DirectLimits {
+        DirectLimits { least: self.least.max(bytes.saturating_sub(2 * BLOCK as u64)), ..self }
+    }
+
     /// Everything goes through the journal.
-    pub const NOTHING: DirectLimits = DirectLimits { least: u64::MAX, room: 0 };
+    pub const NOTHING: DirectLimits = DirectLimits { least: u64::MAX, room: 0, choice: None };
 }
 
 impl Default for DirectLimits {
     fn default() -> DirectLimits {
-        DirectLimits { least: 64 << 10, room: 16 << 20 }
+        DirectLimits { least: 64 << 10, room: 16 << 20, choice: None }
     }
 }

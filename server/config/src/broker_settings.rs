@@ -104,7 +104,8 @@ const MACHINE: &[Setting] = &[
         .doc("How many journal files each core has; they are written in turn."),
     row("journal.direct.bytes", long(4 * KIB, GIB).of(Unit::Bytes)).default("64KiB").doc(
         "From this size on, record batches of a partition that are journaled together are written \
-         straight to their segment, and the journal only refers to them: once, not twice. `1GiB` \
+         straight to their segment, and the journal only refers to them: once, not twice. Unless \
+         this is set, each core tries that and the journal in turns, and takes the faster. `1GiB` \
          is never; then the largest batch is a quarter of a journal file.",
     ),
     row("log.segment.recycle", Kind::Bool).default("true").doc(

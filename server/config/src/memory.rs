@@ -1,5 +1,6 @@
 //! How the memory of a core is divided, and the journal that holds back what is in it.
 
+use super::origin::Source;
 use super::settings::Settings;
 
 /// At least this much of a core's memory belongs to no class: requests that free space use it.
@@ -66,6 +67,8 @@ pub struct Journal {
     pub files: u32,
     /// Runs of batches from this size on go past it.
     pub direct_bytes: u64,
+    /// Whether they take the journal while that is faster: unless the operator has set the size.
+    pub chooses_route: bool,
 }
 
 impl Journal {
@@ -74,6 +77,7 @@ impl Journal {
             file_bytes: settings.count("journal.file.bytes"),
             files: settings.count32("journal.files"),
             direct_bytes: settings.count("journal.direct.bytes"),
+            chooses_route: settings.at("journal.direct.bytes", Source::Static).is_none(),
         }
     }
 

@@ -12,7 +12,7 @@ use corelog_core::id::TopicId;
 use corelog_core::io::cluster::ClusterSettings;
 use corelog_core::io::dynamic::{LEAST_BACKOFF_MS, rate_limit};
 use corelog_core::io::setup::{CleanerLimits, ShardLimits};
-use corelog_core::limits::{COPY_SLAB_BYTES, DirectLimits, ManifestLimits};
+use corelog_core::limits::{COPY_SLAB_BYTES, DirectLimits, ManifestLimits, RouteLimits};
 use corelog_core::log::{Acknowledge, Compaction, LogConfig, ProducerMemory, Retention};
 use corelog_core::metadata::image::{
     Address, GROUP_VERSION, GROUP_VERSIONS, TRANSACTION_VERSION, TRANSACTION_VERSIONS,
@@ -194,7 +194,11 @@ fn limits(config: &Config) -> ShardLimits {
         // At most 64, says the table of settings.
         journal_files: u16::try_from(config.journal.files).unwrap_or(u16::MAX),
         commits_in_flight: COMMITS_IN_FLIGHT,
-        direct: DirectLimits { least: config.journal.direct_bytes, ..DirectLimits::default() },
+        direct: DirectLimits {
+            least: config.journal.direct_bytes,
+            choice: config.journal.chooses_route.then(RouteLimits::default),
+            ..DirectLimits::default()
+        },
         copy_slab_bytes: COPY_SLAB_BYTES,
         dirty_bytes: config.memory.dirty,
         directory_dirty_bytes: None,

@@ -224,7 +224,7 @@ mod tests {
     use crate::record::compress::Codec;
     use crate::record::{BatchBuilder, BatchHeader, NewRecord};
 
-    const LIMITS: DirectLimits = DirectLimits { least: 8192, room: 1 << 20 };
+    const LIMITS: DirectLimits = DirectLimits { least: 8192, room: 1 << 20, choice: None };
 
     /// From where to where an entry refers to its segment.
     type Blocks = Option<(u64, u64)>;

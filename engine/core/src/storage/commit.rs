@@ -1,15 +1,17 @@
 //! Group commit: at the end of a turn, everything appended goes into one journal write. While some
 //! are in flight the next one gathers; at low load nothing waits for a timer.
 
+mod formatting;
+
 use std::collections::VecDeque;
 
-use corelog_mem::{SlabSlice, SlabWriter, align_up};
+use corelog_mem::{SlabWriter, align_up};
 
 use crate::id::{EffectId, Instant, TopicPartition};
 use crate::invariant;
 use crate::io::context::Context;
-use crate::io::effect::{FileAction, Notice, WriteJournal};
-use crate::io::event::{Failure, FileName, Health, Outcome};
+use crate::io::effect::WriteJournal;
+use crate::io::event::{FileName, Health, Outcome};
 use crate::io::setup::ShardSetup;
 use crate::journal::commit::{CommitBuilder, Incarnation, Seq, buffer_for, largest_batch};
 use crate::journal::ring::{FileSlot, Ring};
@@ -18,7 +20,8 @@ use crate::little_endian::length_of;
 use crate::manifest::record::Record;
 use crate::position::Boundary;
 use crate::storage::direct::DirectWrite;
-use crate::storage::in_flight::{CommitsInFlight, InFlight, WriteState};
+use crate::storage::in_flight::{CommitsInFlight, Entries, InFlight, WriteState};
+use crate::storage::route::Routes;
 use crate::storage::{LogSlot, Operation, Queued, Readable, Storage, StorageNews};
 
 /// Journal buffers that are kept for the next commits.
@@ -56,6 +59,7 @@ pub(crate) struct Commits {
     incarnation: Incarnation,
     pub(super) in_flight: CommitsInFlight,
     max_in_flight: usize,
+    pub(super) routes: Option<Routes>,
     /// Logs with something to journal, first come, first served.
     pub(super) queue: VecDeque<LogSlot>,
     buffers: Vec<SlabWriter>,
@@ -80,6 +84,7 @@ impl Commits {
             incarnation: setup.incarnation,
             in_flight: CommitsInFlight::default(),
             max_in_flight: setup.limits.commits_in_flight.max(1),
+            routes: setup.limits.direct.choice.map(Routes::new),
             queue: VecDeque::new(),
             buffers: Vec::new(),
             durable: Seq(0),
@@ -218,6 +223,7 @@ impl Storage {
     /// Builds as many commits as may be in flight.
     pub(super) fn build_commits(&mut self, cx: &mut Context<'_>) {
         self.vouch(cx);
+        self.commits.routes.iter_mut().for_each(|routes| routes.advance(cx.now.instant));
         // What comes behind such a commit does not count before it, and would take room that it may
         // need.
         if self.commits.in_flight.any_lacks() {
@@ -228,17 +234,16 @@ impl Storage {
 
     fn build_commit(&mut self, cx: &mut Context<'_>) -> bool {
         let Some(first) = self.next_queued(cx) else { return false };
-        let direct = self.limits.direct;
+        let direct = self.direct_limits();
         let payload = self.logs.get(&first).map_or(0, |p| p.log.least_payload(direct));
         let least = buffer_for(payload as usize) as u64;
         let Some(room) = self.commits.ring.room_for(least) else { return false };
         let buffer = self.commits.buffer(payload);
         let mut builder = CommitBuilder::new(buffer).limited(room as usize);
-        let mut logs = Vec::new();
-        let mut writes = Vec::new();
+        let (mut entries, mut writes) = (Entries::default(), Vec::new());
         let (seq, durable) = (self.commits.ring.next_seq(), self.commits.durable);
         while let Some(slot) = self.next_queued(cx) {
-            let is_whole = self.fill(&mut builder, slot, seq, (&mut logs, &mut writes));
+            let is_whole = self.fill(&mut builder, slot, seq, (&mut entries, &mut writes));
             if !is_whole {
                 break;
             }
@@ -247,11 +252,11 @@ impl Storage {
                 partition.queued = Queued::No;
             }
         }
-        if logs.is_empty() {
+        if entries.logs.is_empty() {
             return false;
         }
         let awaited = writes.into_iter().map(|write| self.begin_direct(write, cx)).collect();
-        self.submit(builder, durable, (logs, awaited), cx);
+        self.submit(builder, durable, (entries, awaited), cx);
         true
     }
 
@@ -281,16 +286,17 @@ impl Storage {
         builder: &mut CommitBuilder,
         slot: LogSlot,
         seq: Seq,
-        (logs, writes): (&mut Vec<(LogSlot, Boundary)>, &mut Vec<DirectWrite>),
+        (entries, writes): (&mut Entries, &mut Vec<DirectWrite>),
     ) -> bool {
-        let direct = self.limits.direct;
+        let direct = self.direct_limits();
         let Some(partition) = self.logs.get_mut(&slot) else { return true };
         let log = &mut partition.log;
         while builder.has_room() && writes.len() < DIRECT_RUNS {
             let Some(entry) = log.next_entry(builder.room() as u64, direct) else { break };
             builder.push(&entry.head, entry.pieces.iter().map(|piece| &piece[..]));
             log.journaled(seq, entry.boundary);
-            logs.push((slot, entry.boundary));
+            entries.logs.push((slot, entry.boundary));
+            entries.bytes.add(entry.head.len.into(), self.limits.direct);
             if let Some(write) = entry.write {
                 log.written_directly(&write);
                 writes.push(DirectWrite { slot, write });
@@ -306,7 +312,7 @@ impl Storage {
         &mut self,
         builder: CommitBuilder,
         durable: Seq,
-        (logs, awaited): (Vec<(LogSlot, Boundary)>, Vec<EffectId>),
+        (Entries { logs, bytes }, awaited): (Entries, Vec<EffectId>),
         cx: &mut Context<'_>,
     ) -> Option<EffectId> {
         let seq = self.commits.ring.next_seq();
@@ -316,15 +322,15 @@ impl Storage {
             self.go_offline(cx);
             return None;
         };
-        let bytes: SlabSlice = buffer.slice(0..buffer.len());
         let effect = self.begin(Operation::Commit, cx);
         self.commits.sealed = self.commits.durable;
         self.commits.seal_at = Some(cx.now.instant.plus_ms(SEAL_AFTER_MS));
-        cx.fx.journal.push(WriteJournal { id: effect, slot: spot.slot.0, at: spot.at, bytes });
-        let (began, beside) = (cx.now.instant, self.cleaner.beside());
-        let (state, file) = (WriteState::Writing(began, beside), spot.slot);
+        let (file, all) = (spot.slot, buffer.slice(0..buffer.len()));
+        cx.fx.journal.push(WriteJournal { id: effect, slot: file.0, at: spot.at, bytes: all });
+        let (state, submitted) = (WriteState::Writing(self.cleaner.beside()), cx.now.instant);
         let lacking = Vec::new();
-        let commit = InFlight { effect, seq, logs, buffer, state, file, awaited, lacking };
+        let commit =
+            InFlight { effect, seq, logs, buffer, bytes, submitted, state, file, awaited, lacking };
         self.commits.in_flight.push(commit);
         Some(effect)
     }
@@ -336,7 +342,7 @@ impl Storage {
             return None;
         }
         let builder = CommitBuilder::new(SlabWriter::new(block));
-        self.submit(builder, durable, (Vec::new(), Vec::new()), cx)
+        self.submit(builder, durable, (Entries::default(), Vec::new()), cx)
     }
 
     /// A journal write has ended. Acknowledges in order of seq (ARCHITECTURE.md, invariant 2).
@@ -346,8 +352,8 @@ impl Storage {
             let name = FileName::Journal(commit.file.0);
             return self.shard_offline(name, *failure, cx);
         }
-        if let WriteState::Writing(began, beside) = commit.state {
-            self.cleaner.journal_written(cx.now.instant.0.saturating_sub(began.0), beside);
+        if let WriteState::Writing(beside) = commit.state {
+            self.cleaner.journal_written(commit.age_us(cx.now.instant), beside);
         }
         commit.state = WriteState::Complete;
         self.commits.in_flight.no_longer_awaited(effect);
@@ -358,6 +364,9 @@ impl Storage {
     pub(super) fn acknowledge(&mut self, cx: &mut Context<'_>) {
         while let Some(commit) = self.commits.in_flight.pop_complete() {
             self.commits.durable = commit.seq;
+            if let Some(routes) = &mut self.commits.routes {
+                routes.durable(commit.bytes, commit.age_us(cx.now.instant));
+            }
             self.commits.keep(commit.buffer);
             for (slot, boundary) in commit.logs {
                 self.commit_durable(slot, boundary);
@@ -397,56 +406,6 @@ impl Storage {
             let sealed = self.submit_empty(durable, cx).is_some();
             // The journal may be full; it is sealed once there is room.
             self.commits.seal_at = (!sealed).then(|| cx.now.instant.plus_ms(HOUSEKEEPING_MS));
-        }
-    }
-
-    /// A journal file is ready.
-    pub(super) fn on_format(&mut self, slot: FileSlot, outcome: &Outcome, cx: &mut Context<'_>) {
-        self.commits.making = Making::None;
-        match outcome {
-            Outcome::Failed(Failure::Full) => {
-                self.commits.unmade.push_front(slot);
-                self.disk_full();
-            }
-            Outcome::Failed(_) if self.is_offline() => {}
-            Outcome::Failed(failure) if self.commits.files_to_come() < RING_FILES => {
-                let name = FileName::Journal(slot.0);
-                cx.notice(Notice::ShardOffline(name, *failure));
-                self.go_offline(cx);
-            }
-            // The ring works with the files that there are or come; the next start tries again.
-            Outcome::Failed(_) => self.make_journal(cx),
-            Outcome::Done | Outcome::Read(_) => self.commits.making = Making::Unnamed(slot),
-        }
-    }
-
-    /// A durable manifest names the file that was to be named, if there was one: it may be used,
-    /// and the next one is made.
-    pub(super) fn journal_named(&mut self, cx: &mut Context<'_>) {
-        let Making::Naming(slot) = self.commits.making else { return };
-        self.commits.making = Making::None;
-        self.commits.formatted.push(slot);
-        self.commits.ring.add(slot);
-        self.make_journal(cx);
-    }
-
-    /// Makes the next journal file that is missing, unless one is being made.
-    pub(crate) fn make_journal(&mut self, cx: &mut Context<'_>) {
-        if self.commits.making != Making::None {
-            return;
-        }
-        let Some(slot) = self.commits.unmade.pop_front() else { return };
-        self.commits.making = Making::Filling(slot);
-        let id = self.begin(Operation::Format(slot), cx);
-        cx.file(id, FileAction::FormatJournal(slot.0));
-    }
-
-    /// So much of the disk is free: goes on with the files that it had no room for. The reserve is
-    /// for those that the journal cannot do without.
-    pub(super) fn retry_formats(&mut self, free: u64, cx: &mut Context<'_>) {
-        let kept_back = if self.commits.lacks_files() { 0 } else { self.limits.disk_reserve };
-        if free.saturating_sub(kept_back) >= self.limits.journal_file_bytes {
-            self.make_journal(cx);
         }
     }
 

@@ -7,7 +7,9 @@ use crate::io::context::Context;
 use crate::io::effect::{Durability, FileAction, Notice, WriteSegment};
 use crate::io::event::{Failure, FileName, Health, Outcome};
 use crate::journal::commit::largest_batch;
+use crate::limits::DirectLimits;
 use crate::log::{Allocation, SegmentWrite};
+use crate::storage::route::{Route, Routes};
 use crate::storage::{LogSlot, Operation, Rescue, Storage};
 
 /// A sync has failed: what the kernel forgot is not known.
@@ -22,6 +24,18 @@ pub(super) struct DirectWrite {
 }
 
 impl Storage {
+    /// The limits of the current route. Preallocation ignores the route, so that a trial of the
+    /// direct one finds room, and recycled files.
+    pub(super) fn direct_limits(&self) -> DirectLimits {
+        let direct = self.limits.direct;
+        match self.commits.routes.as_ref().map(Routes::current) {
+            Some(Route::Journal) => {
+                direct.only_beyond(largest_batch(self.limits.journal_file_bytes))
+            }
+            Some(Route::Direct) | None => direct,
+        }
+    }
+
     /// Writes blocks that a commit refers to.
     pub(super) fn begin_direct(&mut self, direct: DirectWrite, cx: &mut Context<'_>) -> EffectId {
         let DirectWrite { slot, write: SegmentWrite { segment, at, bytes, reach } } = direct;
@@ -86,6 +100,7 @@ impl Storage {
             self.memory.flushed(stored.share, flushed);
             self.disk_took(flushed);
             self.flusher.direct_since_barrier += flushed;
+            self.commits.routes.iter_mut().for_each(|routes| routes.flushed(flushed));
             self.flushed(slot, cx);
         }
     }
@@ -93,7 +108,7 @@ impl Storage {
     /// Whether a log is to be left out of the next commit although it has something for it.
     pub(super) fn gathers(&self, slot: LogSlot) -> bool {
         let log = self.logs.get(&slot).map(|stored| &stored.log);
-        log.is_some_and(|log| log.gathers(self.limits.direct))
+        log.is_some_and(|log| log.gathers(self.direct_limits()))
     }
 
     /// Whether a log's next batch goes past the journal in any case, and its segment has no room

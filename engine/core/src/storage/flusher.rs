@@ -361,6 +361,7 @@ impl Storage {
                 self.memory.flushed(partition.share, flushed);
                 self.disk_took(flushed);
                 self.flusher.flushed_since_barrier += flushed;
+                self.commits.routes.iter_mut().for_each(|routes| routes.flushed(flushed));
                 self.flushed(slot, cx);
             }
         }

@@ -11,6 +11,7 @@ use crate::journal::ring::FileSlot;
 use crate::position::Boundary;
 use crate::storage::LogSlot;
 use crate::storage::pauses::Beside;
+use crate::storage::route::CommitBytes;
 
 /// A commit that has been handed to the disk.
 #[derive(Debug)]
@@ -20,6 +21,8 @@ pub(super) struct InFlight {
     /// Which logs are durable up to where once this and all before are complete.
     pub(super) logs: Vec<(LogSlot, Boundary)>,
     pub(super) buffer: SlabWriter,
+    pub(super) bytes: CommitBytes,
+    pub(super) submitted: Instant,
     pub(super) state: WriteState,
     pub(super) file: FileSlot,
     /// What it waits for beside its own write: segment writes that it refers to, or the commit that
@@ -29,15 +32,25 @@ pub(super) struct InFlight {
     pub(super) lacking: Vec<LogSlot>,
 }
 
+/// The entries of a commit that is being built.
+#[derive(Debug, Default)]
+pub(super) struct Entries {
+    pub(super) logs: Vec<(LogSlot, Boundary)>,
+    pub(super) bytes: CommitBytes,
+}
+
 /// A commit's own write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum WriteState {
-    /// Since then.
-    Writing(Instant, Beside),
+    Writing(Beside),
     Complete,
 }
 
 impl InFlight {
+    pub(super) fn age_us(&self, now: Instant) -> u64 {
+        now.0.saturating_sub(self.submitted.0)
+    }
+
     /// Whether all has ended that it waits for.
     fn is_over(&self) -> bool {
         self.state == WriteState::Complete && self.awaited.is_empty()

@@ -51,6 +51,7 @@ mod release;
 mod removal;
 mod retention;
 mod retention_report;
+mod route;
 mod steady_time;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
