@@ -2,6 +2,7 @@
 //! which of those owns the partition is computed anew at every start: layout on disk does not
 //! depend on it.
 
+pub mod affinity;
 mod assignment;
 mod pinning;
 mod shard_map;

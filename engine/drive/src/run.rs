@@ -94,6 +94,7 @@ pub fn run<S: Service>(
         mailboxes,
         stop: stop.clone(),
         shutdown_progress: Arc::default(),
+        loads: shards.iter().map(|_| Default::default()).collect(),
         connection_limit: Arc::new(ConnectionLimit::new(connections)),
         shards: shard_settings,
         record: settings.record.clone(),

@@ -5,6 +5,7 @@ mod common;
 mod append_and_read;
 mod directory;
 mod frames;
+mod handoff;
 mod record;
 mod restart;
 mod splice;

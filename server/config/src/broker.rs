@@ -116,6 +116,8 @@ pub struct Connections {
     pub per_second: Option<u32>,
     /// Close after this many idle milliseconds; `None` never.
     pub idle_ms: Option<u64>,
+    /// Whether they move between shards.
+    pub hands_off: bool,
     /// The largest frame, without its size prefix; within a core's memory for requests.
     pub request_max_bytes: u32,
     /// The same without regard to memory. A frame between the two is read, dropped and refused.
@@ -359,6 +361,7 @@ fn connections(settings: &Settings, memory: Memory) -> Connections {
         overrides: overrides.unwrap_or_default(),
         per_second: (rate < i32::MAX as u32).then_some(rate.max(1)),
         idle_ms: u64::try_from(settings.number("connections.max.idle.ms")).ok(),
+        hands_off: settings.bool("connections.handoff.enable"),
         request_max_bytes: u32::try_from(largest).unwrap_or(u32::MAX),
         skipped_max_bytes: u32::try_from(request_max_bytes(settings)).unwrap_or(u32::MAX),
     }

@@ -59,6 +59,10 @@ pub(super) const NETWORK: &[Setting] = &[
             "New connections a second, over ten seconds. Further ones wait for their turn, or are \
              closed if that is more than ten seconds away. 0 counts as 1.",
         ),
+    row("connections.handoff.enable", Kind::Bool).default("true").doc(
+        "Whether a connection moves to the core that owns most of its traffic, and leaves cores \
+         that are pinned to topics that it does not use. Clients do not notice a move.",
+    ),
     row("connections.max.idle.ms", long(0, LONG_MAX).or_negative().of(Unit::Millis))
         .default("10m")
         .doc(

@@ -1,19 +1,20 @@
 //! The client of a connection.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::net::SocketAddr;
-use std::rc::Rc;
 use std::sync::Arc;
 
+use corelog_core::id::{ShardId, TopicPartition};
 use corelog_core::metadata::image::Address;
-use corelog_drive::{ConnectionContext, Liveness};
+use corelog_core::placement::affinity::Affinity;
+use corelog_drive::{ConnectionContext, Liveness, ShardHandle};
 
 use crate::follower_session::FollowerSession;
 use crate::pipelined_refusals::PipelinedRefusals;
 use crate::quotas::throttle::Throttle;
 use corelog_config::broker::Config;
 use corelog_config::listener::Listener;
-use corelog_metrics::shard::{ConnectionMeter, ShardCounters};
+use corelog_metrics::shard::ConnectionMeter;
 
 /// Who the client is, and the address that it is to connect to.
 pub(crate) struct Client {
@@ -35,6 +36,27 @@ pub(crate) struct Client {
     id: RefCell<Arc<str>>,
     /// Name and version of its library, from ApiVersions (KIP-511); empty until then.
     software: RefCell<Arc<str>>,
+    /// The fetch session of its latest fetch.
+    pub(crate) fetch_session: Cell<Option<FetchSessionKey>>,
+    /// `None` if connections stay on their shard.
+    affinity: RefCell<Option<Affinity>>,
+    listener_index: usize,
+}
+
+/// Locates a fetch session on a shard.
+#[derive(Clone, Copy)]
+pub(crate) struct FetchSessionKey {
+    pub(crate) id: i32,
+    /// Whether it is in the cache for followers.
+    pub(crate) is_follower: bool,
+}
+
+/// What a client has gathered since it connected, on its way to another shard.
+pub(crate) struct MovedClient {
+    refusals: PipelinedRefusals,
+    id: Arc<str>,
+    software: Arc<str>,
+    affinity: Option<Affinity>,
 }
 
 impl Client {
@@ -42,10 +64,14 @@ impl Client {
         config: &Config,
         context: &ConnectionContext,
         throttle: Throttle,
-        counters: &Rc<ShardCounters>,
+        meter: ConnectionMeter,
+        shards: u16,
     ) -> Client {
         let ConnectionContext { peer, local, .. } = *context;
         let listener = &config.listeners[context.listener.index];
+        // The kernel gives a client's connections ports of one parity.
+        let affinity =
+            (config.connections.hands_off && shards > 1).then(|| Affinity::new(peer.port() / 2));
         Client {
             advertised: advertised(listener, local),
             listener: listener.name.as_str().into(),
@@ -54,11 +80,58 @@ impl Client {
             peer,
             liveness: context.liveness.clone(),
             refusals: RefCell::default(),
-            meter: ConnectionMeter::new(counters, &listener.name),
+            meter,
             throttle,
             id: RefCell::default(),
             software: RefCell::default(),
+            fetch_session: Cell::new(None),
+            affinity: affinity.into(),
+            listener_index: context.listener.index,
         }
+    }
+
+    /// Counts the records written to or read from a partition, for the choice of its shard.
+    pub(crate) fn count_traffic(&self, shard: &ShardHandle, partition: TopicPartition, bytes: u32) {
+        if let Some(affinity) = &mut *self.affinity.borrow_mut() {
+            affinity.count_traffic(shard.shard(), shard.owner_of(partition), bytes);
+        }
+    }
+
+    /// As [`corelog_drive::Session::destination`].
+    pub(crate) fn destination(&self, shard: &ShardHandle) -> Option<ShardId> {
+        shard.destination(self.affinity.borrow_mut().as_mut()?, self.listener_index)
+    }
+
+    /// Takes the state of a connection that leaves this shard.
+    pub(crate) fn take_moved(&self) -> MovedClient {
+        // No `..`, so that a new field has to be moved or named here.
+        let Client {
+            refusals,
+            id,
+            software,
+            affinity,
+            // These move by themselves.
+            throttle: _,
+            fetch_session: _,
+            // The new shard derives these.
+            advertised: _,
+            listener: _,
+            listener_index: _,
+            host: _,
+            peer: _,
+            liveness: _,
+            meter: _,
+            follower_session: _,
+        } = self;
+        let (id, software) = (id.take(), software.take());
+        MovedClient { refusals: refusals.take(), id, software, affinity: affinity.take() }
+    }
+
+    /// Continues with that state.
+    pub(crate) fn with_moved(self, moved: MovedClient) -> Client {
+        let MovedClient { refusals, id, software, affinity } = moved;
+        let (id, software) = (id.into(), software.into());
+        Client { refusals: refusals.into(), id, software, affinity: affinity.into(), ..self }
     }
 
     /// A copy of a request's `client.id`, which does not keep the request's frame. Clients send the

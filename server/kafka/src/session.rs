@@ -6,8 +6,9 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use corelog_core::id::ProducerId;
+use corelog_core::id::{ProducerId, ShardId};
 use corelog_core::io::effect::Notice;
+use corelog_core::io::request::Request as EngineRequest;
 use corelog_core::metadata::command::ProducerIdBlock;
 use corelog_core::metadata::record::BrokerId;
 use corelog_drive::{
@@ -22,10 +23,11 @@ use corelog_wire::reader::Reader;
 use crate::admission::UndecodedRequest;
 use crate::api::{Dispatch, add_partitions_to_txn, api_versions};
 use crate::broker::Broker;
-use crate::client::Client;
+use crate::client::{Client, FetchSessionKey, MovedClient};
 use crate::creations::Creations;
 use crate::fetch_context::{follower_session_limits, session_limits};
-use crate::fetch_sessions::{SessionCache, SessionCount};
+use crate::fetch_sessions::{MovedFetchSession, SessionCache, SessionCount};
+use crate::follower_session;
 use crate::forwarding::opaque;
 use crate::limits::LimitLog;
 use crate::live_config::LiveConfig;
@@ -35,12 +37,12 @@ use crate::peers::KafkaPeers;
 use crate::quotas::buckets::Buckets;
 use crate::quotas::kind::QuotaKind;
 use crate::quotas::stopwatch::Stopwatch;
-use crate::quotas::throttle::Throttle;
+use crate::quotas::throttle::{MovedThrottle, Throttle};
 use crate::replica_id::peek_follower;
 use crate::topics::TopicCache;
 use corelog_config::broker::Config;
 use corelog_metrics::monitor::Monitor;
-use corelog_metrics::shard::{ShardCounters, answer_questions};
+use corelog_metrics::shard::{ConnectionMeter, ShardCounters, answer_questions};
 
 /// Logs what the core of a shard noticed.
 pub type LogNotice = fn(&ShardHandle, &Notice);
@@ -113,6 +115,23 @@ impl BrokerService {
         };
         BrokerService { broker, for_peers, buckets: shared.buckets, counters, monitor, log }
     }
+
+    fn client(
+        &self,
+        context: &ConnectionContext,
+        throttle: Throttle,
+        meter: fn(&Rc<ShardCounters>, &str) -> ConnectionMeter,
+    ) -> Client {
+        let Broker { config, shard, .. } = &*self.broker;
+        let meter = meter(&self.counters, &config.listeners[context.listener.index].name);
+        Client::new(config, context, throttle, meter, shard.shards())
+    }
+
+    fn connection(&self, client: Client, payer: Payer) -> ClientConnection {
+        let for_peers =
+            self.broker.is_inter_broker(&client.listener).then(|| self.for_peers.clone());
+        ClientConnection { broker: self.broker.clone(), for_peers, payer, client: Rc::new(client) }
+    }
 }
 
 impl Service for BrokerService {
@@ -120,10 +139,18 @@ impl Service for BrokerService {
 
     fn connect(&self, context: &ConnectionContext) -> ClientConnection {
         let throttle = Throttle::new(&self.broker, self.buckets.clone(), context);
-        let client = Rc::new(Client::new(&self.broker.config, context, throttle, &self.counters));
-        let for_peers =
-            self.broker.is_inter_broker(&client.listener).then(|| self.for_peers.clone());
-        ClientConnection { broker: self.broker.clone(), for_peers, payer: Payer::Clients, client }
+        self.connection(self.client(context, throttle, ConnectionMeter::new), Payer::Clients)
+    }
+
+    fn adopt(&self, context: &ConnectionContext, moved: MovedSession) -> ClientConnection {
+        let MovedSession { payer, client, throttle, fetch_session } = moved;
+        let throttle = Throttle::adopt(&self.broker, self.buckets.clone(), throttle);
+        let client = self.client(context, throttle, ConnectionMeter::adopted).with_moved(client);
+        let connection = self.connection(client, payer);
+        if let Some((key, session)) = fetch_session {
+            connection.adopt_fetch_session(key, session);
+        }
+        connection
     }
 
     fn notice(&self, notice: &Notice) {
@@ -150,7 +177,36 @@ pub struct ClientConnection {
     client: Rc<Client>,
 }
 
+/// A connection's session on its way to another shard.
+pub struct MovedSession {
+    payer: Payer,
+    client: MovedClient,
+    throttle: MovedThrottle,
+    fetch_session: Option<(FetchSessionKey, MovedFetchSession)>,
+}
+
 impl ClientConnection {
+    /// The broker whose cache has a fetch session.
+    fn broker_with(&self, key: FetchSessionKey) -> &Rc<Broker> {
+        let views = self.for_peers.as_ref().filter(|_| key.is_follower);
+        views.map_or(&self.broker, |views| &views.followers)
+    }
+
+    /// Without room for the session the client finds it evicted, and opens a new one.
+    fn adopt_fetch_session(&self, key: FetchSessionKey, session: MovedFetchSession) {
+        let broker = self.broker_with(key);
+        let adopted = broker.fetch_sessions.borrow_mut().adopt(broker.shard.instant(), session);
+        if let Err(session) = adopted {
+            // A large session takes milliseconds to free. The work thread drops it, run or not.
+            return drop(broker.shard.offload(move || drop(session)));
+        }
+        self.client.fetch_session.set(Some(key));
+        if key.is_follower {
+            let session = &self.client.follower_session;
+            follower_session::begin(follower_session::Connection { broker, session }, key.id);
+        }
+    }
+
     /// The broker for a request.
     fn broker_for(&mut self, header: &RequestHeader, body: &[u8]) -> Rc<Broker> {
         let Some(views) = &self.for_peers else { return self.broker.clone() };
@@ -185,6 +241,8 @@ fn payer_of(
 }
 
 impl Session for ClientConnection {
+    type Moved = MovedSession;
+
     /// Several Produce requests of a connection can be in progress, so that one commit has them
     /// all. Every other request is begun when those before it are answered.
     fn execution(frame: &[u8]) -> Execution {
@@ -200,6 +258,24 @@ impl Session for ClientConnection {
 
     fn payer(&self) -> Payer {
         self.payer
+    }
+
+    fn destination(&mut self) -> Option<ShardId> {
+        self.client.destination(&self.broker.shard)
+    }
+
+    /// A Produce that has timed out may be answered before the core has seen it. The core takes
+    /// requests in order, and answers an empty one at once.
+    async fn flush(&self) {
+        self.broker.shard.submit(EngineRequest::Produce(Vec::new())).await;
+    }
+
+    fn into_moved(self) -> MovedSession {
+        let fetch_session = self.client.fetch_session.get().and_then(|key| {
+            Some((key, self.broker_with(key).fetch_sessions.borrow_mut().release(key.id)?))
+        });
+        let (client, throttle) = (self.client.take_moved(), self.client.throttle.take_moved());
+        MovedSession { payer: self.payer, client, throttle, fetch_session }
     }
 
     fn oversized(&mut self, head: Bytes, size: usize) -> Result<Response, Close> {

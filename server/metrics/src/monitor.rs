@@ -58,6 +58,8 @@ pub(super) struct Totals {
     /// Open ones, by the name of their listener.
     pub(super) connections: BTreeMap<Arc<str>, u64>,
     pub(super) accepted: u64,
+    /// Connections taken over from other shards.
+    pub(super) adopted: u64,
     pub(super) rebalances: u64,
     pub(super) damaged_batches: u64,
     pub(super) late_transactions: u64,

@@ -1,6 +1,7 @@
 //! Listening and accepting. A shard has a socket of its own for each of its listeners; the kernel
-//! spreads connections over them.
+//! spreads connections over them. A shard also adopts the connections that others hand to it.
 
+use std::any::Any;
 use std::cell::RefCell;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
@@ -15,17 +16,19 @@ use glommio::Task;
 use rustix::net::{Shutdown, shutdown};
 
 use crate::clock::Clock;
-use crate::connection::connection_task::{BUFFER_BYTES, ConnectionTask};
+use crate::connection::connection_task::{BUFFER_BYTES, ConnectionTask, Departure};
 use crate::connection::context::{ConnectionContext, Listener, Liveness};
 use crate::connection::framing::Framing;
+use crate::connection::handoff::{MovedConnection, OpenConnection};
 use crate::connection::registry::Connections;
 use crate::connection::response_sender::{ConnectionEnd, ResponseSender};
-use crate::connection::service::Service;
+use crate::connection::service::{Service, Session};
 use crate::connection::state::ConnectionState;
 use crate::error::RunError;
 use crate::memory::budgets::Budgets;
 use crate::ring::ShardRing;
 use crate::runtime::log_rate::LogRate;
+use crate::runtime::mailbox::{Mailbox, MailboxMessage};
 use crate::runtime::tasks::Tasks;
 use crate::runtime::timers::Timers;
 use crate::settings::ShardSettings;
@@ -115,6 +118,8 @@ pub(crate) struct Acceptor<S> {
     pub(crate) listeners: Vec<ListeningSocket>,
     pub(crate) receive_buffer: Rc<RefCell<Vec<u8>>>,
     pub(crate) log_rates: Rc<LogRates>,
+    /// Of all shards, in order.
+    pub(crate) mailboxes: Arc<[Arc<Mailbox>]>,
 }
 
 /// How often a shard logs about connections.
@@ -206,13 +211,38 @@ impl<S: Service> Acceptor<S> {
     ) -> io::Result<bool> {
         net::set_nodelay(&socket)?;
         let local = net::local_address(&socket)?;
+        let Some(slot) = self.connections.take_slot() else { return Ok(false) };
         let transport = Transport::plain(socket);
+        let connection = OpenConnection { transport, listener, peer, local, _slot: slot };
+        self.serve(connection, Vec::new(), |context| self.service.connect(context));
+        Ok(true)
+    }
+
+    /// Continues a connection of another shard. During a stop it is closed instead: none of its
+    /// requests is in progress.
+    pub(crate) fn adopt(self: &Rc<Self>, moved: Box<dyn Any + Send>) {
+        let moved = moved.downcast::<MovedConnection<<S::Session as Session>::Moved>>();
+        let MovedConnection { connection, unread, session } =
+            *moved.expect("all shards run the same service");
+        if !self.connections.is_draining() {
+            self.serve(connection, unread, |context| self.service.adopt(context, session));
+        }
+    }
+
+    fn serve(
+        self: &Rc<Self>,
+        connection: OpenConnection,
+        unread: Vec<u8>,
+        session: impl FnOnce(&ConnectionContext) -> S::Session,
+    ) {
+        let (transport, listener) = (connection.transport.clone(), connection.listener.clone());
         let state = Rc::new(ConnectionState::new(transport.clone(), self.clock));
         let liveness = Liveness(Rc::downgrade(&state));
+        let (peer, local) = (connection.peer, connection.local);
         let context = ConnectionContext { listener, peer, local, liveness };
-        let Some(registered) = self.connections.register(state.clone()) else { return Ok(false) };
-        let connection = ConnectionTask {
-            session: self.service.connect(&context),
+        let registered = self.connections.register(state.clone());
+        let task = ConnectionTask {
+            session: session(&context),
             sender: ResponseSender {
                 transport,
                 ring: self.ring.clone(),
@@ -226,10 +256,16 @@ impl<S: Service> Acceptor<S> {
             receive_buffer: self.receive_buffer.clone(),
         };
         let (log_rates, clock) = (self.log_rates.clone(), self.clock);
+        let mailboxes = self.mailboxes.clone();
         let task = async move {
-            let _registered = registered;
-            match connection.serve().await {
-                Ok(()) => {}
+            match task.serve(unread).await {
+                Ok(None) => {}
+                Ok(Some(Departure { to, unread, session })) => {
+                    tracing::debug!(peer = %context, shard = to.0, "handed off a connection");
+                    registered.hand_off();
+                    let moved = Box::new(MovedConnection { connection, unread, session });
+                    mailboxes[usize::from(to.0)].send(MailboxMessage::Connection(moved));
+                }
                 Err(ConnectionEnd::Peer(error)) => {
                     tracing::debug!(peer = %context, %error, "lost a connection")
                 }
@@ -242,6 +278,5 @@ impl<S: Service> Acceptor<S> {
             }
         };
         self.tasks.spawn(task).detach();
-        Ok(true)
     }
 }

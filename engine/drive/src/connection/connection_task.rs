@@ -1,6 +1,7 @@
 //! The task of a connection. One half reads requests, gives them to the session and queues the
 //! responses; the other half sends responses from the front of the queue. When either ends, the
-//! connection ends, with everything in flight.
+//! connection ends, with everything in flight. The task also ends when the connection moves to
+//! another shard.
 
 use std::cell::RefCell;
 use std::future::{Future, poll_fn};
@@ -10,6 +11,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use corelog_core::id::ShardId;
 use corelog_os::ring::Readiness;
 use futures_lite::future;
 
@@ -18,10 +20,9 @@ use crate::connection::frame_reader::{FramePosition, FrameReader};
 use crate::connection::framing::{BadSize, Framing};
 use crate::connection::response_queue::ResponseQueue;
 use crate::connection::response_sender::{ConnectionEnd, ResponseSender};
-use crate::connection::service::{Execution, Session};
+use crate::connection::service::Session;
 use crate::connection::state::{ConnectionState, Receiving};
 use crate::memory::budget::Budget;
-use crate::memory::budgets::Payer;
 use crate::runtime::oneshot;
 use crate::runtime::timers::Timers;
 
@@ -41,21 +42,31 @@ pub(crate) const BUFFER_BYTES: usize = 64 << 10;
 pub(crate) struct ConnectionTask<S> {
     pub(crate) session: S,
     pub(crate) sender: ResponseSender,
-    /// The budgets for frames, in the order of [`Payer`].
+    /// The budgets for frames, in the order of [`Payer`](crate::Payer).
     pub(crate) budgets: [Arc<Budget>; 3],
     pub(crate) framing: Framing,
     pub(crate) timers: Rc<Timers>,
     pub(crate) receive_buffer: Rc<RefCell<Vec<u8>>>,
 }
 
+/// A connection that is ready to move.
+pub(crate) struct Departure<M> {
+    pub(crate) to: ShardId,
+    pub(crate) unread: Vec<u8>,
+    pub(crate) session: M,
+}
+
+/// How a task ends: with its connection, or with a departure. An error is worth a log line.
+type Served<M> = Result<Option<Departure<M>>, ConnectionEnd>;
+
 impl<S: Session> ConnectionTask<S> {
-    /// Serves the connection to its end. An error is worth a log line.
-    pub(crate) async fn serve(self) -> Result<(), ConnectionEnd> {
+    /// Serves the connection, beginning with the bytes that its previous shard has not read.
+    pub(crate) async fn serve(self, unread: Vec<u8>) -> Served<S::Moved> {
         let ConnectionTask { session, sender, budgets, framing, timers, receive_buffer } = self;
         let state = sender.state.clone();
         let responses = ResponseQueue::new(state.clone());
         let reader = RequestReader {
-            frames: FrameReader::new(budgets[Payer::Clients as usize].clone(), framing),
+            frames: FrameReader::new(budgets[session.payer() as usize].clone(), framing),
             readable: None,
             hang_up: None,
             hung_up: false,
@@ -67,17 +78,15 @@ impl<S: Session> ConnectionTask<S> {
             responses: &responses,
         };
         let ended = async { Err(ConnectionEnd::Close(state.closed().await)) };
-        let halves = future::or(reader.run(session, &sender), send_responses(&responses, &sender));
+        let halves =
+            future::or(reader.run(session, &sender, unread), send_responses(&responses, &sender));
         future::or(ended, halves).await
     }
 }
 
 /// The sending half. Responses that are ready together are sent together; the next ones begin when
 /// those are sent.
-async fn send_responses(
-    responses: &ResponseQueue,
-    sender: &ResponseSender,
-) -> Result<(), ConnectionEnd> {
+async fn send_responses<M>(responses: &ResponseQueue, sender: &ResponseSender) -> Served<M> {
     loop {
         let batch = responses.next_batch(|| sender.tasks.is_late()).await?;
         sender.send(batch.pieces).await?;
@@ -116,32 +125,35 @@ enum Arrival {
 impl RequestReader<'_> {
     /// Reads requests to the end. Those before a request that closes the connection are answered
     /// first, as in Kafka.
-    async fn run(
+    async fn run<S: Session>(
         self,
-        session: impl Session,
+        session: S,
         sender: &ResponseSender,
-    ) -> Result<(), ConnectionEnd> {
+        unread: Vec<u8>,
+    ) -> Served<S::Moved> {
         let responses = self.responses;
-        let ended = self.receive(session, sender).await;
+        let ended = self.receive(session, sender, unread).await;
         if let Err(ConnectionEnd::Close(_)) = ended {
             responses.wait_below(1).await;
         }
         ended
     }
 
-    async fn receive(
+    async fn receive<S: Session>(
         mut self,
-        mut session: impl Session,
+        mut session: S,
         sender: &ResponseSender,
-    ) -> Result<(), ConnectionEnd> {
+        unread: Vec<u8>,
+    ) -> Served<S::Moved> {
         // Whole frames before bad bytes are still served.
-        let mut bad = Ok(());
+        let mut bad = self.frames.push(&unread).map_err(bad_size);
+        drop(unread);
         loop {
             if self.frames.has_next() {
                 self.state.begin_receiving();
             }
             while let Some((frame, size)) = self.frames.next_with_size() {
-                let execution = execution(&session, &frame);
+                let execution = S::execution(&frame);
                 self.wait_watching_peer(self.responses.wait_until_allowed(execution), sender).await;
                 self.wait_while_muted(&session, true).await?;
                 sender.tasks.yield_if_late().await;
@@ -151,6 +163,13 @@ impl RequestReader<'_> {
                     self.responses.push(execution, response);
                 }
                 self.frames.set_budget(&self.budgets[session.payer() as usize]);
+                if bad.is_ok()
+                    && let Some(to) = session.destination()
+                    && Box::pin(self.prepare_move(&session, sender)).await
+                {
+                    let (unread, session) = (self.frames.into_unread(), session.into_moved());
+                    return Ok(Some(Departure { to, unread, session }));
+                }
             }
             bad?;
             self.wait_until_wanted(sender).await;
@@ -164,14 +183,29 @@ impl RequestReader<'_> {
             }
             bad = match self.receive_more(sender).await {
                 Ok(Arrival::Bytes) => Ok(()),
-                Ok(Arrival::Ended) => return Ok(()),
+                Ok(Arrival::Ended) => return Ok(None),
                 Ok(Arrival::Draining) => {
                     self.responses.wait_below(1).await;
-                    return Ok(());
+                    return Ok(None);
                 }
                 Err(end) => Err(end),
             };
         }
+    }
+
+    /// Waits until nothing of the connection is in flight on this shard. Returns whether it may
+    /// move: not during a stop, and not once its client may have retried its requests elsewhere.
+    async fn prepare_move(&mut self, session: &impl Session, sender: &ResponseSender) -> bool {
+        self.wait_watching_peer(self.responses.wait_below(1), sender).await;
+        session.flush().await;
+        // Only this poll outlasts a request. Its result is an error or a hang-up, which the next
+        // receive reports too.
+        if let Some(hang_up) = self.hang_up.take() {
+            let socket = sender.transport.socket().clone();
+            let cancelled = sender.ring.borrow_mut().cancel_polls(socket);
+            let _ = (cancelled.await, hang_up.await);
+        }
+        !self.hung_up && !self.state.is_draining() && !self.state.is_abandoned()
     }
 
     /// Waits while the session is muted, but not when the broker stops. That time counts as the
@@ -304,10 +338,6 @@ impl RequestReader<'_> {
         };
         taken.map(|()| Some(Arrival::Bytes)).map_err(bad_size)
     }
-}
-
-fn execution<S: Session>(_: &S, frame: &[u8]) -> Execution {
-    S::execution(frame)
 }
 
 /// Where bytes were received to.

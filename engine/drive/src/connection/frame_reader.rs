@@ -216,6 +216,24 @@ impl FrameReader {
         }
     }
 
+    /// The bytes of all frames that were not taken, as they arrived, for another reader to
+    /// continue with. Zeros stand for the dropped bytes of a skipped frame.
+    pub(crate) fn into_unread(self) -> Vec<u8> {
+        let whole = self.frames.iter().map(|(kept, size)| (&kept[..], *size, size - kept.len()));
+        let partial = self.partial.iter().map(|frame| {
+            (&frame.bytes[..], frame.size + frame.skipped, frame.skipped - frame.to_skip)
+        });
+        let mut unread = Vec::new();
+        for (kept, size, dropped) in whole.chain(partial) {
+            unread.extend_from_slice(&self.framing.header(size));
+            unread.extend_from_slice(kept);
+            unread.resize(unread.len() + dropped, 0);
+        }
+        unread.extend_from_slice(&self.header[..self.header_len]);
+        unread.extend_from_slice(&self.held_back);
+        unread
+    }
+
     fn parse(&mut self, mut bytes: &[u8]) -> Result<(), BadSize> {
         while !bytes.is_empty() {
             let position = self.position();
@@ -310,6 +328,28 @@ mod tests {
             let head = Bytes::copy_from_slice(&large[..64 << 10]);
             assert_eq!(reader.next_with_size(), Some((head, large.len())), "{step}");
             assert_eq!(reader.next_with_size(), Some((small.clone().into(), 10)), "{step}");
+        }
+    }
+
+    #[test]
+    fn another_reader_continues_at_any_byte() {
+        let framing = Framing::SizePrefix { max_bytes: 20, max_skipped: 100 };
+        let bodies = [body(3, 1), body(30, 2), body(20, 3), body(1, 4)];
+        let stream: Vec<u8> = bodies.iter().flat_map(|body| frame(body)).collect();
+        let kept =
+            |body: &Vec<u8>| (Bytes::copy_from_slice(&body[..body.len().min(20)]), body.len());
+        for (limit, at) in
+            [0, 1 << 20].into_iter().flat_map(|l| (0..=stream.len()).map(move |at| (l, at)))
+        {
+            let (budget, (before, after)) = (Budget::new(limit), stream.split_at(at));
+            let mut first = FrameReader::new(budget.clone(), framing);
+            first.push(before).expect("good sizes");
+            let unread = first.into_unread();
+            assert_eq!((unread.len(), budget.usage().0), (at, 0), "{limit}, {at}");
+            let mut second = FrameReader::new(Budget::new(1 << 20), framing);
+            second.push(&[&unread[..], after].concat()).expect("good sizes");
+            let frames = std::iter::from_fn(|| second.next_with_size());
+            assert!(frames.eq(bodies.iter().map(kept)), "{limit}, {at}");
         }
     }
 

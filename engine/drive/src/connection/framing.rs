@@ -46,6 +46,12 @@ impl Framing {
         }
     }
 
+    /// The header that announced a frame of this size.
+    pub(crate) fn header(self, size: usize) -> [u8; HEADER_BYTES] {
+        let Framing::SizePrefix { .. } = self;
+        i32::try_from(size).expect("the size came from a header").to_be_bytes()
+    }
+
     /// Bytes that are kept of a frame of this size.
     pub(crate) fn kept_bytes(self, size: usize) -> usize {
         let Framing::SizePrefix { max_bytes, .. } = self;

@@ -6,6 +6,7 @@ pub(crate) mod connection_task;
 pub(crate) mod context;
 pub(crate) mod frame_reader;
 pub(crate) mod framing;
+pub(crate) mod handoff;
 pub(crate) mod registry;
 pub(crate) mod response_queue;
 pub(crate) mod response_sender;

@@ -29,17 +29,14 @@ impl ConnectionLimit {
     pub(crate) fn new(most: usize) -> ConnectionLimit {
         ConnectionLimit { taken: AtomicUsize::new(0), most }
     }
+}
 
-    fn take(&self) -> bool {
-        let taken = self.taken.fetch_add(1, Ordering::Relaxed);
-        if taken >= self.most {
-            self.taken.fetch_sub(1, Ordering::Relaxed);
-        }
-        taken < self.most
-    }
+/// A connection counts towards the limit until this is dropped, on whichever shard.
+pub(crate) struct ConnectionSlot(Arc<ConnectionLimit>);
 
-    fn give_back(&self) {
-        self.taken.fetch_sub(1, Ordering::Relaxed);
+impl Drop for ConnectionSlot {
+    fn drop(&mut self) {
+        self.0.taken.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -64,13 +61,19 @@ pub(crate) struct ConnectionEntry {
     number: u64,
 }
 
+impl ConnectionEntry {
+    /// Removes the connection and leaves its socket open, for another shard.
+    pub(crate) fn hand_off(self) {
+        self.connections.connections.borrow_mut().remove(&self.number);
+    }
+}
+
 impl Drop for ConnectionEntry {
     fn drop(&mut self) {
         let state = self.connections.connections.borrow_mut().remove(&self.number);
         if let Some(state) = state {
             state.shut_down();
         }
-        self.connections.limit.give_back();
         if self.connections.is_empty() {
             self.connections.mailbox.wake();
         }
@@ -100,15 +103,19 @@ impl Connections {
         }
     }
 
-    /// Adds a connection, unless there are too many.
-    pub(crate) fn register(self: &Rc<Self>, state: Rc<ConnectionState>) -> Option<ConnectionEntry> {
-        if !self.limit.take() {
-            return None;
-        }
+    /// Counts a new connection, unless there are too many.
+    pub(crate) fn take_slot(&self) -> Option<ConnectionSlot> {
+        let before = self.limit.taken.fetch_add(1, Ordering::Relaxed);
+        let slot = ConnectionSlot(self.limit.clone());
+        (before < self.limit.most).then_some(slot)
+    }
+
+    /// Adds a connection.
+    pub(crate) fn register(self: &Rc<Self>, state: Rc<ConnectionState>) -> ConnectionEntry {
         let number = self.next.replace(self.next.get() + 1);
         self.connections.borrow_mut().insert(number, state);
         self.added.notify();
-        Some(ConnectionEntry { connections: self.clone(), number })
+        ConnectionEntry { connections: self.clone(), number }
     }
 
     pub(crate) fn is_empty(&self) -> bool {

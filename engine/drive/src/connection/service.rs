@@ -6,6 +6,7 @@ use std::pin::Pin;
 use std::rc::Rc;
 
 use bytes::Bytes;
+use corelog_core::id::ShardId;
 use corelog_core::io::effect::Notice;
 use corelog_core::log::Piece;
 
@@ -22,6 +23,13 @@ pub trait Service: 'static {
 
     /// A client has connected.
     fn connect(&self, context: &ConnectionContext) -> Self::Session;
+
+    /// Another shard has handed over a connection.
+    fn adopt(
+        &self,
+        context: &ConnectionContext,
+        moved: <Self::Session as Session>::Moved,
+    ) -> Self::Session;
 
     /// The core has something to tell the operator.
     fn notice(&self, notice: &Notice);
@@ -40,6 +48,9 @@ pub trait Service: 'static {
 
 /// One for each connection.
 pub trait Session: 'static {
+    /// Its state on the way to another shard.
+    type Moved: Send + 'static;
+
     /// How the request of a frame is executed.
     fn execution(frame: &[u8]) -> Execution;
 
@@ -77,6 +88,17 @@ pub trait Session: 'static {
     fn payer(&self) -> Payer {
         Payer::Clients
     }
+
+    /// The shard that should serve the connection from its next request on, if that is another
+    /// one. Asked once after each [`request`](Self::request).
+    fn destination(&mut self) -> Option<ShardId>;
+
+    /// Resolves when the core has passed on everything that the session has submitted, so that no
+    /// request on the next shard can overtake it. Called when all responses have left.
+    fn flush(&self) -> impl Future<Output = ()>;
+
+    /// Ends the session on this shard. [`Service::adopt`] continues it.
+    fn into_moved(self) -> Self::Moved;
 }
 
 /// How a request is executed beside others of its connection.

@@ -147,6 +147,13 @@ impl ShardRing {
         receiver
     }
 
+    /// Cancels the polls of a descriptor, which then resolve with an error.
+    pub(crate) fn cancel_polls(&mut self, fd: SharedFd) -> Receiver<io::Result<()>> {
+        let (sender, receiver) = channel();
+        self.submit(Op::Cancel { fd }, RingOp::Ready(sender));
+        receiver
+    }
+
     /// Closes removed files once nobody reads them.
     pub(crate) fn forget(&mut self, removed: &Removals) {
         self.reads.forget(removed);

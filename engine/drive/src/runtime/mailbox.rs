@@ -1,6 +1,7 @@
 //! Messages to a shard from other threads: other shards and its helper threads. One queue for each
 //! shard; those of one sender stay in order.
 
+use std::any::Any;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
@@ -36,6 +37,8 @@ pub(crate) enum MailboxMessage {
     DiskFree(u64),
     /// Bytes of memory that the shard may take, or is to give back.
     MemoryFree(i64),
+    /// Another shard hands over a connection. The type of its state depends on the service.
+    Connection(Box<dyn Any + Send>),
     /// A task of the shard is to be woken.
     WakeTask(Waker),
     /// A helper thread has failed; it will perform nothing more.

@@ -6,6 +6,7 @@
 //! and, the thread being marked as sleeping, nothing else has come meanwhile. While requests keep
 //! coming it polls first ([`IdlePoll`]). It is not marked then, so no other thread has to wake it.
 
+use std::any::Any;
 use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::io;
@@ -72,6 +73,8 @@ pub(crate) struct Turn {
     waiting: VecDeque<Event>,
     /// Whether one of them is a tick.
     ticks: bool,
+    /// Connections from other shards. Their tasks start once the ring is not borrowed.
+    arrivals: Vec<Box<dyn Any + Send>>,
     effects: Effects,
     phase: ShutdownPhase,
     measured: Instant,
@@ -84,6 +87,7 @@ impl Turn {
             events: Vec::new(),
             waiting: VecDeque::new(),
             ticks: false,
+            arrivals: Vec::new(),
             effects: Effects::default(),
             phase: ShutdownPhase::Running,
             measured: now,
@@ -131,6 +135,7 @@ impl<S: Service> ShardLoop<S> {
     /// # Errors
     /// When the kernel takes no disk operations any more, here or on a helper thread.
     pub(crate) async fn run(&mut self) -> io::Result<()> {
+        self.state.loads.set_open(true);
         self.run_while(|_| true).await
     }
 
@@ -138,7 +143,9 @@ impl<S: Service> ShardLoop<S> {
         while self.turn.phase != ShutdownPhase::Over && goes_on(&self.shard) {
             let now = self.clock.now();
             self.advance_phase(now.instant);
+            self.state.publish_load(now.instant);
             self.collect_events(now)?;
+            self.turn.arrivals.drain(..).for_each(|moved| self.acceptor.adopt(moved));
             if !self.turn.waiting.is_empty() {
                 self.take_turn(now)?;
             } else if self.wants_measures() {
@@ -163,7 +170,7 @@ impl<S: Service> ShardLoop<S> {
     fn collect_events(&mut self, now: Now) -> io::Result<()> {
         self.stall_detector.start_step();
         let takes_requests = self.takes_requests();
-        let Turn { events, waiting, ticks, .. } = &mut self.turn;
+        let Turn { events, waiting, ticks, arrivals, .. } = &mut self.turn;
         let mut ring = self.ring.borrow_mut();
         ring.complete(events);
         for _ in 0..MAX_MESSAGES {
@@ -182,6 +189,10 @@ impl<S: Service> ShardLoop<S> {
                 MailboxMessage::Removed(all) => {
                     ring.forget(&all);
                     self.effect_handler.helpers.bulk.close(all);
+                    continue;
+                }
+                MailboxMessage::Connection(moved) => {
+                    arrivals.push(moved);
                     continue;
                 }
                 MailboxMessage::WakeTask(task) => {
@@ -306,6 +317,7 @@ impl<S: Service> ShardLoop<S> {
                     ShutdownPhase::Running
                 }
                 ShutdownStep::Drain => {
+                    self.state.loads.set_open(false);
                     self.acceptor.drain();
                     ShutdownPhase::draining(now)
                 }

@@ -8,12 +8,13 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use corelog_core::id::{DirectoryIndex, Instant, Now, ShardId, Ticket};
+use corelog_core::id::{DirectoryIndex, Instant, Now, ShardId, Ticket, TopicPartition};
 use corelog_core::io::event::Event;
 use corelog_core::io::message::Pressure;
 use corelog_core::io::request::{Reply, Request};
 use corelog_core::log::Piece;
 use corelog_core::metadata::Image;
+use corelog_core::placement::affinity::{Affinity, ShardView, Shards};
 use corelog_os::process::thread_cpu_time;
 use futures_lite::future;
 
@@ -127,13 +128,39 @@ impl ShardHandle {
     /// The metadata as this shard knows it.
     #[must_use]
     pub fn image(&self) -> Arc<Image> {
-        self.0.image.borrow().clone()
+        self.0.placement.borrow().image().clone()
     }
 
     /// The version of that image.
     #[must_use]
     pub fn image_version(&self) -> u64 {
-        self.0.image.borrow().version()
+        self.0.placement.borrow().image().version()
+    }
+
+    /// The shard that owns a partition, by that image.
+    #[must_use]
+    pub fn owner_of(&self, partition: TopicPartition) -> ShardId {
+        self.0.placement.borrow().owner(partition)
+    }
+
+    /// Counts a request of a connection on this listener. Returns the shard that the connection is
+    /// to move to now, if any.
+    pub fn destination(&self, affinity: &mut Affinity, listener: usize) -> Option<ShardId> {
+        if !affinity.count_request() {
+            return None;
+        }
+        let (now, placement, loads) = (self.instant(), self.0.placement.borrow(), &self.0.loads);
+        let view = |shard: ShardId| {
+            let (is_open, load) = loads.of(shard, now);
+            let listeners = &self.0.identity.shards[usize::from(shard.0)].listeners;
+            let is_reserved =
+                placement.image().pins().reserved().contains(placement.core_of(shard));
+            ShardView { accepts: is_open && listeners.contains(&listener), is_reserved, load }
+        };
+        let shards = Shards { home: self.shard(), count: self.shards(), view };
+        let handoff = affinity.decide(now, &shards).filter(|handoff| loads.admit(*handoff, now))?;
+        affinity.moved(now, handoff.reason);
+        Some(handoff.to)
     }
 
     /// Facts about the directory and the run.

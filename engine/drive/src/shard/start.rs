@@ -34,6 +34,7 @@ use crate::settings::ShardSettings;
 use crate::shard::effects::EffectHandler;
 use crate::shard::event_loop::{ShardLoop, Turn};
 use crate::shard::handle::ShardHandle;
+use crate::shard::loads::{Loads, SharedLoad};
 use crate::shard::shutdown::{Handover, ShutdownProgress};
 use crate::shard::state::{ShardState, ShardStateSetup};
 use crate::shard::stop::Stop;
@@ -57,6 +58,8 @@ pub(crate) struct RunContext {
     pub(crate) stop: Stop,
     pub(crate) shutdown_progress: Arc<ShutdownProgress>,
     pub(crate) connection_limit: Arc<ConnectionLimit>,
+    /// By shard id.
+    pub(crate) loads: Arc<[SharedLoad]>,
     /// By shard id.
     pub(crate) shards: Arc<[ShardSettings]>,
     pub(crate) record: Option<Recording>,
@@ -216,6 +219,7 @@ fn prepare<S: Service>(
         listeners,
         receive_buffer: receive_buffer(),
         log_rates: Rc::default(),
+        mailboxes: context.mailboxes.clone(),
     });
     let turn = Turn::new(clock.instant(), context.shard(setup.id).poll_us);
     let effect_handler = EffectHandler {
@@ -260,7 +264,8 @@ fn shard_state(
         identity: context.identity.clone(),
         clock: context.clock,
         mailbox: context.mailboxes[usize::from(setup.id.0)].clone(),
-        image: context.image.clone(),
+        placement: setup.placement().with(context.image.clone()),
+        loads: Loads::new(context.loads.clone(), setup.id),
         budgets: budgets.clone(),
         work: helpers.work.clone(),
         tasks: tasks.clone(),

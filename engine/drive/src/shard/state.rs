@@ -5,18 +5,22 @@ use std::mem;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::task::Waker;
+use std::time::Duration;
 
-use corelog_core::id::{DirectoryIndex, ShardId, Ticket};
+use corelog_core::id::{DirectoryIndex, Instant, ShardId, Ticket};
 use corelog_core::io::event::Event;
 use corelog_core::io::message::Pressure;
 use corelog_core::io::request::Reply;
 use corelog_core::metadata::Image;
+use corelog_core::placement::Placement;
+use corelog_os::process::thread_cpu_time;
 
 use crate::clock::Clock;
 use crate::memory::budgets::Budgets;
 use crate::runtime::mailbox::Mailbox;
 use crate::runtime::tasks::Tasks;
 use crate::runtime::timers::Timers;
+use crate::shard::loads::Loads;
 use crate::shard::replies::Replies;
 use crate::storage::identity::Identity;
 use crate::threads::work::WorkThread;
@@ -32,7 +36,9 @@ pub(crate) struct ShardState {
     /// What the core has not seen yet, in order.
     inbox: RefCell<Vec<Event>>,
     pub(super) replies: RefCell<Replies>,
-    pub(super) image: RefCell<Arc<Image>>,
+    /// With the published image.
+    pub(super) placement: RefCell<Placement>,
+    pub(super) loads: Loads,
     pub(super) pressure: Cell<Pressure>,
     pub(super) waiting_for_disk: RefCell<Vec<Waker>>,
     /// Microseconds spent polling before sleeps.
@@ -51,7 +57,8 @@ pub(crate) struct ShardStateSetup {
     pub(crate) identity: Arc<Identity>,
     pub(crate) clock: Clock,
     pub(crate) mailbox: Arc<Mailbox>,
-    pub(crate) image: Arc<Image>,
+    pub(crate) placement: Placement,
+    pub(crate) loads: Loads,
     pub(crate) budgets: Budgets,
     pub(crate) work: WorkThread,
     pub(crate) tasks: Rc<Tasks>,
@@ -66,7 +73,7 @@ impl ShardState {
             identity,
             clock,
             mailbox,
-            image,
+            placement,
             budgets,
             work,
             tasks,
@@ -82,7 +89,8 @@ impl ShardState {
             mailbox,
             inbox: RefCell::default(),
             replies: RefCell::default(),
-            image: RefCell::new(own_copy(&image)),
+            placement: RefCell::new(placement.with(own_copy(placement.image()))),
+            loads: setup.loads,
             pressure: Cell::new(Pressure::Open),
             waiting_for_disk: RefCell::default(),
             polled_us: Cell::new(0),
@@ -123,7 +131,18 @@ impl ShardState {
     }
 
     pub(crate) fn publish(&self, image: &Image) {
-        *self.image.borrow_mut() = own_copy(image);
+        self.placement.replace_with(|placement| placement.with(own_copy(image)));
+    }
+
+    /// Tells the other shards how busy this one is, if that is due.
+    pub(crate) fn publish_load(&self, now: Instant) {
+        if self.loads.is_due(now) {
+            let busy =
+                thread_cpu_time().saturating_sub(Duration::from_micros(self.polled_us.get()));
+            let Budgets { frames, work, records, .. } = &self.budgets;
+            let lacks_memory = frames.is_short() || work.is_short() || records.is_short();
+            self.loads.publish(now, busy, lacks_memory);
+        }
     }
 
     pub(crate) fn set_pressure(&self, pressure: Pressure) {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use corelog_core::file::SegmentId;
-use corelog_core::id::{Offset, PartitionIndex, TopicId, TopicPartition};
+use corelog_core::id::{Offset, PartitionIndex, ShardId, TopicId, TopicPartition};
 use corelog_core::io::effect::Notice;
 use corelog_core::io::request::{Append, Fetch, FetchPart, Lookup, Reply, Request, Target};
 use corelog_core::log::{FileLease, Piece};
@@ -37,6 +37,10 @@ pub(crate) const NEVER: u8 = 10;
 pub(crate) const WHERE: u8 = 11;
 /// Answers, once its turn has come, with how many of its kind have had theirs.
 pub(crate) const IN_TURN: u8 = 12;
+/// As `ECHO`; then the connection moves to the next shard.
+pub(crate) const MOVE: u8 = 13;
+/// The same, but serial.
+pub(crate) const MOVE_SERIAL: u8 = 14;
 
 pub(crate) struct Tiny(ShardHandle, Rc<Cell<u32>>);
 
@@ -50,7 +54,11 @@ impl Service for Tiny {
     type Session = TinySession;
 
     fn connect(&self, _: &ConnectionContext) -> TinySession {
-        TinySession(self.0.clone(), self.1.clone())
+        TinySession(self.0.clone(), self.1.clone(), None)
+    }
+
+    fn adopt(&self, context: &ConnectionContext, (): ()) -> TinySession {
+        self.connect(context)
     }
 
     fn notice(&self, notice: &Notice) {
@@ -58,22 +66,35 @@ impl Service for Tiny {
     }
 }
 
-/// With how many requests have had a turn of their own.
-pub(crate) struct TinySession(ShardHandle, Rc<Cell<u32>>);
+/// With how many requests have had a turn of their own, and the shard to move to.
+pub(crate) struct TinySession(ShardHandle, Rc<Cell<u32>>, Option<ShardId>);
 
 /// An answer to come.
 type Pieces = Pin<Box<dyn Future<Output = Result<Vec<Piece>, Close>>>>;
 
 impl Session for TinySession {
+    type Moved = ();
+
+    fn destination(&mut self) -> Option<ShardId> {
+        self.2.take()
+    }
+
+    async fn flush(&self) {
+        self.0.submit(Request::Produce(Vec::new())).await;
+    }
+
+    fn into_moved(self) {}
+
     fn execution(frame: &[u8]) -> Execution {
         match frame.first() {
-            Some(&(IN_TURN | NEVER)) => Execution::Serial,
+            Some(&(IN_TURN | MOVE_SERIAL | NEVER)) => Execution::Serial,
             _ => Execution::Pipelined,
         }
     }
 
     async fn request(&mut self, mut frame: Bytes) -> Result<Option<Response>, Close> {
-        let handle = &self.0;
+        let (handle, moves) = (&self.0, matches!(frame[0], MOVE | MOVE_SERIAL));
+        self.2 = moves.then(|| ShardId((handle.shard().0 + 1) % handle.shards()));
         let response: Pieces = match frame.get_u8() {
             CREATE => {
                 let partitions = frame.get_u32_le();
@@ -107,7 +128,7 @@ impl Session for TinySession {
                 Box::pin(answer_found(handle.submit(Request::Lookup(vec![lookup]))))
             }
             IN_TURN => Box::pin(begin(self.1.clone())),
-            ECHO => Box::pin(async move { Ok(answer(0, &frame, Vec::new())) }),
+            ECHO | MOVE | MOVE_SERIAL => Box::pin(async move { Ok(answer(0, &frame, Vec::new())) }),
             SILENT => return Ok(None),
             NEVER => Box::pin(std::future::pending()),
             FILE => {

@@ -19,6 +19,7 @@ use corelog_wire::records::Records;
 
 use crate::api::Handler;
 use crate::call::Call;
+use crate::client::FetchSessionKey;
 use crate::cluster_view::LeaderHints;
 use crate::cost::{Cost, ONE_STEP};
 use crate::fetch_context::FetchContext;
@@ -27,6 +28,9 @@ use crate::follower_session::unless_woken;
 use crate::replica_id::fetch_reader;
 use crate::topics;
 use crate::translate;
+
+/// In a fetch of more partitions, those without records do not count for the connection's shard.
+const MAX_COUNTED_IDLE: usize = 16;
 
 /// A response that waits for the engine's results.
 struct FetchDraft {
@@ -76,6 +80,8 @@ impl Handler for FetchRequest {
         };
         let mut records = draft.fill(&call, fetch.parts(), results).await;
         context.end(&call, &reader, &mut draft.response).await;
+        let (id, is_follower) = (draft.response.session_id, call.broker.serves_followers);
+        call.client.fetch_session.set((id != 0).then_some(FetchSessionKey { id, is_follower }));
         let bytes = || records.iter().flatten().map(Piece::len).sum();
         call.client.throttle.fetched(bytes);
         draft.response.throttle_time_ms = call.throttle_time_ms();
@@ -274,6 +280,9 @@ impl FetchDraft {
                     }
                     let (id, len) = (bodies.len() as u32, fetched.len() as u32);
                     data.records = Some(Records::Hole { id, len });
+                    if len > 0 || self.places.len() <= MAX_COUNTED_IDLE {
+                        call.client.count_traffic(shard, part.partition, len);
+                    }
                     match self.reader {
                         Reader::Follower { .. } => call.meter.replicated(len.into()),
                         _ => call.meter.fetched(part.partition.topic, len.into()),

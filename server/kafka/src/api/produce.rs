@@ -164,6 +164,8 @@ async fn draft(
             let mut answer = unanswered(partition.index);
             match append {
                 Ok(append) => {
+                    let bytes = append.batch.len() as u32;
+                    call.client.count_traffic(&call.broker.shard, append.partition, bytes);
                     let batch = Batch::of(&append);
                     let sequence = append.header.producer().map(|producer| producer.first);
                     let at = draft.response.responses.len();

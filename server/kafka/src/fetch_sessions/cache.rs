@@ -10,7 +10,7 @@ use corelog_core::id::{Instant, ShardId};
 use super::count::{Counted, SessionCount};
 use super::memory::SessionMemory;
 use super::partitions::bytes_of;
-use super::session::{FetchSession, TopicNaming};
+use super::session::{DetachedSession, FetchSession, TopicNaming};
 
 /// A session that is unused for longer is anybody's to replace, and one that is older may be
 /// replaced by a larger one (Kafka's `MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS`).
@@ -53,6 +53,14 @@ struct Slot {
     /// Partitions, when it was used last.
     size: usize,
     _counted: Counted,
+}
+
+/// A session on its way to another shard. It keeps its id and its slot.
+pub(crate) struct MovedFetchSession {
+    session: Box<DetachedSession>,
+    created: Instant,
+    size: usize,
+    counted: Counted,
 }
 
 /// The ids that a shard may give: no other shard gives them.
@@ -175,11 +183,46 @@ impl SessionCache {
         }
     }
 
+    /// Takes a session out for another shard, unless a request is using it.
+    pub(crate) fn release(&mut self, id: i32) -> Option<MovedFetchSession> {
+        self.slots.get(&id).filter(|slot| Rc::strong_count(&slot.session) == 1)?;
+        let Slot { session, created, size, _counted: counted, .. } = self.remove_slot(id)?;
+        let session = Rc::into_inner(session).expect("only the cache has it").into_inner();
+        Some(MovedFetchSession { session: Box::new(session.detach()), created, size, counted })
+    }
+
+    /// Takes over a session of another shard.
+    ///
+    /// # Errors
+    /// The session, if there is no memory for it or its id is taken.
+    pub(crate) fn adopt(
+        &mut self,
+        now: Instant,
+        moved: MovedFetchSession,
+    ) -> Result<(), MovedFetchSession> {
+        let id = moved.session.id;
+        let fits =
+            moved.size <= self.limits.partitions && self.memory.has_room(moved.session.bytes);
+        if !fits || self.slots.contains_key(&id) {
+            return Err(moved);
+        }
+        let MovedFetchSession { session, created, size, counted } = moved;
+        let session = FetchSession::attach(*session, self.limits.partitions, self.memory.charge());
+        let session = Rc::new(RefCell::new(session));
+        self.slots.insert(id, Slot { session, created, used: now, size, _counted: counted });
+        self.by_use.insert((now, id));
+        Ok(())
+    }
+
     /// Ends a session. Requests that are being answered keep it until they are.
     pub(crate) fn remove(&mut self, id: i32) -> Option<SharedSession> {
+        self.remove_slot(id).map(|slot| slot.session)
+    }
+
+    fn remove_slot(&mut self, id: i32) -> Option<Slot> {
         let slot = self.slots.remove(&id)?;
         self.by_use.remove(&(slot.used, id));
         self.replaceable.remove(&(slot.size, id));
-        Some(slot.session)
+        Some(slot)
     }
 }

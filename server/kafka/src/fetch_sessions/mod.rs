@@ -1,8 +1,9 @@
 //! Fetch sessions (KIP-227): a client that reads many partitions names them once, and is told only
 //! of those that have changed.
 //!
-//! Each shard has sessions of its own, for the connections that it serves. A request for a session
-//! of another shard is answered as if that had been evicted, and the client makes a new one.
+//! Each shard has sessions of its own, for the connections that it serves. A session moves with its
+//! connection. A request for a session of another shard is answered as if that had been evicted,
+//! and the client makes a new one.
 //!
 //! Everything here is data: whoever asks passes the time, and lets others run between two calls.
 
@@ -14,7 +15,7 @@ mod session;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use cache::{SessionCache, SessionLimits, SharedSession};
+pub(crate) use cache::{MovedFetchSession, SessionCache, SessionLimits, SharedSession};
 pub(crate) use count::SessionCount;
 pub(crate) use partitions::{Idle, Place};
 pub(crate) use session::{FetchSession, TooLarge, TopicNaming};

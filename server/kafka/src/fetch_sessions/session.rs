@@ -42,6 +42,16 @@ pub(crate) struct FetchSession {
     charge: SessionCharge,
 }
 
+/// A session that belongs to no shard's memory.
+pub(super) struct DetachedSession {
+    pub(super) id: i32,
+    pub(super) bytes: u64,
+    naming: TopicNaming,
+    epoch: i32,
+    changing: bool,
+    partitions: Partitions,
+}
+
 /// A session would have more partitions, or take more memory, than it may.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TooLarge;
@@ -56,6 +66,24 @@ impl FetchSession {
     ) -> FetchSession {
         let partitions = Partitions::default();
         FetchSession { id, naming, epoch: 1, changing: true, partitions, most, charge }
+    }
+
+    /// Releases its charge.
+    pub(super) fn detach(self) -> DetachedSession {
+        let bytes = self.bytes();
+        let FetchSession { id, naming, epoch, changing, partitions, most: _, charge: _ } = self;
+        DetachedSession { id, bytes, naming, epoch, changing, partitions }
+    }
+
+    /// Charges a session to memory that has room for it.
+    pub(super) fn attach(
+        session: DetachedSession,
+        most: usize,
+        mut charge: SessionCharge,
+    ) -> FetchSession {
+        let DetachedSession { id, bytes, naming, epoch, changing, partitions } = session;
+        assert!(charge.settle(bytes), "no room for a fetch session of {bytes} bytes");
+        FetchSession { id, naming, epoch, changing, partitions, most, charge }
     }
 
     pub(crate) fn len(&self) -> usize {

@@ -56,6 +56,34 @@ fn reads(session: &SharedSession, image: &Image) -> Vec<(String, Vec<i32>)> {
 }
 
 #[test]
+fn a_session_moves_to_a_shard_that_has_room() {
+    let image = Image::default();
+    // The other shard's limits, and whether it has a session of the same id.
+    for (name, limits, has_id, is_adopted) in [
+        ("room", LIMITS, false, true),
+        ("no memory", SessionLimits { bytes: bytes_of(2, 1), ..LIMITS }, false, false),
+        ("too many partitions", SessionLimits { partitions: 2, ..LIMITS }, false, false),
+        ("the id is taken", LIMITS, true, false),
+    ] {
+        let count = SessionCount::default();
+        let [mut from, mut to] = [LIMITS, limits].map(|one| cache(one).sharing(count.clone()));
+        if has_id {
+            open(&mut to, 0, 1).expect("room");
+        }
+        let session = open(&mut from, 0, 3).expect("room");
+        let (id, expected) = (id(&session), reads(&session, &image));
+        assert!(from.release(id).is_none(), "{name}: a request is using it");
+        drop(session);
+        let moved = from.release(id).expect("unused");
+        assert!(from.find(id).is_none(), "{name}");
+        assert_eq!(to.adopt(Instant(0), moved).is_ok(), is_adopted, "{name}");
+        let found = to.find(id).map(|session| reads(&session, &image));
+        assert_eq!(found == Some(expected), is_adopted, "{name}");
+        assert_eq!(count.get(), usize::from(is_adopted || has_id), "{name}");
+    }
+}
+
+#[test]
 fn a_session_gives_way_to_one_that_is_worth_more() {
     // When two sessions are made and used again, with how many partitions; when a third comes, of
     // which size; which one it replaces, if there is a place for it.

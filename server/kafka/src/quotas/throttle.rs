@@ -41,6 +41,17 @@ pub(crate) struct Throttle {
     /// Whether its last fetch was left empty.
     has_waited: Cell<bool>,
     hold: Cell<Option<Hold>>,
+    counted: Cell<Option<Counted>>,
+}
+
+/// The same on its way to another shard. Buckets and instants are the same on all shards.
+pub(crate) struct MovedThrottle {
+    version: u64,
+    client_id: Option<String>,
+    buckets: [Option<Arc<Bucket>>; QuotaKind::OF_CLIENTS.len()],
+    muted_until: Option<Instant>,
+    has_waited: bool,
+    hold: Option<Hold>,
     counted: Option<Counted>,
 }
 
@@ -68,7 +79,7 @@ impl Throttle {
             muted_until: Cell::new(None),
             has_waited: Cell::new(false),
             hold: Cell::new(None),
-            counted: None,
+            counted: Cell::new(None),
         };
         let (config, address) = (broker.live_config(), context.peer.ip().to_canonical());
         // As in Kafka, clients of other listeners cannot use up the inter-broker listener.
@@ -81,13 +92,52 @@ impl Throttle {
         throttle
     }
 
+    /// Takes the state of a connection that leaves this shard.
+    pub(crate) fn take_moved(&self) -> MovedThrottle {
+        let Throttle {
+            shard: _,
+            shared: _,
+            version,
+            client_id,
+            buckets,
+            muted_until,
+            has_waited,
+            hold,
+            counted,
+        } = self;
+        MovedThrottle {
+            version: version.get(),
+            client_id: client_id.take(),
+            buckets: buckets.take(),
+            muted_until: muted_until.get(),
+            has_waited: has_waited.get(),
+            hold: hold.get(),
+            counted: counted.take(),
+        }
+    }
+
+    /// Continues it on this broker's shard. The connection is not counted again.
+    pub(crate) fn adopt(broker: &Broker, shared: Arc<Buckets>, moved: MovedThrottle) -> Throttle {
+        Throttle {
+            shard: broker.shard.clone(),
+            shared,
+            version: moved.version.into(),
+            client_id: moved.client_id.into(),
+            buckets: moved.buckets.into(),
+            muted_until: moved.muted_until.into(),
+            has_waited: moved.has_waited.into(),
+            hold: moved.hold.into(),
+            counted: moved.counted.into(),
+        }
+    }
+
     /// Counts the connection. As in Kafka, one that is beyond its address's quota is held without
     /// an answer until there is room for another, and closed then.
     fn connect(&mut self, address: IpAddr, limits: &Connections) -> Option<Hold> {
         let (image, kind, now) = (self.shard.image(), QuotaKind::Connections, self.shard.instant());
         let refuse = |ms, why| Some(Hold { until: now.plus_ms(ms), refusal: Some(why) });
         match self.shared.connections.add(address, limits) {
-            Ok(counted) => self.counted = Some(counted),
+            Ok(counted) => self.counted.set(Some(counted)),
             Err(why) => return refuse(0, why),
         }
         if image.quotas().count() > 0

@@ -47,6 +47,9 @@ pub(super) const FAMILIES: &[Family] = &[
     counter("corelog_connections_accepted_total", &["shard"])
         .help("Accepted connections.")
         .of(|s, out| out.shards(s, |shard| shard.totals.accepted)),
+    counter("corelog_connection_handoffs_total", &["shard"])
+        .help("Connections that the shard has taken over from another shard.")
+        .of(|s, out| out.shards(s, |shard| shard.totals.adopted)),
     counter("corelog_shard_cpu_seconds_total", &["shard"])
         .help("Processor time of the shard's thread, without its helper threads.")
         .of(|s, out| out.shards(s, |shard| shard.usage.cpu_time.as_secs_f64())),

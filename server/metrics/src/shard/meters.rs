@@ -23,8 +23,18 @@ pub struct ConnectionMeter {
 
 impl ConnectionMeter {
     pub fn new(counters: &Rc<ShardCounters>, listener: &str) -> ConnectionMeter {
+        counters.totals.borrow_mut().accepted += 1;
+        ConnectionMeter::open(counters, listener)
+    }
+
+    /// For a connection that another shard has handed over.
+    pub fn adopted(counters: &Rc<ShardCounters>, listener: &str) -> ConnectionMeter {
+        counters.totals.borrow_mut().adopted += 1;
+        ConnectionMeter::open(counters, listener)
+    }
+
+    fn open(counters: &Rc<ShardCounters>, listener: &str) -> ConnectionMeter {
         let (mut totals, listener) = (counters.totals.borrow_mut(), Arc::<str>::from(listener));
-        totals.accepted += 1;
         *totals.connections.entry(listener.clone()).or_default() += 1;
         ConnectionMeter { counters: counters.clone(), listener, client: RefCell::default() }
     }

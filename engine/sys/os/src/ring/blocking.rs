@@ -11,7 +11,7 @@ use crate::file::OpenHow;
 
 /// Whether the kernel may need a worker for this operation.
 pub(super) fn may_need_worker(op: &Op) -> bool {
-    !matches!(op, Op::Poll { .. })
+    !matches!(op, Op::Poll { .. } | Op::Cancel { .. })
 }
 
 /// Returns the completion that the ring would have given. A failure or a short count is passed on,
@@ -46,6 +46,6 @@ fn call(op: &mut Op, opened: &mut Option<OwnedFd>) -> rustix::io::Result<usize> 
             let mut at = *at;
             splice(&*file, Some(&mut at), &*pipe, None, *len as usize, SpliceFlags::NONBLOCK)
         }
-        Op::Poll { .. } => unreachable!("a poll needs no worker"),
+        Op::Poll { .. } | Op::Cancel { .. } => unreachable!("{op:?} needs no worker"),
     }
 }

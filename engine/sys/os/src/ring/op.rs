@@ -76,6 +76,12 @@ pub enum Op {
         /// For what.
         until: Readiness,
     },
+    /// Cancels this ring's earlier operations on a descriptor, which complete with ECANCELED.
+    /// Counts them.
+    Cancel {
+        /// Which descriptor.
+        fd: SharedFd,
+    },
 }
 
 /// What an [`Op::Poll`] waits for.
@@ -141,6 +147,9 @@ impl Op {
                     Readiness::HungUp => libc::POLLRDHUP,
                 };
                 opcode::PollAdd::new(target(fd), events as u32).build()
+            }
+            Op::Cancel { fd } => {
+                opcode::AsyncCancel2::new(types::CancelBuilder::fd(target(fd)).all()).build()
             }
         }
     }

@@ -2,6 +2,7 @@
 
 mod commands;
 mod cores;
+mod handoff;
 mod health;
 mod lag;
 mod metrics;
