@@ -37,7 +37,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     ("engine/drive", &["corelog-core", "corelog-mem", "corelog-os"], &["corelog-wire", "tokio"]),
     ("server/wire", &[], &["glommio", "tokio", "rustix", "libc"]),
     ("server/client", &["corelog-wire"], &["glommio", "io-uring", "tokio"]),
-    ("server/config", &["corelog-core"], &["glommio", "io-uring", "tokio"]),
+    ("server/config", &["corelog-core", "corelog-host"], &["glommio", "io-uring", "tokio"]),
     (
         "server/metrics",
         &["corelog-client", "corelog-config", "corelog-core", "corelog-drive", "corelog-wire"],

@@ -107,6 +107,8 @@ impl Settings {
 pub struct CoreSettings {
     /// The core's NUMA node, if it is known.
     pub numa_node: Option<u16>,
+    /// Whether its shards run on any core of the process, so that its number is only a name.
+    pub is_floating: bool,
     /// The entries of [`Settings::data_dirs`] that it may serve. If none is usable, it serves any.
     pub data_dirs: Vec<PathBuf>,
     /// The indexes of [`Settings::listen`] that it accepts. `None`: all.
@@ -152,6 +154,8 @@ impl ShardMemory {
 pub struct ShardSettings {
     /// The core of its thread.
     pub core: CoreId,
+    /// Whether the thread is not pinned to that core.
+    pub is_floating: bool,
     /// The directory of its journal and partitions.
     pub directory: DirectoryIndex,
     /// The cores of its helper threads and io_uring workers.

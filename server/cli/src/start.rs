@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{Args, value_parser};
-use corelog_drive::MachineMemory;
 
 use super::client::BOOTSTRAP_VARIABLE;
 use super::output::print_error;
@@ -13,11 +12,6 @@ use corelog_config::load::{
 };
 use corelog_config::problem::Rejected;
 use corelog_daemon::{MISCONFIGURED, start_dev_cluster};
-
-/// What a core may use where the system does not tell how much there is.
-const DEFAULT_MEMORY: u64 = 512 << 20;
-/// The least that the setting allows; what is found is a multiple of it.
-const LEAST_MEMORY: u64 = 64 << 20;
 
 /// Flags win over the environment (CORELOG_NUM_PARTITIONS, then KAFKA_NUM_PARTITIONS, is
 /// num.partitions), which wins over the file.
@@ -85,8 +79,7 @@ pub(super) fn read_sources(config: Option<&Path>, flags: Flags) -> Result<Source
         unknown: UnknownNames::Ignored,
         flags,
         host_name: host_name(),
-        memory_per_core,
-        memory_total: memory_total(),
+        machine: corelog_daemon::machine(),
     })
 }
 
@@ -117,17 +110,4 @@ pub(super) fn environment() -> Vec<(String, String)> {
 /// What the machine calls itself.
 pub(super) fn host_name() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()
-}
-
-pub(super) fn memory_total() -> Option<u64> {
-    MachineMemory::now().ok().map(|memory| memory.total)
-}
-
-/// Half of the memory that this process may use, divided by its cores, or by the directories if
-/// they are more: the other half is for whatever else runs here, and for the page cache.
-pub(super) fn memory_per_core(directories: usize) -> u64 {
-    let Ok(memory) = MachineMemory::now() else { return DEFAULT_MEMORY };
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    let shards = cores.max(directories) as u64;
-    (memory.total / 2 / shards / LEAST_MEMORY * LEAST_MEMORY).max(LEAST_MEMORY)
 }

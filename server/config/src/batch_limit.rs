@@ -12,22 +12,24 @@ use super::memory::{Journal, Memory};
 pub struct BatchLimit {
     /// Its size.
     pub bytes: u64,
-    /// The settings that it follows from.
-    pub settings: &'static str,
+    /// The setting of the total, if the limit is a share of memory.
+    memory: Option<&'static str>,
+    /// The setting that it follows from.
+    setting: &'static str,
 }
 
 impl BatchLimit {
     pub(super) fn of(memory: Memory, journal: Journal) -> BatchLimit {
-        let limit = |bytes, settings| BatchLimit { bytes, settings };
-        let requests = limit(memory.requests, "memory.per.core or memory.share.requests");
+        let share = |bytes, setting| BatchLimit { bytes, memory: Some(memory.setting()), setting };
+        let requests = share(memory.requests, "memory.share.requests");
         let direct = DirectLimits { least: journal.direct_bytes, ..DirectLimits::default() };
         let journaled = largest_batch(journal.file_bytes);
         if direct.take_all_beyond(journaled) {
             return requests;
         }
         let others = [
-            limit(journaled, "journal.file.bytes"),
-            limit(memory.dirty, "memory.per.core or memory.share.dirty"),
+            BatchLimit { bytes: journaled, memory: None, setting: "journal.file.bytes" },
+            share(memory.dirty, "memory.share.dirty"),
         ];
         others.into_iter().fold(requests, |a, b| std::cmp::min_by_key(a, b, |limit| limit.bytes))
     }
@@ -35,7 +37,9 @@ impl BatchLimit {
 
 impl fmt::Display for BatchLimit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let BatchLimit { bytes, settings } = self;
-        write!(f, "this broker takes batches of at most {bytes} bytes; for more, raise {settings}")
+        let BatchLimit { bytes, memory, setting } = self;
+        let memory = memory.map(|total| format!("{total} or ")).unwrap_or_default();
+        write!(f, "this broker takes batches of at most {bytes} bytes; ")?;
+        write!(f, "for more, raise {memory}{setting}")
     }
 }

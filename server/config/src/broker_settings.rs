@@ -2,6 +2,7 @@
 //! or that tools read, and Corelog's own.
 
 use super::cluster_settings::{CLUSTER, CONTROLLER};
+use super::core_settings::{MEMORY_PER_CORE, SHARDS};
 use super::metadata_settings::METADATA;
 use super::network_settings::NETWORK;
 use super::setting::{
@@ -22,6 +23,7 @@ pub(super) const BROKER: &[SettingGroup] = &[
     SettingGroup { title: "A broker in a cluster", rows: CLUSTER },
     SettingGroup { title: "A controller", rows: CONTROLLER },
     SettingGroup { title: "Cores, memory and disk", rows: MACHINE },
+    SettingGroup { title: "Shards", rows: SHARDS },
     SettingGroup { title: "Topics", rows: TOPICS },
     SettingGroup { title: "Defaults of topic settings", rows: TOPIC_DEFAULTS },
     SettingGroup { title: "Producers and consumers", rows: CLIENTS },
@@ -66,12 +68,13 @@ const MACHINE: &[Setting] = &[
     row("cores", Kind::Text(Form::Cores)).default("all").doc(
         "The processor cores to run on, one thread pinned to each: `all` that the process may \
          use, or a list such as `0,1,4-7`. With more directories than cores there is a thread for \
-         each directory, and each has the memory and the journal of a core.",
+         each directory, and each has the memory and the journal of a core. Under a CPU quota, or \
+         with too little memory, `all` is fewer cores ([cores.md](cores.md)).",
     ),
-    row("memory.per.core", long(64 * MIB, 1024 * GIB).of(Unit::Bytes)).default("512MiB").doc(
+    row("memory.per.core", MEMORY_PER_CORE).default("512MiB").doc(
         "The memory that each core may use for requests, records and indexes. It is a limit, not \
          a reservation. By default it is half of what the machine, or the process's cgroup, has, \
-         divided by the cores, or by the directories if they are more; `512MiB` where that is not \
+         less each `core.N.memory`, divided by the other shards; `512MiB` where that is not \
          told. The other half is for the kernel's sockets and for other programs. The newest \
          records give memory back when less than a sixteenth of the machine's is free.",
     ),

@@ -41,7 +41,7 @@ pub fn json(outcome: &Result<Loaded, Rejected>) -> Value {
 
 #[derive(Serialize)]
 struct Effective {
-    name: &'static str,
+    name: String,
     /// Null when it is secret.
     value: Option<String>,
     source: String,
@@ -55,7 +55,12 @@ impl Effective {
 }
 
 fn values(loaded: &Loaded) -> Vec<Effective> {
-    table::broker().filter_map(|row| value(loaded, row)).collect()
+    let of_cores = loaded.config.layout().entries.iter().map(|entry| Effective {
+        name: entry.name(),
+        value: Some(entry.value.to_string()),
+        source: entry.origin.to_string(),
+    });
+    table::broker().filter_map(|row| value(loaded, row)).chain(of_cores).collect()
 }
 
 fn value(loaded: &Loaded, setting: &Setting) -> Option<Effective> {
@@ -64,7 +69,7 @@ fn value(loaded: &Loaded, setting: &Setting) -> Option<Effective> {
         return None;
     }
     let value = setting.shown(&assigned.value);
-    Some(Effective { name: setting.name, value, source: assigned.origin.to_string() })
+    Some(Effective { name: setting.name.to_owned(), value, source: assigned.origin.to_string() })
 }
 
 fn notices(notices: &[Notice]) -> String {

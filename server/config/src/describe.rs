@@ -5,11 +5,13 @@
 //! one of the entry's own name, so that `retention.ms` shows none while only
 //! `log.retention.hours` is set; clients rely on seeing the same.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use super::broker::Config;
 use super::client_metrics;
 use super::config_type::ConfigType;
+use super::core_settings::CoreEntry;
 use super::fixed::FIXED;
 use super::origin::Source;
 use super::roles;
@@ -31,7 +33,7 @@ pub(super) const ONLY_WHEN_SET: [&str; 4] = [
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigEntry {
     /// The setting, or an alias of it.
-    pub name: &'static str,
+    pub name: Cow<'static, str>,
     /// Its value; `None` when it is unset or secret.
     pub value: Option<String>,
     /// It cannot be altered over the protocol.
@@ -52,7 +54,7 @@ pub struct ConfigEntry {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SynonymValue {
     /// The setting it was given for.
-    pub name: &'static str,
+    pub name: Cow<'static, str>,
     /// The value; `None` when it is secret.
     pub value: Option<String>,
     /// Where it comes from.
@@ -79,21 +81,30 @@ pub fn describe_broker(config: &Config) -> Vec<ConfigEntry> {
     }
     let fixed = FIXED.iter().filter(|row| !(is_controller && roles::is_for_controllers(row.0)));
     entries.extend(fixed.map(|&(name, config_type, value, why)| ConfigEntry {
-        name,
+        name: name.into(),
         value: Some(value.to_owned()),
         read_only: true,
         source: Source::Default,
         sensitive: false,
         synonyms: vec![SynonymValue {
-            name,
+            name: name.into(),
             value: Some(value.to_owned()),
             source: Source::Default,
         }],
         config_type,
         documentation: why.to_owned(),
     }));
-    entries.sort_by_key(|entry| entry.name);
+    entries.extend(config.layout().entries.iter().map(core_entry));
+    entries.sort_by(|one, other| one.name.cmp(&other.name));
     entries
+}
+
+/// A per-core setting, named after the cores for which it is in effect.
+fn core_entry(of: &CoreEntry) -> ConfigEntry {
+    let (setting, name) = (of.key.row(), Cow::from(of.name()));
+    let value = setting.shown(&of.value);
+    let synonym = SynonymValue { name: name.clone(), value, source: Source::Static };
+    ConfigEntry { name, ..entry(setting, setting.name, Some(&of.value), vec![synonym]) }
 }
 
 /// What was set over the protocol for all brokers: the answer for the broker without a name.
@@ -108,7 +119,7 @@ pub fn describe_cluster(config: &Config) -> Vec<ConfigEntry> {
             entries.push(entry(setting, setting.name, Some(&assigned.value), synonyms));
         }
     }
-    entries.sort_by_key(|entry| entry.name);
+    entries.sort_by(|one, other| one.name.cmp(&other.name));
     entries
 }
 
@@ -119,7 +130,7 @@ pub fn describe_topic(config: &Config, overrides: &BTreeMap<String, String>) -> 
     let (values, _) = TopicValues::new(settings, overrides);
     let describe = |setting: &'static Setting| {
         let own = values.own(setting.name).map(|value| SynonymValue {
-            name: setting.name,
+            name: setting.name.into(),
             value: setting.shown(value),
             source: Source::Topic,
         });
@@ -136,7 +147,7 @@ pub fn describe_group(config: &Config, overrides: &BTreeMap<String, String>) -> 
     let describe = |setting: &'static Setting| {
         let own = overrides.get(setting.name).and_then(|text| setting.parse_sent(text).ok());
         let shown = own.as_ref().map(|value| SynonymValue {
-            name: setting.name,
+            name: setting.name.into(),
             value: setting.shown(value),
             source: Source::Group,
         });
@@ -153,7 +164,7 @@ pub fn describe_client_metrics(own: &BTreeMap<String, String>) -> Vec<ConfigEntr
     let describe = |setting: &'static Setting| {
         let own = own.get(setting.name).and_then(|text| setting.parse_sent(text).ok());
         let shown = own.as_ref().map(|value| SynonymValue {
-            name: setting.name,
+            name: setting.name.into(),
             value: setting.shown(value),
             source: Source::ClientMetrics,
         });
@@ -170,7 +181,7 @@ fn entry(
     synonyms: Vec<SynonymValue>,
 ) -> ConfigEntry {
     ConfigEntry {
-        name,
+        name: name.into(),
         value: value.and_then(|value| setting.shown(value)),
         read_only: setting.change == UpdateMode::AtStart,
         source: synonyms.first().map_or(Source::Default, |synonym| synonym.source),
@@ -201,7 +212,7 @@ fn broker_synonyms(
     for source in layers {
         for of in &names {
             if let Some(assigned) = settings.at(of.name, source) {
-                let name = if of.name == setting.name { name } else { of.name };
+                let name = Cow::from(if of.name == setting.name { name } else { of.name });
                 found.push(SynonymValue { name, value: of.shown(&assigned.value), source });
             }
         }
@@ -215,7 +226,7 @@ fn broker_synonyms(
 fn names_that_count(setting: &'static Setting) -> Vec<&'static Setting> {
     let topic = match setting.scope {
         Scope::TopicDefault(topic) => table::find_topic(topic),
-        Scope::Broker | Scope::Topic(_) | Scope::Group(_) => None,
+        Scope::Broker | Scope::Topic(_) | Scope::Group(_) | Scope::Core(_) => None,
     };
     match topic.map(|topic| topic.scope.synonyms()) {
         Some(synonyms) => {

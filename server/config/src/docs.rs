@@ -53,6 +53,14 @@ restart. Any other name is refused there, also one that Kafka would store and ig
 quotas and features are in `administration.md`.
 ";
 
+const CORES: &str = "
+## One core or a range of cores
+
+`N` is a core, a range or a list: `core.4.memory`, `core.8-15.memory`, or `memory` under
+`[core.8-15]` in TOML. These override the broker setting in the last column, and are read at the
+start. [cores.md](cores.md) has examples.
+";
+
 const TOPICS: &str = "
 ## Topics
 
@@ -98,6 +106,9 @@ pub(super) fn markdown() -> String {
         page.push_str("| name | default | allowed | changes | |\n|---|---|---|---|---|\n");
         page.extend(group.rows.iter().map(broker_line));
     }
+    page.push_str(CORES);
+    page.push_str("\n| name | default | allowed | | inherits from |\n|---|---|---|---|---|\n");
+    page.extend(table::core().map(resource_line));
     page.push_str(TOPICS);
     page.push_str("\n| name | default | allowed | | inherits from |\n|---|---|---|---|---|\n");
     page.extend(table::topic().map(resource_line));
@@ -139,7 +150,9 @@ fn broker_line(setting: &Setting) -> String {
 fn meaning(setting: &Setting) -> String {
     match setting.scope {
         Scope::TopicDefault(topic) => format!("The default of {}, below.", code(topic)),
-        Scope::Broker | Scope::Topic(_) | Scope::Group(_) => setting.documentation(),
+        Scope::Broker | Scope::Topic(_) | Scope::Group(_) | Scope::Core(_) => {
+            setting.documentation()
+        }
     }
 }
 

@@ -7,7 +7,9 @@ use corelog_core::io::dynamic::largest_buffer;
 use super::broker::Config;
 use super::conflict;
 use super::cordon;
+use super::core_names;
 use super::kafka_only::{self, Unsupported};
+use super::memory::Memory;
 use super::origin::Origin;
 use super::problem::{Problem, Wrong};
 use super::roles::{self, CLUSTER_WIDE};
@@ -86,7 +88,7 @@ fn parse(settings: &Settings, name: &str, text: &str) -> Result<(&'static str, V
     let value = setting
         .parse(&raw, Dialect::Digits)
         .map_err(|invalid| Wrong::bad_value(setting, name, &raw, invalid))?;
-    let buffer = largest_buffer(name, settings.count("memory.per.core"));
+    let buffer = largest_buffer(name, Memory::of(settings).total);
     match value {
         Value::Number(bytes) if buffer.is_some_and(|most| bytes.unsigned_abs() > most) => {
             Err(Wrong::BeyondMemory(setting.name))
@@ -100,6 +102,9 @@ fn parse(settings: &Settings, name: &str, text: &str) -> Result<(&'static str, V
 }
 
 fn unknown(name: String, text: &str) -> Wrong {
+    if let Some((_, key)) = core_names::parse_name(&name) {
+        return Wrong::NotLive(key.row().name);
+    }
     if let Some(setting) = table::find_topic(&name) {
         return Wrong::TopicKey { name, instead: setting.scope.inherits_from().first().copied() };
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::origin::Origin;
 use super::problem::{Problem, Rejected, Wrong};
-use super::{kafka_only, properties, table, toml_file};
+use super::{core_names, kafka_only, properties, table, toml_file};
 
 /// A file's text and format.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -107,6 +107,7 @@ fn format(path: &Arc<str>, text: &str) -> FileFormat {
     let has_toml_value = quoted().any(|entry| entry.name != "broker.rack");
     let has_table = lines.iter().any(|line| line.trim_start().starts_with('['));
     let has_setting = ours().next().is_some()
+        || entries.iter().any(|entry| core_names::parse_name(&entry.name).is_some())
         || entries.iter().any(|entry| kafka_only::unsupported(&entry.name, "").is_some());
     match extension {
         "yaml" | "yml" if quoted().next().is_some() || !has_setting => FileFormat::Other("is YAML"),

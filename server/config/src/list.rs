@@ -19,7 +19,8 @@ pub enum ListFormat {
 /// Every setting, the broker's first.
 #[must_use]
 pub fn list(format: ListFormat) -> String {
-    let rows = table::broker().chain(table::topic()).chain(table::group()).map(SettingRow::new);
+    let rows = table::broker().chain(table::core()).chain(table::topic()).chain(table::group());
+    let rows = rows.map(SettingRow::new);
     match format {
         ListFormat::Text => rows.map(|row| row.text()).collect(),
         ListFormat::Markdown => docs::markdown(),
@@ -92,6 +93,7 @@ fn scope_name(scope: Scope) -> &'static str {
         Scope::Broker | Scope::TopicDefault(_) => "broker",
         Scope::Topic(_) => "topic",
         Scope::Group(_) => "group",
+        Scope::Core(_) => "core",
     }
 }
 

@@ -1,14 +1,19 @@
 //! Loads a `Config` from the file, the environment and the flags. The strongest source wins, and
 //! all errors are reported together.
 
+mod core_entries;
+mod core_plan;
+
 use std::collections::BTreeMap;
 
 use super::broker::Config;
+use super::core_settings::CoreEntry;
 use super::entry::Entry;
 pub use super::file::ConfigFile;
 use super::file::FileFormat;
 use super::kafka_environment::{self, is_service_link};
 use super::kafka_only::{self, Unsupported};
+use super::machine::Machine;
 use super::mode::{self, Intent};
 use super::notice::{Detail, Notice};
 use super::origin::Origin;
@@ -18,7 +23,7 @@ use super::roles::{ROLES, is_controller, is_in_cluster};
 use super::setting::{Effect, Setting};
 use super::settings::{Assigned, Settings};
 use super::value::{Dialect, Raw, Value};
-use super::{host_names, paths, properties, providers, table, toml_file};
+use super::{core_names, host_names, paths, properties, providers, table, toml_file};
 
 /// The prefix of names in the environment.
 const ENVIRONMENT_PREFIX: &str = "CORELOG_";
@@ -40,10 +45,8 @@ pub struct Sources {
     pub unknown: UnknownNames,
     /// The machine's name, which is advertised for listeners on every address.
     pub host_name: String,
-    /// The memory of each core, in bytes, with so many directories, unless a source says otherwise.
-    pub memory_per_core: fn(usize) -> u64,
-    /// The bytes of memory of the machine, or of the process's cgroup if less; `None` if unknown.
-    pub memory_total: Option<u64>,
+    /// The cores and the memory from which defaults follow.
+    pub machine: Machine,
 }
 
 /// What the broker is started for.
@@ -114,8 +117,9 @@ fn load_for(sources: &Sources, intent: Intent) -> Result<Loaded, Rejected> {
     // A comma would split the path into two directories.
     let is_usable = |path: &String| path.starts_with('/') && !path.contains(',');
     let home = home.map(|(_, path)| path.clone()).filter(is_usable);
-    let (notices, problems, cluster_problems, policies) = Default::default();
-    let mut loader = Loader { settings, home, notices, problems, cluster_problems, policies };
+    let (per_core, notices, problems, cluster_problems, policies) = Default::default();
+    let mut loader =
+        Loader { settings, per_core, home, notices, problems, cluster_problems, policies };
     if sources.mode == Mode::Dev {
         loader.level(vec![dev_entry()], Names::Ours);
     }
@@ -129,9 +133,8 @@ fn load_for(sources: &Sources, intent: Intent) -> Result<Loaded, Rejected> {
     loader.level(entries, Names::Ours);
     let listeners = loader.settings.origin("listeners");
     loader.notices.extend(kafka_environment::opened_everywhere(listeners));
-    let directories = loader.settings.text("data.dir").split(',').count();
-    loader.settings.assign_default("memory.per.core", (sources.memory_per_core)(directories));
-    if let Some(total) = sources.memory_total {
+    loader.resolve_cores(&sources.machine);
+    if let Some(total) = sources.machine.memory_bytes {
         let whole_mib = ((total / 8) >> 20).max(1) << 20;
         loader.settings.assign_default("transactional.id.memory.bytes", whole_mib);
     }
@@ -162,6 +165,8 @@ impl Names {
 
 struct Loader {
     settings: Settings,
+    /// The per-core entries, each with the cores that no stronger source has taken from it.
+    per_core: Vec<CoreEntry>,
     /// The directory that `~` stands for.
     home: Option<String>,
     notices: Vec<Notice>,
@@ -221,6 +226,7 @@ impl Loader {
         if names.is_for_kafka() && entries.iter().any(|entry| entry.name == "log.dirs") {
             entries.retain(|entry| !self.is_outranked(entry));
         }
+        self.core_level(&mut entries, names);
         entries.iter_mut().for_each(host_names::resolve);
         let mut level: BTreeMap<&'static str, (String, Assigned)> = BTreeMap::new();
         for mut entry in entries {
@@ -328,13 +334,9 @@ impl Loader {
                 continue;
             }
             let origin = Origin::Environment(variable.clone());
-            let known = known_names(Names::Ours);
-            match known.into_iter().find(|name| environment_name(name) == *variable) {
-                Some(name) => entries.push(Entry {
-                    name: name.to_owned(),
-                    raw: Raw::Plain(text.clone()),
-                    origin,
-                }),
+            let known = known_names(Names::Ours).find(|name| environment_name(name) == *variable);
+            match known.map(str::to_owned).or_else(|| core_names::name_of_variable(rest)) {
+                Some(name) => entries.push(Entry { name, raw: Raw::Plain(text.clone()), origin }),
                 None => {
                     let names: Vec<String> =
                         known_names(Names::Ours).map(environment_name).collect();
@@ -403,7 +405,7 @@ impl Loader {
             true => Config::build(self.settings, host_name),
             false => Err(self.problems),
         };
-        match built {
+        match built.and_then(|built| core_plan::check_listeners(&built.0).map(|()| built)) {
             Ok((config, notices)) => {
                 self.notices.extend(notices);
                 Ok(Loaded { config, notices: self.notices, is_kept_single })

@@ -23,6 +23,8 @@ pub struct Memory {
     pub indexes: u64,
     /// For requests that free space.
     pub reserve: u64,
+    /// Whether a `core.N.memory` sets the total, and not `memory.per.core`.
+    pub is_overridden: bool,
 }
 
 impl Memory {
@@ -46,15 +48,37 @@ impl Memory {
         "memory.share.indexes",
     ];
 
+    /// The setting to raise for more, if this is the smallest core's.
+    #[must_use]
+    pub const fn setting(&self) -> &'static str {
+        if self.is_overridden { "the smallest core.N.memory" } else { "memory.per.core" }
+    }
+
+    /// That of the smallest core.
     pub(super) fn of(settings: &Settings) -> Memory {
-        let total = settings.count("memory.per.core");
+        let own = settings.layout.smallest_own_memory(settings.count("memory.per.core"));
+        Memory::divided(settings, own)
+    }
+
+    /// That of a core with this `core.N.memory`.
+    pub(super) fn divided(settings: &Settings, own: Option<u64>) -> Memory {
+        let total = own.unwrap_or(settings.count("memory.per.core"));
         let [requests, share, tail, fetches, indexes] =
             Memory::SHARES.map(|name| total / 100 * settings.count(name));
         let dirty = share.min(Journal::of(settings).holds_back());
         // What the journal does not hold back is of use there.
         let tail = tail + share - dirty;
         let reserve = total.saturating_sub(requests + dirty + tail + fetches + indexes);
-        Memory { total, requests, dirty, tail, fetches, indexes, reserve }
+        Memory {
+            total,
+            requests,
+            dirty,
+            tail,
+            fetches,
+            indexes,
+            reserve,
+            is_overridden: own.is_some(),
+        }
     }
 }
 

@@ -4,6 +4,7 @@
 use std::fmt;
 
 use super::conflict::Conflict;
+use super::core_fault::CoreFault;
 use super::listener::ListenerFault;
 use super::notice::Notice;
 use super::origin::Origin;
@@ -120,6 +121,9 @@ pub enum Wrong {
     /// Listeners that do not go together.
     #[error(transparent)]
     Listener(#[from] ListenerFault),
+    /// A mistake in per-core settings.
+    #[error(transparent)]
+    Core(#[from] CoreFault),
     /// Settings that do not go together.
     #[error(transparent)]
     Conflict(#[from] Conflict),
@@ -200,6 +204,7 @@ impl Wrong {
             Wrong::NoRole(_) => "use `broker`, `controller` or both".to_owned(),
             Wrong::NotLive(_) => "set it in the file and restart the broker".to_owned(),
             Wrong::Listener(fault) => fault.remedy(),
+            Wrong::Core(fault) => fault.remedy(),
             Wrong::Conflict(conflict) => conflict.remedy(),
         }
     }

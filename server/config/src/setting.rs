@@ -151,13 +151,15 @@ pub enum Scope {
     Topic(&'static [Synonym]),
     /// One group, likewise.
     Group(&'static [Synonym]),
+    /// A core or a range of cores, likewise.
+    Core(&'static [Synonym]),
 }
 
 impl Scope {
     /// The broker settings that give this one its value where it is not set, the first that is set.
     pub(super) fn synonyms(self) -> &'static [Synonym] {
         match self {
-            Scope::Topic(synonyms) | Scope::Group(synonyms) => synonyms,
+            Scope::Topic(synonyms) | Scope::Group(synonyms) | Scope::Core(synonyms) => synonyms,
             Scope::Broker | Scope::TopicDefault(_) => &[],
         }
     }

@@ -4,7 +4,9 @@
 //! DescribeConfigs shows them.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use super::core_layout::CoreLayout;
 use super::origin::{Origin, Source};
 use super::table;
 use super::value::Value;
@@ -22,13 +24,15 @@ pub struct Assigned {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Settings {
     assigned: BTreeMap<&'static str, BTreeMap<Source, Assigned>>,
+    /// Empty until all static sources are read.
+    pub(super) layout: Arc<CoreLayout>,
 }
 
 impl Settings {
     /// The table's defaults.
     #[must_use]
     pub fn defaults() -> Settings {
-        let mut settings = Settings { assigned: BTreeMap::new() };
+        let mut settings = Settings { assigned: BTreeMap::new(), layout: Arc::default() };
         for row in table::broker() {
             if let Some(value) = row.default_value() {
                 settings.assign(row.name, Assigned { value, origin: Origin::Default });

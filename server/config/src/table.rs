@@ -1,6 +1,7 @@
 //! Finds settings in the table.
 
 use super::broker_settings::BROKER;
+use super::core_settings::CORE;
 use super::group_settings::GROUP;
 use super::kafka_only;
 use super::setting::{self, Effect, Setting, UpdateMode};
@@ -25,6 +26,11 @@ pub fn topic() -> impl Iterator<Item = &'static Setting> {
 /// Every setting of a group, by name.
 pub fn group() -> impl Iterator<Item = &'static Setting> {
     GROUP.iter()
+}
+
+/// Every setting of a core. `N` in its name stands for a core or a range of cores.
+pub fn core() -> impl Iterator<Item = &'static Setting> {
+    CORE.iter()
 }
 
 /// Whether a cluster-wide config means nothing to Corelog, but may to the cluster's Java brokers.

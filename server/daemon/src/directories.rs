@@ -1,9 +1,11 @@
 //! What a start says about the data directories: those in use, and those that it goes without.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use corelog_core::metadata::record::DirectoryId;
 use corelog_drive::{Ready, Settings};
+use corelog_host::core_list;
 use corelog_wire::uuid::Uuid;
 
 use super::refusal::Refusal;
@@ -37,12 +39,15 @@ fn log_those_in_use(ready: &Ready, settings: &Settings) {
     for (index, directory) in directories.iter().enumerate() {
         let all = ready.identity.shards.iter();
         let own = all.filter(|shard| usize::from(shard.directory.0) == index);
-        let dirty: Vec<u64> = own.map(|shard| shard.memory.dirty_bytes).collect();
+        let dirty: Vec<u64> = own.clone().map(|shard| shard.memory.dirty_bytes).collect();
         let shards = dirty.len();
         if settings.data_dirs.len() > 1 {
             let (path, id) = (directory.path.display(), Uuid(directory.id));
             let metadata = directory.id == ready.identity.directory_id;
-            tracing::info!(%id, shards, metadata, "data directory {path} is in use");
+            let cores = Vec::from_iter(BTreeSet::from_iter(own.map(|shard| shard.core.0)));
+            let cores = core_list::format(&cores);
+            let numa = settings.disk_nodes.get(&directory.path);
+            tracing::info!(%id, shards, metadata, %cores, numa, "data directory {path} is in use");
         }
         let told = storage::look(&directory.path, &dirty, &settings.limits);
         if let Some(forgetful) = told.forgetful {

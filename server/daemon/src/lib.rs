@@ -9,11 +9,13 @@
 //! once by a second signal. 2: wrong flags or settings. SIGABRT: a panic, for example since an
 //! invariant is broken.
 
+mod cores;
 mod dev_cluster;
 mod format;
 mod grow;
 mod recover;
 mod start;
+pub use cores::machine;
 pub use dev_cluster::{start_dev_cluster, stop_with_parent};
 pub use format::{QuorumFlag, VoterFlags, format};
 pub use grow::{Grown, grow};

@@ -7,7 +7,8 @@ use std::path::Path;
 
 use corelog_drive::Ready;
 
-use super::run_settings::{comma_separated, resolved};
+use super::cores::comma_separated;
+use super::run_settings::resolved;
 use super::systemd::Systemd;
 
 /// `corelog ready on ADDRESS[,ADDRESS...], data in DIR[,DIR...], cores N[,N...], cluster ID`,

@@ -19,10 +19,11 @@ use corelog_core::metadata::image::{
 };
 use corelog_core::metadata::registration::{Endpoint, Registration};
 use corelog_drive::{Roles, Settings};
-use rustix::thread::{CpuSet, sched_getaffinity};
+use corelog_host::Host;
 
+use super::cores;
 use super::refusal::Refusal;
-use corelog_config::broker::{Cleaner, Config, Cores};
+use corelog_config::broker::{Cleaner, Config};
 use corelog_config::listener::Listener;
 use corelog_config::origin::Source;
 use corelog_config::topic::{self, Cleanup, TopicConfig};
@@ -38,13 +39,13 @@ const IPV6: &str = "/proc/net/if_inet6";
 /// # Errors
 /// Everything that is wrong with them on this machine.
 pub(super) fn of(config: &Config) -> Result<Settings, Vec<Refusal>> {
-    let allowed = allowed_cores().map_err(|error| {
+    let allowed = cores::allowed_cores().map_err(|error| {
         vec![Refusal::new(
             format!("the cores of this process cannot be listed: {error}"),
             "allow sched_getaffinity in the seccomp profile of the container or the systemd unit",
         )]
     })?;
-    assemble(config, &allowed, any_address())
+    assemble(config, &allowed, any_address(), &Host::at(Path::new("/")))
 }
 
 fn any_address() -> IpAddr {
@@ -60,21 +61,22 @@ pub(super) fn bound(listeners: &[Listener]) -> Result<Vec<SocketAddr>, Vec<Refus
     if refusals.is_empty() { Ok(addresses) } else { Err(refusals) }
 }
 
-pub(super) fn allowed_cores() -> io::Result<Vec<usize>> {
-    let set = sched_getaffinity(None)?;
-    Ok((0..CpuSet::MAX_CPU).filter(|core| set.is_set(*core)).collect())
-}
-
-fn assemble(config: &Config, allowed: &[usize], any: IpAddr) -> Result<Settings, Vec<Refusal>> {
+pub(super) fn assemble(
+    config: &Config,
+    allowed: &[usize],
+    any: IpAddr,
+    host: &Host,
+) -> Result<Settings, Vec<Refusal>> {
     let (listen, mut refusals) = addresses(&config.listeners, any);
-    let cores = cores(&config.cores, allowed).unwrap_or_else(|refusal| {
-        refusals.push(refusal);
-        Vec::new()
-    });
+    refusals.extend(cores::check(config.layout(), allowed));
     if !refusals.is_empty() {
         return Err(refusals);
     }
-    Ok(with(config, cores, listen))
+    Ok(Settings {
+        per_core: cores::per_core(config, allowed, host),
+        disk_nodes: cores::disk_nodes(config, host),
+        ..with(config, cores::of_shards(config.layout()), listen)
+    })
 }
 
 /// Settings that suffice to open the data directories.
@@ -84,8 +86,7 @@ pub(super) fn for_storage(config: &Config) -> Settings {
 
 fn with(config: &Config, cores: Vec<usize>, listen: Vec<SocketAddr>) -> Settings {
     let limits = limits(config);
-    // Followers have fetch sessions of their own.
-    let session_caches = 1 + u64::from(config.cluster.is_some());
+    let memory = cores::shard_memory(config, config.memory);
     Settings {
         data_dirs: config.data_dirs.clone(),
         recycles_segments: config.recycles_segments,
@@ -105,9 +106,9 @@ fn with(config: &Config, cores: Vec<usize>, listen: Vec<SocketAddr>) -> Settings
         node_id: config.node_id,
         registration: registration(config),
         limits,
-        request_bytes: config.memory.requests - config.memory.work(),
-        work_bytes: config.memory.work(),
-        answer_bytes: config.memory.fetches - session_caches * config.memory.fetch_sessions(),
+        request_bytes: memory.request_bytes,
+        work_bytes: memory.work_bytes,
+        answer_bytes: memory.answer_bytes,
         max_frame_bytes: config.connections.request_max_bytes,
         max_skipped_bytes: config.connections.skipped_max_bytes,
         // As many as there are descriptors for: `max.connections` is live, and held by the front.
@@ -143,24 +144,6 @@ fn is_uuid(text: &str) -> bool {
         );
     }
     id.is_some()
-}
-
-fn cores(wanted: &Cores, allowed: &[usize]) -> Result<Vec<usize>, Refusal> {
-    let Cores::Listed(listed) = wanted else { return Ok(allowed.to_vec()) };
-    let listed: Vec<usize> = listed.iter().copied().map(usize::from).collect();
-    match listed.iter().find(|core| !allowed.contains(core)) {
-        None => Ok(listed),
-        Some(core) => Err(Refusal::new(
-            format!("core {core} of `cores` is not one that this process may use"),
-            format!("it may use {}; or set `cores` to `all`", comma_separated(allowed)),
-        )),
-    }
-}
-
-/// `0,1,4`.
-pub(super) fn comma_separated(numbers: &[usize]) -> String {
-    let numbers: Vec<String> = numbers.iter().map(usize::to_string).collect();
-    numbers.join(",")
 }
 
 fn addresses(listeners: &[Listener], any: IpAddr) -> (Vec<SocketAddr>, Vec<Refusal>) {
@@ -283,10 +266,15 @@ mod tests {
 
     use super::*;
     use corelog_config::load::{ConfigFile, Flags, Mode, Sources, UnknownNames, load};
+    use corelog_config::machine::Machine;
     use corelog_config::setting::{Effect, Kind, UpdateMode};
     use corelog_config::table;
 
     const ANY: IpAddr = IpAddr::V6(Ipv6Addr::UNSPECIFIED);
+
+    fn no_host() -> Host {
+        Host::at(Path::new("/nonexistent"))
+    }
 
     fn config(properties: &str) -> Config {
         let file = ConfigFile::new("server.properties", properties.to_owned());
@@ -296,8 +284,7 @@ mod tests {
             environment: Vec::new(),
             flags: Flags::default(),
             host_name: "host".to_owned(),
-            memory_per_core: |_| 512 << 20,
-            memory_total: None,
+            machine: Machine { cores: vec![2, 5], ..Machine::default() },
             unknown: UnknownNames::Ignored,
         };
         load(&sources).expect("a valid configuration").config
@@ -315,7 +302,7 @@ mod tests {
             memory.share.tail=30\njournal.file.bytes=8MiB\njournal.files=5\n\
             disk.reserve.bytes=3\nconnections.max.idle.ms=-1\n\
             socket.request.max.bytes=5MiB\nlog.segment.bytes=2MiB\nlog.roll.hours=1\n";
-        let settings = assemble(&config(properties), &[0, 1], ANY).expect("usable");
+        let settings = assemble(&config(properties), &[0, 1], ANY, &no_host()).expect("usable");
         let limits = &settings.limits;
         let percent = (1u64 << 30) / 100;
         assert_eq!(settings.data_dirs, ["/d", "/e"].map(Path::new));
@@ -399,7 +386,7 @@ mod tests {
 
     #[test]
     fn all_cores_are_those_that_are_allowed() {
-        let settings = assemble(&config(""), &[2, 5], ANY).expect("usable");
+        let settings = assemble(&config(""), &[2, 5], ANY, &no_host()).expect("usable");
         assert_eq!(settings.cores, [2, 5]);
         assert_eq!(settings.cluster_id, None);
     }
@@ -407,7 +394,8 @@ mod tests {
     #[test]
     fn everything_this_machine_lacks_is_said_at_once() {
         let properties = "cores=0,3\nlisteners=PLAINTEXT://no-such-name.invalid:9092\n";
-        let refusals = assemble(&config(properties), &[0, 1], ANY).expect_err("unusable");
+        let refusals =
+            assemble(&config(properties), &[0, 1], ANY, &no_host()).expect_err("unusable");
         let told: Vec<String> = refusals.iter().map(Refusal::to_string).collect();
         assert!(told[0].contains("PLAINTEXT cannot be opened: no-such-name.invalid:9092:"));
         assert_eq!(

@@ -11,7 +11,9 @@ use super::ownership::{self, Home};
 use super::ready::ReadyLine;
 use super::refusal::{FAILED, MISCONFIGURED, Refusal, refuse};
 use super::systemd::Systemd;
-use super::{control, directories, grow, join, logging, panic_hook, remedy, run_settings, signals};
+use super::{
+    control, cores, directories, grow, join, logging, panic_hook, remedy, run_settings, signals,
+};
 use corelog_config::broker::Config;
 use corelog_config::controller::ControllerConfig;
 use corelog_config::load::Loaded;
@@ -31,6 +33,7 @@ pub fn start(loaded: Loaded) -> ExitCode {
         tracing::warn!("{line}");
     }
     log_variables(&config);
+    cores::log_limit(config.layout());
     let mut settings = match run_settings::of(&config) {
         Ok(settings) => settings,
         Err(refusals) => return refuse(&refusals, MISCONFIGURED),
@@ -141,7 +144,7 @@ impl Node {
             let line = ReadyLine {
                 addresses: &run_settings::bound(&own.listeners)?,
                 directories: vec![&home.directory],
-                cores: &run_settings::allowed_cores().unwrap_or_default(),
+                cores: &cores::allowed_cores().unwrap_or_default(),
                 cluster_id: settings.cluster_id.as_deref().expect("the node is identified"),
             };
             line.announce(&self.systemd);
@@ -162,7 +165,8 @@ fn run<S: corelog_drive::Service>(
         monitor.set_ready(ready);
         log_recovery(ready);
         directories::log(ready, &seen);
-        ReadyLine::of_broker(ready, &seen.cores).announce(systemd);
+        let cores: Vec<usize> = seen.per_core.keys().copied().collect();
+        ReadyLine::of_broker(ready, &cores).announce(systemd);
     };
     corelog_drive::run(settings, stop, ready, service)
 }
@@ -295,8 +299,7 @@ mod tests {
             environment: Vec::new(),
             flags,
             host_name: "machine".to_owned(),
-            memory_per_core: |_| 512 << 20,
-            memory_total: None,
+            machine: cores::machine(),
             unknown: UnknownNames::Refused,
         });
         let config = loaded.expect("a configuration").config;

@@ -26,7 +26,7 @@ const LEVELS: [(&str, LevelFilter); 6] = [
 pub(crate) fn describe(id: i32, resource_name: &str) -> Result<Vec<ConfigEntry>, ApiError> {
     check_broker(id, resource_name)?;
     let entry = |logger: Logger| ConfigEntry {
-        name: logger.name(),
+        name: logger.name().into(),
         value: Some(name_of(logger.level()).to_owned()),
         read_only: false,
         source: Source::Logger,

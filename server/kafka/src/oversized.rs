@@ -39,10 +39,10 @@ pub(crate) fn request(
     size: usize,
 ) -> Result<Response, Close> {
     let close = || {
-        let most = broker.config.memory.requests;
+        let (most, setting) = (broker.config.memory.requests, broker.config.memory.setting());
         Close::because(format!(
             "a request of {size} bytes does not fit the {most} bytes of memory for requests; raise \
-             memory.per.core or memory.share.requests"
+             {setting} or memory.share.requests"
         ))
     };
     let mut body = Reader::new(head);

@@ -38,6 +38,7 @@ impl Settings {
             helpers.dedup();
             ShardSettings {
                 core: id(core),
+                is_floating: own.is_floating,
                 directory,
                 helper_cores: helpers.into_iter().map(id).collect(),
                 numa_node: own.numa_node,

@@ -12,7 +12,7 @@ use clap::{Subcommand, ValueEnum};
 use super::exit_code;
 use super::failure::Failure;
 use super::output::OutputFormat;
-use super::start::{environment, host_name, memory_per_core, memory_total, unknown_names};
+use super::start::{environment, host_name, unknown_names};
 use corelog_config::check;
 use corelog_config::list::{ListFormat, list};
 use corelog_config::load::{ConfigFile, Flags, Loaded, Mode, Sources, load};
@@ -90,8 +90,7 @@ fn outcome(file: &Path, strict: bool) -> Result<Loaded, Rejected> {
         unknown: unknown_names(strict),
         flags: Flags::default(),
         host_name: host_name(),
-        memory_per_core,
-        memory_total: memory_total(),
+        machine: corelog_daemon::machine(),
     })
 }
 

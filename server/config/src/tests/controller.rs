@@ -215,7 +215,7 @@ fn other_nodes_ignore_the_controllers_settings_and_do_not_describe_them() {
         let notices = found.notices.iter().filter(|one| one.why.starts_with("ignored"));
         assert_eq!(notices.count(), ignored, "{text}");
         let entries = describe_broker(&found.config).into_iter();
-        let entries = entries.filter(|it| is_shown(it.name));
+        let entries = entries.filter(|it| is_shown(&it.name));
         let lines = entries.map(|it| format!("{}={}", it.name, it.value.unwrap_or_default()));
         assert_eq!(Vec::from_iter(lines).join(" "), expected, "{text}");
     }

@@ -154,12 +154,12 @@ fn a_topic_setting() {
 #[test]
 fn every_setting_and_alias_is_described_once() {
     let entries = describe_broker(&toml(""));
-    let names: BTreeSet<&str> = entries.iter().map(|entry| entry.name).collect();
+    let names: BTreeSet<&str> = entries.iter().map(|entry| &*entry.name).collect();
     assert_eq!(names.len(), entries.len());
     let all: usize = table::broker().map(|row| 1 + row.aliases.len()).sum();
     assert_eq!(entries.len(), all - ONLY_WHEN_SET.len() - CONTROLLER.len() + FIXED.len());
-    let topic: Vec<&str> =
-        describe_topic(&toml(""), &map(&[])).iter().map(|entry| entry.name).collect();
+    let topic: Vec<_> =
+        describe_topic(&toml(""), &map(&[])).into_iter().map(|entry| entry.name).collect();
     assert_eq!(topic, table::topic().map(|row| row.name).collect::<Vec<_>>());
 }
 

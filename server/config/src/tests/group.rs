@@ -80,7 +80,7 @@ fn a_groups_settings_are_shown_with_where_they_come_from() {
     let shown = |file: &str, overrides: &[(&str, &str)]| -> Vec<String> {
         let entries = describe_group(&properties(file).config, &map(overrides));
         assert_eq!(entries.len(), table::group().count());
-        assert!(entries.is_sorted_by_key(|entry| entry.name));
+        assert!(entries.is_sorted_by_key(|entry| entry.name.clone()));
         let text = |entry: &super::super::describe::ConfigEntry| {
             let synonyms = entry.synonyms.iter();
             let synonyms = synonyms.map(|s| format!("{}/{}", s.name, s.source as i8));

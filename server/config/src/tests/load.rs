@@ -320,17 +320,16 @@ fn transactional_ids_get_an_eighth_of_the_memory_by_default() {
     ];
     for (memory_total, set, expected) in table {
         let mut sources = sources((None, &[], set));
-        sources.memory_total = memory_total;
+        sources.machine.memory_bytes = memory_total;
         let config = accepted(load(&sources)).config;
         assert_eq!(config.transactions.coordinator.memory_bytes, expected, "{memory_total:?}");
     }
 }
 
 #[test]
-fn several_directories_share_the_memory() {
+fn several_directories_keep_their_order() {
     for config in [properties("log.dirs=/b/, /a").config, toml(r#"data.dir = ["/b", "/a"]"#)] {
         assert_eq!(config.data_dirs, ["/b", "/a"].map(PathBuf::from));
-        assert_eq!(config.memory.total, 256 << 20);
         assert_eq!(config.move_bytes_per_second, None);
     }
 }

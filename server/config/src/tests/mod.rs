@@ -3,6 +3,7 @@
 mod bounds;
 mod cluster;
 mod controller;
+mod cores;
 mod describe;
 mod distributions;
 mod errors;
@@ -17,6 +18,7 @@ use std::collections::BTreeMap;
 
 use super::broker::Config;
 use super::load::{ConfigFile, Flags, Loaded, Mode, Sources, UnknownNames, load};
+use super::machine::Machine;
 use super::problem::Rejected;
 
 /// A file, the environment, `--set` flags.
@@ -30,8 +32,7 @@ fn sources((file, environment, set): Written<'_>) -> Sources {
         environment: environment.iter().map(owned).collect(),
         flags: Flags { set: set.iter().map(|s| (*s).to_owned()).collect(), ..Flags::default() },
         host_name: "machine".to_owned(),
-        memory_per_core: |directories| (512 << 20) / directories as u64,
-        memory_total: None,
+        machine: Machine::default(),
         unknown: UnknownNames::Ignored,
     }
 }

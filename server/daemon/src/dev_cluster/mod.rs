@@ -16,9 +16,10 @@ use corelog_config::notice::Notice;
 use corelog_drive::Stop;
 use rustix::process::{Pid, Signal, kill_process, set_parent_process_death_signal};
 
+use crate::cores::comma_separated;
 use crate::refusal::{FAILED, MISCONFIGURED, Refusal, refuse};
 use crate::remedy::shell_word;
-use crate::run_settings::{self, comma_separated};
+use crate::run_settings;
 use crate::{logging, signals};
 use plan::Node;
 
@@ -41,7 +42,8 @@ pub fn start_dev_cluster(sources: &Sources, base: &Loaded, count: u16) -> ExitCo
         tracing::warn!("{line}");
     }
     let planned = run_settings::of(&base.config).and_then(|settings| {
-        Ok((plan::nodes(sources, &base.config, &settings.cores, count)?, settings.cores))
+        let cores: Vec<usize> = settings.per_core.into_keys().collect();
+        Ok((plan::nodes(sources, &base.config, &cores, count)?, cores))
     });
     let (nodes, cores) = match planned {
         Ok(planned) => planned,

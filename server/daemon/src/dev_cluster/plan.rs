@@ -10,8 +10,8 @@ use corelog_config::origin::{Origin, Source};
 use corelog_config::table;
 use corelog_core::metadata::image::Address;
 
+use crate::cores::comma_separated;
 use crate::refusal::Refusal;
-use crate::run_settings::comma_separated;
 
 /// The distance of a node's controller port from its client port.
 const CONTROLLER_PORTS: u16 = 100;
@@ -55,6 +55,10 @@ pub(super) fn nodes(
             "leave out the other listeners, directories or controllers",
         ));
     };
+    if base.layout().has_overrides() {
+        let fact = "--nodes needs settings without core.N.*, since it divides the cores itself";
+        return Err(Refusal::new(fact, "leave them out"));
+    }
     let ports = [listener.bind.port, listener.advertised.port];
     if ports.iter().any(|port| !(1..u16::MAX - CONTROLLER_PORTS - count).contains(port)) {
         let fact = "--nodes needs fixed ports, up to 100 above those of the nodes' listeners";
@@ -168,6 +172,7 @@ fn settings(
 #[cfg(test)]
 mod tests {
     use corelog_config::load::{UnknownNames, load};
+    use corelog_config::machine::Machine;
 
     use super::*;
 
@@ -179,8 +184,7 @@ mod tests {
             environment: Vec::new(),
             flags: Flags { set: set.collect(), ..Flags::default() },
             host_name: "machine".to_owned(),
-            memory_per_core: |_| 768 << 20,
-            memory_total: None,
+            machine: Machine { memory_bytes: Some(2 * (768 << 20)), ..Machine::default() },
             unknown: UnknownNames::Refused,
         };
         nodes(&sources, &load(&sources).expect("valid").config, cores, count)
@@ -223,7 +227,7 @@ mod tests {
                 assert!(text.lines().any(|found| found == line), "{line} is not in {text}");
             }
         }
-        for set in ["listeners=:0", "listeners=:65500", "log.dirs=/a,/b"] {
+        for set in ["listeners=:0", "listeners=:65500", "log.dirs=/a,/b", "core.0.poll.us=5"] {
             assert!(plan(&[set], &[0], 3).expect_err(set).what.starts_with("--nodes needs"));
         }
     }

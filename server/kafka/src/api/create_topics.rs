@@ -21,6 +21,7 @@ use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
 use crate::api::Handler;
+use crate::api::describe_configs::shared_name;
 use crate::call::Call;
 use crate::config_changes::{MOST_CONFIGS, check_count};
 use crate::cost::{Cost, ExtraMemory};
@@ -190,7 +191,7 @@ pub(crate) fn answer(config: &Arc<Config>, decision: Decision) -> CreatableTopic
 fn created_topic(config: &Arc<Config>, name: Str, created: &Created) -> CreatableTopicResult {
     let configs = describe_topic(config, &created.configs);
     let configs = configs.into_iter().map(|entry| CreatableTopicConfigs {
-        name: Str::from_static(entry.name),
+        name: shared_name(entry.name),
         value: entry.value.map(Str::from),
         read_only: entry.read_only,
         config_source: entry.source as i8,

@@ -1,5 +1,6 @@
 //! DescribeConfigs: the settings of topics, groups, subscriptions and this broker, with sources.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -89,7 +90,7 @@ pub(crate) fn describe_resource(
     let (error_code, error_message) = ApiError::fields(error);
     let keys = resource.configuration_keys.as_ref().filter(|keys| !keys.is_empty());
     let keys: Option<BTreeSet<&str>> = keys.map(|keys| keys.iter().map(|key| &**key).collect());
-    let is_wanted = |entry: &ConfigEntry| keys.as_ref().is_none_or(|k| k.contains(entry.name));
+    let is_wanted = |entry: &ConfigEntry| keys.as_ref().is_none_or(|k| k.contains(&*entry.name));
     let wanted = entries.into_iter().filter(is_wanted);
     let mut configs: Vec<_> = wanted.map(|entry| shown(request, entry)).collect();
     if config.cluster.is_some()
@@ -161,7 +162,7 @@ fn broker(config: &Arc<Config>, name: &str) -> Result<Vec<ConfigEntry>, ApiError
 fn shown(request: &DescribeConfigsRequest, entry: ConfigEntry) -> DescribeConfigsResourceResult {
     let synonyms = entry.synonyms.into_iter().map(synonym);
     DescribeConfigsResourceResult {
-        name: Str::from_static(entry.name),
+        name: shared_name(entry.name),
         value: entry.value.map(Str::from),
         read_only: entry.read_only,
         config_source: entry.source as i8,
@@ -184,9 +185,16 @@ fn foreign_default(name: &str) -> DescribeConfigsResourceResult {
     }
 }
 
+pub(super) fn shared_name(name: Cow<'static, str>) -> Str {
+    match name {
+        Cow::Borrowed(name) => Str::from_static(name),
+        Cow::Owned(name) => Str::from(name),
+    }
+}
+
 fn synonym(synonym: SynonymValue) -> DescribeConfigsSynonym {
     DescribeConfigsSynonym {
-        name: Str::from_static(synonym.name),
+        name: shared_name(synonym.name),
         value: synonym.value.map(Str::from),
         source: synonym.source as i8,
     }

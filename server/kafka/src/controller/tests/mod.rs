@@ -116,8 +116,7 @@ impl Front {
             environment: Vec::new(),
             flags: Flags::default(),
             host_name: "host".to_owned(),
-            memory_per_core: |_| 512 << 20,
-            memory_total: None,
+            machine: Default::default(),
             unknown: UnknownNames::Refused,
         };
         let config = Arc::new(load(&sources).expect("a valid configuration").config);

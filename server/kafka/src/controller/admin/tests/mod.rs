@@ -190,8 +190,7 @@ fn config(settings: &str) -> Config {
         flags: Flags::default(),
         unknown: UnknownNames::Refused,
         host_name: "localhost".to_owned(),
-        memory_per_core: |_| 512 << 20,
-        memory_total: None,
+        machine: Default::default(),
     };
     load::load(&sources).unwrap().config
 }
