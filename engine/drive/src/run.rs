@@ -2,6 +2,7 @@
 
 pub(crate) mod growth;
 mod host;
+mod locality;
 pub(crate) mod metadata_copy;
 mod shards;
 
@@ -73,7 +74,9 @@ pub fn run<S: Service>(
     let clock = Clock::start();
     keep_freed_memory();
     check_cores(&settings)?;
-    let descriptors = host::check(settings.shards(&settings.data_dirs).len())?;
+    let most_shards = settings.shards(&settings.data_dirs).len();
+    locality::separate_heaps(&settings, most_shards);
+    let descriptors = host::check(most_shards)?;
     let connections = descriptors.connections.min(settings.max_connections);
     let mut directories = DataDirectories::open(&settings)?;
     accept::check_free(&settings.listen)?;
@@ -139,6 +142,7 @@ fn start_helpers(
     shards: Vec<ShardSetup>,
     listeners: Vec<Vec<ListeningSocket>>,
 ) -> Result<(HelperThreads, Vec<ShardParts>), RunError> {
+    locality::place_sweepers(directories, &context.shards);
     let mut helpers = HelperThreads::new(shards.len());
     let mut parts = Vec::new();
     for (mut setup, listeners) in shards.into_iter().zip(listeners) {
@@ -146,6 +150,7 @@ fn start_helpers(
         setup.limits.directory_dirty_bytes = Some(dirty_bytes(&context.shards, setup.directory()));
         let mailbox = &context.mailboxes[usize::from(setup.id.0)];
         let helper_setup = helper_setup(settings, context, directories, &setup);
+        let _preferred = locality::prefer_node(context.shard(setup.id));
         let helpers = helpers.start(&helper_setup, setup.id, mailbox)?;
         let (HelperSetup { layouts, lock, .. }, context) = (helper_setup, context.clone());
         parts.push(ShardParts { context, layouts, lock, setup, helpers, listeners });
@@ -170,6 +175,7 @@ fn helper_setup(
             false => SpareLimits::NONE,
         },
         cores: context.shard(shard.id).helper_cores.clone(),
+        numa_node: context.shard(shard.id).numa_node,
         clock: context.clock,
         journal_bytes: shard.limits.journal_file_bytes,
         start: shard.start,
@@ -304,12 +310,15 @@ fn spawn<S: Service>(
     started: Sender<Result<(), RunError>>,
 ) -> Result<ExecutorJoinHandle<Result<(), RunError>>, RunError> {
     let ShardId(number) = parts.setup.id;
-    let core = parts.context.shard(parts.setup.id).core;
-    // The thread inherits this affinity. Glommio's own pinning reads the topology of all cores
-    // from sysfs, four times for each shard.
+    let own = parts.context.shard(parts.setup.id);
+    // The thread inherits this memory policy and this affinity. Glommio's own pinning reads the
+    // topology of all cores from sysfs, four times for each shard.
+    let _preferred = locality::prefer_node(own);
     let shard = format!("shard {number}");
     let allowed = allowed_cores().context("pinning", &shard)?;
-    pin_current_thread(&[core]).context("pinning", &shard)?;
+    if !own.is_floating {
+        pin_current_thread(&[own.core]).context("pinning", &shard)?;
+    }
     let spawned = executor(Placement::Unbound, &format!("corelog-{number}"))
         .spawn(move || run_shard(parts, service, started));
     if let Err(error) = pin_current_thread(&allowed) {

@@ -3,6 +3,7 @@
 mod common;
 
 mod append_and_read;
+mod cores;
 mod directory;
 mod frames;
 mod handoff;

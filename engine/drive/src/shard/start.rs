@@ -171,6 +171,15 @@ fn prefault_slabs(parts: &ShardParts) {
     });
 }
 
+/// Copies the state of the partitions, which recovery has allocated on any NUMA node, into this
+/// thread's heap.
+fn copy_to_own_node(parts: &mut ShardParts) {
+    if parts.context.shard(parts.setup.id).numa_node.is_some() {
+        let recovered = std::mem::take(&mut parts.setup.partitions);
+        parts.setup.partitions.extend_from_slice(&recovered);
+    }
+}
+
 fn handover(setup: &ShardSetup) -> Handover {
     match (&setup.membership, setup.id.0) {
         (None, _) => Handover::None,
@@ -195,9 +204,10 @@ fn not_registered(error: &MetadataError, directory: &Path) -> RunError {
 
 /// Makes everything that a shard consists of.
 fn prepare<S: Service>(
-    parts: ShardParts,
+    mut parts: ShardParts,
     service: impl Fn(ShardHandle) -> S,
 ) -> Result<ShardLoop<S>, RunError> {
+    copy_to_own_node(&mut parts);
     let ring = Rc::new(RefCell::new(open_ring(&parts)?));
     let ShardParts { context, setup, helpers, listeners, .. } = parts;
     let (clock, budgets) = (context.clock, context.budgets(&setup));

@@ -9,11 +9,13 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Sender, channel};
+use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::Duration;
 
 use corelog_core::file::SegmentId;
 use corelog_core::io::setup::ShardLimits;
+use corelog_os::cpu::{CoreId, pin_current_thread};
 use corelog_os::file;
 
 use crate::clock::Clock;
@@ -65,6 +67,8 @@ pub(crate) struct Sweeper {
     removed: PathBuf,
     start: u32,
     next: AtomicU64,
+    /// The cores of the thread, once the shards are assigned.
+    cores: Arc<OnceLock<Vec<CoreId>>>,
     /// Each with a clock that runs since it was given up.
     queue: Sender<(PathBuf, Clock)>,
 }
@@ -77,13 +81,27 @@ impl Sweeper {
         let (queue, work) = channel::<(PathBuf, Clock)>();
         let left = file::names(&removed)?;
         let left: Vec<PathBuf> = left.into_iter().map(|name| removed.join(name)).collect();
+        let cores = Arc::new(OnceLock::<Vec<CoreId>>::new());
+        let placed = cores.clone();
         let sweep = move || {
-            let started = Clock::start();
-            left.iter().for_each(|path| unlink(path, started, scarce));
-            work.iter().for_each(|(path, since)| unlink(&path, since, scarce));
+            let (started, mut is_pinned) = (Clock::start(), false);
+            for (path, since) in left.into_iter().map(|path| (path, started)).chain(work) {
+                if let Some(cores) = placed.get().filter(|_| !is_pinned) {
+                    is_pinned = true;
+                    if let Err(error) = pin_current_thread(cores) {
+                        tracing::warn!(%error, "a helper thread runs on any core");
+                    }
+                }
+                unlink(&path, since, scarce);
+            }
         };
         thread::Builder::new().name("corelog-sweep".to_owned()).spawn(sweep)?;
-        Ok(Sweeper { removed, start, next: AtomicU64::new(0), queue })
+        Ok(Sweeper { removed, start, next: AtomicU64::new(0), cores, queue })
+    }
+
+    /// Runs the thread on these cores, from its next file on. Called at most once.
+    pub(crate) fn place(&self, cores: Vec<CoreId>) {
+        self.cores.set(cores).expect("a sweeper is placed once");
     }
 
     /// Removes a file or a directory, if it is there.

@@ -40,6 +40,8 @@ pub(crate) struct HelperSetup {
     pub(crate) spares: SpareLimits,
     /// Where they may run.
     pub(crate) cores: Vec<CoreId>,
+    /// The node whose memory they prefer.
+    pub(crate) numa_node: Option<u16>,
     pub(crate) clock: Clock,
     pub(crate) journal_bytes: u64,
     pub(crate) start: u32,
@@ -53,8 +55,8 @@ pub(crate) struct HelperSetup {
 /// The helper threads of all shards. Dropping this stops and joins them, after the shards.
 pub(crate) struct HelperThreads {
     bulks: Vec<(BulkThread, JoinHandle<()>)>,
-    /// By their cores.
-    pools: BTreeMap<Vec<CoreId>, Pools>,
+    /// By their cores and their NUMA node.
+    pools: BTreeMap<(Vec<CoreId>, Option<u16>), Pools>,
     pipes: Arc<Pipes>,
 }
 
@@ -123,7 +125,7 @@ impl HelperThreads {
             chunks: setup.chunks,
         })?;
         self.bulks.push((bulk.clone(), thread));
-        let pools = match self.pools.entry(setup.cores.clone()) {
+        let pools = match self.pools.entry((setup.cores.clone(), setup.numa_node)) {
             Entry::Occupied(pools) => pools.into_mut(),
             Entry::Vacant(entry) => {
                 let root = setup.layouts.own().root();

@@ -26,6 +26,21 @@ pub fn keep_freed_memory() {
     }
 }
 
+/// Lets the allocator make so many arenas. Up to that number, each thread has its own.
+///
+/// glibc fixes the limit when the process has about eight threads, in some versions by the affinity
+/// of whichever thread allocates then. A later call has no effect.
+pub fn allow_arenas(count: usize) {
+    let count = libc::c_int::try_from(count).unwrap_or(libc::c_int::MAX);
+    // SAFETY: sets a number that the allocator reads when it makes an arena.
+    #[cfg(target_env = "gnu")]
+    unsafe {
+        libc::mallopt(libc::M_ARENA_MAX, count)
+    };
+    #[cfg(not(target_env = "gnu"))]
+    let _ = count;
+}
+
 /// Gives the kernel what is free now, after work that will not come again. Takes milliseconds.
 pub fn give_back_freed_memory() {
     // SAFETY: touches only memory that the allocator has for free, under its own locks.

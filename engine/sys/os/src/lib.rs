@@ -24,6 +24,7 @@ pub mod timestamp;
 pub mod allocations;
 pub mod cpu;
 pub mod memory;
+pub mod numa;
 pub mod process;
 
 pub mod preflight;
