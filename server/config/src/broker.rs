@@ -62,7 +62,8 @@ pub struct Config {
     pub move_bytes_per_second: Option<u64>,
     /// Which cores to run on.
     pub cores: Cores,
-    /// The memory of one core.
+    /// The memory of the smallest core. It limits requests and batches on every core, since any
+    /// core may receive a request or own its partition.
     pub memory: Memory,
     /// The journal of one core.
     pub journal: Journal,
@@ -322,7 +323,7 @@ impl Config {
         let origin = self.settings.origin(name);
         let cut = self.settings.number(name) > largest && origin != Origin::Default;
         let largest = pretty(largest, Unit::Bytes);
-        let why = || format!("memory.share.requests of memory.per.core allows {largest}");
+        let why = || format!("memory.share.requests of {} allows {largest}", self.memory.setting());
         cut.then(|| Notice::new(origin, name, why()))
     }
 

@@ -30,20 +30,20 @@ const PARTITION_BYTES: u64 = (size_of::<FetchTopic>()
     + size_of::<(usize, usize)>()
     + 2 * (size_of::<FetchPart>() + size_of::<Fetched>())) as u64;
 
-/// What a shard's sessions may take.
-pub(crate) fn session_limits(config: &Config) -> SessionLimits {
+/// What the sessions of a shard on this core may take.
+pub(crate) fn session_limits(config: &Config, core: u16) -> SessionLimits {
     let most = usize::try_from(config.memory.requests / PARTITION_BYTES).unwrap_or(usize::MAX);
     SessionLimits {
         slots: config.fetch_session_slots,
         partitions: most,
-        bytes: config.memory.fetch_sessions(),
+        bytes: config.memory_of(core).fetch_sessions(),
     }
 }
 
 /// The same for the sessions of followers, which have a cache of their own. Each ends with its
 /// connection, so memory alone limits them.
-pub(crate) fn follower_session_limits(config: &Config) -> SessionLimits {
-    SessionLimits { slots: usize::MAX, ..session_limits(config) }
+pub(crate) fn follower_session_limits(config: &Config, core: u16) -> SessionLimits {
+    SessionLimits { slots: usize::MAX, ..session_limits(config, core) }
 }
 
 /// The session of a fetch that is being answered.

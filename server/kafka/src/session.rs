@@ -85,11 +85,12 @@ impl BrokerService {
     ) -> BrokerService {
         let counters = ShardCounters::new(shard.clone());
         let live = Rc::new(LiveConfig::new(config.clone(), &shard));
+        let core = shard.identity().shards[usize::from(shard.shard().0)].core.0;
         let view = |payer: Payer| {
             let (shard, serves_followers) = (shard.paid_by(payer), payer == Payer::Followers);
             let (limits, count) = match serves_followers {
-                true => (follower_session_limits(&config), SessionCount::default()),
-                false => (session_limits(&config), shared.fetch_sessions.clone()),
+                true => (follower_session_limits(&config, core), SessionCount::default()),
+                false => (session_limits(&config, core), shared.fetch_sessions.clone()),
             };
             let sessions = SessionCache::new(limits, shard.shard(), shard.shards()).sharing(count);
             Rc::new(Broker {

@@ -1,6 +1,7 @@
 //! The HTTP listener, and the commands that read it.
 
 mod commands;
+mod core_settings;
 mod cores;
 mod handoff;
 mod health;
