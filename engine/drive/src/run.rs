@@ -241,12 +241,14 @@ fn plan(
     // Recovery caches as many journal bytes as the directory's shards have for their tails.
     let tails = own.iter().fold(0u64, |sum, shard| sum.saturating_add(shard.memory.tail_bytes));
     let tail_bytes = tails / own.len() as u64;
+    let (limits, metadata_journal_bytes) = limits(settings, &all[at], own.len());
     BootPlan {
         start: meta.start,
         settled: meta.settled,
         incarnations: shards.iter().map(|_| Incarnation(random())).collect(),
         shard_map: Some(shards::map_of(&shards, all.len())),
-        limits: ShardLimits { tail_bytes, ..limits(settings, &all[at], own.len()) },
+        limits: ShardLimits { tail_bytes, ..limits },
+        metadata_journal_bytes,
         defaults: settings.defaults.clone(),
         directories: all.iter().map(|one| DirectoryId(one.meta.directory_id)).collect(),
         role,
@@ -257,17 +259,24 @@ fn plan(
 }
 
 /// Nothing goes past the journal where the file system promises files no room: such a write would
-/// find out that the disk is full when it is too late.
-fn limits(settings: &Settings, directory: &DataDirectory, shards: usize) -> ShardLimits {
-    let journal_file_bytes = journal_size::file_bytes(directory, &settings.limits, shards);
-    let limits = ShardLimits { journal_file_bytes, ..settings.limits.clone() };
-    match file::allocate(&directory.lock, 1) {
-        Err(error) if error.kind() == ErrorKind::Unsupported => {
-            tracing::info!(%error, "no room ahead for files here: all is written twice");
-            ShardLimits { direct: DirectLimits::NOTHING, ..limits }
-        }
-        _ => limits,
+/// find out that the disk is full when it is too late. Also returns the size of the metadata
+/// shard's journal files, if it differs.
+fn limits(
+    settings: &Settings,
+    directory: &DataDirectory,
+    shards: usize,
+) -> (ShardLimits, Option<u64>) {
+    let (mut limits, mut unscaled) = (settings.limits.clone(), settings.unscaled_journal_bytes);
+    if let Err(error) = file::allocate(&directory.lock, 1)
+        && error.kind() == ErrorKind::Unsupported
+    {
+        tracing::info!(%error, "no room ahead for files here: all is written twice");
+        limits.direct = DirectLimits::NOTHING;
+        limits.journal_file_bytes = unscaled.take().unwrap_or(limits.journal_file_bytes);
     }
+    let (journal_file_bytes, of_metadata) =
+        journal_size::file_bytes(directory, &limits, unscaled, shards);
+    (ShardLimits { journal_file_bytes, ..limits }, of_metadata)
 }
 
 /// Runs the shards to their end. The first error is the run's.

@@ -57,6 +57,9 @@ pub struct Settings {
     pub registration: Registration,
     /// Bounds of each shard.
     pub limits: ShardLimits,
+    /// If `limits` has smaller journal files because there are many shards: their usual size. It
+    /// applies where batches cannot bypass the journal, as those of the metadata log cannot.
+    pub unscaled_journal_bytes: Option<u64>,
     /// Whether large runs are written over the files of deleted segments.
     pub recycles_segments: bool,
     /// Bytes of requests, received or being received, that a shard holds at a time.

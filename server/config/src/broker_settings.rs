@@ -99,9 +99,11 @@ const MACHINE: &[Setting] = &[
     share("memory.share.indexes")
         .default("5")
         .doc("Percent of `memory.per.core` for indexes of segments."),
-    row("journal.file.bytes", long(MIB, GIB).step(4 * KIB).of(Unit::Bytes))
-        .default("32MiB")
-        .doc("The size of a journal file. All journal files together are what a restart reads."),
+    row("journal.file.bytes", long(MIB, GIB).step(4 * KIB).of(Unit::Bytes)).default("32MiB").doc(
+        "The size of a journal file. All journal files together are what a restart reads. With \
+             more than 16 shards the default shrinks, down to `8MiB`, unless \
+             `journal.files` is set.",
+    ),
     row("journal.files", int(2, 64).of(Unit::Count))
         .default("4")
         .doc("How many journal files each core has; they are written in turn."),
@@ -230,8 +232,8 @@ const CLIENTS: &[Setting] = &[
         .default("1000")
         .doc(
             "How many consumers may fetch incrementally at the same time: they are told only of \
-             partitions that have changed. Each core has an equal part, at least one. 0 turns it \
-             off, and every fetch is answered in full.",
+             partitions that have changed. All shards share them, and each is guaranteed an equal \
+             part, at least one. 0 turns it off, and every fetch is answered in full.",
         ),
     row("max.request.partition.size.limit", int(1, INT_MAX).of(Unit::Count))
         .default("2000")

@@ -1,7 +1,16 @@
 //! How the memory of a core is divided, and the journal that holds back what is in it.
 
-use super::origin::Source;
+use corelog_core::journal::commit::largest_batch;
+use corelog_core::limits::DirectLimits;
+
+use super::origin::{Origin, Source};
 use super::settings::Settings;
+
+/// The default size of a journal file: for very many shards, and for few.
+const JOURNAL_FILE_BYTES: (u64, u64) = (8 << 20, 32 << 20);
+
+/// The default journal files of all shards together, as far as their bounds allow.
+const JOURNALS_MIB: u64 = 2048;
 
 /// At least this much of a core's memory belongs to no class: requests that free space use it.
 pub(crate) const MEMORY_RESERVE_PERCENT: u64 = 5;
@@ -87,6 +96,8 @@ impl Memory {
 pub struct Journal {
     /// The size of a file, a multiple of 4 KiB.
     pub file_bytes: u64,
+    /// The default for few shards, if `file_bytes` is a smaller default for many.
+    pub unscaled_file_bytes: Option<u64>,
     /// How many files, at least two.
     pub files: u32,
     /// Runs of batches from this size on go past it.
@@ -97,11 +108,28 @@ pub struct Journal {
 
 impl Journal {
     pub(super) fn of(settings: &Settings) -> Journal {
+        let (file_bytes, unscaled) = (settings.count("journal.file.bytes"), JOURNAL_FILE_BYTES.1);
+        let is_default = settings.origin("journal.file.bytes") == Origin::Default;
         Journal {
-            file_bytes: settings.count("journal.file.bytes"),
+            file_bytes,
+            unscaled_file_bytes: (is_default && file_bytes < unscaled).then_some(unscaled),
             files: settings.count32("journal.files"),
             direct_bytes: settings.count("journal.direct.bytes"),
             chooses_route: settings.at("journal.direct.bytes", Source::Static).is_none(),
+        }
+    }
+
+    /// Lowers the default of `journal.file.bytes` for this many shards. It stays if the operator
+    /// has chosen the number of files, or if it limits the size of a batch.
+    pub(super) fn scale_default(settings: &mut Settings, shards: usize) {
+        let Journal { files, direct_bytes, .. } = Journal::of(settings);
+        let each = (JOURNALS_MIB / u64::from(files) / shards as u64) << 20;
+        let scaled = each.clamp(JOURNAL_FILE_BYTES.0, JOURNAL_FILE_BYTES.1);
+        let direct = DirectLimits { least: direct_bytes, ..DirectLimits::default() };
+        if settings.origin("journal.files") == Origin::Default
+            && direct.take_all_beyond(largest_batch(scaled))
+        {
+            settings.assign_default("journal.file.bytes", scaled);
         }
     }
 

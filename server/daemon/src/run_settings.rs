@@ -89,6 +89,7 @@ fn with(config: &Config, cores: Vec<usize>, listen: Vec<SocketAddr>) -> Settings
     let memory = cores::shard_memory(config, config.memory);
     Settings {
         data_dirs: config.data_dirs.clone(),
+        unscaled_journal_bytes: config.journal.unscaled_file_bytes,
         recycles_segments: config.recycles_segments,
         lost_dirs: config.lost_dirs.clone(),
         cordoned_dirs: config.cordoned_dirs.clone(),

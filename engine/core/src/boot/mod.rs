@@ -49,7 +49,8 @@ use crate::boot::partitions::Partitions;
 use crate::boot::rescan::Rescan;
 use crate::boot::settle::Settle;
 use crate::boot::snapshots::FindSnapshot;
-use crate::id::{DirectoryIndex, Timestamp};
+use crate::id::{DirectoryIndex, ShardId, Timestamp};
+use crate::io::message::METADATA_SHARD;
 use crate::io::setup::{ShardLimits, ShardSetup, SnapshotFiles};
 use crate::journal::commit::Incarnation;
 use crate::log::{LogConfig, LogImage};
@@ -77,6 +78,8 @@ pub struct BootPlan {
     pub shard_map: Option<Arc<ShardMap>>,
     /// Bounds of each shard.
     pub limits: ShardLimits,
+    /// The size of the journal files of the metadata shard, if it differs from that in `limits`.
+    pub metadata_journal_bytes: Option<u64>,
     /// How logs are kept unless their topic says otherwise.
     pub defaults: Arc<LogConfig>,
     /// The directories in use; the first has the metadata.
@@ -114,6 +117,12 @@ impl BootPlan {
     #[must_use]
     pub fn shards_in_directory(&self) -> usize {
         self.placement(&Arc::default()).shards_of(self.directory()).len()
+    }
+
+    /// The size of a shard's journal files.
+    fn journal_file_bytes(&self, shard: ShardId) -> u64 {
+        let own = self.metadata_journal_bytes.filter(|_| shard == METADATA_SHARD);
+        own.unwrap_or(self.limits.journal_file_bytes)
     }
 
     /// Whether the metadata log is a copy of the controllers'.

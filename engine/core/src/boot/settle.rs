@@ -18,7 +18,7 @@ use crate::id::{DirectoryIndex, LeaderEpoch, ShardId, Timestamp, TopicPartition}
 use crate::io::dynamic::DynamicConfigs;
 use crate::io::event::{Adopted, Health};
 use crate::io::message::METADATA_SHARD;
-use crate::io::setup::{MetadataLimits, ShardSetup, SnapshotFiles, quorum_epoch};
+use crate::io::setup::{MetadataLimits, ShardLimits, ShardSetup, SnapshotFiles, quorum_epoch};
 use crate::journal::commit::Seq;
 use crate::journal::rescue;
 use crate::journal::ring::FileSlot;
@@ -392,7 +392,10 @@ impl Settle {
             formatted: reusable.map(|(file, _)| FileSlot(file.slot)).collect(),
             rescues: self.named_of(plan, id).collect(),
             manifest_bytes: self.manifest_bytes[place(&self.shards, id)],
-            limits: plan.limits.clone(),
+            limits: ShardLimits {
+                journal_file_bytes: plan.journal_file_bytes(id),
+                ..plan.limits.clone()
+            },
             defaults: plan.defaults.clone(),
             partitions: Vec::new(),
             image: self.image.clone(),
@@ -413,7 +416,7 @@ fn place(shards: &[ShardId], shard: ShardId) -> usize {
 /// Whether a journal file of an earlier start serves this one as it is: what it holds is stale once
 /// the new manifests are durable.
 fn is_reusable(plan: &BootPlan, file: JournalFile, len: u64) -> bool {
-    file.slot < plan.limits.journal_files && len == plan.limits.journal_file_bytes
+    file.slot < plan.limits.journal_files && len == plan.journal_file_bytes(file.shard)
 }
 
 fn config_of(

@@ -100,6 +100,7 @@ pub(crate) fn plan(directory: &Directory, shards: u16) -> BootPlan {
         settled: directory.settled,
         incarnations: (0..shards).map(incarnation).collect(),
         shard_map: None,
+        metadata_journal_bytes: None,
         limits: ShardLimits {
             journal_file_bytes: journal_bytes(directory),
             manifest: directory.manifest_limits,

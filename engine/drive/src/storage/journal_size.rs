@@ -14,8 +14,14 @@ use crate::storage::layout::parse_journal;
 /// The lowest value of `journal.file.bytes`.
 const SMALLEST: u64 = 1 << 20;
 
-/// `journal.file.bytes`, or a smaller size while files of that size do not fit.
-pub(crate) fn file_bytes(directory: &DataDirectory, limits: &ShardLimits, shards: usize) -> u64 {
+/// `journal.file.bytes`, or a smaller size while files of that size do not fit. Also returns
+/// `of_metadata`, the larger size for shard 0, if this is its directory and those files fit.
+pub(crate) fn file_bytes(
+    directory: &DataDirectory,
+    limits: &ShardLimits,
+    of_metadata: Option<u64>,
+    shards: usize,
+) -> (u64, Option<u64>) {
     // Recovery reports a directory that cannot be read.
     let entries = fs::read_dir(directory.layout.journals()).into_iter().flatten().flatten();
     let journals: Vec<_> = entries
@@ -29,7 +35,13 @@ pub(crate) fn file_bytes(directory: &DataDirectory, limits: &ShardLimits, shards
     let files = u64::from(limits.journal_files) * shards;
     let mut bytes = choose(wanted, files, &existing, free);
     let has_metadata = directory.meta.metadata_id == directory.meta.directory_id;
-    if has_metadata && !journals.contains(&(ShardId(0), bytes)) {
+    let room = free.saturating_add(existing.iter().sum());
+    let fits = |larger: &u64| {
+        journals.contains(&(ShardId(0), *larger))
+            || room >= bytes * files + larger * u64::from(limits.journal_files)
+    };
+    let of_metadata = of_metadata.filter(|_| has_metadata).filter(fits);
+    if has_metadata && of_metadata.is_none() && !journals.contains(&(ShardId(0), bytes)) {
         bytes = shrink_to_fit(bytes, (shards, files), &existing, free);
     }
     if bytes != wanted {
@@ -39,7 +51,7 @@ pub(crate) fn file_bytes(directory: &DataDirectory, limits: &ShardLimits, shards
              bytes: free some space and restart"
         );
     }
-    bytes
+    (bytes, of_metadata)
 }
 
 /// The size for a start at which shard 0 has to create its first file while the other shards create

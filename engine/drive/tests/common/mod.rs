@@ -37,6 +37,7 @@ pub(crate) fn settings(dir: &Path, shards: usize) -> Settings {
         directory_id: None,
         node_id: 1,
         registration: Registration::default(),
+        unscaled_journal_bytes: None,
         limits: ShardLimits {
             journal_file_bytes: 8 << 20,
             dirty_bytes: 16 << 20,

@@ -13,6 +13,7 @@ use crate::core_fault::{CoreFault, MAX_SHARDS};
 use crate::core_layout::{CoreConfig, CoreLayout};
 use crate::core_settings::{CoreEntry, CoreKey};
 use crate::machine::Machine;
+use crate::memory::Journal;
 use crate::notice::Notice;
 use crate::origin::Origin;
 use crate::problem::Problem;
@@ -53,6 +54,7 @@ pub(super) fn resolve(
     let directories = merge_directories(settings, &entries, &cores)?;
     let own_memory = shard_memory(&cores, shards_per_core, &directories);
     let (shards, assigned) = (own_memory.len(), own_memory.iter().flatten().sum::<u64>());
+    Journal::scale_default(settings, shards);
     let with_default = own_memory.iter().filter(|bytes| bytes.is_none()).count();
     if let Some(bytes) = machine.default_memory(with_default, assigned) {
         settings.assign_default(MEMORY, bytes);

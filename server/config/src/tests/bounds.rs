@@ -1,5 +1,6 @@
 //! Values at the edge of Kafka's bounds, and the values that the broker uses for them.
 
+use super::super::batch_limit::BatchLimit;
 use super::super::broker::Config;
 use super::super::topic::TopicConfig;
 use super::{loaded, map, properties, refused, toml};
@@ -55,4 +56,29 @@ fn a_batch_size_beyond_the_broker_is_accepted_with_the_setting_to_raise() {
     let largest = |name| map(&[(name, "2147483647")]);
     toml("").with_dynamic(&largest("message.max.bytes"), &map(&[])).unwrap();
     TopicConfig::validate(&toml(""), &largest("max.message.bytes")).unwrap();
+}
+
+#[test]
+fn default_journals_shrink_with_many_shards_and_lower_no_limit() {
+    // Shards, a setting; the size of a file in MiB, and that of shard 0 if it differs.
+    for (shards, setting, file, unscaled) in [
+        (2, "", 32, None),
+        (16, "", 32, None),
+        (24, "", 21, Some(32)),
+        (64, "", 8, Some(32)),
+        (128, "", 8, Some(32)),
+        (128, "journal.file.bytes=32MiB", 32, None),
+        (128, "journal.file.bytes=4MiB", 4, None),
+        (128, "journal.files=2", 32, None),
+        (128, "journal.direct.bytes=4MiB", 32, None),
+    ] {
+        let of = |shards| properties(&format!("shards.per.core={shards}\n{setting}")).config;
+        let (few, many) = (of(1), of(shards));
+        let found = (many.journal.file_bytes, many.journal.unscaled_file_bytes);
+        assert_eq!(found, (file << 20, unscaled.map(|mib: u64| mib << 20)), "{shards} {setting}");
+        assert_eq!(
+            BatchLimit::of(many.memory, many.journal),
+            BatchLimit::of(few.memory, few.journal)
+        );
+    }
 }

@@ -57,6 +57,7 @@ impl Node {
             incarnations: (0..shards).map(|_| Incarnation(env.rng.setup.id())).collect(),
             shard_map: None,
             limits: self.geometry.limits.clone(),
+            metadata_journal_bytes: None,
             defaults: self.geometry.defaults.clone(),
             broker: Broker { id: self.id, directory: self.directories[FIRST].id },
             directories: self.directories.ids(),
