@@ -19,6 +19,7 @@ mod groups;
 mod input;
 mod joining;
 mod large_batches;
+mod large_hosts;
 mod limits;
 mod listeners;
 mod log_dump;
