@@ -1,7 +1,7 @@
 //! A run from start to end: lock and recover the data directories, start the shards, wait.
 
 pub(crate) mod growth;
-mod host;
+pub(crate) mod host;
 mod locality;
 pub(crate) mod metadata_copy;
 mod shards;

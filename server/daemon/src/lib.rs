@@ -13,14 +13,17 @@ mod cores;
 mod dev_cluster;
 mod format;
 mod grow;
+mod preflight;
 mod recover;
 mod start;
 pub use cores::machine;
 pub use dev_cluster::{start_dev_cluster, stop_with_parent};
 pub use format::{QuorumFlag, VoterFlags, format};
 pub use grow::{Grown, grow};
+pub use preflight::{Preflight, Requirement, preflight, preflight_directory};
 pub use recover::{OldVoter, Recovery, VoterState};
 pub use refusal::{MISCONFIGURED, Refusal};
+pub use remedy::shell_word;
 pub use start::start;
 
 mod control;

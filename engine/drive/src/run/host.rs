@@ -59,6 +59,14 @@ pub(super) fn check(shards: usize) -> Result<Descriptors, RunError> {
     }
 }
 
+/// Makes the checks of a run with this many shards, and returns the connections that it could have.
+///
+/// # Errors
+/// [`RunError::Preflight`], with all obstacles.
+pub fn check_host(shards: usize) -> Result<usize, RunError> {
+    check(shards).map(|descriptors| descriptors.connections)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -71,7 +71,7 @@ fn of_features(controller: &Address, features: &[UnsupportedFeature]) -> String 
 }
 
 /// A peer's text as one word of a command that an operator will paste into a shell.
-pub(crate) fn word(text: &str) -> String {
+pub fn word(text: &str) -> String {
     match text.chars().all(|c| c.is_ascii_alphanumeric() || ".-_:/".contains(c)) {
         true => text.to_owned(),
         false => format!("'{}'", text.replace('\'', r"'\''")),

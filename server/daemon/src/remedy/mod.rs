@@ -11,7 +11,7 @@ mod tests;
 use corelog_drive::RunError;
 
 use super::refusal::Refusal;
-pub(super) use cluster::word as shell_word;
+pub use cluster::word as shell_word;
 pub(super) use system::listen_remedy;
 
 /// Why the broker did not start or could not go on; one refusal for each cause, at least one.
