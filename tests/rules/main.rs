@@ -77,6 +77,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
             "corelog-daemon",
             "corelog-drive",
             "corelog-host",
+            "corelog-measure",
             "corelog-metrics",
             "corelog-wire",
         ],

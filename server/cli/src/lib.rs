@@ -8,6 +8,12 @@ mod config;
 mod format_storage;
 mod start;
 
+mod adjustment;
+mod deployment;
+mod doctor;
+mod finding;
+mod tune;
+
 mod client;
 mod clock;
 mod escape;
@@ -60,6 +66,10 @@ enum Command {
     Format(format_storage::FormatArguments),
     /// Print a new id for a cluster or a directory.
     RandomUuid(format_storage::RandomUuidArguments),
+    /// Check this host, and print a remedy for each finding; exit code 10 if a start would fail.
+    Doctor(doctor::DoctorArguments),
+    /// Write a per-core configuration for this host; change and restore its kernel settings.
+    Tune(tune::TuneArguments),
     /// Show how a broker is, and what to do; exit code 10 if it is unhealthy.
     Status(http_client::WatchArguments),
     /// Show a broker's busiest clients, topics and cores.
@@ -109,7 +119,7 @@ enum Command {
 impl Command {
     /// The others are quick, or have another use for the terminal.
     fn shows_progress(&self) -> bool {
-        use Command::{Bench, Config, Consume, Group, Log, Produce, Topic, Transaction};
+        use Command::{Bench, Config, Consume, Group, Log, Produce, Topic, Transaction, Tune};
         matches!(
             self,
             Bench(_)
@@ -120,6 +130,7 @@ impl Command {
                 | Produce(_)
                 | Consume(_)
                 | Log(_)
+                | Tune(_)
         )
     }
 }
@@ -139,6 +150,8 @@ pub fn run(commit: Option<&'static str>) -> ExitCode {
         Command::Start(arguments) => return start::run(arguments),
         Command::Format(arguments) => return format_storage::run(arguments).unwrap_or_else(report),
         Command::RandomUuid(arguments) => format_storage::random_uuid(&arguments),
+        Command::Doctor(arguments) => return doctor::run(&arguments).unwrap_or_else(report),
+        Command::Tune(arguments) => return tune::run(&arguments).unwrap_or_else(report),
         Command::Status(arguments) => return status::run(&arguments).unwrap_or_else(report),
         Command::Top(arguments) => top::run(&arguments),
         Command::Generate(command) => generate::run(&command),

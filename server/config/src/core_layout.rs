@@ -38,6 +38,14 @@ pub struct CoreConfig {
     pub poll_us: u32,
 }
 
+impl CoreLayout {
+    /// Whether any source has a setting for a core or a range.
+    #[must_use]
+    pub fn has_core_settings(&self) -> bool {
+        !self.entries.is_empty()
+    }
+}
+
 impl CoreConfig {
     /// Whether it accepts the listener of this name.
     #[must_use]

@@ -31,6 +31,29 @@ impl ConfigFile {
         ConfigFile { format: format(&path, &text), path, text }
     }
 
+    /// A file of this text in TOML, or else as properties.
+    #[must_use]
+    pub fn in_format(path: &str, text: String, is_toml: bool) -> ConfigFile {
+        let format = if is_toml { FileFormat::Toml } else { FileFormat::Properties };
+        ConfigFile { path: Arc::from(path), format, text }
+    }
+
+    /// The decoded text.
+    #[must_use]
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    /// Whether it is TOML; `None` if it is not properties either.
+    #[must_use]
+    pub fn is_toml(&self) -> Option<bool> {
+        match self.format {
+            FileFormat::Toml => Some(true),
+            FileFormat::Properties => Some(false),
+            FileFormat::Other(_) => None,
+        }
+    }
+
     /// Reads the file at `path`.
     ///
     /// # Errors
