@@ -4,6 +4,7 @@ mod dev;
 mod format;
 mod forming;
 mod growth;
+mod handoff;
 mod moving;
 mod nodes;
 mod operating;
