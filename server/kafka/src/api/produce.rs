@@ -90,14 +90,14 @@ impl Dispatch for ProduceRequest {
             draft.leave_out(&call, refused);
         }
         if appends.is_empty() {
-            return Ok(Box::pin(respond(call, draft, acks)));
+            return Ok(Box::pin(async move { respond(call, &mut draft, acks).await }));
         }
         call.broker.shard.ready_for_appends().await;
         if acks == Some(RequiredAcks::All) && call.broker.is_clustered() {
             let pending = ReplicatedAppends::submit(&call.broker, appends, request.timeout_ms);
             return Ok(Box::pin(async move {
                 draft.fill(&call, pending.results(&call.broker.shard).await).await;
-                respond(call, draft, acks).await
+                respond(call, &mut draft, acks).await
             }));
         }
         let pending = call.broker.shard.submit(Request::Produce(appends));
@@ -105,7 +105,7 @@ impl Dispatch for ProduceRequest {
             if let Reply::Produce(results) = pending.await {
                 draft.fill(&call, results.into_iter().map(Some)).await;
             }
-            respond(call, draft, acks).await
+            respond(call, &mut draft, acks).await
         }))
     }
 }
@@ -119,9 +119,10 @@ fn acks(acks: i16) -> Option<RequiredAcks> {
     }
 }
 
+/// Borrows the draft: a future of more than 1 KiB misses the allocator's cache.
 async fn respond(
     call: Call,
-    mut draft: ProduceDraft,
+    draft: &mut ProduceDraft,
     acks: Option<RequiredAcks>,
 ) -> Result<Answer, Close> {
     if acks != Some(RequiredAcks::None) {
@@ -129,7 +130,7 @@ async fn respond(
             // Boxed, so that the future of a request without refusals stays small.
             Box::pin(draft.tell_starts(&call)).await;
         }
-        return call.respond(draft.response).await;
+        return call.respond(std::mem::take(&mut draft.response)).await;
     }
     let partitions = draft.response.responses.iter().flat_map(|topic| &topic.partition_responses);
     let failed = partitions.map(|partition| partition.error_code).find(|e| *e != ErrorCode::None);
