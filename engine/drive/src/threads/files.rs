@@ -14,7 +14,7 @@ use corelog_core::file::{JournalFile, ManifestName, SegmentId, SnapshotId};
 use corelog_core::id::TopicPartition;
 use corelog_core::io::effect::{FileAction, FileEffect};
 use corelog_core::log::{Allocation, Pages};
-use corelog_mem::give_back_freed_slabs;
+use corelog_mem::{give_back_freed_slabs, prefaulted_within};
 use corelog_os::SharedFd;
 use corelog_os::file::{self, Access, Existence};
 use corelog_os::lock::{LockError, Patience, lock_exclusive};
@@ -44,6 +44,10 @@ const PAUSE: Duration = Duration::from_millis(2);
 
 /// The part of the memory that shards leave free: others may want it at once.
 const KEPT_FREE: u64 = 16;
+
+/// Processor time that the growth of a tail may take between two measures, a second apart. Beyond
+/// that the tail reuses its oldest slabs, so that page faults do not limit producers.
+const GROWTH_TIME: Duration = Duration::from_millis(50);
 
 /// What a files thread works with.
 pub(crate) struct FilesSetup {
@@ -160,8 +164,9 @@ impl FilesWorker {
             let kept_free = total / KEPT_FREE;
             give_back_freed_slabs(available < 2 * kept_free);
             let spare = available.cast_signed() - kept_free.cast_signed();
+            let growth = i64::try_from(prefaulted_within(GROWTH_TIME)).unwrap_or(i64::MAX);
             let each = spare / i64::from(self.setup.shards);
-            self.setup.mailbox.send(MailboxMessage::MemoryFree(each));
+            self.setup.mailbox.send(MailboxMessage::MemoryFree(each.min(growth)));
         }
     }
 

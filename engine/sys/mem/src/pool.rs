@@ -6,12 +6,13 @@
 
 use std::cell::RefCell;
 use std::ptr::{self, NonNull};
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use rustix::mm::{Advice, MapFlags, ProtFlags, madvise, mmap_anonymous, munmap};
+use rustix::time::{ClockId, clock_gettime};
 
 /// Bytes of a pooled slab. Slabs of other sizes come from the heap.
 pub const POOLED_BYTES: usize = 1 << 20;
@@ -35,6 +36,9 @@ const MOST: usize = 16;
 /// Slabs of all pools that are in use.
 static TAKEN: AtomicUsize = AtomicUsize::new(0);
 
+/// Processor time of prefaulting a slab, averaged over about 16; 0 before the first.
+static PREFAULT_NS: AtomicU64 = AtomicU64::new(0);
+
 thread_local! {
     static OWN: RefCell<Option<Arc<Pool>>> = const { RefCell::new(None) };
 }
@@ -49,6 +53,13 @@ pub fn use_pool(name: String, place: impl Fn() + Send + Sync + 'static) {
 #[must_use]
 pub fn pooled_bytes() -> usize {
     TAKEN.load(Relaxed) * POOLED_BYTES
+}
+
+/// Bytes that can be prefaulted in this processor time, at the recent cost; at least one slab.
+#[must_use]
+pub fn prefaulted_within(time: Duration) -> u64 {
+    let slabs = (time.as_nanos() as u64).checked_div(PREFAULT_NS.load(Relaxed));
+    slabs.map_or(u64::MAX, |slabs| slabs.max(1).saturating_mul(POOLED_BYTES as u64))
 }
 
 /// Whether the calling thread's next slab will be a pooled one.
@@ -82,6 +93,15 @@ impl Mapping {
         let starts = (head..head + REGION_BYTES).step_by(POOLED_BYTES).rev();
         // SAFETY: the slabs lie in the mapping, and do not overlap.
         starts.map(|at| Mapping(unsafe { all.cast::<u8>().add(at) })).collect()
+    }
+
+    fn prefault(&self) {
+        let cpu_time = || Duration::try_from(clock_gettime(ClockId::ThreadCPUTime));
+        let before = cpu_time().unwrap_or_default();
+        self.advise(Advice::LinuxPopulateWrite);
+        let ns = cpu_time().unwrap_or_default().saturating_sub(before).as_nanos() as u64;
+        // Of two threads' samples one may be lost.
+        PREFAULT_NS.store((15 * PREFAULT_NS.load(Relaxed) + ns) / 16, Relaxed);
     }
 
     fn advise(&self, advice: Advice) {
@@ -205,7 +225,7 @@ impl Pool {
                     cold = Mapping::region();
                 }
                 let Some(slab) = cold.pop() else { return self.state() };
-                slab.advise(Advice::LinuxPopulateWrite);
+                slab.prefault();
                 state = self.state();
                 state.free.push(slab);
                 state.cold.extend(cold);
@@ -259,6 +279,7 @@ mod tests {
                 held.push(slab.slice(0..POOLED_BYTES));
             }
         }
+        assert_eq!(prefaulted_within(Duration::ZERO), POOLED_BYTES as u64);
         assert!(SlabWriter::new(BLOCK).memory.pooled.is_none());
         for (nth, slice) in held.iter().enumerate() {
             assert!(slice.iter().all(|byte| usize::from(*byte) == nth), "slab {nth} is shared");
