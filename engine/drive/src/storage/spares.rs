@@ -134,8 +134,7 @@ impl Spares {
         let Some((_, len)) = previous.filter(|last| self.has_room && is_worthwhile(last)) else {
             return false;
         };
-        let TopicPartition { topic, index } = segment.partition;
-        let path = self.layout.removed().join(format!("zeroed-{topic}-{}", index.0));
+        let path = self.sweeper.unused_path();
         let create = || {
             let file = fs::File::create_new(&path)?;
             let fits = free_bytes(&file)?.saturating_sub(len) >= self.limits.free;
@@ -273,6 +272,29 @@ mod tests {
             assert_eq!(len.ok(), expected, "{name}");
             assert_eq!(fs::read_dir(spares.layout.removed()).expect("read").count(), 0, "{name}");
         }
+    }
+
+    #[test]
+    fn a_zeroed_file_never_has_a_name_that_an_earlier_start_may_have_left() {
+        let dir = TestDir::new();
+        let layout = Layout::new(dir.path());
+        fs::create_dir_all(layout.removed()).expect("made");
+        let [first, second] = [1, 2].map(|start| {
+            let sweeper = Arc::new(Sweeper::start(&layout, start, 0).expect("started"));
+            let limits = SpareLimits { age_ms: 1_000, free: 0 };
+            let (mut spares, mut names) =
+                (Spares::new(layout.clone(), sweeper, limits), Vec::new());
+            spares.expire(at(0), 0);
+            spares.note_busy(LOG, at(0));
+            spares.note_preallocated(OLD, LEAST_BYTES);
+            spares.create_zeroed(NEW, |_, _| {
+                names = corelog_os::file::names(&layout.removed())?;
+                Ok(false)
+            });
+            names
+        });
+        assert_eq!((first.len(), second.len()), (1, 1));
+        assert_ne!(first, second);
     }
 
     #[test]

@@ -115,10 +115,16 @@ impl Sweeper {
         let _ = self.queue.send((aside, Clock::start()));
     }
 
+    /// A path in `removed/` that no start has used. The thread truncates the files of earlier
+    /// starts by their paths, perhaps minutes later.
+    pub(super) fn unused_path(&self) -> PathBuf {
+        let number = self.next.fetch_add(1, Ordering::Relaxed);
+        self.removed.join(format!("{}-{number}", self.start))
+    }
+
     /// Moves a file or a directory to `removed/`, if it is there.
     pub(super) fn set_aside(&self, path: &Path) -> io::Result<Option<PathBuf>> {
-        let number = self.next.fetch_add(1, Ordering::Relaxed);
-        let aside = self.removed.join(format!("{}-{number}", self.start));
+        let aside = self.unused_path();
         match fs::rename(path, &aside) {
             Ok(()) => Ok(Some(aside)),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
