@@ -33,7 +33,9 @@ struct Memory {
     start: NonNull<u8>,
     capacity: usize,
     /// `None` for memory of the heap.
-    pooled: Option<(Mapping, Arc<Pool>)>,
+    pooled: Option<Mapping>,
+    /// That of the allocating thread, unless the slab is larger than a pooled one.
+    pool: Option<Arc<Pool>>,
 }
 
 // SAFETY: `Memory` is a plain owned allocation. Bytes below a writer's length are never written
@@ -45,21 +47,22 @@ unsafe impl Sync for Memory {}
 
 impl Memory {
     fn new(capacity: usize) -> Memory {
-        if capacity == POOLED_BYTES
-            && let Some((mapping, pool)) = pool::take()
-        {
-            return Memory { start: mapping.start(), capacity, pooled: Some((mapping, pool)) };
+        let pool = if capacity <= POOLED_BYTES { pool::own() } else { None };
+        if let Some(mapping) = pool.as_ref().and_then(|pool| pool.take(capacity)) {
+            return Memory { start: mapping.start(), capacity, pooled: Some(mapping), pool };
         }
         let layout = Self::layout(capacity);
         // SAFETY: the layout's size is not zero (`layout` asserts it).
         let start = unsafe { alloc(layout) };
         let Some(start) = NonNull::new(start) else { handle_alloc_error(layout) };
-        Memory { start, capacity, pooled: None }
+        Memory { start, capacity, pooled: None, pool }
     }
 
     /// Whether the pool has taken over from this slab of the heap.
     fn is_replaced(&self) -> bool {
-        self.capacity == POOLED_BYTES && self.pooled.is_none() && pool::is_busy()
+        self.capacity == POOLED_BYTES
+            && self.pooled.is_none()
+            && self.pool.as_deref().is_some_and(Pool::is_busy)
     }
 
     fn layout(capacity: usize) -> Layout {
@@ -88,17 +91,20 @@ pub fn give_back_freed_slabs(gives_back: bool) {
 
 impl Drop for Memory {
     fn drop(&mut self) {
-        if let Some((mapping, pool)) = self.pooled.take() {
-            return pool.give_back(mapping);
+        if let Some(mapping) = self.pooled.take() {
+            return self.pool.take().expect("a pooled slab has a pool").give_back(mapping);
         }
         // Where pages are larger than blocks, the last one may be shared.
         let pages = self.capacity - self.capacity % page_size();
         let gives_back = self.capacity >= WORTH_GIVING_BACK && GIVES_BACK.load(Ordering::Relaxed);
-        if pages > 0 && (gives_back || self.is_replaced()) {
+        let may_release = || self.pool.as_deref().is_some_and(Pool::may_release_heap_slab);
+        if pages > 0 && (gives_back || (self.is_replaced() && may_release())) {
             // SAFETY: whole pages of an allocation that nobody reads any more. They hold zeros
             // then, as if they had never been touched. The kernel refuses a start amid a page, and
             // a refusal changes nothing.
             let _ = unsafe { madvise(self.start.as_ptr().cast(), pages, Advice::LinuxDontNeed) };
+        } else if let Some(pool) = &self.pool {
+            pool.count_heap_free(self.capacity);
         }
         // SAFETY: allocated in `new` with this very layout, and freed once.
         unsafe { dealloc(self.start.as_ptr(), Self::layout(self.capacity)) }

@@ -3,6 +3,9 @@
 //! The first touch of a page is a fault: up to 2.5 ms a megabyte in a virtual machine. A pool moves
 //! that cost to a thread of its own, and gets huge pages, which O_DIRECT pins in one step. The
 //! thread runs only while slabs are taken quickly, and leaves the pool empty when it ends.
+//!
+//! The heap keeps the pages of freed slabs. While it has many, new slabs come from there: otherwise
+//! the process would hold a tail's memory twice.
 
 use std::cell::RefCell;
 use std::ptr::{self, NonNull};
@@ -46,7 +49,8 @@ thread_local! {
 /// Gives the calling thread a pool. The pool's thread calls `place` first, to choose its cores.
 pub fn use_pool(name: String, place: impl Fn() + Send + Sync + 'static) {
     let (state, changed) = (Mutex::default(), Condvar::new());
-    OWN.set(Some(Arc::new(Pool { state, changed, name, place: Box::new(place) })));
+    let (heap_free, place) = (AtomicUsize::new(0), Box::new(place));
+    OWN.set(Some(Arc::new(Pool { state, changed, heap_free, name, place })));
 }
 
 /// Bytes of pooled slabs that are in use. No allocator counts them.
@@ -60,14 +64,6 @@ pub fn pooled_bytes() -> usize {
 pub fn prefaulted_within(time: Duration) -> u64 {
     let slabs = (time.as_nanos() as u64).checked_div(PREFAULT_NS.load(Relaxed));
     slabs.map_or(u64::MAX, |slabs| slabs.max(1).saturating_mul(POOLED_BYTES as u64))
-}
-
-/// Whether the calling thread's next slab will be a pooled one.
-pub(crate) fn is_busy() -> bool {
-    let is_busy = |own: &RefCell<Option<Arc<Pool>>>| {
-        own.borrow().as_ref().is_some_and(|pool| !pool.state().free.is_empty())
-    };
-    OWN.try_with(is_busy).unwrap_or(false)
 }
 
 /// A mapping of [`POOLED_BYTES`].
@@ -121,6 +117,8 @@ impl Drop for Mapping {
 pub(crate) struct Pool {
     state: Mutex<State>,
     changed: Condvar,
+    /// Bytes of the thread's heap slabs that were freed with their pages, and not allocated again.
+    heap_free: AtomicUsize,
     name: String,
     place: Box<dyn Fn() + Send + Sync>,
 }
@@ -137,6 +135,8 @@ struct State {
     is_wanted: bool,
     /// The first of the recent misses, and their number.
     misses: Option<(Instant, usize)>,
+    /// Heap slabs whose pages may be released: one for each pooled slab taken, up to [`MOST`].
+    releases: usize,
 }
 
 impl State {
@@ -149,9 +149,9 @@ impl State {
     }
 }
 
-/// A free slab of the calling thread's pool, if it has one.
-pub(crate) fn take() -> Option<(Mapping, Arc<Pool>)> {
-    OWN.with_borrow(|own| own.as_ref().and_then(|pool| Some((pool.take()?, pool.clone()))))
+/// The calling thread's pool, if it has one.
+pub(crate) fn own() -> Option<Arc<Pool>> {
+    OWN.with_borrow(Clone::clone)
 }
 
 impl Pool {
@@ -159,11 +159,46 @@ impl Pool {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn take(self: &Arc<Self>) -> Option<Mapping> {
+    fn prefers_heap(&self) -> bool {
+        self.heap_free.load(Relaxed) > MOST * POOLED_BYTES
+    }
+
+    /// Whether the next slab will be a pooled one.
+    pub(crate) fn is_busy(&self) -> bool {
+        !self.prefers_heap() && !self.state().free.is_empty()
+    }
+
+    /// Whether the caller may release a replaced heap slab's pages. Releasing all those of a
+    /// deleted log would stall the shard.
+    pub(crate) fn may_release_heap_slab(&self) -> bool {
+        let mut state = self.state();
+        let may_release = state.releases > 0;
+        state.releases -= usize::from(may_release);
+        may_release
+    }
+
+    /// Counts a heap slab that was freed with its pages.
+    pub(crate) fn count_heap_free(&self, bytes: usize) {
+        self.heap_free.fetch_add(bytes, Relaxed);
+    }
+
+    /// A slab for the pool's owner, or `None` if it is to allocate these bytes on the heap.
+    pub(crate) fn take(self: &Arc<Self>, bytes: usize) -> Option<Mapping> {
+        let is_pooled = bytes == POOLED_BYTES && !self.prefers_heap();
+        let slab = if is_pooled { self.take_free() } else { None };
+        if slab.is_none() {
+            // Other threads only add.
+            self.heap_free.fetch_sub(self.heap_free.load(Relaxed).min(bytes), Relaxed);
+        }
+        slab
+    }
+
+    fn take_free(self: &Arc<Self>) -> Option<Mapping> {
         let mut state = self.state();
         state.is_wanted = true;
         let slab = state.free.pop();
         TAKEN.fetch_add(usize::from(slab.is_some()), Relaxed);
+        state.releases = MOST.min(state.releases + usize::from(slab.is_some()));
         if state.is_running && state.free.len() < FEWEST {
             self.changed.notify_one();
         } else if !state.is_running && slab.is_none() && state.miss(Instant::now()) {
@@ -267,10 +302,45 @@ mod tests {
         }
     }
 
+    /// The calling thread's new pool, with free slabs and no thread.
+    fn filled_pool() -> Arc<Pool> {
+        use_pool("pool".into(), || {});
+        let pool = own().expect("it was just set");
+        pool.state().free = Mapping::region();
+        pool.state().is_running = true;
+        pool
+    }
+
+    fn slabs(count: usize, bytes: usize) -> Vec<SlabWriter> {
+        (0..count).map(|_| SlabWriter::new(bytes)).collect()
+    }
+
+    #[test]
+    fn freed_heap_slabs_are_reused_before_the_pool_grows() {
+        for (freed_mib, from_heap) in [(0, 0), (MOST, 0), (MOST + 5, 5)] {
+            filled_pool();
+            drop(slabs(16 * freed_mib, POOLED_BYTES / 16));
+            let taken = slabs(10, POOLED_BYTES);
+            let found = taken.iter().filter(|slab| slab.memory.pooled.is_none()).count();
+            assert_eq!(found, from_heap, "{freed_mib} MiB");
+        }
+    }
+
+    #[test]
+    fn a_deleted_log_releases_a_bounded_number_of_heap_slabs() {
+        let pool = filled_pool();
+        let free = std::mem::take(&mut pool.state().free);
+        let of_heap = slabs(3 * MOST, POOLED_BYTES);
+        pool.state().free = free;
+        let _pooled = slabs(2 * MOST, POOLED_BYTES);
+        drop(of_heap);
+        assert_eq!(pool.heap_free.load(Relaxed), 2 * MOST * POOLED_BYTES);
+    }
+
     #[test]
     fn a_busy_thread_gets_pooled_slabs_and_an_idle_pool_holds_none() {
         use_pool("pool".into(), || {});
-        let pool = OWN.with_borrow(|own| own.clone().expect("it was just set"));
+        let pool = own().expect("it was just set");
         let mut held = Vec::new();
         while held.len() < 2 * MOST {
             let mut slab = SlabWriter::new(POOLED_BYTES);
