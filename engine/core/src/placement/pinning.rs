@@ -13,9 +13,8 @@ impl Placement {
             return default;
         }
         let pinned = pins.of(partition.topic).and_then(|cores| {
-            let mut shards = self.shards_on(directory, cores);
-            let round = turn(partition) as usize / self.directories.len();
-            shards.nth(round.checked_rem(self.shards_on(directory, cores).count())?)
+            let count = self.shards_on(directory, cores).count();
+            self.shards_on(directory, cores).nth(spread(partition, count, self.directories.len())?)
         });
         if let Some(shard) = pinned {
             return shard;
@@ -41,6 +40,16 @@ impl Placement {
     }
 }
 
+/// The position of a partition among `shards` shards; `None` if there is none. The result is even
+/// both for all partitions of a topic, which an operator may move to one directory, and for one in
+/// every `directories`, which a directory gets by default.
+fn spread(partition: TopicPartition, shards: usize, directories: usize) -> Option<usize> {
+    // The least common multiple: after it, the default partitions would repeat their shards.
+    let period = (1..=directories).map(|n| n * shards).find(|n| n.is_multiple_of(directories))?;
+    let shift = (partition.index.0 as usize).checked_div(period)? % (shards * directories / period);
+    Some((turn(partition) as usize + shift) % shards)
+}
+
 /// A hash of a partition and a shard, by the finaliser of SplitMix64.
 fn weight(turn: u32, shard: ShardId) -> u64 {
     let key = (u64::from(turn) << 16) | u64::from(shard.0);
@@ -51,6 +60,8 @@ fn weight(turn: u32, shard: ShardId) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
     use crate::id::{PartitionIndex, TopicId};
     use crate::metadata::image::PINNED_CORES;
@@ -107,6 +118,19 @@ mod tests {
                 assert!(shards.iter().all(|one| count(one).abs_diff(even) < even / 5), "{cores}");
             }
             assert_eq!(placement.owner(TopicPartition::METADATA), ShardId(0), "{cores}");
+        }
+    }
+
+    #[test]
+    fn a_topic_uses_all_its_cores_whichever_partitions_the_directory_has() {
+        for (directories, cores) in [(1, 3), (2, 2), (2, 3), (4, 2), (4, 4), (4, 6)] {
+            let shards = u16::from(directories) * cores;
+            let owners = owners(&placement(shards, directories, &["0-99"]), 1);
+            let (step, cores) = (usize::from(directories), usize::from(cores));
+            for (first, step) in [(0, 1), (0, step), (step - 1, step)] {
+                let used = BTreeSet::from_iter(owners.iter().skip(first).step_by(step).take(cores));
+                assert_eq!(used.len(), cores, "{directories} directories, step {step}");
+            }
         }
     }
 
