@@ -249,6 +249,8 @@ impl Storage {
         if let Some(life) = life {
             self.departed.note_life(partition, life);
         }
+        // The turn has ended, and a new log or a copy from another directory may wait for this.
+        self.wants_turn = true;
         self.transfers.lent.remove(&partition)
     }
 

@@ -36,6 +36,16 @@ fn pin(broker: &mut Broker, cores: &str) -> bool {
     matches!(reply, Some(Reply::Metadata(Ok(_))))
 }
 
+/// The record that sets the topic's cores.
+fn pinned(cores: &str) -> Record {
+    Record::Config(ConfigRecord {
+        resource: ConfigResource::Topic,
+        resource_name: "numbers".to_owned(),
+        name: PINNED_CORES.to_owned(),
+        value: Some(cores.to_owned()),
+    })
+}
+
 /// The shards that serve a partition.
 fn serving(broker: &Broker, index: u32) -> Vec<u16> {
     let shards = broker.shards.iter().filter(|shard| shard.log(partition(index)).is_some());
@@ -209,14 +219,6 @@ fn a_topic_is_deleted_at_any_stage_of_its_handover() {
 
 #[test]
 fn a_replica_that_returns_starts_empty_whichever_shard_had_it() {
-    let pinned = |cores: &str| {
-        Record::Config(ConfigRecord {
-            resource: ConfigResource::Topic,
-            resource_name: "numbers".to_owned(),
-            name: PINNED_CORES.to_owned(),
-            value: Some(cores.to_owned()),
-        })
-    };
     for (cores, shard) in [("1", 1), ("", 0)] {
         let (mut broker, index) = (filled(Directory::default(), 3), index_on(0));
         broker.publish(&[pinned("1")]);
@@ -231,6 +233,25 @@ fn a_replica_that_returns_starts_empty_whichever_shard_had_it() {
             assert!(broker.append(index, count));
         }
     }
+}
+
+/// A replica of shard 1 was removed from shard 0, which has yet to report that. It has returned,
+/// and the topic is no longer pinned.
+fn returned() -> (Broker, u32) {
+    let (mut broker, index) = (filled(Directory::default(), 3), index_on(1));
+    broker.publish(&[pinned("0")]);
+    broker.pass(20_000);
+    broker.publish(&[state(index, &[(2, 4)])]);
+    broker.publish(&[pinned(""), state(index, &[(1, 3)])]);
+    (broker, index)
+}
+
+#[test]
+fn a_replica_that_returns_opens_without_a_further_event() {
+    let (mut broker, index) = returned();
+    assert!(serving(&broker, index).is_empty());
+    broker.leap(100);
+    assert!(broker.append(index, 0));
 }
 
 #[test]
