@@ -81,8 +81,13 @@ pub(super) fn start(loaded: Loaded, mut inventory: Inventory, plan: &BootPlan) -
     let settle = Settle::new(plan, loaded, inventory, strays);
     let mut lost = VecDeque::new();
     let mut known = BTreeMap::new();
+    // The shard that has removed a replica keeps an empty log for it. If the replica has returned
+    // to another shard, a lost manifest may have had its records.
+    let is_doubtful = |state: &LogImage| {
+        whole == Manifests::Lost && state.version.change > 0 && state.synced == Position::default()
+    };
     for partition in settle.partitions() {
-        match states.remove(&partition) {
+        match states.remove(&partition).filter(|state| !is_doubtful(state)) {
             Some(state) => _ = known.insert(partition, state),
             None if whole == Manifests::Lost || was_lost.contains(&partition) => {
                 lost.push_back(partition);

@@ -255,6 +255,17 @@ fn a_replica_that_returns_opens_without_a_further_event() {
 }
 
 #[test]
+fn the_empty_log_of_a_removed_replica_does_not_stand_in_for_a_lost_manifest() {
+    let (mut broker, index) = returned();
+    broker.pass(500);
+    assert!((0..200).all(|number| broker.append(index, number)));
+    let mut directory = broker.stop();
+    let lost = Name::Manifest(ManifestName { start: directory.starts, shard: ShardId(1) });
+    directory.files.remove(&lost).expect("the manifest");
+    assert_eq!(Broker::start(&mut directory, SHARDS).expect("it starts").read(index), Ok(200));
+}
+
+#[test]
 fn thousands_of_displaced_partitions_leave_the_pinned_core() {
     const MANY: u32 = 5_000;
     // The topic's records must fit one commit.
