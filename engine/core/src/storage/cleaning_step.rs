@@ -60,7 +60,7 @@ pub(super) enum Stopped {
     Changed,
     /// The log has more keys than the loan holds, and the buffer has room for a larger one.
     NeedsLargerLoan,
-    /// The disk has room for its next file, but not beside the files of earlier compactions.
+    /// The disk has no room for its next file beside the files of earlier compactions.
     NeedsIdleDirectory,
     /// This.
     Failed(String),
@@ -86,13 +86,32 @@ pub(super) enum Progress {
 /// Whether a cleaning goes on.
 pub(super) type Step = Result<Progress, Stopped>;
 
-/// `Ok` if the disk has room for a file of `bytes` beside the files of earlier compactions.
+/// `Ok` if the disk has room for a file of `bytes` beside the files of earlier compactions. Only
+/// the first of a directory fails: the others cannot tell how much space those files have taken.
 pub(super) fn check_disk(disk: &DiskRoom, bytes: u64, earlier_bytes: u64) -> Result<(), Stopped> {
     if disk.has_room_in_total(bytes.saturating_add(earlier_bytes)) {
         Ok(())
-    } else if disk.has_room_in_total(bytes) {
+    } else if earlier_bytes > 0 {
         Err(Stopped::NeedsIdleDirectory)
     } else {
         Err(Stopped::Failed("the disk has no room for another copy".to_owned()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::io::setup::ShardLimits;
+
+    #[test]
+    fn only_the_first_compaction_of_a_directory_fails_for_lack_of_disk() {
+        // An unmeasured disk has `u64::MAX` free bytes, so this one has room for 100.
+        let (disk_reserve, dirty_bytes) = (u64::MAX - 100, 0);
+        let limits = ShardLimits { disk_reserve, dirty_bytes, ..ShardLimits::small() };
+        let check = |bytes, earlier| check_disk(&DiskRoom::new(&limits, 2), bytes, earlier);
+        assert!(check(100, 0).is_ok() && check(50, 50).is_ok());
+        assert!(matches!(check(51, 50), Err(Stopped::NeedsIdleDirectory)));
+        assert!(matches!(check(101, 50), Err(Stopped::NeedsIdleDirectory)));
+        assert!(matches!(check(101, 0), Err(Stopped::Failed(_))));
     }
 }
