@@ -29,6 +29,21 @@ use crate::transaction::request::TransactionError;
 /// The shard that has the metadata log, takes commands and publishes changes.
 pub(crate) const METADATA_SHARD: ShardId = ShardId(0);
 
+/// Bytes that a shard has transferred under a replication throttle.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Spent {
+    /// For all throttled replicas.
+    pub bytes: u64,
+    /// The part for replicas that are out of sync, which wait for credit.
+    pub out_of_sync: u64,
+}
+
+impl Spent {
+    pub(crate) fn out_of_sync(bytes: u64) -> Spent {
+        Spent { bytes, out_of_sync: bytes }
+    }
+}
+
 /// One message.
 #[derive(Clone, Debug)]
 pub enum Message {
@@ -74,13 +89,13 @@ pub enum Message {
     /// A client's request for the active controller (to shard 0).
     Forward(CallId, Box<Envelope>),
     /// The shard that says so has sent followers so many bytes of throttled replicas.
-    LeaderThrottle(u64),
+    LeaderThrottle(Spent),
     /// Leaders propose ISR changes (to shard 0). A later one replaces an unsent one.
     AlterIsr(Vec<IsrChange>),
     /// The controller's decisions (from shard 0). Errors of whole requests are retried there.
     IsrAltered(Vec<(IsrChange, Result<CommittedIsr, PeerError>)>),
     /// The shard that says so has fetched so many bytes of throttled replicas.
-    FollowerThrottle(u64),
+    FollowerThrottle(Spent),
     /// About the broker's membership in its cluster.
     Lifecycle(LifecycleMessage),
     /// Asks the coordinator of a partition; needs no credit, as it may be answered late.

@@ -1,14 +1,14 @@
 //! A replication throttle (KIP-73). The rate is the broker's, and partitions may be spread unevenly
 //! over shards. So every shard keeps a copy of one token bucket and tells the others its spending.
 //! Bytes that exceed the credit become a debt, which keeps the long-term rate exact. The shards
-//! that have spent lately divide the credit, so that they do not all spend the same bytes.
+//! whose replicas are catching up divide the credit, so that they do not all spend the same bytes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::id::{Instant, PartitionIndex, ShardId, TopicId, TopicPartition};
 use crate::io::context::Context;
-use crate::io::message::Message;
+use crate::io::message::{Message, Spent};
 use crate::map::Map;
 use crate::metadata::image::Configs;
 use crate::metadata::record::BrokerId;
@@ -33,7 +33,7 @@ const ACTIVE_MS: u64 = 1_000;
 pub(crate) struct Throttle {
     rate_config: &'static str,
     replicas_config: &'static str,
-    message: fn(u64) -> Message,
+    message: fn(Spent) -> Message,
     /// The image version from which `bucket` has its rate.
     version: Option<u64>,
     /// `None` while no rate is set.
@@ -41,11 +41,38 @@ pub(crate) struct Throttle {
     /// The parsed list of each topic, with the configs that it was parsed from.
     topics: Map<TopicId, (Configs, Replicas)>,
     /// Bytes that the other shards have not been told.
-    unreported: u64,
+    unreported: Spent,
     next_broadcast: Instant,
-    /// The shards that have spent lately, each with the end of its activity.
-    active: BTreeMap<ShardId, Instant>,
+    /// The shards that have spent lately.
+    active: ActiveShards,
+    /// Those of them that have spent for a replica that is out of sync.
+    catching_up: ActiveShards,
     next_expiry: Instant,
+}
+
+/// Shards, each with the end of its activity.
+#[derive(Debug, Default)]
+struct ActiveShards(BTreeMap<ShardId, Instant>);
+
+impl ActiveShards {
+    /// This shard's bytes of a credit, assuming that every active shard has as many unreported
+    /// bytes. A shard that becomes active assumes that all others do too.
+    fn share_of(&self, credit: i128, unreported: u64, cx: &Context<'_>) -> i128 {
+        let is_active = self.0.contains_key(&cx.shard);
+        let shards = if is_active { self.0.len() } else { cx.placement.shards().len() };
+        let shards = shards as i128;
+        (credit / UNIT - i128::from(unreported) * (shards - 1)).div_euclid(shards)
+    }
+
+    fn note(&mut self, shard: ShardId, bytes: u64, now: Instant) {
+        if bytes > 0 {
+            self.0.insert(shard, now.plus_ms(ACTIVE_MS));
+        }
+    }
+
+    fn expire(&mut self, now: Instant) {
+        self.0.retain(|_, until| *until > now);
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -83,7 +110,7 @@ impl Throttle {
     pub(crate) fn new(
         rate_config: &'static str,
         replicas_config: &'static str,
-        message: fn(u64) -> Message,
+        message: fn(Spent) -> Message,
     ) -> Throttle {
         Throttle {
             rate_config,
@@ -92,9 +119,10 @@ impl Throttle {
             version: None,
             bucket: None,
             topics: Map::default(),
-            unreported: 0,
+            unreported: Spent::default(),
             next_broadcast: Instant::default(),
-            active: BTreeMap::new(),
+            active: ActiveShards::default(),
+            catching_up: ActiveShards::default(),
             next_expiry: Instant::default(),
         }
     }
@@ -126,7 +154,7 @@ impl Throttle {
             let wait = u64::try_from((rate - 1 - credit) / rate).unwrap_or(u64::MAX);
             return Err(Instant(refilled.0.saturating_add(wait)));
         }
-        let share = self.share_of(credit, cx);
+        let share = self.catching_up.share_of(credit, self.unreported.out_of_sync, cx);
         if share < 0 {
             return Err(self.next_broadcast.max(cx.now.instant.plus_ms(1)));
         }
@@ -135,20 +163,17 @@ impl Throttle {
         Ok(u64::try_from(share.max(loan).max(1)).unwrap_or(u64::MAX))
     }
 
-    /// This shard's bytes of a credit, assuming that every active shard has as many unreported
-    /// bytes. A shard that becomes active assumes that all others do too.
-    fn share_of(&self, credit: i128, cx: &Context<'_>) -> i128 {
-        let is_active = self.active.contains_key(&cx.shard);
-        let shards = if is_active { self.active.len() } else { cx.placement.shards().len() };
-        let shards = shards as i128;
-        (credit / UNIT - i128::from(self.unreported) * (shards - 1)).div_euclid(shards)
-    }
-
     /// Charges bytes that this shard has transferred for a replica that is out of sync.
     pub(crate) fn spend(&mut self, bytes: u64, cx: &mut Context<'_>) {
-        self.on_spent(cx.shard, bytes, cx);
+        self.charge(Spent::out_of_sync(bytes), cx);
+    }
+
+    fn charge(&mut self, spent: Spent, cx: &mut Context<'_>) {
+        self.on_spent(cx.shard, spent, cx);
         if self.bucket.is_some() && cx.placement.shards().len() > 1 {
-            self.unreported = self.unreported.saturating_add(bytes);
+            let Spent { bytes, out_of_sync } = &mut self.unreported;
+            *bytes = bytes.saturating_add(spent.bytes);
+            *out_of_sync = out_of_sync.saturating_add(spent.out_of_sync);
             self.on_tick(cx);
         }
     }
@@ -156,22 +181,23 @@ impl Throttle {
     /// Charges the bytes of an in-sync replica. They count, as in Kafka, but their debt is bounded.
     pub(crate) fn spend_in_sync(&mut self, bytes: u64, cx: &mut Context<'_>) {
         let Some(bucket) = self.refill(cx).copied() else { return };
-        let most = self.share_of(bucket.credit + bucket.rate * IN_SYNC_DEBT_US, cx).max(0);
-        self.spend(bytes.min(u64::try_from(most).unwrap_or(u64::MAX)), cx);
+        let credit = bucket.credit + bucket.rate * IN_SYNC_DEBT_US;
+        let most = self.active.share_of(credit, self.unreported.bytes, cx).max(0);
+        let bytes = bytes.min(u64::try_from(most).unwrap_or(u64::MAX));
+        self.charge(Spent { bytes, out_of_sync: 0 }, cx);
     }
 
     /// Charges bytes that a shard has transferred.
-    pub(crate) fn on_spent(&mut self, shard: ShardId, bytes: u64, cx: &Context<'_>) {
-        if let Some(bucket) = self.refill(cx)
-            && bytes > 0
-        {
-            bucket.credit -= i128::from(bytes) * UNIT;
-            self.active.insert(shard, cx.now.instant.plus_ms(ACTIVE_MS));
+    pub(crate) fn on_spent(&mut self, shard: ShardId, spent: Spent, cx: &Context<'_>) {
+        if let Some(bucket) = self.refill(cx) {
+            bucket.credit -= i128::from(spent.bytes) * UNIT;
+            self.active.note(shard, spent.bytes, cx.now.instant);
+            self.catching_up.note(shard, spent.out_of_sync, cx.now.instant);
         }
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
-        (self.unreported > 0).then_some(self.next_broadcast)
+        (self.unreported.bytes > 0).then_some(self.next_broadcast)
     }
 
     /// Broadcasts the shard's spending when that is due.
@@ -180,9 +206,9 @@ impl Throttle {
             return;
         }
         self.next_broadcast = cx.now.instant.plus_ms(BROADCAST_MS);
-        let (bytes, own) = (std::mem::take(&mut self.unreported), cx.shard);
+        let (spent, own) = (std::mem::take(&mut self.unreported), cx.shard);
         for shard in cx.placement.shards().filter(|shard| *shard != own) {
-            cx.send(shard, (self.message)(bytes));
+            cx.send(shard, (self.message)(spent));
         }
     }
 
@@ -191,7 +217,8 @@ impl Throttle {
         let (image, now) = (cx.placement.image(), cx.now.instant);
         if self.next_expiry <= now {
             self.next_expiry = now.plus_ms(ACTIVE_MS);
-            self.active.retain(|_, until| *until > now);
+            self.active.expire(now);
+            self.catching_up.expire(now);
         }
         if let Some(bucket) = &mut self.bucket {
             let elapsed = i128::from(now.0.saturating_sub(bucket.refilled.0));
@@ -223,8 +250,9 @@ mod tests {
     const RATE: u64 = 10_000_000;
 
     /// The bytes that so many of 128 shards transfer in a second, starting with a full bucket. A
-    /// transfer takes 10 ms, and so does a message.
-    fn transferred(active: u16) -> u64 {
+    /// transfer takes 10 ms, and so does a message. The first `in_sync` shards also serve replicas
+    /// that are in sync, with a tenth of the rate together.
+    fn transferred(catching_up: u16, in_sync: u16) -> u64 {
         let placement = Arc::new(ShardSetup { shards: 128, ..ShardSetup::small([]) }.placement());
         let full = |_| Throttle {
             version: Some(placement.image().version()),
@@ -235,10 +263,10 @@ mod tests {
             }),
             ..Throttle::new("", "", Message::LeaderThrottle)
         };
-        let mut throttles: Vec<Throttle> = (0..active).map(full).collect();
+        let mut throttles: Vec<Throttle> = (0..catching_up.max(in_sync)).map(full).collect();
         let (mut total, mut sent) = (0, Vec::new());
         for ms in (0..1_000).step_by(10) {
-            let arrived: Vec<(ShardId, u64)> = std::mem::take(&mut sent);
+            let arrived: Vec<(ShardId, Spent)> = std::mem::take(&mut sent);
             for (shard, throttle) in (0..).map(ShardId).zip(&mut throttles) {
                 let cx = &mut Context {
                     shard,
@@ -251,14 +279,21 @@ mod tests {
                     names: Default::default(),
                     detours: Default::default(),
                 };
-                for (from, bytes) in arrived.iter().filter(|(from, _)| *from != shard) {
-                    throttle.on_spent(*from, *bytes, cx);
+                for (from, spent) in arrived.iter().filter(|(from, _)| *from != shard) {
+                    throttle.on_spent(*from, *spent, cx);
                 }
-                let bytes = throttle.allowance(cx).unwrap_or(0);
-                throttle.spend(bytes, cx);
-                total += bytes;
-                if let Some((_, Message::LeaderThrottle(bytes))) = cx.fx.messages.first() {
-                    sent.push((shard, *bytes));
+                if shard.0 < in_sync {
+                    let bytes = RATE / 1_000 / u64::from(in_sync);
+                    throttle.spend_in_sync(bytes, cx);
+                    total += bytes;
+                }
+                if shard.0 < catching_up {
+                    let bytes = throttle.allowance(cx).unwrap_or(0);
+                    throttle.spend(bytes, cx);
+                    total += bytes;
+                }
+                if let Some((_, Message::LeaderThrottle(spent))) = cx.fx.messages.first() {
+                    sent.push((shard, *spent));
                 }
             }
         }
@@ -267,9 +302,9 @@ mod tests {
 
     #[test]
     fn any_number_of_active_shards_keeps_the_rate() {
-        for active in [1, 2, 64, 128] {
-            let bytes = transferred(active);
-            assert!((RATE * 5 / 4..=2 * RATE).contains(&bytes), "{active} shards: {bytes} bytes");
+        for row in [(1, 0), (2, 0), (64, 0), (128, 0), (1, 1), (1, 128), (4, 64), (128, 128)] {
+            let bytes = transferred(row.0, row.1);
+            assert!((RATE * 5 / 4..=2 * RATE).contains(&bytes), "{row:?} shards: {bytes} bytes");
         }
     }
 

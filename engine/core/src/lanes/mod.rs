@@ -28,7 +28,7 @@ use crate::id::{CallId, EffectId, Instant, ShardId, TopicPartition};
 use crate::io::cluster::{ClusterSettings, ReplicationSettings};
 use crate::io::context::Context;
 use crate::io::followers::FollowerFacts;
-use crate::io::message::{Answer, Message};
+use crate::io::message::{Answer, Message, Spent};
 use crate::io::notice::lane::LaneNotice;
 use crate::io::setup::ShardSetup;
 use crate::io::throttle::Throttle;
@@ -127,8 +127,8 @@ impl Lanes {
     }
 
     /// Another shard has fetched bytes of throttled replicas.
-    pub(crate) fn on_throttled(&mut self, from: ShardId, bytes: u64, cx: &Context<'_>) {
-        self.throttle.on_spent(from, bytes, cx);
+    pub(crate) fn on_throttled(&mut self, from: ShardId, spent: Spent, cx: &Context<'_>) {
+        self.throttle.on_spent(from, spent, cx);
     }
 
     pub(crate) fn on_tick(&mut self, partitions: &mut Partitions, cx: &mut Context<'_>) {

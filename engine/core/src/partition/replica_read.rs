@@ -3,6 +3,7 @@
 
 use crate::id::{Instant, LeaderEpoch, ShardId};
 use crate::io::context::Context;
+use crate::io::message::Spent;
 use crate::io::request::{FetchPart, Fetched, Reader};
 use crate::log::{Found, Isolation, Oversize, Plan, ReadError, Want};
 use crate::metadata::record::BrokerId;
@@ -53,8 +54,8 @@ impl Replication {
 
 impl Partitions {
     /// Another shard has sent so many bytes of throttled replicas.
-    pub(crate) fn on_throttle_spent(&mut self, from: ShardId, bytes: u64, cx: &Context<'_>) {
-        self.replication.throttle.on_spent(from, bytes, cx);
+    pub(crate) fn on_throttle_spent(&mut self, from: ShardId, spent: Spent, cx: &Context<'_>) {
+        self.replication.throttle.on_spent(from, spent, cx);
     }
 
     /// Checks the reader and plans its read; `want` becomes the read that it is allowed.

@@ -28,7 +28,7 @@ impl Shard {
             Message::MoveDone(result) => storage.on_move_done(result, cx),
             Message::ToLender(message) => storage.on_message_to_lender(from, message, cx),
             Message::FromLender(message) => storage.on_message_from_lender(message, cx),
-            Message::LeaderThrottle(bytes) => self.partitions.on_throttle_spent(from, bytes, cx),
+            Message::LeaderThrottle(spent) => self.partitions.on_throttle_spent(from, spent, cx),
             Message::Pressure(pressure) => self.full_shards.on_pressure(from, pressure),
             Message::Disk(intake) => self.on_intake(from, intake, cx),
             Message::Weigh => disk_reports::weigh(from, storage, cx),
@@ -50,7 +50,7 @@ impl Shard {
                 channel.on_alter_isr(from, changes);
             }
             Message::IsrAltered(decided) => self.partitions.on_isr_altered(decided, cx),
-            Message::FollowerThrottle(bytes) => self.lanes.on_throttled(from, bytes, cx),
+            Message::FollowerThrottle(spent) => self.lanes.on_throttled(from, spent, cx),
             Message::Lifecycle(message) => self.on_lifecycle_message(from, message, cx),
             Message::Group(id, call) => self.on_group_call(OwnerCall { from, id }, call, cx),
             Message::Transaction(id, call) => {

@@ -3,7 +3,7 @@
 use super::{PORT, Pair, SHARD};
 use crate::id::{Offset, ShardId};
 use crate::io::event::Event;
-use crate::io::message::{Message, Pressure};
+use crate::io::message::{Message, Pressure, Spent};
 use crate::io::notice::lane::{FollowerEvent, FollowerFault, LaneNotice};
 use crate::io::peer::{LaneClass, PeerError, PeerResponse};
 use crate::io::setup::ShardLimits;
@@ -340,14 +340,15 @@ fn the_throttle_holds_the_brokers_rate_for_replicas_that_are_out_of_sync() {
         }
         for _ in 0..50 {
             pair.run(100);
-            pair.world.step(Event::Message(ShardId(0), Message::FollowerThrottle(elsewhere / 10)));
+            let spent = Spent::out_of_sync(elsewhere / 10);
+            pair.world.step(Event::Message(ShardId(0), Message::FollowerThrottle(spent)));
         }
         let fetched = pair.world.shard.followers().fetched_bytes;
         if let Some(rate) = expected {
             assert!((fetched / 5).abs_diff(rate) < rate / 5, "{case}: {fetched} bytes");
             pair.world.pass(50);
             let told = pair.world.fx.messages.iter().map(|message| match message {
-                (to, Message::FollowerThrottle(bytes)) if *to != SHARD => *bytes,
+                (to, Message::FollowerThrottle(spent)) if *to != SHARD => spent.bytes,
                 _ => 0,
             });
             assert_eq!(told.sum::<u64>(), fetched, "{case}");

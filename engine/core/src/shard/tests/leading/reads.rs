@@ -1,6 +1,7 @@
 //! How far each reader reads.
 
 use super::*;
+use crate::io::message::Spent;
 use crate::log::EpochEnd;
 
 #[test]
@@ -160,7 +161,7 @@ fn a_follower_outside_the_isr_is_held_to_the_throttle() {
                 bytes += read.expect("in range").len();
                 poll = cluster.poll(follower(2), Cluster::part((bytes / size) as i64), 5_000);
             }
-            cluster.tell(Message::LeaderThrottle(elsewhere / 10));
+            cluster.tell(Message::LeaderThrottle(Spent::out_of_sync(elsewhere / 10)));
             cluster.world.pass(100);
         }
         let expected = expected.map_or(150 * size, |rate| 10 * rate);
