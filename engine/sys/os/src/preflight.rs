@@ -9,11 +9,12 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::path::{Path, PathBuf};
 
 use io_uring::{IoUring, Probe, opcode};
+use rustix::fs::OFlags;
 use rustix::io::Errno;
 
 use crate::aligned::{AlignedBuf, BLOCK};
 use crate::cpu::{allowed_cores, pin_current_thread};
-use crate::file::{self, Access, DirectAlignment, Existence};
+use crate::file::{self, Access, DirectAlignment, Existence, OpenHow};
 use crate::process::{Allowance, Limit, may_lock_without_limit};
 use crate::ring::Ring;
 
@@ -94,8 +95,11 @@ pub enum Obstacle {
 /// The smallest RLIMIT_MEMLOCK with which a core's executor starts, in bytes.
 const EXECUTOR_MEMLOCK: u64 = 512 * 1024;
 
-/// The file that tests a directory; removed again.
-const TEST_FILE: &str = ".direct-write-test";
+/// The file that tests a directory. Each process has its own: `corelog doctor` may run during a
+/// start.
+fn test_file(directory: &Path) -> PathBuf {
+    directory.join(format!(".direct-write-test-{}", std::process::id()))
+}
 
 /// The operations of [`Op`](crate::ring::Op), and cancelling.
 const OPERATIONS: [(u8, &str); 7] = [
@@ -211,18 +215,22 @@ pub fn directory_obstacle(directory: &Path) -> Option<Obstacle> {
     }
 }
 
-/// Creates the test file, does something with it, and removes it whatever happened.
+/// Creates the test file, removes its name, and does something with it. It never opens an existing
+/// file or link, since root may test a directory of another user.
 fn in_test_file<T>(
     directory: &Path,
     access: Access,
     work: impl FnOnce(BorrowedFd<'_>) -> io::Result<T>,
 ) -> io::Result<T> {
-    let path = directory.join(TEST_FILE);
-    let result = file::open(&path, access, Existence::Either).and_then(|file| work(file.as_fd()));
-    match fs::remove_file(&path) {
-        Err(error) if result.is_ok() => Err(error),
-        _ => result,
-    }
+    let path = test_file(directory);
+    // A killed process with the same id may have left one.
+    let _ = fs::remove_file(&path);
+    let flags = OpenHow { access, existence: Existence::Either }.flags() | OFlags::EXCL;
+    let opened = rustix::fs::open(&path, flags, OpenHow::MODE);
+    // A refusal of O_DIRECT leaves the file too.
+    let removed = fs::remove_file(&path);
+    let file = opened?;
+    removed.and_then(|()| work(file.as_fd()))
 }
 
 /// Zero is how a file system says that it will accept such writes and cache them all the same.
@@ -255,6 +263,18 @@ mod tests {
         found.extend(directory_obstacle(dir.path()));
         assert!(found.is_empty(), "{found:?}");
         assert!(file::names(dir.path()).expect("names").is_empty());
+    }
+
+    #[test]
+    fn the_test_file_is_new_and_has_no_name() {
+        let dir = TestDir::new();
+        let other = dir.file("other");
+        fs::write(&other, b"kept").expect("write");
+        std::os::unix::fs::symlink(&other, test_file(dir.path())).expect("a link");
+        assert!(directory_obstacle(dir.path()).is_none());
+        assert_eq!(fs::read(&other).expect("read"), b"kept");
+        let names = in_test_file(dir.path(), Access::Write, |_| file::names(dir.path()));
+        assert_eq!(names.expect("names").len(), 1);
     }
 
     #[test]
