@@ -119,6 +119,8 @@ fn no_file_is_replaced_without_force() {
     host.write("open.toml", "\n# BEGIN corelog tune. Its next run replaces this block.\nx = 1");
     for (flags, words) in [
         (&["--write", "given.toml"][..], "given.toml exists"),
+        (&["--write", "given.toml", "--force"], "given.toml:1: this setting would be lost"),
+        (&["--write", "given.toml", "--force", "--cores", "0"], "add --config given.toml"),
         (&["--write", "new.properties"], "no .properties file"),
         (&["--write", "nowhere/new.toml"], "cannot be written"),
         (&["--config", "given.toml", "--data-dir", "/mnt/b"], "already set (given.toml:1)"),

@@ -72,6 +72,16 @@ impl Document {
         self.is_toml
     }
 
+    /// The number of the first line with a setting that the flags of `other` do not set.
+    pub(super) fn first_setting_outside(&self, other: &Document) -> Option<usize> {
+        let is_lost = |line: &str| {
+            !line.trim().is_empty()
+                && !line.trim().starts_with(['#', '!'])
+                && !other.prefix.lines().any(|flag| key(flag) == key(line))
+        };
+        self.lines.iter().position(|line| line.as_deref().is_some_and(is_lost)).map(|at| at + 1)
+    }
+
     pub(super) fn prepend(&mut self, name: &str, value: &str) {
         self.prefix.insert_str(0, &self.line(name, &value.into()));
     }
@@ -130,6 +140,10 @@ impl Document {
             (false, _) => format!("{name}={value}\n"),
         }
     }
+}
+
+fn key(line: &str) -> &str {
+    line.split_once('=').map_or(line, |(key, _)| key).trim().trim_matches('"')
 }
 
 /// A paragraph as wrapped comment lines.

@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use corelog_config::load::{Flags, Sources, load};
+use corelog_config::load::{ConfigFile, Flags, Sources, load};
 use corelog_config::origin::Origin;
 use corelog_config::problem::Rejected;
 use serde::Serialize;
@@ -117,6 +117,9 @@ fn tune(arguments: &TuneArguments) -> Result<Tuned, Stop> {
     let target = arguments.write.as_deref();
     if let Some(target) = target {
         check_target(target, &given, arguments.force)?;
+        if arguments.deployment.config.is_none() {
+            check_nothing_is_lost(target, &given)?;
+        }
     }
     sources.flags = Flags::default();
     sources.file = Some(given.file());
@@ -189,6 +192,20 @@ fn check_target(target: &Path, given: &Document, force: bool) -> Result<(), Fail
         return Err(Failure::Declined(why));
     }
     Ok(())
+}
+
+/// Without --config, the result has none of the settings in the file that it replaces.
+fn check_nothing_is_lost(target: &Path, given: &Document) -> Result<(), Failure> {
+    let Some(Ok(file)) = target.is_file().then(|| ConfigFile::read(target)) else { return Ok(()) };
+    let lost = Document::of(target, &file, given.is_toml())?.first_setting_outside(given);
+    lost.map_or(Ok(()), |line| {
+        Err(Failure::Declined(format!(
+            "{}:{line}: this setting would be lost; add --config {} to keep the file's settings, \
+             or remove the file",
+            target.display(),
+            shell_path(target)
+        )))
+    })
 }
 
 impl fmt::Display for Tuned {
