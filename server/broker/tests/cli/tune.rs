@@ -132,7 +132,10 @@ fn no_file_is_replaced_without_force() {
     let path = host.path("given.toml");
     fs::set_permissions(&path, fs::Permissions::from_mode(0o640)).expect("ours");
     tuned(&host, "given.toml", &["--config", "given.toml"]);
-    assert_eq!(fs::metadata(&path).expect("a file").permissions().mode() & 0o777, 0o640);
+    let mode = |file| fs::metadata(host.path(file)).expect("a file").permissions().mode();
+    assert_eq!(mode("given.toml") & 0o777, 0o640);
+    tuned(&host, "copy.toml", &["--config", "given.toml"]);
+    assert_eq!(mode("copy.toml") & 0o007, 0);
 }
 
 #[test]

@@ -137,8 +137,9 @@ fn tune(arguments: &TuneArguments) -> Result<Tuned, Stop> {
     sources.file = Some(given.file_of(config.clone()));
     load(&sources)
         .inspect_err(|_| print_error("the tuned settings conflict with the given ones"))?;
-    let backup =
-        target.map(|target| replace::write(target, &config, arguments.force)).transpose()?;
+    let source = arguments.deployment.config.as_deref();
+    let write = |target| replace::write(target, &config, arguments.force, source);
+    let backup = target.map(write).transpose()?;
     let directories = deployment.directories.iter().zip(measured).map(|(directory, measured)| {
         let path = directory.path.display().to_string();
         TunedDirectory { path, numa_node: directory.numa_node(), measured }

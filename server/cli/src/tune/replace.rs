@@ -3,18 +3,27 @@
 use std::ffi::OsString;
 use std::fs::{self, File, Metadata};
 use std::io::{self, Write};
-use std::os::unix::fs::{MetadataExt, fchown};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
 use std::path::{self, Path, PathBuf};
 
 use crate::failure::Failure;
 
 /// Writes `text` to `target`. An existing file is an error without `force`; with it, its content
-/// moves to a backup, whose path is returned.
-pub(super) fn write(target: &Path, text: &str, force: bool) -> Result<Option<PathBuf>, Failure> {
+/// moves to a backup, whose path is returned. A new file is no more readable than `source`, which
+/// may hold passwords.
+pub(super) fn write(
+    target: &Path,
+    text: &str,
+    force: bool,
+    source: Option<&Path>,
+) -> Result<Option<PathBuf>, Failure> {
     let failed = |path: &Path, error| Failure::Write { path: path.to_owned(), error };
     // A symbolic link stays one.
     let Some(existing) = target.canonicalize().ok().filter(|_| force) else {
-        let written = File::create_new(target).and_then(|file| {
+        let source = source.and_then(|path| path.metadata().ok());
+        let mode = source.map_or(0o666, |source| (source.mode() & 0o666) | 0o600);
+        let created = File::options().write(true).create_new(true).mode(mode).open(target);
+        let written = created.and_then(|file| {
             fill(file, text.as_bytes(), None).inspect_err(|_| drop(fs::remove_file(target)))
         });
         return written.map(|()| None).map_err(|error| failed(target, error));
