@@ -124,6 +124,7 @@ fn no_file_is_replaced_without_force() {
         (&["--write", "new.properties"], "no .properties file"),
         (&["--write", "nowhere/new.toml"], "cannot be written"),
         (&["--config", "given.toml", "--data-dir", "/mnt/b"], "already set (given.toml:1)"),
+        (&["--cores", "120-129"], "lists 128-129, but this host has only 0-127"),
         (&["--config", "open.toml"], "open.toml:2: this block has no"),
     ] {
         refused(&host.run(&[&["tune", "--no-measure"], flags].concat()), 1, &[words]);
@@ -136,6 +137,12 @@ fn no_file_is_replaced_without_force() {
     assert_eq!(mode("given.toml") & 0o777, 0o640);
     tuned(&host, "copy.toml", &["--config", "given.toml"]);
     assert_eq!(mode("copy.toml") & 0o007, 0);
+}
+
+#[test]
+fn no_disk_of_this_machine_is_measured_for_another_host() {
+    let report = json(RecordedHost::new().run(&["tune", "-o", "json"]));
+    assert_eq!(report["directories"][0].get("measured"), Some(&Value::Null), "{report}");
 }
 
 #[test]

@@ -18,6 +18,7 @@ use clap::{Args, Subcommand};
 use corelog_config::load::{ConfigFile, Flags, Sources, load};
 use corelog_config::origin::Origin;
 use corelog_config::problem::Rejected;
+use corelog_host::core_list;
 use serde::Serialize;
 
 use crate::deployment::{Deployment, DeploymentArguments, shell_path};
@@ -128,7 +129,9 @@ fn tune(arguments: &TuneArguments) -> Result<Tuned, Stop> {
         let why = "this node is only a controller, and has no shards to tune";
         return Err(Failure::Declined(why.to_owned()).into());
     }
-    let measure = |directory| match arguments.no_measure {
+    check_cores(&deployment)?;
+    // The disks of a recorded host are not this machine's.
+    let measure = |directory| match arguments.no_measure || !deployment.host.is_live() {
         true => Ok(None),
         false => measure::directory(directory).map(Some),
     };
@@ -178,6 +181,18 @@ fn given_document(arguments: &DeploymentArguments, sources: &Sources) -> Result<
         document.prepend(name, &value);
     }
     Ok(document)
+}
+
+/// The broker may have another affinity than this process, so any online core is accepted.
+fn check_cores(deployment: &Deployment) -> Result<(), Failure> {
+    let Some(online) = deployment.host.online_cores() else { return Ok(()) };
+    let mut missing = deployment.shard_cores();
+    missing.retain(|core| !online.contains(core));
+    if missing.is_empty() {
+        return Ok(());
+    }
+    let (missing, online) = (core_list::format(&missing), core_list::format(&online));
+    Err(Failure::Declined(format!("`cores` lists {missing}, but this host has only {online}")))
 }
 
 /// Fails before the disks are measured.
