@@ -9,7 +9,11 @@ use corelog_config::machine::Machine;
 use corelog_config::problem::Rejected;
 use corelog_host::{BlockDevice, Disk, Host, Mount};
 
+use super::progress;
 use super::start::read_sources;
+
+/// The file that the packaged service reads.
+const INSTALLED_CONFIG: &str = "/etc/corelog/corelog.toml";
 
 #[derive(Debug, Args)]
 pub(super) struct DeploymentArguments {
@@ -48,6 +52,13 @@ impl DeploymentArguments {
         let flags = Flags { data_dir, cores, ..Flags::default() };
         let mut sources = read_sources(self.config.as_deref(), flags)?;
         let host = &self.root.host;
+        let installed = host.path(INSTALLED_CONFIG);
+        if self.config.is_none() && self.data_dir.is_none() && installed.exists() {
+            let file = shell_path(&installed);
+            progress::note(format_args!(
+                "the installed service's settings are not read; for those, add --config {file}"
+            ));
+        }
         if !host.is_live() {
             let cores = host.allowed_cores().filter(|cores| !cores.is_empty());
             sources.machine = Machine {

@@ -146,6 +146,18 @@ fn pasted_commands_resolve_their_findings() {
 }
 
 #[test]
+fn the_installed_configuration_is_named_if_none_is_given() {
+    let (host, file) = (RecordedHost::new(), "etc/corelog/corelog.toml");
+    let is_named = |words: &[&str]| text(&host.run(words).stderr).contains(file);
+    assert!(!is_named(&["doctor"]));
+    host.write(file, "data.dir = \"/mnt/a\"");
+    for command in [&["doctor"][..], &["tune"], &["tune", "apply", "--dry-run"]] {
+        assert!(is_named(command), "{command:?}");
+    }
+    assert!(!is_named(&["doctor", "--config", file]));
+}
+
+#[test]
 fn missing_files_are_unknown_and_bad_input_is_refused() {
     let host = RecordedHost(Directory::new());
     refused(&host.run(&["doctor"]), 2, &["neither sys/ nor proc/"]);
