@@ -70,6 +70,15 @@ impl DeploymentArguments {
         Ok(sources)
     }
 
+    /// The flags that select the same data directories in another command.
+    pub(super) fn directory_flags(&self) -> String {
+        match (&self.data_dir, &self.config) {
+            (Some(directories), _) => format!(" --data-dir {}", shell_path(Path::new(directories))),
+            (None, Some(file)) => format!(" --config {}", shell_path(file)),
+            (None, None) => String::new(),
+        }
+    }
+
     pub(super) fn load(&self) -> Result<Deployment, Rejected> {
         Deployment::load(&self.root.host, &self.sources()?)
     }

@@ -146,6 +146,24 @@ fn pasted_commands_resolve_their_findings() {
 }
 
 #[test]
+fn remedies_fit_the_source_of_the_settings_and_the_role() {
+    let host = RecordedHost::new();
+    host.mount("54 1 0:54 / /mnt/virtio rw,noatime - ext4 /dev/vda rw");
+    let directory = "log.dirs=/mnt/virtio";
+    host.write("broker.properties", directory);
+    let found = findings(&host, &["--config", "broker.properties"]);
+    expect(&found, "write_cache", "warning", "corelog tune --config broker.properties |");
+    let controller = "process.roles=controller\nnode.id=1\ncontroller.listener.names=CONTROLLER\n\
+                      listeners=CONTROLLER://127.0.0.1:9093\n\
+                      controller.quorum.voters=1@127.0.0.1:9093";
+    host.write("controller.properties", &format!("{directory}\n{controller}"));
+    let found = Value::from(findings(&host, &["--config", "controller.properties"])).to_string();
+    for words in ["corelog tune", "pinned.cores", "shards run"] {
+        assert!(!found.contains(words), "{words}: {found}");
+    }
+}
+
+#[test]
 fn the_installed_configuration_is_named_if_none_is_given() {
     let (host, file) = (RecordedHost::new(), "etc/corelog/corelog.toml");
     let is_named = |words: &[&str]| text(&host.run(words).stderr).contains(file);

@@ -3,20 +3,24 @@
 use std::collections::BTreeSet;
 
 use corelog_host::{Disk, core_list};
+use rustix::fs::{Access, access};
 
-use crate::deployment::{Deployment, shell_path};
+use crate::deployment::{DataDirectory, Deployment};
 use crate::finding::{Check, Finding};
 
-pub(super) fn check(deployment: &Deployment) -> Vec<Finding> {
+/// `flags` select the same directories for `corelog tune`.
+pub(super) fn check(deployment: &Deployment, flags: &str) -> Vec<Finding> {
     let mut findings = Vec::new();
     for directory in deployment.directories.iter().filter(|one| one.device.is_none()) {
         let message = format!("no block device of {} is visible", directory.path.display());
         findings.push(Finding::unknown(Check::WriteCache, message));
     }
     for disk in deployment.disks() {
-        findings.push(write_cache(deployment, disk));
-        findings.extend(single_queue(deployment, disk));
-        findings.extend(remote(deployment, disk));
+        findings.push(write_cache(deployment, disk, flags));
+        if deployment.has_shards() {
+            findings.extend(single_queue(deployment, disk));
+            findings.extend(remote(deployment, disk));
+        }
     }
     findings
 }
@@ -35,7 +39,7 @@ pub(super) fn summaries(deployment: &Deployment) -> [Finding; 1] {
 }
 
 /// No remedy writes `write_cache`: that only stops the kernel's flushes, and loses data.
-fn write_cache(deployment: &Deployment, disk: &Disk) -> Finding {
+fn write_cache(deployment: &Deployment, disk: &Disk, flags: &str) -> Finding {
     let (host, name, check) = (&deployment.host, &disk.name, Check::WriteCache);
     let has_fua = host.number(disk.queue_file("fua")) == Some(1);
     let finding = match host.read(disk.queue_file("write_cache")).as_deref() {
@@ -48,21 +52,27 @@ fn write_cache(deployment: &Deployment, disk: &Disk) -> Finding {
             format!(
                 "{name} has a volatile cache and FUA: a commit is safe, and waits for the medium"
             ),
-            "if a durable write takes over 1 ms, use a disk with power-loss protection; this \
-             measures it",
+            "if a durable write takes over 1 ms, use a disk with power-loss protection",
         ),
         Some(_) => Finding::warning(
             check,
             format!("{name} has a volatile cache and no FUA: a commit is safe, but flushes it all"),
             "if a durable write takes over 1 ms, use a disk with power-loss protection, or turn \
-             the cache off in the drive (`hdparm -W0`) or the hypervisor; this measures it",
+             the cache off in the drive (`hdparm -W0`) or the hypervisor",
         ),
     };
-    let on_disk = deployment.directories.iter().find(|directory| {
-        directory.device.as_ref().is_some_and(|device| device.disks.contains(disk))
-    });
-    let path = shell_path(&on_disk.expect("the disk of a directory").path);
-    finding.command(format!("corelog tune --data-dir {path} | grep durable"))
+    // `tune` refuses a node without shards.
+    if !deployment.has_shards() {
+        return finding;
+    }
+    let is_writable =
+        |one: &DataDirectory| access(one.nearest_existing(), Access::WRITE_OK).is_ok();
+    let tune = match deployment.directories.iter().all(is_writable) {
+        true => format!("corelog tune{flags}"),
+        false => deployment.as_root(&format!("corelog tune{flags}")),
+    };
+    let remedy = finding.remedy.as_ref().map(|remedy| format!("{remedy}; this measures it"));
+    Finding { remedy, ..finding }.command(format!("{tune} | grep -B1 Measured"))
 }
 
 fn single_queue(deployment: &Deployment, disk: &Disk) -> Option<Finding> {

@@ -126,7 +126,9 @@ fn other_users(host: &Host, mount: &Mount) -> Option<String> {
     let is_volume = ["/var/lib", "/home"].iter().any(|parent| mount.root.starts_with(parent));
     match (system, writers.is_empty()) {
         (Some(system), true) => Some(format!("the programs that use {system}")),
-        (Some(system), false) => Some(format!("{system} and {}", writers.join(", "))),
+        (Some(system), false) => {
+            Some(format!("the programs that use {system}, and with {}", writers.join(", ")))
+        }
         (None, false) => Some(writers.join(", ")),
         (None, true) => {
             is_volume.then(|| format!("the host's programs (it is in {})", mount.root.display()))

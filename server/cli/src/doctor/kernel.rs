@@ -108,6 +108,9 @@ fn interrupts(deployment: &Deployment) -> Finding {
 
 fn numa(deployment: &Deployment) -> Finding {
     let nodes = counted(deployment.host.numa_nodes().len().max(1), "node");
+    if !deployment.has_shards() {
+        return Finding::ok(Check::Numa, nodes);
+    }
     let cores = core_list::format(&deployment.shard_cores());
     Finding::ok(Check::Numa, format!("{nodes}; shards run on cores {cores}"))
 }

@@ -46,7 +46,7 @@ struct Report {
 
 pub(super) fn run(arguments: &DoctorArguments) -> Result<ExitCode, Failure> {
     let report = match arguments.deployment.load() {
-        Ok(deployment) => examine(&deployment),
+        Ok(deployment) => examine(&deployment, &arguments.deployment),
         Err(rejected) => return Ok(refuse(&rejected)),
     };
     match output::print(arguments.output, &report) {
@@ -57,12 +57,12 @@ pub(super) fn run(arguments: &DoctorArguments) -> Result<ExitCode, Failure> {
     Ok(if fails { UNHEALTHY.into() } else { ExitCode::SUCCESS })
 }
 
-fn examine(deployment: &Deployment) -> Report {
+fn examine(deployment: &Deployment, arguments: &DeploymentArguments) -> Report {
     let adjustments = adjustment::all(deployment).into_iter();
     let mut findings: Vec<Finding> = adjustments.map(|adjustment| adjustment.finding).collect();
     findings.extend(kernel::check(deployment));
     findings.extend(file_systems::check(deployment));
-    findings.extend(disks::check(deployment));
+    findings.extend(disks::check(deployment, &arguments.directory_flags()));
     findings.extend(cgroup::check(deployment));
     // A check's summary stands only if it has found nothing.
     for summary in kernel::summaries(deployment).into_iter().chain(disks::summaries(deployment)) {
