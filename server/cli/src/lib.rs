@@ -97,6 +97,9 @@ enum Command {
     /// Print the records of a topic.
     Consume(consume::ConsumeArguments),
     /// Benchmark any cluster for five minutes, and write an HTML report.
+    ///
+    /// It saturates the brokers, so their other clients are slower meanwhile. It writes only to
+    /// topics that it creates, named `corelog-bench-ID-*`, and deletes them, also on Ctrl-C.
     Bench(bench::BenchArguments),
     /// Look into the files of a data directory.
     #[command(subcommand)]
