@@ -51,8 +51,7 @@ def broker(command, **options):
             process.terminate()
             assert process.wait(DEADLINE) == 0, f"exit code {process.returncode}"
         except Exception as error:
-            error.add_note(f"the broker's exit code: {process.poll()}")
-            raise
+            raise AssertionError(f"the broker's exit code: {process.poll()}") from error
         finally:
             process.kill()
 

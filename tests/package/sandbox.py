@@ -32,21 +32,26 @@ def enter(scratch, checkout):
     run("mount", "--bind", "-o", "ro", root / "proc/sys", root / "proc/sys")
     run("mount", "-t", "sysfs", "-o", "ro", "sysfs", root / "sys")
     for path in "dev", "run", "sys/fs/cgroup", checkout.relative_to("/"):
-        run("mount", "--mkdir", "-t", "tmpfs", "-o", "mode=755", "tmpfs", root / path)
+        (root / path).mkdir(parents=True, exist_ok=True)
+        run("mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", root / path)
     # No console, kernel log or disk.
     for name in "null", "zero", "full", "random", "urandom", "ptmx":
         run("cp", "--archive", f"/dev/{name}", root / "dev")
     for name in "pts", "shm":
         (root / "dev" / name).mkdir()
-    run("mount", "--mkdir", "--bind", scratch / "dist", root / "dist")
+    (root / "dist").mkdir(exist_ok=True)
+    run("mount", "--bind", scratch / "dist", root / "dist")
     os.chdir(root)
     run("pivot_root", ".", ".")
     run("umount", "--lazy", ".")
     os.chdir("/")
     os.environ.clear()
     os.environ.update(PATH=PATH, HOME="/root", LANG="C.UTF-8")
+    # The brokers run a shard on every core. Many would exceed a user's default limits.
+    os.sched_setaffinity(0, sorted(os.sched_getaffinity(0))[:2])
     run("ip", "link", "set", "lo", "up")
-    if any(Path(path).exists() for path in ("/etc/corelog", "/var/lib/corelog")):
+    installed = "/etc/corelog", "/var/lib/corelog", "/usr/local/bin/corelog"
+    if any(Path(path).exists() for path in installed):
         raise Skipped("Corelog is installed on this machine")
     # Images for containers forbid service starts, and exclude man pages.
     Path("/usr/sbin/policy-rc.d").unlink(missing_ok=True)
