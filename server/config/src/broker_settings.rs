@@ -74,7 +74,8 @@ const MACHINE: &[Setting] = &[
     row("memory.per.core", MEMORY_PER_CORE).default("512MiB").doc(
         "The memory that each core may use for requests, records and indexes. It is a limit, not \
          a reservation. By default it is half of what the machine, or the process's cgroup, has, \
-         less each `core.N.memory`, divided by the other shards; `512MiB` where that is not \
+         less each `core.N.memory`, divided by the other shards, or at most that half divided by \
+         the process's cores if `cores` leaves some unused; `512MiB` where that is not \
          told. The other half is for the kernel's sockets and for other programs. The newest \
          records give memory back when less than a sixteenth of the machine's is free.",
     ),

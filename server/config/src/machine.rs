@@ -54,9 +54,18 @@ impl Machine {
         }
     }
 
-    /// The default memory of each of `shards` shards, while other shards have `assigned` bytes.
-    pub(super) fn default_memory(&self, shards: usize, assigned: u64) -> Option<u64> {
-        let each = self.shard_memory()?.saturating_sub(assigned) / shards.max(1) as u64;
+    /// The default memory of each of `shards` shards, while other shards have `assigned` bytes. A
+    /// broker whose `all_shards` leave cores unused also leaves their memory: it may be one of
+    /// several on the host.
+    pub(super) fn default_memory(
+        &self,
+        shards: usize,
+        assigned: u64,
+        all_shards: usize,
+    ) -> Option<u64> {
+        let (total, usable) = (self.shard_memory()?, self.cpu_quota.unwrap_or(self.cores.len()));
+        let most = if all_shards < usable { total / usable as u64 } else { total };
+        let each = most.min(total.saturating_sub(assigned) / shards.max(1) as u64);
         Some((each / MIN_CORE_MEMORY).max(1) * MIN_CORE_MEMORY)
     }
 }

@@ -56,7 +56,7 @@ pub(super) fn resolve(
     let (shards, assigned) = (own_memory.len(), own_memory.iter().flatten().sum::<u64>());
     Journal::scale_default(settings, shards);
     let with_default = own_memory.iter().filter(|bytes| bytes.is_none()).count();
-    if let Some(bytes) = machine.default_memory(with_default, assigned) {
+    if let Some(bytes) = machine.default_memory(with_default, assigned, shards) {
         settings.assign_default(MEMORY, bytes);
     }
     let total = assigned + with_default as u64 * settings.count(MEMORY);

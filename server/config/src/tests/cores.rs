@@ -194,7 +194,7 @@ fn the_default_memory_is_divided_by_the_shards_that_run() {
     // On 64 cores: the quota, MiB of memory and the settings; the shards, their limit and the MiB
     // of the last core.
     type Row<'a> = (Option<usize>, u64, &'a [&'a str], usize, Option<CoreLimit>, u64);
-    let table: [Row<'_>; 12] = [
+    let table: [Row<'_>; 14] = [
         (None, 65_536, &[], 64, None, 512),
         (Some(4), 8_192, &[], 4, Some(CpuQuota), 1_024),
         (Some(4), 8_192, &["cores=all", "memory.per.core=128MiB"], 4, Some(CpuQuota), 128),
@@ -203,10 +203,13 @@ fn the_default_memory_is_divided_by_the_shards_that_run() {
         (None, 2_048, &[], 16, Some(Memory), 64),
         (None, 100, &[], 1, Some(Memory), 64),
         (None, 8_192, &["memory.per.core=64MiB"], 64, None, 64),
-        (None, 8_192, &["cores=2,3"], 2, None, 2_048),
-        (None, 8_192, &["cores=2,3", "shards.per.core=4"], 8, None, 512),
-        (None, 8_192, &["cores=2", "log.dirs=/a,/b,/c"], 3, None, 1_344),
-        (None, 8_192, &["cores=0-2", "core.0.memory=3GiB"], 3, None, 512),
+        (Some(2), 8_192, &["cores=2,3"], 2, None, 2_048),
+        (Some(2), 8_192, &["cores=2,3", "shards.per.core=4"], 8, None, 512),
+        (Some(2), 8_192, &["cores=2", "log.dirs=/a,/b,/c"], 3, None, 1_344),
+        (Some(2), 8_192, &["cores=0-2", "core.0.memory=3GiB"], 3, None, 512),
+        // One of several brokers of a host.
+        (None, 65_536, &["cores=16-31"], 16, None, 512),
+        (None, 65_536, &["cores=0-3", "core.0.memory=3GiB"], 4, None, 512),
     ];
     for (cpu_quota, memory, set, shards, limit, each) in table {
         let machine =
