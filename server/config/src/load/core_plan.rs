@@ -12,7 +12,7 @@ use crate::broker::Config;
 use crate::core_fault::{CoreFault, MAX_SHARDS};
 use crate::core_layout::{CoreConfig, CoreLayout};
 use crate::core_settings::{CoreEntry, CoreKey};
-use crate::machine::Machine;
+use crate::machine::{MIN_CORE_MEMORY, Machine};
 use crate::memory::Journal;
 use crate::notice::Notice;
 use crate::origin::Origin;
@@ -25,7 +25,7 @@ const DATA_DIR: &str = "data.dir";
 const MEMORY: &str = "memory.per.core";
 const SHARDS_PER_CORE: &str = "shards.per.core";
 
-/// Gives `settings` their layout. Returns a warning if the shards' memory exceeds the machine's.
+/// Gives `settings` their layout. Returns a warning about the shards' memory, if there is one.
 ///
 /// # Errors
 /// The entries do not fit `cores` or `data.dir`.
@@ -59,21 +59,42 @@ pub(super) fn resolve(
     if let Some(bytes) = machine.default_memory(with_default, assigned, shards) {
         settings.assign_default(MEMORY, bytes);
     }
-    let total = assigned + with_default as u64 * settings.count(MEMORY);
-    let exceeded = machine.memory_bytes.filter(|available| total > *available);
-    let notice = exceeded.map(|available| {
-        let (total, available) = (total >> 20, available >> 20);
-        let why = format!(
-            "the memory of all shards adds up to {total} MiB, and this process may use {available} \
-             MiB; lower it, or run fewer cores"
-        );
-        match entries.iter().find(|entry| entry.key == CoreKey::Memory) {
-            Some(entry) => Notice::warning(entry.origin.clone(), &entry.name(), why),
-            None => Notice::warning(settings.origin(MEMORY), MEMORY, why),
-        }
-    });
+    let notice = memory_warning(settings, &entries, &own_memory, machine);
     settings.layout = Arc::new(CoreLayout { cores, shards_per_core, shards, limit, entries });
     Ok(notice)
+}
+
+/// Warns if the shards' memory exceeds the machine's, or if `core.N.memory` leaves the other shards
+/// only the minimum.
+fn memory_warning(
+    settings: &Settings,
+    entries: &[CoreEntry],
+    own_memory: &[Option<u64>],
+    machine: &Machine,
+) -> Option<Notice> {
+    let (available, default) = (machine.memory_bytes?, settings.count(MEMORY));
+    let total: u64 = own_memory.iter().map(|own| own.unwrap_or(default)).sum();
+    let even_share = machine.default_memory(own_memory.len(), 0, own_memory.len())?;
+    let has_default = settings.origin(MEMORY) == Origin::Default && own_memory.contains(&None);
+    let why = if total > available {
+        let (total, available) = (total >> 20, available >> 20);
+        format!(
+            "the memory of all shards adds up to {total} MiB, and this process may use {available} \
+             MiB; lower it, or run fewer cores"
+        )
+    } else if has_default && default == MIN_CORE_MEMORY && default < even_share {
+        format!(
+            "the cores without a memory of their own are left with {} MiB each, which limits \
+             requests and batches on all cores; lower it, or set {MEMORY}",
+            default >> 20
+        )
+    } else {
+        return None;
+    };
+    Some(match entries.iter().find(|entry| entry.key == CoreKey::Memory) {
+        Some(entry) => Notice::warning(entry.origin.clone(), &entry.name(), why),
+        None => Notice::warning(settings.origin(MEMORY), MEMORY, why),
+    })
 }
 
 fn foreign_cores(entries: &[CoreEntry], numbers: &[u16]) -> Vec<Problem> {

@@ -231,3 +231,19 @@ fn more_memory_than_the_machine_has_is_a_warning() {
         assert!(notices[0].to_string().contains(&expected), "{notices:?}");
     }
 }
+
+#[test]
+fn cores_that_are_left_with_the_minimum_are_a_warning() {
+    let machine = Machine { cores: vec![0, 1, 2, 3], cpu_quota: None, memory_bytes: Some(8 << 30) };
+    let table: [(&[&str], usize); 4] = [
+        (&["core.0-1.memory=2GiB"], 1),
+        (&["core.0-1.memory=1GiB"], 0),
+        (&["core.0-1.memory=2GiB", "memory.per.core=64MiB"], 0),
+        (&["core.0-3.memory=1GiB"], 0),
+    ];
+    for (set, warnings) in table {
+        let notices = accepted(on(machine.clone(), (None, &[], set))).notices;
+        assert_eq!(notices.len(), warnings, "{set:?}");
+        assert!(notices.iter().all(|notice| notice.why.contains("left with 64 MiB each")));
+    }
+}
