@@ -14,6 +14,9 @@ pub enum CoreFault {
     /// The part after `core.` is malformed.
     #[error("`{0}` is not a core or a range of cores")]
     BadRange(String),
+    /// A name or a TOML header that only resembles those of a core.
+    #[error("`{0}` does not name a core or a range of cores")]
+    BadName(String),
     /// The whole name, of which the key is unknown.
     #[error("`{0}` is not a setting of a core")]
     UnknownKey(String),
@@ -65,6 +68,11 @@ impl CoreFault {
     pub(super) fn remedy(&self) -> String {
         match self {
             CoreFault::BadRange(_) => "write core.4 or core.8-15, with cores up to 1023".to_owned(),
+            CoreFault::BadName(_) => {
+                "write core.4.KEY or core.8-15.KEY; in TOML, [core.4], [core.8-15] or \
+                 [core.\"0,2,4\"]"
+                    .to_owned()
+            }
             CoreFault::UnknownKey(_) => format!(
                 "a core has {}; in TOML, put the broker's settings above the first table",
                 CoreKey::ALL.map(CoreKey::name).join(", ")

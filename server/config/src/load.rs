@@ -7,6 +7,7 @@ mod core_plan;
 use std::collections::BTreeMap;
 
 use super::broker::Config;
+use super::core_fault::CoreFault;
 use super::core_settings::CoreEntry;
 use super::entry::Entry;
 pub use super::file::ConfigFile;
@@ -451,6 +452,9 @@ fn means_unset(setting: &Setting, entry: &Entry) -> bool {
 fn unknown(name: String, names: Names) -> Wrong {
     match table::find_topic(&name) {
         Some(setting) => Wrong::TopicKey { name, instead: broker_default(setting) },
+        None if name.starts_with("core.") || name.starts_with("cores.") => {
+            Wrong::Core(CoreFault::BadName(name))
+        }
         None => {
             // `KAFKA_NUM_PARTITIONS` and `num-partitions` are near to `num.partitions`.
             let dotted = name.to_lowercase().replace(['_', '-'], ".");

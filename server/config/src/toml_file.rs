@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use toml::de::{DeTable, DeValue};
 
+use super::core_fault::CoreFault;
 use super::entry::Entry;
 use super::origin::Origin;
 use super::problem::{Problem, Wrong};
@@ -21,7 +22,8 @@ pub(super) fn parse(path: &Arc<str>, text: &str) -> (Vec<Entry>, Vec<Problem>) {
         let written = text.lines().nth(line(text, offset) - 1).unwrap_or_default();
         Problem { origin: at(offset), wrong: syntax(error.message(), written, &entries) }
     };
-    let problems: Vec<Problem> = errors.into_iter().map(problem).collect();
+    let mut problems: Vec<Problem> = errors.into_iter().map(problem).collect();
+    problems.dedup();
     // What the parser made of a broken line is nothing that anybody wrote.
     entries.retain(|(_, entry): &(usize, Entry)| {
         problems.iter().all(|problem| problem.origin != entry.origin)
@@ -33,6 +35,11 @@ pub(super) fn parse(path: &Arc<str>, text: &str) -> (Vec<Entry>, Vec<Problem>) {
 /// The parser's error on this line. Names such as `max.connections` and `max.connections.per.ip`
 /// collide as dotted keys, in either order.
 fn syntax(message: &str, line: &str, entries: &[(usize, Entry)]) -> Wrong {
+    let header = line.split('#').next().unwrap_or_default().trim();
+    let is_unquoted_list = header.contains(',') && !header.contains(['"', '\'']);
+    if header.starts_with("[cores.") || (header.starts_with("[core.") && is_unquoted_list) {
+        return Wrong::Core(CoreFault::BadName(header.to_owned()));
+    }
     let key = line.split_once('=').map_or("", |(key, _)| key.trim());
     let as_table = format!("{key}.");
     let collides = message.starts_with("cannot extend value")

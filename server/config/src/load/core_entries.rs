@@ -65,6 +65,10 @@ impl Loader {
                 }
             },
             (None, _) => CoreFault::BadRange(range.to_owned()),
+            // As in `core.0..3.memory`.
+            _ if key.starts_with(|first: char| first == '.' || first.is_ascii_digit()) => {
+                CoreFault::BadName(entry.name.clone())
+            }
             (_, None) => CoreFault::UnknownKey(entry.name.clone()),
         };
         if names == Names::Any {

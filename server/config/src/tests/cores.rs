@@ -154,6 +154,14 @@ fn a_mistake_is_refused_with_its_location_and_remedy() {
             "c.toml:2: `core.1.num.partitions` is not a setting of a core; a core has memory, \
              data.dir, listeners, helper.cores, poll.us; in TOML, put",
         ),
+        ("[core.all]\npoll.us = 1", "c.toml:2: `core.all.poll.us` does not name a core or a"),
+        ("[cores.1]\npoll.us = 1", "c.toml:2: `cores.1.poll.us` does not name a core or a"),
+        ("cores = \"0-1\"\n[cores.1]\npoll.us = 1", "c.toml:2: `[cores.1]` does not name a core"),
+        ("[core.\"0..1\"]\npoll.us = 1", "c.toml:2: `core.0..1.poll.us` does not name a core"),
+        (
+            "[core.0,2] # fast\npoll.us = 1",
+            "c.toml:1: `[core.0,2]` does not name a core or a range of cores; write core.4.KEY",
+        ),
         ("core.1.memory = \"1MiB\"", "c.toml:1: core.1.memory = \"1MiB\": must be 64MiB to 1TiB"),
         ("core.1.helper.cores = 2", "c.toml:1: core.1.helper.cores = 2: expected a list of cores"),
         (
