@@ -44,6 +44,13 @@ impl CoreLayout {
     pub fn has_core_settings(&self) -> bool {
         !self.entries.is_empty()
     }
+
+    /// The bytes of the smallest core, if a `core.N.memory` sets them. `default` is
+    /// `memory.per.core`.
+    pub(super) fn smallest_own_memory(&self, default: u64) -> Option<u64> {
+        let smallest = self.cores.iter().min_by_key(|core| core.memory_bytes.unwrap_or(default));
+        smallest?.memory_bytes
+    }
 }
 
 impl CoreConfig {
@@ -51,20 +58,5 @@ impl CoreConfig {
     #[must_use]
     pub fn accepts(&self, listener: &str) -> bool {
         self.listeners.as_ref().is_none_or(|names| names.iter().any(|name| name == listener))
-    }
-}
-
-impl CoreLayout {
-    /// Whether any core has a setting of its own.
-    #[must_use]
-    pub fn has_overrides(&self) -> bool {
-        !self.entries.is_empty()
-    }
-
-    /// The bytes of the smallest core, if a `core.N.memory` sets them. `default` is
-    /// `memory.per.core`.
-    pub(super) fn smallest_own_memory(&self, default: u64) -> Option<u64> {
-        let smallest = self.cores.iter().min_by_key(|core| core.memory_bytes.unwrap_or(default));
-        smallest?.memory_bytes
     }
 }

@@ -93,7 +93,7 @@ pub enum Wrong {
         why: &'static str,
     },
     /// A dynamic config that would take too much memory.
-    #[error("`{0}` is too large for memory.per.core")]
+    #[error("`{0}` is too large for memory.per.core or the smallest core.N.memory")]
     BeyondMemory(&'static str),
     /// A value that the table does not allow.
     #[error(transparent)]

@@ -97,7 +97,7 @@ impl<R: Request> Decoder<R> {
         if own > max_memory {
             let why = format!(
                 "it takes {own} bytes of memory to answer, and {max_memory} are allowed \
-                 (memory.share.requests of memory.per.core)"
+                 (memory.share.requests of the smallest core's memory)"
             );
             return Err(self.refuse("too large", why));
         }

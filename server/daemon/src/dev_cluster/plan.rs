@@ -55,7 +55,7 @@ pub(super) fn nodes(
             "leave out the other listeners, directories or controllers",
         ));
     };
-    if base.layout().has_overrides() {
+    if base.layout().has_core_settings() {
         let fact = "--nodes needs settings without core.N.*, since it divides the cores itself";
         return Err(Refusal::new(fact, "leave them out"));
     }
