@@ -87,6 +87,9 @@ pub struct ShardTraffic {
     /// Its CPU number.
     #[serde(default)]
     pub core: Option<u16>,
+    /// The index of its data directory.
+    #[serde(default)]
+    pub directory: u16,
     /// The topics that are pinned to its core.
     #[serde(default)]
     pub pinned_topics: Vec<String>,

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use corelog_core::metadata::name::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use corelog_host::core_list;
 use corelog_metrics::traffic::{ShardTraffic, Traffic};
 
 use super::activity::ROWS;
@@ -17,7 +19,7 @@ const SPARE: f64 = 0.6;
 /// One cause explains a core's load if it has this many times the work of the rest.
 const DOMINANT: f64 = 2.0;
 
-/// Partitions and cores that one piece of advice names.
+/// Partitions that one piece of advice names.
 const NAMED: usize = 3;
 
 /// The shards of one core.
@@ -41,7 +43,7 @@ pub(super) fn advice(traffic: &Traffic) -> Vec<String> {
             core.load * 100.0,
             idlest.name,
             idlest.load * 100.0,
-            core.remedy(&spare)
+            core.remedy(&spare, traffic)
         ),
         None => format!(
             "{} is nearly always busy: spread the load over more partitions and connections, or \
@@ -74,13 +76,23 @@ fn by_load(traffic: &Traffic) -> Vec<Core<'_>> {
     cores
 }
 
+/// The cores that a topic's partitions in this directory need to keep each core below [`SPARE`]: a
+/// pin also moves those on other cores. `capacity` is the work of a core at full load.
+fn cores_for_pin(traffic: &Traffic, topic: &str, directory: u16, capacity: f64) -> usize {
+    let shards = traffic.shards.iter().filter(|shard| shard.directory == directory);
+    let partitions = shards.flat_map(Owned::of).filter(|partition| partition.topic == topic);
+    let works: Vec<f64> = partitions.map(|partition| partition.work).collect();
+    let cores = (works.iter().sum::<f64>() / (capacity * SPARE)).ceil() as usize;
+    cores.min(works.len()).max(1)
+}
+
 impl Core<'_> {
     fn is_pinned(&self) -> bool {
         self.shards.iter().any(|shard| !shard.pinned_topics.is_empty())
     }
 
     /// The cause of the load, and what to do. `spare` has the idlest core first.
-    fn remedy(&self, spare: &[&Core<'_>]) -> String {
+    fn remedy(&self, spare: &[&Core<'_>], traffic: &Traffic) -> String {
         let mut partitions: Vec<Owned<'_>> =
             self.shards.iter().flat_map(|shard| Owned::of(shard)).collect();
         partitions.sort_by(|one, other| other.work.total_cmp(&one.work));
@@ -93,34 +105,66 @@ impl Core<'_> {
         let Some(busiest) = partitions.first() else {
             return "it serves no requests and no partitions; `perf top` shows what it does".into();
         };
-        let topic = printable(busiest.topic);
-        let is_pinned =
-            self.shards.iter().any(|one| one.pinned_topics.iter().any(|t| t == busiest.topic));
         if busiest.work > DOMINANT * (as_owner - busiest.work) {
-            let widen = if is_pinned { ", and add cores to its `pinned.cores`" } else { "" };
-            return format!(
-                "partition `{topic}-{}` has most of its traffic, and a partition runs on one core; \
-                 spread the topic's keys, or add partitions with `corelog topic grow`{widen}",
-                busiest.index
-            );
+            return self.remedy_for_partition(busiest);
         }
-        let free = spare.iter().filter(|core| !core.is_pinned()).filter_map(|core| core.number);
-        let free: Vec<String> = free.take(NAMED).map(|core| core.to_string()).collect();
-        let example = match free.is_empty() {
-            true => String::new(),
-            false => format!(", such as {}", free.join(",")),
-        };
-        if is_pinned {
-            return format!(
-                "the pin of `{topic}` is too narrow; add cores to its `pinned.cores`{example}"
-            );
-        }
+        let topic = printable(busiest.topic);
         let name = |one: &Owned<'_>| format!("`{}-{}`", printable(one.topic), one.index);
-        let names: Vec<String> = partitions.iter().take(NAMED).map(name).collect();
+        let names = partitions.iter().take(NAMED).map(name).collect::<Vec<_>>().join(", ");
+        // A partition stays in its directory.
+        let owner = self.shards.iter().find(|shard| {
+            shard.owned.get(busiest.topic).is_some_and(|all| all.contains_key(&busiest.index))
+        });
+        let directory = owner.expect("the partition is from one of them").directory;
+        let is_free = |core: &&&Core<'_>| {
+            !core.is_pinned() && core.shards.iter().any(|shard| shard.directory == directory)
+        };
+        let free: Vec<u16> = spare.iter().filter(is_free).filter_map(|core| core.number).collect();
+        let list = |count: usize| {
+            let mut cores = free[..count].to_vec();
+            cores.sort_unstable();
+            core_list::format(&cores)
+        };
+        let has_several = partitions[1..].iter().any(|other| other.topic == busiest.topic);
+        if self.has_pin_of(busiest.topic) && has_several && !free.is_empty() {
+            let example = list(1);
+            return format!(
+                "the pin of `{topic}` is too narrow; add cores to its `pinned.cores`, such as \
+                 {example}"
+            );
+        }
+        let needed = cores_for_pin(traffic, busiest.topic, directory, as_owner / self.load);
+        let remedy = match needed <= free.len() {
+            true => {
+                format!("set `pinned.cores` of `{topic}` to idle cores, such as {}", list(needed))
+            }
+            false => format!(
+                "its directory has too few idle cores to pin `{topic}`, so give it more cores, or \
+                 move one of these partitions to another directory or broker"
+            ),
+        };
+        format!("several busy partitions share it ({names}); {remedy}")
+    }
+
+    fn has_pin_of(&self, topic: &str) -> bool {
+        self.shards.iter().flat_map(|shard| &shard.pinned_topics).any(|pinned| pinned == topic)
+    }
+
+    fn remedy_for_partition(&self, partition: &Owned<'_>) -> String {
+        // More partitions of an internal topic would change the coordinators of existing ids.
+        let remedy = match partition.topic {
+            CONSUMER_OFFSETS => "let its groups commit offsets less often",
+            TRANSACTION_STATE => "let its producers use fewer, larger transactions",
+            topic if self.has_pin_of(topic) => {
+                "spread the topic's keys, or add partitions with `corelog topic grow`, and add \
+                 cores to its `pinned.cores`"
+            }
+            _ => "spread the topic's keys, or add partitions with `corelog topic grow`",
+        };
         format!(
-            "several busy partitions share it ({}); set `pinned.cores` of `{topic}` to idle \
-             cores{example}",
-            names.join(", ")
+            "partition `{}-{}` has most of its traffic, and a partition runs on one core; {remedy}",
+            printable(partition.topic),
+            partition.index
         )
     }
 
@@ -162,6 +206,12 @@ mod tests {
         }
     }
 
+    fn renamed(mut shard: ShardTraffic, topic: &str) -> ShardTraffic {
+        let partitions = shard.owned.remove("t").expect("it has the topic");
+        shard.owned.insert(topic.to_owned(), partitions);
+        shard
+    }
+
     fn advice_on(shards: Vec<ShardTraffic>) -> Vec<String> {
         advice(&Traffic { seconds: 1.0, shards, ..Traffic::default() })
     }
@@ -174,17 +224,40 @@ mod tests {
             (pinned(hot(100, &[10, 90])), "topic grow`, and add cores to its `pinned.cores`"),
             (
                 hot(0, &[40, 60]),
-                "(`t-1`, `t-0`); set `pinned.cores` of `t` to idle cores, such as 6",
+                "(`t-1`, `t-0`); set `pinned.cores` of `t` to idle cores, such as 6-7",
             ),
             (pinned(hot(0, &[40, 60])), "too narrow; add cores to its `pinned.cores`, such as 6"),
             (hot(900, &[10, 90]), "comes from 7 connections, not from its partitions; reconnect"),
             (ShardTraffic { connections: 1, ..hot(900, &[]) }, "use more clients"),
+            (renamed(hot(0, &[90]), CONSUMER_OFFSETS), "one core; let its groups commit offsets"),
             (hot(0, &[]), "no requests and no partitions"),
         ] {
-            let lines = advice_on(vec![pinned(idle(5, 0.1)), shard, idle(6, 0.2)]);
+            let lines = advice_on(vec![pinned(idle(5, 0.1)), shard, idle(6, 0.2), idle(7, 0.3)]);
             let [line] = &lines[..] else { panic!("{lines:?}") };
             assert!(line.starts_with("core 4 is hot, at 95% while core 5 is at 10%: "), "{line}");
             assert!(line.contains(words), "{line}");
+        }
+    }
+
+    #[test]
+    fn a_suggested_pin_has_room_for_the_whole_topic_in_its_directory() {
+        let two = || hot(0, &[40, 60]);
+        let elsewhere = |core| ShardTraffic { directory: 1, ..idle(core, 0.0) };
+        let busy = |core| ShardTraffic { core: Some(core), cpu_seconds: 0.7, ..hot(0, &[70]) };
+        // Two pinned topics with one partition each: a wider pin may move neither.
+        let mut shared = renamed(hot(0, &[40]), "u");
+        shared.owned.extend(hot(0, &[60]).owned);
+        shared.pinned_topics = vec!["t".to_owned(), "u".to_owned()];
+        for (mut shards, words) in [
+            (vec![two(), elsewhere(0)], "such as 6-7"),
+            (vec![ShardTraffic { directory: 2, ..two() }], "too few idle cores to pin `t`"),
+            (vec![two(), busy(0), busy(1)], "too few idle cores to pin `t`"),
+            (vec![two(), busy(0), idle(9, 0.0)], "such as 6-7,9"),
+            (vec![shared], "set `pinned.cores` of `t` to idle cores, such as 6"),
+        ] {
+            shards.extend([idle(6, 0.1), idle(7, 0.2)]);
+            let lines = advice_on(shards);
+            assert!(lines.len() == 1 && lines[0].contains(words), "{lines:?}");
         }
     }
 

@@ -2,6 +2,7 @@
 
 use corelog_core::io::traffic::LogTraffic;
 use corelog_core::metadata::Image;
+use corelog_drive::ShardSettings;
 
 use super::logs::Logs;
 use crate::monitor::{Question, Shards, Snapshot, TOPICS};
@@ -10,11 +11,11 @@ use crate::traffic::{PartitionCounts, ShardTraffic, Traffic};
 
 /// Of shards and topics.
 pub(super) async fn traffic(shards: &Shards, snapshots: &[Snapshot]) -> Result<Traffic, Problem> {
-    let cores = shards.identity.shards.iter().map(|shard| shard.core.0);
+    let settings = shards.identity.shards.iter();
     let mut traffic = Traffic {
         start: shards.identity.start,
         seconds: snapshots[0].now.instant.0 as f64 / 1e6,
-        shards: snapshots.iter().zip(cores).map(|(one, core)| of_shard(one, core)).collect(),
+        shards: snapshots.iter().zip(settings).map(|(one, own)| of_shard(one, own)).collect(),
         ..Traffic::default()
     };
     for (shard, snapshot) in snapshots.iter().enumerate() {
@@ -63,7 +64,8 @@ pub(super) fn add_partition_traffic(all: &mut Traffic, logs: &Logs, image: &Imag
     }
 }
 
-fn of_shard(Snapshot { totals, usage, image, .. }: &Snapshot, core: u16) -> ShardTraffic {
+fn of_shard(Snapshot { totals, usage, image, .. }: &Snapshot, own: &ShardSettings) -> ShardTraffic {
+    let core = own.core.0;
     let pins = image.pins().topics().filter(|(_, cores)| cores.contains(core));
     let pinned = pins.filter_map(|(id, _)| Some(image.topic_by_id(id)?.name.to_string()));
     let durations = totals.durations.iter().map(|(api, all)| (api.name().to_owned(), *all));
@@ -74,6 +76,7 @@ fn of_shard(Snapshot { totals, usage, image, .. }: &Snapshot, core: u16) -> Shar
         durations: durations.collect(),
         poll_seconds: usage.poll_time.as_secs_f64(),
         core: Some(core),
+        directory: own.directory.0,
         pinned_topics: pinned.collect(),
         ..ShardTraffic::default()
     }
