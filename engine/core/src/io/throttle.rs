@@ -22,7 +22,7 @@ const BURST_US: i128 = 500_000;
 /// Microseconds of debt that in-sync replicas, which never wait, can cause.
 const IN_SYNC_DEBT_US: i128 = 1_000_000;
 
-/// Milliseconds between two broadcasts of a shard's spending, at least.
+/// Milliseconds between two broadcasts of a shard's spending, unless it starts to catch up.
 const BROADCAST_MS: u64 = 50;
 
 /// Milliseconds for which a shard that has spent counts as active, at least.
@@ -165,6 +165,10 @@ impl Throttle {
 
     /// Charges bytes that this shard has transferred for a replica that is out of sync.
     pub(crate) fn spend(&mut self, bytes: u64, cx: &mut Context<'_>) {
+        if bytes > 0 && !self.catching_up.0.contains_key(&cx.shard) {
+            // Shards that start together must hear of each other before their next transfers.
+            self.next_broadcast = cx.now.instant;
+        }
         self.charge(Spent::out_of_sync(bytes), cx);
     }
 
@@ -292,7 +296,9 @@ mod tests {
                     throttle.spend(bytes, cx);
                     total += bytes;
                 }
-                if let Some((_, Message::LeaderThrottle(spent))) = cx.fx.messages.first() {
+                // Each broadcast has a message for all 127 other shards.
+                for (_, message) in cx.fx.messages.iter().step_by(127) {
+                    let Message::LeaderThrottle(spent) = message else { panic!("{message:?}") };
                     sent.push((shard, *spent));
                 }
             }
