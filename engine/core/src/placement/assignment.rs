@@ -178,7 +178,8 @@ mod tests {
 
     #[test]
     fn a_slot_serves_only_the_directories_that_it_lists() {
-        let rows: &[(&str, &str, &str, &[&[u16]], &str)] = &[
+        type Row<'a> = (&'a str, &'a str, &'a str, &'a [&'a [u16]], &'a str);
+        let rows: &[Row<'_>] = &[
             ("dedicated", "000", "00", &[&[0], &[0], &[1]], "0a 1a 2b"),
             ("first core elsewhere", "000", "00", &[&[1], &[0], &[0]], "1a 0b 2a"),
             ("across nodes", "01", "10", &[&[0], &[1]], "0a 1b"),

@@ -116,7 +116,8 @@ fn the_smallest_core_limits_requests_and_batches() {
 #[test]
 fn the_directory_of_a_core_is_added_to_the_data_directories() {
     // The settings, `data.dir`, the directories of cores 0 and 3, and the shards.
-    let table: [(&[&str], &str, [&[&str]; 2], usize); 5] = [
+    type Row<'a> = (&'a [&'a str], &'a str, [&'a [&'a str]; 2], usize);
+    let table: [Row<'_>; 5] = [
         (&["log.dirs=/a,/b", "core.0.data.dir=/b/"], "/a,/b", [&["/b"], &["/a", "/b"]], 4),
         (&["log.dirs=/a", "core.0.data.dir=/b"], "/a,/b", [&["/b"], &["/a"]], 4),
         (&["log.dirs=/a", "core.0.data.dir=/b,/c"], "/a,/b,/c", [&["/b", "/c"], &["/a"]], 5),
