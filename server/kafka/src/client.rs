@@ -10,6 +10,7 @@ use corelog_core::placement::affinity::Affinity;
 use corelog_drive::{ConnectionContext, Liveness, ShardHandle};
 
 use crate::follower_session::FollowerSession;
+use crate::late_requests::CoordinatorEpoch;
 use crate::pipelined_refusals::PipelinedRefusals;
 use crate::quotas::throttle::Throttle;
 use corelog_config::broker::Config;
@@ -26,6 +27,7 @@ pub(crate) struct Client {
     pub(crate) host: Arc<str>,
     pub(crate) peer: SocketAddr,
     pub(crate) liveness: Liveness,
+    pub(crate) coordinator_epoch: CoordinatorEpoch,
     pub(crate) refusals: RefCell<PipelinedRefusals>,
     /// Its quotas.
     pub(crate) throttle: Throttle,
@@ -53,6 +55,7 @@ pub(crate) struct FetchSessionKey {
 
 /// What a client has gathered since it connected, on its way to another shard.
 pub(crate) struct MovedClient {
+    coordinator_epoch: CoordinatorEpoch,
     refusals: PipelinedRefusals,
     id: Arc<str>,
     software: Arc<str>,
@@ -79,6 +82,7 @@ impl Client {
             host: format!("/{}", peer.ip()).into(),
             peer,
             liveness: context.liveness.clone(),
+            coordinator_epoch: CoordinatorEpoch::default(),
             refusals: RefCell::default(),
             meter,
             throttle,
@@ -106,6 +110,7 @@ impl Client {
     pub(crate) fn take_moved(&self) -> MovedClient {
         // No `..`, so that a new field has to be moved or named here.
         let Client {
+            coordinator_epoch,
             refusals,
             id,
             software,
@@ -124,14 +129,16 @@ impl Client {
             follower_session: _,
         } = self;
         let (id, software) = (id.take(), software.take());
-        MovedClient { refusals: refusals.take(), id, software, affinity: affinity.take() }
+        let (refusals, coordinator_epoch) = (refusals.take(), coordinator_epoch.clone());
+        MovedClient { coordinator_epoch, refusals, id, software, affinity: affinity.take() }
     }
 
     /// Continues with that state.
     pub(crate) fn with_moved(self, moved: MovedClient) -> Client {
-        let MovedClient { refusals, id, software, affinity } = moved;
+        let MovedClient { coordinator_epoch, refusals, id, software, affinity } = moved;
         let (id, software) = (id.into(), software.into());
-        Client { refusals: refusals.into(), id, software, affinity: affinity.into(), ..self }
+        let (refusals, affinity) = (refusals.into(), affinity.into());
+        Client { coordinator_epoch, refusals, id, software, affinity, ..self }
     }
 
     /// A copy of a request's `client.id`, which does not keep the request's frame. Clients send the

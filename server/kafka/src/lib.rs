@@ -29,6 +29,7 @@ mod follower_session;
 mod forwarding;
 mod groups;
 mod internal_topics;
+mod late_requests;
 mod leadership;
 mod limits;
 mod live_config;

@@ -28,6 +28,14 @@ impl Handler for EndTxnRequest {
         if version < RAISES_FROM && call.client.liveness.is_abandoned() {
             return Err(Close::because("the client hung up before its EndTxn arrived"));
         }
+        let has_moved = || {
+            let (image, epoch) = (call.broker.image(), &call.client.coordinator_epoch);
+            epoch.has_changed(transactions::topic(&image), &self.transactional_id)
+        };
+        if version < RAISES_FROM && has_moved() {
+            let error_code = ErrorCode::NotCoordinator;
+            return call.respond(EndTxnResponse { error_code, ..Default::default() }).await;
+        }
         let question = Request::End(EndRequest {
             id: transactions::id(&self.transactional_id),
             producer: ProducerId(self.producer_id),

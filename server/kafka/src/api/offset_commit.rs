@@ -13,7 +13,7 @@ use crate::api::Handler;
 use crate::broker::Broker;
 use crate::call::Call;
 use crate::offsets::{self, RequestedOffset};
-use crate::{topics, translate};
+use crate::{groups, topics, translate};
 
 /// From this version on there is an error code for a missing group.
 const NOT_FOUND_FROM: i16 = 9;
@@ -22,7 +22,9 @@ const IDS_FROM: i16 = 10;
 
 impl Handler for OffsetCommitRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
-        let response = commit(&call.broker, call.header.version, self).await;
+        let epoch = &call.client.coordinator_epoch;
+        let has_moved = epoch.has_changed(groups::topic(&call.broker.image()), &self.group_id);
+        let response = commit(&call.broker, call.header.version, self, has_moved).await;
         call.respond(response).await
     }
 }
@@ -31,6 +33,7 @@ async fn commit(
     broker: &Broker,
     version: i16,
     request: OffsetCommitRequest,
+    has_moved: bool,
 ) -> OffsetCommitResponse {
     let mut wanted = Vec::new();
     // For each offset, the indexes of its topic and partition in the response.
@@ -47,6 +50,7 @@ async fn commit(
         for (nth, partition) in topic.partitions.iter().enumerate() {
             broker.shard.yield_if_needed().await;
             codes.push(match offsets::check(found.as_ref(), &requested(partition)) {
+                Ok(_) if has_moved => ErrorCode::NotCoordinator,
                 Ok(offset) => {
                     wanted.push(offset);
                     places.push((at, nth));

@@ -5,6 +5,7 @@ mod format;
 mod forming;
 mod growth;
 mod handoff;
+mod late_requests;
 mod moving;
 mod nodes;
 mod operating;
