@@ -133,7 +133,8 @@ impl Storage {
     pub(super) fn is_settled(&self, slot: LogSlot) -> bool {
         let flusher = &self.flusher;
         let wanted = flusher.unsynced.contains(&slot) || self.preparing.contains(&slot);
-        let log = self.logs.get(&slot).map(|stored| &stored.log);
+        // The first manifest record of a received log is still to come.
+        let log = self.logs.get(&slot).filter(|stored| !stored.is_received).map(|it| &it.log);
         !wanted && !flusher.releasing.covers(slot) && log.is_some_and(|log| log.is_settled())
     }
 
