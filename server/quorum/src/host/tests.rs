@@ -209,6 +209,8 @@ fn a_damaged_voter_is_set_aside_and_replaced_and_a_survivor_recovers_alone() {
         cluster.nodes[node].as_ref().unwrap().handle().cluster_id(),
         cluster.status(node).leader.epoch,
     );
+    // The survivor stops first: it would otherwise see the leader die, and vote in a later epoch.
+    cluster.nodes[node] = None;
     cluster.nodes.fill_with(|| None);
     let survivor = Survivor::read(&cluster.path(node)).unwrap();
     assert_eq!((survivor.id, survivor.epoch), (id, epoch));
