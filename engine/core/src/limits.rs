@@ -21,13 +21,13 @@ pub const EXPIRE_PRODUCERS_MS: u64 = 600_000;
 /// Requests of one shard that may be open on another at a time.
 pub const CREDITS: u32 = 256;
 
-/// Bytes of one segment write. The disk serves it before the journal writes behind it: with 4 MiB
+/// Most bytes of a segment write. The disk serves it before the journal writes behind it: with 4 MiB
 /// one partition took 218 MB/s of 100 KiB batches with a p99 of 6.4 ms, with 1 MiB 300 MB/s and 2.6
 /// ms.
 pub const SEGMENT_WRITE_BYTES: u64 = 1 << 20;
 
-/// Bytes that make a segment write worth its while when nothing presses.
-pub const WORTH_FLUSHING: u64 = 1 << 20;
+/// The size to which slow commits shrink segment writes. Half of it gained nothing more.
+pub const SMALLEST_SEGMENT_WRITE_BYTES: u64 = 256 << 10;
 
 /// Segment writes of a shard in flight when bytes press.
 pub const SEGMENT_WRITES: usize = 8;
@@ -86,8 +86,9 @@ impl Default for ManifestLimits {
     }
 }
 
-const _: () = assert!(WORTH_FLUSHING <= SEGMENT_WRITE_BYTES);
-const _: () = assert!(SEGMENT_WRITE_BYTES.is_multiple_of(corelog_mem::BLOCK as u64));
+const _: () = assert!(SMALLEST_SEGMENT_WRITE_BYTES <= SEGMENT_WRITE_BYTES);
+const _: () = assert!(SEGMENT_WRITE_BYTES.is_power_of_two());
+const _: () = assert!(SMALLEST_SEGMENT_WRITE_BYTES.is_multiple_of(corelog_mem::BLOCK as u64));
 const _: () = assert!(SEAL_AFTER_MS < HOUSEKEEPING_MS);
 
 /// What goes straight to segments.

@@ -364,8 +364,10 @@ impl Storage {
     pub(super) fn acknowledge(&mut self, cx: &mut Context<'_>) {
         while let Some(commit) = self.commits.in_flight.pop_complete() {
             self.commits.durable = commit.seq;
+            let us = commit.age_us(cx.now.instant);
+            self.flusher.pace.committed(us);
             if let Some(routes) = &mut self.commits.routes {
-                routes.durable(commit.bytes, commit.age_us(cx.now.instant));
+                routes.durable(commit.bytes, us);
             }
             self.commits.keep(commit.buffer);
             for (slot, boundary) in commit.logs {
@@ -383,7 +385,7 @@ impl Storage {
         // Not only if somebody waits for an answer: what was cached when it was answered may have
         // become unreadable since, because its topic asks for more now.
         let more = log.high_watermark().offset > before;
-        if log.flushable() >= crate::limits::WORTH_FLUSHING {
+        if log.flushable() >= self.flusher.pace.write_bytes() {
             self.flusher.worth_flushing(slot);
         }
         let readable = if more { Readable::More } else { Readable::Same };

@@ -15,9 +15,10 @@ use crate::io::event::{Failure, Health, Outcome};
 use crate::journal::commit::Seq;
 use crate::limits::{
     EVICTIONS, FLUSH_LOOKS, HOUSEKEEPING_MS, QUIET_MS, SEGMENT_WRITE_BYTES, SEGMENT_WRITES,
-    SEGMENT_WRITES_AT_EASE, WORTH_FLUSHING,
+    SEGMENT_WRITES_AT_EASE,
 };
 use crate::log::{Finish, Log, SegmentWrite};
+use crate::storage::pace::Pace;
 use crate::storage::release::Releasing;
 use crate::storage::{LogSlot, Operation, Storage, StorageNews};
 
@@ -26,6 +27,7 @@ use crate::storage::{LogSlot, Operation, Storage, StorageNews};
 pub(crate) struct Flusher {
     /// Segment writes in flight.
     writes: usize,
+    pub(super) pace: Pace,
     /// Logs by the oldest commit that holds something of them which is in no segment.
     pub(super) by_age: BTreeSet<(Seq, LogSlot)>,
     worthwhile: VecDeque<LogSlot>,
@@ -77,6 +79,7 @@ impl Flusher {
     pub(crate) fn new(manifest_bytes: u64, rescues: BTreeMap<RescueFile, u64>) -> Flusher {
         Flusher {
             writes: 0,
+            pace: Pace::new(),
             by_age: BTreeSet::new(),
             worthwhile: VecDeque::new(),
             look_from: None,
@@ -234,7 +237,7 @@ impl Storage {
         let all = self.flush_oldest(cx);
         while self.may_write_segment() {
             let Some(slot) = self.flusher.worthwhile.pop_front() else { break };
-            self.flush_log(slot, Finish::WholeBlocks, WORTH_FLUSHING, cx);
+            self.flush_log(slot, Finish::WholeBlocks, self.flusher.pace.write_bytes(), cx);
         }
         if all && self.flusher.overdue == Overdue::Flush {
             self.flusher.overdue = Overdue::Barrier;
@@ -293,8 +296,12 @@ impl Storage {
 
     /// Whether one more segment write may be in flight.
     pub(super) fn may_write_segment(&self) -> bool {
-        let presses = self.presses() || self.commits.is_crowded() || self.flusher.writes_all();
-        self.flusher.writes < if presses { SEGMENT_WRITES } else { SEGMENT_WRITES_AT_EASE }
+        self.flusher.writes < if self.is_urgent() { SEGMENT_WRITES } else { SEGMENT_WRITES_AT_EASE }
+    }
+
+    /// Whether the throughput of segment writes counts more than the latency of commits.
+    fn is_urgent(&self) -> bool {
+        self.presses() || self.commits.is_crowded() || self.flusher.writes_all()
     }
 
     fn is_older(&self, slot: LogSlot, until: Seq) -> bool {
@@ -315,6 +322,8 @@ impl Storage {
         worth: u64,
         cx: &mut Context<'_>,
     ) {
+        let most =
+            if self.is_urgent() { SEGMENT_WRITE_BYTES } else { self.flusher.pace.write_bytes() };
         let Some(partition) = self.logs.get_mut(&slot) else { return };
         if partition.health == Health::Offline || self.disk.is_full() {
             return;
@@ -331,7 +340,7 @@ impl Storage {
         if partition.log.flushable() < worth && !closing {
             return;
         }
-        let Some(write) = partition.log.next_write(SEGMENT_WRITE_BYTES, finish) else { return };
+        let Some(write) = partition.log.next_write(most, finish) else { return };
         let id = self.begin(Operation::Segment(slot), cx);
         self.flusher.writes += 1;
         let SegmentWrite { segment, at, bytes, reach } = write;
@@ -375,7 +384,9 @@ impl Storage {
         if partition.log.is_unsynced() {
             self.flusher.unsynced.insert(slot);
         }
-        if partition.log.is_closing() || partition.log.flushable() >= WORTH_FLUSHING {
+        if partition.log.is_closing()
+            || partition.log.flushable() >= self.flusher.pace.write_bytes()
+        {
             self.flush_log(slot, Finish::WholeBlocks, 1, cx);
         }
     }

@@ -44,6 +44,7 @@ mod merge;
 mod move_in;
 mod move_out;
 mod offline;
+mod pace;
 mod pauses;
 mod rate_share;
 mod reading;
