@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use corelog_core::file::ManifestName;
 use corelog_core::id::{Offset, ShardId};
-use corelog_core::io::effect::Notice;
-use corelog_core::io::event::Failure;
+use corelog_core::io::effect::{FileAction, FileEffect, Notice};
+use corelog_core::io::event::{Event, Failure, Outcome};
 use corelog_core::io::handover::{Delay, PinNotice};
 use corelog_core::io::request::{DeletedRange, Reply, Request, Target};
 use corelog_core::metadata::command::{
@@ -290,4 +290,35 @@ fn thousands_of_displaced_partitions_leave_the_pinned_core() {
     broker.held_appends = Some(Vec::new());
     assert!(pin(&mut broker, "1"));
     assert!((0..MANY).all(|index| serving(&broker, index) == [1]));
+}
+
+#[test]
+fn a_received_log_is_truncated_only_after_its_first_record() {
+    let (mut broker, index) = (filled(Directory::default(), 30), index_on(0));
+    broker.pass(20_000);
+    // Shard 1 receives the log while it writes a manifest record of another.
+    broker.held_appends = Some(Vec::new());
+    assert!(broker.delete(index_on(1), DeletedRange::Before(Some(Offset(1)))).is_err());
+    assert!(pin(&mut broker, "1"));
+    assert_eq!(serving(&broker, index), [1]);
+
+    // That write ends in the turn in which the truncation arrives.
+    broker.stalled = Some((ShardId(1), Vec::new()));
+    assert!(broker.cut(index, 10).is_err(), "it waits for the shard");
+    let (_, calls) = broker.stalled.take().expect("it is stalled");
+    let held = broker.held_appends.as_mut().expect("they are held");
+    let at = held.iter().position(|(shard, _)| *shard == 1).expect("a write of shard 1");
+    let (_, FileEffect { id, action }) = held.remove(at);
+    let FileAction::AppendManifest(bytes) = action else { panic!("only appends are held") };
+    let name = Name::Manifest(ManifestName { start: broker.directory.starts, shard: ShardId(1) });
+    broker.directory.files.get_mut(&name).expect("the manifest").extend_from_slice(&bytes);
+    let events = [Event::Done(id, Outcome::Done)].into_iter().chain(calls);
+    broker.settle(events.map(|event| (1, event)).collect());
+
+    // The write in flight has the log as it was received.
+    write_manifest(&mut broker, 1);
+    assert_eq!(broker.read(index), Ok(10));
+    assert!(broker.append(index, 10));
+    let mut again = Broker::start(&mut broker.directory.clone(), SHARDS).expect("it starts");
+    assert_eq!(again.read(index), Ok(11));
 }
