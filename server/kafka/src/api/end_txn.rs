@@ -30,7 +30,8 @@ impl Handler for EndTxnRequest {
         }
         let has_moved = || {
             let (image, epoch) = (call.broker.image(), &call.client.coordinator_epoch);
-            epoch.has_changed(transactions::topic(&image), &self.transactional_id)
+            let now = call.broker.shard.instant();
+            epoch.refuses(transactions::topic(&image), &self.transactional_id, now)
         };
         if version < RAISES_FROM && has_moved() {
             let error_code = ErrorCode::NotCoordinator;

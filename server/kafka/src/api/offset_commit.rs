@@ -22,8 +22,8 @@ const IDS_FROM: i16 = 10;
 
 impl Handler for OffsetCommitRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
-        let epoch = &call.client.coordinator_epoch;
-        let has_moved = epoch.has_changed(groups::topic(&call.broker.image()), &self.group_id);
+        let (epoch, now) = (&call.client.coordinator_epoch, call.broker.shard.instant());
+        let has_moved = epoch.refuses(groups::topic(&call.broker.image()), &self.group_id, now);
         let response = commit(&call.broker, call.header.version, self, has_moved).await;
         call.respond(response).await
     }

@@ -62,7 +62,8 @@ fn it_is_refused_and_its_retry_is_served() {
         wait_for(|| (ask(&mut open()) == ErrorCode::NotCoordinator).then_some(()));
         eventually(|| nodes[0].ask(&["cluster", "undrain", &id.to_string()]));
         wait_for(|| (ask(&mut open()) == served).then_some(()));
-        assert_eq!([ask(&mut silent), ask(&mut silent)], [ErrorCode::NotCoordinator, served]);
+        assert_eq!(ask(&mut silent), ErrorCode::NotCoordinator);
+        wait_for(|| (ask(&mut silent) == served).then_some(()));
     }
     stop(nodes);
 }
