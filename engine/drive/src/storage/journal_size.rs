@@ -40,7 +40,15 @@ pub(crate) fn file_bytes(
         journals.contains(&(ShardId(0), *larger))
             || room >= bytes * files + larger * u64::from(limits.journal_files)
     };
-    let of_metadata = of_metadata.filter(|_| has_metadata).filter(fits);
+    let wanted_of_metadata = of_metadata.filter(|_| has_metadata);
+    let of_metadata = wanted_of_metadata.filter(fits);
+    if let (Some(larger), None) = (wanted_of_metadata, of_metadata) {
+        tracing::warn!(
+            directory = %directory.path().display(),
+            "no room for shard 0's journal files of {larger} bytes, which lowers the limit on a \
+             metadata change: free some space and restart"
+        );
+    }
     if has_metadata && of_metadata.is_none() && !journals.contains(&(ShardId(0), bytes)) {
         bytes = shrink_to_fit(bytes, (shards, files), &existing, free);
     }

@@ -59,17 +59,17 @@ pub(super) fn resolve(
     if let Some(bytes) = machine.default_memory(with_default, assigned, shards) {
         settings.assign_default(MEMORY, bytes);
     }
-    let notice = memory_warning(settings, &entries, &own_memory, machine);
+    let notice = memory_warning(settings, &entries, (cores.len(), &own_memory), machine);
     settings.layout = Arc::new(CoreLayout { cores, shards_per_core, shards, limit, entries });
     Ok(notice)
 }
 
-/// Warns if the shards' memory exceeds the machine's, or if `core.N.memory` leaves the other shards
-/// only the minimum.
+/// Warns if the shards' memory exceeds the machine's, if `core.N.memory` leaves the other shards
+/// only the minimum, or if more cores than the CPU quota share the default memory.
 fn memory_warning(
     settings: &Settings,
     entries: &[CoreEntry],
-    own_memory: &[Option<u64>],
+    (cores, own_memory): (usize, &[Option<u64>]),
     machine: &Machine,
 ) -> Option<Notice> {
     let (available, default) = (machine.memory_bytes?, settings.count(MEMORY));
@@ -86,6 +86,12 @@ fn memory_warning(
         format!(
             "the cores without a memory of their own are left with {} MiB each, which limits \
              requests and batches on all cores; lower it, or set {MEMORY}",
+            default >> 20
+        )
+    } else if let Some(quota) = machine.cpu_quota.filter(|quota| has_default && cores > *quota) {
+        format!(
+            "{cores} cores share the memory under a CPU quota of {quota}, which leaves each shard \
+             {} MiB and limits requests and batches; list fewer cores, or set {MEMORY}",
             default >> 20
         )
     } else {

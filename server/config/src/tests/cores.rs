@@ -226,7 +226,10 @@ fn the_default_memory_is_divided_by_the_shards_that_run() {
         let Loaded { config, notices, .. } = accepted(on(machine, (None, &[], set)));
         let found = (config.layout().shards, config.layout().limit, mebibytes(&config).pop());
         assert_eq!(found, (shards, limit, Some(each)), "{cpu_quota:?} {memory} {set:?}");
-        assert_eq!(notices, [], "{set:?}");
+        let exceeds_quota = cpu_quota.is_some_and(|quota| config.layout().cores.len() > quota);
+        let warns = |notice| ToString::to_string(notice).contains("under a CPU quota of");
+        let expected = vec![true; usize::from(exceeds_quota)];
+        assert_eq!(Vec::from_iter(notices.iter().map(warns)), expected, "{set:?}");
     }
 }
 
