@@ -49,7 +49,7 @@ fn the_suite_reports_every_scenario_and_deletes_only_its_own_topics() {
     let (directory, home) = (Directory::new(), Directory::new());
     let broker = BrokerProcess::start(&directory);
     printed(broker.ask(&["topic", "create", "corelog-bench-mine"]));
-    let flags = "--duration 4s --max-bytes 32MiB -o json";
+    let flags = "--duration 15s --max-bytes 32MiB -o json";
     let output = run(bench(broker.address(), &home, flags), b"");
     let progress = text(&output.stderr).to_owned();
     let summary = json(output);
@@ -81,7 +81,7 @@ fn the_suite_reports_every_scenario_and_deletes_only_its_own_topics() {
 fn refused_records_fail_their_scenarios_and_the_others_are_still_printed() {
     let (directory, home) = (Directory::new(), Directory::new());
     let broker = BrokerProcess::start_with(&directory, &["message.max.bytes=50000"]);
-    let flags = "--duration 3s --max-bytes 32MiB --report r.html";
+    let flags = "--duration 15s --max-bytes 32MiB --report r.html";
     let output = run(bench(broker.address(), &home, flags), b"");
     refused(&output, 1, &["bulk failed: MESSAGE_TOO_LARGE"]);
     let summary = text(&output.stdout);
@@ -145,8 +145,9 @@ fn mistakes_and_refusals_are_explained_before_any_record_is_written() {
     refused(&output, 1, &["-probe` is left", "TOPIC_DELETION_DISABLED", "needs permission"]);
     assert_eq!(topics(&broker).len(), 1);
 
-    let free = TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
-    let address = free.expect("a free port").to_string();
+    // Only a listener on 127.0.0.1 can have this port, so it is closed on another address.
+    let taken = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let address = format!("127.0.0.2:{}", taken.local_addr().expect("its address").port());
     let output = run(bench(&address, &home, "--duration 1s"), b"");
     refused(&output, 1, &[&format!("nothing answers at {address}")]);
 }

@@ -13,8 +13,7 @@ const ID: &str = "5L6g3nShT-eMCtK--X86sw";
 
 fn in_cluster(mut command: Command, controller: &str) -> Command {
     let servers = format!("controller.quorum.bootstrap.servers={controller}");
-    let timeout = "initial.broker.registration.timeout.ms=1500";
-    for setting in ["process.roles=broker", "node.id=4", &servers, timeout] {
+    for setting in ["process.roles=broker", "node.id=4", &servers] {
         command.args(["--set", setting]);
     }
     command
@@ -94,7 +93,9 @@ fn a_start_that_cannot_join_says_why_and_changes_nothing() {
     let theirs = ["belongs to cluster ours", "belongs to cluster theirs"];
     refused(&start(&member, &controller), 1, &theirs);
     refused(&start(&single, &controller), 1, &["belongs to a single node"]);
-    refused(&start(&empty, &silent), 1, &["no controller has answered", &silent]);
+    let mut impatient = in_cluster(start_command(&empty, "127.0.0.1:0"), &silent);
+    impatient.args(["--set", "initial.broker.registration.timeout.ms=1500"]);
+    refused(&run(impatient, b""), 1, &["no controller has answered", &silent]);
     refused(&start(&empty, broker.address()), 1, &["is a broker's listener"]);
     let alone = run(start_command(&member, "127.0.0.1:0"), b"");
     refused(&alone, 1, &["belongs to a node of cluster ours", "set process.roles"]);

@@ -19,8 +19,13 @@ import ctypes, pathlib, os, sys
 SEIZE, INTERRUPT, WAIT_ALL = 0x4206, 0x4207, 0x40000000
 ptrace = ctypes.CDLL(None).ptrace
 ptrace.argtypes = [ctypes.c_long] * 4
+def name(task):
+    try:
+        return (task / "comm").read_text()
+    except OSError:  # An idle helper thread has exited.
+        return ""
 tasks = pathlib.Path(f"/proc/{sys.argv[1]}/task").iterdir()
-ids = [int(task.name) for task in tasks if (task / "comm").read_text().startswith(sys.argv[2])]
+ids = [int(task.name) for task in tasks if name(task).startswith(sys.argv[2])]
 assert ids
 for id in ids:
     if ptrace(SEIZE, id, 0, 0) != 0:

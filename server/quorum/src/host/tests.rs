@@ -1,8 +1,9 @@
 //! Real nodes on loopback, with real files.
 
 use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::mpsc;
 use std::time::Instant;
 
@@ -53,8 +54,11 @@ impl Cluster {
     fn new(name: &str, nodes: usize) -> Cluster {
         let root =
             std::env::temp_dir().join(format!("corelog-quorum-{}-{name}", std::process::id()));
-        let sockets: Vec<_> =
-            (0..nodes).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
+        // A port is unbound while its node is down, so no other test has this address.
+        static NEXT: AtomicU8 = AtomicU8::new(1);
+        let [low, high, ..] = std::process::id().to_le_bytes();
+        let host = Ipv4Addr::new(127, high | 0x80, low, NEXT.fetch_add(1, Ordering::Relaxed));
+        let sockets: Vec<_> = (0..nodes).map(|_| TcpListener::bind((host, 0)).unwrap()).collect();
         let addresses = sockets.iter().map(|socket| socket.local_addr().unwrap()).collect();
         let (nodes, caller) = ((0..nodes).map(|_| None).collect(), Worker::quorum().unwrap());
         Cluster { root, addresses, nodes, waits: mpsc::channel(), caller }
@@ -65,8 +69,10 @@ impl Cluster {
     }
 
     fn options(&self, node: usize) -> Options {
-        let at =
-            |node: usize| Address { host: "localhost".into(), port: self.addresses[node].port() };
+        let at = |node: usize| {
+            let address = self.addresses[node];
+            Address { host: address.ip().to_string().into(), port: address.port() }
+        };
         Options {
             endpoints: vec![("CONTROLLER".into(), at(node))],
             voters: (0..self.nodes.len()).map(|node| (BrokerId(node as i32), at(node))).collect(),

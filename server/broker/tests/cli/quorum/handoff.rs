@@ -33,7 +33,11 @@ fn replication_continues_while_followers_move() {
     let mut nodes = cluster.start([1, 2, 3]);
     let http = nodes[0].logged_after("metrics and health are at http://");
     let create = format!("topic create t --partitions {PARTITIONS} --replication-factor 3");
-    eventually(|| nodes[0].ask(&create.split(' ').collect::<Vec<_>>()));
+    eventually(|| {
+        // An attempt that has failed may have created it.
+        let created = nodes[0].ask(&create.split(' ').collect::<Vec<_>>());
+        if created.status.success() { created } else { nodes[0].ask(&["topic", "describe", "t"]) }
+    });
     for partition in 0..PARTITIONS {
         let produce = ["produce", "t", "--partition", &partition.to_string()];
         eventually(|| nodes[0].feed(&produce, b"first\n"));

@@ -92,6 +92,14 @@ fn has_replicas(broker: &BrokerProcess, replicas: &[u32]) -> Value {
     })
 }
 
+/// The same without any finding, such as a throttle whose removal this broker has yet to apply.
+#[track_caller]
+fn settles_with(broker: &BrokerProcess, replicas: &[u32]) {
+    status_when(broker, |status| {
+        status["findings"] == json!([]) && column(&status["nodes"], "replicas") == replicas
+    });
+}
+
 /// The throttle configs that are set for all brokers and for topic `t`.
 fn throttles(broker: &BrokerProcess) -> Vec<String> {
     let all = ["broker all", "topic t"].map(|of| printed(ask(broker, &format!("config get {of}"))));
@@ -115,7 +123,7 @@ fn a_replication_factor_goes_up_and_down() {
     let altered = printed(ask(&one, up));
     assert!(altered.contains("reassigned 3 partitions and copied 6 replicas"), "{altered}");
     assert!(altered.ends_with("min.insync.replicas = 2\n"), "{altered}");
-    assert_eq!(has_replicas(&one, &[3, 3, 3])["findings"], json!([]));
+    settles_with(&one, &[3, 3, 3]);
     assert_eq!(throttles(&one), [""; 0]);
     assert_eq!(result(&one, up)["reassignment"]["moves"], json!([]));
 
@@ -128,7 +136,7 @@ fn a_replication_factor_goes_up_and_down() {
     let remedy = &finding(&one, "internal_topic_factor")["findings"][0]["remedy"];
     let command = remedy.as_str().and_then(|text| text.split('`').nth(1)?.strip_prefix("corelog "));
     printed(ask(&one, command.expect("a command")));
-    assert_eq!(has_replicas(&one, &[4, 4, 4])["findings"], json!([]));
+    settles_with(&one, &[4, 4, 4]);
     assert!(eventually(|| ask(&one, "group describe g")).contains("100"));
 }
 
@@ -150,16 +158,15 @@ fn a_killed_balance_resumes_and_leaves_only_the_operators_throttle() {
     assert_eq!(throttles(&one).len(), 5);
     let cancelled = result(&one, "cluster balance --cancel");
     assert!(cancelled["cancelled"][0].is_object(), "{cancelled}");
-    assert_eq!(throttles(&one), operators);
+    status_when(&one, |_| throttles(&one) == operators);
 
     let crawling = Background::start(&one, &format!("cluster balance {CRAWL}"));
     finding(&one, "reassigning");
     drop(crawling);
     let resumed = ask(&one, "cluster balance --throttle 10MiB");
     refused(&resumed, 0, &["in progress"]);
-    let status = has_replicas(&one, &[6, 6, 6, 6]);
-    assert_eq!(column(&status["nodes"], "leaders"), [2, 2, 2, 2]);
-    assert_eq!(status["findings"], json!([]));
+    settles_with(&one, &[6, 6, 6, 6]);
+    status_when(&one, |status| column(&status["nodes"], "leaders") == [2, 2, 2, 2]);
     assert_eq!(throttles(&one), operators);
     assert_eq!(result(&one, "cluster balance")["moves"], json!([]));
     assert_eq!(records(&one), before);

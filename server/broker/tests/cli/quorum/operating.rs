@@ -155,10 +155,11 @@ fn a_drained_node_leads_only_where_it_must() {
     assert_eq!(first.status.code(), Some(10), "{first:?}");
     assert!(text(&first.stdout).contains("but leads 1 partition (alone-"), "{first:?}");
     assert!(text(&first.stdout).contains("would be offline"), "{first:?}");
-    let status = healthy(other);
+    let status = status_when(other, |status| {
+        let has_moved = status["nodes"][at]["leaders"] == 1 && status["quorum"]["leader"] != id;
+        status["healthy"] == true && has_moved
+    });
     assert_eq!(status["nodes"][at]["drained"], true);
-    assert_eq!(status["nodes"][at]["leaders"], 1);
-    assert_ne!(status["quorum"]["leader"], id);
 
     printed(ask(other, "topic delete alone"));
     assert!(eventually(|| ask(other, &drain)).contains("it is safe to stop"));
