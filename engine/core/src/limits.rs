@@ -21,9 +21,9 @@ pub const EXPIRE_PRODUCERS_MS: u64 = 600_000;
 /// Requests of one shard that may be open on another at a time.
 pub const CREDITS: u32 = 256;
 
-/// Most bytes of a segment write. The disk serves it before the journal writes behind it: with 4 MiB
-/// one partition took 218 MB/s of 100 KiB batches with a p99 of 6.4 ms, with 1 MiB 300 MB/s and 2.6
-/// ms.
+/// Most bytes of a segment write. The disk serves it before the journal writes behind it: with
+/// 4 MiB one partition took 218 MB/s of 100 KiB batches with a p99 of 6.4 ms, with 1 MiB 300 MB/s
+/// and 2.6 ms.
 pub const SEGMENT_WRITE_BYTES: u64 = 1 << 20;
 
 /// The size to which slow commits shrink segment writes. Half of it gained nothing more.
