@@ -24,7 +24,7 @@ const READY_WITHIN: Duration = Duration::from_secs(60);
 const SLOWEST: Duration = Duration::from_secs(3);
 /// A test fails if it stalls a shard in so many runs in a row. A step that does too much work
 /// stalls in every run; a step that the machine slowed down does not.
-const STALLED_RUNS: usize = 5;
+const STALLED_RUNS: usize = 3;
 /// A shard logs one stall in this interval.
 const STALL_LOG_INTERVAL: Duration = Duration::from_secs(1);
 /// Lines that have nothing to do with connections.
