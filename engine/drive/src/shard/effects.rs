@@ -13,7 +13,8 @@ use crate::connection::service::Service;
 use crate::peer::Peers;
 use crate::removed::{Removals, Removed};
 use crate::ring::ShardRing;
-use crate::runtime::mailbox::{Mailbox, MailboxMessage};
+use crate::runtime::mailbox::MailboxMessage;
+use crate::shard::outbox::Outbox;
 use crate::shard::state::ShardState;
 use crate::threads::HelperHandles;
 
@@ -21,13 +22,10 @@ use crate::threads::HelperHandles;
 pub(crate) struct EffectHandler<S> {
     pub(crate) ring: Rc<RefCell<ShardRing>>,
     pub(crate) helpers: HelperHandles,
-    /// Of all shards, in order.
-    pub(crate) mailboxes: Arc<[Arc<Mailbox>]>,
+    pub(crate) outbox: Outbox,
     pub(crate) state: Rc<ShardState>,
     pub(crate) service: Rc<S>,
     pub(crate) peers: Peers,
-    /// The shards to wake at the end of the turn, with repeats. Kept for its capacity.
-    pub(crate) receivers: RefCell<Vec<usize>>,
 }
 
 impl<S: Service> EffectHandler<S> {
@@ -77,25 +75,17 @@ impl<S: Service> EffectHandler<S> {
 
     /// Any shard may have sent a file to a client, and have it open still.
     fn tell_removed(&self, removed: &Removals) {
-        let others = (0..self.mailboxes.len()).filter(|to| *to != usize::from(self.state.id().0));
-        others.for_each(|to| self.push(to, MailboxMessage::Removed(removed.clone())));
-    }
-
-    fn push(&self, to: usize, message: MailboxMessage) {
-        self.mailboxes[to].push(message);
-        self.receivers.borrow_mut().push(to);
+        let others = (0..self.outbox.shards()).filter(|to| *to != usize::from(self.state.id().0));
+        others.for_each(|to| self.outbox.push(to, MailboxMessage::Removed(removed.clone())));
     }
 
     /// Sends all messages, then wakes each receiver once.
     fn send(&self, effects: &mut Effects) {
         let from = self.state.id();
         for (to, message) in effects.messages.drain(..) {
-            self.push(usize::from(to.0), MailboxMessage::FromShard(from, message));
+            self.outbox.push(usize::from(to.0), MailboxMessage::FromShard(from, message));
         }
-        let mut receivers = self.receivers.borrow_mut();
-        receivers.sort_unstable();
-        receivers.dedup();
-        receivers.drain(..).for_each(|to| self.mailboxes[to].wake());
+        self.outbox.wake_receivers();
     }
 }
 

@@ -4,6 +4,7 @@ pub(crate) mod effects;
 pub(crate) mod event_loop;
 pub(crate) mod handle;
 pub(crate) mod loads;
+pub(crate) mod outbox;
 pub(crate) mod replies;
 pub(crate) mod shutdown;
 pub(crate) mod start;

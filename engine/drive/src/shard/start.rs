@@ -35,6 +35,7 @@ use crate::shard::effects::EffectHandler;
 use crate::shard::event_loop::{ShardLoop, Turn};
 use crate::shard::handle::ShardHandle;
 use crate::shard::loads::{Loads, SharedLoad};
+use crate::shard::outbox::Outbox;
 use crate::shard::shutdown::{Handover, ShutdownProgress};
 use crate::shard::state::{ShardState, ShardStateSetup};
 use crate::shard::stop::Stop;
@@ -236,10 +237,9 @@ fn prepare<S: Service>(
         peers: Peers::new(service.peer_protocol(), &ring, &tasks, &timers, clock, state.mailbox()),
         ring: ring.clone(),
         helpers,
-        mailboxes: context.mailboxes,
+        outbox: Outbox::new(context.mailboxes),
         state: state.clone(),
         service,
-        receivers: RefCell::default(),
     };
     Ok(ShardLoop {
         recorder: context.record.map(|recording| recording.begin(&setup)),
