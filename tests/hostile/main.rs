@@ -6,7 +6,7 @@
 
 mod answer;
 mod bystander;
-mod heap;
+mod metrics;
 mod site;
 
 mod batches;

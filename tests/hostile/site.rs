@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use corelog_tests::live::calls::{self, CallError, Limits, NewTopic, Place};
 use corelog_tests::live::client::Client;
+use corelog_tests::live::pauses::Pauses;
 use corelog_tests::live::process::{Broker, Launch, free_address};
 use corelog_tests::live::report::{NotPassed, Outcome};
 use corelog_wire::populate::Seed;
@@ -17,7 +18,7 @@ use corelog_wire::uuid::Uuid;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::bystander::{Bystander, Served};
-use crate::{Options, heap};
+use crate::{Options, metrics};
 
 const READY_WITHIN: Duration = Duration::from_secs(60);
 /// With `--timings`, nobody waits longer for one batch to be produced and read.
@@ -25,6 +26,8 @@ const SLOWEST: Duration = Duration::from_secs(3);
 /// A test fails if it stalls a shard in so many runs in a row. A step that does too much work
 /// stalls in every run; a step that the machine slowed down does not.
 const STALLED_RUNS: usize = 3;
+/// The broker's limit for a step.
+const MAX_STEP: Duration = Duration::from_millis(if cfg!(debug_assertions) { 60 } else { 5 });
 /// A shard logs one stall in this interval.
 const STALL_LOG_INTERVAL: Duration = Duration::from_secs(1);
 /// Lines that have nothing to do with connections.
@@ -69,6 +72,7 @@ pub(crate) struct Site {
     /// The peak of the heap after the previous test.
     heap_peak: Option<u64>,
     checks_timings: bool,
+    pauses: Pauses,
 }
 
 /// A test: what it does, with words for its line.
@@ -89,7 +93,7 @@ struct Seen {
 /// One run of a test that passed every check but that for stalls.
 struct Run {
     summary: String,
-    /// The first log line about a stall.
+    /// The first stall that no pause of the machine explains.
     stall: Option<String>,
 }
 
@@ -110,9 +114,10 @@ impl Site {
         let topic = NewTopic { name: BYSTANDER, partitions: 1, configs: &[] };
         let topic = calls::create_topic(&mut client, topic)?;
         let bystander = Bystander::start(broker.address, topic);
-        let (heap_peak, checks_timings) = (heap::peak_bytes(http)?, options.timings);
+        let (heap_peak, checks_timings) = (metrics::heap_peak_bytes(http)?, options.timings);
         let connections = Cell::new(0);
-        Ok(Site { broker, size, bystander, connections, http, heap_peak, checks_timings })
+        let pauses = Pauses::watch(size.cores.split(',').count());
+        Ok(Site { broker, size, bystander, connections, http, heap_peak, checks_timings, pauses })
     }
 
     /// A connection for bad use.
@@ -167,7 +172,7 @@ impl Site {
         self.bystander.take();
         self.connections.set(0);
         let before = self.look()?;
-        let stalls = self.broker.stalls()?.len();
+        let (counted, logged) = (metrics::stalls(self.http)?, self.broker.stalls()?.len());
         let (words, resident) = self.watch_memory(attack)?;
         let words = words?;
         self.broker.check_alive()?;
@@ -175,7 +180,7 @@ impl Site {
         let resident = resident.max(self.broker.resident_bytes()?);
         self.check(&served, resident)?;
         self.await_descriptors(before.descriptors + DESCRIPTORS_BESIDE)?;
-        let stall = self.broker.stalls()?.into_iter().nth(stalls);
+        let stall = self.stall_since(counted, logged)?;
         let lines = self.look()?.lines - before.lines;
         let allowed = self.connections.get() + LINES_BESIDE;
         if lines > allowed {
@@ -195,6 +200,21 @@ impl Site {
         Ok(Run { summary, stall })
     }
 
+    /// A stall that was counted but not logged has no time, so no pause explains it.
+    fn stall_since(&self, counted: usize, logged: usize) -> io::Result<Option<String>> {
+        let counted = metrics::stalls(self.http)? - counted;
+        let lines = self.broker.stalls()?.split_off(logged);
+        for line in &lines {
+            let running = self.pauses.running_time(line);
+            if running >= MAX_STEP {
+                return Ok(Some(line.clone()));
+            }
+            println!("  the machine paused, and the step ran for {running:.0?}: {line}");
+        }
+        let unlogged = counted.saturating_sub(lines.len());
+        Ok((unlogged > 0).then(|| format!("{unlogged} stalls were counted but not logged")))
+    }
+
     fn check(&self, served: &Served, resident: u64) -> Result<(), NotPassed> {
         if let Some(failure) = &served.failure {
             return Err(NotPassed::Failed(format!("others were not served: {failure}")));
@@ -211,7 +231,7 @@ impl Site {
 
     /// The peak never falls, so only a test that raises it can fail.
     fn check_heap(&mut self) -> Result<(), NotPassed> {
-        let previous = std::mem::replace(&mut self.heap_peak, heap::peak_bytes(self.http)?);
+        let previous = std::mem::replace(&mut self.heap_peak, metrics::heap_peak_bytes(self.http)?);
         let max = self.size.memory_per_core * self.size.cores.split(',').count() as u64;
         match self.heap_peak {
             Some(peak) if self.heap_peak > previous && peak > max => {

@@ -6,5 +6,6 @@
 pub mod calls;
 pub mod client;
 pub mod log_dirs;
+pub mod pauses;
 pub mod process;
 pub mod report;
