@@ -82,7 +82,11 @@ def dumped(broker, helper, tools, topic):
 
     others = {path.parent for path in first_segments()}
     helper.create(topic, **COMPACTED)
-    helper.produce(topic, keyed(random.Random(1), deletes=False))
+    # Small batches, so that the first segment is nearly full and keeps records. Before a batch of
+    # 1 MB it would be closed with a few, all of which compaction removes.
+    records = keyed(random.Random(1), deletes=False)
+    for start in range(0, WRITTEN, 100):
+        helper.produce(topic, records[start:start + 100])
     deadline = time.monotonic() + PATIENCE_S
     while len(left := read(helper, topic, WRITTEN)) == WRITTEN:
         expect(time.monotonic() < deadline, True, "the log is compacted in time")
