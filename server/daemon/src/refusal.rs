@@ -3,6 +3,8 @@
 use std::fmt;
 use std::process::ExitCode;
 
+use corelog_config::problem::Problem;
+
 /// Wrong flags or settings.
 pub const MISCONFIGURED: u8 = 2;
 /// Could not start, or could not go on.
@@ -20,6 +22,12 @@ pub struct Refusal {
 impl Refusal {
     pub(super) fn new(what: impl Into<String>, remedy: impl Into<String>) -> Refusal {
         Refusal { what: what.into(), remedy: remedy.into() }
+    }
+}
+
+impl From<&Problem> for Refusal {
+    fn from(problem: &Problem) -> Refusal {
+        Refusal::new(format!("{}: {}", problem.origin, problem.wrong), problem.wrong.remedy())
     }
 }
 

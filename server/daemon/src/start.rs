@@ -22,16 +22,24 @@ use corelog_config::origin::Origin;
 use corelog_config::table;
 use corelog_metrics::monitor::Monitor;
 use corelog_metrics::version;
+use corelog_security::endpoint::NodeSecurity;
 
 /// Runs the node until it is stopped.
-pub fn start(loaded: Loaded) -> ExitCode {
-    let Loaded { config, notices, is_kept_single } = loaded;
+pub fn start(mut loaded: Loaded) -> ExitCode {
     // Dropped last, so that every line is written before the process ends.
-    let flush = logging::start(&config);
+    let flush = logging::start(&loaded.config);
     panic_hook::install(flush.lines());
+    let security = corelog_config::security::load(&mut loaded);
+    let Loaded { config, notices, is_kept_single } = loaded;
     for line in Notice::lines(&notices) {
         tracing::warn!("{line}");
     }
+    let security = match security {
+        Ok(security) => Arc::new(security),
+        Err(problems) => {
+            return refuse(&Vec::from_iter(problems.iter().map(Refusal::from)), MISCONFIGURED);
+        }
+    };
     log_variables(&config);
     cores::log_limit(config.layout());
     let mut settings = match run_settings::of(&config) {
@@ -46,7 +54,7 @@ pub fn start(loaded: Loaded) -> ExitCode {
     };
     let monitor = Monitor::new(stop.clone());
     let systemd = Systemd::start(monitor.clone(), stop.clone());
-    let node = Node { config: Arc::new(config), monitor, stop, systemd };
+    let node = Node { config: Arc::new(config), security, monitor, stop, systemd };
     match node.run(settings) {
         Err(refusals) => refuse(&refusals, FAILED),
         Ok(()) if received.at_once() => ExitCode::from(signals::NOT_GRACEFUL),
@@ -59,6 +67,7 @@ pub fn start(loaded: Loaded) -> ExitCode {
 
 struct Node {
     config: Arc<Config>,
+    security: Arc<NodeSecurity>,
     monitor: Arc<Monitor>,
     stop: Stop,
     systemd: Systemd,
@@ -66,7 +75,7 @@ struct Node {
 
 impl Node {
     fn run(&self, mut settings: Settings) -> Result<(), Vec<Refusal>> {
-        let Node { config, monitor, stop, systemd } = self;
+        let Node { config, monitor, stop, systemd, .. } = self;
         if config.controller.as_ref().is_some_and(|own| !own.has_broker) {
             monitor.set_controller_only();
         }
@@ -118,12 +127,17 @@ impl Node {
     }
 
     fn run_broker(&self, settings: Settings) -> Result<(), Vec<Refusal>> {
-        let Node { config, monitor, stop, systemd } = self;
+        let Node { config, monitor, stop, systemd, .. } = self;
         systemd.starting(match config.cluster {
             Some(_) => "recovering the data, then registering with the controllers",
             None => "recovering the data",
         });
-        let service = corelog_kafka::service(config.clone(), monitor.clone(), super::notice::log);
+        let service = corelog_kafka::service(
+            config.clone(),
+            monitor.clone(),
+            super::notice::log,
+            self.security.clone(),
+        );
         let ended = run(settings, stop.clone(), monitor, systemd, service);
         ended.map_err(|error| remedy::of_run(&error, config.cluster.is_some()))
     }
@@ -306,7 +320,12 @@ mod tests {
         panic_hook::install(logging::start(&config).lines());
         let settings = run_settings::of(&config).expect("a machine for it");
         let monitor = Monitor::new(Stop::new());
-        let service = corelog_kafka::service(Arc::new(config), monitor.clone(), crate::notice::log);
+        let service = corelog_kafka::service(
+            Arc::new(config),
+            monitor.clone(),
+            crate::notice::log,
+            Arc::default(),
+        );
         let broken = move |shard: ShardHandle| {
             drop(shard.submit(Request::Produce(vec![backwards()])));
             service(shard)
