@@ -146,6 +146,8 @@ const CLOCKS: &[&str] = &[
     // Time-outs of the command line's client, and the time in front of log lines.
     "server/cli/src/",
     "server/daemon/src/",
+    // When a client re-authenticates.
+    "server/client/src/stream.rs",
     // The quorum's threads.
     "server/quorum/src/host/",
     "bench/",

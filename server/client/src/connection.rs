@@ -2,24 +2,30 @@
 
 use std::io::{self, ErrorKind};
 use std::marker::PhantomData;
-use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
+use std::net::{SocketAddr, ToSocketAddrs};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use corelog_security::endpoint::ClientSecurity;
+use corelog_security::protocol::SecurityProtocol;
+use corelog_security::tls::explain;
 use corelog_wire::api::{ApiKey, Message, Request};
 use corelog_wire::error_code::ErrorCode;
+use corelog_wire::frame::FrameError;
 use corelog_wire::header::decode_response;
 use corelog_wire::messages::api_versions::{
     ApiVersion, ApiVersionsRequest, ApiVersionsResponse, SupportedFeatureKey,
 };
+use corelog_wire::messages::sasl_handshake::SaslHandshakeRequest;
 
 use crate::error::ClientError;
+use crate::socket::tls_error;
 use crate::stream::{RESPONSE_MAX, Stream, StreamError};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The settings that differ between programs.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct Options {
     /// The client id, and the software name in `ApiVersions`.
     pub client_id: &'static str,
@@ -27,13 +33,23 @@ pub struct Options {
     pub timeout: Duration,
     /// The size of the largest response that is read.
     pub response_max: usize,
+    /// TLS and SASL.
+    pub security: ClientSecurity,
 }
 
 impl Options {
-    /// With the default limit for responses.
+    /// For PLAINTEXT, with the default limit for responses.
     #[must_use]
     pub const fn new(client_id: &'static str, timeout: Duration) -> Options {
-        Options { client_id, timeout, response_max: RESPONSE_MAX }
+        let protocol = SecurityProtocol::Plaintext;
+        let security = ClientSecurity { protocol, tls: None, sasl: None };
+        Options { client_id, timeout, response_max: RESPONSE_MAX, security }
+    }
+
+    /// These options with TLS and SASL.
+    #[must_use]
+    pub fn secured(self, security: &ClientSecurity) -> Options {
+        Options { security: security.clone(), ..self }
     }
 }
 
@@ -46,6 +62,8 @@ pub struct Connection {
     served: Vec<ApiVersion>,
     features: Vec<SupportedFeatureKey>,
     is_broken: bool,
+    /// Whether a request has had a response that a SASL listener gives only after a login.
+    is_admitted: bool,
 }
 
 /// A request that was sent and whose response is to be received.
@@ -63,20 +81,36 @@ impl<R> Pending<R> {
 }
 
 impl Connection {
-    /// Connects to `HOST:PORT` and asks for the versions it serves.
+    /// Connects to `HOST:PORT`, asks for the versions it serves, and logs in.
     pub fn open(address: &str, options: Options) -> Result<Connection, ClientError> {
-        let stream = connect(address, options)?;
-        let mut connection = Connection {
+        let mut connection = Connection::start(address, options)?;
+        let response = connection.api_versions()?;
+        (connection.served, connection.features) = (response.api_keys, response.supported_features);
+        if let Some(sasl) = connection.options.security.sasl.clone() {
+            let login = connection.stream.login(split(address)?.0, &sasl);
+            login.map_err(|error| connection.failed(ApiKey::SaslAuthenticate, error))?;
+        }
+        connection.is_admitted = connection.options.security.sasl.is_some();
+        connection.stream.set_response_max(connection.options.response_max);
+        Ok(connection)
+    }
+
+    /// Connects and starts TLS.
+    fn start(address: &str, options: Options) -> Result<Connection, ClientError> {
+        let mut stream = connect(address, &options)?;
+        if let Some(tls) = &options.security.tls {
+            let handshake = stream.socket().start_tls(split(address)?.0, tls);
+            handshake.map_err(|error| handshake_failure(address, &error))?;
+        }
+        Ok(Connection {
             address: address.to_owned(),
             options,
             stream,
             served: Vec::new(),
             features: Vec::new(),
             is_broken: false,
-        };
-        let response = connection.api_versions()?;
-        (connection.served, connection.features) = (response.api_keys, response.supported_features);
-        Ok(connection)
+            is_admitted: false,
+        })
     }
 
     /// Changes the longest wait for one read or write.
@@ -120,6 +154,7 @@ impl Connection {
     /// Sends a request that gets no response: a Produce with `acks=0`.
     pub fn send_one_way<R: Request>(&mut self, request: &R) -> Result<(), ClientError> {
         let version = self.version::<R>()?;
+        self.renew_if_due()?;
         self.stream.send_one_way(version, request).map_err(|error| self.failed(R::API, error))
     }
 
@@ -131,13 +166,15 @@ impl Connection {
 
     /// Receives the response to the oldest request without one, as [`Stream::receive_into`] does.
     pub fn receive_into(&mut self, api: ApiKey, buffer: BytesMut) -> Result<Bytes, ClientError> {
-        self.stream.receive_into(buffer).map_err(|error| self.failed(api, error))
+        let frame = self.stream.receive_into(buffer).map_err(|error| self.failed(api, error))?;
+        self.is_admitted |= api != ApiKey::ApiVersions;
+        Ok(frame)
     }
 
-    /// The socket, for a caller that pipelines by itself. No response may be outstanding.
+    /// The stream, for a caller that pipelines by itself. No response may be outstanding.
     #[must_use]
-    pub fn into_socket(self) -> TcpStream {
-        self.stream.into_socket()
+    pub fn into_stream(self) -> Stream {
+        self.stream
     }
 
     /// Whether the server lists this API key, which may be a private one.
@@ -201,7 +238,54 @@ impl Connection {
         request: &R,
         version: i16,
     ) -> Result<(), ClientError> {
+        self.renew_if_due()?;
         self.stream.send(version, request).map_err(|error| self.failed(R::API, error))
+    }
+
+    fn renew_if_due(&mut self) -> Result<(), ClientError> {
+        if !self.stream.is_renewal_due() {
+            return Ok(());
+        }
+        self.stream.renew().map_err(|error| self.failed(ApiKey::SaslAuthenticate, error))
+    }
+
+    /// The mechanisms of a listener that has closed this connection for want of a login. It lists
+    /// them when a new connection asks for one that does not exist.
+    fn required_mechanisms(&self) -> Option<String> {
+        if self.is_admitted || !self.serves(ApiKey::SaslHandshake as i16) {
+            return None;
+        }
+        let timeout = self.options.timeout.min(CONNECT_TIMEOUT);
+        let options = Options { timeout, ..self.options.clone() };
+        let mut other = Connection::start(&self.address, options).ok()?;
+        let request = SaslHandshakeRequest { mechanism: "NONE".into() };
+        let response = other.stream.call(1, &request).ok()?;
+        let names = response.mechanisms.iter().map(|name| name.escape_debug().to_string());
+        (response.error_code == ErrorCode::UnsupportedSaslMechanism)
+            .then(|| Vec::from_iter(names).join(", "))
+    }
+
+    fn closed(&self, api: ApiKey) -> ClientError {
+        let (address, uses_tls) = (self.address.clone(), self.options.security.tls.is_some());
+        let why = match api {
+            ApiKey::SaslAuthenticate => "closed the connection during the login; see its log",
+            ApiKey::ApiVersions if uses_tls => {
+                "closed the connection after the TLS handshake: does it require a client \
+                 certificate (ssl.keystore.location)? See its log"
+            }
+            _ => {
+                let Some(mechanisms) = self.required_mechanisms() else {
+                    return ClientError::Closed { address, api };
+                };
+                let protocol = if uses_tls { "SASL_SSL" } else { "SASL_PLAINTEXT" };
+                let why = format!(
+                    "the listener requires SASL; set security.protocol={protocol}, credentials, \
+                     and sasl.mechanism to one of {mechanisms}"
+                );
+                return ClientError::Authentication { address, why };
+            }
+        };
+        ClientError::Handshake { address, why: why.to_owned() }
     }
 
     fn decode<R: Request>(
@@ -224,10 +308,23 @@ impl Connection {
                     ClientError::Silent { address, api, after: self.options.timeout }
                 }
                 ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe => {
-                    ClientError::Closed { address, api }
+                    self.closed(api)
                 }
-                _ => ClientError::Io { address, api, error },
+                _ => match tls_error(&error) {
+                    Some(error) => ClientError::Tls { address, why: explain(error) },
+                    None => ClientError::Io { address, api, error },
+                },
             },
+            StreamError::Login(error) => {
+                ClientError::Authentication { address, why: error.to_string() }
+            }
+            // The first bytes of a TLS alert, read as a size.
+            StreamError::Frame(FrameError::TooLarge { size, .. }) if size >> 16 == 0x1503 => {
+                let why = format!(
+                    "{error}, which is a TLS alert; set security.protocol to SSL or SASL_SSL"
+                );
+                ClientError::NotKafka { address, why }
+            }
             StreamError::Encode(error) => ClientError::Request { address, api, error },
             StreamError::Frame(_) | StreamError::Decode(_) | StreamError::Correlation { .. } => {
                 ClientError::NotKafka { address, why: error.to_string() }
@@ -241,8 +338,25 @@ fn is_unsupported_version(frame: &[u8]) -> bool {
     frame.get(4..6) == Some(&ErrorCode::UnsupportedVersion.code().to_be_bytes())
 }
 
+fn handshake_failure(address: &str, error: &io::Error) -> ClientError {
+    let address = address.to_owned();
+    let what = match (tls_error(error), error.kind()) {
+        (Some(error), _) => return ClientError::Tls { address, why: explain(error) },
+        (_, ErrorKind::InvalidInput) => {
+            return ClientError::Tls { address, why: error.to_string() };
+        }
+        (_, ErrorKind::WouldBlock | ErrorKind::TimedOut) => "did not answer",
+        _ => "closed the connection during",
+    };
+    let why = format!(
+        "{what} the TLS handshake: if the listener has no TLS, set security.protocol to \
+         PLAINTEXT or SASL_PLAINTEXT"
+    );
+    ClientError::Handshake { address, why }
+}
+
 /// Tries every address of the name; the last failure counts.
-fn connect(address: &str, options: Options) -> Result<Stream, ClientError> {
+fn connect(address: &str, options: &Options) -> Result<Stream, ClientError> {
     let named = || address.to_owned();
     let mut failure = None;
     for candidate in look_up(address)? {
@@ -260,23 +374,27 @@ fn connect(address: &str, options: Options) -> Result<Stream, ClientError> {
     })
 }
 
-fn look_up(address: &str) -> Result<impl Iterator<Item = SocketAddr>, ClientError> {
+/// The host, without the brackets of an IPv6 address, and the port.
+fn split(address: &str) -> Result<(&str, u16), ClientError> {
     let (host, port) = address
         .rsplit_once(':')
         .and_then(|(host, port)| Some((host, port.parse::<u16>().ok()?)))
         .filter(|(host, _)| !host.is_empty())
         .ok_or_else(|| ClientError::NotAnAddress(address.to_owned()))?;
-    let host = host.trim_start_matches('[').trim_end_matches(']');
-    (host, port)
+    Ok((host.trim_start_matches('[').trim_end_matches(']'), port))
+}
+
+fn look_up(address: &str) -> Result<impl Iterator<Item = SocketAddr>, ClientError> {
+    split(address)?
         .to_socket_addrs()
         .map_err(|error| ClientError::Unknown { address: address.to_owned(), error })
 }
 
-fn open(address: SocketAddr, options: Options) -> io::Result<Stream> {
+fn open(address: SocketAddr, options: &Options) -> io::Result<Stream> {
     let mut stream = Stream::connect(address, CONNECT_TIMEOUT.min(options.timeout))?;
     stream.set_patience(options.timeout)?;
     stream.set_client_id(options.client_id);
-    stream.set_response_max(options.response_max);
+    stream.set_response_max(options.response_max.min(RESPONSE_MAX));
     Ok(stream)
 }
 

@@ -33,16 +33,35 @@ pub enum ClientError {
     Io { address: String, api: ApiKey, error: io::Error },
     #[error("what answers at {address} does not speak Kafka's protocol: {why}")]
     NotKafka { address: String, why: String },
+    /// The connection ended during the TLS handshake or the login, with no reason given.
+    #[error("{address} {why}")]
+    Handshake { address: String, why: String },
+    #[error("TLS with {address} failed: {why}")]
+    Tls { address: String, why: String },
+    #[error("authentication at {address} failed: {why}")]
+    Authentication { address: String, why: String },
     #[error("{address} serves {api} in versions {theirs}, this program speaks {ours}")]
     Versions { address: String, api: ApiKey, theirs: String, ours: String },
     #[error("{api} cannot be asked of {address}: {error}")]
     Request { address: String, api: ApiKey, error: EncodeError },
 }
 
+impl ClientError {
+    /// Whether a certificate or the credentials were refused. Another attempt fails in the same
+    /// way, and may lock an account.
+    #[must_use]
+    pub fn is_security_failure(&self) -> bool {
+        match self {
+            ClientError::Advertised { error, .. } => error.is_security_failure(),
+            _ => matches!(self, ClientError::Tls { .. } | ClientError::Authentication { .. }),
+        }
+    }
+}
+
 /// A connection closed at the first request is usually to a listener with TLS or SASL.
 fn hint(api: ApiKey) -> &'static str {
     match api {
-        ApiKey::ApiVersions => ": does it expect TLS or SASL? Only PLAINTEXT is spoken here",
+        ApiKey::ApiVersions => ": does it expect TLS or SASL? Check security.protocol",
         _ => "",
     }
 }
