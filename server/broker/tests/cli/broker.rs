@@ -3,7 +3,7 @@
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::path::PathBuf;
-use std::process::{Child, ChildStdout, Command, ExitStatus, Output, Stdio};
+use std::process::{Child, ChildStderr, ChildStdout, Command, ExitStatus, Output, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use rustix::process::{Pid, Signal, kill_process};
@@ -140,6 +140,11 @@ impl BrokerProcess {
         lines.find_map(|line| Some(line.split_once(words)?.1.to_owned())).expect(words)
     }
 
+    /// The log, for a test that reads it while the broker runs.
+    pub(crate) fn take_log(&mut self) -> ChildStderr {
+        self.child.stderr.take().expect("piped")
+    }
+
     /// A client command against this broker.
     pub(crate) fn ask(&self, arguments: &[&str]) -> Output {
         self.feed(arguments, b"")
@@ -157,8 +162,9 @@ impl BrokerProcess {
         let pid = Pid::from_child(&self.child);
         kill_process(pid, Signal::TERM).expect("it runs");
         let mut log = String::new();
-        let mut stderr = self.child.stderr.take().expect("piped");
-        stderr.read_to_string(&mut log).expect("UTF-8");
+        if let Some(mut stderr) = self.child.stderr.take() {
+            stderr.read_to_string(&mut log).expect("UTF-8");
+        }
         (self.child.wait().expect("it ends"), log)
     }
 }

@@ -35,6 +35,7 @@ mod quotas;
 mod recorded_host;
 mod releases;
 mod requests;
+mod security;
 mod systemd;
 mod timeouts;
 mod transaction_errors;
