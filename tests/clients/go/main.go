@@ -135,6 +135,10 @@ func (r request) timestamp() int64 {
 }
 
 func main() {
+	if os.Args[1] == "login" {
+		serveLogins(os.Args[2])
+		return
+	}
 	bootstrap := os.Args[2]
 	if os.Args[1] == "wire" {
 		w := newWire(bootstrap)

@@ -1,0 +1,140 @@
+"""Starts Corelog or Apache Kafka from the same secured server.properties."""
+
+import itertools
+import secrets
+
+import identity
+import kdc
+from broker import SMALL, Broker, free_port
+from clients import CACHE
+from tools import JVM, Tools, checked
+
+CLUSTER_ID = "c2VjdXJpdHktdGVzdHMtMQ"
+MODULES = "org.apache.kafka.common.security"
+PLAIN, SCRAM = f"{MODULES}.plain.PlainLoginModule", f"{MODULES}.scram.ScramLoginModule"
+OAUTH = f"{MODULES}.oauthbearer.OAuthBearerLoginModule"
+KERBEROS = "com.sun.security.auth.module.Krb5LoginModule"
+MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER", "GSSAPI")
+# Sessions on RENEWED last for so many milliseconds.
+LISTENERS = {"TLS": "SSL", "CLEAR": "SASL_PLAINTEXT", "BOTH": "SASL_SSL", "RENEWED": "SASL_SSL"}
+SESSION_MS = 4000
+
+
+def jaas(module, **options):
+    return " ".join([module, "required", *(f'{n}="{v}"' for n, v in options.items())]) + ";"
+
+
+def kerberos(keytab, principal):
+    return jaas(KERBEROS, useKeyTab="true", storeKey="true", keyTab=keytab, principal=principal)
+
+
+def write_properties(path, settings):
+    path.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
+    return str(path)
+
+
+class Realm:
+    """Everything that a broker trusts, and the passwords of its users."""
+
+    def __init__(self, pki, center, provider):
+        self.pki, self.kdc, self.provider = pki, center, provider
+        self.passwords = {user: secrets.token_hex(12) for user in ("admin", "plain", "salted")}
+        self.token_key = secrets.token_hex(12)
+
+    def java_options(self, *urls):
+        allowed = ",".join([self.provider.url, *urls])
+        return [
+            f"-Djava.security.krb5.conf={self.kdc.config}",
+            f"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={allowed}",
+        ]
+
+    def sasl_settings(self, listener):
+        trust = {"ssl.truststore.type": "PEM", "ssl.truststore.location": self.pki.ca}
+        users = {f"user_{user}": self.passwords[user] for user in ("admin", "plain")}
+        modules = {
+            "plain": jaas(PLAIN, username="admin", password=self.passwords["admin"], **users),
+            "scram-sha-256": jaas(SCRAM),
+            "scram-sha-512": jaas(SCRAM),
+            "oauthbearer": jaas(OAUTH, unsecuredLoginStringClaim_sub="unused", **trust),
+            "gssapi": kerberos(self.kdc.keytab("broker"), kdc.BROKER),
+        }
+        prefix = f"listener.name.{listener.lower()}"
+        settings = {f"{prefix}.{name}.sasl.jaas.config": text for name, text in modules.items()}
+        handler = f"{MODULES}.oauthbearer.OAuthBearerValidatorCallbackHandler"
+        return settings | {f"{prefix}.oauthbearer.sasl.server.callback.handler.class": handler}
+
+    def settings(self, ports, data):
+        protocols = LISTENERS | {"CONTROLLER": "SASL_PLAINTEXT"}
+        settings = {
+            "process.roles": "broker,controller",
+            "node.id": 1,
+            "log.dirs": data,
+            "controller.quorum.voters": f"1@127.0.0.1:{ports['CONTROLLER']}",
+            "controller.listener.names": "CONTROLLER",
+            "listeners": ",".join(f"{name}://127.0.0.1:{ports[name]}" for name in protocols),
+            "advertised.listeners": ",".join(f"{n}://localhost:{ports[n]}" for n in LISTENERS),
+            "listener.security.protocol.map": ",".join(map(":".join, protocols.items())),
+            "inter.broker.listener.name": "CLEAR",
+            "offsets.topic.replication.factor": 1,
+            "offsets.topic.num.partitions": 1,
+            "group.initial.rebalance.delay.ms": 0,
+            "auto.create.topics.enable": "false",
+            "ssl.keystore.type": "PKCS12",
+            "ssl.keystore.location": self.pki.keystore,
+            "ssl.keystore.password": self.pki.password,
+            "ssl.truststore.type": "PEM",
+            "ssl.truststore.location": self.pki.ca,
+            "ssl.client.auth": "required",
+            "ssl.principal.mapping.rules": "RULE:^CN=(.*?),OU=Apps.*$/$1/L,DEFAULT",
+            "sasl.enabled.mechanisms": ",".join(MECHANISMS),
+            "sasl.mechanism.inter.broker.protocol": "PLAIN",
+            "sasl.mechanism.controller.protocol": "PLAIN",
+            "listener.name.controller.sasl.enabled.mechanisms": "PLAIN",
+            "listener.name.renewed.connections.max.reauth.ms": SESSION_MS,
+            "sasl.kerberos.service.name": "kafka",
+            "sasl.kerberos.principal.to.local.rules": f"RULE:[1:$1@$0](.*@{kdc.REALM})s/@.*//",
+            "sasl.oauthbearer.jwks.endpoint.url": self.provider.url,
+            "sasl.oauthbearer.expected.issuer": identity.ISSUER,
+            "sasl.oauthbearer.expected.audience": identity.AUDIENCE,
+            "delegation.token.secret.key": self.token_key,
+            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            "super.users": "User:admin",
+        }
+        for name, protocol in protocols.items():
+            if protocol != "SSL":
+                settings |= self.sasl_settings(name)
+        return settings
+
+
+class Secured:
+    """One formatted node, with the SCRAM user `salted`. Corelog logs at the level TRACE."""
+
+    def __init__(self, realm, directory, corelog=None):
+        name = "corelog" if corelog else "kafka"
+        self.ports = {listener: free_port() for listener in (*LISTENERS, "CONTROLLER", "HTTP")}
+        self.log, data = CACHE / f"security-{name}.log", directory / name
+        self.log.write_text("")
+        settings = realm.settings(self.ports, data)
+        config = write_properties(directory / f"{name}.properties", settings)
+        password = realm.passwords["salted"]
+        users = [("--add-scram", f"{m}=[name=salted,password={password}]") for m in MECHANISMS[1:3]]
+        formatting = ["format", "--config", config, "--cluster-id", CLUSTER_ID]
+        formatting += itertools.chain(*users)
+        if corelog:
+            checked([corelog, *formatting])
+            extra = (*SMALL, "log.level=trace", f"http.listener=127.0.0.1:{self.ports['HTTP']}")
+            command = [corelog, "start", "--config", config, *(f"--set={one}" for one in extra)]
+        else:
+            java = [*JVM, *realm.java_options(), "-cp", f"{CACHE}/jars/*"]
+            checked([*java, "kafka.tools.StorageTool", *formatting])
+            command = [*java, "kafka.Kafka", config]
+        title = "Corelog" if corelog else "Apache Kafka"
+        self.broker = Broker(title, command, self.ports["CLEAR"], data, self.log)
+        self.tools = Tools(self.bootstrap("CLEAR"), CACHE, None)
+
+    def bootstrap(self, listener):
+        return f"localhost:{self.ports[listener]}"
+
+    def stop(self):
+        self.tools.host.stop()
+        self.broker.stop()
