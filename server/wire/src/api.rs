@@ -346,7 +346,8 @@ apis! { $
         alter_replica_log_dirs::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse};
     35 DescribeLogDirs 1..=5, flexible 2,
         describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResponse};
-    36 SaslAuthenticate;
+    36 SaslAuthenticate 0..=2, flexible 2,
+        sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse}, both;
     37 CreatePartitions 0..=3, flexible 2,
         create_partitions::{CreatePartitionsRequest, CreatePartitionsResponse}, both;
     38 CreateDelegationToken;

@@ -48,6 +48,7 @@ use corelog_wire::messages::offset_for_leader_epoch::{
 };
 use corelog_wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use corelog_wire::messages::push_telemetry::PushTelemetryRequest;
+use corelog_wire::messages::sasl_authenticate::SaslAuthenticateRequest;
 use corelog_wire::messages::sasl_handshake::SaslHandshakeRequest;
 use corelog_wire::messages::sync_group::SyncGroupRequest;
 use corelog_wire::text::Str;
@@ -123,6 +124,7 @@ fn about_the_broker(asker: &mut Asker) {
     }
     for mechanism in ["PLAIN", ""] {
         asker.ask_all(&SaslHandshakeRequest { mechanism: mechanism.into() });
+        asker.ask_all(&SaslAuthenticateRequest { auth_bytes: mechanism.into() });
     }
     for transactional_id in [None, Some("".into()), Some("t".into())] {
         for (producer_id, producer_epoch) in [(-1, -1), (1, 0), (1, -1), (-1, 0)] {

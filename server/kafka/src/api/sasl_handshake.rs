@@ -1,5 +1,5 @@
-//! SaslHandshake: always an error, as no listener has SASL. It is served because clients take a
-//! broker without it for Kafka 0.9.
+//! SaslHandshake outside a login: always an error. The requests of a login go to the connection's
+//! authenticator.
 
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;

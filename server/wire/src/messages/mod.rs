@@ -59,6 +59,7 @@ pub mod offset_for_leader_epoch;
 pub mod produce;
 pub mod push_telemetry;
 pub mod remove_raft_voter;
+pub mod sasl_authenticate;
 pub mod sasl_handshake;
 pub mod shared;
 pub mod sync_group;
