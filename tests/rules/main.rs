@@ -32,6 +32,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
         &["glommio", "tokio", "libc", "rustix", "io-uring", "tracing", "rand", "serde"],
     ),
     ("engine/sys/crc", &[], &["libc", "rustix"]),
+    ("engine/sys/gss", &[], &["libc", "rustix"]),
     ("engine/sys/mem", &[], &["libc", "io-uring"]),
     ("engine/sys/os", &["corelog-mem"], &["glommio", "tokio"]),
     ("engine/drive", &["corelog-core", "corelog-mem", "corelog-os"], &["corelog-wire", "tokio"]),
@@ -148,6 +149,8 @@ const CLOCKS: &[&str] = &[
     "server/daemon/src/",
     // When a client re-authenticates.
     "server/client/src/stream.rs",
+    // When a client's OAuth token is due for renewal.
+    "server/security/src/sasl/oauth/token.rs",
     // The quorum's threads.
     "server/quorum/src/host/",
     "bench/",

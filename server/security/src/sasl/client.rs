@@ -1,0 +1,161 @@
+//! A client's credentials, and its side of one login.
+
+use std::fmt;
+use std::sync::Arc;
+
+use super::jaas::Module;
+use super::scram::{self, random_nonce};
+use super::settings::{self, PLAIN_MODULE, SCRAM_MODULE, Settings};
+use super::{AuthError, ClientStep, Mechanism, kerberos, oauth, quoted};
+use crate::endpoint::EndpointSettings;
+use crate::properties::SettingError;
+use crate::secret::Secret;
+
+/// One mechanism and the credentials for it. Its logins share tokens and tickets.
+pub struct SaslClient {
+    mechanism: Mechanism,
+    identity: Identity,
+}
+
+enum Identity {
+    Password { user: String, password: Secret, is_token: bool },
+    Bearer(Box<oauth::TokenSource>),
+    Kerberos(kerberos::Initiator),
+}
+
+impl SaslClient {
+    /// Reads the login module. Contacts neither a KDC nor a token endpoint.
+    ///
+    /// # Errors
+    /// The first setting that cannot be used.
+    pub fn new(endpoint: &EndpointSettings) -> Result<SaslClient, SettingError> {
+        let properties = &endpoint.properties;
+        let name = properties.text("sasl.mechanism").or_else(|| properties.text("sasl.mechanisms"));
+        let mechanism = settings::mechanism("sasl.mechanism", name.unwrap_or("GSSAPI"))?;
+        let settings = Settings::load(endpoint, mechanism)?;
+        let identity = match mechanism {
+            Mechanism::OauthBearer => Identity::Bearer(oauth::TokenSource::new(&settings)?.into()),
+            Mechanism::Gssapi => Identity::Kerberos(kerberos::Initiator::new(&settings)?),
+            _ => password(&settings)?,
+        };
+        Ok(SaslClient { mechanism, identity })
+    }
+
+    /// The mechanism of its logins.
+    #[must_use]
+    pub fn mechanism(&self) -> Mechanism {
+        self.mechanism
+    }
+
+    /// Starts a login to `host`, which is part of the server's name in Kerberos.
+    #[must_use]
+    pub fn begin(self: &Arc<Self>, host: &str) -> ClientExchange {
+        ClientExchange { client: self.clone(), host: host.to_owned(), state: State::New }
+    }
+}
+
+/// From librdkafka's settings, or else from a module for passwords, preferably the mechanism's own.
+fn password(settings: &Settings) -> Result<Identity, SettingError> {
+    let properties = &settings.properties;
+    let with_user = |class: &str| {
+        let has_user =
+            |module: &&Module| module.class == class && module.option("username").is_some();
+        settings.modules.iter().find(has_user)
+    };
+    let module = [settings.class(), PLAIN_MODULE, SCRAM_MODULE].into_iter().find_map(with_user);
+    let user = properties.text("sasl.username").or_else(|| module?.option("username"));
+    let password = properties.text("sasl.password").or_else(|| module?.option("password"));
+    let (Some(user), Some(password)) = (user, password) else {
+        let fault = format!("a login by {} needs a user name and a password", settings.mechanism);
+        return Err(settings.module_error(&fault, "username=\"NAME\" password=\"PASSWORD\""));
+    };
+    let is_token = module.is_some_and(|module| module.flag("tokenauth"));
+    Ok(Identity::Password { user: user.to_owned(), password: password.into(), is_token })
+}
+
+impl fmt::Debug for SaslClient {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SaslClient").field("mechanism", &self.mechanism).finish_non_exhaustive()
+    }
+}
+
+/// The client's side of one login.
+pub struct ClientExchange {
+    client: Arc<SaslClient>,
+    host: String,
+    state: State,
+}
+
+enum State {
+    New,
+    /// The only message of PLAIN or OAUTHBEARER has been sent.
+    Sent,
+    Scram(Box<scram::client::Client>),
+    Kerberos(kerberos::Initiating),
+    /// The server's error challenge has been acknowledged.
+    Refused(String),
+    Ended,
+}
+
+impl ClientExchange {
+    /// Takes the server's last token, or `None` at first. The first step may wait for a KDC or a
+    /// token endpoint.
+    ///
+    /// # Errors
+    /// The login has failed. Every later step fails too.
+    pub fn step(&mut self, challenge: Option<&[u8]>) -> Result<ClientStep, AuthError> {
+        let step = self.advance(challenge.unwrap_or_default());
+        if !matches!(step, Ok(ClientStep::Send(_))) {
+            self.state = State::Ended;
+        }
+        step.map_err(|cause| {
+            let for_log = format!("{}: {cause}", self.client.mechanism);
+            AuthError { for_client: for_log.clone(), for_log }
+        })
+    }
+
+    fn advance(&mut self, challenge: &[u8]) -> Result<ClientStep, String> {
+        match (&mut self.state, &self.client.identity) {
+            (State::New, _) => {
+                let (state, token) = self.first_token()?;
+                self.state = state;
+                Ok(ClientStep::Send(token))
+            }
+            (State::Sent, _) if challenge.is_empty() => Ok(ClientStep::Done),
+            (State::Sent, Identity::Bearer(source)) => {
+                source.refresh_soon();
+                self.state = State::Refused(quoted(&String::from_utf8_lossy(challenge)));
+                Ok(ClientStep::Send(vec![oauth::SEPARATOR as u8]))
+            }
+            (State::Scram(exchange), _) => exchange.step(challenge),
+            (State::Kerberos(exchange), _) => exchange.step(challenge),
+            (State::Refused(error), _) => Err(format!("the server refused the token: {error}")),
+            (State::Sent | State::Ended, _) => Err("unexpected token from the server".to_owned()),
+        }
+    }
+
+    fn first_token(&self) -> Result<(State, Vec<u8>), String> {
+        match (&self.client.identity, self.client.mechanism.scram()) {
+            (Identity::Password { user, password, is_token }, Some(hash)) => {
+                let (password, nonce) = (password.clone(), random_nonce());
+                let (exchange, token) =
+                    scram::client::Client::new(hash, user, password, *is_token, nonce);
+                Ok((State::Scram(Box::new(exchange)), token))
+            }
+            (Identity::Password { user, password, .. }, None) => {
+                Ok((State::Sent, format!("\0{user}\0{}", password.expose()).into_bytes()))
+            }
+            (Identity::Bearer(source), _) => Ok((State::Sent, source.first_message()?)),
+            (Identity::Kerberos(initiator), _) => {
+                let (exchange, token) = initiator.begin(&self.host)?;
+                Ok((State::Kerberos(exchange), token))
+            }
+        }
+    }
+}
+
+impl fmt::Debug for ClientExchange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ClientExchange").field("host", &self.host).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,1 @@
+//! Tests of OAUTHBEARER with an identity provider on loopback.

@@ -1,0 +1,74 @@
+//! PLAIN (RFC 4616), with the users of the login module.
+
+use std::collections::BTreeMap;
+
+use ring::digest::{Digest, SHA256, digest};
+use subtle::ConstantTimeEq;
+
+use super::settings::{PLAIN_MODULE, Settings};
+use super::{AuthError, Mechanism, ServerStep, quoted};
+use crate::principal::Principal;
+use crate::properties::SettingError;
+
+/// The hash of each user's password, so that the time of a comparison does not depend on its length.
+#[derive(Default)]
+pub(super) struct Users(BTreeMap<String, Digest>);
+
+impl Users {
+    pub(super) fn new(settings: &Settings) -> Result<Users, SettingError> {
+        if settings.module().is_none() {
+            let fault = "PLAIN is enabled and has no login module";
+            return Err(settings.module_error(fault, "user_NAME=\"PASSWORD\""));
+        }
+        let mut users = BTreeMap::new();
+        let modules = settings.modules.iter().filter(|module| module.class == PLAIN_MODULE);
+        for (name, password) in modules.flat_map(|module| module.prefixed("user_")) {
+            let hash = digest(&SHA256, password.expose().as_bytes());
+            users.entry(name.to_owned()).or_insert(hash);
+        }
+        if users.is_empty() {
+            let setting = &settings.source;
+            tracing::warn!(%setting, "PLAIN refuses all logins: its module has no user_NAME option");
+        }
+        Ok(Users(users))
+    }
+
+    pub(super) fn check(&self, user: &str, password: &str) -> Result<Principal, AuthError> {
+        let given = digest(&SHA256, password.as_bytes());
+        let known = self.0.get(user);
+        let is_equal = bool::from(known.unwrap_or(&given).as_ref().ct_eq(given.as_ref()));
+        let cause = match known {
+            Some(_) if is_equal && !password.is_empty() => return Ok(Principal::user(user)),
+            Some(_) => "wrong password for user",
+            None => "unknown user",
+        };
+        Err(refusal("Invalid username or password", &format!("{cause} {}", quoted(user))))
+    }
+
+    pub(super) fn step(&self, token: &[u8]) -> Result<ServerStep, AuthError> {
+        let Ok(text) = str::from_utf8(token) else {
+            return Err(refusal("Invalid username or password", "the message is not UTF-8"));
+        };
+        let fields: Vec<&str> = text.splitn(4, '\0').collect();
+        let [acts_as, user, password] = fields[..] else {
+            let count = fields.len();
+            let for_client = format!("Invalid SASL/PLAIN response: expected 3 tokens, got {count}");
+            return Err(AuthError { for_log: for_client.clone(), for_client });
+        };
+        if user.is_empty() {
+            return Err(refusal("username not specified", "the user name is empty"));
+        }
+        if password.is_empty() {
+            return Err(refusal("password not specified", "the password is empty"));
+        }
+        let principal = self.check(user, password)?;
+        if !acts_as.is_empty() && acts_as != user {
+            return Err(AuthError::impersonation(Mechanism::Plain, user, acts_as));
+        }
+        Ok(ServerStep::Done { token: Vec::new(), principal, expiry_ms: None })
+    }
+}
+
+fn refusal(for_client: &str, cause: &str) -> AuthError {
+    AuthError::disclosed(Mechanism::Plain, for_client, cause)
+}

@@ -1,0 +1,1 @@
+//! Tests of whole logins and of their settings.
