@@ -1,0 +1,163 @@
+//! The client's side of TLS.
+
+use std::sync::Arc;
+
+use rustls::client::Resumption;
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::sign::SingleCertAndKey;
+use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
+
+use super::identity::Identity;
+use super::protocols::Protocols;
+use super::reload::{Commit, Expiry, Loaded, Reloadable, Slot};
+use super::source::Sources;
+use super::trust::{Peer, Trust};
+use crate::properties::{Properties, SettingError};
+
+const IDENTIFICATION: &str = "ssl.endpoint.identification.algorithm";
+
+/// A client's trust, and its key if it has one.
+#[derive(Debug)]
+pub struct TlsClient(Slot<Arc<ClientConfig>>);
+
+impl TlsClient {
+    /// Reads the stores. Without a truststore it trusts the system's authorities.
+    ///
+    /// # Errors
+    /// The first setting that cannot be used.
+    pub fn new(properties: &Properties) -> Result<TlsClient, SettingError> {
+        Slot::new(properties, load).map(TlsClient)
+    }
+
+    /// The configuration for a new connection.
+    #[must_use]
+    pub fn config(&self) -> Arc<ClientConfig> {
+        self.0.get().config.clone()
+    }
+
+    /// Reads everything again, and returns whether it has changed.
+    ///
+    /// # Errors
+    /// As for [`Reloadable::prepare`]. The old configuration stays.
+    pub fn reload(&self, properties: &Properties) -> Result<bool, SettingError> {
+        Ok(self.prepare(properties)?.map(|commit| commit()).is_some())
+    }
+
+    /// For a node: checks that other nodes can verify a certificate of this form.
+    ///
+    /// # Errors
+    /// The own certificate is from a trusted authority, and is refused nevertheless.
+    pub fn check_own_certificate(&self) -> Result<(), SettingError> {
+        use CertificateError as E;
+        match self.0.get().verify_own(Peer::Server) {
+            // Peers may have another truststore, and use the certificate only as a client's.
+            Ok(()) | Err((E::UnknownIssuer, _)) => Ok(()),
+            Err((E::InvalidPurpose | E::InvalidPurposeContext { .. }, _)) => Ok(()),
+            Err((E::ExpiredContext { .. } | E::NotValidYetContext { .. }, _)) => Ok(()),
+            Err((_, error)) => Err(error),
+        }
+    }
+}
+
+impl Reloadable for TlsClient {
+    /// Nodes share a truststore. One that no longer accepts itself would leave its cluster.
+    fn prepare(&self, properties: &Properties) -> Result<Option<Commit<'_>>, SettingError> {
+        self.0.prepare(properties, |old, new| {
+            for peer in [Peer::Server, Peer::Client] {
+                if old.verify_own(peer).is_ok() {
+                    new.verify_own(peer).map_err(|(_, error)| error)?;
+                }
+            }
+            Ok(())
+        })
+    }
+
+    fn expiries(&self) -> Vec<Expiry> {
+        self.0.get().expiries()
+    }
+}
+
+/// The name that a server's certificate must have. An IPv6 address may be in brackets.
+///
+/// # Errors
+/// `host` is neither a DNS name nor an address.
+pub fn server_name(host: &str) -> Result<ServerName<'static>, String> {
+    let bare = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(host);
+    let bare = bare.split_once('%').map_or(bare, |(address, _zone)| address);
+    ServerName::try_from(bare.to_owned())
+        .map_err(|_| format!("{host:?} is neither a DNS name nor an IP address"))
+}
+
+fn load(sources: &Sources) -> Result<Loaded<Arc<ClientConfig>>, SettingError> {
+    let algorithm = sources.properties.get(IDENTIFICATION).unwrap_or("https");
+    let checks_name = match algorithm.to_ascii_lowercase().as_str() {
+        "https" | "ldaps" => true,
+        "" | "none" => false,
+        _ => {
+            let remedy = "use https, or an empty value to accept any host name";
+            let fault = format!("{algorithm:?} is not valid");
+            return Err(SettingError::new(IDENTIFICATION, fault, remedy));
+        }
+    };
+    let protocols = Protocols::of_client(sources.properties)?;
+    let (identity, trust) = (Identity::load(sources)?, Arc::new(Trust::load(sources)?));
+    let builder = ClientConfig::builder_with_provider(protocols.provider)
+        .with_protocol_versions(&protocols.versions)
+        .expect("each version has a suite")
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(Verifier { trust: trust.clone(), checks_name }));
+    let mut config = match &identity {
+        Some(own) => {
+            builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own.key.clone())))
+        }
+        None => builder.with_no_client_auth(),
+    };
+    config.resumption = Resumption::disabled();
+    Ok(Loaded { config: Arc::new(config), identity, trust: Some(trust) })
+}
+
+#[derive(Debug)]
+struct Verifier {
+    trust: Arc<Trust>,
+    checks_name: bool,
+}
+
+impl ServerCertVerifier for Verifier {
+    fn verify_server_cert(
+        &self,
+        leaf: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        _ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        self.trust.verify(Peer::Server, leaf, intermediates, now)?;
+        if self.checks_name {
+            self.trust.verify_name(leaf, intermediates, name)?;
+        }
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        leaf: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        self.trust.verify_tls12(message, leaf, signed)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        leaf: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        self.trust.verify_tls13(message, leaf, signed)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.trust.algorithms.supported_schemes()
+    }
+}

@@ -1,0 +1,29 @@
+//! Configurations for rustls from Kafka's `ssl.*` settings. `docs/tls.md` describes them.
+//!
+//! ```text
+//! settings ── source (files) ── store, pem (formats) ── identity, trust ── server, client
+//! ```
+
+pub mod authority;
+mod client;
+mod der;
+mod explain;
+mod identity;
+mod mapping;
+mod pem;
+mod protocols;
+mod reload;
+mod server;
+mod source;
+mod store;
+mod subject;
+#[cfg(test)]
+mod tests;
+mod trust;
+
+pub use client::{TlsClient, server_name};
+pub use explain::explain;
+pub use reload::{Commit, Expiry, Reloadable};
+pub use rustls;
+pub use server::{ClientAuth, TlsServer};
+pub use source::{Fingerprint, fingerprint};

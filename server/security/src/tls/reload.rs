@@ -1,0 +1,178 @@
+//! Replaces the keys and trust of a server or client, after checks against the old ones.
+
+use std::sync::{Arc, PoisonError, RwLock};
+
+use rustls::pki_types::UnixTime;
+use rustls::{CertificateError, Error};
+use x509_parser::certificate::X509Certificate;
+
+use super::identity::Identity;
+use super::source::{Fingerprint, Sources};
+use super::trust::{self, Peer, Trust};
+use super::{der, explain, subject};
+use crate::properties::{Properties, SettingError};
+
+/// Puts a checked configuration into use.
+pub type Commit<'a> = Box<dyn FnOnce() + 'a>;
+
+/// A server or a client. Its methods read files and decrypt keys: never call them on a shard.
+pub trait Reloadable: Send + Sync {
+    /// Loads and checks new settings and files without using them. `None` if nothing has changed.
+    ///
+    /// # Errors
+    /// They cannot be used, or would break connections that the old ones allow.
+    fn prepare(&self, properties: &Properties) -> Result<Option<Commit<'_>>, SettingError>;
+
+    /// The certificates in use.
+    fn expiries(&self) -> Vec<Expiry>;
+}
+
+/// The end of a certificate's validity.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Expiry {
+    /// `keystore` or `truststore`.
+    pub store: &'static str,
+    /// The certificate's subject.
+    pub subject: String,
+    /// Seconds since 1970.
+    pub not_after: i64,
+    /// Whether it is the own certificate or one of its issuers.
+    pub is_in_own_chain: bool,
+}
+
+/// One generation of a server's or client's configuration.
+pub(super) struct Loaded<T> {
+    pub(super) config: T,
+    pub(super) identity: Option<Identity>,
+    /// `None` for a server that asks for no certificates.
+    pub(super) trust: Option<Arc<Trust>>,
+}
+
+/// The current generation.
+pub(super) struct Slot<T> {
+    current: RwLock<(Fingerprint, Arc<Loaded<T>>)>,
+    load: fn(&Sources) -> Result<Loaded<T>, SettingError>,
+}
+
+impl<T> std::fmt::Debug for Slot<T> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("..")
+    }
+}
+
+impl<T> Slot<T> {
+    pub(super) fn new(
+        properties: &Properties,
+        load: fn(&Sources) -> Result<Loaded<T>, SettingError>,
+    ) -> Result<Slot<T>, SettingError> {
+        let sources = Sources::read(properties)?;
+        let loaded = load(&sources)?;
+        if let Some(Err(error)) = loaded.identity.as_ref().map(check_period) {
+            tracing::warn!("{error}");
+        }
+        Ok(Slot { current: RwLock::new((sources.fingerprint(), Arc::new(loaded))), load })
+    }
+
+    pub(super) fn get(&self) -> Arc<Loaded<T>> {
+        self.current.read().unwrap_or_else(PoisonError::into_inner).1.clone()
+    }
+
+    /// `check` sees the old and the new generation.
+    pub(super) fn prepare(
+        &self,
+        properties: &Properties,
+        check: fn(&Loaded<T>, &Loaded<T>) -> Result<(), SettingError>,
+    ) -> Result<Option<Commit<'_>>, SettingError> {
+        let sources = Sources::read(properties)?;
+        let fingerprint = sources.fingerprint();
+        let (known, old) = self.current.read().unwrap_or_else(PoisonError::into_inner).clone();
+        if fingerprint == known {
+            return Ok(None);
+        }
+        let new = (self.load)(&sources)?;
+        check_successor(old.identity.as_ref(), new.identity.as_ref(), properties)?;
+        check(&old, &new)?;
+        Ok(Some(Box::new(move || {
+            let mut current = self.current.write().unwrap_or_else(PoisonError::into_inner);
+            *current = (fingerprint, Arc::new(new));
+        })))
+    }
+}
+
+impl<T> Loaded<T> {
+    /// Verifies the own certificate as a peer with the same truststore would.
+    pub(super) fn verify_own(&self, peer: Peer) -> Result<(), (CertificateError, SettingError)> {
+        let (Some(identity), Some(trust)) = (&self.identity, &self.trust) else { return Ok(()) };
+        let (leaf, rest) = identity.key.cert.split_first().expect("a chain has a certificate");
+        match trust.verify(peer, leaf, rest, UnixTime::now()) {
+            Err(Error::InvalidCertificate(error)) => {
+                let explained = refusal(identity, &identity.leaf(), &error);
+                Err((error, explained))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn expiries(&self) -> Vec<Expiry> {
+        let own: Vec<_> = self.identity.iter().flat_map(Identity::certificates).collect();
+        let trusted = self.trust.iter().flat_map(|trust| &trust.certificates);
+        let trusted: Vec<_> = trusted.filter_map(|one| der::certificate(one)).collect();
+        let expiry = |store, one: &X509Certificate| Expiry {
+            store,
+            subject: subject::of(one),
+            not_after: one.validity().not_after.timestamp(),
+            is_in_own_chain: store == "keystore" || own.iter().any(|c| subject::is_issuer(one, c)),
+        };
+        let keystore = own.iter().map(|one| expiry("keystore", one));
+        keystore.chain(trusted.iter().map(|one| expiry("truststore", one))).collect()
+    }
+}
+
+fn refusal(identity: &Identity, one: &X509Certificate, error: &CertificateError) -> SettingError {
+    let (fault, remedy) = explain::certificate(error);
+    let fault = format!("the certificate {:?} {fault}", subject::of(one));
+    SettingError::new(identity.setting, fault, remedy)
+}
+
+fn check_period(identity: &Identity) -> Result<(), SettingError> {
+    let leaf = identity.leaf();
+    match trust::check_period(&leaf, UnixTime::now()) {
+        Err(Error::InvalidCertificate(error)) => Err(refusal(identity, &leaf, &error)),
+        _ => Ok(()),
+    }
+}
+
+/// A new certificate must be valid, and as in Kafka keep the subject and the host names.
+fn check_successor(
+    old: Option<&Identity>,
+    new: Option<&Identity>,
+    properties: &Properties,
+) -> Result<(), SettingError> {
+    let Some(old) = old else { return new.map_or(Ok(()), check_period) };
+    let Some(new) = new else {
+        return Err(SettingError::new(old.setting, "the key is removed", "restart to remove it"));
+    };
+    if old.key.cert[0] == new.key.cert[0] {
+        return Ok(());
+    }
+    check_period(new)?;
+    let refuse_unless = |allow: &str, fault: String| match properties.parse(allow, false)? {
+        true => Ok(()),
+        false => {
+            let remedy = format!("issue it with the old names, restart, or run with {allow}=true");
+            Err(SettingError::new(new.setting, fault, remedy))
+        }
+    };
+    let (before, after) = (old.leaf(), new.leaf());
+    let (from, to) = (subject::of(&before), subject::of(&after));
+    if !from.eq_ignore_ascii_case(&to) {
+        let fault = format!("the new certificate has the subject {to:?} instead of {from:?}");
+        refuse_unless("ssl.allow.dn.changes", fault)?;
+    }
+    let kept = subject::alternatives(&after);
+    if let Some(lost) = subject::alternatives(&before).iter().find(|name| !kept.contains(name)) {
+        let fault = format!("the new certificate lacks the name {:?}", lost.to_string());
+        refuse_unless("ssl.allow.san.changes", fault)?;
+    }
+    Ok(())
+}

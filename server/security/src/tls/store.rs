@@ -1,0 +1,240 @@
+//! Reads keys and certificates from PEM, PKCS12 and JKS. The content decides the format.
+
+use jks::common::{MAGIC, PRIVATE_KEY_TAG, TRUSTED_CERT_TAG, VERSION_01, WHITENER_MESSAGE};
+use jks::decoder::Decoder;
+use jks::{KeyStoreError, keyprotector};
+use p12_keystore::Pkcs12Archive;
+use p12_keystore::error::Error as Pkcs12Error;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use zeroize::Zeroizing;
+
+use super::der::{self, EXPLICIT, INTEGER, OCTET_STRING, OID, SEQUENCE, encode};
+use super::pem;
+use super::source::Source;
+use crate::properties::{Properties, SettingError};
+
+const KEY_PASSWORD: &str = "ssl.key.password";
+const CONVERT: &str = "convert it to PKCS12 with `keytool -importkeystore`, or to PEM";
+
+/// The use of a store. A truststore's keys are not decrypted.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    Keystore,
+    Truststore,
+}
+
+/// The entries of a store.
+#[derive(Default)]
+pub(super) struct Store {
+    pub(super) keys: Vec<PrivateKeyDer<'static>>,
+    /// All certificates, in the store's order.
+    pub(super) certificates: Vec<CertificateDer<'static>>,
+    /// Those that Java trusts: the entries for trust, and the certificate of each key.
+    pub(super) trusted: Vec<CertificateDer<'static>>,
+}
+
+impl Store {
+    pub(super) fn read(source: &Source, role: Role, p: &Properties) -> Result<Store, SettingError> {
+        let (kind, password) = match role {
+            Role::Keystore => ("ssl.keystore.type", "ssl.keystore.password"),
+            Role::Truststore => ("ssl.truststore.type", "ssl.truststore.password"),
+        };
+        let is_known = |kind: &str| {
+            ["JKS", "PKCS12", "PEM"].iter().any(|known| known.eq_ignore_ascii_case(kind))
+        };
+        if let Some(other) = p.text(kind).filter(|kind| !is_known(kind)) {
+            return Err(SettingError::new(kind, format!("{other:?} is not supported"), CONVERT));
+        }
+        let reader = Reader { source, role, properties: p, password };
+        let bytes = &source.bytes[..];
+        let store = match bytes {
+            [] => Err(source.error("is empty", "copy the store again")),
+            _ if bytes.starts_with(&MAGIC.to_be_bytes()) => reader.jks(),
+            [0xce, 0xce, 0xce, 0xce, ..] => Err(source.error("is a JCEKS store", CONVERT)),
+            [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => {
+                Err(source.error("is UTF-16 text", "save it as UTF-8"))
+            }
+            _ if der::certificate(bytes).is_some() => Ok(Store::of_certificate(bytes)),
+            [SEQUENCE, 0x80..=0x84, ..] => reader.pkcs12(),
+            _ if bytes.windows(pem::BEGIN.len()).any(|w| w == pem::BEGIN.as_bytes()) => {
+                reader.pem()
+            }
+            _ => Err(source.error("is neither PEM, PKCS12 nor JKS", "use one of these formats")),
+        }?;
+        match store.certificates.iter().position(|one| der::certificate(one).is_none()) {
+            None => Ok(store),
+            Some(index) => {
+                let fault = format!("has a damaged certificate (number {})", index + 1);
+                Err(source.error(fault, "export the certificate again"))
+            }
+        }
+    }
+
+    fn of_certificate(der: &[u8]) -> Store {
+        let mut store = Store::default();
+        store.add(der, true);
+        store
+    }
+
+    fn add(&mut self, der: &[u8], is_trusted: bool) {
+        self.certificates.push(der.to_vec().into());
+        if is_trusted {
+            self.trusted.push(der.to_vec().into());
+        }
+    }
+}
+
+struct Reader<'a> {
+    source: &'a Source,
+    role: Role,
+    properties: &'a Properties,
+    /// The setting with the store's password.
+    password: &'static str,
+}
+
+impl Reader<'_> {
+    fn wrong_password(&self, setting: &str) -> SettingError {
+        match self.properties.text(setting) {
+            Some(_) => self.source.error(
+                "does not open with the password, or is damaged",
+                format!("correct {setting}"),
+            ),
+            None => self.source.error("needs a password", format!("set {setting}")),
+        }
+    }
+
+    /// The key's password is the store's, unless it has its own.
+    fn key_password(&self) -> (&'static str, &str) {
+        let is_set = |name: &&str| self.properties.text(name).is_some();
+        let name = [KEY_PASSWORD, self.password].into_iter().find(is_set).unwrap_or(KEY_PASSWORD);
+        (name, self.properties.get(name).unwrap_or_default())
+    }
+
+    fn pem(&self) -> Result<Store, SettingError> {
+        let mut store = Store::default();
+        for pem::Block { label, der } in pem::blocks(self.source)? {
+            let key = match label.as_str() {
+                "CERTIFICATE" | "X509 CERTIFICATE" => {
+                    store.add(&der, true);
+                    continue;
+                }
+                _ if self.role == Role::Truststore => continue,
+                "PRIVATE KEY" => PrivateKeyDer::Pkcs8(der.to_vec().into()),
+                "RSA PRIVATE KEY" => PrivateKeyDer::Pkcs1(der.to_vec().into()),
+                "EC PRIVATE KEY" => PrivateKeyDer::Sec1(der.to_vec().into()),
+                "ENCRYPTED PRIVATE KEY" => self.decrypt(&der)?,
+                _ => continue,
+            };
+            store.keys.push(key);
+        }
+        Ok(store)
+    }
+
+    /// Keys for Java are mostly encrypted with PKCS12's own ciphers, which the library offers only
+    /// for an archive. So the key is put into one.
+    fn decrypt(&self, key: &[u8]) -> Result<PrivateKeyDer<'static>, SettingError> {
+        const DATA: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01";
+        const SHROUDED_KEY: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x0c\x0a\x01\x02";
+        let typed = |oid: &[u8], value: &[u8]| {
+            encode(SEQUENCE, &[&encode(OID, &[oid]), &encode(EXPLICIT, &[value])])
+        };
+        let list = |item: &[u8]| typed(DATA, &encode(OCTET_STRING, &[&encode(SEQUENCE, &[item])]));
+        let content = list(&list(&typed(SHROUDED_KEY, key)));
+        let archive = encode(SEQUENCE, &[&encode(INTEGER, &[&[3]]), &content]);
+        let (setting, password) = self.key_password();
+        match Pkcs12Archive::from_pkcs12(&archive, password) {
+            Ok(Pkcs12Archive { keys, .. }) if !keys.is_empty() => {
+                Ok(PrivateKeyDer::Pkcs8(keys[0].key.as_der().to_vec().into()))
+            }
+            Err(Pkcs12Error::UnsupportedEncryptionScheme | Pkcs12Error::InvalidParameters) => {
+                let remedy = "convert it with `openssl pkcs8 -topk8 -v2 aes-256-cbc`";
+                Err(self.source.error("has a key with an unsupported encryption", remedy))
+            }
+            _ => Err(self.wrong_password(setting)),
+        }
+    }
+
+    fn pkcs12(&self) -> Result<Store, SettingError> {
+        let password = self.properties.get(self.password).unwrap_or_default();
+        let archive = Pkcs12Archive::from_pkcs12(&self.source.bytes, password);
+        let archive = archive.map_err(|error| match error {
+            Pkcs12Error::MacError(_) => self.wrong_password(self.password),
+            Pkcs12Error::UnpadError | Pkcs12Error::Pkcs5Error(_) => self.source.error(
+                "has an entry that the store's password does not open",
+                format!("correct {}, and give the key the same password", self.password),
+            ),
+            error => self.source.error(
+                format!("cannot be read as PKCS12: {error}"),
+                "copy it again, or write it again with `openssl pkcs12 -export`",
+            ),
+        })?;
+        // OpenSSL before 3.2 cannot mark a certificate as trusted.
+        let is_unmarked = archive.keys.is_empty() && !archive.certs.iter().any(|bag| bag.trusted);
+        let mut store = Store::default();
+        for bag in &archive.certs {
+            store.add(bag.cert.as_der(), is_unmarked || bag.trusted || bag.local_key_id.is_some());
+        }
+        let keys = archive.keys.iter().map(|bag| bag.key.as_der().to_vec());
+        store.keys = keys.map(|key| PrivateKeyDer::Pkcs8(key.into())).collect();
+        Ok(store)
+    }
+
+    fn jks(&self) -> Result<Store, SettingError> {
+        let password = self.properties.text(self.password);
+        if password.is_none() && self.role == Role::Keystore {
+            return Err(self.wrong_password(self.password));
+        }
+        let (mut store, keys) = decode_jks(&self.source.bytes, password).map_err(|e| match e {
+            KeyStoreError::InvalidDigest => self.wrong_password(self.password),
+            _ => self.source.error("is a JKS store that is cut off or damaged", "copy it again"),
+        })?;
+        let (setting, password) = self.key_password();
+        for key in keys.iter().filter(|_| self.role == Role::Keystore) {
+            // The library indexes the key without checks.
+            let is_whole = der::field(key, 0).is_some_and(|algorithm| algorithm.len() >= 12)
+                && der::field(key, 1).is_some();
+            let key =
+                is_whole.then(|| keyprotector::decrypt(key, &utf16(password), <[u8]>::to_vec));
+            store.keys.extend(key.and_then(Result::ok).map(|key| PrivateKeyDer::Pkcs8(key.into())));
+        }
+        if self.role == Role::Keystore && store.keys.is_empty() && !keys.is_empty() {
+            let fault = format!("has a key that {setting} does not open");
+            return Err(self.source.error(fault, format!("set {KEY_PASSWORD} to its password")));
+        }
+        Ok(store)
+    }
+}
+
+/// The certificates and the encrypted keys. Without a password the digest is not checked, as in
+/// Java. The library's own loop needs a password, and allocates by the counts in the file.
+fn decode_jks(mut bytes: &[u8], password: Option<&str>) -> jks::Result<(Store, Vec<Vec<u8>>)> {
+    let mut decoder = Decoder::new(&mut bytes);
+    decoder.update_digest(&utf16(password.unwrap_or_default()));
+    decoder.update_digest(WHITENER_MESSAGE);
+    let (_magic, version) = (decoder.read_u32()?, decoder.read_u32()?);
+    let (mut store, mut keys) = (Store::default(), Vec::new());
+    for _ in 0..decoder.read_u32()? {
+        let (tag, _alias, _date) =
+            (decoder.read_u32()?, decoder.read_string()?, decoder.read_u64()?);
+        let certificates = match tag {
+            PRIVATE_KEY_TAG => {
+                // A key is framed like a certificate of the first version: a length, then bytes.
+                keys.push(decoder.read_certificate(VERSION_01)?.content);
+                decoder.read_u32()?
+            }
+            TRUSTED_CERT_TAG => 1,
+            other => return Err(KeyStoreError::UnknownEntryTag(other)),
+        };
+        for index in 0..certificates {
+            store.add(&decoder.read_certificate(version)?.content, index == 0);
+        }
+    }
+    match decoder.verify_digest() {
+        Err(KeyStoreError::InvalidDigest) if password.is_none() => Ok((store, keys)),
+        verified => verified.map(|()| (store, keys)),
+    }
+}
+
+fn utf16(password: &str) -> Zeroizing<Vec<u8>> {
+    Zeroizing::new(password.encode_utf16().flat_map(u16::to_be_bytes).collect())
+}

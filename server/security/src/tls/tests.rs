@@ -1,0 +1,1 @@
+//! Handshakes in memory between servers and clients with each kind of store.
