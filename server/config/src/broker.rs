@@ -26,6 +26,7 @@ use super::metadata_log;
 use super::notice::Notice;
 use super::origin::Origin;
 use super::problem::Problem;
+use super::security::{SecurityConfig, review};
 use super::setting::Unit;
 use super::settings::Settings;
 use super::units::pretty;
@@ -48,6 +49,8 @@ pub struct Config {
     pub rack: Option<String>,
     /// Where the broker listens; at least one, unless this node is only a controller.
     pub listeners: Vec<Listener>,
+    /// TLS, SASL and authorization.
+    pub security: SecurityConfig,
     /// Limits on connections.
     pub connections: Connections,
     /// Where all data is; at least one, each absolute.
@@ -251,10 +254,11 @@ impl Config {
         host_name: &str,
     ) -> Result<(Config, Vec<Notice>), Vec<Problem>> {
         let conflicts = conflict::check(&settings).into_iter().map(Problem::from);
-        let conflicts: Vec<Problem> = conflicts.collect();
+        let conflicts: Vec<Problem> = conflicts.chain(review::faults(&settings)).collect();
         match listener::resolve(&settings, host_name) {
             Ok((listeners, mut notices)) if conflicts.is_empty() => {
                 let controller = controller::parse(&settings, host_name, &mut notices);
+                notices.extend(review::notices(&settings));
                 let config = Config::assemble(settings, listeners, controller.map(Arc::new));
                 notices.extend(config.smaller_requests());
                 notices.extend(config.smaller_batches());
@@ -277,6 +281,7 @@ impl Config {
             node_id: i32::try_from(s.number("node.id")).unwrap_or(i32::MAX),
             cluster_id: s.optional_text("cluster.id"),
             cluster: cluster::parse(s).map(Arc::new),
+            security: SecurityConfig::of(s, &listeners, controller.as_deref()),
             controller,
             rack: s.optional_text("broker.rack"),
             listeners,

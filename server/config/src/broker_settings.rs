@@ -5,6 +5,7 @@ use super::cluster_settings::{CLUSTER, CONTROLLER};
 use super::core_settings::{MEMORY_PER_CORE, SHARDS};
 use super::metadata_settings::METADATA;
 use super::network_settings::NETWORK;
+use super::security_settings::{ACCESS, SASL, TLS};
 use super::setting::{
     Effect, Form, GIB, INT_MAX, KIB, Kind, LONG_MAX, MIB, Scope, Setting, SettingGroup, Unit,
     UpdateMode, int, long, row,
@@ -20,6 +21,9 @@ pub const DEFAULT_HTTP_LISTENER: &str = "127.0.0.1:9404";
 /// Everything that the broker may set.
 pub(super) const BROKER: &[SettingGroup] = &[
     SettingGroup { title: "Identity and network", rows: NETWORK },
+    SettingGroup { title: "Authentication and authorization", rows: ACCESS },
+    SettingGroup { title: "TLS", rows: TLS },
+    SettingGroup { title: "SASL", rows: SASL },
     SettingGroup { title: "A broker in a cluster", rows: CLUSTER },
     SettingGroup { title: "A controller", rows: CONTROLLER },
     SettingGroup { title: "Cores, memory and disk", rows: MACHINE },

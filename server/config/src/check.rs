@@ -7,6 +7,7 @@ use super::load::Loaded;
 use super::notice::{Detail, Notice};
 use super::origin::Source;
 use super::problem::Rejected;
+use super::security::names;
 use super::setting::Setting;
 use super::table;
 
@@ -60,7 +61,15 @@ fn values(loaded: &Loaded) -> Vec<Effective> {
         value: Some(entry.value.to_string()),
         source: entry.origin.to_string(),
     });
-    table::broker().filter_map(|row| value(loaded, row)).chain(of_cores).collect()
+    let of_listeners = loaded.config.settings().written().filter_map(|(name, assigned)| {
+        let value = names::prefixed(name)?.shown(&assigned.value);
+        Some(Effective { name: name.to_owned(), value, source: assigned.origin.to_string() })
+    });
+    table::broker()
+        .filter_map(|row| value(loaded, row))
+        .chain(of_listeners)
+        .chain(of_cores)
+        .collect()
 }
 
 fn value(loaded: &Loaded, setting: &Setting) -> Option<Effective> {

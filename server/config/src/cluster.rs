@@ -29,8 +29,6 @@ pub enum ClusterFault {
     IdOfController(i32),
     #[error("controller.listener.names is empty")]
     NoControllerListener,
-    #[error("the controllers' listener {name} uses {protocol}, and only PLAINTEXT is supported")]
-    SecuredController { name: String, protocol: String },
     #[error("the controller listener {0} is not in `listeners`")]
     ControllerNotOpened(String),
     #[error("the controller listener {0} has port 0")]
@@ -67,10 +65,6 @@ impl ClusterFault {
             ClusterFault::NoControllerPort(_) => "give it a fixed port, which other nodes store",
             ClusterFault::NoBrokerRole(_) => "remove it, or set process.roles=broker,controller",
             ClusterFault::NoControllerListener => "name the controllers' listener",
-            ClusterFault::SecuredController { .. } => {
-                "give the controllers a PLAINTEXT listener, on a network that is safe without \
-                 encryption"
-            }
             ClusterFault::NoBrokerListener(_) => "set inter.broker.listener.name to one of them",
             ClusterFault::UnknownSelector(_) => return format!("remove it, or use {RACK_AWARE}"),
             ClusterFault::LongFetchWait(_) => "lower the first or raise the second",
@@ -133,15 +127,6 @@ fn listener_faults(settings: &Settings, mut add: impl FnMut(&'static str, Cluste
     if names.is_empty() {
         add("controller.listener.names", ClusterFault::NoControllerListener);
     }
-    // A broker uses only the first.
-    let used = if roles::has(settings, "controller") { names.len() } else { 1 };
-    for name in names.iter().take(used).cloned() {
-        let protocol = listener::protocol(settings, &name);
-        if let Some(protocol) = protocol.filter(|protocol| protocol != "PLAINTEXT") {
-            let fault = ClusterFault::SecuredController { name, protocol };
-            add("listener.security.protocol.map", fault);
-        }
-    }
     if !roles::has(settings, "broker") {
         return;
     }
@@ -202,7 +187,7 @@ pub(super) fn bootstrap_servers(settings: &Settings) -> Vec<Address> {
     settings.list(SERVERS).iter().filter_map(|item| address(item)).collect()
 }
 
-fn inter_broker_listener(settings: &Settings) -> String {
+pub(super) fn inter_broker_listener(settings: &Settings) -> String {
     let name = settings.optional_text("inter.broker.listener.name");
     name.as_deref().unwrap_or(settings.text("security.inter.broker.protocol")).to_ascii_uppercase()
 }

@@ -1,6 +1,6 @@
 //! The types of settings that clients are told.
 
-use super::setting::{Kind, Width};
+use super::setting::{Form, Kind, Setting, Width};
 
 /// Kafka's types of settings, as numbered on the wire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,6 +20,22 @@ pub enum ConfigType {
     Double = 6,
     /// Comma-separated.
     List = 7,
+    /// The name of a Java class.
+    Class = 8,
+    /// A secret.
+    Password = 9,
+}
+
+impl Setting {
+    /// The type that clients are told.
+    #[must_use]
+    pub fn config_type(&self) -> ConfigType {
+        match self.kind {
+            _ if self.secret => ConfigType::Password,
+            Kind::Text(Form::Class(_)) if self.name.ends_with(".class") => ConfigType::Class,
+            kind => kind.config_type(),
+        }
+    }
 }
 
 impl Kind {

@@ -15,6 +15,7 @@ use super::core_settings::CoreEntry;
 use super::fixed::FIXED;
 use super::origin::Source;
 use super::roles;
+use super::security::names;
 use super::setting::{Scope, Setting, UpdateMode};
 use super::settings::Settings;
 use super::table;
@@ -95,8 +96,22 @@ pub fn describe_broker(config: &Config) -> Vec<ConfigEntry> {
         documentation: why.to_owned(),
     }));
     entries.extend(config.layout().entries.iter().map(core_entry));
+    entries.extend(
+        settings.written().filter_map(|(name, it)| listener_entry(settings, name, &it.value)),
+    );
     entries.sort_by(|one, other| one.name.cmp(&other.name));
     entries
+}
+
+/// A setting with the prefix of a listener. The setting without it is its synonym.
+fn listener_entry(settings: &Settings, name: &str, value: &Value) -> Option<ConfigEntry> {
+    let (setting, name) = (names::prefixed(name)?, Cow::from(name.to_owned()));
+    let own = [Source::DynamicBroker, Source::Static].into_iter().filter_map(|source| {
+        let value = setting.shown(&settings.at(&name, source)?.value);
+        Some(SynonymValue { name: name.clone(), value, source })
+    });
+    let synonyms = own.chain(broker_synonyms(settings, setting, setting.name)).collect();
+    Some(ConfigEntry { name, ..entry(setting, setting.name, Some(value), synonyms) })
 }
 
 /// A per-core setting, named after the cores for which it is in effect.
@@ -185,9 +200,9 @@ fn entry(
         value: value.and_then(|value| setting.shown(value)),
         read_only: setting.change == UpdateMode::AtStart,
         source: synonyms.first().map_or(Source::Default, |synonym| synonym.source),
-        sensitive: setting.secret,
+        sensitive: setting.secret || matches!(value, Some(Value::Secret(_))),
         synonyms,
-        config_type: setting.kind.config_type(),
+        config_type: setting.config_type(),
         documentation: setting.documentation(),
     }
 }

@@ -44,13 +44,23 @@ if the directory that it would replace has some.
 
 A `server.properties` may have `config.providers`: variables of Kafka's providers for the
 environment, for files and for directories are filled in. One that cannot be is refused, unless its
-setting is ignored anyway.
+setting is ignored anyway. Errors never show a provider's value, and a security setting that has one
+is described like a password.
+
+A listener overrides the settings under [TLS](#tls) and [SASL](#sasl) with its name in lower case:
+`listener.name.internal.ssl.keystore.location`, or for one mechanism
+`listener.name.internal.plain.sasl.jaas.config`. [security.md](security.md) has whole files. A start
+and `corelog config check` read the keys that they name. Passwords and keys are never shown, and
+`--set` refuses them, since other users can read a command line. A Java class that is not built in,
+or any other fault in these settings, prevents the start of a node that has an authorizer or a
+secured listener; on other nodes it is a warning. An unknown authorizer always prevents it.
 
 *At start* settings are read when the broker starts. *Live* ones are Kafka's dynamic configs:
 `kafka-configs.sh --alter --entity-type brokers` sets them with `--entity-default` or
 `--entity-name`. They are in effect when that returns, also for topics that exist, and after a
-restart. Any other name is refused there, also one that Kafka would store and ignore. Loggers,
-quotas and features are in `administration.md`.
+restart. *Live per listener* ones need a listener's prefix and `--entity-name`. Any other name is
+refused there, also one that Kafka would store and ignore. Loggers, quotas and features are in
+`administration.md`.
 ";
 
 const CORES: &str = "

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use corelog_core::io::dynamic::largest_buffer;
+use corelog_security::properties::SettingError;
 
 use super::broker::Config;
 use super::conflict;
@@ -13,7 +14,8 @@ use super::memory::Memory;
 use super::origin::Origin;
 use super::problem::{Problem, Wrong};
 use super::roles::{self, CLUSTER_WIDE};
-use super::setting::{Effect, UpdateMode};
+use super::security::names;
+use super::setting::{Effect, Setting, UpdateMode};
 use super::settings::{Assigned, Settings};
 use super::table;
 use super::value::{Dialect, Raw, Value};
@@ -46,7 +48,36 @@ impl Config {
 
     /// Whether this may be set over the protocol, without regard to what else is.
     pub fn accepts_dynamic(&self, name: &str, text: &str) -> bool {
-        parse(self.settings(), name, text).is_ok()
+        match names::find(name) {
+            Some(row) => self.parse_security(row, name, text, &Origin::DynamicBroker).is_ok(),
+            None => parse(self.settings(), name, text).is_ok(),
+        }
+    }
+
+    /// As in Kafka, only the keystore and the truststore of one listener of one broker can change.
+    fn parse_security(
+        &self,
+        row: &'static Setting,
+        name: &str,
+        text: &str,
+        origin: &Origin,
+    ) -> Result<Value, Wrong> {
+        let refusal = |fault, remedy: &str| Wrong::Security(SettingError::new(name, fault, remedy));
+        let all = &self.security;
+        let endpoints = all.listeners.iter().chain(&all.controller_listeners);
+        let endpoints = endpoints.chain([&all.http, &all.to_controllers]);
+        let mut with_tls = endpoints.filter(|one| one.protocol.uses_tls());
+        if row.change != UpdateMode::PerListener {
+            return Err(Wrong::NotLive(row.name));
+        } else if !with_tls.any(|one| name == names::prefix(&one.listener) + row.name) {
+            let remedy = format!("name one in lower case: listener.name.LISTENER.{}", row.name);
+            return Err(refusal("it names no TLS listener of this broker", &remedy));
+        } else if *origin == Origin::DynamicDefault {
+            return Err(Wrong::PerBroker(row.name));
+        }
+        let raw = Raw::Plain(text.to_owned());
+        row.parse(&raw, Dialect::Digits)
+            .map_err(|invalid| Wrong::bad_value(row, name, &raw, invalid))
     }
 
     fn layered(&self, all: &Entries, this: &Entries) -> (Settings, Vec<Problem>) {
@@ -55,6 +86,13 @@ impl Config {
         for (entries, origin) in [(all, Origin::DynamicDefault), (this, Origin::DynamicBroker)] {
             for (name, text) in entries {
                 let origin = origin.clone();
+                if let Some(row) = names::find(name) {
+                    match self.parse_security(row, name, text, &origin) {
+                        Ok(value) => settings.assign(name.clone(), Assigned { value, origin }),
+                        Err(wrong) => problems.push(Problem { origin, wrong }),
+                    }
+                    continue;
+                }
                 match parse(&settings, name, text) {
                     Ok((cordon::NAME, _)) if origin == Origin::DynamicDefault => {
                         problems.push(Problem { origin, wrong: Wrong::PerBroker(cordon::NAME) });
@@ -74,7 +112,7 @@ impl Config {
 }
 
 fn parse(settings: &Settings, name: &str, text: &str) -> Result<(&'static str, Value), Wrong> {
-    let setting = table::find_broker(name).ok_or_else(|| unknown(name.to_owned(), text))?;
+    let setting = table::find_broker(name).ok_or_else(|| unknown(names::redact(name), text))?;
     if setting.change == UpdateMode::AtStart {
         return Err(match setting.effect {
             Effect::Later(why) | Effect::Never(why) => Wrong::Refused { name: name.into(), why },

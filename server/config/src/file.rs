@@ -1,18 +1,27 @@
 //! Reads a file of settings, and detects its encoding and its format.
 
+use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
 use super::origin::Origin;
 use super::problem::{Problem, Rejected, Wrong};
+use super::security::names;
 use super::{core_names, kafka_only, properties, table, toml_file};
 
 /// A file's text and format.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct ConfigFile {
     pub(super) path: Arc<str>,
     pub(super) format: FileFormat,
     pub(super) text: String,
+}
+
+/// Without the text, which may have secrets.
+impl fmt::Debug for ConfigFile {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ConfigFile").field("path", &self.path).finish_non_exhaustive()
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -127,7 +136,9 @@ fn format(path: &Arc<str>, text: &str) -> FileFormat {
     let ours = || entries.iter().filter(|entry| table::find_broker(&entry.name).is_some());
     let quoted = || ours().filter(|entry| is_quoted_or_array(&entry.raw.to_string()));
     // A rack is any text, so Kafka accepts it with quotes too.
-    let has_toml_value = quoted().any(|entry| entry.name != "broker.rack");
+    // So are most security settings.
+    let is_text = |name: &str| name == "broker.rack" || names::row(name).is_some();
+    let has_toml_value = quoted().any(|entry| !is_text(&entry.name));
     let has_table = lines.iter().any(|line| line.trim_start().starts_with('['));
     let has_setting = ours().next().is_some()
         || entries.iter().any(|entry| core_names::parse_name(&entry.name).is_some())

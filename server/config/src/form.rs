@@ -19,7 +19,9 @@ const DIRECTORIES_MAX: usize = 256;
 impl Form {
     /// `text`, trimmed, in its canonical spelling.
     pub(super) fn parse(self, text: &str) -> Result<String, Invalid> {
-        if text.is_empty() && !matches!(self, Form::ThrottledReplica | Form::AddressCounts) {
+        let may_be_empty =
+            self.is_optional() || matches!(self, Form::ThrottledReplica | Form::AddressCounts);
+        if text.is_empty() && !may_be_empty {
             return Err(Invalid::Empty);
         }
         if let Form::OneOf(words) = self
@@ -28,7 +30,10 @@ impl Form {
             return Err(Invalid::NotOneOf(words));
         }
         let fits = match self {
-            Form::Any | Form::OneOf(_) => true,
+            Form::Any | Form::Free | Form::OneOf(_) => true,
+            Form::File => !text.contains('\0'),
+            Form::Class(known) if text.is_empty() || known.contains(&text) => true,
+            Form::Class(known) => return Err(Invalid::JavaClass(known)),
             Form::ThrottledReplica => text.is_empty() || text == "*" || is_replica(text),
             Form::Listener => return listener(text).ok_or(Invalid::Malformed(self.expected())),
             Form::AddressOrOff => text == "off" || text.parse::<SocketAddr>().is_ok(),
@@ -51,10 +56,18 @@ impl Form {
         }
     }
 
+    /// Whether empty text is a value of its own, which overrides others.
+    pub(super) fn is_optional(self) -> bool {
+        matches!(self, Form::Free | Form::File | Form::Class(_))
+    }
+
     /// The form, for people.
     pub(super) fn expected(self) -> &'static str {
         match self {
             Form::Any => "some text",
+            Form::Free => "any text",
+            Form::File => "a path",
+            Form::Class(_) => "nothing",
             Form::OneOf(_) => "one of the words",
             Form::ThrottledReplica => "partition:broker, or `*` alone",
             Form::Listener => "NAME://host:port, or host:port",

@@ -7,6 +7,7 @@ use super::entry::Entry;
 use super::kafka_only;
 use super::notice::{Detail, Notice};
 use super::origin::Origin;
+use super::security::names;
 use super::value::{Dialect, Raw};
 use super::{paths, table};
 
@@ -59,6 +60,9 @@ pub(super) fn read(environment: &[(String, String)]) -> (Vec<Entry>, Vec<Notice>
         match variable.strip_prefix(PREFIX) {
             _ if variable == CLUSTER_ID => for_image.push(entry("cluster.id", text)),
             _ if variable == LOG_LEVEL => for_image.push(entry("log.level", &text.to_lowercase())),
+            Some("OPTS") => {
+                entries.extend(java_properties(text).map(|(name, text)| entry(name, text)))
+            }
             Some("LISTENERS" | "PROCESS_ROLES") if text.is_empty() => {}
             Some(rest) if !EXCLUDED.contains(&variable.as_str()) && !is_service_link(rest) => {
                 let entry = entry(&setting_name(rest), text);
@@ -132,8 +136,27 @@ fn setting_name(rest: &str) -> String {
     rest.to_lowercase().replace('_', ".").replace("...", "-").replace("..", "_")
 }
 
+/// The name of a listener's own setting, from a variable without its prefix.
+pub(super) fn prefixed(rest: &str) -> Option<String> {
+    Some(setting_name(rest)).filter(|name| names::prefixed(name).is_some())
+}
+
+/// The settings among the `-D` options of a JVM. It also takes a JAAS file as a URL, and after a
+/// second `=`.
+fn java_properties(options: &str) -> impl Iterator<Item = (&str, &str)> {
+    let options = options.split_whitespace().map(|option| option.trim_matches(['"', '\'']));
+    let pairs = options.filter_map(|option| option.strip_prefix("-D")?.split_once('='));
+    pairs.filter(|(name, _)| name.starts_with("java.") && names::row(name).is_some()).map(
+        |(name, path)| {
+            let path = path.trim_start_matches(['=', '"', '\'']);
+            (name, path.strip_prefix("file://").or(path.strip_prefix("file:")).unwrap_or(path))
+        },
+    )
+}
+
 fn is_only_of_brokers(name: &str) -> bool {
-    table::find_broker(name).is_some() && !ALSO_OF_CLIENTS.contains(&name)
+    let is_shared = ALSO_OF_CLIENTS.contains(&name) || names::row(name).is_some();
+    table::find_broker(name).is_some() && !is_shared
 }
 
 /// The notice for an entry that is probably not meant for a broker.

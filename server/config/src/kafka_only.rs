@@ -35,13 +35,12 @@ impl Ignored {
 pub(super) const IGNORED: &[Ignored] = &[
     Ignored {
         why: "it is for Kafka's controllers",
-        names: "sasl.mechanism.controller.protocol \
-                controller.quorum.election.backoff.max.ms controller.quorum.append.linger.ms \
+        names: "controller.quorum.election.backoff.max.ms controller.quorum.append.linger.ms \
                 controller.quorum.request.timeout.ms controller.quorum.auto.join.enable \
                 controller.quorum.fetch.snapshot.max.bytes controller.quorum.fetch.max.bytes \
                 controller.socket.timeout.ms controller.performance.sample.period.ms \
                 controller.performance.always.log.threshold.ms server.max.startup.time.ms \
-                early.start.listeners eligible.leader.replicas.enable",
+                eligible.leader.replicas.enable",
     },
     Ignored {
         why: "the metadata log is in the first data directory",
@@ -160,13 +159,8 @@ pub(super) const IGNORED: &[Ignored] = &[
                 follower.fetch.last.tiered.offset.enable",
     },
     Ignored {
-        why: "only PLAINTEXT listeners are served, and any other is refused",
-        names: "sasl. ssl. security.providers principal.builder.class \
-                connections.max.reauth.ms connection.failed.authentication.delay.ms \
-                delegation.token.secret.key delegation.token.master.key \
-                delegation.token.max.lifetime.ms \
-                delegation.token.expiry.time.ms delegation.token.expiry.check.interval.ms \
-                super.users allow.everyone.if.no.acl.found",
+        why: "beyond those above, Kafka's broker has no such setting either",
+        names: "sasl. ssl.",
     },
     Ignored {
         why: "quotas are set with `kafka-configs`, and their window is ten seconds",
@@ -194,7 +188,7 @@ pub(super) const IGNORED: &[Ignored] = &[
                 log.message.timestamp.difference.max.ms log.message.downconversion.enable \
                 control.plane.listener.name group.coordinator.new.enable \
                 leader.imbalance.per.broker.percentage \
-                password.encoder.",
+                password.encoder. delegation.token.master.key",
     },
     Ignored {
         why: "it is for a plug-in, or for another distribution of Kafka",
@@ -207,7 +201,7 @@ pub(super) const IGNORED: &[Ignored] = &[
         names: "config.providers config.providers.",
     },
     Ignored {
-        why: "listeners have no settings of their own: all are PLAINTEXT, with the broker's limits",
+        why: "a listener has only its own settings of TLS and SASL, and the broker's limits",
         names: "listener.name.",
     },
     Ignored {
@@ -236,8 +230,7 @@ const REPLACED: [(&str, &str); 10] = [
 ];
 
 /// Settings whose effect would be missed.
-const REFUSED: [(&str, &str); 4] = [
-    ("authorizer.class.name", "there is no authorization, every client may do everything"),
+const REFUSED: [(&str, &str); 3] = [
     ("create.topic.policy.class.name", "no Java class is loaded to check new topics"),
     ("alter.config.policy.class.name", "no Java class is loaded to check changed settings"),
     ("client.quota.callback.class", "no Java class is loaded to limit clients"),
@@ -311,11 +304,11 @@ mod tests {
     fn verdicts() {
         let table = [
             ("queued.max.requests", "8", Some(true)),
-            ("ssl.keystore.password", "x", Some(true)),
+            ("sasl.mechanism", "x", Some(true)),
             ("ssl.", "x", None),
-            ("listener.name.internal.ssl.keystore.location", "x", Some(true)),
-            ("authorizer.class.name", "", Some(true)),
-            ("authorizer.class.name", "a.B", Some(false)),
+            ("listener.name.internal.max.connections", "x", Some(true)),
+            ("client.quota.callback.class", "", Some(true)),
+            ("client.quota.callback.class", "a.B", Some(false)),
             ("queued.max.request", "8", None),
         ];
         for (name, value, ignored) in table {

@@ -7,8 +7,8 @@
 //!
 //! `load` reads the static sources and checks every entry against the table; what comes out is a
 //! `broker::Config`, the parsed settings. No other module reads a file of settings or the
-//! environment, and only `file`, `paths`, `mode`, `host_names` and `providers` do I/O. A topic's
-//! settings are the broker's defaults with the topic's own entries over them
+//! environment, and only `file`, `paths`, `mode`, `host_names`, `providers` and `security::load` do
+//! I/O. A topic's settings are the broker's defaults with the topic's own entries over them
 //! (`topic::TopicConfig`), a group's likewise (`group`).
 
 #![allow(missing_docs, reason = "public only to the other crates of the server")]
@@ -23,6 +23,7 @@ mod fixed;
 mod group_settings;
 mod metadata_settings;
 mod network_settings;
+mod security_settings;
 pub mod table;
 mod thread_settings;
 mod topic_settings;
@@ -61,6 +62,7 @@ mod metadata_log;
 mod mode;
 pub mod problem;
 mod roles;
+pub mod security;
 
 pub mod load;
 

@@ -52,7 +52,7 @@ impl SettingRow {
         SettingRow {
             name: setting.name,
             scope: scope_name(setting.scope),
-            kind: format!("{:?}", setting.kind.config_type()).to_ascii_lowercase(),
+            kind: format!("{:?}", setting.config_type()).to_ascii_lowercase(),
             unit: unit_name(setting.kind),
             default: setting.default,
             allowed: setting.allowed(),

@@ -1,11 +1,12 @@
 //! Listeners and the addresses that they advertise.
 
 use corelog_core::metadata::image::Address;
+use corelog_security::protocol::SecurityProtocol;
 
 use super::notice::Notice;
 use super::origin::Origin;
-use super::roles;
 use super::settings::Settings;
+use super::{roles, security};
 
 /// Whether an address stands for all those of the machine, so that it cannot be advertised.
 fn is_wildcard(address: &Address) -> bool {
@@ -64,9 +65,9 @@ pub enum ListenerFault {
     /// A name without a protocol.
     #[error("listener {0} has no security protocol")]
     NoProtocol(String),
-    /// A protocol that is not served.
-    #[error("listener {name} uses {protocol}, and only PLAINTEXT is served")]
-    NotServed {
+    /// A protocol that Kafka does not have.
+    #[error("listener {name} uses {protocol}, which is no security protocol")]
+    UnknownProtocol {
         /// The listener.
         name: String,
         /// Its protocol.
@@ -89,8 +90,8 @@ impl ListenerFault {
             ListenerFault::NoProtocol(name) => {
                 format!("add {name}:PLAINTEXT to `listener.security.protocol.map`")
             }
-            ListenerFault::NotServed { .. } => {
-                "use a PLAINTEXT listener, on a network that is safe without encryption".to_owned()
+            ListenerFault::UnknownProtocol { .. } => {
+                "use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL".to_owned()
             }
             ListenerFault::NotOpened(name) => format!("add {name} to `listeners`"),
             ListenerFault::NotRoutable(_) => {
@@ -115,18 +116,18 @@ pub(super) fn resolve(
     let (mut for_controllers, mut opened): (Vec<_>, Vec<_>) =
         specs(settings, "listeners").into_iter().partition(|spec| controllers.contains(&spec.name));
     let protocols = protocol_map(settings.text("listener.security.protocol.map"));
-    let is_secured = |name: &String| {
-        protocols.iter().any(|(of, protocol)| of == name && protocol != "PLAINTEXT")
-    };
-    let closed = settings.optional_text("inter.broker.listener.name").map(|name| upper(&name));
-    let closed = closed.filter(|name| is_secured(name) && opened.len() > 1);
-    let closed = closed.filter(|_| !roles::is_in_cluster(settings));
-    let is_closed = |spec: &ListenerSpec| closed.as_ref() == Some(&spec.name);
-    let for_brokers: Vec<_> = opened.extract_if(.., |spec| is_closed(spec)).collect();
-    let advertised: Vec<ListenerSpec> = specs(settings, "advertised.listeners")
-        .into_iter()
-        .filter(|spec| !controllers.contains(&spec.name) && !is_closed(spec))
-        .collect();
+    let mut advertised = specs(settings, "advertised.listeners");
+    advertised.retain(|spec| !controllers.contains(&spec.name));
+    let optional = security::optional_listener(settings);
+    let is_optional = |spec: &ListenerSpec| optional.as_ref() == Some(&spec.name);
+    // It comes last, so that the first address stays that of clients whether or not it opens.
+    opened.sort_by_key(is_optional);
+    let mut for_brokers = Vec::new();
+    if opened_faults(&opened, &protocols).len() + advertised_faults(&advertised, &opened).len() > 0
+    {
+        for_brokers.extend(opened.extract_if(.., |spec| is_optional(spec)));
+        advertised.retain(|spec| !is_optional(spec));
+    }
 
     let mut faults = vec![
         ("listeners", opened_faults(&opened, &protocols)),
@@ -150,7 +151,7 @@ pub(super) fn resolve(
     }
     let listeners = opened.into_iter().map(|spec| listener(spec, &advertised, host_name)).collect();
     let notice = |spec: ListenerSpec| {
-        let whom = if is_closed(&spec) { "other brokers" } else { "Kafka's controllers" };
+        let whom = if is_optional(&spec) { "other brokers" } else { "Kafka's controllers" };
         let why = format!("{} is for {whom} and is not opened", spec.name);
         Notice::new(settings.origin("listeners"), "listeners", why)
     };
@@ -184,6 +185,11 @@ pub(super) fn protocol(settings: &Settings, listener: &str) -> Option<String> {
     protocols.into_iter().find(|(name, _)| name == listener).map(|(_, protocol)| protocol)
 }
 
+/// The same, parsed. A controller's listener that the map lacks is PLAINTEXT.
+pub(super) fn security_protocol(settings: &Settings, listener: &str) -> SecurityProtocol {
+    protocol(settings, listener).and_then(|name| SecurityProtocol::parse(&name)).unwrap_or_default()
+}
+
 /// The listener names and protocols in `text`, upper case.
 fn protocol_map(text: &str) -> Vec<(String, String)> {
     let pairs = text.split(',').filter_map(|pair| pair.split_once(':'));
@@ -206,9 +212,9 @@ fn opened_faults(opened: &[ListenerSpec], protocols: &[(String, String)]) -> Vec
     for (index, spec) in opened.iter().enumerate() {
         let name = spec.name.clone();
         match protocols.iter().find(|(of, _)| *of == name) {
-            Some((_, protocol)) if protocol == "PLAINTEXT" => {}
+            Some((_, protocol)) if SecurityProtocol::parse(protocol).is_some() => {}
             Some((_, protocol)) => {
-                faults.push(ListenerFault::NotServed { name, protocol: protocol.clone() });
+                faults.push(ListenerFault::UnknownProtocol { name, protocol: protocol.clone() });
             }
             None => faults.push(ListenerFault::NoProtocol(name)),
         }

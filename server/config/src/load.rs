@@ -3,6 +3,7 @@
 
 mod core_entries;
 mod core_plan;
+mod security;
 
 use std::collections::BTreeMap;
 
@@ -21,18 +22,19 @@ use super::origin::Origin;
 use super::origin::Source;
 use super::problem::{Problem, Rejected, Wrong};
 use super::roles::{ROLES, is_controller, is_in_cluster};
-use super::setting::{Effect, Setting};
+use super::security::names::redact;
+use super::setting::{Effect, Kind, Setting};
 use super::settings::{Assigned, Settings};
 use super::value::{Dialect, Raw, Value};
-use super::{core_names, host_names, paths, properties, providers, table, toml_file};
+use super::{core_names, host_names, paths, properties, table, toml_file};
 
 /// The prefix of names in the environment.
 const ENVIRONMENT_PREFIX: &str = "CORELOG_";
 /// The variable that names the file; it is for whoever reads the command line.
 pub const CONFIG_FILE_VARIABLE: &str = "CORELOG_CONFIG";
 
-/// Everything that settings are read from.
-#[derive(Clone, Debug)]
+/// Everything that settings are read from. It has no `Debug`, since it holds secrets.
+#[derive(Clone)]
 pub struct Sources {
     /// What the broker is started for.
     pub mode: Mode,
@@ -118,9 +120,7 @@ fn load_for(sources: &Sources, intent: Intent) -> Result<Loaded, Rejected> {
     // A comma would split the path into two directories.
     let is_usable = |path: &String| path.starts_with('/') && !path.contains(',');
     let home = home.map(|(_, path)| path.clone()).filter(is_usable);
-    let (per_core, notices, problems, cluster_problems, policies) = Default::default();
-    let mut loader =
-        Loader { settings, per_core, home, notices, problems, cluster_problems, policies };
+    let mut loader = Loader { settings, home, ..Loader::default() };
     if sources.mode == Mode::Dev {
         loader.level(vec![dev_entry()], Names::Ours);
     }
@@ -164,6 +164,7 @@ impl Names {
     }
 }
 
+#[derive(Default)]
 struct Loader {
     settings: Settings,
     /// The per-core entries, each with the cores that no stronger source has taken from it.
@@ -176,6 +177,10 @@ struct Loader {
     cluster_problems: Vec<(&'static str, Problem)>,
     /// Policy classes, which do not stop a node that is only a broker, by setting.
     policies: Vec<(String, Problem)>,
+    /// Faults of security settings in Kafka's sources, by name. They count if one is in use.
+    security_problems: Vec<(String, Problem)>,
+    /// The places of values that config providers have supplied.
+    provided: Vec<Origin>,
 }
 
 impl Loader {
@@ -187,8 +192,9 @@ impl Loader {
                     UnknownNames::Ignored => Names::Any,
                     UnknownNames::Refused => Names::Kafkas,
                 };
-                let (mut entries, mut problems) = properties::parse(&file.path, &file.text);
-                problems.extend(providers::resolve(&mut entries, &sources.environment));
+                let (mut entries, problems) = properties::parse(&file.path, &file.text);
+                security::hide_strays(&mut entries);
+                self.provide(&mut entries, &sources.environment);
                 ((entries, problems), names)
             }
             FileFormat::Other(found) => {
@@ -206,7 +212,7 @@ impl Loader {
     fn kafka_environment(&mut self, environment: &[(String, String)]) {
         let (mut entries, notices) = kafka_environment::read(environment);
         self.notices.extend(notices);
-        self.problems.extend(providers::resolve(&mut entries, environment));
+        self.provide(&mut entries, environment);
         if self.settings.origin("data.dir") != Origin::Default {
             entries.retain(|entry| !self.is_outranked(entry));
         }
@@ -229,9 +235,9 @@ impl Loader {
         }
         self.core_level(&mut entries, names);
         entries.iter_mut().for_each(host_names::resolve);
-        let mut level: BTreeMap<&'static str, (String, Assigned)> = BTreeMap::new();
+        let mut level: BTreeMap<_, (String, Assigned)> = BTreeMap::new();
         for mut entry in entries {
-            let Some(setting) = table::find_broker(&entry.name) else {
+            let Some((key, setting)) = table::find_key(&entry.name) else {
                 self.no_setting(entry, names);
                 continue;
             };
@@ -240,18 +246,19 @@ impl Loader {
                 self.notice(&entry.origin, &entry.name, "counts as not set".to_owned());
                 continue;
             }
-            let value = match self.value(setting, &mut entry) {
+            let parsed = self.value(setting, &mut entry);
+            let value = match self.hide_provided(setting, &entry.origin, parsed) {
                 Ok(value) => value,
                 Err(wrong) => {
                     let problem = Problem { origin: entry.origin, wrong };
                     match names.is_for_kafka() && mode::may_be_ignored(setting.name) {
                         true => self.cluster_problems.push((setting.name, problem)),
-                        false => self.problems.push(problem),
+                        false => self.reject(entry.name, problem, names),
                     }
                     continue;
                 }
             };
-            if let Some((spelling, earlier)) = level.get(setting.name)
+            if let Some((spelling, earlier)) = level.get(&key)
                 && earlier.value != value
             {
                 // The same name twice is legal in a .properties file, and the later one counts.
@@ -265,7 +272,7 @@ impl Loader {
                     continue;
                 }
             }
-            level.insert(setting.name, (entry.name, Assigned { value, origin: entry.origin }));
+            level.insert(key, (entry.name, Assigned { value, origin: entry.origin }));
         }
         for (name, (_, assigned)) in level {
             self.settings.assign(name, assigned);
@@ -281,7 +288,7 @@ impl Loader {
         if name == ROLES && matches!(&value, Value::List(all) if !all.iter().any(is_role)) {
             return Err(Wrong::NoRole(value.to_string()));
         }
-        if let Raw::Plain(text) = raw
+        if let (Raw::Plain(text), false) = (raw, setting.secret)
             && let Some(why) = taken_literally(text.trim())
         {
             self.notices.push(Notice::warning(origin.clone(), name, why.to_owned()));
@@ -305,10 +312,13 @@ impl Loader {
     /// An entry that names no broker setting of ours.
     fn no_setting(&mut self, entry: Entry, names: Names) {
         let Entry { name, raw, origin } = entry;
+        let name = redact(&name);
         let wrong = match kafka_only::unsupported(&name, &raw.to_string()) {
             Some(Unsupported::Ignored(why)) if names.is_for_kafka() => {
-                let why = format!("ignored: {why}");
-                return self.notices.push(Notice { origin, name, why, detail: Detail::Name });
+                let (misspelt, why) =
+                    (security::misspelt(&origin, &name), format!("ignored: {why}"));
+                let notice = Notice { origin, name, why, detail: Detail::Name };
+                return self.notices.push(misspelt.unwrap_or(notice));
             }
             Some(Unsupported::Ignored(why)) => Wrong::KafkaOnly { name: name.clone(), why },
             Some(Unsupported::Refused(why)) if kafka_only::is_policy(&name) => {
@@ -336,7 +346,8 @@ impl Loader {
             }
             let origin = Origin::Environment(variable.clone());
             let known = known_names(Names::Ours).find(|name| environment_name(name) == *variable);
-            match known.map(str::to_owned).or_else(|| core_names::name_of_variable(rest)) {
+            let known = known.map(str::to_owned).or_else(|| kafka_environment::prefixed(rest));
+            match known.or_else(|| core_names::name_of_variable(rest)) {
                 Some(name) => entries.push(Entry { name, raw: Raw::Plain(text.clone()), origin }),
                 None => {
                     let names: Vec<String> =
@@ -371,11 +382,11 @@ impl Loader {
             match pair.split_once('=') {
                 Some((name, text)) => {
                     let name = name.trim();
-                    entries.push(entry(&format!("--set {name}"), name, text));
+                    entries.push(entry(&format!("--set {}", redact(name)), name, text));
                 }
                 None => {
                     let origin = Origin::Flag("--set".to_owned());
-                    self.problems.push(Problem { origin, wrong: Wrong::NotAPair(pair.clone()) });
+                    self.problems.push(Problem { origin, wrong: Wrong::NotAPair(redact(pair)) });
                 }
             }
         }
@@ -398,6 +409,7 @@ impl Loader {
             }
         }
         self.notice_what_has_no_effect();
+        let closing = self.settle_security();
         let host_name = match sources.mode {
             Mode::Production => &sources.host_name,
             Mode::Dev => "localhost",
@@ -407,8 +419,9 @@ impl Loader {
             false => Err(self.problems),
         };
         match built.and_then(|built| core_plan::check_listeners(&built.0).map(|()| built)) {
-            Ok((config, notices)) => {
+            Ok((mut config, notices)) => {
                 self.notices.extend(notices);
+                self.notices.extend(closing.and_then(|why| config.close_optional_listener(&why)));
                 Ok(Loaded { config, notices: self.notices, is_kept_single })
             }
             Err(problems) => Err(Rejected { problems, notices: self.notices }),
@@ -443,6 +456,7 @@ fn taken_literally(text: &str) -> Option<&'static str> {
 /// What templates write where they were given nothing.
 fn means_unset(setting: &Setting, entry: &Entry) -> bool {
     match entry.raw.to_string().trim() {
+        "" if matches!(setting.kind, Kind::Text(form) if form.is_optional()) => false,
         "" => setting.default.is_none(),
         text => (entry.name.as_str(), text) == ("broker.id", "-1"),
     }

@@ -1,6 +1,6 @@
 //! The rows for the broker's identity, its listeners and its connections.
 
-use super::setting::{Effect, Form, INT_MAX, Kind, LONG_MAX, Setting, Unit, int, long, row};
+use super::setting::{Form, INT_MAX, Kind, LONG_MAX, Setting, Unit, int, long, row};
 
 pub(super) const NETWORK: &[Setting] = &[
     row("node.id", int(0, INT_MAX).of(Unit::Count))
@@ -24,7 +24,6 @@ pub(super) const NETWORK: &[Setting] = &[
     ),
     row("listener.security.protocol.map", Kind::Text(Form::ProtocolMap))
         .default("SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT")
-        .effect(Effect::Partly("a listener of any protocol but PLAINTEXT is refused"))
         .doc("The security protocol of each listener name."),
     row("controller.listener.names", Kind::List(Form::Any)).default("CONTROLLER").doc(
         "Listeners of these names are for controllers, and only a cluster's controller opens \
@@ -32,8 +31,8 @@ pub(super) const NETWORK: &[Setting] = &[
          advertises as it is listed there.",
     ),
     row("inter.broker.listener.name", Kind::Text(Form::Any)).doc(
-        "The listener for other brokers. A single node leaves it closed if it is not PLAINTEXT \
-         and clients have another.",
+        "The listener for other brokers. If it is all that a single node secures, a fault in \
+         its settings leaves it closed and does not prevent the start.",
     ),
     row("socket.request.max.bytes", int(1, INT_MAX).of(Unit::Bytes)).default("100MiB").doc(
         "The largest request. Unless it is set, it is at least 1 MiB more than `message.max.bytes` \

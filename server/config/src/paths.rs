@@ -29,7 +29,9 @@ pub(super) fn expand(
     entry: &mut Entry,
     home: Option<&str>,
 ) -> Result<Vec<Notice>, Wrong> {
-    let (Kind::Text(Form::Path | Form::Directories) | Kind::List(Form::Path)) = setting.kind else {
+    let (Kind::Text(Form::Path | Form::File | Form::Directories) | Kind::List(Form::Path)) =
+        setting.kind
+    else {
         return Ok(Vec::new());
     };
     let Entry { name, raw, origin } = entry;

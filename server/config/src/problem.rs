@@ -3,13 +3,16 @@
 
 use std::fmt;
 
+use corelog_security::properties::SettingError;
+
 use super::conflict::Conflict;
 use super::core_fault::CoreFault;
 use super::listener::ListenerFault;
 use super::notice::Notice;
 use super::origin::Origin;
+use super::security::names;
 use super::setting::Setting;
-use super::value::{Invalid, Raw};
+use super::value::{HIDDEN, Invalid, Raw};
 
 /// Something that stops the broker from starting.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -92,6 +95,17 @@ pub enum Wrong {
         /// Why not.
         why: &'static str,
     },
+    /// A Java class whose behaviour is not built in.
+    #[error("`{name}` cannot be honoured: it names a Java class, and none is loaded")]
+    JavaClass {
+        /// As it was written.
+        name: String,
+        /// The classes that are built in.
+        known: &'static [&'static str],
+    },
+    /// A security setting that cannot be used.
+    #[error("{}: {}", .0.setting, .0.fault)]
+    Security(SettingError),
     /// A dynamic config that would take too much memory.
     #[error("`{0}` is too large for memory.per.core or the smallest core.N.memory")]
     BeyondMemory(&'static str),
@@ -163,9 +177,16 @@ impl Wrong {
         raw: &Raw,
         invalid: Invalid,
     ) -> Wrong {
+        if let Invalid::JavaClass(known) = invalid {
+            return Wrong::JavaClass { name: name.to_owned(), known };
+        }
         Wrong::BadValue(Box::new(BadValue {
             name: name.to_owned(),
-            written: if setting.secret { "(hidden)".to_owned() } else { raw.to_string() },
+            written: if setting.secret {
+                HIDDEN.to_owned()
+            } else {
+                names::redact(&raw.to_string())
+            },
             invalid,
             allowed: setting.allowed(),
             default: setting.default,
@@ -196,6 +217,11 @@ impl Wrong {
             Wrong::TopicKey { instead: None, .. } => "set it on the topic".to_owned(),
             Wrong::Replaced { instead, .. } => (*instead).to_owned(),
             Wrong::KafkaOnly { .. } | Wrong::Refused { .. } => "remove it".to_owned(),
+            Wrong::JavaClass { known: [], .. } => "remove it".to_owned(),
+            Wrong::JavaClass { known, .. } => {
+                format!("replace it with one that is built in: {}", known.join(", "))
+            }
+            Wrong::Security(error) => error.remedy.clone(),
             Wrong::BadValue(bad) => bad.remedy(),
             Wrong::SetTwice { .. } => "keep one of the two".to_owned(),
             Wrong::BeyondMemory(_) => "lower it, or set it in the file and restart".to_owned(),

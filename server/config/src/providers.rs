@@ -6,51 +6,78 @@ use std::fs;
 use std::path::Path;
 
 use super::entry::Entry;
+use super::origin::Origin;
 use super::problem::{Problem, Wrong};
+use super::security::names;
 use super::value::Raw;
 use super::{properties, table};
 
 const LIST: &str = "config.providers";
 const PACKAGE: &str = "org.apache.kafka.common.config.provider.";
 
+/// The outcome of [`resolve`].
+#[derive(Default)]
+pub(super) struct Resolved {
+    /// The places of the entries that had variables.
+    pub(super) filled: Vec<Origin>,
+    /// The entries whose variables have no value, by name.
+    pub(super) problems: Vec<(String, Problem)>,
+}
+
 /// Fills in the values of the broker's settings, and takes out the entries that name providers.
 /// Values that are ignored stay as they are: most are secrets, of providers that only Java has.
-pub(super) fn resolve(entries: &mut Vec<Entry>, environment: &[(String, String)]) -> Vec<Problem> {
+pub(super) fn resolve(entries: &mut Vec<Entry>, environment: &[(String, String)]) -> Resolved {
     let mut take = |name: &str| {
         let last = entries.extract_if(.., |entry| entry.name == name).last();
         last.map(|entry| entry.raw.to_string().trim().to_owned())
     };
-    let names = take(LIST).unwrap_or_default();
+    let list = take(LIST).unwrap_or_default();
     let class = |name| Some((name, take(&format!("{LIST}.{name}.class"))?));
-    let classes = names.split(',').map(str::trim).filter_map(class).collect();
-    let (providers, mut problems) = (Providers { classes, environment }, Vec::new());
-    entries.retain_mut(|entry| {
-        if table::find_broker(&entry.name).is_none() {
+    let listed: Vec<&str> = list.split(',').map(str::trim).collect();
+    let classes = listed.iter().copied().filter_map(class).collect();
+    let (providers, mut resolved) =
+        (Providers { listed, classes, environment }, Resolved::default());
+    entries.retain_mut(|Entry { name, raw, origin }| {
+        if table::find_key(name).is_none() {
             return true;
         }
-        let filled =
-            providers.fill(&entry.raw.to_string()).map(|text| entry.raw = Raw::Plain(text));
-        filled
-            .map_err(|wrong| problems.push(Problem { origin: entry.origin.clone(), wrong }))
-            .is_ok()
+        let written = raw.to_string();
+        match providers.fill(&written, names::find(name).is_some()) {
+            Ok(text) => {
+                resolved.filled.extend((text != written).then(|| origin.clone()));
+                *raw = Raw::Plain(text);
+                true
+            }
+            Err(wrong) => {
+                resolved.problems.push((name.clone(), Problem { origin: origin.clone(), wrong }));
+                false
+            }
+        }
     });
-    problems
+    resolved
 }
 
 struct Providers<'a> {
+    /// The names in `config.providers`.
+    listed: Vec<&'a str>,
     /// By name.
     classes: BTreeMap<&'a str, String>,
     environment: &'a [(String, String)],
 }
 
 impl Providers<'_> {
-    fn fill(&self, mut rest: &str) -> Result<String, Wrong> {
+    /// With `keeps_others`, `${...}` that names no provider is text: a password may contain it.
+    fn fill(&self, mut rest: &str, keeps_others: bool) -> Result<String, Wrong> {
         let mut filled = String::new();
         while let Some((before, behind)) = rest.split_once("${")
             && let Some((variable, behind)) = behind.split_once('}')
         {
             let unresolved = |why| Wrong::Unresolved { variable: variable.to_owned(), why };
-            filled.extend([before, &self.value(variable).map_err(unresolved)?]);
+            let provider = variable.split_once(':').map(|(name, _)| name);
+            match keeps_others && !provider.is_some_and(|name| self.listed.contains(&name)) {
+                true => filled.extend([before, "${", variable, "}"]),
+                false => filled.extend([before, &self.value(variable).map_err(unresolved)?]),
+            }
             rest = behind;
         }
         Ok(filled + rest)

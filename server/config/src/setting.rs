@@ -112,6 +112,12 @@ pub enum Unit {
 pub enum Form {
     /// Anything that is not empty.
     Any,
+    /// Any text, also none.
+    Free,
+    /// The path of a file, or nothing.
+    File,
+    /// One of these Java classes, whose behaviour is built in, or nothing.
+    Class(&'static [&'static str]),
     /// One of these words.
     OneOf(&'static [&'static str]),
     /// `partition:broker`, or `*` alone.
@@ -186,6 +192,8 @@ pub enum UpdateMode {
     AtStart,
     /// At once.
     Live,
+    /// At once, with the prefix of a listener and for one broker; otherwise at the next start.
+    PerListener,
 }
 
 impl UpdateMode {
@@ -194,6 +202,7 @@ impl UpdateMode {
         match self {
             UpdateMode::AtStart => "at start",
             UpdateMode::Live => "live",
+            UpdateMode::PerListener => "live per listener",
         }
     }
 }

@@ -3,6 +3,7 @@
 //! A value is read from the strongest layer that has one. The weaker ones are kept because
 //! DescribeConfigs shows them.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -21,9 +22,9 @@ pub struct Assigned {
 }
 
 /// Every value of every broker setting.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Settings {
-    assigned: BTreeMap<&'static str, BTreeMap<Source, Assigned>>,
+    assigned: BTreeMap<Cow<'static, str>, BTreeMap<Source, Assigned>>,
     /// Empty until all static sources are read.
     pub(super) layout: Arc<CoreLayout>,
 }
@@ -57,8 +58,8 @@ impl Settings {
         self.assign(name, Assigned { value, origin: Origin::Default });
     }
 
-    pub(super) fn assign(&mut self, name: &'static str, assigned: Assigned) {
-        self.assigned.entry(name).or_default().insert(assigned.origin.source(), assigned);
+    pub(super) fn assign(&mut self, name: impl Into<Cow<'static, str>>, assigned: Assigned) {
+        self.assigned.entry(name.into()).or_default().insert(assigned.origin.source(), assigned);
     }
 
     /// Removes the value that a file, a variable or a flag has given `name`.
@@ -70,6 +71,18 @@ impl Settings {
     #[must_use]
     pub(crate) fn effective(&self, name: &str) -> Option<&Assigned> {
         self.assigned.get(name)?.values().next()
+    }
+
+    /// The effective values that are no defaults, also those with the prefix of a listener.
+    pub fn written(&self) -> impl Iterator<Item = (&str, &Assigned)> {
+        let all = self.assigned.iter();
+        let all = all.filter_map(|(name, layers)| Some((&**name, layers.values().next()?)));
+        all.filter(|(_, assigned)| assigned.origin != Origin::Default)
+    }
+
+    /// The text of a value, also of a secret; empty if it is not set.
+    pub(super) fn exposed(&self, name: &str) -> String {
+        self.value(name).map(Value::expose).unwrap_or_default()
     }
 
     /// The value of `name` in one layer.

@@ -1,9 +1,12 @@
 //! Finds settings in the table.
 
+use std::borrow::Cow;
+
 use super::broker_settings::BROKER;
 use super::core_settings::CORE;
 use super::group_settings::GROUP;
 use super::kafka_only;
+use super::security::names;
 use super::setting::{self, Effect, Setting, UpdateMode};
 use super::topic_settings::TOPIC;
 
@@ -37,6 +40,7 @@ pub fn core() -> impl Iterator<Item = &'static Setting> {
 #[must_use]
 pub fn is_for_java_brokers(name: &str) -> bool {
     match find_broker(name) {
+        _ if names::find(name).is_some() => false,
         None => !kafka_only::is_not_cluster_wide(name),
         Some(setting) => {
             setting.change == UpdateMode::AtStart
@@ -49,6 +53,13 @@ pub fn is_for_java_brokers(name: &str) -> bool {
 #[must_use]
 pub fn find_broker(name: &str) -> Option<&'static Setting> {
     broker().find(|row| row.name == name || row.aliases.contains(&name))
+}
+
+/// The same, also with the prefix of a listener, and the name under which its value is kept.
+#[must_use]
+pub fn find_key(name: &str) -> Option<(Cow<'static, str>, &'static Setting)> {
+    let prefixed = || Some((name.to_owned().into(), names::prefixed(name)?));
+    find_broker(name).map(|row| (row.name.into(), row)).or_else(prefixed)
 }
 
 /// The topic setting of this name.

@@ -6,8 +6,13 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use corelog_security::secret::Secret;
+
 use super::setting::{Form, Kind, Number, Setting, Unit, Width};
 use super::units;
+
+/// Printed in place of a secret.
+pub(super) const HIDDEN: &str = "(hidden)";
 
 /// A value that the table allows. `Display` is Kafka's text for it.
 #[derive(Clone, Debug, PartialEq)]
@@ -22,6 +27,19 @@ pub enum Value {
     Text(String),
     /// Of `Kind::List`.
     List(Vec<String>),
+    /// Text that is never printed.
+    Secret(Secret),
+}
+
+impl Value {
+    /// Kafka's text for it, also for a secret.
+    #[must_use]
+    pub fn expose(&self) -> String {
+        match self {
+            Value::Secret(secret) => secret.expose().to_owned(),
+            other => other.to_string(),
+        }
+    }
 }
 
 /// A value before it is parsed.
@@ -73,6 +91,9 @@ pub enum Invalid {
     /// Text that is not of the setting's form; the form.
     #[error("expected {0}")]
     Malformed(&'static str),
+    /// A Java class other than these.
+    #[error("no Java class is loaded")]
+    JavaClass(&'static [&'static str]),
     /// Empty, but a value is needed.
     #[error("must not be empty")]
     Empty,
@@ -141,7 +162,8 @@ impl Setting {
                     }
                     other => other.text("a string")?.to_owned(),
                 };
-                form.parse(text.trim()).map(Value::Text)
+                let text = form.parse(text.trim())?;
+                Ok(if self.secret { Value::Secret(text.into()) } else { Value::Text(text) })
             }
             Kind::List(form) => parse_list(raw, form).map(Value::List),
         }
@@ -149,7 +171,7 @@ impl Setting {
 
     /// The text of `value`; `None` when the setting is secret.
     pub(super) fn shown(&self, value: &Value) -> Option<String> {
-        (!self.secret).then(|| value.to_string())
+        (!self.secret && !matches!(value, Value::Secret(_))).then(|| value.to_string())
     }
 
     /// The default, where there is one.
@@ -168,6 +190,10 @@ impl Setting {
             Kind::Double(min, f64::MAX) => format!("at least {min}"),
             Kind::Double(min, max) => format!("{min} to {max}"),
             Kind::Choice(words) => words.join(", "),
+            Kind::Text(Form::Class(known @ [_, ..])) => {
+                let simple = known.iter().filter_map(|class| class.rsplit('.').next());
+                format!("Kafka's {}", Vec::from_iter(BTreeSet::from_iter(simple)).join(", "))
+            }
             Kind::Text(form) => form.expected().to_owned(),
             Kind::List(Form::OneOf(words)) => format!("any of {}", words.join(", ")),
             Kind::List(form) => format!("comma-separated, each {}", form.expected()),
@@ -219,6 +245,7 @@ impl fmt::Display for Value {
             Value::Double(value) => f.write_str(&java_double(*value)),
             Value::Text(text) => f.write_str(text),
             Value::List(items) => f.write_str(&items.join(",")),
+            Value::Secret(_) => f.write_str(HIDDEN),
         }
     }
 }

@@ -33,7 +33,7 @@ const FEW: usize = 10;
 
 /// Bytes for the settings of a topic, a broker and a group.
 const TOPIC_SETTINGS: u64 = 12 << 10;
-const BROKER_SETTINGS: u64 = 96 << 10;
+const BROKER_SETTINGS: u64 = 144 << 10;
 const GROUP_SETTINGS: u64 = 4 << 10;
 
 impl Handler for DescribeConfigsRequest {

@@ -1,0 +1,118 @@
+//! The loader's rules for security settings: secrets stay hidden, and a fault in a setting that
+//! no secured listener reads is a warning, since earlier releases ignored such settings.
+
+use corelog_security::endpoint::EndpointSettings;
+use corelog_security::protocol::SecurityProtocol;
+
+use super::{Loader, Names, unknown};
+use crate::entry::Entry;
+use crate::notice::Notice;
+use crate::origin::Origin;
+use crate::problem::{Problem, Wrong};
+use crate::security::{self, names, review};
+use crate::setting::{Form, Kind, Setting};
+use crate::value::{HIDDEN, Invalid, Value};
+use crate::{core_names, kafka_only, providers, table};
+
+/// These turn security on, so their faults always prevent a start.
+const SWITCHES: [&str; 2] = ["authorizer.class.name", "http.security.protocol"];
+
+impl Loader {
+    /// Fills in the variables of config providers.
+    pub(super) fn provide(&mut self, entries: &mut Vec<Entry>, environment: &[(String, String)]) {
+        let resolved = providers::resolve(entries, environment);
+        self.provided.extend(resolved.filled);
+        for (name, problem) in resolved.problems {
+            self.reject(name, problem, Names::Kafkas);
+        }
+    }
+
+    /// Records the fault of the setting `name`.
+    pub(super) fn reject(&mut self, name: String, problem: Problem, source: Names) {
+        let may_be_unused = names::find(&name).is_some() && !SWITCHES.contains(&name.as_str());
+        match source.is_for_kafka() && may_be_unused {
+            true => self.security_problems.push((name, problem)),
+            false => self.problems.push(problem),
+        }
+    }
+
+    /// Hides a value that a config provider has supplied, in an error and in a security setting.
+    pub(super) fn hide_provided(
+        &self,
+        setting: &Setting,
+        origin: &Origin,
+        parsed: Result<Value, Wrong>,
+    ) -> Result<Value, Wrong> {
+        match parsed {
+            _ if !self.provided.contains(origin) => parsed,
+            Ok(Value::Text(text))
+                if matches!(setting.kind, Kind::Text(Form::Free | Form::File)) =>
+            {
+                Ok(Value::Secret(text.into()))
+            }
+            Err(Wrong::BadValue(mut bad)) => {
+                HIDDEN.clone_into(&mut bad.written);
+                if let Invalid::Duplicate(item) = &mut bad.invalid {
+                    HIDDEN.clone_into(item);
+                }
+                Err(Wrong::BadValue(bad))
+            }
+            Err(Wrong::NotExpanded(_)) => Err(Wrong::NotExpanded(HIDDEN.to_owned())),
+            other => other,
+        }
+    }
+
+    /// Turns each postponed fault into a problem or a warning. Returns the reason to leave the
+    /// optional listener closed, if there is one.
+    pub(super) fn settle_security(&mut self) -> Option<String> {
+        let optional = security::optional_listener(&self.settings);
+        let mut required = review::in_use(&self.settings);
+        required.retain(|one| Some(&one.listener) != optional.as_ref());
+        let is_secured = security::has_authorizer(&self.settings)
+            || required.iter().any(|one| one.protocol != SecurityProtocol::Plaintext);
+        let mut closing = None;
+        for (name, problem) in std::mem::take(&mut self.security_problems) {
+            let applies = |listener: &str| {
+                names::row(&name).is_some() || name.starts_with(&names::prefix(listener))
+            };
+            if is_secured && required.iter().any(|one: &EndpointSettings| applies(&one.listener)) {
+                self.problems.push(problem);
+                continue;
+            }
+            if optional.as_deref().is_some_and(applies) {
+                closing.get_or_insert_with(|| format!("see {}", problem.origin));
+            }
+            let why = format!("ignored, since no secured listener needs it: {}", problem.wrong);
+            self.notices.push(Notice::warning(problem.origin, &name, why));
+        }
+        closing
+    }
+}
+
+/// Hides unknown names that may be parts of secrets: those after a secret in a properties file,
+/// where a missing backslash makes each further line of a key or a login module a name.
+pub(super) fn hide_strays(entries: &mut [Entry]) {
+    let mut secret: Option<String> = None;
+    for entry in entries {
+        let name = &entry.name;
+        let is_known = table::find_key(name).is_some()
+            || core_names::parse_name(name).is_some()
+            || kafka_only::unsupported(name, "").is_some()
+            || (secret.is_some()
+                && !matches!(
+                    unknown(name.clone(), Names::Kafkas),
+                    Wrong::UnknownKey { nearest: None, .. }
+                ));
+        match &secret {
+            Some(of) if !is_known => entry.name = format!("(a line after {of})"),
+            _ => secret = names::find(name).filter(|it| it.secret).map(|it| it.name.to_owned()),
+        }
+    }
+}
+
+/// The warning for a name that resembles a security setting: a typing error may open a listener.
+pub(super) fn misspelt(origin: &Origin, name: &str) -> Option<Notice> {
+    let meant = names::is_alike(name).then(|| names::nearest(name)).flatten()?;
+    let why = format!("not a setting of brokers, and ignored as by Kafka; did you mean `{meant}`?");
+    Some(Notice::warning(origin.clone(), name, why))
+}

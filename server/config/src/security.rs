@@ -1,0 +1,223 @@
+//! The security settings of a node, resolved for each listener by Kafka's rules.
+
+mod keys;
+pub(crate) mod names;
+pub(crate) mod review;
+
+use std::sync::Arc;
+
+use corelog_core::acl::Policy;
+use corelog_security::endpoint::EndpointSettings;
+use corelog_security::properties::Properties;
+use corelog_security::protocol::SecurityProtocol;
+use corelog_security::secret::Secret;
+
+use super::controller::ControllerConfig;
+use super::listener::{self, Listener};
+use super::origin::Origin;
+pub use super::security_settings::STANDARD_AUTHORIZER;
+use super::settings::Settings;
+use super::{cluster, properties, roles};
+pub use keys::load;
+pub use names::{is_secret, is_static};
+
+/// The listener name of `http.listener`.
+pub const HTTP: &str = "HTTP";
+
+const AUTHORIZER: &str = "authorizer.class.name";
+const CLIENT_AUTH: &str = "ssl.client.auth";
+const JAAS: &str = "sasl.jaas.config";
+const MAX_RECEIVE: &str = "sasl.server.max.receive.size";
+const BROKER_MECHANISM: &str = "sasl.mechanism.inter.broker.protocol";
+const CONTROLLER_MECHANISM: &str = "sasl.mechanism.controller.protocol";
+
+/// A node's security settings. No file has been read yet.
+#[derive(Clone, Debug, PartialEq)]
+pub struct SecurityConfig {
+    /// In the order of `Config::listeners`.
+    pub listeners: Vec<EndpointSettings>,
+    /// In the order of `ControllerConfig::listeners`.
+    pub controller_listeners: Vec<EndpointSettings>,
+    /// The HTTP listener.
+    pub http: EndpointSettings,
+    /// For connections to other brokers; PLAINTEXT unless this is a cluster's broker.
+    pub to_brokers: EndpointSettings,
+    /// For connections to controllers; PLAINTEXT on a single node.
+    pub to_controllers: EndpointSettings,
+    /// `None` if everything is allowed.
+    pub authorizer: Option<Arc<Policy>>,
+    /// `None` if delegation tokens are off.
+    pub tokens: Option<TokenConfig>,
+    /// The deadline for TLS and SASL together.
+    pub authentication_timeout_ms: u64,
+    /// The pause before the response to a failed login.
+    pub failed_authentication_delay_ms: u64,
+    /// The largest frame before a login.
+    pub max_unauthenticated_bytes: u32,
+}
+
+/// The settings of delegation tokens.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TokenConfig {
+    /// The key of their HMACs.
+    pub secret_key: Secret,
+    /// The age beyond which a token cannot be renewed.
+    pub max_lifetime_ms: i64,
+    /// The time within which it must be renewed.
+    pub expiry_ms: i64,
+    /// The time between two removals of expired tokens.
+    pub check_interval_ms: u64,
+}
+
+/// Reads the text of a Java properties file, such as a `client.properties`.
+///
+/// # Errors
+/// The number and the fault of the first malformed line, without its text.
+pub fn client_properties(text: &str) -> Result<Properties, String> {
+    let (entries, problems) =
+        properties::parse(&"line".into(), text.trim_start_matches('\u{feff}'));
+    match problems.first() {
+        Some(problem) => Err(problem.to_string().replacen(':', " ", 1)),
+        None => Ok(entries.into_iter().map(|entry| (entry.name, entry.raw.to_string())).collect()),
+    }
+}
+
+impl SecurityConfig {
+    pub(super) fn of(
+        s: &Settings,
+        listeners: &[Listener],
+        controller: Option<&ControllerConfig>,
+    ) -> SecurityConfig {
+        let all = |listeners: &[Listener]| -> Vec<EndpointSettings> {
+            listeners.iter().map(|one| endpoint(s, &one.name)).collect()
+        };
+        let listeners = all(listeners);
+        let controller_listeners = controller.map_or(Vec::new(), |own| all(&own.listeners));
+        let limits =
+            listeners.iter().chain(&controller_listeners).filter(|it| it.protocol.uses_sasl());
+        let limits =
+            limits.filter_map(|it| it.properties.parse(MAX_RECEIVE, s.count32(MAX_RECEIVE)).ok());
+        SecurityConfig {
+            max_unauthenticated_bytes: limits.max().unwrap_or(s.count32(MAX_RECEIVE)),
+            listeners,
+            controller_listeners,
+            http: http(s),
+            to_brokers: to_brokers(s),
+            to_controllers: to_controllers(s),
+            authorizer: policy(s).map(Arc::new),
+            tokens: tokens(s),
+            authentication_timeout_ms: s.count("connection.authentication.timeout.ms"),
+            failed_authentication_delay_ms: s.count("connection.failed.authentication.delay.ms"),
+        }
+    }
+}
+
+fn http_protocol(s: &Settings) -> SecurityProtocol {
+    let protocol = SecurityProtocol::parse(s.text("http.security.protocol"));
+    protocol.expect("the table allows only protocols")
+}
+
+fn http(s: &Settings) -> EndpointSettings {
+    // A demand for certificates that is meant for Kafka's clients would lock out health checks.
+    resolve(s, HTTP, http_protocol(s), false)
+}
+
+fn endpoint(s: &Settings, listener: &str) -> EndpointSettings {
+    let protocol = listener::security_protocol(s, listener);
+    resolve(s, listener, protocol, protocol != SecurityProtocol::SaslSsl)
+}
+
+/// The written settings, with the listener's own over those without a prefix.
+fn resolve(
+    s: &Settings,
+    listener: &str,
+    protocol: SecurityProtocol,
+    inherits_client_auth: bool,
+) -> EndpointSettings {
+    let mut properties = Properties::default();
+    if protocol != SecurityProtocol::Plaintext {
+        let is_inherited = |name: &str| {
+            names::row(name).is_some() && (inherits_client_auth || name != CLIENT_AUTH)
+        };
+        for (name, assigned) in s.written().filter(|(name, _)| is_inherited(name)) {
+            properties.set(name, assigned.value.expose());
+        }
+        let prefix = names::prefix(listener);
+        for (name, assigned) in s.written() {
+            if let Some(name) = name.strip_prefix(&prefix) {
+                properties.set(name, assigned.value.expose());
+            }
+        }
+        properties.remove(JAAS);
+    }
+    EndpointSettings { listener: listener.to_owned(), protocol, properties }
+}
+
+fn to_brokers(s: &Settings) -> EndpointSettings {
+    match roles::is_in_cluster(s) && roles::has(s, "broker") {
+        true => client(s, &cluster::inter_broker_listener(s), BROKER_MECHANISM),
+        false => EndpointSettings::default(),
+    }
+}
+
+fn to_controllers(s: &Settings) -> EndpointSettings {
+    match listener::controller_names(s).first().filter(|_| roles::is_in_cluster(s)) {
+        Some(name) => client(s, name, CONTROLLER_MECHANISM),
+        None => EndpointSettings::default(),
+    }
+}
+
+/// A node connects to a listener with its own settings for that listener.
+fn client(s: &Settings, listener: &str, mechanism: &str) -> EndpointSettings {
+    let mut client = endpoint(s, listener);
+    if client.protocol.uses_sasl() {
+        client.properties.set("sasl.mechanism", s.exposed(mechanism));
+    }
+    client
+}
+
+pub(super) fn has_authorizer(s: &Settings) -> bool {
+    !s.exposed(AUTHORIZER).is_empty()
+}
+
+fn policy(s: &Settings) -> Option<Policy> {
+    let users = s.exposed("super.users");
+    let users = users.split(';').map(str::trim).filter(|user| !user.is_empty());
+    has_authorizer(s).then(|| Policy {
+        super_users: users.map(str::to_owned).collect(),
+        allows_without_acl: s.bool("allow.everyone.if.no.acl.found"),
+    })
+}
+
+fn tokens(s: &Settings) -> Option<TokenConfig> {
+    let key = s.exposed("delegation.token.secret.key");
+    (!key.is_empty()).then(|| TokenConfig {
+        secret_key: key.into(),
+        max_lifetime_ms: s.number("delegation.token.max.lifetime.ms"),
+        expiry_ms: s.number("delegation.token.expiry.time.ms"),
+        check_interval_ms: s.count("delegation.token.expiry.check.interval.ms"),
+    })
+}
+
+/// The inter-broker listener of a single node on which nothing else is secured. Earlier releases
+/// left it closed, so a fault in its settings closes it and does not prevent the start.
+pub(super) fn optional_listener(s: &Settings) -> Option<String> {
+    let name = s.optional_text("inter.broker.listener.name")?.to_ascii_uppercase();
+    let is_plain = |name: &str| listener::protocol(s, name).is_none_or(|it| it == "PLAINTEXT");
+    let controllers = listener::controller_names(s);
+    let all = listener::specs(s, "listeners").into_iter().map(|spec| spec.name);
+    let (own, others): (Vec<_>, Vec<_>) =
+        all.filter(|one| !controllers.contains(one)).partition(|one| *one == name);
+    let is_rest_open = !others.is_empty()
+        && others.iter().all(|other| is_plain(other))
+        && !has_authorizer(s)
+        && http_protocol(s) == SecurityProtocol::Plaintext;
+    (!roles::is_in_cluster(s) && !own.is_empty() && !is_plain(&name) && is_rest_open)
+        .then_some(name)
+}
+
+/// The place of the first of `names` that is written.
+fn first_origin(s: &Settings, names: &[&str]) -> Origin {
+    let origins = names.iter().map(|name| s.origin(name));
+    origins.into_iter().find(|origin| *origin != Origin::Default).unwrap_or(Origin::Default)
+}

@@ -1,0 +1,156 @@
+//! Loads the keys and login modules that a node's settings name, and words the errors.
+
+use std::net::{TcpListener, ToSocketAddrs};
+
+use corelog_core::metadata::image::Address;
+use corelog_security::endpoint::{
+    ClientSecurity, EndpointSettings, ListenerSecurity, NodeSecurity,
+};
+use corelog_security::properties::SettingError;
+
+use super::{CLIENT_AUTH, HTTP, first_origin, names, optional_listener, review};
+use crate::broker::Config;
+use crate::load::Loaded;
+use crate::notice::Notice;
+use crate::problem::{Problem, Wrong};
+use crate::value::{HIDDEN, Value};
+
+/// Reads the files of all listeners and of the connections to other nodes. It adds warnings to
+/// `loaded`, and removes a single node's optional inter-broker listener if that cannot be opened.
+///
+/// # Errors
+/// The first fault of each listener.
+pub fn load(loaded: &mut Loaded) -> Result<NodeSecurity, Vec<Problem>> {
+    let Loaded { config, notices, .. } = loaded;
+    let optional = open_optional(config, notices);
+    let (settings, mut problems) = (&config.security, Vec::new());
+    let mut listener = |of: &EndpointSettings| match &optional {
+        Some(loaded) if loaded.name == of.listener => loaded.clone(),
+        _ => or_problem(config, of, ListenerSecurity::load(of), &mut problems),
+    };
+    let listeners = settings.listeners.iter().map(&mut listener).collect();
+    let controller_listeners = settings.controller_listeners.iter().map(&mut listener).collect();
+    let http = match config.http_listener {
+        Some(_) => listener(&settings.http),
+        None => ListenerSecurity::default(),
+    };
+    let [to_brokers, to_controllers] = [&settings.to_brokers, &settings.to_controllers]
+        .map(|of| or_problem(config, of, ClientSecurity::load(of), &mut problems));
+    notices.extend(exposures(config));
+    match problems.is_empty() {
+        true => {
+            Ok(NodeSecurity { listeners, controller_listeners, http, to_brokers, to_controllers })
+        }
+        false => Err(problems),
+    }
+}
+
+fn or_problem<T: Default>(
+    config: &Config,
+    of: &EndpointSettings,
+    loaded: Result<T, SettingError>,
+    problems: &mut Vec<Problem>,
+) -> T {
+    loaded.unwrap_or_else(|error| {
+        let problem = config.security_problem(of, error);
+        if !problems.contains(&problem) {
+            problems.push(problem);
+        }
+        T::default()
+    })
+}
+
+fn open_optional(config: &mut Config, notices: &mut Vec<Notice>) -> Option<ListenerSecurity> {
+    let name = optional_listener(config.settings())?;
+    let index = config.listeners.iter().position(|one| one.name == name)?;
+    let (of, bind) = (&config.security.listeners[index], &config.listeners[index].bind);
+    let host = if bind.host.is_empty() { "0.0.0.0" } else { &*bind.host };
+    let why = match (ListenerSecurity::load(of), TcpListener::bind((host, bind.port))) {
+        (Ok(loaded), Ok(_)) => return Some(loaded),
+        (Err(error), _) => config.security_problem(of, error).to_string(),
+        (_, Err(error)) => format!("{bind}: {error}"),
+    };
+    notices.extend(config.close_optional_listener(&why));
+    None
+}
+
+/// Warnings of listeners that let anybody in, or that receive passwords without encryption.
+fn exposures(config: &Config) -> Vec<Notice> {
+    let security = &config.security;
+    let controllers = config.controller.iter().flat_map(|own| &own.listeners);
+    let binds = config.listeners.iter().chain(controllers).map(|one| one.bind.clone());
+    let http = config.http_listener.map(|address| {
+        (&security.http, Address { host: address.ip().to_string().into(), port: address.port() })
+    });
+    let all = security.listeners.iter().chain(&security.controller_listeners).zip(binds);
+    let warning = |(of, bind): (&EndpointSettings, Address)| {
+        let is_http = std::ptr::eq(of, &security.http);
+        let (name, protocol) = (&of.listener, of.protocol);
+        let client_auth = of.properties.get(CLIENT_AUTH).unwrap_or_default();
+        let why = if protocol.uses_sasl() {
+            let has_passwords = is_http || review::mechanisms(of).contains(&"PLAIN");
+            (has_passwords && !protocol.uses_tls())
+                .then(|| format!("{name} receives passwords without encryption; use SASL_SSL"))?
+        } else if client_auth.eq_ignore_ascii_case("required") || is_loopback(&bind) {
+            return None;
+        } else {
+            format!(
+                "{name} on {bind} has no authentication, and other machines can connect; use \
+                 SASL_SSL or require client certificates (docs/security.md)"
+            )
+        };
+        let setting = if is_http { "http.listener" } else { "listeners" };
+        Some(Notice::warning(config.settings().origin(setting), setting, why))
+    };
+    all.chain(http).filter_map(warning).collect()
+}
+
+fn is_loopback(bind: &Address) -> bool {
+    let found = (&*bind.host, bind.port).to_socket_addrs();
+    found.is_ok_and(|mut all| all.all(|address| address.ip().to_canonical().is_loopback()))
+}
+
+impl Config {
+    /// An error in the settings of `endpoint`, with the name and the place that the operator used.
+    #[must_use]
+    pub fn security_problem(&self, endpoint: &EndpointSettings, error: SettingError) -> Problem {
+        let (settings, prefix) = (self.settings(), names::prefix(&endpoint.listener));
+        let own = format!("{prefix}{}", error.setting);
+        let is_of_mechanism = |name: &&str| {
+            name.starts_with(&prefix) && name.ends_with(&format!(".{}", error.setting))
+        };
+        let written = || settings.written().map(|(name, _)| name);
+        let of_mechanisms: Vec<&str> = written().filter(is_of_mechanism).collect();
+        let name = match of_mechanisms[..] {
+            _ if written().any(|name| name == own) => &own,
+            [only] => only,
+            _ if names::row(&error.setting).is_some() => &error.setting,
+            _ if error.setting != "sasl.mechanism" => &own,
+            _ if *endpoint == self.security.to_brokers => super::BROKER_MECHANISM,
+            _ => super::CONTROLLER_MECHANISM,
+        };
+        let mut fault = format!("{} (listener {})", error.fault, endpoint.listener);
+        let mut remedy = error.remedy.clone();
+        // A path or a URL from a config provider.
+        if let Some(Value::Secret(value)) = settings.effective(name).map(|it| &it.value)
+            && !names::is_secret(name)
+            && !value.expose().is_empty()
+        {
+            [fault, remedy] = [fault, remedy].map(|text| text.replace(value.expose(), HIDDEN));
+        }
+        let protocol =
+            if endpoint.listener == HTTP { "http.security.protocol" } else { "listeners" };
+        let origin = first_origin(settings, &[name, protocol]);
+        Problem { origin, wrong: Wrong::Security(SettingError::new(name, fault, remedy)) }
+    }
+
+    /// Leaves a single node's optional inter-broker listener closed, and returns the warning.
+    pub(crate) fn close_optional_listener(&mut self, cause: &str) -> Option<Notice> {
+        let name = optional_listener(self.settings())?;
+        let index = self.listeners.iter().position(|one| one.name == name)?;
+        self.listeners.remove(index);
+        self.security.listeners.remove(index);
+        let why = format!("{name} is for other brokers and is not opened: {cause}");
+        Some(Notice::warning(self.settings().origin("listeners"), "listeners", why))
+    }
+}

@@ -1,0 +1,73 @@
+//! The names of security settings, with and without the prefix of a listener.
+
+use crate::security_settings::{ACCESS, SASL, TLS};
+use crate::setting::{Setting, UpdateMode};
+
+const PREFIX: &str = "listener.name.";
+
+/// The prefix of a listener's own settings. As in Kafka, it is in lower case.
+pub(crate) fn prefix(listener: &str) -> String {
+    format!("{PREFIX}{}.", listener.to_ascii_lowercase())
+}
+
+fn rows() -> impl Iterator<Item = &'static Setting> {
+    ACCESS.iter().chain(TLS).chain(SASL)
+}
+
+/// The security setting of this name, without a prefix.
+pub(crate) fn row(name: &str) -> Option<&'static Setting> {
+    rows().find(|row| row.name == name)
+}
+
+/// The row of `listener.name.LISTENER.SETTING` or `listener.name.LISTENER.MECHANISM.SETTING`.
+pub(crate) fn prefixed(name: &str) -> Option<&'static Setting> {
+    let rest = name.strip_prefix(PREFIX)?;
+    let is_its = |row: &&Setting| {
+        rest.strip_suffix(row.name).is_some_and(|head| head.len() > 1 && head.ends_with('.'))
+    };
+    TLS.iter().chain(SASL).find(is_its)
+}
+
+/// The row of a security setting with or without a prefix.
+pub(crate) fn find(name: &str) -> Option<&'static Setting> {
+    prefixed(name).or_else(|| row(name))
+}
+
+/// Whether the value of this setting is a password or a key.
+#[must_use]
+pub fn is_secret(name: &str) -> bool {
+    find(name).is_some_and(|row| row.secret)
+}
+
+/// Whether this is a security setting that cannot be a dynamic config.
+#[must_use]
+pub fn is_static(name: &str) -> bool {
+    row(name).is_some() || prefixed(name).is_some_and(|row| row.change == UpdateMode::AtStart)
+}
+
+/// Whether an unknown name looks like that of a security setting.
+pub(crate) fn is_alike(name: &str) -> bool {
+    let has = |part: &str| name.starts_with(&part[1..]) || name.contains(part);
+    has(".ssl.") || has(".sasl.")
+}
+
+/// The security setting that an unknown name was probably meant to be.
+pub(crate) fn nearest(name: &str) -> Option<String> {
+    let starts = std::iter::once(0).chain(name.match_indices('.').map(|(at, _)| at + 1));
+    let near = |at: usize| {
+        let found = crate::table::nearest(&name[at..], rows().map(|row| row.name))?;
+        Some(format!("{}{found}", &name[..at]))
+    };
+    starts.filter(|at| ["ssl", "sasl"].iter().any(|it| name[*at..].starts_with(it))).find_map(near)
+}
+
+/// `text` up to the end of the first name of a secret in it: a wrong separator or a stray
+/// backslash puts the secret behind its name into another name or value.
+pub(crate) fn redact(text: &str) -> String {
+    let end = |row: &Setting| Some(text.find(row.name)? + row.name.len());
+    let ends = rows().filter(|row| row.secret).filter_map(end);
+    match ends.min().filter(|end| *end < text.len()) {
+        Some(end) => format!("{}(hidden)", &text[..end]),
+        None => text.to_owned(),
+    }
+}
