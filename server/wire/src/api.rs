@@ -350,10 +350,14 @@ apis! { $
         sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse}, both;
     37 CreatePartitions 0..=3, flexible 2,
         create_partitions::{CreatePartitionsRequest, CreatePartitionsResponse}, both;
-    38 CreateDelegationToken;
-    39 RenewDelegationToken;
-    40 ExpireDelegationToken;
-    41 DescribeDelegationToken;
+    38 CreateDelegationToken 1..=3, flexible 2,
+        delegation_tokens::{CreateDelegationTokenRequest, CreateDelegationTokenResponse}, both;
+    39 RenewDelegationToken 1..=2, flexible 2,
+        delegation_tokens::{RenewDelegationTokenRequest, RenewDelegationTokenResponse}, both;
+    40 ExpireDelegationToken 1..=2, flexible 2,
+        delegation_tokens::{ExpireDelegationTokenRequest, ExpireDelegationTokenResponse}, both;
+    41 DescribeDelegationToken 1..=3, flexible 2,
+        delegation_tokens::{DescribeDelegationTokenRequest, DescribeDelegationTokenResponse};
     42 DeleteGroups 0..=2, flexible 2,
         delete_groups::{DeleteGroupsRequest, DeleteGroupsResponse};
     43 ElectLeaders 0..=2, flexible 2,
@@ -380,7 +384,10 @@ apis! { $
         describe_user_scram_credentials::{
             DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse
         };
-    51 AlterUserScramCredentials;
+    51 AlterUserScramCredentials 0..=0, flexible 0,
+        alter_user_scram_credentials::{
+            AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse
+        }, both;
     52 Vote;
     53 BeginQuorumEpoch;
     54 EndQuorumEpoch;

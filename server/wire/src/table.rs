@@ -25,6 +25,7 @@
 //!   the asker could not read the field anyway.
 //! * Defaults are Kafka's where given, otherwise 0, false, empty, and `None` for an `Option`.
 //! * A tagged field is written if it is not the default.
+//! * `Debug` hides the fields that `shown!` lists, except with the flag `-`, as in `{:-?}`.
 
 /// Generates structs and their codec. See the module's documentation.
 macro_rules! messages {
@@ -45,7 +46,7 @@ macro_rules! messages {
         }
     )*) => {$(
         $(#[$meta])*
-        #[derive(Debug, Clone, PartialEq)]
+        #[derive(Clone, PartialEq)]
         pub struct $name {
             $(
                 #[doc = concat!(
@@ -64,6 +65,16 @@ macro_rules! messages {
                 )]
                 pub $tagged: $tagged_type,
             )*
+        }
+
+        impl std::fmt::Debug for $name {
+            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                let _reveals = f.sign_minus();
+                f.debug_struct(stringify!($name))
+                    $(.field(stringify!($field), shown!($name.$field, &self.$field, _reveals)))*
+                    $(.field(stringify!($tagged), &self.$tagged))*
+                    .finish()
+            }
         }
 
         impl Default for $name {
@@ -172,6 +183,21 @@ macro_rules! messages {
             }
         };
     )*};
+}
+
+/// A field's value for `Debug`. These fields may contain secrets.
+macro_rules! shown {
+    ($name:ident.auth_bytes, $($rest:tt)*) => { shown!(@secret $($rest)*) };
+    ($name:ident.hmac, $($rest:tt)*) => { shown!(@secret $($rest)*) };
+    ($name:ident.salt, $($rest:tt)*) => { shown!(@secret $($rest)*) };
+    ($name:ident.salted_password, $($rest:tt)*) => { shown!(@secret $($rest)*) };
+    (AlterableConfig.value, $($rest:tt)*) => { shown!(@secret $($rest)*) };
+    (EnvelopeRequest.request_data, $($rest:tt)*) => { shown!(@secret $($rest)*) };
+    (EnvelopeResponse.response_data, $($rest:tt)*) => { shown!(@secret $($rest)*) };
+    ($name:ident.$field:ident, $value:expr, $reveals:ident) => { $value };
+    (@secret $value:expr, $reveals:ident) => {
+        if $reveals { $value as &dyn std::fmt::Debug } else { &"[hidden]" }
+    };
 }
 
 macro_rules! throttle_setter {
@@ -319,6 +345,25 @@ mod tests {
 
     fn decode(bytes: &[u8], number: i16) -> Result<Sample, DecodeError> {
         Sample::read(&mut Reader::new(Bytes::copy_from_slice(bytes)), version(number))
+    }
+
+    #[test]
+    fn debug_hides_secrets() {
+        use crate::messages::alter_user_scram_credentials::ScramCredentialUpsertion;
+        use crate::messages::{alter_configs, delegation_tokens, envelope, sasl_authenticate};
+        let secret = || Bytes::from_static(b"sesame");
+        let (salt, salted_password, value) = (secret(), secret(), Some("sesame".into()));
+        let messages: [&dyn std::fmt::Debug; 5] = [
+            &ScramCredentialUpsertion { salt, salted_password, ..Default::default() },
+            &delegation_tokens::RenewDelegationTokenRequest { hmac: secret(), renew_period_ms: 1 },
+            &sasl_authenticate::SaslAuthenticateRequest { auth_bytes: secret() },
+            &alter_configs::AlterableConfig { name: "ssl.key.password".into(), value },
+            &envelope::EnvelopeRequest { request_data: secret(), ..Default::default() },
+        ];
+        for message in messages {
+            assert!(!format!("{message:?} {message:#?}").contains("sesame"));
+            assert!(format!("{message:-?}").contains("sesame"));
+        }
     }
 
     #[test]

@@ -66,7 +66,7 @@ fn attack<M: Message>(frame: &[u8], version: i16) {
     let again = decode::<M>(&encode(&body, version), version);
     if again.as_ref() != Some(&body) {
         // NaN is not equal to itself, but prints the same.
-        assert_eq!(format!("{again:?}"), format!("{:?}", Some(body)), "{} {version}", M::NAME);
+        assert_eq!(format!("{again:-?}"), format!("{:-?}", Some(body)), "{} {version}", M::NAME);
     }
 }
 

@@ -139,7 +139,7 @@ fn check<M: Message>(version: i16, theirs: Option<&dyn Fn(Bytes) -> Theirs>) {
         let Some(theirs) = theirs else { continue };
         let Theirs { bytes: their_bytes, debug: their_debug } = theirs(bytes.clone());
         // Kafka's name of this field is a keyword, which each gets round in its own way.
-        let debug = format!("{body:?}").replace(" match_name: ", " _match: ");
+        let debug = format!("{body:-?}").replace(" match_name: ", " _match: ");
         assert_eq!(their_bytes, bytes, "{} {version} {debug}", M::NAME);
         let unknown_tags = their_debug.replace("unknown_tagged_fields: {}", "");
         let has_ours = unknown_tags.contains("unknown_tagged");
