@@ -47,6 +47,7 @@ pub(crate) fn single_node() -> Seed {
         incarnation: [1; 16],
         directories: [directory].into(),
         features: Vec::new(),
+        bootstrap: Vec::new(),
     }));
     for command in [register, create_topic(TopicId([7; 16]), 2, 0)] {
         let broker = record::Broker { id: BrokerId(1), directory };

@@ -183,6 +183,8 @@ const LAYERS: &[(&str, &[&str])] = &[
             "log",
             "placement",
             "metadata",
+            "acl",
+            "sorted",
             "manifest",
             "journal",
             "producer",

@@ -1,5 +1,6 @@
 //! The pure core of Corelog: records, log, journal, recovery, metadata, groups. No I/O, no clock.
 
+pub mod acl;
 mod answers;
 pub mod balance;
 mod big_endian;
@@ -34,5 +35,6 @@ pub mod quorum;
 pub mod record;
 pub mod replica;
 pub mod shard;
+mod sorted;
 mod storage;
 pub mod transaction;

@@ -221,6 +221,7 @@ fn plan_registration(
             told => quorum_epoch(told.saturating_add(1)),
         },
         features: settings.features.clone(),
+        bootstrap: settings.bootstrap.clone(),
     });
     if meta.predates_retention {
         upgrade::keep_old_records(recovered, settings.has_retention_time);

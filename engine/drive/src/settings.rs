@@ -86,6 +86,8 @@ pub struct Settings {
     pub has_retention_time: bool,
     /// Features, besides `metadata.version`, that a fresh directory finalizes.
     pub features: Vec<(&'static str, i16)>,
+    /// The SCRAM credentials with which a single node's empty metadata begin.
+    pub bootstrap: Vec<corelog_core::metadata::Record>,
     /// Where everything that the shards are given and want is noted, if anywhere.
     pub record: Option<Recording>,
 }

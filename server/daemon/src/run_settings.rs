@@ -123,6 +123,7 @@ fn with(config: &Config, cores: Vec<usize>, listen: Vec<SocketAddr>) -> Settings
             (GROUP_VERSION, *GROUP_VERSIONS.end()),
             (TRANSACTION_VERSION, *TRANSACTION_VERSIONS.end()),
         ],
+        bootstrap: Vec::new(),
         record: None,
     }
 }

@@ -22,6 +22,7 @@ mod config_resource;
 pub mod controller;
 mod cost;
 mod creations;
+mod credentials;
 mod fetch_context;
 mod fetch_portions;
 mod fetch_sessions;
@@ -61,6 +62,7 @@ use crate::session::Shared;
 use corelog_config::broker::Config;
 use corelog_metrics::monitor::Monitor;
 
+pub use credentials::ImageCredentials;
 pub use groups::OFFSETS_TOPIC;
 pub use session::{BrokerService, LogNotice};
 

@@ -8,9 +8,9 @@ use crate::boot::Recovered;
 use crate::id::{LeaderEpoch, TopicPartition};
 use crate::io::message::METADATA_SHARD;
 use crate::journal::commit::largest_batch;
-use crate::metadata::Command;
 use crate::metadata::command::RECORD_BYTES;
 use crate::metadata::registration::{RegisterBroker, Registration};
+use crate::metadata::{Command, Record};
 
 /// Records of one batch.
 const AT_ONCE: usize = 10_000;
@@ -24,12 +24,14 @@ pub struct RegistrationPlan {
     pub least_epoch: LeaderEpoch,
     /// Features, besides `metadata.version`, that a fresh directory finalizes.
     pub features: Vec<(&'static str, i16)>,
+    /// The SCRAM credentials with which empty metadata begin.
+    pub bootstrap: Vec<Record>,
 }
 
 impl Default for RegistrationPlan {
     fn default() -> RegistrationPlan {
-        let (registration, features) = Default::default();
-        RegistrationPlan { registration, least_epoch: LeaderEpoch(0), features }
+        let (registration, features, bootstrap) = Default::default();
+        RegistrationPlan { registration, least_epoch: LeaderEpoch(0), features, bootstrap }
     }
 }
 
@@ -37,11 +39,12 @@ impl Recovered {
     /// Gives shard 0 the commands that register this start. Call it with the shards of all
     /// directories, before they start.
     pub fn plan_registration(&mut self, plan: RegistrationPlan) {
-        let RegistrationPlan { registration, least_epoch, features } = plan;
+        let RegistrationPlan { registration, least_epoch, features, bootstrap } = plan;
         let elections = self.elections(least_epoch);
         let shard = &mut self.shards[usize::from(METADATA_SHARD.0)];
         let (incarnation, directories) = (shard.incarnation.0, shard.directories.clone());
-        let register = RegisterBroker { registration, incarnation, directories, features };
+        let register =
+            RegisterBroker { registration, incarnation, directories, features, bootstrap };
         // A batch of the controller must fit into the journal.
         let fitting = largest_batch(shard.limits.journal_file_bytes) as usize / RECORD_BYTES;
         let batches = elections.chunks(fitting.min(AT_ONCE));

@@ -69,6 +69,8 @@ pub struct ClusterSettings {
     pub directory_failure_timeout_ms: u64,
     /// `disk.hang.timeout.ms`: a write that takes longer makes the broker ask to be fenced.
     pub disk_hang_timeout_ms: u64,
+    /// Whether this broker enforces ACLs. If not, it refuses to run in a cluster that has any.
+    pub has_authorizer: bool,
     /// Leaders and followers.
     pub replication: ReplicationSettings,
 }
@@ -114,6 +116,7 @@ impl ClusterSettings {
             has_controlled_shutdown: true,
             directory_failure_timeout_ms: 30_000,
             disk_hang_timeout_ms: 10_000,
+            has_authorizer: false,
             replication: ReplicationSettings::default(),
         }
     }

@@ -147,7 +147,7 @@ impl fmt::Display for ClusterFailure {
                 write!(f, "the controller at {controller} refuses the registration with {error}")
             }
             ClusterFailure::Acls(_) => {
-                f.write_str("the cluster has ACLs, and Corelog does not enforce ACLs")
+                f.write_str("the cluster has ACLs, and this broker has no authorizer")
             }
             ClusterFailure::Unstored(path, failure) => {
                 write!(f, "cannot write {path}/{}: ", StoredRegistration::FILE)?;

@@ -220,7 +220,7 @@ impl Membership {
         let controller = view.controller.as_ref().unwrap_or(&self.settings.controllers[0]);
         if view.failure.is_some() {
             return view.failure.clone();
-        } else if view.is_caught_up && view.image.has_acls() {
+        } else if view.is_caught_up && view.image.has_acls() && !self.settings.has_authorizer {
             return Some(ClusterFailure::Acls(controller.clone()));
         }
         match (&mut self.phase, &self.link.error) {

@@ -2,6 +2,7 @@
 //! decision depends on besides the image: ids, defaults and limits come as values.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
@@ -12,6 +13,7 @@ use crate::metadata::refusal::{
     AlterRefusal, CreateRefusal, DeleteRefusal, FeatureRefusal, GrowRefusal,
 };
 use crate::metadata::registration::RegisterBroker;
+use crate::metadata::security::{SecurityCommand, SecurityOutcome, SecurityRefusal};
 
 /// The most records of one command. Kafka (`MAX_RECORDS_PER_USER_OP`) takes 10,000, with which it
 /// can make a topic of 9,998 partitions.
@@ -36,6 +38,8 @@ pub enum Command {
     AlterQuotas(AlterQuotas),
     /// Change the levels of features, each named once: all of them or none.
     UpdateFeatures(Vec<FeatureUpdate>, Mode),
+    /// Change ACLs, SCRAM credentials or delegation tokens.
+    Security(SecurityCommand),
     /// Note that partitions are in other directories (KIP-858): the one named, or else one that is
     /// chosen as for a new partition. Those that exist no more are left out.
     AssignDirectories(Vec<(TopicPartition, Option<DirectoryId>)>),
@@ -74,6 +78,8 @@ impl Command {
                 weigh(&command.alterations, QuotaAlteration::weight, most)
             }
             Command::UpdateFeatures(all, _) => all.len().saturating_mul(RECORD_BYTES),
+            // The records of a deletion depend on the metadata, so it goes alone.
+            Command::Security(_) => most,
             Command::AssignDirectories(all) => all.len().saturating_mul(RECORD_BYTES),
             Command::ElectLeaders(all) => all.len().saturating_mul(RECORD_BYTES),
             Command::AllocateProducerIds { .. } | Command::RegisterBroker(_) => RECORD_BYTES,
@@ -90,6 +96,7 @@ impl Command {
             Command::AlterQuotas(command) => command.mode,
             Command::UpdateFeatures(_, mode) => *mode,
             Command::DeleteTopics(_)
+            | Command::Security(_)
             | Command::AssignDirectories(_)
             | Command::RegisterBroker(_)
             | Command::ElectLeaders(_)
@@ -266,7 +273,7 @@ pub struct AlterConfigs {
 }
 
 /// New configs of a topic, group or broker, found valid by the caller.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Alteration {
     /// What they are of.
     pub of: Configured,
@@ -274,6 +281,14 @@ pub struct Alteration {
     pub from: Configs,
     /// The configs that it is to have.
     pub to: Configs,
+}
+
+/// Without the values, which may be secrets.
+impl fmt::Debug for Alteration {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut fields = f.debug_struct("Alteration");
+        fields.field("of", &self.of).field("to", &self.to.keys()).finish_non_exhaustive()
+    }
 }
 
 /// What has configs that can be altered.
@@ -359,6 +374,8 @@ pub enum Outcome {
     Altered(Vec<Result<Altered, AlterRefusal>>),
     /// To `UpdateFeatures`.
     Features(Result<(), FeatureRefusal>),
+    /// To `Security`.
+    Security(Result<SecurityOutcome, SecurityRefusal>),
     /// To `AssignDirectories`.
     Assigned,
     /// To `RegisterBroker`.

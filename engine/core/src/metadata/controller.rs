@@ -14,7 +14,7 @@ use crate::metadata::image::{
 use crate::metadata::record::{Broker, DirectoryId, Record};
 use crate::metadata::refusal::Refusal;
 use crate::metadata::registration::RegisterBroker;
-use crate::metadata::{alter, create, delete, elect, features, grow, quotas};
+use crate::metadata::{alter, create, delete, elect, features, grow, quotas, security};
 
 /// What shall become of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -166,6 +166,10 @@ fn try_decide(
             let (records, result) = features::decide(image, updates);
             (records, Outcome::Features(result))
         }
+        Command::Security(command) => {
+            let (records, result) = security::decide(image, command);
+            (records, Outcome::Security(result))
+        }
         Command::AssignDirectories(wanted) => {
             (directories.assign(image, wanted), Outcome::Assigned)
         }
@@ -187,9 +191,9 @@ fn try_decide(
 }
 
 fn register(broker: Broker, image: &Image, command: &RegisterBroker) -> Vec<Record> {
-    let RegisterBroker { registration, incarnation, directories, features } = command;
+    let RegisterBroker { registration, incarnation, directories, features, bootstrap } = command;
     let mut records = match image.version() {
-        0 => Controller::bootstrap(features),
+        0 => [Controller::bootstrap(features), bootstrap.clone()].concat(),
         // Those that an earlier Corelog did not have.
         _ => Controller::missing_features(features, image),
     };

@@ -1,6 +1,7 @@
 //! What the metadata records so far add up to. A value: cloning it is cheap and shares almost
 //! everything, replaying a record is the only way to change it.
 
+mod acls;
 mod brokers;
 mod error;
 mod kept;
@@ -9,6 +10,7 @@ mod pins;
 mod quotas;
 mod records;
 mod scram;
+mod tokens;
 mod topic;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,14 +22,17 @@ use crate::metadata::name;
 use crate::metadata::record::{
     BrokerId, ConfigRecord, ConfigResource, DirectoryId, PartitionChange, PartitionRecord, Record,
 };
-use crate::metadata::sorted::Sorted;
+use crate::sorted::Sorted;
 
+pub use acls::acl_record;
 pub use brokers::{Address, Features, RegisteredBroker, RegisteredController};
 pub use error::{LoadError, LoadFault, ReplayError};
 use kept::Kept;
 pub use pins::{CoreSet, PINNED_CORES, Pins};
 pub use quotas::{ClientQuotas, Quotas};
 pub(super) use records::History;
+pub use scram::StoredCredential;
+pub use tokens::{DelegationToken, HmacCache};
 pub use topic::{Configs, PartitionEpochs, PartitionState, Topic};
 
 /// The feature that says which records the log may hold.

@@ -12,10 +12,10 @@
 //! Modules, lowest first:
 //!
 //! - [`record`]: the metadata records
-//! - `sorted`: an ordered list that is cheap to clone
 //! - [`name`]: which topic names are allowed
 //! - [`image`]: what the records so far add up to
 //! - [`batch`]: records as the batch that the log stores; [`snapshot`]: an image as a file
+//! - [`security`]: changes of ACLs, SCRAM credentials and delegation tokens
 //! - [`command`]: what may be asked, and the answers; [`refusal`]: the answers that are no
 //! - `placer`: the brokers of new partitions; `clear_elr`: the record that clears ELRs
 //! - `create`, `delete`, `grow`: what becomes of a request to create topics, to delete them, or to
@@ -47,8 +47,8 @@ pub mod record;
 pub mod refusal;
 pub mod registration;
 pub mod replay;
+pub mod security;
 pub mod snapshot;
-mod sorted;
 
 #[cfg(test)]
 mod tests;

@@ -7,9 +7,11 @@
 
 mod any;
 mod change;
+mod hidden;
 mod quota;
 pub(super) mod table;
 
+use std::fmt;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
@@ -23,6 +25,7 @@ use crate::id::{LeaderEpoch, PartitionIndex, ProducerId, TopicId};
 pub use any::{AnyRecord, Fields, Value};
 use any::{FRAME_VERSION, read_header};
 pub use change::{PartitionChange, ReplicaChange};
+pub use hidden::{HIDDEN, Hidden, is_secret_config};
 pub use quota::{ClientQuotaRecord, QuotaEntity, QuotaValue};
 
 /// The epoch of a broker that has not registered.
@@ -155,7 +158,7 @@ pub enum LeaderRecovery {
 }
 
 /// One config of one resource.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct ConfigRecord {
     /// What kind of thing is configured.
     pub resource: ConfigResource,
@@ -165,6 +168,19 @@ pub struct ConfigRecord {
     pub name: String,
     /// Its value; `None` deletes it.
     pub value: Option<String>,
+}
+
+impl fmt::Debug for ConfigRecord {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let is_secret = is_secret_config(&self.name);
+        let value = self.value.as_deref().map(|value| if is_secret { HIDDEN } else { value });
+        f.debug_struct("ConfigRecord")
+            .field("resource", &self.resource)
+            .field("resource_name", &self.resource_name)
+            .field("name", &self.name)
+            .field("value", &value)
+            .finish()
+    }
 }
 
 /// The kinds of things that have configs. Kafka's `ConfigResource.Type`.

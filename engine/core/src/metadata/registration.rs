@@ -48,6 +48,8 @@ pub struct RegisterBroker {
     pub directories: Arc<[DirectoryId]>,
     /// Features, besides `metadata.version`, to finalize unless the metadata have a level for them.
     pub features: Vec<(&'static str, i16)>,
+    /// The SCRAM credentials with which empty metadata begin.
+    pub bootstrap: Vec<Record>,
 }
 
 /// Where the broker is.

@@ -97,7 +97,7 @@ impl Seed {
             .then(|| admin::min_isr_record(settings.min_insync_replicas.to_string()));
         let levels = levels.iter().map(|(name, level)| records::feature_level(name, *level));
         let mut image = Image::default();
-        for record in levels.chain(min_isr) {
+        for record in levels.chain(min_isr).chain(settings.bootstrap.iter().cloned()) {
             image.replay(&record).map_err(|error| error.to_string())?;
         }
         Ok(Seed::new(image, LeaderEpoch(1), now))

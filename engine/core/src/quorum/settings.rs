@@ -1,6 +1,7 @@
 //! The settings of a controller.
 
 pub use crate::io::cluster::{CORELOG_VERSION, SHORT_HEARTBEAT_MS, SHORT_SESSION_MS};
+use crate::metadata::Record;
 
 /// The level of `kraft.version`: voters can be added and removed (KIP-853).
 pub const KRAFT_LEVEL: i16 = 1;
@@ -35,6 +36,10 @@ pub struct ControllerSettings {
     pub min_insync_replicas: u32,
     /// `unclean.leader.election.enable` of this controller's file.
     pub allows_unclean_election: bool,
+    /// `delegation.token.expiry.check.interval.ms`
+    pub token_check_ms: u64,
+    /// The SCRAM credentials with which a new cluster begins.
+    pub bootstrap: Vec<Record>,
     /// Producer ids in a block.
     pub producer_id_block: u32,
     /// Records after which a decision that need not be atomic continues in another batch.
@@ -53,6 +58,8 @@ impl Default for ControllerSettings {
             snapshot_ms: Some(3_600_000),
             min_insync_replicas: 1,
             allows_unclean_election: false,
+            token_check_ms: 3_600_000,
+            bootstrap: Vec::new(),
             producer_id_block: 1_000,
             batch_records: 10_000,
         }

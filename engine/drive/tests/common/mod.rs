@@ -57,6 +57,7 @@ pub(crate) fn settings(dir: &Path, shards: usize) -> Settings {
         defaults: Arc::new(LogConfig::default()),
         has_retention_time: false,
         features: Vec::new(),
+        bootstrap: Vec::new(),
         record: None,
     }
 }

@@ -24,7 +24,7 @@ fn json(value: &Value) -> Json {
         Value::Float(bits) => f64::from_bits(*bits).into(),
         Value::Uuid(id) => Uuid(*id).to_string().into(),
         Value::Text(text) => text.as_str().into(),
-        Value::Bytes(bytes) => BASE64_STANDARD.encode(bytes).into(),
+        Value::Bytes(bytes) => BASE64_STANDARD.encode(&bytes.0).into(),
         Value::List(items) => items.iter().map(json).collect(),
         Value::Struct(fields) => fields.iter().map(|(name, value)| (*name, json(value))).collect(),
     }

@@ -38,7 +38,7 @@ pub(super) fn of_failure(failure: &ClusterFailure) -> Refusal {
         }
         ClusterFailure::Refused(..) => "the log of that controller has the reason".to_owned(),
         ClusterFailure::Acls(controller) => format!(
-            "use Apache Kafka brokers in this cluster, or remove all ACLs that `kafka-acls \
+            "set authorizer.class.name as on the controllers, or remove all ACLs that `kafka-acls \
              --bootstrap-controller {} --list` shows",
             word(&controller.to_string())
         ),

@@ -5,14 +5,19 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::metadata::image::Image;
+use crate::acl::{AclId, Acls};
 use crate::metadata::image::brokers::{RegisteredBroker, RegisteredController, broker_id};
 use crate::metadata::image::error::ReplayError;
-use crate::metadata::record::table::{ACCESS_CONTROL_ENTRY, REGISTER_BROKER, REGISTER_CONTROLLER};
+use crate::metadata::image::tokens::DelegationToken;
+use crate::metadata::image::{Image, acls};
+use crate::metadata::record::table::{
+    ACCESS_CONTROL_ENTRY, DELEGATION_TOKEN, REGISTER_BROKER, REGISTER_CONTROLLER,
+    USER_SCRAM_CREDENTIAL,
+};
 use crate::metadata::record::{
     AnyRecord, BrokerId, ConfigRecord, ConfigResource, NO_BROKER_EPOCH, Record, Value,
 };
-use crate::metadata::sorted::Sorted;
+use crate::sorted::Sorted;
 
 /// The latest record about each thing.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -24,6 +29,10 @@ pub(super) struct Kept {
     /// The registrations among `records`, parsed.
     brokers: Arc<BTreeMap<BrokerId, Arc<RegisteredBroker>>>,
     controllers: Arc<BTreeMap<BrokerId, RegisteredController>>,
+    /// The ACLs and the tokens among `records`, parsed, and the number of SCRAM credentials.
+    acls: Acls,
+    tokens: Sorted<Arc<DelegationToken>>,
+    pub(super) credentials: usize,
 }
 
 impl Kept {
@@ -35,6 +44,15 @@ impl Kept {
     pub(super) fn registration(&self, broker: BrokerId) -> Option<&Arc<AnyRecord>> {
         let (key, id) = (REGISTER_BROKER.key, Value::Int(broker.0.into()));
         self.records.get(|other| other.of.key.cmp(&key).then_with(|| other.identity().cmp([&id])))
+    }
+
+    pub(super) fn of_type(&self, key: u16) -> impl Iterator<Item = &Arc<AnyRecord>> {
+        self.records.range(move |other| other.of.key.cmp(&key))
+    }
+
+    pub(super) fn find(&self, key: u16, identity: &[Value]) -> Option<&Arc<AnyRecord>> {
+        self.records
+            .get(|other| other.of.key.cmp(&key).then_with(|| other.identity().cmp(identity)))
     }
 
     pub(super) fn has_acls(&self) -> bool {
@@ -49,13 +67,27 @@ impl Kept {
         } else if record.of.key == REGISTER_CONTROLLER {
             let controller = RegisteredController::of(record);
             Arc::make_mut(&mut self.controllers).insert(controller.id, controller);
+        } else if record.of.key == ACCESS_CONTROL_ENTRY {
+            acls::parse(record).into_iter().for_each(|(id, acl)| self.acls.insert(id, acl));
+        } else if record.of.key == DELEGATION_TOKEN {
+            let id = record.text("token_id");
+            self.tokens
+                .insert(Arc::new(DelegationToken::of(record)), |other| other.id.as_str().cmp(id));
+        } else if record.of.key == USER_SCRAM_CREDENTIAL {
+            self.credentials += 1;
         }
     }
 
     pub(super) fn forget(&mut self, key: u16, about: &AnyRecord) {
-        self.records.remove(place(key, about));
+        let Some(record) = self.records.remove(place(key, about)) else { return };
         if key == REGISTER_BROKER.key {
             self.parse_broker(broker_id(about));
+        } else if key == ACCESS_CONTROL_ENTRY {
+            acls::parse(&record).into_iter().for_each(|(id, acl)| self.acls.remove(id, &acl));
+        } else if key == DELEGATION_TOKEN {
+            self.tokens.remove(|other| other.id.as_str().cmp(record.text("token_id")));
+        } else if key == USER_SCRAM_CREDENTIAL {
+            self.credentials -= 1;
         }
     }
 
@@ -139,6 +171,39 @@ impl Image {
     #[must_use]
     pub fn has_acls(&self) -> bool {
         self.kept.has_acls()
+    }
+
+    /// The ACLs, as an index for the authorizer.
+    #[must_use]
+    pub fn acls(&self) -> &Acls {
+        &self.kept.acls
+    }
+
+    /// A number that differs whenever the ACLs do. It has no order.
+    #[must_use]
+    pub fn acls_version(&self) -> u64 {
+        self.kept.acls.fingerprint()
+    }
+
+    pub(in crate::metadata) fn has_acl_id(&self, id: AclId) -> bool {
+        self.kept.find(ACCESS_CONTROL_ENTRY, &[Value::Uuid(id)]).is_some()
+    }
+
+    /// The delegation token with this id. It may have expired.
+    #[must_use]
+    pub fn token(&self, id: &str) -> Option<&DelegationToken> {
+        self.kept.tokens.get(|other| other.id.as_str().cmp(id)).map(Arc::as_ref)
+    }
+
+    /// All delegation tokens, by id.
+    pub fn tokens(&self) -> impl Iterator<Item = &DelegationToken> {
+        self.kept.tokens.iter().map(Arc::as_ref)
+    }
+
+    /// The number of delegation tokens.
+    #[must_use]
+    pub fn token_count(&self) -> usize {
+        self.kept.tokens.len()
     }
 
     /// A registered controller. Registrations stay when a controller leaves the quorum.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::metadata::record::{ClientQuotaRecord, QuotaEntity, QuotaValue};
-use crate::metadata::sorted::Sorted;
+use crate::sorted::Sorted;
 
 /// The quotas of one entity, by key.
 pub type Quotas = BTreeMap<String, QuotaValue>;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::id::TopicId;
 use crate::metadata::image::{Image, METADATA_VERSION};
 use crate::metadata::record::{BrokerId, ClientQuotaRecord, NO_BROKER_EPOCH, Record};
-use crate::metadata::sorted::Sorted;
+use crate::sorted::Sorted;
 
 /// Deleted topics that a snapshot remembers. Should files of an earlier one turn up, a start moves
 /// them to `orphans/`.

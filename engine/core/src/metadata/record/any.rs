@@ -5,6 +5,7 @@ use bytes::{BufMut, BytesMut};
 use crate::big_endian::{
     DecodeError, Fault, Reader, put_bytes, put_list, put_string, put_tagged, put_varint,
 };
+use crate::metadata::record::hidden::{HIDDEN, Hidden, is_secret_config};
 use crate::metadata::record::table::{Field, Kind, RecordType, TYPES};
 
 pub(super) const FRAME_VERSION: u32 = 1;
@@ -27,8 +28,8 @@ pub enum Value {
     Uuid([u8; 16]),
     /// A string.
     Text(String),
-    /// Bytes.
-    Bytes(Vec<u8>),
+    /// Bytes. Only SCRAM credentials have them.
+    Bytes(Hidden),
     /// Values of one kind.
     List(Vec<Value>),
     /// Fields of its own.
@@ -76,6 +77,32 @@ impl AnyRecord {
 
     pub(in crate::metadata) fn get(&self, name: &str) -> &Value {
         get(&self.fields, name)
+    }
+
+    /// A field of the kind `Text` that is not nullable.
+    pub(in crate::metadata) fn text(&self, name: &str) -> &str {
+        match self.get(name) {
+            Value::Text(text) => text,
+            other => panic!("{name} of {} is {other:?}", self.name()),
+        }
+    }
+
+    /// A field of an integer kind that is not tagged.
+    pub(in crate::metadata) fn int(&self, name: &str) -> i64 {
+        match self.get(name) {
+            Value::Int(number) => *number,
+            other => panic!("{name} of {} is {other:?}", self.name()),
+        }
+    }
+
+    /// The record for an output, without the value of a secret config.
+    #[must_use]
+    pub fn redacted(mut self) -> AnyRecord {
+        let has_value = self.name() == "config" && *self.get("value") != Value::Null;
+        if has_value && is_secret_config(self.text("name")) {
+            self.set("value", Value::Text(HIDDEN.to_owned()));
+        }
+        self
     }
 
     pub(in crate::metadata) fn set(&mut self, name: &'static str, value: Value) {
@@ -159,7 +186,7 @@ fn read(reader: &mut Reader<'_>, kind: Kind, version: u16) -> Result<Value, Deco
         Kind::Float => Value::Float(u64::from_be_bytes(reader.array()?)),
         Kind::Uuid => Value::Uuid(reader.array()?),
         Kind::Text => reader.nullable_string()?.map(str::to_owned).map_or(Value::Null, Value::Text),
-        Kind::Bytes => Value::Bytes(reader.bytes()?.to_vec()),
+        Kind::Bytes => Value::Bytes(Hidden(reader.bytes()?.to_vec())),
         Kind::List(item) => {
             let items = reader.nullable_list(|reader| read(reader, *item, version))?;
             items.map_or(Value::Null, Value::List)
@@ -195,7 +222,7 @@ fn put(out: &mut BytesMut, kind: Kind, value: &Value) {
         (Kind::Uuid, Value::Uuid(id)) => out.put_slice(id),
         (Kind::Text, Value::Null) => put_varint(out, 0),
         (Kind::Text, Value::Text(text)) => put_string(out, text),
-        (Kind::Bytes, Value::Bytes(bytes)) => put_bytes(out, bytes),
+        (Kind::Bytes, Value::Bytes(bytes)) => put_bytes(out, &bytes.0),
         (Kind::List(kind), Value::List(all)) => put_list(out, all, |out, one| put(out, *kind, one)),
         (Kind::Struct(fields), Value::Struct(values)) => put_fields(out, fields, values),
         _ => panic!("a field of the kind {kind:?} holds {value:?}"),

@@ -109,6 +109,8 @@ const FEATURES: Kind = List(&Struct(&[
 const ENTITY: Kind = List(&Struct(&[field("entity_type", Text), nullable("entity_name", Text)]));
 const FENCING: &[Field] = &[identity("id", Int32), field("epoch", Int64)];
 
+pub(in crate::metadata) const DELEGATION_TOKEN: u16 = 10;
+pub(in crate::metadata) const USER_SCRAM_CREDENTIAL: u16 = 11;
 pub(in crate::metadata) const ACCESS_CONTROL_ENTRY: u16 = 18;
 pub(in crate::metadata) const REGISTER_CONTROLLER: u16 = 27;
 pub(in crate::metadata) static REGISTER_BROKER: &RecordType = &TYPES[0];
@@ -170,7 +172,7 @@ pub(super) static TYPES: &[RecordType] = &[
     row(7, "fence_broker", 0, Action::Fence(true), FENCING),
     row(8, "unfence_broker", 0, Action::Fence(false), FENCING),
     row(9, "remove_topic", 0, Action::Apply, &[field("topic_id", Uuid)]),
-    row(10, "delegation_token", 0, Action::Keep, &[
+    row(DELEGATION_TOKEN, "delegation_token", 0, Action::Keep, &[
         field("owner", Text),
         field("requester", Text),
         field("renewers", List(&Text)),
@@ -179,7 +181,7 @@ pub(super) static TYPES: &[RecordType] = &[
         field("expiration_timestamp", Int64),
         identity("token_id", Text),
     ]),
-    row(11, "user_scram_credential", 0, Action::Keep, &[
+    row(USER_SCRAM_CREDENTIAL, "user_scram_credential", 0, Action::Keep, &[
         identity("name", Text),
         identity("mechanism", Int8),
         field("salt", Bytes),

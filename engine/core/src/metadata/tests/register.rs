@@ -17,6 +17,7 @@ fn a_registration_follows_the_missing_features_and_its_offset_is_the_broker_epoc
         incarnation: [1; 16],
         directories: [BROKER.directory].into(),
         features: vec![("group.version", 1)],
+        bootstrap: Vec::new(),
     }));
     let version = || feature(METADATA_VERSION, 30);
     let rows = [

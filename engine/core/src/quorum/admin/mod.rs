@@ -12,8 +12,10 @@ mod placement;
 #[cfg(test)]
 mod tests;
 
+use crate::id::Timestamp;
 use crate::metadata::command::{MAX_RECORDS, Mode};
-use crate::metadata::{Command, Outcome, Record, Refusal, create, delete, grow, quotas};
+use crate::metadata::security::SecurityCommand;
+use crate::metadata::{Command, Outcome, Record, Refusal, create, delete, grow, quotas, security};
 use crate::quorum::draft::Draft;
 
 pub(crate) use features::min_isr_record;
@@ -47,6 +49,14 @@ pub fn decide(draft: &mut Draft<'_>, command: &Command) -> Result<Outcome, Refus
     Ok(outcome)
 }
 
+/// Removes some expired delegation tokens. Returns whether there were any.
+pub(crate) fn remove_expired_tokens(draft: &mut Draft<'_>, now: Timestamp) -> bool {
+    let (records, _) = security::decide(draft.image(), &SecurityCommand::RemoveExpiredTokens(now));
+    let has_any = !records.is_empty();
+    draft.write_together(records);
+    has_any
+}
+
 fn records(draft: &Draft<'_>, command: &Command) -> Result<(Vec<Record>, Outcome), Refusal> {
     let image = draft.image();
     Ok(match command {
@@ -74,6 +84,10 @@ fn records(draft: &Draft<'_>, command: &Command) -> Result<(Vec<Record>, Outcome
         Command::UpdateFeatures(updates, _) => {
             let (records, result) = features::decide(draft, updates);
             (records, Outcome::Features(result))
+        }
+        Command::Security(command) => {
+            let (records, result) = security::decide(image, command);
+            (records, Outcome::Security(result))
         }
         Command::AssignDirectories(_)
         | Command::AllocateProducerIds { .. }

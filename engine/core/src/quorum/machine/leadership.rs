@@ -26,7 +26,7 @@ use crate::quorum::io::ConnectionId;
 use crate::quorum::notice::ControllerNotice;
 use crate::quorum::request::{ControllerError, Refused, ReplicaProgress, Request};
 use crate::quorum::settings::ControllerSettings;
-use crate::quorum::{control, partitions, records};
+use crate::quorum::{admin, control, partitions, records};
 use voters::Change;
 
 /// Milliseconds between two notices of a condition that lasts.
@@ -256,12 +256,19 @@ impl Leadership {
             Task::Drain => self.write(cx, |draft| partitions::balance_leaders(draft, false)),
             Task::Balance => self.write(cx, |draft| partitions::balance_leaders(draft, true)),
             Task::ElectUncleanly => self.write(cx, partitions::elect_uncleanly),
+            Task::RemoveTokens => {
+                let now = cx.now.wall;
+                self.write(cx, |draft| admin::remove_expired_tokens(draft, now))
+            }
             Task::HandOver => return self.hand_over(cx),
         };
         let ms = match task {
             // The pause lets brokers apply one piece before the next.
             _ if has_more == Some(true) => drain_interval_ms(cx.settings) / 10,
             Task::ElectUncleanly => cx.settings.unclean_interval_ms,
+            Task::RemoveTokens if self.pipeline.image().token_count() > 0 => {
+                cx.settings.token_check_ms
+            }
             _ => return,
         };
         self.tasks.schedule(task, cx.now.instant.plus_ms(ms.max(1)));

@@ -20,6 +20,8 @@ pub(super) enum Task {
     ElectUncleanly,
     /// Hands the quorum's leadership over, if this node is drained.
     HandOver,
+    /// Removes expired delegation tokens.
+    RemoveTokens,
 }
 
 /// The tasks that are due at some time.
@@ -82,6 +84,9 @@ impl Tasks {
     pub(super) fn on_change(&mut self, image: &Image, settings: &ControllerSettings, now: Instant) {
         if let Some(ms) = settings.balance_interval_ms {
             self.schedule(Task::Balance, now.plus_ms(ms));
+        }
+        if image.token_count() > 0 {
+            self.schedule(Task::RemoveTokens, now.plus_ms(settings.token_check_ms.max(1)));
         }
         let before = std::mem::replace(&mut self.drained, drained_nodes(image));
         if !self.drained.is_empty() {

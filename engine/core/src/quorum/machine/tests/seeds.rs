@@ -65,6 +65,7 @@ fn single_node() -> Image {
             incarnation: [1; 16],
             directories: [directory(1)].into(),
             features: vec![("group.version", 1)],
+            bootstrap: Vec::new(),
         }))
     };
     apply(5, &register);

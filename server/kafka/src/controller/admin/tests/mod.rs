@@ -204,6 +204,7 @@ fn three_brokers() -> Image {
             incarnation: [number; 16],
             directories: Arc::new([directory]),
             features: Vec::new(),
+            bootstrap: Vec::new(),
         }));
         let broker = Broker { id: BrokerId(number.into()), directory };
         let decision = Controller::new(broker, image.clone()).decide(&command);

@@ -15,7 +15,7 @@ const CHUNK: usize = if cfg!(test) { 4 } else { 128 };
 
 /// Distinct values in ascending order.
 #[derive(Clone)]
-pub(super) struct Sorted<T> {
+pub(crate) struct Sorted<T> {
     /// Ascending; none is empty.
     chunks: Vec<Arc<Vec<T>>>,
     len: usize,
@@ -28,32 +28,41 @@ impl<T> Default for Sorted<T> {
 }
 
 impl<T> Sorted<T> {
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.len
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = &T> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
         self.chunks.iter().flat_map(|chunk| chunk.iter())
     }
 
     /// The values in chunks that are not shared with `other`.
-    pub(super) fn unshared(&self, other: &Sorted<T>) -> impl Iterator<Item = &T> {
+    pub(crate) fn unshared(&self, other: &Sorted<T>) -> impl Iterator<Item = &T> {
         let shared = BTreeSet::from_iter(other.chunks.iter().map(Arc::as_ptr));
         let own = self.chunks.iter().filter(move |chunk| !shared.contains(&Arc::as_ptr(chunk)));
         own.flat_map(|chunk| chunk.iter())
     }
 
-    pub(super) fn get(&self, order: impl Fn(&T) -> Ordering) -> Option<&T> {
+    pub(crate) fn get(&self, order: impl Fn(&T) -> Ordering) -> Option<&T> {
         let (chunk, found) = self.locate(order);
         let place = found.ok()?;
         Some(&self.chunks[chunk][place])
     }
 
     /// The first value behind the wanted one, which need not be there.
-    pub(super) fn after(&self, order: impl Fn(&T) -> Ordering) -> Option<&T> {
+    pub(crate) fn after(&self, order: impl Fn(&T) -> Ordering) -> Option<&T> {
         let (chunk, found) = self.locate(order);
         let place = found.map_or_else(|place| place, |place| place + 1);
         self.chunks.get(chunk)?.get(place).or_else(|| self.chunks.get(chunk + 1)?.first())
+    }
+
+    /// All values that a coarser order finds equal to the wanted one.
+    pub(crate) fn range(&self, order: impl Fn(&T) -> Ordering) -> impl Iterator<Item = &T> {
+        let (chunk, place) = self.locate(|value| order(value).then(Ordering::Greater));
+        let (Ok(place) | Err(place)) = place;
+        let first = self.chunks.get(chunk).into_iter().flat_map(move |chunk| &chunk[place..]);
+        let rest = self.chunks.iter().skip(chunk + 1).flat_map(|chunk| chunk.iter());
+        first.chain(rest).take_while(move |value| order(value).is_eq())
     }
 
     /// The chunk of the wanted value, and its place there: found, or where it belongs.
@@ -68,14 +77,14 @@ impl<T> Sorted<T> {
 }
 
 impl<T: Clone> Sorted<T> {
-    pub(super) fn get_mut(&mut self, order: impl Fn(&T) -> Ordering) -> Option<&mut T> {
+    pub(crate) fn get_mut(&mut self, order: impl Fn(&T) -> Ordering) -> Option<&mut T> {
         let (chunk, found) = self.locate(order);
         let place = found.ok()?;
         Some(&mut Arc::make_mut(&mut self.chunks[chunk])[place])
     }
 
     /// Adds `value`, which `order` compares with. Whether it was not there before.
-    pub(super) fn insert(&mut self, value: T, order: impl Fn(&T) -> Ordering) -> bool {
+    pub(crate) fn insert(&mut self, value: T, order: impl Fn(&T) -> Ordering) -> bool {
         let (index, found) = self.locate(order);
         let Err(place) = found else { return false };
         self.len += 1;
@@ -92,7 +101,7 @@ impl<T: Clone> Sorted<T> {
         true
     }
 
-    pub(super) fn remove(&mut self, order: impl Fn(&T) -> Ordering) -> Option<T> {
+    pub(crate) fn remove(&mut self, order: impl Fn(&T) -> Ordering) -> Option<T> {
         let (index, found) = self.locate(order);
         let place = found.ok()?;
         self.len -= 1;
@@ -130,6 +139,10 @@ mod tests {
         }
         assert!(list.iter().eq(model.iter()));
         assert_eq!(list.len(), model.len());
+        for tenth in 0..=26 {
+            let expected = model.iter().filter(|v| **v / 10 == tenth);
+            assert!(list.range(|v| (v / 10).cmp(&tenth)).eq(expected));
+        }
         assert!(list.chunks.iter().all(|chunk| (1..=CHUNK).contains(&chunk.len())));
         for value in 0..=u8::MAX {
             assert_eq!(list.get(|v| v.cmp(&value)).is_some(), model.contains(&value));

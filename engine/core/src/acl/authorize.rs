@@ -1,0 +1,175 @@
+//! Decides whether a principal may perform an operation on a resource.
+
+use core::net::IpAddr;
+use std::collections::BTreeSet;
+use std::fmt;
+use std::iter::once;
+
+use crate::acl::filter::AclFilter;
+use crate::acl::index::{Acls, Hashed, Pattern};
+use crate::acl::model::PatternType::{Literal, Prefixed};
+use crate::acl::model::{Acl, Operation, Permission, ResourceType, WILDCARD, WILDCARD_PRINCIPAL};
+
+/// The resource that Kafka's `authorizeByResourceType` tries first. The result for it counts.
+const PROBE: &str = "hardcode";
+
+/// The settings of the authorizer.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Policy {
+    /// `super.users`, each as `Type:name`.
+    pub super_users: BTreeSet<String>,
+    /// `allow.everyone.if.no.acl.found`
+    pub allows_without_acl: bool,
+}
+
+/// The sender of a request.
+#[derive(Clone, Copy, Debug)]
+pub struct Subject<'a> {
+    /// `Type:name`
+    pub principal: &'a str,
+    /// Its address, from [`host_text`].
+    pub host: &'a str,
+}
+
+/// An address as Java's `getHostAddress` prints it: IPv6 has all eight groups.
+#[must_use]
+pub fn host_text(address: IpAddr) -> String {
+    match address.to_canonical() {
+        IpAddr::V4(address) => address.to_string(),
+        IpAddr::V6(address) => address.segments().map(|group| format!("{group:x}")).join(":"),
+    }
+}
+
+/// The rule that has decided.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Decision<'a> {
+    /// The principal is in `super.users`.
+    SuperUser,
+    /// A DENY, or else an ALLOW. Of several, the one with the most specific pattern.
+    Acl(&'a Acl),
+    /// No ACL of any principal applies to the resource.
+    NoAclOnResource {
+        /// `allow.everyone.if.no.acl.found`
+        is_allowed: bool,
+    },
+    /// The resource has ACLs, and none allows this.
+    NoMatchingAcl,
+}
+
+impl Decision<'_> {
+    /// Whether the operation is allowed.
+    #[must_use]
+    pub fn is_allowed(&self) -> bool {
+        match self {
+            Decision::SuperUser => true,
+            Decision::Acl(acl) => acl.permission == Permission::Allow,
+            Decision::NoAclOnResource { is_allowed } => *is_allowed,
+            Decision::NoMatchingAcl => false,
+        }
+    }
+}
+
+impl fmt::Display for Decision<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Decision::SuperUser => f.write_str("the principal is in super.users"),
+            Decision::Acl(acl) => write!(f, "the ACL {acl}"),
+            Decision::NoAclOnResource { is_allowed } => write!(
+                f,
+                "the resource has no ACL, and allow.everyone.if.no.acl.found is {is_allowed}"
+            ),
+            Decision::NoMatchingAcl => f.write_str("no ACL of the resource allows it"),
+        }
+    }
+}
+
+impl<'a> Subject<'a> {
+    /// The principals and hosts of the ACLs that apply to it.
+    fn keys<T: Copy>(self, key: impl Fn(&'a str) -> T) -> [(T, T); 4] {
+        let (principal, host) = (key(self.principal), key(self.host));
+        let (everyone, anywhere) = (key(WILDCARD_PRINCIPAL), key(WILDCARD));
+        [(principal, host), (principal, anywhere), (everyone, host), (everyone, anywhere)]
+    }
+}
+
+impl Acls {
+    /// Decides one operation on one resource, without an allocation.
+    #[must_use]
+    pub fn authorize(
+        &self,
+        policy: &Policy,
+        subject: Subject<'_>,
+        operation: Operation,
+        of: ResourceType,
+        name: &str,
+    ) -> Decision<'_> {
+        if policy.super_users.contains(subject.principal) {
+            return Decision::SuperUser;
+        }
+        let keys = subject.keys(Hashed::new);
+        let (literal, wildcard) =
+            (Pattern::new(of, Literal, name), Pattern::new(of, Literal, WILDCARD));
+        let (mut has_acls, mut allow) = (false, None);
+        for pattern in once(literal).chain(self.prefixes(of, name)).chain(once(wildcard)) {
+            if !self.has(pattern) {
+                continue;
+            }
+            has_acls = true;
+            for (principal, host) in keys {
+                let rules = self.rules(pattern, principal, host).iter().map(|entry| &entry.0);
+                for acl in rules.filter(|acl| acl.covers(operation)) {
+                    match acl.permission {
+                        Permission::Deny => return Decision::Acl(acl),
+                        Permission::Allow => allow = allow.or(Some(acl)),
+                    }
+                }
+            }
+        }
+        match (allow, has_acls) {
+            (Some(acl), _) => Decision::Acl(acl),
+            (None, true) => Decision::NoMatchingAcl,
+            (None, false) => Decision::NoAclOnResource { is_allowed: policy.allows_without_acl },
+        }
+    }
+
+    /// Whether the operation is allowed on at least one resource of a type. It examines only the
+    /// subject's own ALLOWs for the operation, up to the first that no DENY overrides.
+    #[must_use]
+    pub fn authorize_any(
+        &self,
+        policy: &Policy,
+        subject: Subject<'_>,
+        operation: Operation,
+        of: ResourceType,
+    ) -> bool {
+        if self.authorize(policy, subject, operation, of, PROBE).is_allowed() {
+            return true;
+        }
+        let keys = subject.keys(Hashed::new);
+        let is_denied = |pattern: Pattern<'_>| {
+            let rules =
+                keys.iter().flat_map(|(principal, host)| self.rules(pattern, *principal, *host));
+            let mut denials = rules.filter(|entry| entry.0.permission == Permission::Deny);
+            self.has(pattern) && denials.any(|entry| entry.0.covers(operation))
+        };
+        let is_effective = |allow: &Acl| match (allow.pattern_type, allow.resource_name.as_str()) {
+            (Literal, WILDCARD) => true,
+            (Literal, name) if is_denied(Pattern::new(of, Literal, name)) => false,
+            (Literal | Prefixed, name) => !self.prefixes(of, name).any(is_denied),
+        };
+        let has_allow = |(principal, host): (&str, &str), operation: Operation| {
+            let filter = AclFilter {
+                principal: Some(principal.to_owned()),
+                host: Some(host.to_owned()),
+                resource_type: Some(of),
+                operation: Some(operation),
+                permission: Some(Permission::Allow),
+                ..AclFilter::default()
+            };
+            self.matching(&filter).any(is_effective)
+        };
+        let mut keys = subject.keys(|text| text).into_iter();
+        !is_denied(Pattern::new(of, Literal, WILDCARD))
+            && keys.any(|key| has_allow(key, operation) || has_allow(key, Operation::All))
+    }
+}

@@ -1,0 +1,264 @@
+//! A set of ACLs. A decision costs a few hash lookups for each pattern that applies to the
+//! resource, and one for each distinct length of prefixes, however many ACLs there are.
+
+use std::cmp::Ordering;
+use std::fmt;
+use std::hash::{BuildHasher, Hasher};
+use std::sync::Arc;
+
+use foldhash::fast::FixedState;
+
+use crate::acl::filter::{AclFilter, PatternFilter};
+use crate::acl::model::{Acl, PatternType, ResourceType};
+use crate::acl::table::Table;
+use crate::sorted::Sorted;
+
+/// The id of an ACL's record.
+pub type AclId = [u8; 16];
+
+/// ACLs with their ids. Clones share almost everything, also after a change.
+#[derive(Clone, Default)]
+pub struct Acls(Option<Arc<Index>>);
+
+type Entry = Arc<(Acl, AclId)>;
+
+#[derive(Clone, Default)]
+struct Index {
+    /// In the order of [`order`], then by id.
+    all: Sorted<Entry>,
+    /// For each pattern, an ACL that has or had it, and how many have it.
+    patterns: Table<(Entry, usize)>,
+    /// The ACLs that share a pattern, a principal and a host. No list is empty.
+    rules: Table<Arc<[Entry]>>,
+    /// By resource type: the lengths of prefixes in ascending order, and how many ACLs have each.
+    lengths: [Vec<(usize, usize)>; ResourceType::User as usize + 1],
+    /// The exclusive or of the hashes of all entries.
+    fingerprint: u64,
+}
+
+/// A text with its hash.
+#[derive(Clone, Copy)]
+pub(super) struct Hashed<'a>(&'a str, u64);
+
+impl<'a> Hashed<'a> {
+    pub(super) fn new(text: &'a str) -> Hashed<'a> {
+        Hashed(text, hash(0, text))
+    }
+}
+
+fn hash(kind: u64, text: &str) -> u64 {
+    let mut hasher = FixedState::default().build_hasher();
+    hasher.write(text.as_bytes());
+    hasher.write_u64(kind);
+    hasher.finish()
+}
+
+/// A resource pattern with its hash.
+#[derive(Clone, Copy)]
+pub(super) struct Pattern<'a> {
+    resource_type: ResourceType,
+    pattern_type: PatternType,
+    name: &'a str,
+    hash: u64,
+}
+
+impl<'a> Pattern<'a> {
+    pub(super) fn new(
+        resource_type: ResourceType,
+        pattern_type: PatternType,
+        name: &'a str,
+    ) -> Self {
+        let hash = hash(((resource_type as u64) << 8) | pattern_type as u64, name);
+        Pattern { resource_type, pattern_type, name, hash }
+    }
+
+    fn of(acl: &'a Acl) -> Self {
+        Pattern::new(acl.resource_type, acl.pattern_type, &acl.resource_name)
+    }
+
+    fn is_of(&self, acl: &Acl) -> bool {
+        (self.resource_type, self.pattern_type) == (acl.resource_type, acl.pattern_type)
+            && self.name == acl.resource_name
+    }
+
+    /// The hash of a list of rules, and the test for it.
+    fn rules(
+        self,
+        principal: Hashed<'a>,
+        host: Hashed<'a>,
+    ) -> (u64, impl Fn(&Arc<[Entry]>) -> bool) {
+        let is_wanted = move |rules: &Arc<[Entry]>| {
+            let acl = &rules[0].0;
+            self.is_of(acl) && principal.0 == acl.principal && host.0 == acl.host
+        };
+        (self.hash ^ principal.1.rotate_left(21) ^ host.1.rotate_left(42), is_wanted)
+    }
+}
+
+fn order(a: &Acl, b: &Acl) -> Ordering {
+    let codes = |acl: &Acl| (acl.resource_type, acl.operation, acl.permission, acl.pattern_type);
+    (a.principal.cmp(&b.principal))
+        .then_with(|| a.host.cmp(&b.host))
+        .then_with(|| codes(a).cmp(&codes(b)))
+        .then_with(|| a.resource_name.cmp(&b.resource_name))
+}
+
+/// The same order, by the fields that a filter has before the first that it leaves open.
+fn leading_order(acl: &Acl, filter: &AclFilter) -> Ordering {
+    let pattern = match filter.pattern {
+        PatternFilter::Only(pattern) => Some(pattern),
+        PatternFilter::Any | PatternFilter::Match => None,
+    };
+    let fields = [
+        filter.principal.as_ref().map(|wanted| acl.principal.cmp(wanted)),
+        filter.host.as_ref().map(|wanted| acl.host.cmp(wanted)),
+        filter.resource_type.map(|wanted| acl.resource_type.cmp(&wanted)),
+        filter.operation.map(|wanted| acl.operation.cmp(&wanted)),
+        filter.permission.map(|wanted| acl.permission.cmp(&wanted)),
+        pattern.map(|wanted| acl.pattern_type.cmp(&wanted)),
+        filter.resource_name.as_ref().map(|wanted| acl.resource_name.cmp(wanted)),
+    ];
+    fields.into_iter().map_while(|field| field).fold(Ordering::Equal, Ordering::then)
+}
+
+impl Index {
+    /// Adds an entry to the tables, or removes it from them.
+    fn update(&mut self, entry: &Entry, is_added: bool) {
+        self.fingerprint ^= FixedState::default().hash_one(entry);
+        let count = |before: usize| if is_added { before + 1 } else { before - 1 };
+        let (acl, pattern) = (&entry.0, Pattern::of(&entry.0));
+        let before = self.patterns.remove(pattern.hash, |(other, _)| pattern.is_of(&other.0));
+        if let acls @ 1.. = count(before.map_or(0, |(_, acls)| acls)) {
+            self.patterns.insert(pattern.hash, (entry.clone(), acls));
+        }
+        let (hash, is_wanted) = pattern.rules(Hashed::new(&acl.principal), Hashed::new(&acl.host));
+        let before = self.rules.remove(hash, is_wanted).unwrap_or_default();
+        let others = before.iter().filter(|other| !Arc::ptr_eq(other, entry));
+        let mut rules: Vec<Entry> = others.chain(is_added.then_some(entry)).cloned().collect();
+        // The deciding ACL must not depend on the order of the records.
+        rules.sort();
+        if !rules.is_empty() {
+            self.rules.insert(hash, rules.into());
+        }
+        if acl.pattern_type == PatternType::Prefixed {
+            let (lengths, len) =
+                (&mut self.lengths[acl.resource_type as usize], pattern.name.len());
+            match lengths.binary_search_by_key(&len, |(len, _)| *len) {
+                Ok(at) if count(lengths[at].1) == 0 => _ = lengths.remove(at),
+                Ok(at) => lengths[at].1 = count(lengths[at].1),
+                Err(at) => lengths.insert(at, (len, 1)),
+            }
+        }
+    }
+}
+
+impl Acls {
+    /// The number of ACLs.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.0.as_ref().map_or(0, |index| index.all.len())
+    }
+
+    /// Whether there is no ACL.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// A hash of all ACLs and their ids; 0 if there are none.
+    #[must_use]
+    pub fn fingerprint(&self) -> u64 {
+        self.0.as_ref().map_or(0, |index| index.fingerprint)
+    }
+
+    /// All ACLs, by principal and host.
+    pub fn iter(&self) -> impl Iterator<Item = &Acl> {
+        self.entries().map(|entry| &entry.0)
+    }
+
+    /// Whether exactly this ACL exists.
+    #[must_use]
+    pub fn contains(&self, acl: &Acl) -> bool {
+        self.0.as_ref().is_some_and(|index| index.all.get(|other| order(&other.0, acl)).is_some())
+    }
+
+    /// The ACLs that a filter selects.
+    pub fn matching(&self, filter: &AclFilter) -> impl Iterator<Item = &Acl> {
+        self.candidates(filter).map(|(acl, _)| acl).filter(move |acl| filter.matches(acl))
+    }
+
+    /// A superset of them, with their ids: all ACLs, unless the filter names a principal.
+    pub(crate) fn candidates(&self, filter: &AclFilter) -> impl Iterator<Item = &(Acl, AclId)> {
+        let place = move |entry: &Entry| leading_order(&entry.0, filter);
+        self.0.iter().flat_map(move |index| index.all.range(place)).map(Arc::as_ref)
+    }
+
+    pub(crate) fn insert(&mut self, id: AclId, acl: Acl) {
+        let (index, entry) = (Arc::make_mut(self.0.get_or_insert_default()), Arc::new((acl, id)));
+        if index.all.insert(entry.clone(), |other| order(&other.0, &entry.0).then(other.1.cmp(&id)))
+        {
+            index.update(&entry, true);
+        }
+    }
+
+    pub(crate) fn remove(&mut self, id: AclId, acl: &Acl) {
+        let Some(index) = self.0.as_mut().map(Arc::make_mut) else { return };
+        if let Some(entry) = index.all.remove(|other| order(&other.0, acl).then(other.1.cmp(&id))) {
+            index.update(&entry, false);
+        }
+    }
+
+    /// Whether any ACL has this pattern.
+    pub(super) fn has(&self, pattern: Pattern<'_>) -> bool {
+        let is_wanted = |(other, _): &(Entry, usize)| pattern.is_of(&other.0);
+        self.0.as_ref().is_some_and(|index| index.patterns.get(pattern.hash, is_wanted).is_some())
+    }
+
+    /// The ACLs with exactly this pattern, principal and host.
+    pub(super) fn rules(
+        &self,
+        pattern: Pattern<'_>,
+        principal: Hashed<'_>,
+        host: Hashed<'_>,
+    ) -> &[Entry] {
+        let (hash, is_wanted) = pattern.rules(principal, host);
+        let found = self.0.as_ref().and_then(|index| index.rules.get(hash, is_wanted));
+        found.map_or(&[], |rules| &rules[..])
+    }
+
+    /// The prefixes of a name that an ACL may have, the longest first.
+    pub(super) fn prefixes<'a>(
+        &'a self,
+        of: ResourceType,
+        name: &'a str,
+    ) -> impl Iterator<Item = Pattern<'a>> {
+        let lengths = self.0.as_ref().map_or(&[][..], |index| &index.lengths[of as usize][..]);
+        let lengths = &lengths[..lengths.partition_point(|(len, _)| *len <= name.len())];
+        let prefixes = lengths.iter().rev().filter_map(move |(len, _)| name.get(..*len));
+        prefixes.map(move |prefix| Pattern::new(of, PatternType::Prefixed, prefix))
+    }
+
+    fn entries(&self) -> impl Iterator<Item = &Entry> {
+        self.0.iter().flat_map(|index| index.all.iter())
+    }
+}
+
+impl FromIterator<Acl> for Acls {
+    fn from_iter<I: IntoIterator<Item = Acl>>(all: I) -> Acls {
+        let mut acls = Acls::default();
+        (0u128..).zip(all).for_each(|(id, acl)| acls.insert(id.to_be_bytes(), acl));
+        acls
+    }
+}
+
+impl PartialEq for Acls {
+    fn eq(&self, other: &Acls) -> bool {
+        self.entries().eq(other.entries())
+    }
+}
+
+impl fmt::Debug for Acls {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.iter()).finish()
+    }
+}

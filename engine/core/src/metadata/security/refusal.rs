@@ -1,0 +1,59 @@
+//! Why an ACL, a credential or a token was not changed.
+
+use std::fmt;
+
+/// A refusal, of a whole command or of one of its elements. Each names Kafka's error.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SecurityRefusal {
+    /// `INVALID_REQUEST`: an ACL is malformed, for this reason.
+    InvalidAcl(&'static str),
+    /// `INVALID_REQUEST`: the filters select more ACLs than this.
+    TooManyDeletions(usize),
+    /// `POLICY_VIOLATION`: a limit with this value, unit and remedy.
+    Limit(usize, &'static str, &'static str),
+    /// `UNSUPPORTED_VERSION`: the records need this level of `metadata.version`.
+    MetadataVersion(i16),
+    /// `DUPLICATE_RESOURCE`: a request changes a user more than once.
+    UserTwice,
+    /// `UNACCEPTABLE_CREDENTIAL`, for this reason.
+    Credential(&'static str),
+    /// `UNSUPPORTED_SASL_MECHANISM`
+    UnknownMechanism,
+    /// `RESOURCE_NOT_FOUND`
+    UnknownCredential,
+    /// `DELEGATION_TOKEN_NOT_FOUND`
+    UnknownToken,
+    /// `DELEGATION_TOKEN_EXPIRED`
+    TokenExpired,
+    /// `DELEGATION_TOKEN_OWNER_MISMATCH`
+    NotRenewer,
+}
+
+impl fmt::Display for SecurityRefusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::InvalidAcl(why) | Self::Credential(why) => f.write_str(why),
+            Self::TooManyDeletions(max) => {
+                write!(f, "the filters select more than {max} ACLs; delete them in several steps")
+            }
+            Self::Limit(max, unit, remedy) => write!(f, "the limit is {max} {unit}; {remedy}"),
+            Self::MetadataVersion(level) => {
+                write!(f, "this needs metadata.version {level}; upgrade it with kafka-features")
+            }
+            Self::UserTwice => {
+                f.write_str("the request changes this user twice; send one request for each change")
+            }
+            Self::UnknownMechanism => {
+                f.write_str("the mechanism is unknown; use SCRAM-SHA-256 or SCRAM-SHA-512")
+            }
+            Self::UnknownCredential => {
+                f.write_str("the user has no credential for this mechanism; check both names")
+            }
+            Self::UnknownToken => f.write_str("no token has this HMAC; it may have expired"),
+            Self::TokenExpired => f.write_str("the token has expired; create a new one"),
+            Self::NotRenewer => f.write_str("only the token's owner and renewers may change it"),
+        }
+    }
+}
+
+impl std::error::Error for SecurityRefusal {}
