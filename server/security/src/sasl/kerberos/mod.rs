@@ -1,6 +1,8 @@
 //! GSSAPI (RFC 4752) with Kerberos, without a security layer.
 
 mod rules;
+#[cfg(test)]
+mod tests;
 
 use std::fs::File;
 use std::sync::atomic::{AtomicU64, Ordering};
