@@ -118,7 +118,7 @@ impl Library {
         let (mechanism, mut owned) = (KERBEROS, Owned::credential(self));
         let (mechanisms, handle) = (OidSet(1, &raw const mechanism), &raw mut owned.handle);
         let (acquire, name) = (self.gss_acquire_cred_from, &name);
-        // SAFETY: all inputs outlive the call, which copies them. The last two outputs are optional.
+        // SAFETY: all inputs outlive the call, which copies them. The null outputs are optional.
         self.call(|minor, _| unsafe {
             let mechanisms = &raw const mechanisms;
             acquire(

@@ -10,7 +10,7 @@ use super::{AuthError, Mechanism, ServerStep, quoted};
 use crate::principal::Principal;
 use crate::properties::SettingError;
 
-/// The hash of each user's password, so that the time of a comparison does not depend on its length.
+/// The hash of each user's password, so that a comparison's time does not reveal its length.
 #[derive(Default)]
 pub(super) struct Users(BTreeMap<String, Digest>);
 
@@ -28,7 +28,7 @@ impl Users {
         }
         if users.is_empty() {
             let setting = &settings.source;
-            tracing::warn!(%setting, "PLAIN refuses all logins: its module has no user_NAME option");
+            tracing::warn!(%setting, "PLAIN refuses all logins: no user_NAME option is set");
         }
         Ok(Users(users))
     }

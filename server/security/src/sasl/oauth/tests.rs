@@ -33,7 +33,8 @@ fn key(id: u8) -> Ed25519KeyPair {
 }
 
 fn jwk(id: u8) -> Value {
-    json!({"kty": "OKP", "crv": "Ed25519", "kid": id.to_string(), "x": encode(key(id).public_key())})
+    let x = encode(key(id).public_key());
+    json!({"kty": "OKP", "crv": "Ed25519", "kid": id.to_string(), "x": x})
 }
 
 fn jwks(id: u8) -> String {
