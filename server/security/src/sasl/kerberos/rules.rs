@@ -2,6 +2,7 @@
 
 use regex::Regex;
 
+use crate::pattern::{self, Substitution};
 use crate::properties::{Properties, SettingError};
 use crate::sasl::quoted;
 
@@ -20,8 +21,8 @@ struct Rule {
     /// Pieces of text, each followed by the realm (0) or a component, and the final text.
     format: (Vec<(String, usize)>, String),
     filter: Option<Regex>,
-    /// With the number of matches to replace, or 0 for all.
-    substitution: Option<(Regex, String, usize)>,
+    /// With the number of matches to replace.
+    substitution: Option<(Substitution, usize)>,
     case: Option<fn(&str) -> String>,
 }
 
@@ -67,9 +68,6 @@ impl Rules {
 impl Rule {
     fn parse(text: &str) -> Result<Rule, String> {
         let malformed = || "is malformed".to_owned();
-        let regex = |pattern: &str| {
-            Regex::new(pattern).map_err(|error| format!("has an unsupported pattern: {error}"))
-        };
         let inner = text.strip_prefix("RULE:[").and_then(|rest| rest.split_once(']'));
         let (head, mut rest) = inner.ok_or_else(malformed)?;
         let (components, format) = head.split_once(':').ok_or_else(malformed)?;
@@ -78,16 +76,14 @@ impl Rule {
         let mut rule = Rule { components, format, filter: None, substitution: None, case: None };
         if let Some((filter, after)) = rest.strip_prefix('(').and_then(|rest| rest.split_once(')'))
         {
-            rule.filter = Some(regex(&format!("^(?:{filter})$"))?);
+            rule.filter = Some(pattern::whole(filter)?);
             rest = after;
         }
         if let Some(substitution) = rest.strip_prefix("s/") {
             let (pattern, after) = substitution.split_once('/').ok_or_else(malformed)?;
             let (replacement, after) = after.split_once('/').ok_or_else(malformed)?;
-            let pattern = regex(pattern)?;
-            let replacement =
-                translate(replacement, &pattern).ok_or("refers to a missing group")?;
-            rule.substitution = Some((pattern, replacement, usize::from(!after.starts_with('g'))));
+            let limit = if after.starts_with('g') { usize::MAX } else { 1 };
+            rule.substitution = Some((Substitution::new(pattern, replacement)?, limit));
             rest = after.strip_prefix('g').unwrap_or(after);
         }
         match rest.strip_prefix('/').unwrap_or(rest) {
@@ -110,8 +106,8 @@ impl Rule {
         if self.filter.as_ref().is_some_and(|filter| !filter.is_match(&name)) {
             return None;
         }
-        if let Some((pattern, replacement, limit)) = &self.substitution {
-            name = pattern.replacen(&name, *limit, replacement.as_str()).into_owned();
+        if let Some((substitution, limit)) = &self.substitution {
+            name = substitution.apply(&name, *limit);
         }
         Some(self.case.map(|convert| convert(&name)).unwrap_or(name))
     }
@@ -125,23 +121,6 @@ fn parse_format(mut format: &str, components: usize) -> Option<(Vec<(String, usi
         pieces.push((text.to_owned(), (part <= components).then_some(part)?));
     }
     Some((pieces, format.to_owned()))
-}
-
-/// Rewrites one of Java's replacements, in which `$1x` is group 1 and a backslash escapes.
-fn translate(replacement: &str, pattern: &Regex) -> Option<String> {
-    let (mut chars, mut translated) = (replacement.chars(), String::new());
-    while let Some(c) = chars.next() {
-        match c {
-            '$' => {
-                let group = chars.next()?.to_digit(10)? as usize;
-                (group < pattern.captures_len()).then_some(())?;
-                translated += &format!("${{{group}}}");
-            }
-            '\\' => translated += &chars.next()?.to_string().replace('$', "$$"),
-            _ => translated.push(c),
-        }
-    }
-    Some(translated)
 }
 
 #[cfg(test)]
@@ -181,7 +160,7 @@ mod tests {
     #[test]
     fn a_bad_rule_is_refused_at_the_start() {
         let bad = ["default", "RULE:[x:$1]", "RULE:[1:$2]", "RULE:[1:$]", "RULE:[1:$1](a"];
-        let more = ["RULE:[1:$1]s/a/b", "RULE:[1:$1]s/a/$1/", "RULE:[1:$1]([)", "RULE:[1:$1]/X"];
+        let more = ["RULE:[1:$1]s/a/b", "RULE:[1:$1]s/a/$/", "RULE:[1:$1]([)", "RULE:[1:$1]/X"];
         for text in bad.into_iter().chain(more) {
             let error = rules(text).err().expect(text);
             assert!(error.fault.contains(text), "{error}");
