@@ -263,10 +263,14 @@ impl GroupCoordinator {
     }
 
     /// A pattern was looked up.
-    pub fn matched(&mut self, now: Now, Matched { group, regex, found }: Matched) -> Output {
+    pub fn matched(
+        &mut self,
+        now: Now,
+        Matched { group, regex, found, checked }: Matched,
+    ) -> Output {
         self.turn(now, |groups, turn| {
             if let Some(Group { kind: Kind::Consumer(group), .. }) = groups.get_mut(&group) {
-                group.matched(&regex, found, turn);
+                group.matched(&regex, found, &checked, turn);
             }
         })
     }

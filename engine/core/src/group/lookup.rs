@@ -4,11 +4,31 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use crate::acl::{Operation, Policy, ResourceType, Subject};
 use crate::group::name::GroupId;
 use crate::group::pattern::compile;
 use crate::group::record::ResolvedRegex;
 use crate::id::Timestamp;
 use crate::metadata::Image;
+
+/// A member's identity. A pattern matches only topics that the member may describe.
+#[derive(Debug)]
+pub struct Viewer {
+    /// The authorizer's settings.
+    pub policy: Arc<Policy>,
+    /// Such as `User:alice`.
+    pub principal: Arc<str>,
+    /// The member's address, as ACLs have it.
+    pub host: Arc<str>,
+}
+
+impl Viewer {
+    fn may_describe(&self, image: &Image, topic: &str) -> bool {
+        let subject = Subject { principal: &self.principal, host: &self.host };
+        let (operation, kind) = (Operation::Describe, ResourceType::Topic);
+        image.acls().authorize(&self.policy, subject, operation, kind, topic).is_allowed()
+    }
+}
 
 /// A pattern that is to be looked up.
 #[derive(Clone, Debug)]
@@ -19,6 +39,8 @@ pub struct Lookup {
     pub regex: Arc<str>,
     /// The topics that there are.
     pub image: Arc<Image>,
+    /// The members that use the pattern; empty without an authorizer.
+    pub viewers: Vec<Arc<Viewer>>,
     /// When it was asked for.
     pub time: Timestamp,
 }
@@ -32,15 +54,32 @@ pub struct Matched {
     pub regex: Arc<str>,
     /// What it matches.
     pub found: ResolvedRegex,
+    /// The rights that the result respects.
+    pub checked: CheckedRights,
+}
+
+/// The members and ACLs by which the topics of a pattern were filtered.
+#[derive(Clone, Debug)]
+pub struct CheckedRights {
+    /// Each of them may describe all the topics.
+    pub viewers: Vec<Arc<Viewer>>,
+    /// The image's `acls_version`.
+    pub acls_version: u64,
 }
 
 impl Lookup {
     /// Looks at all topics.
     #[must_use]
     pub fn run(self) -> Matched {
-        let Lookup { group, regex, image, time } = self;
-        let (topics, version) = (matches(&regex, &image), image.topics_version());
-        Matched { group, regex, found: ResolvedRegex { topics, version, time } }
+        let Lookup { group, regex, image, viewers, time } = self;
+        let (mut topics, version) = (matches(&regex, &image), image.topics_version());
+        let mut seen = BTreeSet::new();
+        for viewer in viewers.iter().filter(|one| seen.insert((&*one.principal, &*one.host))) {
+            topics.retain(|topic| viewer.may_describe(&image, topic));
+        }
+        let checked =
+            CheckedRights { viewers: viewers.clone(), acls_version: image.acls_version() };
+        Matched { group, regex, found: ResolvedRegex { topics, version, time }, checked }
     }
 }
 

@@ -117,6 +117,7 @@ impl Client for Member {
             client_software: "".into(),
             fresh: cx.rng.id(),
             names_itself: true,
+            viewer: None,
         };
         let (broker, call, _) = ask(GROUP, Question::ConsumerHeartbeat(Box::new(heartbeat)), cx)?;
         if leaves {

@@ -141,6 +141,7 @@ impl Workload {
             client_software: "".into(),
             fresh,
             names_itself: true,
+            viewer: None,
         };
         let asked = Asked::Beat { who, at: setting.now, leaves };
         self.ask_group(setting, number, Question::ConsumerHeartbeat(Box::new(request)), asked)

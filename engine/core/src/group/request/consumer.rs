@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use crate::group::lookup::Viewer;
 use crate::group::name::{Epoch, GroupId, InstanceId, MemberId};
 use crate::group::partitions::Partitions;
 use crate::group::pattern::Pattern;
@@ -45,6 +46,8 @@ pub struct ConsumerHeartbeat {
     pub fresh: [u8; 16],
     /// Whether members choose their ids themselves (from version 1).
     pub names_itself: bool,
+    /// Its identity, if there is an authorizer.
+    pub viewer: Option<Arc<Viewer>>,
 }
 
 impl ConsumerHeartbeat {

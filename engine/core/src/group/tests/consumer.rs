@@ -40,6 +40,7 @@ impl Consumer {
                 client_software: "".into(),
                 fresh: [7; 16],
                 names_itself: true,
+                viewer: None,
             },
             epoch: Epoch(0),
             has: Partitions::default(),

@@ -32,6 +32,7 @@ impl ConsumerGroup {
             false => request.member.clone(),
         };
         self.admit(&id, request, turn)?;
+        self.note_viewer(&id, request);
 
         let before = self.members.get(&id).map(|member| member.current.assigned.clone());
         let changed = self.update(&id, request, turn)?;
@@ -197,7 +198,7 @@ impl ConsumerGroup {
             return Ok(());
         }
         let target = self.targets.get(id).cloned().unwrap_or_default();
-        let subscribed = self.topics_of(&member.metadata, turn.image);
+        let subscribed = self.topics_of(id, &member.metadata, turn.image);
         // Looked up once, if at all.
         let taken = OnceCell::new();
         let others = || self.held_by_others(id, &target);

@@ -18,6 +18,7 @@ mod leave;
 mod reconcile;
 pub(super) mod subscription;
 mod target;
+mod viewers;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -77,9 +78,10 @@ pub(crate) struct ConsumerGroup {
     instances: BTreeMap<InstanceId, MemberId>,
     /// The version of the metadata that `hash` was last compared with. Not in any record: a restart
     /// compares again.
-    compared: Option<u64>,
+    compared: Option<(u64, u64)>,
     /// Patterns that are being looked up, since when. In no record either.
     looking: BTreeMap<Arc<str>, Timestamp>,
+    viewers: viewers::Viewers,
 }
 
 impl ConsumerGroup {
@@ -97,6 +99,7 @@ impl ConsumerGroup {
             instances: BTreeMap::new(),
             compared: None,
             looking: BTreeMap::new(),
+            viewers: viewers::Viewers::default(),
         }
     }
 

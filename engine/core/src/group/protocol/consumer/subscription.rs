@@ -6,7 +6,8 @@ use std::sync::Arc;
 use twox_hash::XxHash3_64;
 
 use crate::group::history::Cause;
-use crate::group::lookup::Lookup;
+use crate::group::lookup::{CheckedRights, Lookup};
+use crate::group::name::MemberId;
 use crate::group::pattern::{MAX_PATTERN, Pattern};
 use crate::group::protocol::Turn;
 use crate::group::protocol::consumer::ConsumerGroup;
@@ -26,8 +27,14 @@ const RESOLVE_MS: i64 = 1_000;
 
 impl ConsumerGroup {
     /// Topics that exist and that somebody reads who says this of itself.
-    pub(super) fn topics_of(&self, metadata: &MemberMetadata, image: &Image) -> BTreeSet<TopicId> {
+    pub(super) fn topics_of(
+        &self,
+        id: &MemberId,
+        metadata: &MemberMetadata,
+        image: &Image,
+    ) -> BTreeSet<TopicId> {
         let matched = self.regexes.get(&metadata.regex).map(|resolved| &resolved.topics);
+        let matched = matched.filter(|_| !self.viewers.is_waiting(id));
         let names = metadata.topics.iter().chain(matched.into_iter().flatten());
         names.filter_map(|name| Some(image.topic(name)?.id)).collect()
     }
@@ -35,7 +42,7 @@ impl ConsumerGroup {
     /// Makes the group's epoch rise if it must: members have changed what they read, or the topics
     /// have changed (`hasMetadataExpired`, and what follows from it).
     pub(super) fn refresh(&mut self, changed: Option<Cause>, turn: &mut Turn<'_>) {
-        let version = turn.image.topics_version();
+        let version = (turn.image.topics_version(), turn.image.acls_version());
         if changed.is_none() && self.compared == Some(version) {
             return;
         }
@@ -50,22 +57,35 @@ impl ConsumerGroup {
     }
 
     /// A pattern was looked up. Members learn of it with their next heartbeats, as in Kafka.
-    pub(crate) fn matched(&mut self, regex: &Arc<str>, found: ResolvedRegex, turn: &mut Turn<'_>) {
+    pub(crate) fn matched(
+        &mut self,
+        regex: &Arc<str>,
+        found: ResolvedRegex,
+        checked: &CheckedRights,
+        turn: &mut Turn<'_>,
+    ) {
         self.looking.remove(regex);
         if !self.is_used(regex) {
             return;
         }
         // A version that these metadata have not reached is that of another broker's coordinator.
         let later = found.version + 1..=turn.image.topics_version();
-        match self.regexes.get_mut(regex) {
-            Some(known) if later.contains(&known.version) => {}
+        let is_changed = match self.regexes.get_mut(regex) {
+            Some(known) if later.contains(&known.version) => return,
             // Not worth a record.
-            Some(known) if known.topics == found.topics => *known = Arc::new(found),
+            Some(known) if known.topics == found.topics => {
+                *known = Arc::new(found);
+                false
+            }
             _ => {
                 self.write(Record::Regex(self.id.clone(), regex.clone(), Some(found)), turn);
-                self.refresh(Some(Cause::TopicsChanged), turn);
-                self.retarget(turn);
+                true
             }
+        };
+        let has_admitted = self.note_checked(regex, checked);
+        if is_changed || has_admitted {
+            self.refresh(Some(Cause::TopicsChanged), turn);
+            self.retarget(turn);
         }
     }
 
@@ -138,8 +158,9 @@ impl ConsumerGroup {
         for regex in used {
             if let Some(known) = self.regexes.get(&regex) {
                 let is_soon = (0..RESOLVE_MS).contains(&now.ms_since(known.time));
-                complete &= known.version == version;
-                if known.version == version || is_soon {
+                let is_current = known.version == version && self.is_checked(&regex, turn.image);
+                complete &= is_current;
+                if is_current || is_soon {
                     continue;
                 }
             }
@@ -148,9 +169,10 @@ impl ConsumerGroup {
             if asked.is_some_and(|asked| (0..LOST_MS).contains(&now.ms_since(*asked))) {
                 continue;
             }
+            let Some(viewers) = self.viewers_of(&regex) else { continue };
             self.looking.insert(regex.clone(), now);
             let (group, image) = (self.id.clone(), turn.image.clone());
-            turn.lookups.push(Lookup { group, regex, image, time: now });
+            turn.lookups.push(Lookup { group, regex, image, viewers, time: now });
         }
         complete
     }

@@ -63,8 +63,8 @@ impl ConsumerGroup {
             .map(|(id, member)| {
                 let metadata = &member.metadata;
                 let topics = read
-                    .entry((&metadata.topics, &metadata.regex))
-                    .or_insert_with(|| Arc::new(self.topics_of(metadata, image)));
+                    .entry((&metadata.topics, &metadata.regex, self.viewers.is_waiting(id)))
+                    .or_insert_with(|| Arc::new(self.topics_of(id, metadata, image)));
                 Reader {
                     member: id,
                     instance: metadata.instance.as_ref(),
