@@ -6,9 +6,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use tracing::level_filters::LevelFilter;
 
 /// Names, with the modules that they stand for; each after those that it inherits from.
-const LOGGERS: [(&str, &str); 13] = [
+const LOGGERS: [(&str, &str); 14] = [
     ("root", ""),
     ("corelog", "corelog"),
+    ("corelog.audit", "corelog_audit"),
     ("corelog.daemon", "corelog_daemon"),
     ("corelog.daemon.notice", "corelog_daemon::notice"),
     ("corelog.drive", "corelog_drive"),

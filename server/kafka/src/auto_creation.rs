@@ -3,7 +3,6 @@
 //! A topic has one request in flight on the whole broker, and a pause after a failure. The client
 //! waits a short time for it, and otherwise gets a retriable error, as it always does in Kafka.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use corelog_config::origin::Origin;
@@ -20,7 +19,7 @@ use crate::forwarding;
 use crate::response::ResponseHeader;
 
 /// Every KRaft controller serves this version of CreateTopics.
-const VERSION: i16 = 7;
+pub(crate) const VERSION: i16 = 7;
 
 /// Milliseconds that a client waits for the controller.
 const WAIT_MS: u64 = 2_000;
@@ -43,16 +42,16 @@ pub(crate) async fn create_topics(call: &Call, names: Vec<Arc<str>>) {
     };
     let topics = names.iter().take(AT_ONCE).map(topic).collect();
     call.broker.shard.free(names).await;
-    let client = (&*call.client_id, call.client.peer.ip());
+    let client = (&*call.client_id, forwarding::Origin::of(&call.client));
     create(&call.broker, topics, client, "default.replication.factor").await;
 }
 
-/// Creates topics on behalf of a client id and address. `factor` names the setting that their
+/// Creates topics on behalf of a client id and principal. `factor` names the setting that their
 /// replication factor comes from.
 pub(crate) async fn create(
     broker: &Broker,
     mut topics: Vec<CreatableTopic>,
-    (client_id, client): (&str, IpAddr),
+    (client_id, client): (&str, forwarding::Origin),
     factor: &str,
 ) {
     let shard = &broker.shard;

@@ -9,6 +9,7 @@ use corelog_core::metadata::image::Address;
 use corelog_core::placement::affinity::Affinity;
 use corelog_drive::{ConnectionContext, Liveness, ShardHandle};
 
+use crate::authorization::Grants;
 use crate::follower_session::FollowerSession;
 use crate::late_requests::CoordinatorEpoch;
 use crate::pipelined_refusals::PipelinedRefusals;
@@ -31,6 +32,7 @@ pub(crate) struct Client {
     pub(crate) refusals: RefCell<PipelinedRefusals>,
     /// Its quotas.
     pub(crate) throttle: Throttle,
+    pub(crate) grants: Grants,
     pub(crate) meter: ConnectionMeter,
     /// The fetch session of a follower, which ends with the connection.
     pub(crate) follower_session: RefCell<Option<FollowerSession>>,
@@ -84,6 +86,7 @@ impl Client {
             liveness: context.liveness.clone(),
             coordinator_epoch: CoordinatorEpoch::default(),
             refusals: RefCell::default(),
+            grants: Grants::default(),
             meter,
             throttle,
             id: RefCell::default(),
@@ -119,6 +122,7 @@ impl Client {
             throttle: _,
             fetch_session: _,
             // The new shard derives these.
+            grants: _,
             advertised: _,
             listener: _,
             listener_index: _,

@@ -5,8 +5,10 @@
 //! only accepts them if nobody has changed those meanwhile; else they are computed again.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::sync::Arc;
 
+use corelog_core::acl::Operation;
 use corelog_core::io::request::Reply;
 use corelog_core::metadata::command::{AlterConfigs, Alteration, Altered, Configured, Mode};
 use corelog_core::metadata::image::Configs;
@@ -20,7 +22,7 @@ use corelog_wire::text::Str;
 use crate::broker::Broker;
 use crate::call::Call;
 use crate::config_resource::{
-    BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, check_broker, check_subscription,
+    self, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, check_broker, check_subscription,
     unknown_type,
 };
 use crate::limits::{Limit, LogLimit};
@@ -50,6 +52,19 @@ pub(crate) struct ResourceChanges {
     pub(crate) changes: Result<Changes, ApiError>,
 }
 
+/// For the audit log. Values may be secrets, so it has only the names.
+impl fmt::Display for ResourceChanges {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (verb, names): (_, Vec<&str>) = match &self.changes {
+            Ok(Changes::Some(some)) => ("altered", some.iter().map(|one| &*one.0).collect()),
+            Ok(Changes::All(all)) => ("replaced", all.iter().map(|one| &*one.0).collect()),
+            Err(_) => ("kept", Vec::new()),
+        };
+        let kind = config_resource::type_name(self.resource_type);
+        write!(f, "{verb} configs of {kind} '{}': {}", self.resource_name, names.join(", "))
+    }
+}
+
 /// Changes of a resource's settings.
 pub(crate) enum Changes {
     /// Changes these, and keeps the others.
@@ -76,9 +91,12 @@ pub(crate) async fn alter(
             warn_of_no_effect(changes);
         }
     }
-    let mut responses = Vec::with_capacity(resources.len());
+    let (mut responses, access) = (Vec::with_capacity(resources.len()), call.access());
     for (resource, result) in resources.into_iter().zip(results.into_iter().flatten()) {
         broker.shard.yield_if_needed().await;
+        if result.is_ok() && mode == Mode::Apply && resource.resource_type != BROKER_LOGGER {
+            access.audit_change(&resource);
+        }
         responses.push(response(resource.resource_type, resource.resource_name, result.err()));
     }
     responses
@@ -91,11 +109,28 @@ async fn decide_locally(
     mode: Mode,
 ) -> Vec<Option<Result<(), ApiError>>> {
     let twice = named_twice(&call.broker, resources).await;
-    let mut results = Vec::with_capacity(resources.len());
+    let (mut results, access) = (Vec::with_capacity(resources.len()), call.access());
     for resource in resources {
         call.broker.shard.yield_if_needed().await;
         let is_twice = twice.contains(&(resource.resource_type, &resource.resource_name[..]));
-        results.push(local_result(call, call.broker.id(), resource, is_twice, mode));
+        let ResourceChanges { resource_type, resource_name, changes } = resource;
+        // A cluster's controller authorizes the resources that this broker does not look at.
+        let is_own =
+            !call.broker.is_clustered() || matches!(*resource_type, BROKER | BROKER_LOGGER);
+        if is_own
+            && !is_twice
+            && changes.is_ok()
+            && let Err(denied) =
+                access.check_configs(Operation::AlterConfigs, *resource_type, resource_name)
+        {
+            results.push(Some(Err(denied)));
+            continue;
+        }
+        let result = local_result(call, call.broker.id(), resource, is_twice, mode);
+        if result == Some(Ok(())) && mode == Mode::Apply {
+            access.audit_change(resource);
+        }
+        results.push(result);
     }
     results
 }

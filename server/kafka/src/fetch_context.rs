@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use corelog_core::io::request::{FetchPart, Fetched, Reader};
 use corelog_drive::ShardHandle;
+use corelog_security::Principal;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::fetch::{
     FetchPartition, FetchRequest, FetchResponse, FetchTopic, FetchableTopicResponse, PartitionData,
@@ -67,12 +68,13 @@ impl FetchContext {
         let epoch = request.session_epoch;
         if epoch == ANOTHER_SESSION || epoch == NO_SESSION {
             call.client.follower_session.take();
-            end(&broker, request.session_id).await;
+            if find(call, request.session_id).is_some() {
+                end(&broker, request.session_id).await;
+            }
             let begins = epoch == ANOTHER_SESSION && broker.fetch_sessions.borrow().is_enabled();
             return Ok(if begins { FetchContext::Full(Vec::new()) } else { Self::Sessionless });
         }
-        let session = broker.fetch_sessions.borrow().find(request.session_id);
-        let session = session.ok_or(ErrorCode::FetchSessionIdNotFound)?;
+        let session = find(call, request.session_id).ok_or(ErrorCode::FetchSessionIdNotFound)?;
         session.borrow_mut().begin_request(epoch, TopicNaming::of(call.header.version))?;
         if change(&broker, &session, request).await.is_err() {
             drop(session);
@@ -134,7 +136,7 @@ impl FetchContext {
             FetchContext::Sessionless => {}
             FetchContext::Full(asked) => {
                 let naming = TopicNaming::of(call.header.version);
-                response.session_id = create(&call.broker, naming, &asked, response).await;
+                response.session_id = create(call, naming, &asked, response).await;
                 if response.session_id == 0 {
                     log_no_room(call);
                 } else if call.broker.serves_followers {
@@ -168,6 +170,17 @@ impl FetchContext {
             }
         }
     }
+}
+
+/// The owner of the sessions that a request creates.
+fn owner(call: &Call) -> Option<Principal> {
+    call.has_authorizer().then(|| call.client.principal())
+}
+
+/// The session of an id. That of another principal would disclose its topics, so it is not found.
+fn find(call: &Call, id: i32) -> Option<SharedSession> {
+    let session = call.broker.fetch_sessions.borrow().find(id);
+    session.filter(|session| session.borrow().owner == owner(call))
 }
 
 fn log_no_room(call: &Call) {
@@ -236,11 +249,12 @@ async fn news(
 
 /// Makes a session of what was asked for and answered. Returns its id; 0 if there is no room.
 async fn create(
-    broker: &Broker,
+    call: &Call,
     naming: TopicNaming,
     asked: &[FetchTopic],
     response: &FetchResponse,
 ) -> i32 {
+    let broker = &call.broker;
     let (now, mut evicted) = (broker.shard.now().instant, None);
     let size = (asked.iter().map(|topic| topic.partitions.len()).sum(), asked.len());
     let [a, b, c, d, ..] = broker.shard.random();
@@ -251,6 +265,7 @@ async fn create(
         free(&broker.shard, evicted).await;
     }
     let Some(session) = session else { return 0 };
+    session.borrow_mut().owner = owner(call);
     let (id, image) = (session.borrow().id, broker.image());
     for (asked, answered) in asked.iter().zip(&response.responses) {
         let (wanted, told) = (&asked.partitions, &answered.partitions);

@@ -1,7 +1,5 @@
 //! Creates the topics that coordinators write.
 
-use std::net::Ipv4Addr;
-
 use corelog_core::io::request::Request;
 use corelog_core::metadata::command::{Mode, NewTopic};
 use corelog_core::metadata::name::TRANSACTION_STATE;
@@ -9,6 +7,7 @@ use corelog_wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig
 
 use crate::auto_creation;
 use crate::broker::Broker;
+use crate::forwarding::Origin;
 use crate::topic_creation;
 use corelog_config::broker::CoordinatorTopic;
 
@@ -42,7 +41,7 @@ pub(crate) async fn create(broker: &Broker, name: &str, settings: CoordinatorTop
             TRANSACTION_STATE => "transaction.state.log.replication.factor",
             _ => "offsets.topic.replication.factor",
         };
-        let client = (&*broker.id().to_string(), Ipv4Addr::LOCALHOST.into());
+        let client = (&*broker.id().to_string(), Origin::own(broker));
         return Box::pin(auto_creation::create(broker, vec![topic], client, factor)).await;
     }
     let topic = NewTopic {

@@ -10,7 +10,7 @@
 
 mod admission;
 mod api;
-mod authorized_operations;
+mod authorization;
 mod auto_creation;
 mod broker;
 mod call;

@@ -4,6 +4,7 @@
 use std::rc::Rc;
 
 use bytes::Bytes;
+use corelog_core::acl::{Operation, ResourceType};
 use corelog_drive::{Close, Response};
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
@@ -14,11 +15,13 @@ use corelog_wire::messages::produce::{
 use corelog_wire::produce_head::ProduceHead;
 use corelog_wire::reader::Reader;
 
+use crate::authorization::Access;
 use crate::broker::Broker;
 use crate::client::Client;
 use crate::limits::Limit;
 use crate::quotas::kind::QuotaKind;
 use crate::response::ResponseHeader;
+use crate::topics;
 use crate::translate::ApiError;
 
 /// Logs that a batch of `size` bytes is beyond the broker's limit, and returns the client's error.
@@ -52,7 +55,12 @@ pub(crate) fn request(
     let ProduceHead { name, topic_id, index, .. } = head.ok_or_else(close)?;
     client.throttle.select(&header.client_id);
     client.throttle.record(QuotaKind::Produce, || size as u64);
-    let error = batch(broker, client, &header.client_id, size);
+    let (image, access) = (broker.image(), Access::of(broker, client, ApiKey::Produce));
+    let topic = topics::find(&image, topic_id, &name).map_or(&*name, |topic| &*topic.name);
+    let error = match access.require(Operation::Write, ResourceType::Topic, topic) {
+        Ok(()) => batch(broker, client, &header.client_id, size),
+        Err(denied) => denied,
+    };
     let partition = PartitionProduceResponse {
         index,
         error_code: error.code,

@@ -27,10 +27,19 @@ pub(crate) fn lookup_reader(is_clustered: bool, replica_id: i32) -> LookupReader
     }
 }
 
+/// The replica id of a Fetch request; negative for a consumer.
+pub(crate) fn of_fetch(version: i16, request: &FetchRequest) -> i32 {
+    if version >= REPLICA_STATE_FROM {
+        request.replica_state.replica_id
+    } else {
+        request.replica_id
+    }
+}
+
 /// The sender of a Fetch request.
 pub(crate) fn fetch_reader(is_clustered: bool, version: i16, request: &FetchRequest) -> Reader {
     let state = &request.replica_state;
-    match if version >= REPLICA_STATE_FROM { state.replica_id } else { request.replica_id } {
+    match of_fetch(version, request) {
         _ if !is_clustered => Reader::Consumer,
         id @ 0.. => Reader::Follower { id: BrokerId(id), epoch: BrokerEpoch(state.replica_epoch) },
         DEBUGGING => Reader::AnyReplica { rack: None },

@@ -3,9 +3,11 @@
 
 use std::mem;
 
+use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::io::request::{Append, AppendError};
 use corelog_core::producer::Unverified;
 use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::produce::ProduceRequest;
 
 use crate::call::Call;
 use crate::transactions;
@@ -15,6 +17,20 @@ use crate::translate::{self, ApiError};
 const ABORTABLE_FROM: i16 = 11;
 /// From this version on nobody has said before which partitions a transaction writes to.
 const ADDS_FROM: i16 = 12;
+
+/// The byte of a batch that has the flag for transactions, and that flag.
+const FLAGS_AT: usize = 22;
+const TRANSACTIONAL: u8 = 0x10;
+
+/// Whether a request has no transactional batch, or may write with its transactional id. Reads one
+/// byte of each batch, before any is validated.
+pub(crate) fn may_write_transaction(call: &Call, request: &ProduceRequest) -> bool {
+    let partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
+    let mut flags = partitions.filter_map(|partition| partition.records.as_ref()?.get(FLAGS_AT));
+    let is_allowed = |id| call.allows(Operation::Write, ResourceType::TransactionalId, id);
+    flags.all(|flags| flags & TRANSACTIONAL == 0)
+        || request.transactional_id.as_deref().is_some_and(is_allowed)
+}
 
 /// Gives the transactional batches their transactional id. If they have no single transaction,
 /// takes all batches out, as Kafka refuses the whole request, and returns their places with the

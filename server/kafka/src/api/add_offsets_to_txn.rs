@@ -1,11 +1,13 @@
 //! AddOffsetsToTxn: has a transaction include the partition that keeps a group's offsets.
 
+use corelog_core::acl::ResourceType;
 use corelog_core::transaction::request::Missing;
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 
 use crate::api::Handler;
+use crate::authorization::Denial;
 use crate::broker::Broker;
 use crate::call::Call;
 use crate::transactions::{self, Producer};
@@ -15,6 +17,17 @@ use crate::{groups, translate};
 const FENCED_FROM: i16 = 2;
 
 impl Handler for AddOffsetsToTxnRequest {
+    const DENIAL: Option<Denial<Self>> = Some(Denial {
+        resource: |request, kind| match kind {
+            ResourceType::Group => &*request.group_id,
+            _ => &*request.transactional_id,
+        },
+        refuse: |_, _, error| AddOffsetsToTxnResponse {
+            error_code: error.code,
+            ..Default::default()
+        },
+    });
+
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let knows_fenced = call.header.version >= FENCED_FROM;
         let error_code = add(&call.broker, &self, knows_fenced).await.err();

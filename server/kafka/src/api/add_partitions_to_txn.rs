@@ -1,6 +1,7 @@
 //! AddPartitionsToTxn: has a transaction include partitions, all of a request or none.
 
-use corelog_core::metadata::Image;
+use corelog_core::acl::{Operation, ResourceType};
+use corelog_core::metadata::{Image, name};
 use corelog_core::transaction::request::{Missing, PartitionName};
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
@@ -34,8 +35,20 @@ impl Handler for AddPartitionsToTxnRequest {
             };
             let missing = Missing::Added { raises_epoch: false };
             let topics = self.v3_and_below_topics;
-            let codes = add(broker, producer, &topics, missing, version >= FENCED_FROM).await.await;
+            let (id, knows_fenced) = (producer.transactional_id, version >= FENCED_FROM);
+            let codes = match call.allows(Operation::Write, ResourceType::TransactionalId, id) {
+                true => add(&call, producer, &topics, missing, knows_fenced).await.await,
+                false => {
+                    let count = topics.iter().map(|topic| topic.partitions.len()).sum();
+                    vec![ErrorCode::TransactionalIdAuthorizationFailed; count]
+                }
+            };
             response.results_by_topic_v3_and_below = respond(broker, topics, codes).await;
+            return call.respond(response).await;
+        }
+        if !call.allows_cluster_action() {
+            broker.shard.free(self.transactions).await;
+            response.error_code = ErrorCode::ClusterAuthorizationFailed;
             return call.respond(response).await;
         }
         // A leader sends the transactions of all its producers; they are replicated together.
@@ -53,7 +66,7 @@ impl Handler for AddPartitionsToTxnRequest {
                     true => Missing::Told,
                     false => Missing::Added { raises_epoch: true },
                 };
-                let codes = add(broker, producer, &transaction.topics, missing, true).await;
+                let codes = add(&call, producer, &transaction.topics, missing, true).await;
                 asked.push((transaction.transactional_id, transaction.topics, codes));
             }
             for (transactional_id, topics, codes) in asked {
@@ -68,13 +81,14 @@ impl Handler for AddPartitionsToTxnRequest {
 
 /// Asks the coordinator. Returns the future error code of each partition.
 async fn add(
-    broker: &Broker,
+    call: &Call,
     producer: Producer<'_>,
     topics: &[AddPartitionsToTxnTopic],
     missing: Missing,
     knows_fenced: bool,
 ) -> impl Future<Output = Vec<ErrorCode>> + use<> {
-    let (names, mut codes) = check(broker, topics).await;
+    let broker = &call.broker;
+    let (names, mut codes) = check(call, topics).await;
     let all_exist = codes.iter().all(|code| *code == ErrorCode::None);
     let mut pending = None;
     if all_exist && producer.transactional_id.is_empty() {
@@ -103,16 +117,18 @@ async fn add(
 
 /// The partitions that are named, and whether each exists.
 async fn check(
-    broker: &Broker,
+    call: &Call,
     topics: &[AddPartitionsToTxnTopic],
 ) -> (Vec<PartitionName>, Vec<ErrorCode>) {
-    let image = broker.image();
+    let (broker, image) = (&call.broker, call.broker.image());
     let (mut names, mut codes) = (Vec::new(), Vec::new());
     for topic in topics {
         broker.shard.yield_if_needed().await;
+        let is_allowed = may_add(call, &topic.name);
         for index in &topic.partitions {
             broker.shard.yield_if_needed().await;
             match find(&image, topic, *index) {
+                _ if !is_allowed => codes.push(ErrorCode::TopicAuthorizationFailed),
                 Ok(name) => {
                     names.push(name);
                     codes.push(ErrorCode::None);
@@ -122,6 +138,13 @@ async fn check(
         }
     }
     (names, codes)
+}
+
+/// A broker has authorized the producer's write before it asks.
+fn may_add(call: &Call, topic: &str) -> bool {
+    !call.has_authorizer()
+        || call.header.version >= BROKERS_FROM
+        || (!name::is_internal(topic) && call.allows(Operation::Write, ResourceType::Topic, topic))
 }
 
 fn find(

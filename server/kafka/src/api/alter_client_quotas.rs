@@ -13,8 +13,10 @@ use corelog_wire::messages::alter_client_quotas::{
 };
 
 use crate::api::Handler;
+use crate::authorization::Denial;
 use crate::call::Call;
 use crate::cost::{ADMIN_ELEMENTS, Cost, ElementLimit};
+use crate::forwarding::refusals::Refuse;
 use crate::limits::{Limit, LogLimit};
 use crate::quotas::entity;
 use crate::quotas::kind::QuotaKind;
@@ -24,6 +26,9 @@ use crate::translate::{self, ApiError, invalid_request};
 pub(crate) const ENTITIES: usize = 100_000;
 
 impl Handler for AlterClientQuotasRequest {
+    const DENIAL: Option<Denial<Self>> =
+        Denial::of_cluster(|request, _, error| request.refuse(error));
+
     const COST: Cost<Self> = Cost { per_element: 1024, ..Cost::DEFAULT };
     const ELEMENTS: Option<ElementLimit<Self>> = Some(ElementLimit {
         max: |_| ADMIN_ELEMENTS,
@@ -51,8 +56,12 @@ impl Handler for AlterClientQuotasRequest {
         let mode = if self.validate_only { Mode::ValidateOnly } else { Mode::Apply };
         let command = AlterQuotas { alterations, mode, max_entities: ENTITIES };
         let mut decided = alter(&call, command).await.into_iter();
+        let access = call.access();
         let entries = shard.map(checked, |(entity, error)| {
             let (error_code, error_message) = ApiError::fields(error.or_else(|| decided.next()?));
+            if error_code == ErrorCode::None && mode == Mode::Apply {
+                access.audit_change(format_args!("altered quotas of {}", entity::text(&entity)));
+            }
             EntryResult { error_code, error_message, entity }
         });
         let entries = entries.await;

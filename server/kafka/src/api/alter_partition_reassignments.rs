@@ -10,11 +10,16 @@ use corelog_wire::messages::alter_partition_reassignments::{
 };
 
 use crate::api::Handler;
+use crate::authorization::Denial;
 use crate::call::Call;
+use crate::forwarding::refusals::Refuse;
 use crate::topics;
 use crate::translate::ApiError;
 
 impl Handler for AlterPartitionReassignmentsRequest {
+    const DENIAL: Option<Denial<Self>> =
+        Denial::of_cluster(|request, _, error| request.refuse(error));
+
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let (image, broker) = (call.broker.image(), call.broker.id());
         let mut responses = Vec::with_capacity(self.topics.len());

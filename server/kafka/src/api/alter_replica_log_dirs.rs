@@ -18,6 +18,7 @@ use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
 use crate::api::Handler;
+use crate::authorization::Denial;
 use crate::broker::Directory;
 use crate::call::Call;
 use crate::{topics, translate};
@@ -26,8 +27,17 @@ use crate::{topics, translate};
 type Plan = BTreeMap<(Str, i32), Result<Move, ErrorCode>>;
 
 impl Handler for AlterReplicaLogDirsRequest {
+    const DENIAL: Option<Denial<Self>> = Denial::of_cluster(|request, _, error| {
+        let mut plan = Plan::new();
+        for topic in request.dirs.iter().flat_map(|directory| &directory.topics) {
+            let refused = |index: &i32| ((topic.name.clone(), *index), Err(error.code));
+            plan.extend(topic.partitions.iter().map(refused));
+        }
+        response(plan, Vec::new())
+    });
+
     async fn handle(self, call: Call) -> Result<Answer, Close> {
-        let (broker, charge) = (call.broker.clone(), call.charge);
+        let (access, broker, charge) = (call.access(), call.broker.clone(), call.charge);
         let (directories, image) = (broker.directories().await, broker.image());
         let decide = move || {
             let plan = plan(&self, &image, &directories);
@@ -35,7 +45,18 @@ impl Handler for AlterReplicaLogDirsRequest {
         };
         let (moves, plan, charge) = broker.shard.offload(decide).await;
         let noted = broker.begin_moves(moves).await;
-        Call { charge, ..call }.respond_offloaded(move || response(plan, noted)).await
+        let finish = move || {
+            let response = response(plan, noted);
+            for topic in &response.results {
+                for moved in topic.partitions.iter().filter(|one| one.error_code == ErrorCode::None)
+                {
+                    let (name, index) = (&topic.topic_name, moved.partition_index);
+                    access.audit_change(format_args!("moves {name}-{index} to another directory"));
+                }
+            }
+            response
+        };
+        Call { charge, ..call }.respond_offloaded(finish).await
     }
 }
 

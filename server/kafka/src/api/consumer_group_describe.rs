@@ -1,8 +1,10 @@
 //! ConsumerGroupDescribe: consumer groups with their members, and the current and target assignment
 //! of each (KIP-848).
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::group::partitions::Partitions;
 use corelog_core::group::request::{
     ConsumerDescription, ConsumerMember, GroupError, Refused, Reply, Request,
@@ -18,9 +20,11 @@ use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
 use crate::api::Handler;
+use crate::authorization::Access;
 use crate::call::Call;
 use crate::cost::Cost;
-use crate::{authorized_operations, groups, translate};
+use crate::groups;
+use crate::translate::{self, ApiError};
 
 /// Memory for a member, and for a topic assigned or subscribed to, without their texts.
 const MEMBER: usize = 768;
@@ -46,9 +50,15 @@ impl Handler for ConsumerGroupDescribeRequest {
                 .respond(ConsumerGroupDescribeResponse { groups, ..Default::default() })
                 .await;
         }
-        let include = self.include_authorized_operations;
+        let (access, include) = (call.access(), self.include_authorized_operations);
         let mut groups = Vec::with_capacity(self.group_ids.len());
         for group_id in self.group_ids {
+            if let Err(error) = access.require(Operation::Describe, ResourceType::Group, &group_id)
+            {
+                call.broker.shard.yield_if_needed().await;
+                groups.push(DescribedConsumerGroup { group_id, ..denied(error) });
+                continue;
+            }
             let question = Request::DescribeConsumer((*group_id).into());
             let answer = match call.may_grow() {
                 _ if group_id.is_empty() => Err(GroupError::InvalidGroupId),
@@ -56,7 +66,16 @@ impl Handler for ConsumerGroupDescribeRequest {
                 false => Err(GroupError::LoadInProgress),
             };
             let group = match answer {
-                Ok(Reply::DescribeConsumer(Ok(group))) => described(&image, *group, include),
+                Ok(Reply::DescribeConsumer(Ok(group))) => {
+                    match check_topics(&call, &access, &image, &group).await {
+                        Ok(()) => described(
+                            &image,
+                            *group,
+                            access.operations_if(include, ResourceType::Group, &group_id),
+                        ),
+                        Err(error) => denied(error),
+                    }
+                }
                 Ok(Reply::DescribeConsumer(Err(refused))) => refusal(refused),
                 Ok(_) => refusal(Refused { error: GroupError::Unknown, why: None }),
                 // Without `__consumer_offsets` there are no groups.
@@ -71,6 +90,35 @@ impl Handler for ConsumerGroupDescribeRequest {
         }
         call.respond(ConsumerGroupDescribeResponse { groups, ..Default::default() }).await
     }
+}
+
+/// Checks that the client may describe every topic that is assigned in a group.
+async fn check_topics(
+    call: &Call,
+    access: &Access,
+    image: &Image,
+    group: &ConsumerDescription,
+) -> Result<(), ApiError> {
+    if !access.is_enforced() {
+        return Ok(());
+    }
+    let mut checked = BTreeSet::new();
+    for member in &group.members {
+        let ids: Vec<_> =
+            member.assignment.topics().chain(member.target.topics()).map(|(id, _)| id).collect();
+        for id in ids {
+            call.broker.shard.yield_if_needed().await;
+            if let Some(topic) = image.topic_by_id(id).filter(|_| checked.insert(id)) {
+                access.require(Operation::Describe, ResourceType::Topic, &topic.name)?;
+            }
+        }
+    }
+    Ok(())
+}
+
+fn denied(error: ApiError) -> DescribedConsumerGroup {
+    let (error_code, error_message) = (error.code, error.message);
+    DescribedConsumerGroup { error_code, error_message, ..DescribedConsumerGroup::default() }
 }
 
 /// Memory for a group, before and after it is encoded.
@@ -101,14 +149,18 @@ fn size(group: &DescribedConsumerGroup) -> u64 {
     (members + maybe(&group.error_message)) as u64
 }
 
-fn described(image: &Image, group: ConsumerDescription, include: bool) -> DescribedConsumerGroup {
+fn described(
+    image: &Image,
+    group: ConsumerDescription,
+    authorized_operations: i32,
+) -> DescribedConsumerGroup {
     DescribedConsumerGroup {
         group_state: Str::from_static(translate::group_state(group.state)),
         group_epoch: group.epoch.0,
         assignment_epoch: group.assignment_epoch.0,
         assignor_name: Str::from_static(group.assignor),
         members: group.members.into_iter().map(|one| member(image, one)).collect(),
-        authorized_operations: authorized_operations::of(include, authorized_operations::GROUP),
+        authorized_operations,
         ..DescribedConsumerGroup::default()
     }
 }

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use corelog_core::acl::{Operation, ResourceType};
+use corelog_core::group::lookup::Viewer;
 use corelog_core::group::name::Epoch;
 use corelog_core::group::partitions::Partitions;
 use corelog_core::group::pattern::Pattern;
@@ -19,6 +21,7 @@ use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
 use crate::api::Handler;
+use crate::authorization::Denial;
 use crate::broker::{AT_ONCE, Broker};
 use crate::call::Call;
 use crate::cost::{ElementLimit, ONE_STEP};
@@ -30,6 +33,14 @@ const NAMES_ITSELF_FROM: i16 = 1;
 const UNSAID: i32 = -1;
 
 impl Handler for ConsumerGroupHeartbeatRequest {
+    const DENIAL: Option<Denial<Self>> = Some(Denial {
+        resource: |request, _| &*request.group_id,
+        refuse: |_, _, error| ConsumerGroupHeartbeatResponse {
+            error_code: error.code,
+            ..Default::default()
+        },
+    });
+
     // A member may subscribe to every topic, and own every partition.
     const ELEMENTS: Option<ElementLimit<Self>> = Some(ElementLimit {
         max: |image| 4 * ONE_STEP + 2 * image.topic_count() + image.partition_count() as usize,
@@ -50,14 +61,25 @@ impl Handler for ConsumerGroupHeartbeatRequest {
             };
             return call.respond(refused).await;
         }
-        let (group, client, is_quick) =
-            (self.group_id.clone(), MemberClient::of(&call), is_quick(&self));
-        let question = move || question(client, self);
+        let (group, access, is_quick) = (self.group_id.clone(), call.access(), is_quick(&self));
+        let client = MemberClient::of(&call, access.viewer());
+        let question = move || {
+            let is_allowed =
+                |topic: &Str| access.allows(Operation::Describe, ResourceType::Topic, topic);
+            let are_allowed = self.subscribed_topic_names.iter().flatten().all(is_allowed);
+            are_allowed.then(|| question(client, self))
+        };
         let beat = match is_quick {
             true => question(),
             false => call.broker.shard.offload(question).await,
         };
-        let response = respond(&call.broker, &group, beat).await;
+        let response = match beat {
+            Some(beat) => respond(&call.broker, &group, beat).await,
+            None => ConsumerGroupHeartbeatResponse {
+                error_code: ErrorCode::TopicAuthorizationFailed,
+                ..Default::default()
+            },
+        };
         call.respond(response).await
     }
 }
@@ -95,16 +117,18 @@ struct MemberClient {
     client_software: Arc<str>,
     fresh: [u8; 16],
     names_itself: bool,
+    viewer: Option<Arc<Viewer>>,
 }
 
 impl MemberClient {
-    fn of(call: &Call) -> MemberClient {
+    fn of(call: &Call, viewer: Option<Arc<Viewer>>) -> MemberClient {
         MemberClient {
             client_id: call.client_id.clone(),
             client_host: call.client.host.clone(),
             client_software: call.client.software(),
             fresh: call.broker.shard.random(),
             names_itself: call.header.version >= NAMES_ITSELF_FROM,
+            viewer,
         }
     }
 }
@@ -112,7 +136,8 @@ impl MemberClient {
 fn question(from: MemberClient, request: ConsumerGroupHeartbeatRequest) -> ConsumerHeartbeat {
     let shared = |text: Str| -> Arc<str> { Arc::from(&*text) };
     let topics = request.subscribed_topic_names;
-    let MemberClient { client_id, client_host, client_software, fresh, names_itself } = from;
+    let MemberClient { client_id, client_host, client_software, fresh, names_itself, viewer } =
+        from;
     ConsumerHeartbeat {
         group: (*request.group_id).into(),
         member: (*request.member_id).into(),
@@ -129,6 +154,7 @@ fn question(from: MemberClient, request: ConsumerGroupHeartbeatRequest) -> Consu
         client_software,
         fresh,
         names_itself,
+        viewer,
     }
 }
 

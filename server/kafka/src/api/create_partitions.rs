@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::io::request::Reply;
 use corelog_core::metadata::command::{CreatePartitions, Growth, Mode, TopicRef};
 use corelog_core::metadata::record::BrokerId;
@@ -50,9 +51,12 @@ impl Handler for CreatePartitionsRequest {
         let refused = |(name, _)| result(name, Some(named_twice.clone()));
         let mut results = shard.map(twice.collect(), refused).await;
         let mut mutations = Mutations::begin(&call.client.throttle, call.header.version >= 3);
+        let access = call.access();
         let admit = |topic: Growth| {
             let cost = |now| added(&topic, now);
-            if let Err(error) = mutations.admit(TopicRef::ByName(topic.name.clone()), cost) {
+            let allowed = access.require(Operation::Alter, ResourceType::Topic, &topic.name);
+            let name = TopicRef::ByName(topic.name.clone());
+            if let Err(error) = allowed.and_then(|()| mutations.admit(name, cost)) {
                 results.push(result(Str::from(topic.name.to_string()), Some(error)));
                 return None;
             }
@@ -77,7 +81,7 @@ async fn grow(
     names: Vec<Arc<str>>,
     command: CreatePartitions,
 ) -> Vec<CreatePartitionsTopicResult> {
-    let shard = &call.broker.shard;
+    let (shard, access, mode) = (&call.broker.shard, call.access(), command.mode);
     let errors = match call.change_metadata(Command::CreatePartitions(command)).await {
         Reply::Metadata(Ok(Outcome::Grown(grown))) => {
             shard.map(grown, |grown| grown.err().as_ref().map(translate::grow)).await
@@ -86,7 +90,13 @@ async fn grow(
         _ => vec![Some(ApiError::from(ErrorCode::UnknownServerError)); names.len()],
     };
     let results = names.into_iter().zip(errors).collect();
-    shard.map(results, |(name, error)| result(Str::from(name.to_string()), error)).await
+    let finish = |(name, error): (Arc<str>, Option<ApiError>)| {
+        if error.is_none() && mode == Mode::Apply {
+            access.audit_change(format_args!("added partitions to topic {name}"));
+        }
+        result(Str::from(name.to_string()), error)
+    };
+    shard.map(results, finish).await
 }
 
 /// The error of a topic that a request names more than once.

@@ -50,9 +50,13 @@ impl Handler for CreateTopicsRequest {
         let mut mutations = Mutations::begin(&call.client.throttle, call.header.version >= 6);
         let (results, refused) = create(&call, self, &mut mutations).await;
         mutations.end().await;
-        let config = call.broker.live_config();
+        let (config, access) = (call.broker.live_config(), call.access());
         call.respond_offloaded(move || {
-            let answered = results.into_iter().map(|result| answer(&config, result));
+            let answered = results.into_iter().map(|result| {
+                let mut topic = answer(&config, result);
+                access.hide_configs(&mut topic);
+                topic
+            });
             let topics = answered.chain(refused).collect();
             CreateTopicsResponse { topics, ..CreateTopicsResponse::default() }
         })
@@ -70,7 +74,7 @@ async fn create(
     request: CreateTopicsRequest,
     mutations: &mut Mutations<'_>,
 ) -> (Vec<Decision>, Vec<CreatableTopicResult>) {
-    let broker = &call.broker;
+    let (broker, access) = (&call.broker, call.access());
     let mode = if request.validate_only { Mode::ValidateOnly } else { Mode::Apply };
     let mut refused = Vec::new();
     let mut topics = Vec::new();
@@ -79,10 +83,11 @@ async fn create(
         broker.shard.yield_if_needed().await;
         let (config, image) = (broker.live_config(), broker.image());
         let id = topic_creation::topic_id(broker);
-        let admitted =
-            check(call, &config, &image, &names, &wanted, id).and_then(|(topic, cost)| {
-                mutations.admit(TopicRef::ByName(topic.name.clone()), |_| cost).map(|()| topic)
-            });
+        let allowed = access.check_topic_creation(&wanted.name);
+        let checked = allowed.and_then(|()| check(call, &config, &image, &names, &wanted, id));
+        let admitted = checked.and_then(|(topic, cost)| {
+            mutations.admit(TopicRef::ByName(topic.name.clone()), |_| cost).map(|()| topic)
+        });
         match admitted {
             Ok(topic) => topics.push(topic),
             Err(error) => refused.push(failed(wanted.name, error)),
@@ -90,7 +95,7 @@ async fn create(
     }
     let names: Vec<Arc<str>> = topics.iter().map(|topic| topic.name.clone()).collect();
     let command = topic_creation::command(broker, topics, mode);
-    let results = match call.change_metadata(command).await {
+    let results: Vec<Decision> = match call.change_metadata(command).await {
         Reply::Metadata(Ok(Outcome::Topics(results))) => results.into_iter().map(Ok).collect(),
         Reply::Metadata(Err(error)) => {
             let error = translate::metadata(&error);
@@ -98,6 +103,11 @@ async fn create(
         }
         _ => Vec::new(),
     };
+    for created in results.iter().flatten().filter(|one| mode == Mode::Apply && one.result.is_ok())
+    {
+        broker.shard.yield_if_needed().await;
+        access.audit_change(format_args!("created topic {}", created.name));
+    }
     (results, refused)
 }
 

@@ -2,8 +2,10 @@
 
 use std::collections::HashSet;
 
+use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::group::request::{GroupError, Reply, Request};
 use corelog_drive::{Answer, Close};
+use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_groups::{
     DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse,
 };
@@ -16,21 +18,32 @@ use crate::{groups, translate};
 
 impl Handler for DeleteGroupsRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
-        let broker = &call.broker;
+        let (broker, access) = (&call.broker, call.access());
         let names = distinct(broker, self.groups_names).await;
         let mut results = Vec::with_capacity(names.len());
         // A thousand at a time, which bounds the number of open requests.
         for names in names.chunks(AT_ONCE) {
             let question = |name: &Str| Request::Delete((**name).into());
-            let ask = |name: &Str| groups::ask(broker, name, question(name));
+            let ask = |name: &Str| {
+                let is_allowed = access.allows(Operation::Delete, ResourceType::Group, name);
+                is_allowed.then(|| groups::ask(broker, name, question(name)))
+            };
             let pending: Vec<_> = names.iter().map(ask).collect();
             for (group_id, pending) in names.iter().cloned().zip(pending) {
                 broker.shard.yield_if_needed().await;
+                let Some(pending) = pending else {
+                    let error_code = ErrorCode::GroupAuthorizationFailed;
+                    results.push(DeletableGroupResult { group_id, error_code });
+                    continue;
+                };
                 let result = match pending.await {
                     Ok(Reply::Delete(result)) => result,
                     Ok(_) => Err(GroupError::Unknown),
                     Err(error) => Err(error),
                 };
+                if result.is_ok() {
+                    access.audit_change(format_args!("deleted group {group_id}"));
+                }
                 let error_code = translate::group_result(result);
                 results.push(DeletableGroupResult { group_id, error_code });
             }

@@ -1,6 +1,7 @@
 //! DeleteRecords: the first records of partitions go. Kafka's rules are in `KafkaApis` and
 //! `Partition.deleteRecordsOnLeader`.
 
+use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::id::Offset;
 use corelog_core::io::request::{DeletedRange, Deletion};
 use corelog_core::log::ReadError;
@@ -43,7 +44,7 @@ struct DeleteRecordsDraft {
 impl Handler for DeleteRecordsRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let broker = &call.broker;
-        let (mut draft, deletions) = draft(broker, &self).await;
+        let (mut draft, deletions) = draft(&call, &self).await;
         broker.shard.free(self.topics).await;
         let (least_ms, suspects) = match broker.is_clustered() {
             true => (CLUSTER_WAIT_MS, "the disk and the followers"),
@@ -57,15 +58,13 @@ impl Handler for DeleteRecordsRequest {
                 format_args!("a deletion is not durable after {timeout} ms; check {suspects}");
             call.log_limit(Limit::DeleteRecordsWait, why);
         }
-        draft.fill(broker, results).await;
+        draft.fill(&call, results).await;
         call.respond(draft.response).await
     }
 }
 
-async fn draft(
-    broker: &Broker,
-    request: &DeleteRecordsRequest,
-) -> (DeleteRecordsDraft, Vec<Deletion>) {
+async fn draft(call: &Call, request: &DeleteRecordsRequest) -> (DeleteRecordsDraft, Vec<Deletion>) {
+    let broker = &call.broker;
     // Allocated at once: growing a very long list is a long step.
     let count = request.topics.iter().map(|topic| topic.partitions.len()).sum();
     let (response, places) = (DeleteRecordsResponse::default(), Vec::with_capacity(count));
@@ -74,9 +73,13 @@ async fn draft(
     for topic in &request.topics {
         broker.shard.yield_if_needed().await;
         let mut partitions = Vec::with_capacity(topic.partitions.len());
+        let is_allowed = call.allows(Operation::Delete, ResourceType::Topic, &topic.name);
         for partition in &topic.partitions {
             broker.shard.yield_if_needed().await;
-            let deletion = deletion(broker, &topic.name, partition);
+            let deletion = match is_allowed {
+                true => deletion(broker, &topic.name, partition),
+                false => Err(ErrorCode::TopicAuthorizationFailed),
+            };
             partitions.push(DeleteRecordsPartitionResult {
                 partition_index: partition.partition_index,
                 low_watermark: NONE,
@@ -113,12 +116,18 @@ fn deletion(
 }
 
 impl DeleteRecordsDraft {
-    async fn fill(&mut self, broker: &Broker, results: Vec<Option<Result<Offset, ReadError>>>) {
+    async fn fill(&mut self, call: &Call, results: Vec<Option<Result<Offset, ReadError>>>) {
+        let (broker, access) = (&call.broker, call.access());
         for ((topic, partition), result) in self.places.iter().zip(results) {
             broker.shard.yield_if_needed().await;
-            let answer = &mut self.response.topics[*topic].partitions[*partition];
+            let DeleteRecordsTopicResult { name, partitions } = &mut self.response.topics[*topic];
+            let answer = &mut partitions[*partition];
             match result {
-                Some(Ok(start)) => answer.low_watermark = start.0,
+                Some(Ok(Offset(start))) => {
+                    answer.low_watermark = start;
+                    let index = answer.partition_index;
+                    access.audit_change(format_args!("deleted {name}-{index} before {start}"));
+                }
                 Some(Err(error)) => answer.error_code = translate::read(error),
                 None => answer.error_code = ErrorCode::RequestTimedOut,
             }

@@ -28,9 +28,10 @@ impl Handler for DeleteTopicsRequest {
             let failed = move || wanted(self).0.iter().map(|topic| failed(topic, &error)).collect();
             return call.respond_offloaded(move || response(failed())).await;
         }
-        let image = call.broker.image();
+        let (image, access) = (call.broker.image(), call.access());
         let split = move || {
-            let (topics, refused) = wanted(self);
+            let (topics, mut refused) = wanted(self);
+            let topics = access.deletable(&image, topics, &mut refused);
             (portions(&image, topics), refused)
         };
         let (call, (portions, mut refused)) = call.offload(split).await;
@@ -95,7 +96,14 @@ async fn delete(call: &Call, topics: Vec<TopicRef>) -> Vec<DeletableTopicResult>
     match call.change_metadata(Command::DeleteTopics(topics.clone())).await {
         Reply::Metadata(Ok(Outcome::Deleted(results))) => {
             shard.free(topics).await;
-            shard.map(results, answer).await
+            let access = call.access();
+            let finish = |deleted: DeleteResult| {
+                if let (Some(name), Ok(())) = (&deleted.name, &deleted.result) {
+                    access.audit_change(format_args!("deleted topic {name}"));
+                }
+                answer(deleted)
+            };
+            shard.map(results, finish).await
         }
         Reply::Metadata(Err(error)) => {
             let error = translate::metadata(&error);

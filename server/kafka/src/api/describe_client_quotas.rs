@@ -12,6 +12,7 @@ use corelog_wire::messages::describe_client_quotas::{
 use corelog_wire::text::Str;
 
 use crate::api::Handler;
+use crate::authorization::Denial;
 use crate::call::Call;
 use crate::cost::{Cost, ExtraMemory};
 use crate::quotas::entity;
@@ -26,6 +27,14 @@ const ANY: i8 = 2;
 const ENTRY: u64 = 1024 + 2 * entity::MAX_NAME as u64;
 
 impl Handler for DescribeClientQuotasRequest {
+    const DENIAL: Option<Denial<Self>> =
+        Denial::of_cluster(|_, _, error| DescribeClientQuotasResponse {
+            error_code: error.code,
+            error_message: error.message,
+            entries: None,
+            throttle_time_ms: 0,
+        });
+
     /// As if all entities matched.
     const COST: Cost<Self> = Cost {
         extra: |image, _| ExtraMemory { request: 0, state: image.quotas().count() as u64 * ENTRY },

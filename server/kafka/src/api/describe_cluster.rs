@@ -9,7 +9,6 @@ use corelog_wire::messages::shared::NodeEndpoint;
 use corelog_wire::text::Str;
 
 use crate::api::Handler;
-use crate::authorized_operations;
 use crate::call::Call;
 
 /// Kafka's `EndpointType`. Brokers only answer for brokers.
@@ -47,10 +46,7 @@ impl Handler for DescribeClusterRequest {
             cluster_id: broker.cluster_id(),
             controller_id,
             brokers: brokers.into_iter().map(described).collect(),
-            cluster_authorized_operations: authorized_operations::of(
-                include,
-                authorized_operations::CLUSTER,
-            ),
+            cluster_authorized_operations: call.access().cluster_operations(include),
             ..DescribeClusterResponse::default()
         };
         call.respond(response).await

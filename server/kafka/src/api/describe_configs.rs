@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use corelog_core::acl::Operation;
 use corelog_core::metadata::{Image, name};
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
@@ -14,6 +15,7 @@ use corelog_wire::messages::describe_configs::{
 use corelog_wire::text::Str;
 
 use crate::api::Handler;
+use crate::authorization::Access;
 use crate::call::Call;
 use crate::config_resource::{
     BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, check_subscription, unknown_type,
@@ -41,6 +43,7 @@ impl Handler for DescribeConfigsRequest {
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let (config, image) = (call.broker.live_config(), call.broker.image());
+        let access = call.access();
         let keys = |resource: &DescribeConfigsResource| {
             resource.configuration_keys.as_ref().map_or(0, Vec::len)
         };
@@ -48,8 +51,10 @@ impl Handler for DescribeConfigsRequest {
         // The lists of a subscription may have thousands of items.
         let is_long = |resource: &DescribeConfigsResource| resource.resource_type == CLIENT_METRICS;
         match asked <= FEW && !self.resources.iter().any(is_long) {
-            true => call.respond(describe(&config, &image, &self)).await,
-            false => call.respond_offloaded(move || describe(&config, &image, &self)).await,
+            true => call.respond(describe(&config, &image, &access, &self)).await,
+            false => {
+                call.respond_offloaded(move || describe(&config, &image, &access, &self)).await
+            }
         }
     }
 }
@@ -67,12 +72,35 @@ pub(crate) fn settings(_: &Image, request: &DescribeConfigsRequest) -> ExtraMemo
 fn describe(
     config: &Arc<Config>,
     image: &Image,
+    access: &Access,
     request: &DescribeConfigsRequest,
 ) -> DescribeConfigsResponse {
-    let results =
-        request.resources.iter().map(|one| describe_resource(config, image, request, one));
+    let results = request.resources.iter().map(|one| {
+        match access.check_configs(
+            Operation::DescribeConfigs,
+            one.resource_type,
+            &one.resource_name,
+        ) {
+            Ok(()) => describe_resource(config, image, request, one),
+            Err(error) => refused(one, error),
+        }
+    });
     let results = results.collect();
     DescribeConfigsResponse { results, ..DescribeConfigsResponse::default() }
+}
+
+/// The result for a resource that is not described.
+pub(crate) fn refused(
+    resource: &DescribeConfigsResource,
+    error: ApiError,
+) -> DescribeConfigsResult {
+    DescribeConfigsResult {
+        error_code: error.code,
+        error_message: error.message,
+        resource_type: resource.resource_type,
+        resource_name: resource.resource_name.clone(),
+        configs: Vec::new(),
+    }
 }
 
 /// The result for one resource of a request.

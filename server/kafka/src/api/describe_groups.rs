@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::group::history::Rebalance;
 use corelog_core::group::request::{
     DescribedMember, Description, GroupError, Refused, Reply, Request,
 };
 use corelog_drive::{Answer, Close};
+use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::describe_groups::{
     DescribeGroupsRequest, DescribeGroupsResponse, DescribedGroup, DescribedGroupMember,
     DescribedRebalance,
@@ -16,7 +18,7 @@ use corelog_wire::text::Str;
 use crate::api::Handler;
 use crate::call::Call;
 use crate::cost::Cost;
-use crate::{authorized_operations, groups, translate};
+use crate::{groups, translate};
 
 /// From this version on a missing group is an error. Before, its state is `Dead`.
 const NOT_FOUND_FROM: i16 = 6;
@@ -31,12 +33,16 @@ impl Handler for DescribeGroupsRequest {
 
     async fn handle(self, mut call: Call) -> Result<Answer, Close> {
         let version = call.header.version;
-        let allowed = authorized_operations::of(
-            self.include_authorized_operations,
-            authorized_operations::GROUP,
-        );
+        let (access, include) = (call.access(), self.include_authorized_operations);
         let mut groups = Vec::with_capacity(self.groups.len());
         for group_id in self.groups {
+            if !access.allows(Operation::Describe, ResourceType::Group, &group_id) {
+                call.broker.shard.yield_if_needed().await;
+                let error_code = ErrorCode::GroupAuthorizationFailed;
+                groups.push(DescribedGroup { group_id, error_code, ..DescribedGroup::default() });
+                continue;
+            }
+            let allowed = access.operations_if(include, ResourceType::Group, &group_id);
             let (question, history) =
                 (Request::Describe((*group_id).into()), Request::History((*group_id).into()));
             let may_grow = call.may_grow();

@@ -21,6 +21,7 @@ use corelog_wire::text::Str;
 use rustix::fs::statvfs;
 
 use crate::api::Handler;
+use crate::authorization::Denial;
 use crate::broker::Directory;
 use crate::call::Call;
 use crate::cost::{Cost, ExtraMemory};
@@ -39,6 +40,10 @@ struct Chosen {
 }
 
 impl Handler for DescribeLogDirsRequest {
+    const DENIAL: Option<Denial<Self>> = Denial::of_cluster(|_, _, error| {
+        DescribeLogDirsResponse { error_code: error.code, ..Default::default() }
+    });
+
     /// Without a list of topics, all partitions are described.
     const COST: Cost<Self> = Cost {
         per_element: PARTITION,

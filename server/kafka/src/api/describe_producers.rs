@@ -1,5 +1,6 @@
 //! DescribeProducers: the producers that partitions remember, with their open transactions.
 
+use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::io::request::{Reply, Request};
 use corelog_core::metadata::{Image, name};
 use corelog_core::producer::ActiveProducer;
@@ -28,8 +29,13 @@ impl Handler for DescribeProducersRequest {
         let mut answered = Vec::with_capacity(self.topics.len());
         for topic in self.topics {
             let mut partitions = Vec::with_capacity(topic.partition_indexes.len());
+            call.broker.shard.yield_if_needed().await;
+            // As in Kafka, an invalid name is reported first.
+            let is_denied = name::check(&topic.name).is_ok()
+                && !call.allows(Operation::Read, ResourceType::Topic, &topic.name);
             for index in topic.partition_indexes {
                 let producers = match call.may_grow() {
+                    _ if is_denied => Err(ErrorCode::TopicAuthorizationFailed.into()),
                     true => producers(&call.broker, &image, &topic.name, index).await,
                     false => Err(ErrorCode::ThrottlingQuotaExceeded.into()),
                 };

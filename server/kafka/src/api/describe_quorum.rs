@@ -15,12 +15,17 @@ use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
 use crate::api::Handler;
+use crate::authorization::Denial;
 use crate::call::Call;
+use crate::forwarding::refusals::Refuse;
 use crate::translate::ApiError;
 
 const METADATA: &str = "__cluster_metadata";
 
 impl Handler for DescribeQuorumRequest {
+    const DENIAL: Option<Denial<Self>> =
+        Denial::of_cluster(|request, _, error| request.refuse(error));
+
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         if !is_metadata(&self.topics) {
             let (shard, mut topics) = (&call.broker.shard, Vec::with_capacity(self.topics.len()));

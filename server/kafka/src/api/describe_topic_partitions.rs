@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::metadata::{Image, Topic, name};
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
@@ -15,7 +16,7 @@ use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
 use crate::api::Handler;
-use crate::authorized_operations;
+use crate::authorization::Access;
 use crate::call::Call;
 use crate::leadership::Leadership;
 
@@ -28,9 +29,9 @@ impl Handler for DescribeTopicPartitionsRequest {
         self.response_partition_limit = self.response_partition_limit.min(most);
         let partitions = call.broker.image().partition_count().min(limit(&self) as u64);
         call.grow(partitions * PARTITION).await;
-        let leaders = Leadership::of(&call).await;
+        let (leaders, access) = (Leadership::of(&call).await, call.access());
         call.respond_offloaded(move || match is_valid(&self) {
-            true => describe(&leaders, &self),
+            true => describe_allowed(&leaders, &access, self),
             false => refuse(&self),
         })
         .await
@@ -60,22 +61,51 @@ fn refuse(request: &DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsRe
     DescribeTopicPartitionsResponse { topics: topics.collect(), ..Default::default() }
 }
 
+/// Describes the topics that the client may describe. Other requested ones follow with an error.
+fn describe_allowed(
+    leaders: &Leadership,
+    access: &Access,
+    mut request: DescribeTopicPartitionsRequest,
+) -> DescribeTopicPartitionsResponse {
+    let from = request.cursor.as_ref().map_or("", |at| &*at.topic_name);
+    let mut denied = BTreeSet::new();
+    request.topics.retain(|topic| {
+        let is_denied = *topic.name >= *from
+            && !access.allows(Operation::Describe, ResourceType::Topic, &topic.name);
+        denied.extend(is_denied.then(|| topic.name.clone()));
+        !is_denied
+    });
+    // An empty list would mean all topics.
+    let mut response = match request.topics.is_empty() && !denied.is_empty() {
+        true => DescribeTopicPartitionsResponse::default(),
+        false => describe(leaders, access, &request),
+    };
+    response.topics.extend(denied.into_iter().map(|name| DescribeTopicPartitionsResponseTopic {
+        error_code: ErrorCode::TopicAuthorizationFailed,
+        name: Some(name),
+        ..DescribeTopicPartitionsResponseTopic::default()
+    }));
+    response
+}
+
 fn describe(
     leaders: &Leadership,
+    access: &Access,
     request: &DescribeTopicPartitionsRequest,
 ) -> DescribeTopicPartitionsResponse {
     let (from, first) =
         request.cursor.as_ref().map_or(("", 0), |at| (&at.topic_name, at.partition_index as u32));
     let mut response = DescribeTopicPartitionsResponse::default();
     let mut left = limit(request);
-    for (name, topic) in wanted(&leaders.image, request, from) {
+    for (name, topic) in wanted(&leaders.image, access, request, from) {
         let first = if *name == *from { first } else { 0 };
         if left == 0 {
             response.next_cursor = Some(Cursor { topic_name: name, partition_index: 0 });
             return response;
         }
+        let topic_authorized_operations = access.operations(ResourceType::Topic, &name);
         let Some(topic) = topic else {
-            response.topics.push(missing(name));
+            response.topics.push(missing(name, topic_authorized_operations));
             continue;
         };
         let next = topic.partitions.min(first.saturating_add(left as u32));
@@ -85,7 +115,7 @@ fn describe(
             topic_id: Uuid(topic.id.0),
             is_internal: topic.is_internal(),
             partitions: partitions.collect(),
-            topic_authorized_operations: authorized_operations::TOPIC,
+            topic_authorized_operations,
             ..DescribeTopicPartitionsResponseTopic::default()
         });
         if next < topic.partitions {
@@ -101,9 +131,16 @@ fn describe(
 type Named = (Str, Option<Arc<Topic>>);
 
 /// The topics from the name `from` on, by name, each once.
-fn wanted(image: &Image, request: &DescribeTopicPartitionsRequest, from: &str) -> Vec<Named> {
+fn wanted(
+    image: &Image,
+    access: &Access,
+    request: &DescribeTopicPartitionsRequest,
+    from: &str,
+) -> Vec<Named> {
     if request.topics.is_empty() {
-        let topics = image.topics().filter(|topic| *topic.name >= *from);
+        let may =
+            |name: &str| access.allows_quietly(Operation::Describe, ResourceType::Topic, name);
+        let topics = image.topics().filter(|topic| *topic.name >= *from && may(&topic.name));
         // No more are told of than partitions.
         let topics = topics.take(limit(request) + 1);
         return topics.map(|topic| (Str::from(&*topic.name), Some(topic.clone()))).collect();
@@ -113,7 +150,7 @@ fn wanted(image: &Image, request: &DescribeTopicPartitionsRequest, from: &str) -
     names.collect()
 }
 
-fn missing(name: Str) -> DescribeTopicPartitionsResponseTopic {
+fn missing(name: Str, topic_authorized_operations: i32) -> DescribeTopicPartitionsResponseTopic {
     let error_code = match name::check(&name) {
         Ok(()) => ErrorCode::UnknownTopicOrPartition,
         Err(_) => ErrorCode::InvalidTopicException,
@@ -122,7 +159,7 @@ fn missing(name: Str) -> DescribeTopicPartitionsResponseTopic {
         error_code,
         is_internal: name::is_internal(&name),
         name: Some(name),
-        topic_authorized_operations: authorized_operations::TOPIC,
+        topic_authorized_operations,
         ..DescribeTopicPartitionsResponseTopic::default()
     }
 }
@@ -153,6 +190,10 @@ mod tests {
     use super::*;
     use crate::topics::tests::image_of;
 
+    fn open() -> Access {
+        Access::open(corelog_wire::api::ApiKey::DescribeTopicPartitions)
+    }
+
     fn leading(topics: &[(&str, u32)]) -> Leadership {
         Leadership { image: image_of(topics).into(), broker: 1, offline: Vec::new(), cluster: None }
     }
@@ -179,7 +220,7 @@ mod tests {
             let (mut found, mut at) = (Vec::new(), None::<(String, i32)>);
             loop {
                 let from = at.as_ref().map(|(topic, index)| (topic.as_str(), *index));
-                let told = describe(&leaders, &request(&[], limit, from));
+                let told = describe(&leaders, &open(), &request(&[], limit, from));
                 let topics = told.topics.iter();
                 let partitions = topics.flat_map(|topic| {
                     let name = topic.name.as_deref().unwrap_or_default().to_owned();
@@ -198,7 +239,7 @@ mod tests {
     #[test]
     fn each_topic_is_told_once_and_missing_ones_with_why() {
         let leaders = leading(&[("a", 1), ("b", 1)]);
-        let told = describe(&leaders, &request(&["b", "?", "a", "b", "x"], 100, None));
+        let told = describe(&leaders, &open(), &request(&["b", "?", "a", "b", "x"], 100, None));
         let codes = told.topics.iter().map(|t| (t.name.as_deref().unwrap_or("-"), t.error_code));
         let expected = [
             ("?", ErrorCode::InvalidTopicException),

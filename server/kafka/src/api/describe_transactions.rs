@@ -1,5 +1,6 @@
 //! DescribeTransactions: what is known of transactional ids.
 
+use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::transaction::request::{Reply, Request, TransactionError};
 use corelog_core::transaction::state::Transaction;
 use corelog_drive::{Answer, Close};
@@ -20,19 +21,28 @@ const PARTITION: usize = 128;
 impl Handler for DescribeTransactionsRequest {
     async fn handle(self, mut call: Call) -> Result<Answer, Close> {
         let mut transaction_states = Vec::with_capacity(self.transactional_ids.len());
+        let access = call.access();
         for id in self.transactional_ids {
             call.broker.shard.yield_if_needed().await;
+            let is_allowed = access.allows(Operation::Describe, ResourceType::TransactionalId, &id);
             let found = match call.may_grow() {
+                _ if !is_allowed => Err(ErrorCode::TransactionalIdAuthorizationFailed),
                 true => describe(&call.broker, &id).await,
                 false => Err(ErrorCode::CoordinatorLoadInProgress),
             };
-            let state = match found {
+            let mut state = match found {
                 Ok(transaction) => {
                     call.grow(size(&transaction)).await;
                     transaction_state(*transaction)
                 }
                 Err(error_code) => TransactionState { error_code, ..TransactionState::default() },
             };
+            for topic in std::mem::take(&mut state.topics) {
+                call.broker.shard.yield_if_needed().await;
+                if access.allows_quietly(Operation::Describe, ResourceType::Topic, &topic.topic) {
+                    state.topics.push(topic);
+                }
+            }
             transaction_states.push(TransactionState { transactional_id: id, ..state });
         }
         let response = DescribeTransactionsResponse { transaction_states, ..Default::default() };

@@ -11,8 +11,10 @@ use corelog_wire::messages::elect_leaders::{
 use corelog_wire::text::Str;
 
 use crate::api::Handler;
+use crate::authorization::Denial;
 use crate::call::Call;
 use crate::cost::{Cost, ExtraMemory};
+use crate::forwarding::refusals::Refuse;
 use crate::topics;
 use crate::translate::ApiError;
 
@@ -20,6 +22,9 @@ use crate::translate::ApiError;
 const TOPIC: u64 = 256;
 
 impl Handler for ElectLeadersRequest {
+    const DENIAL: Option<Denial<Self>> =
+        Denial::of_cluster(|request, _, error| request.refuse(error));
+
     const COST: Cost<Self> = Cost {
         extra: |image, request| {
             let all = if request.topic_partitions.is_none() { image.topic_count() } else { 0 };

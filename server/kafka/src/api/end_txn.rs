@@ -8,6 +8,7 @@ use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::end_txn::{EndTxnRequest, EndTxnResponse};
 
 use crate::api::Handler;
+use crate::authorization::Denial;
 use crate::call::Call;
 use crate::{transactions, translate};
 
@@ -17,6 +18,11 @@ const FENCED_FROM: i16 = 2;
 const RAISES_FROM: i16 = 5;
 
 impl Handler for EndTxnRequest {
+    const DENIAL: Option<Denial<Self>> = Some(Denial {
+        resource: |request, _| &*request.transactional_id,
+        refuse: |_, _, error| EndTxnResponse { error_code: error.code, ..Default::default() },
+    });
+
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         if self.transactional_id.is_empty() {
             let error_code = ErrorCode::InvalidRequest;

@@ -4,6 +4,7 @@
 use std::mem;
 use std::sync::Arc;
 
+use corelog_core::acl::Operation;
 use corelog_core::id::{Instant, TopicPartition};
 use corelog_core::io::request::{Fetch, FetchPart, Fetched, Reader};
 use corelog_core::log::{EpochEnd, Isolation, Piece, ReadError};
@@ -25,7 +26,7 @@ use crate::cost::{Cost, ONE_STEP};
 use crate::fetch_context::FetchContext;
 use crate::fetch_portions::{FetchPortions, part};
 use crate::follower_session::unless_woken;
-use crate::replica_id::fetch_reader;
+use crate::replica_id::{self, fetch_reader};
 use crate::topics;
 use crate::translate;
 
@@ -171,10 +172,18 @@ async fn draft(
     let mut draft =
         FetchDraft { response, places, reader, isolation, is_urgent: false, aborted: 0 };
     let mut parts = Vec::new();
-    let image = call.broker.image();
+    let (image, version) = (call.broker.image(), call.header.version);
+    // A follower needs ClusterAction, and no right on the topics.
+    let is_broker =
+        (replica_id::of_fetch(version, request) >= 0).then(|| call.allows_cluster_action());
     for wanted in &request.topics {
         call.broker.shard.yield_if_needed().await;
-        let topic = find_topic(&image, wanted, call.header.version);
+        let found = find_topic(&image, wanted, version);
+        let topic = match is_broker {
+            Some(true) => found,
+            Some(false) => Err(ErrorCode::TopicAuthorizationFailed),
+            None => call.authorized(Operation::Read, found, &wanted.topic),
+        };
         draft.is_urgent |= topic == Err(ErrorCode::InconsistentTopicId);
         let mut partitions = Vec::with_capacity(wanted.partitions.len());
         for partition in &wanted.partitions {

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use corelog_core::acl::{CLUSTER, Operation, ResourceType};
 use corelog_core::group::name::partition_of;
 use corelog_core::id::{PartitionIndex, TopicPartition};
 use corelog_core::metadata::Topic;
@@ -15,6 +16,7 @@ use corelog_wire::messages::shared::NodeEndpoint;
 use corelog_wire::text::Str;
 
 use crate::api::Handler;
+use crate::authorization::Access;
 use crate::broker::Broker;
 use crate::call::Call;
 use crate::cluster_view::ClusterView;
@@ -25,6 +27,9 @@ const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;
 const SHARE: i8 = 2;
 const SHARE_FROM_VERSION: i16 = 6;
+
+/// From this version on a request can name several keys.
+const SEVERAL_FROM: i16 = 4;
 
 const NO_SHARES: &str = "This broker does not serve share groups; use a consumer group.";
 const NOT_NOW: &str = "The topic that the coordinators write cannot be made now; try again.";
@@ -37,10 +42,30 @@ type Found = Result<Arc<Topic>, Refusal>;
 
 impl Handler for FindCoordinatorRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
-        let found = find(call.header.version, &call.broker, self.key_type).await;
-        let response = answer(&call, self, found).await;
+        let (version, key_type, access) = (call.header.version, self.key_type, call.access());
+        let keys = if version < SEVERAL_FROM { vec![self.key] } else { self.coordinator_keys };
+        let check = |key: Str| (authorize(&access, version, key_type, &key), key);
+        let keys = call.broker.shard.map(keys, check).await;
+        // A client without a right does not cause the creation of the topic.
+        let found = match !access.is_enforced() || keys.iter().any(|(allowed, _)| allowed.is_ok()) {
+            true => find(version, &call.broker, key_type).await,
+            false => Err((ErrorCode::CoordinatorNotAvailable, NOT_NOW)),
+        };
+        let response = answer(&call, keys, found).await;
         call.respond(response).await
     }
+}
+
+fn authorize(access: &Access, version: i16, key_type: i8, key: &str) -> Result<(), Refusal> {
+    let checked = match key_type {
+        GROUP => access.require(Operation::Describe, ResourceType::Group, key),
+        TRANSACTION => access.require(Operation::Describe, ResourceType::TransactionalId, key),
+        SHARE if version >= SHARE_FROM_VERSION => {
+            access.require(Operation::ClusterAction, ResourceType::Cluster, CLUSTER)
+        }
+        _ => Ok(()),
+    };
+    checked.map_err(|error| (error.code, error.code.message()))
 }
 
 async fn find(version: i16, broker: &Broker, key_type: i8) -> Found {
@@ -73,16 +98,16 @@ fn leader(view: &ClusterView, topic: &Topic, key: &str) -> Result<NodeEndpoint, 
 
 async fn answer(
     call: &Call,
-    request: FindCoordinatorRequest,
+    mut keys: Vec<(Result<(), Refusal>, Str)>,
     found: Found,
 ) -> FindCoordinatorResponse {
     let (view, own) = (call.cluster_view(), call.own_endpoint());
-    let coordinator = |key: Str| {
-        let endpoint = match (&found, &view) {
+    let coordinator = |(allowed, key): (Result<(), Refusal>, Str)| {
+        let endpoint = allowed.and_then(|()| match (&found, &view) {
             (Ok(topic), Some(view)) => leader(view, topic, &key),
             (Ok(_), None) => Ok(own.clone()),
             (Err(refusal), _) => Err(*refusal),
-        };
+        });
         let ((node_id, host, port), (error_code, why)) = match endpoint {
             Ok(at) => ((at.node_id, at.host, at.port), (ErrorCode::None, "")),
             Err(refusal) => ((-1, Str::new(), -1), refusal),
@@ -90,9 +115,9 @@ async fn answer(
         let error_message = Some(Str::from_static(why));
         Coordinator { key, node_id, host, port, error_code, error_message }
     };
-    if call.header.version < 4 {
+    if call.header.version < SEVERAL_FROM {
         let Coordinator { node_id, host, port, error_code, error_message, .. } =
-            coordinator(request.key);
+            coordinator(keys.remove(0));
         // Kafka says "NONE" where there is no error.
         let why = error_message.filter(|why| !why.is_empty());
         return FindCoordinatorResponse {
@@ -104,6 +129,6 @@ async fn answer(
             ..FindCoordinatorResponse::default()
         };
     }
-    let coordinators = call.broker.shard.map(request.coordinator_keys, coordinator).await;
+    let coordinators = call.broker.shard.map(keys, coordinator).await;
     FindCoordinatorResponse { coordinators, ..FindCoordinatorResponse::default() }
 }

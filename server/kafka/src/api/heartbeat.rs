@@ -7,10 +7,16 @@ use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
 
 use crate::api::Handler;
+use crate::authorization::Denial;
 use crate::call::Call;
 use crate::{groups, translate};
 
 impl Handler for HeartbeatRequest {
+    const DENIAL: Option<Denial<Self>> = Some(Denial {
+        resource: |request, _| &*request.group_id,
+        refuse: |_, _, error| HeartbeatResponse { error_code: error.code, ..Default::default() },
+    });
+
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let question = Request::Heartbeat(Beat {
             group: (*self.group_id).into(),

@@ -2,6 +2,7 @@
 //! gives out ids of blocks that the metadata log has allocated to it, so that none is given twice;
 //! those of transactional ids are their coordinators' to give.
 
+use corelog_core::acl::{CLUSTER, Operation, ResourceType};
 use corelog_core::id::{ProducerEpoch, ProducerId};
 use corelog_core::io::request::{Reply, Request};
 use corelog_core::metadata::command::PRODUCER_ID_BLOCK;
@@ -14,9 +15,11 @@ use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 
 use crate::api::Handler;
+use crate::authorization::Access;
 use crate::broker::Broker;
 use crate::call::Call;
-use crate::{transactions, translate};
+use crate::transactions;
+use crate::translate::{self, ApiError};
 
 /// In place of a producer's id and of its epoch; it has both or neither.
 const NONE: i64 = -1;
@@ -26,6 +29,9 @@ const FENCED_FROM: i16 = 4;
 
 impl Handler for InitProducerIdRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
+        if let Err(error) = authorize(&call.access(), self.transactional_id.as_deref()) {
+            return call.respond(failed(error.code)).await;
+        }
         let (id, epoch) = (self.producer_id, self.producer_epoch);
         let response = match self.transactional_id.as_deref() {
             _ if (id == NONE) != (i64::from(epoch) == NONE) => failed(ErrorCode::InvalidRequest),
@@ -38,6 +44,15 @@ impl Handler for InitProducerIdRequest {
             None => allocate(&call.broker).await,
         };
         call.respond(response).await
+    }
+}
+
+/// An idempotent producer needs IdempotentWrite, or Write on some topic (KIP-679).
+fn authorize(access: &Access, transactional_id: Option<&str>) -> Result<(), ApiError> {
+    match transactional_id {
+        Some(id) => access.require(Operation::Write, ResourceType::TransactionalId, id),
+        None if access.allows_any(Operation::Write, ResourceType::Topic) => Ok(()),
+        None => access.require(Operation::IdempotentWrite, ResourceType::Cluster, CLUSTER),
     }
 }
 

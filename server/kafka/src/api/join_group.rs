@@ -14,6 +14,7 @@ use corelog_wire::messages::join_group::{
 use corelog_wire::text::Str;
 
 use crate::api::Handler;
+use crate::authorization::Denial;
 use crate::call::Call;
 use crate::cost::{ElementLimit, ONE_STEP};
 use crate::{groups, translate};
@@ -26,6 +27,14 @@ const SKIP_FROM: i16 = 9;
 const NO_PROTOCOL_FROM: i16 = 7;
 
 impl Handler for JoinGroupRequest {
+    const DENIAL: Option<Denial<Self>> = Some(Denial {
+        resource: |request, _| &*request.group_id,
+        refuse: |_, version, error| JoinGroupResponse {
+            error_code: error.code,
+            ..refused(version, GroupError::Unknown, Str::new())
+        },
+    });
+
     const ELEMENTS: Option<ElementLimit<Self>> = Some(ElementLimit {
         max: |_| ONE_STEP,
         code: ErrorCode::InvalidRequest,

@@ -9,6 +9,7 @@ use corelog_wire::messages::leave_group::{
 };
 
 use crate::api::Handler;
+use crate::authorization::Denial;
 use crate::broker::{AT_ONCE, Broker};
 use crate::call::Call;
 use crate::{groups, translate};
@@ -17,6 +18,11 @@ use crate::{groups, translate};
 const SEVERAL_FROM: i16 = 3;
 
 impl Handler for LeaveGroupRequest {
+    const DENIAL: Option<Denial<Self>> = Some(Denial {
+        resource: |request, _| &*request.group_id,
+        refuse: |_, _, error| failed(error.code),
+    });
+
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let version = call.header.version;
         let members = match version {

@@ -9,6 +9,7 @@ use corelog_wire::messages::list_config_resources::{
 use corelog_wire::text::Str;
 
 use crate::api::Handler;
+use crate::authorization::Denial;
 use crate::call::Call;
 use crate::config_resource::{BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC};
 use crate::cost::{Cost, ExtraMemory};
@@ -17,6 +18,10 @@ use crate::cost::{Cost, ExtraMemory};
 const LISTED: u64 = 256;
 
 impl Handler for ListConfigResourcesRequest {
+    const DENIAL: Option<Denial<Self>> = Denial::of_cluster(|_, _, error| {
+        ListConfigResourcesResponse { error_code: error.code, ..Default::default() }
+    });
+
     /// As if everything were listed.
     const COST: Cost<Self> = Cost {
         extra: |image, _| {

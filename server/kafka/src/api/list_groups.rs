@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::group::request::{GroupError, GroupType, Listing, Reply, Request};
 use corelog_drive::{Answer, Close};
 use corelog_wire::messages::list_groups::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
@@ -35,9 +36,15 @@ impl Handler for ListGroupsRequest {
                 Err(other) => error = error.or(Some(other)),
             }
         }
+        let access = call.access();
+        let sees_all = access.allows_cluster_quietly(Operation::Describe);
+        let is_visible = move |listing: &Listing| {
+            let name = listing.group.as_str();
+            sees_all || access.allows_quietly(Operation::Describe, ResourceType::Group, name)
+        };
         call.respond_offloaded(move || match error {
             Some(error) => failed(error),
-            None => list(&self, listed.into_iter().flatten()),
+            None => list(&self, listed.into_iter().flatten().filter(is_visible)),
         })
         .await
     }

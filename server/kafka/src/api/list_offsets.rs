@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 
+use corelog_core::acl::Operation;
 use corelog_core::id::{Timestamp, TopicPartition};
 use corelog_core::io::request::{FoundOffset, Lookup, LookupReader, Target};
 use corelog_core::log::{Isolation, ReadError};
@@ -29,7 +30,7 @@ struct ListOffsetsDraft {
 impl Handler for ListOffsetsRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let (broker, version) = (&call.broker, call.header.version);
-        let (mut draft, lookups) = draft(broker, version, &self).await;
+        let (mut draft, lookups) = draft(&call, &self).await;
         broker.shard.free(self.topics).await;
         let results = broker.look_up(lookups).await;
         draft.fill(broker, results, version).await;
@@ -37,11 +38,8 @@ impl Handler for ListOffsetsRequest {
     }
 }
 
-async fn draft(
-    broker: &Broker,
-    version: i16,
-    request: &ListOffsetsRequest,
-) -> (ListOffsetsDraft, Vec<Lookup>) {
+async fn draft(call: &Call, request: &ListOffsetsRequest) -> (ListOffsetsDraft, Vec<Lookup>) {
+    let (broker, version) = (&call.broker, call.header.version);
     // Allocated at once: growing a very long list is a long step.
     let count = request.topics.iter().map(|topic| topic.partitions.len()).sum();
     let (response, places) = (ListOffsetsResponse::default(), Vec::with_capacity(count));
@@ -55,7 +53,8 @@ async fn draft(
         if reader == LookupReader::Consumer { isolation } else { Isolation::ReadUncommitted };
     for wanted in &request.topics {
         broker.shard.yield_if_needed().await;
-        let topic = topics::find(&image, Uuid::ZERO, &wanted.name).cloned();
+        let topic = call.find_topic(Operation::Describe, &image, Uuid::ZERO, &wanted.name).cloned();
+        let is_denied = matches!(topic, Err(ErrorCode::TopicAuthorizationFailed));
         let mut partitions = Vec::with_capacity(wanted.partitions.len());
         for partition in &wanted.partitions {
             broker.shard.yield_if_needed().await;
@@ -66,7 +65,7 @@ async fn draft(
             };
             let found = topic.as_ref().map_err(|error| *error);
             let found = found.and_then(|topic| topics::partition(topic, partition_index));
-            let found = match twice.contains(&(&wanted.name[..], partition_index)) {
+            let found = match !is_denied && twice.contains(&(&wanted.name[..], partition_index)) {
                 true => Err(ErrorCode::InvalidRequest),
                 false => found,
             };

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::group::pattern::{MAX_PATTERN, compile};
 use corelog_core::id::{Timestamp, TopicPartition};
 use corelog_core::transaction::coordinator::LISTED;
@@ -46,10 +47,14 @@ impl Handler for ListTransactionsRequest {
                 Err(other) => error = error.or(Some(other)),
             }
         }
+        let access = call.access();
+        let is_visible = move |listing: &Listing| {
+            access.allows_quietly(Operation::Describe, ResourceType::TransactionalId, &listing.id.0)
+        };
         call.respond_offloaded(move || match error {
             Some(error) => failed(translate::transaction(error, true)),
             None => match Filter::new(&self, now) {
-                Ok(filter) => filter.list(listed.into_iter().flatten()),
+                Ok(filter) => filter.list(listed.into_iter().flatten().filter(is_visible)),
                 Err(error_code) => failed(error_code),
             },
         })

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::id::TopicId;
 use corelog_core::io::request::Reply;
 use corelog_core::metadata::command::{Mode, NewTopic};
@@ -18,7 +19,7 @@ use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
 use crate::api::Handler;
-use crate::authorized_operations;
+use crate::authorization::Access;
 use crate::auto_creation;
 use crate::broker::Broker;
 use crate::call::Call;
@@ -32,12 +33,15 @@ use corelog_config::broker::Config;
 /// responses need a name.
 const BY_ID_FROM: i16 = 12;
 
+const TOPIC: ResourceType = ResourceType::Topic;
+
 /// With no more existing partitions, and no more requested topics, the response is made on the
 /// shard's thread.
 const QUICK: u64 = 1_000;
 
 /// A request, and what the response needs apart from the metadata image.
 struct Query {
+    access: Access,
     config: Arc<Config>,
     cluster_id: Str,
     own: NodeEndpoint,
@@ -65,6 +69,7 @@ impl Handler for MetadataRequest {
         let is_short = self.topics.as_ref().map_or(0, Vec::len) as u64 <= QUICK;
         let broker = call.broker.clone();
         let query = Query {
+            access: call.access(),
             config: broker.config.clone(),
             cluster_id: broker.cluster_id(),
             own: call.own_endpoint(),
@@ -125,7 +130,10 @@ async fn create(call: &Call, names: Vec<Arc<str>>) -> BTreeMap<Arc<str>, ErrorCo
     if let Reply::Metadata(Ok(Outcome::Topics(results))) = call.change_metadata(command).await {
         for result in results {
             broker.shard.yield_if_needed().await;
-            let Err(refusal) = result.result else { continue };
+            let Err(refusal) = result.result else {
+                call.access().audit_change(format_args!("created topic {}", result.name));
+                continue;
+            };
             let error = translate::create(&refusal);
             // Another request has created it meanwhile.
             if error.code != ErrorCode::TopicAlreadyExists {
@@ -176,18 +184,26 @@ impl Query {
         TopicSelection::Identified(ids)
     }
 
+    /// Whether the request and the broker want missing topics created.
+    fn creates(&self) -> bool {
+        self.config.topics.auto_create
+            && (self.version < 4 || self.request.allow_auto_topic_creation)
+    }
+
     /// The topics to create: missing ones that are requested by a valid name.
     fn to_create(&self, image: &Image) -> Vec<Arc<str>> {
-        let allowed = self.config.topics.auto_create
-            && (self.version < 4 || self.request.allow_auto_topic_creation);
-        if !allowed {
+        if !self.creates() {
             return Vec::new();
         }
         let TopicSelection::Named(named) = self.selection() else { return Vec::new() };
         let mut names: Vec<&str> = named.into_iter().map(|name| &name[..]).collect();
+        let may = |operation, name: &str| self.access.allows_quietly(operation, TOPIC, name);
+        let creates_any = self.access.allows_cluster_quietly(Operation::Create);
         names.retain(|name| {
             let free = image.topic(name).is_none() && !name::is_internal(name);
             free && name::check(name).is_ok()
+                && may(Operation::Describe, name)
+                && (creates_any || may(Operation::Create, name))
         });
         names.sort_unstable();
         names.into_iter().map(Arc::from).collect()
@@ -216,10 +232,7 @@ impl Query {
             cluster_id: Some(self.cluster_id.clone()),
             controller_id,
             topics: self.topics(leaders, failures),
-            cluster_authorized_operations: authorized_operations::of(
-                include,
-                authorized_operations::CLUSTER,
-            ),
+            cluster_authorized_operations: self.access.cluster_operations(include),
             ..MetadataResponse::default()
         }
     }
@@ -231,7 +244,9 @@ impl Query {
     ) -> Vec<MetadataResponseTopic> {
         match self.selection() {
             TopicSelection::All => {
-                leaders.image.topics().map(|topic| self.known(leaders, topic)).collect()
+                let may = |name: &str| self.access.allows_quietly(Operation::Describe, TOPIC, name);
+                let visible = leaders.image.topics().filter(|topic| may(&topic.name));
+                visible.map(|topic| self.known(leaders, topic)).collect()
             }
             TopicSelection::Named(names) => {
                 names.into_iter().map(|name| self.named(leaders, name, failures)).collect()
@@ -244,7 +259,10 @@ impl Query {
 
     fn identified(&self, leaders: &Leadership, id: TopicId) -> MetadataResponseTopic {
         match leaders.image.topic_by_id(id) {
-            Some(topic) => self.known(leaders, topic),
+            Some(topic) if self.access.allows(Operation::Describe, TOPIC, &topic.name) => {
+                self.known(leaders, topic)
+            }
+            Some(_) => unknown(ErrorCode::TopicAuthorizationFailed, None, Uuid(id.0)),
             None => unknown(ErrorCode::UnknownTopicId, None, Uuid(id.0)),
         }
     }
@@ -255,8 +273,16 @@ impl Query {
         name: &Str,
         failures: &BTreeMap<Arc<str>, ErrorCode>,
     ) -> MetadataResponseTopic {
+        let denied =
+            || unknown(ErrorCode::TopicAuthorizationFailed, Some(name.clone()), Uuid::ZERO);
+        if !self.access.allows(Operation::Describe, TOPIC, name) {
+            return denied();
+        }
         if let Some(topic) = leaders.image.topic(name) {
             return self.known(leaders, topic);
+        }
+        if self.creates() && self.access.check_topic_creation(name).is_err() {
+            return MetadataResponseTopic { is_internal: name::is_internal(name), ..denied() };
         }
         let error = match failures.get(&name[..]) {
             Some(error) => *error,
@@ -265,8 +291,7 @@ impl Query {
         };
         let include = self.request.include_topic_authorized_operations;
         let mut topic = unknown(error, Some(name.clone()), Uuid::ZERO);
-        topic.topic_authorized_operations =
-            authorized_operations::of(include, authorized_operations::TOPIC);
+        topic.topic_authorized_operations = self.access.operations_if(include, TOPIC, name);
         topic
     }
 
@@ -292,10 +317,7 @@ impl Query {
             topic_id: Uuid(topic.id.0),
             is_internal: topic.is_internal(),
             partitions: partitions.collect(),
-            topic_authorized_operations: authorized_operations::of(
-                include,
-                authorized_operations::TOPIC,
-            ),
+            topic_authorized_operations: self.access.operations_if(include, TOPIC, &topic.name),
             ..MetadataResponseTopic::default()
         }
     }

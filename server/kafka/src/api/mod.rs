@@ -59,6 +59,7 @@ use corelog_drive::{Answer, Close, Response};
 use corelog_wire::api::Request;
 
 use crate::admission::UndecodedRequest;
+use crate::authorization::Denial;
 use crate::call::Call;
 use crate::cost::{Cost, ElementLimit};
 use crate::forwarding;
@@ -73,6 +74,10 @@ pub(crate) trait Handler: Request {
     /// How many elements a request may have.
     const ELEMENTS: Option<ElementLimit<Self>> = None;
 
+    /// Required if the table of rights has some for a whole request. They are checked before
+    /// [`handle`](Self::handle).
+    const DENIAL: Option<Denial<Self>> = None;
+
     /// Answers a request. All earlier ones of the connection are answered by now.
     async fn handle(self, call: Call) -> Result<Answer, Close>;
 }
@@ -84,13 +89,22 @@ pub(crate) trait Dispatch: Request {
 
 impl<R: Handler> Dispatch for R {
     async fn dispatch(undecoded: UndecodedRequest) -> Result<Response, Close> {
+        const { assert!(R::DENIAL.is_some() == Denial::<R>::IS_NEEDED, "see the table of rights") };
         if undecoded.broker.is_clustered()
-            && let Some(forward) = forwarding::route(R::API)
+            && let Some(forward) = forwarding::route_of(&undecoded.broker, R::API)
         {
             return Ok(forward(undecoded));
         }
         Ok(Box::pin(async move {
             let (request, call) = undecoded.admit(R::COST).await?;
+            if let Some(Denial { resource, refuse }) = R::DENIAL
+                && call.has_authorizer()
+                && let Err(error) = call.access().check_request(|kind| resource(&request, kind))
+            {
+                let version = call.header.version;
+                let response = move || refuse(request, version, error);
+                return Box::pin(call.respond_offloaded(response)).await;
+            }
             if let Some(ElementLimit { max, code, refuse }) = R::ELEMENTS
                 && let max = max(&call.broker.image())
                 && call.elements > max

@@ -1,5 +1,6 @@
 //! OffsetCommit: sends the offsets of partitions that exist to the group's coordinator.
 
+use corelog_core::acl::Operation;
 use corelog_core::group::name::Generation;
 use corelog_core::group::request::CommitRequest;
 use corelog_drive::{Answer, Close};
@@ -10,10 +11,10 @@ use corelog_wire::messages::offset_commit::{
 };
 
 use crate::api::Handler;
-use crate::broker::Broker;
+use crate::authorization::Denial;
 use crate::call::Call;
 use crate::offsets::{self, RequestedOffset};
-use crate::{groups, topics, translate};
+use crate::{groups, translate};
 
 /// From this version on there is an error code for a missing group.
 const NOT_FOUND_FROM: i16 = 9;
@@ -21,20 +22,32 @@ const NOT_FOUND_FROM: i16 = 9;
 const IDS_FROM: i16 = 10;
 
 impl Handler for OffsetCommitRequest {
+    const DENIAL: Option<Denial<Self>> = Some(Denial {
+        resource: |request, _| &*request.group_id,
+        refuse: |request, _, error| {
+            let refuse = |topic: OffsetCommitRequestTopic| {
+                let codes = vec![error.code; topic.partitions.len()];
+                topic_response(topic, codes)
+            };
+            let topics = request.topics.into_iter().map(refuse).collect();
+            OffsetCommitResponse { topics, ..Default::default() }
+        },
+    });
+
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let (epoch, now) = (&call.client.coordinator_epoch, call.broker.shard.instant());
         let has_moved = epoch.refuses(groups::topic(&call.broker.image()), &self.group_id, now);
-        let response = commit(&call.broker, call.header.version, self, has_moved).await;
+        let response = commit(&call, self, has_moved).await;
         call.respond(response).await
     }
 }
 
 async fn commit(
-    broker: &Broker,
-    version: i16,
+    call: &Call,
     request: OffsetCommitRequest,
     has_moved: bool,
 ) -> OffsetCommitResponse {
+    let (broker, version) = (&call.broker, call.header.version);
     let mut wanted = Vec::new();
     // For each offset, the indexes of its topic and partition in the response.
     let mut places = Vec::new();
@@ -44,7 +57,7 @@ async fn commit(
         broker.shard.yield_if_needed().await;
         let found = match topic.topic_id.is_zero() && version >= IDS_FROM {
             true => Err(ErrorCode::UnknownTopicId),
-            false => topics::find(&image, topic.topic_id, &topic.name).cloned(),
+            false => call.find_topic(Operation::Read, &image, topic.topic_id, &topic.name).cloned(),
         };
         let mut codes = Vec::with_capacity(topic.partitions.len());
         for (nth, partition) in topic.partitions.iter().enumerate() {

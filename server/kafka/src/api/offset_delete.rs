@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::group::request::{DeleteOffsetsRequest, GroupError, Reply, Request};
 use corelog_core::metadata::{Image, Topic};
 use corelog_drive::{Answer, Close};
@@ -13,18 +14,31 @@ use corelog_wire::messages::offset_delete::{
 };
 
 use crate::api::Handler;
+use crate::authorization::Denial;
 use crate::broker::Broker;
 use crate::call::Call;
 use crate::portions::{Indexes, Portion, Portions};
 use crate::{groups, topics, translate};
 
 impl Handler for OffsetDeleteRequest {
+    const DENIAL: Option<Denial<Self>> = Some(Denial {
+        resource: |request, _| &*request.group_id,
+        refuse: |_, _, error| OffsetDeleteResponse { error_code: error.code, ..Default::default() },
+    });
+
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let broker = &call.broker;
-        let image = broker.image();
+        let (image, access) = (broker.image(), call.access());
         let mut topics = Vec::with_capacity(self.topics.len());
+        let mut allowed = Vec::with_capacity(self.topics.len());
         for requested in &self.topics {
-            topics.push((Arc::from(&*requested.name), existing(broker, &image, requested).await));
+            let is_allowed = access.allows(Operation::Read, ResourceType::Topic, &requested.name);
+            let mut indexes = existing(broker, &image, requested).await;
+            if !is_allowed {
+                indexes.clear();
+            }
+            topics.push((Arc::from(&*requested.name), indexes));
+            allowed.push(is_allowed);
         }
         let deleted = delete(broker, &self.group_id, &topics).await;
         broker.shard.free(topics).await;
@@ -36,7 +50,13 @@ impl Handler for OffsetDeleteRequest {
             }
         };
         let mut topics = Vec::with_capacity(results.len());
-        for (requested, result) in self.topics.into_iter().zip(results.into_values()) {
+        let results = results.into_values().zip(allowed);
+        let results = results.map(|(result, is_allowed)| is_allowed.then_some(result));
+        for (requested, result) in self.topics.into_iter().zip(results) {
+            if result == Some(Ok(())) {
+                let (group, topic) = (&self.group_id, &requested.name);
+                access.audit_change(format_args!("deleted offsets of group {group} for {topic}"));
+            }
             topics.push(topic_response(broker, &image, requested, result).await);
         }
         call.respond(OffsetDeleteResponse { topics, ..OffsetDeleteResponse::default() }).await
@@ -80,11 +100,12 @@ async fn existing(
     indexes
 }
 
+/// `result` is `None` if the client may not read the topic.
 async fn topic_response(
     broker: &Broker,
     image: &Image,
     requested: OffsetDeleteRequestTopic,
-    result: Result<(), GroupError>,
+    result: Option<Result<(), GroupError>>,
 ) -> OffsetDeleteResponseTopic {
     broker.shard.yield_if_needed().await;
     let topic = image.topic(&requested.name);
@@ -92,9 +113,10 @@ async fn topic_response(
     for partition in requested.partitions {
         broker.shard.yield_if_needed().await;
         let partition_index = partition.partition_index;
-        let error_code = match exists(topic, partition_index) {
-            true => translate::group_result(result),
-            false => ErrorCode::UnknownTopicOrPartition,
+        let error_code = match result {
+            None => ErrorCode::TopicAuthorizationFailed,
+            Some(result) if exists(topic, partition_index) => translate::group_result(result),
+            Some(_) => ErrorCode::UnknownTopicOrPartition,
         };
         partitions.push(OffsetDeleteResponsePartition { partition_index, error_code });
     }

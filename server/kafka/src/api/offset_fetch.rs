@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::group::name::{Epoch, MemberId};
 use corelog_core::group::record::Committed;
 use corelog_core::group::request::{FetchRequest, GroupError, Reply, Request, TopicOffsets};
@@ -19,6 +20,7 @@ use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
 use crate::api::Handler;
+use crate::authorization::Access;
 use crate::broker::Broker;
 use crate::call::Call;
 use crate::portions::{Indexes, Portion, Portions};
@@ -37,12 +39,13 @@ impl Handler for OffsetFetchRequest {
     async fn handle(self, mut call: Call) -> Result<Answer, Close> {
         let (version, stable) = (call.header.version, self.require_stable);
         let groups = if version >= SEVERAL_FROM { self.groups } else { vec![only(self)] };
-        let mut answers = Vec::with_capacity(groups.len());
+        let (mut answers, access) = (Vec::with_capacity(groups.len()), call.access());
         for group in groups {
             let answer = match call.may_grow() {
                 true => {
-                    let query = GroupQuery::new(&call.broker, version, stable, group).await;
-                    query.answer(&call.broker, version).await
+                    let query =
+                        GroupQuery::new(&call.broker, &access, version, stable, group).await;
+                    query.answer(&call.broker, &access, version).await
                 }
                 false => not_now(group.group_id),
             };
@@ -97,8 +100,10 @@ struct GroupQuery {
     image: Arc<Image>,
     member: Option<(MemberId, Epoch)>,
     stable: bool,
-    /// Topics whose ids do not exist.
-    unknown: Vec<OffsetFetchRequestTopics>,
+    /// Whether the client may describe the group.
+    is_allowed: bool,
+    /// Topics whose ids do not exist, or that the client may not describe.
+    refused: Vec<(OffsetFetchRequestTopics, ErrorCode)>,
     /// The others; `None` for all topics.
     topics: Option<Vec<Indexes>>,
 }
@@ -106,12 +111,17 @@ struct GroupQuery {
 impl GroupQuery {
     async fn new(
         broker: &Broker,
+        access: &Access,
         version: i16,
         stable: bool,
         group: OffsetFetchRequestGroup,
     ) -> GroupQuery {
         let image = broker.image();
-        let (mut unknown, mut known) = (Vec::new(), Vec::new());
+        let is_allowed = access.allows(Operation::Describe, ResourceType::Group, &group.group_id);
+        let is_hidden = |topic: &str| {
+            is_allowed && !access.allows(Operation::Describe, ResourceType::Topic, topic)
+        };
+        let (mut refused, mut known) = (Vec::new(), Vec::new());
         let are_named = group.topics.is_some();
         for topic in group.topics.unwrap_or_default() {
             broker.shard.yield_if_needed().await;
@@ -120,8 +130,11 @@ impl GroupQuery {
                 _ => image.topic_by_id(TopicId(topic.topic_id.0)).map(|t| t.name.clone()),
             };
             match name {
+                Some(name) if is_hidden(&name) => {
+                    refused.push((topic, ErrorCode::TopicAuthorizationFailed))
+                }
                 Some(name) => known.push((name, topic.partition_indexes)),
-                None => unknown.push(topic),
+                None => refused.push((topic, ErrorCode::UnknownTopicId)),
             }
         }
         // Without a member id and an epoch, the request is not from a member.
@@ -129,18 +142,30 @@ impl GroupQuery {
         let member = group.member_id.as_deref().unwrap_or_default().into();
         let member = named.then_some((member, Epoch(group.member_epoch)));
         let (group_id, topics) = (group.group_id, are_named.then_some(known));
-        GroupQuery { group_id, image, member, stable, unknown, topics }
+        GroupQuery { group_id, image, member, stable, is_allowed, refused, topics }
     }
 
-    async fn answer(self, broker: &Broker, version: i16) -> OffsetFetchResponseGroup {
-        let (found, error) = match self.look(broker).await {
+    async fn answer(
+        self,
+        broker: &Broker,
+        access: &Access,
+        version: i16,
+    ) -> OffsetFetchResponseGroup {
+        let found = match self.is_allowed {
+            true => self.look(broker).await.map_err(translate::group),
+            false => Err(ErrorCode::GroupAuthorizationFailed),
+        };
+        let (found, error) = match found {
             Ok(found) => (found, None),
             Err(error) => (Vec::new(), Some(error)),
         };
-        let error_code = error.map_or(ErrorCode::None, translate::group);
+        let error_code = error.unwrap_or(ErrorCode::None);
         let mut answered = Vec::with_capacity(found.len());
         for topic in found {
-            answered.extend(topic_response(broker, &self.image, version, topic).await);
+            broker.shard.yield_if_needed().await;
+            if access.allows_quietly(Operation::Describe, ResourceType::Topic, &topic.topic) {
+                answered.extend(topic_response(broker, &self.image, version, topic).await);
+            }
         }
         if error.is_some() && version < GROUP_ERROR_FROM {
             for (topic, indexes) in self.topics.unwrap_or_default() {
@@ -150,15 +175,11 @@ impl GroupQuery {
             }
         }
         if error.is_none() {
-            for topic in self.unknown {
-                let (indexes, missing) = (topic.partition_indexes, ErrorCode::UnknownTopicId);
-                let partitions = without_offsets(broker, indexes, missing).await;
-                let topic_id = topic.topic_id;
-                answered.push(OffsetFetchResponseTopics {
-                    topic_id,
-                    partitions,
-                    ..Default::default()
-                });
+            for (topic, code) in self.refused {
+                broker.shard.yield_if_needed().await;
+                let partitions = without_offsets(broker, topic.partition_indexes, code).await;
+                let (name, topic_id) = (topic.name, topic.topic_id);
+                answered.push(OffsetFetchResponseTopics { name, topic_id, partitions });
             }
         }
         OffsetFetchResponseGroup { group_id: self.group_id, topics: answered, error_code }

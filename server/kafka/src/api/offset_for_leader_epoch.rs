@@ -1,6 +1,7 @@
 //! OffsetForLeaderEpoch: the end offsets of leader epochs, by which a client notices that the log
 //! was truncated below its position.
 
+use corelog_core::acl::Operation;
 use corelog_core::id::{LeaderEpoch, TopicPartition};
 use corelog_core::io::request::{FoundOffset, Lookup, LookupReader, Target};
 use corelog_core::log::{Isolation, ReadError};
@@ -13,6 +14,7 @@ use corelog_wire::messages::offset_for_leader_epoch::{
 use corelog_wire::uuid::Uuid;
 
 use crate::api::Handler;
+use crate::authorization;
 use crate::broker::Broker;
 use crate::call::Call;
 use crate::topics;
@@ -28,17 +30,16 @@ struct EpochEndsDraft {
 impl Handler for OffsetForLeaderEpochRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let broker = &call.broker;
-        let (mut draft, lookups) = draft(broker, self).await;
+        let (mut draft, lookups) = draft(&call, self).await;
         let results = broker.look_up(lookups).await;
         draft.fill(broker, results).await;
         call.respond(draft.response).await
     }
 }
 
-async fn draft(
-    broker: &Broker,
-    request: OffsetForLeaderEpochRequest,
-) -> (EpochEndsDraft, Vec<Lookup>) {
+async fn draft(call: &Call, request: OffsetForLeaderEpochRequest) -> (EpochEndsDraft, Vec<Lookup>) {
+    let broker = &call.broker;
+    let is_broker = authorization::is_broker(broker, &call.client);
     // Allocated at once: growing a very long list is a long step.
     let count = request.topics.iter().map(|topic| topic.partitions.len()).sum();
     let mut lookups = Vec::with_capacity(count);
@@ -47,7 +48,11 @@ async fn draft(
     let image = broker.image();
     for wanted in request.topics {
         broker.shard.yield_if_needed().await;
-        let topic = topics::find(&image, Uuid::ZERO, &wanted.topic).cloned();
+        let found = topics::find(&image, Uuid::ZERO, &wanted.topic).cloned();
+        let topic = match is_broker {
+            true => found,
+            false => call.authorized(Operation::Describe, found, &wanted.topic),
+        };
         let mut partitions = Vec::with_capacity(wanted.partitions.len());
         for requested in &wanted.partitions {
             broker.shard.yield_if_needed().await;

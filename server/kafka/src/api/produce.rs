@@ -4,6 +4,7 @@
 use std::rc::Rc;
 
 use bytes::Bytes;
+use corelog_core::acl::Operation;
 use corelog_core::id::{PartitionIndex, Timestamp, TopicId, TopicPartition};
 use corelog_core::io::request::{
     Acks, Append, AppendError, Appended, Lookup, Reply, Request, Target,
@@ -28,8 +29,8 @@ use crate::cost::Cost;
 use crate::limits::Limit;
 use crate::oversized;
 use crate::replicated_appends::ReplicatedAppends;
-use crate::topics::{self, KnownTopic};
-use crate::transactional_appends;
+use crate::topics::KnownTopic;
+use crate::transactional_appends::{self, may_write_transaction};
 use crate::translate::{self, ApiError};
 use corelog_metrics::shard::Batch;
 
@@ -152,9 +153,13 @@ async fn draft(
     draft.response.responses.reserve_exact(request.topic_data.len());
     let mut appends = Vec::with_capacity(batches);
     let level = if acks == Some(RequiredAcks::All) { Acks::All } else { Acks::Leader };
+    let is_denied = call.has_authorizer() && !may_write_transaction(call, request);
     for data in &request.topic_data {
         call.broker.shard.yield_if_needed().await;
-        let topic = find_topic(call, data, acks);
+        let topic = match is_denied {
+            true => Err(ErrorCode::TransactionalIdAuthorizationFailed.into()),
+            false => find_topic(call, data, acks),
+        };
         let mut partitions = Vec::with_capacity(data.partition_data.len());
         for partition in &data.partition_data {
             call.broker.shard.yield_if_needed().await;
@@ -204,14 +209,15 @@ fn find_topic(
     data: &TopicProduceData,
     acks: Option<RequiredAcks>,
 ) -> Result<Rc<KnownTopic>, ApiError> {
-    if acks.is_none() {
+    let image = call.broker.image();
+    let found = match data.topic_id.is_zero() && call.header.version >= 13 {
+        true => Err(ErrorCode::UnknownTopicId),
+        false => call.find_topic(Operation::Write, &image, data.topic_id, &data.name),
+    };
+    if acks.is_none() && !matches!(found, Err(ErrorCode::TopicAuthorizationFailed)) {
         return Err(ApiError::from(ErrorCode::InvalidRequiredAcks));
     }
-    if data.topic_id.is_zero() && call.header.version >= 13 {
-        return Err(ApiError::from(ErrorCode::UnknownTopicId));
-    }
-    let image = call.broker.image();
-    let topic = topics::find(&image, data.topic_id, &data.name).map_err(ApiError::from)?;
+    let topic = found.map_err(ApiError::from)?;
     if topic.is_internal() && *call.client_id != *ADMIN_CLIENT {
         return Err(ApiError::from(ErrorCode::InvalidTopicException));
     }

@@ -11,6 +11,7 @@ use corelog_wire::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use corelog_wire::text::Str;
 
 use crate::api::Handler;
+use crate::authorization::Denial;
 use crate::call::Call;
 use crate::cost::{ElementLimit, ONE_STEP};
 use crate::{groups, translate};
@@ -19,6 +20,14 @@ use crate::{groups, translate};
 const PROTOCOL_FROM: i16 = 5;
 
 impl Handler for SyncGroupRequest {
+    const DENIAL: Option<Denial<Self>> = Some(Denial {
+        resource: |request, _| &*request.group_id,
+        refuse: |request, version, error| match lacks_protocol(&request, version) {
+            true => refused(GroupError::InconsistentProtocol),
+            false => SyncGroupResponse { error_code: error.code, ..Default::default() },
+        },
+    });
+
     const ELEMENTS: Option<ElementLimit<Self>> = Some(ElementLimit {
         max: |_| ONE_STEP,
         code: ErrorCode::InvalidRequest,
@@ -26,8 +35,7 @@ impl Handler for SyncGroupRequest {
     });
 
     async fn handle(self, mut call: Call) -> Result<Answer, Close> {
-        let silent = self.protocol_type.is_none() || self.protocol_name.is_none();
-        if call.header.version >= PROTOCOL_FROM && silent {
+        if lacks_protocol(&self, call.header.version) {
             return call.respond(refused(GroupError::InconsistentProtocol)).await;
         }
         let synced = groups::ask(&call.broker, &self.group_id, question(&self));
@@ -41,6 +49,10 @@ impl Handler for SyncGroupRequest {
         };
         call.respond(response).await
     }
+}
+
+fn lacks_protocol(request: &SyncGroupRequest, version: i16) -> bool {
+    version >= PROTOCOL_FROM && (request.protocol_type.is_none() || request.protocol_name.is_none())
 }
 
 fn question(request: &SyncGroupRequest) -> Request {

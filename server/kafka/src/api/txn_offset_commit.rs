@@ -1,5 +1,6 @@
 //! TxnOffsetCommit: offsets that count once a transaction is committed.
 
+use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::group::name::Generation;
 use corelog_core::group::request::{CommitRequest, Within};
 use corelog_core::id::{ProducerEpoch, ProducerId};
@@ -9,9 +10,10 @@ use corelog_wire::messages::txn_offset_commit::{
     TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitResponse,
     TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
 };
+use corelog_wire::uuid::Uuid;
 
 use crate::api::Handler;
-use crate::broker::Broker;
+use crate::authorization::Denial;
 use crate::call::Call;
 use crate::offsets::{self, RequestedOffset};
 use crate::translate;
@@ -24,23 +26,40 @@ const ABORTABLE_FROM: i16 = 4;
 const ADDS_FROM: i16 = 5;
 
 impl Handler for TxnOffsetCommitRequest {
+    const DENIAL: Option<Denial<Self>> = Some(Denial {
+        resource: |request, kind| match kind {
+            ResourceType::Group => &*request.group_id,
+            _ => &*request.transactional_id,
+        },
+        refuse: |request, _, error| refuse(request, error.code),
+    });
+
     async fn handle(self, call: Call) -> Result<Answer, Close> {
-        let response = commit(&call.broker, call.header.version, &self).await;
+        let response = commit(&call, &self).await;
         call.broker.shard.free(self.topics).await;
         call.respond(response).await
     }
 }
 
-async fn commit(
-    broker: &Broker,
-    version: i16,
-    request: &TxnOffsetCommitRequest,
-) -> TxnOffsetCommitResponse {
+fn refuse(request: TxnOffsetCommitRequest, error_code: ErrorCode) -> TxnOffsetCommitResponse {
+    let partition = |one: &TxnOffsetCommitRequestPartition| TxnOffsetCommitResponsePartition {
+        partition_index: one.partition_index,
+        error_code,
+    };
+    let topics = request.topics.into_iter().map(|topic| TxnOffsetCommitResponseTopic {
+        name: topic.name,
+        partitions: topic.partitions.iter().map(partition).collect(),
+    });
+    TxnOffsetCommitResponse { topics: topics.collect(), ..TxnOffsetCommitResponse::default() }
+}
+
+async fn commit(call: &Call, request: &TxnOffsetCommitRequest) -> TxnOffsetCommitResponse {
+    let (broker, version) = (&call.broker, call.header.version);
     let (image, mut wanted, mut places) = (broker.image(), Vec::new(), Vec::new());
     let mut topics = Vec::with_capacity(request.topics.len());
     for topic in &request.topics {
         broker.shard.yield_if_needed().await;
-        let found = image.topic(&topic.name).ok_or(ErrorCode::UnknownTopicOrPartition);
+        let found = call.find_topic(Operation::Read, &image, Uuid::ZERO, &topic.name);
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for partition in &topic.partitions {
             broker.shard.yield_if_needed().await;

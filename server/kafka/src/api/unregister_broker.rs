@@ -8,10 +8,15 @@ use corelog_wire::messages::unregister_broker::{
 };
 
 use crate::api::Handler;
+use crate::authorization::Denial;
 use crate::call::Call;
+use crate::forwarding::refusals::Refuse;
 use crate::translate::ApiError;
 
 impl Handler for UnregisterBrokerRequest {
+    const DENIAL: Option<Denial<Self>> =
+        Denial::of_cluster(|request, _, error| request.refuse(error));
+
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let (named, own) = (self.broker_id, call.broker.id());
         let error = if named == own {

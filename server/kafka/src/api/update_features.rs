@@ -12,8 +12,10 @@ use corelog_wire::messages::update_features::{
 };
 
 use crate::api::Handler;
+use crate::authorization::Denial;
 use crate::call::Call;
 use crate::cost::{ElementLimit, ONE_STEP};
+use crate::forwarding::refusals::Refuse;
 use crate::translate::{self, ApiError};
 
 /// Kafka's `FeatureUpdate.UpgradeType`.
@@ -22,6 +24,9 @@ const SAFE_DOWNGRADE: i8 = 2;
 const UNSAFE_DOWNGRADE: i8 = 3;
 
 impl Handler for UpdateFeaturesRequest {
+    const DENIAL: Option<Denial<Self>> =
+        Denial::of_cluster(|request, _, error| request.refuse(error));
+
     const ELEMENTS: Option<ElementLimit<Self>> = Some(ElementLimit {
         max: |_| ONE_STEP,
         code: ErrorCode::PolicyViolation,
@@ -34,9 +39,12 @@ impl Handler for UpdateFeaturesRequest {
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let error = update(&call, &self).await.err();
-        let done = |key: FeatureUpdateKey| UpdatableFeatureResult {
-            feature: key.feature,
-            ..Default::default()
+        let (access, is_applied) = (call.access(), !self.validate_only);
+        let done = |FeatureUpdateKey { feature, max_version_level: level, .. }| {
+            if is_applied {
+                access.audit_change(format_args!("set feature {feature} to level {level}"));
+            }
+            UpdatableFeatureResult { feature, ..Default::default() }
         };
         let results = match error {
             None => call.broker.shard.map(self.feature_updates, done).await,

@@ -15,6 +15,7 @@ use corelog_wire::messages::write_txn_markers::{
 };
 
 use crate::api::Handler;
+use crate::authorization::Denial;
 use crate::broker::Broker;
 use crate::call::Call;
 use crate::cost::Cost;
@@ -26,6 +27,9 @@ const RAISES_FROM: i8 = 2;
 const TOGETHER: usize = 200;
 
 impl Handler for WriteTxnMarkersRequest {
+    const DENIAL: Option<Denial<Self>> =
+        Denial::of_cluster(|request, _, error| refuse(request, error.code));
+
     const COST: Cost<Self> = Cost { per_element: 1 << 10, ..Cost::DEFAULT };
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
@@ -56,6 +60,21 @@ impl Handler for WriteTxnMarkersRequest {
         }
         call.respond(WriteTxnMarkersResponse { markers }).await
     }
+}
+
+fn refuse(request: WriteTxnMarkersRequest, error_code: ErrorCode) -> WriteTxnMarkersResponse {
+    let partition =
+        |partition_index| WritableTxnMarkerPartitionResult { partition_index, error_code };
+    let mut by_producer = BTreeMap::<i64, Vec<_>>::new();
+    for marker in request.markers {
+        let topics = marker.topics.into_iter().map(|topic| WritableTxnMarkerTopicResult {
+            name: topic.name,
+            partitions: topic.partition_indexes.into_iter().map(partition).collect(),
+        });
+        by_producer.entry(marker.producer_id).or_default().extend(topics);
+    }
+    let result = |(producer_id, topics)| WritableTxnMarkerResult { producer_id, topics };
+    WriteTxnMarkersResponse { markers: by_producer.into_iter().map(result).collect() }
 }
 
 /// A marker that the engine appends to its partitions.

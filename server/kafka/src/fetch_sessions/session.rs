@@ -1,6 +1,7 @@
 //! One fetch session: its epochs, and what a request changes of it (Kafka's `FetchSession`).
 
 use corelog_core::metadata::Image;
+use corelog_security::Principal;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::fetch::{
     FetchPartition, FetchTopic, FetchableTopicResponse, PartitionData,
@@ -33,6 +34,8 @@ impl TopicNaming {
 /// client replaces it.
 pub(crate) struct FetchSession {
     pub(crate) id: i32,
+    /// With an authorizer, the only principal that may use it.
+    pub(crate) owner: Option<Principal>,
     naming: TopicNaming,
     /// That of the next request.
     epoch: i32,
@@ -46,6 +49,7 @@ pub(crate) struct FetchSession {
 pub(super) struct DetachedSession {
     pub(super) id: i32,
     pub(super) bytes: u64,
+    owner: Option<Principal>,
     naming: TopicNaming,
     epoch: i32,
     changing: bool,
@@ -65,14 +69,15 @@ impl FetchSession {
         charge: SessionCharge,
     ) -> FetchSession {
         let partitions = Partitions::default();
-        FetchSession { id, naming, epoch: 1, changing: true, partitions, most, charge }
+        FetchSession { id, owner: None, naming, epoch: 1, changing: true, partitions, most, charge }
     }
 
     /// Releases its charge.
     pub(super) fn detach(self) -> DetachedSession {
         let bytes = self.bytes();
-        let FetchSession { id, naming, epoch, changing, partitions, most: _, charge: _ } = self;
-        DetachedSession { id, bytes, naming, epoch, changing, partitions }
+        let FetchSession { id, owner, naming, epoch, changing, partitions, most: _, charge: _ } =
+            self;
+        DetachedSession { id, bytes, owner, naming, epoch, changing, partitions }
     }
 
     /// Charges a session to memory that has room for it.
@@ -81,9 +86,9 @@ impl FetchSession {
         most: usize,
         mut charge: SessionCharge,
     ) -> FetchSession {
-        let DetachedSession { id, bytes, naming, epoch, changing, partitions } = session;
+        let DetachedSession { id, bytes, owner, naming, epoch, changing, partitions } = session;
         assert!(charge.settle(bytes), "no room for a fetch session of {bytes} bytes");
-        FetchSession { id, naming, epoch, changing, partitions, most, charge }
+        FetchSession { id, owner, naming, epoch, changing, partitions, most, charge }
     }
 
     pub(crate) fn len(&self) -> usize {

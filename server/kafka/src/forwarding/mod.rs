@@ -2,15 +2,17 @@
 
 pub(crate) mod configs;
 pub(crate) mod opaque;
+pub(crate) mod principal;
 pub(crate) mod refusals;
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use corelog_core::io::peer::{Envelope, PeerFailure};
 use corelog_core::io::request::{Reply, Request as EngineRequest};
 use corelog_core::log::Piece;
 use corelog_drive::{Answer, Close, Response};
+use corelog_security::Principal;
 use corelog_wire::api::{ApiKey, Request};
 use corelog_wire::header::{decode_response, encode_request};
 use corelog_wire::messages::create_topics::CreateTopicsRequest;
@@ -23,26 +25,53 @@ use corelog_wire::messages::{
 use crate::admission::UndecodedRequest;
 use crate::broker::Broker;
 use crate::call::Call;
+use crate::client::Client;
 use crate::cost::Cost;
 use crate::response::ResponseHeader;
 use crate::translate::{self, ApiError};
+use principal::encode_principal;
 use refusals::Refuse;
-
-/// `User:ANONYMOUS`, as Kafka's `DefaultKafkaPrincipalBuilder` serializes it.
-const ANONYMOUS: Bytes = Bytes::from_static(b"\0\0\x05User\x0aANONYMOUS\0\0");
 
 /// Memory of a decoded response, for each of its encoded bytes.
 const DECODED: u64 = 6;
 
+/// The client of a forwarded request.
+pub(crate) struct Origin {
+    /// Serialized; empty for a request of the broker itself, which needs no envelope.
+    principal: Bytes,
+    address: IpAddr,
+}
+
+impl Origin {
+    pub(crate) fn of(client: &Client) -> Origin {
+        Origin { principal: encode_principal(&client.principal()), address: client.peer.ip() }
+    }
+
+    /// For the creation of an internal topic. An authorizer must see the broker's own principal.
+    pub(crate) fn own(broker: &Broker) -> Origin {
+        let principal = match broker.config.security.authorizer {
+            Some(_) => Bytes::new(),
+            None => encode_principal(&Principal::anonymous()),
+        };
+        Origin { principal, address: Ipv4Addr::LOCALHOST.into() }
+    }
+}
+
 /// The function that forwards the requests of an API whole, if the controller answers them.
-pub(crate) fn route(api: ApiKey) -> Option<fn(UndecodedRequest) -> Response> {
+pub(crate) fn route_of(broker: &Broker, api: ApiKey) -> Option<fn(UndecodedRequest) -> Response> {
+    // A broker without an authorizer would not enforce a new ACL, so it refuses the request.
+    let is_refused = api == ApiKey::CreateAcls && broker.config.security.authorizer.is_none();
+    route(api).filter(|_| !is_refused)
+}
+
+fn route(api: ApiKey) -> Option<fn(UndecodedRequest) -> Response> {
     use alter_partition_reassignments::AlterPartitionReassignmentsRequest;
     use list_partition_reassignments::ListPartitionReassignmentsRequest;
     Some(match api {
         ApiKey::CreateTopics => |undecoded| Box::pin(create_topics(undecoded)),
         ApiKey::DeleteTopics => whole::<delete_topics::DeleteTopicsRequest>,
         ApiKey::CreatePartitions => whole::<create_partitions::CreatePartitionsRequest>,
-        // CreateAcls is refused here: one ACL would stop every Corelog broker of the cluster.
+        ApiKey::CreateAcls => whole::<acls::CreateAclsRequest>,
         ApiKey::DeleteAcls => whole::<acls::DeleteAclsRequest>,
         ApiKey::ElectLeaders => whole::<elect_leaders::ElectLeadersRequest>,
         ApiKey::AlterPartitionReassignments => whole::<AlterPartitionReassignmentsRequest>,
@@ -59,17 +88,28 @@ pub(crate) fn route(api: ApiKey) -> Option<fn(UndecodedRequest) -> Response> {
 pub(crate) fn needs_controller(api: ApiKey) -> bool {
     route(api).is_some()
         || matches!(api, ApiKey::AlterConfigs | ApiKey::IncrementalAlterConfigs)
+        || matches!(
+            api,
+            ApiKey::CreateDelegationToken
+                | ApiKey::RenewDelegationToken
+                | ApiKey::ExpireDelegationToken
+        )
         || opaque::APIS.iter().any(|(opaque, _)| *opaque == api)
 }
 
 fn whole<R: Refuse>(undecoded: UndecodedRequest) -> Response {
     Box::pin(async move {
         let (request, call) = undecoded.admit(Cost::<R>::DEFAULT).await?;
-        match forward(call, request).await? {
-            (call, _, Ok(response)) => Ok(relay(call, response)),
-            (call, request, Err(error)) => call.respond_offloaded(|| request.refuse(error)).await,
-        }
+        forward_whole(call, request).await
     })
+}
+
+/// Forwards a request, and responds with the controller's response.
+pub(crate) async fn forward_whole<R: Refuse>(call: Call, request: R) -> Result<Answer, Close> {
+    match forward(call, request).await? {
+        (call, _, Ok(response)) => Ok(relay(call, response)),
+        (call, request, Err(error)) => call.respond_offloaded(|| request.refuse(error)).await,
+    }
 }
 
 /// The response is decoded, since some of its errors get an explanation.
@@ -102,7 +142,7 @@ async fn forward<R: Request>(
     let (header, client_id) = (call.header, call.client_id.clone());
     let (call, (frame, request)) =
         call.offload(move || (encode(header, &client_id, &request), request)).await;
-    let response = send(&call.broker, frame?, call.client.peer.ip()).await;
+    let response = send(&call.broker, frame?, Origin::of(&call.client)).await;
     let response = outcome(&call.broker, R::API, response)?;
     Ok((call, request, response))
 }
@@ -145,9 +185,9 @@ pub(crate) fn decode<R: Request>(frame: Bytes, version: i16) -> Result<R::Respon
 pub(crate) async fn send(
     broker: &Broker,
     request: Bytes,
-    client: IpAddr,
+    Origin { principal, address }: Origin,
 ) -> Result<Bytes, PeerFailure> {
-    let envelope = Envelope { request, principal: ANONYMOUS, client: client.to_canonical() };
+    let envelope = Envelope { request, principal, client: address.to_canonical() };
     match broker.shard.submit(EngineRequest::Forward(Box::new(envelope))).await {
         Reply::Forward(result) => result,
         other => unreachable!("a forwarded request has the reply {other:?}"),

@@ -10,7 +10,7 @@ use corelog_wire::error_code::ErrorCode;
 
 use crate::broker::Broker;
 use crate::client::Client;
-use crate::forwarding::{framed, outcome, send};
+use crate::forwarding::{Origin, framed, outcome, send};
 
 /// The APIs, with Kafka 4.3's versions.
 pub(crate) const APIS: [(ApiKey, RangeInclusive<i16>); 3] = [
@@ -32,7 +32,7 @@ pub(crate) fn forward(
     (api, correlation_id): (ApiKey, i32),
     frame: Bytes,
 ) -> Response {
-    let client = client.peer.ip();
+    let client = Origin::of(client);
     Box::pin(async move {
         let response = match outcome(&broker, api, send(&broker, frame, client).await)? {
             Ok(response) => response,

@@ -4,6 +4,7 @@
 mod call;
 mod controller;
 mod errors;
+mod own_topics;
 mod quorum;
 mod replicas;
 mod session;

@@ -40,11 +40,11 @@ impl ControllerLimits {
     pub(crate) fn mutations(
         &self,
         image: &Image,
-        client_id: &str,
+        (user, client_id): (&str, &str),
         is_strict: bool,
         now: Instant,
     ) -> ControllerMutations {
-        let client = (client_id, &entity::of_client(client_id)[..]);
+        let client = (user, client_id, &entity::of_client(user, client_id)[..]);
         let bucket = client_bucket(&self.buckets, image, client, QuotaKind::Mutations, || now);
         let balance = bucket.as_ref().map(|bucket| bucket.balance(now));
         ControllerMutations { bucket, allowance: Allowance::new(balance, is_strict) }

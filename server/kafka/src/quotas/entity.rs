@@ -9,12 +9,12 @@ use corelog_wire::messages::describe_client_quotas::EntityData;
 use crate::translate::{ApiError, invalid_request};
 
 /// The types of an entity's parts.
-const USER: &str = "user";
+pub(crate) const USER: &str = "user";
 pub(crate) const CLIENT_ID: &str = "client-id";
 pub(crate) const IP: &str = "ip";
 
 /// The user of every client that has not authenticated.
-const ANONYMOUS: &str = "ANONYMOUS";
+pub(super) const ANONYMOUS: &str = "ANONYMOUS";
 
 /// Bytes of a name.
 pub(crate) const MAX_NAME: usize = 512;
@@ -32,6 +32,14 @@ pub(crate) fn parse(parts: &[EntityData]) -> Result<QuotaEntity, ApiError> {
         Ok(part(entity_type, entity_name.as_deref()))
     };
     parts.iter().map(checked).collect()
+}
+
+/// An entity for the log, such as `user=alice client-id=<default>`.
+pub(crate) fn text(parts: &[EntityData]) -> String {
+    let part = |part: &EntityData| {
+        format!("{}={}", part.entity_type, part.entity_name.as_deref().unwrap_or("<default>"))
+    };
+    parts.iter().map(part).collect::<Vec<_>>().join(" ")
 }
 
 /// Checks that these types go together. An unknown one gets this code.
@@ -81,8 +89,8 @@ fn check_name(entity_type: &str, name: &str) -> Result<(), ApiError> {
 }
 
 /// The entities whose quotas can count for a client, the strongest first.
-pub(super) fn of_client(client_id: &str) -> Vec<QuotaEntity> {
-    let users = [Some(part(USER, Some(ANONYMOUS))), Some(part(USER, None)), None];
+pub(super) fn of_client(user: &str, client_id: &str) -> Vec<QuotaEntity> {
+    let users = [Some(part(USER, Some(user))), Some(part(USER, None)), None];
     let ids = [Some(part(CLIENT_ID, Some(client_id))), Some(part(CLIENT_ID, None)), None];
     let pairs = users.iter().flat_map(|user| ids.iter().map(move |id| user.iter().chain(id)));
     pairs
@@ -121,7 +129,7 @@ mod tests {
             let name = |of| entity.get(of).map_or("", |name| name.as_deref().unwrap_or("*"));
             format!("{}/{}", name(USER), name(CLIENT_ID))
         };
-        let order: Vec<_> = of_client("c").iter().map(shown).collect();
+        let order: Vec<_> = of_client(ANONYMOUS, "c").iter().map(shown).collect();
         assert_eq!(order.join(" "), "ANONYMOUS/c ANONYMOUS/* ANONYMOUS/ */c */* */ /c /*");
     }
 

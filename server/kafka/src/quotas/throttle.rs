@@ -9,6 +9,7 @@ use corelog_core::id::Instant;
 use corelog_core::metadata::Image;
 use corelog_core::metadata::record::QuotaEntity;
 use corelog_drive::{Close, ConnectionContext, ShardHandle};
+use corelog_security::Principal;
 
 use crate::broker::Broker;
 use crate::quotas::bucket::Bucket;
@@ -33,6 +34,8 @@ pub(crate) struct Throttle {
     shared: Arc<Buckets>,
     /// Of the image that the buckets were looked up in.
     version: Cell<u64>,
+    /// `None` until the client has authenticated.
+    user: RefCell<Option<Principal>>,
     /// Whom they were looked up for; `None` if nobody has quotas.
     client_id: RefCell<Option<String>>,
     /// By kind.
@@ -47,6 +50,7 @@ pub(crate) struct Throttle {
 /// The same on its way to another shard. Buckets and instants are the same on all shards.
 pub(crate) struct MovedThrottle {
     version: u64,
+    user: Option<Principal>,
     client_id: Option<String>,
     buckets: [Option<Arc<Bucket>>; QuotaKind::OF_CLIENTS.len()],
     muted_until: Option<Instant>,
@@ -74,6 +78,7 @@ impl Throttle {
             shard: broker.shard.clone(),
             shared,
             version: Cell::new(0),
+            user: RefCell::default(),
             client_id: RefCell::default(),
             buckets: RefCell::default(),
             muted_until: Cell::new(None),
@@ -98,6 +103,7 @@ impl Throttle {
             shard: _,
             shared: _,
             version,
+            user,
             client_id,
             buckets,
             muted_until,
@@ -107,6 +113,7 @@ impl Throttle {
         } = self;
         MovedThrottle {
             version: version.get(),
+            user: user.take(),
             client_id: client_id.take(),
             buckets: buckets.take(),
             muted_until: muted_until.get(),
@@ -122,6 +129,7 @@ impl Throttle {
             shard: broker.shard.clone(),
             shared,
             version: moved.version.into(),
+            user: moved.user.into(),
             client_id: moved.client_id.into(),
             buckets: moved.buckets.into(),
             muted_until: moved.muted_until.into(),
@@ -157,6 +165,12 @@ impl Throttle {
         Some(Hold { until: now.plus_ms(bucket.debt_ms(now)), refusal: None })
     }
 
+    /// Makes the quotas of this principal's name count from the next request on.
+    pub(crate) fn set_user(&self, principal: &Principal) {
+        self.user.replace(Some(principal.clone()));
+        self.version.set(u64::MAX);
+    }
+
     /// Takes up the quotas that count for a request of this client id.
     pub(crate) fn select(&self, client_id: &str) {
         let is_other = self.client_id.borrow().as_ref().is_some_and(|known| known != client_id);
@@ -176,9 +190,11 @@ impl Throttle {
     fn look_up(&self, client_id: &str) {
         let image = self.shard.image();
         let id = (image.quotas().count() > 0).then_some(client_id);
-        let entities = id.map(entity::of_client).unwrap_or_default();
+        let user = self.user.borrow();
+        let user = user.as_ref().map_or(entity::ANONYMOUS, Principal::name);
+        let entities = id.map(|id| entity::of_client(user, id)).unwrap_or_default();
         let buckets = QuotaKind::OF_CLIENTS.map(|kind| {
-            client_bucket(&self.shared, &image, (client_id, &entities[..]), kind, || {
+            client_bucket(&self.shared, &image, (user, client_id, &entities[..]), kind, || {
                 self.shard.now().instant
             })
         });
@@ -259,17 +275,18 @@ impl Throttle {
     }
 }
 
-/// The bucket of a client id with these entities, if one of them has such a quota.
+/// The bucket of a user and client id with these entities, if one of them has such a quota.
 pub(super) fn client_bucket(
     buckets: &Buckets,
     image: &Image,
-    (client_id, entities): (&str, &[QuotaEntity]),
+    (user, client_id, entities): (&str, &str, &[QuotaEntity]),
     kind: QuotaKind,
     now: impl FnOnce() -> Instant,
 ) -> Option<Arc<Bucket>> {
     let (entity, value) = strongest(image, entities, kind)?;
-    // The clients of a user share its quota; of a default client id each has its own.
-    let owner = entity.contains_key(entity::CLIENT_ID).then_some(client_id);
+    // All clients that agree in the entity's types share a quota, also if the entity is a default.
+    let owner = [(entity::USER, user), (entity::CLIENT_ID, client_id)]
+        .map(|(part, name)| entity.contains_key(part).then_some(name));
     Some(buckets.get(kind, value, owner, now()))
 }
 

@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 
 use corelog_drive::{MemoryUsage, peak_heap_bytes};
+use std::sync::atomic::Ordering;
 
 use super::family::{Family, Labels, Samples, counter, gauge, histogram};
+use crate::audit::{DENIALS, SUPPRESSED};
 use crate::collect::{NodeScrape, Scrape};
 use crate::report::{Check, Summary};
 use crate::version::VERSION;
@@ -171,6 +173,12 @@ pub(super) const FAMILIES: &[Family] = &[
     gauge("corelog_series_omitted", &["kind"])
         .help("Things that have no series because of a bound, such as metrics.series.max.")
         .of(omitted),
+    counter("corelog_authorization_denials_total", &[])
+        .help("Rights that the authorizer has denied.")
+        .of_node(|_, out| out.add(&[], DENIALS.load(Ordering::Relaxed))),
+    counter("corelog_audit_suppressed_total", &[])
+        .help("Lines that the audit log has left out because of its rate limits.")
+        .of_node(|_, out| out.add(&[], SUPPRESSED.load(Ordering::Relaxed))),
     counter("process_cpu_seconds_total", &[])
         .help("Processor time of all threads.")
         .of_node(|n, out| out.add_known(&[], n.process.cpu_seconds)),

@@ -84,6 +84,12 @@ pub struct RequestMeter {
 }
 
 impl RequestMeter {
+    /// The API of the request.
+    #[must_use]
+    pub fn api(&self) -> ApiKey {
+        self.api
+    }
+
     /// It is not taken up at once, but when the result is dropped.
     pub fn queue(&self) -> QueueMeter<'_> {
         self.counters.totals.borrow_mut().queued += 1;

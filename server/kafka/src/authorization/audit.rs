@@ -1,0 +1,111 @@
+//! The audit log: denials and admin changes, under the logger `corelog.audit`.
+//!
+//! The two have separate rate limits, so a flood of denials hides no change. Each limit is split
+//! by principal, so one client's flood hides few of the others' lines.
+
+use std::fmt::Display;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::atomic::Ordering;
+use std::sync::{LazyLock, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use corelog_core::acl::Decision;
+use corelog_metrics::audit::{DENIALS, SUPPRESSED};
+
+use super::Access;
+use super::table::Right;
+
+/// Principals are hashed to so many windows.
+const WINDOWS: usize = 64;
+
+/// The length of a window.
+pub(super) const INTERVAL: Duration = Duration::from_secs(10);
+
+/// Bytes of a name and of a change that are logged.
+const NAME_BYTES: usize = 512;
+const CHANGE_BYTES: usize = 2048;
+
+static DENIAL_LIMIT: LazyLock<RateLimit> = LazyLock::new(|| RateLimit::new(20));
+static CHANGE_LIMIT: LazyLock<RateLimit> = LazyLock::new(|| RateLimit::new(20_000));
+
+/// Limits the lines of each principal, on all threads.
+pub(super) struct RateLimit {
+    lines: u32,
+    hasher: RandomState,
+    windows: [Mutex<Window>; WINDOWS],
+}
+
+#[derive(Default)]
+struct Window {
+    end: Option<Instant>,
+    left: u32,
+    suppressed: u64,
+}
+
+impl RateLimit {
+    /// Admits so many lines in an interval.
+    pub(super) fn new(lines: u32) -> RateLimit {
+        let windows = std::array::from_fn(|_| Mutex::default());
+        RateLimit { lines, hasher: RandomState::new(), windows }
+    }
+
+    /// If a line may be written now, the number of lines suppressed since the last one.
+    pub(super) fn admit(&self, principal: &str, now: Instant) -> Option<u64> {
+        let window = &self.windows[self.hasher.hash_one(principal) as usize % WINDOWS];
+        let mut window = window.lock().unwrap_or_else(PoisonError::into_inner);
+        if window.end.is_none_or(|end| now >= end) {
+            (window.end, window.left) = (Some(now + INTERVAL), self.lines);
+        }
+        if window.left == 0 {
+            window.suppressed += 1;
+            SUPPRESSED.fetch_add(1, Ordering::Relaxed);
+            return None;
+        }
+        window.left -= 1;
+        Some(std::mem::take(&mut window.suppressed))
+    }
+}
+
+/// Counts and logs a denial.
+pub(super) fn denied(access: &Access, (operation, kind): Right, name: &str, why: &Decision<'_>) {
+    DENIALS.fetch_add(1, Ordering::Relaxed);
+    let principal = access.principal.as_str();
+    let Some(suppressed) = DENIAL_LIMIT.admit(principal, Instant::now()) else { return };
+    let reason = match why {
+        Decision::Acl(_) => "an ACL denies it",
+        _ => "no ACL allows it",
+    };
+    tracing::info!(
+        target: "corelog_audit",
+        principal = cut(principal, NAME_BYTES),
+        host = %access.address,
+        api = %access.api,
+        ?operation,
+        resource_type = ?kind,
+        resource = cut(name, NAME_BYTES),
+        reason,
+        suppressed,
+        "audit: denied"
+    );
+}
+
+/// Logs an admin change.
+pub(super) fn changed(access: &Access, change: &dyn Display) {
+    let principal = access.principal.as_str();
+    let Some(suppressed) = CHANGE_LIMIT.admit(principal, Instant::now()) else { return };
+    let change = change.to_string();
+    tracing::info!(
+        target: "corelog_audit",
+        principal = cut(principal, NAME_BYTES),
+        host = %access.address,
+        api = %access.api,
+        change = cut(&change, CHANGE_BYTES),
+        suppressed,
+        "audit: changed"
+    );
+}
+
+/// The start of a client's text. The log quotes and escapes a string field.
+fn cut(text: &str, bytes: usize) -> &str {
+    &text[..text.floor_char_boundary(bytes)]
+}

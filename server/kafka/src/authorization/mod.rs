@@ -1,0 +1,35 @@
+//! Authorization. The `table` has the rights of every API. Those that cover a whole request are
+//! checked before its handler runs; a handler asks an [`Access`] for the others.
+
+mod access;
+mod admin;
+mod audit;
+mod connection;
+mod table;
+#[cfg(test)]
+mod tests;
+
+use corelog_core::acl::{CLUSTER, ResourceType};
+use corelog_wire::api::Request;
+
+use crate::translate::ApiError;
+pub(crate) use access::{Access, OMITTED};
+pub(crate) use connection::{Grants, is_broker};
+
+/// The parts of the check of a whole request that depend on its API.
+pub(crate) struct Denial<R: Request> {
+    /// The name of the request's resource of a type.
+    pub(crate) resource: fn(&R, ResourceType) -> &str,
+    /// Makes the response to a denied request of this version. May run on the work thread.
+    pub(crate) refuse: fn(R, i16, ApiError) -> R::Response,
+}
+
+impl<R: Request> Denial<R> {
+    /// For an API that needs a right on the cluster.
+    pub(crate) const fn of_cluster(refuse: fn(R, i16, ApiError) -> R::Response) -> Option<Self> {
+        Some(Denial { resource: |_, _| CLUSTER, refuse })
+    }
+
+    /// Whether the table has rights for a whole request of the API.
+    pub(crate) const IS_NEEDED: bool = !table::row(R::API).request.is_empty();
+}
