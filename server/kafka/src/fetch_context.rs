@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use corelog_core::io::request::{FetchPart, Fetched, Reader};
 use corelog_drive::ShardHandle;
-use corelog_security::Principal;
+use corelog_security::principal::Principal;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::fetch::{
     FetchPartition, FetchRequest, FetchResponse, FetchTopic, FetchableTopicResponse, PartitionData,

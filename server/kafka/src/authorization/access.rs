@@ -9,7 +9,7 @@ use corelog_core::acl::{
 };
 use corelog_core::group::lookup::Viewer;
 use corelog_core::metadata::Image;
-use corelog_security::Principal;
+use corelog_security::principal::Principal;
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 

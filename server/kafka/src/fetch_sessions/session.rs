@@ -1,7 +1,7 @@
 //! One fetch session: its epochs, and what a request changes of it (Kafka's `FetchSession`).
 
 use corelog_core::metadata::Image;
-use corelog_security::Principal;
+use corelog_security::principal::Principal;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::fetch::{
     FetchPartition, FetchTopic, FetchableTopicResponse, PartitionData,

@@ -12,9 +12,10 @@ use corelog_core::io::peer::{Envelope, PeerFailure};
 use corelog_core::io::request::{Reply, Request as EngineRequest};
 use corelog_core::log::Piece;
 use corelog_drive::{Answer, Close, Response};
-use corelog_security::Principal;
+use corelog_security::principal::Principal;
 use corelog_wire::api::{ApiKey, Request};
 use corelog_wire::header::{decode_response, encode_request};
+use corelog_wire::messages::alter_user_scram_credentials::AlterUserScramCredentialsRequest;
 use corelog_wire::messages::create_topics::CreateTopicsRequest;
 use corelog_wire::messages::{
     acls, alter_client_quotas, alter_partition_reassignments, create_partitions, delete_topics,
@@ -73,6 +74,7 @@ fn route(api: ApiKey) -> Option<fn(UndecodedRequest) -> Response> {
         ApiKey::CreatePartitions => whole::<create_partitions::CreatePartitionsRequest>,
         ApiKey::CreateAcls => whole::<acls::CreateAclsRequest>,
         ApiKey::DeleteAcls => whole::<acls::DeleteAclsRequest>,
+        ApiKey::AlterUserScramCredentials => whole::<AlterUserScramCredentialsRequest>,
         ApiKey::ElectLeaders => whole::<elect_leaders::ElectLeadersRequest>,
         ApiKey::AlterPartitionReassignments => whole::<AlterPartitionReassignmentsRequest>,
         ApiKey::ListPartitionReassignments => whole::<ListPartitionReassignmentsRequest>,

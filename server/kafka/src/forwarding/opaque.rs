@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 use std::rc::Rc;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use corelog_drive::{Answer, Close, Response};
+use corelog_drive::{Answer, Response};
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 
@@ -13,19 +13,15 @@ use crate::client::Client;
 use crate::forwarding::{Origin, framed, outcome, send};
 
 /// The APIs, with Kafka 4.3's versions.
-pub(crate) const APIS: [(ApiKey, RangeInclusive<i16>); 3] = [
-    (ApiKey::AlterUserScramCredentials, 0..=0),
-    (ApiKey::AddRaftVoter, 0..=1),
-    (ApiKey::RemoveRaftVoter, 0..=0),
-];
+pub(crate) const APIS: [(ApiKey, RangeInclusive<i16>); 2] =
+    [(ApiKey::AddRaftVoter, 0..=1), (ApiKey::RemoveRaftVoter, 0..=0)];
 
 /// Whether this version of an API is forwarded here.
 pub(crate) fn serves(api: ApiKey, version: i16) -> bool {
     APIS.iter().any(|(known, versions)| *known == api && versions.contains(&version))
 }
 
-/// Forwards a frame. If AlterUserScramCredentials fails, the connection is closed, since its
-/// response has errors only for the users of the request.
+/// Forwards a frame.
 pub(crate) fn forward(
     broker: Rc<Broker>,
     client: &Client,
@@ -36,9 +32,6 @@ pub(crate) fn forward(
     Box::pin(async move {
         let response = match outcome(&broker, api, send(&broker, frame, client).await)? {
             Ok(response) => response,
-            Err(_) if api == ApiKey::AlterUserScramCredentials => {
-                return Err(Close::because(format!("{api} cannot be forwarded")));
-            }
             Err(error) => voter_refusal(correlation_id, error.code),
         };
         Ok(Answer::from(framed(response)))

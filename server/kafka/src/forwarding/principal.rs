@@ -2,7 +2,7 @@
 //! the type and the name as compact strings, whether it logged in with a token, and tagged fields.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use corelog_security::Principal;
+use corelog_security::principal::Principal;
 
 /// Serializes a principal.
 pub(crate) fn encode_principal(principal: &Principal) -> Bytes {

@@ -18,6 +18,7 @@ use crate::peer_versions::PeerVersions;
 use crate::peers::call::{PeerCall, ResponseOf, Sender};
 use crate::peers::controller::{AllocateProducerIds, AlterPartition, AssignDirectories};
 use crate::peers::errors::malformed;
+use crate::peers::own_topics::OwnTopics;
 use crate::peers::replicas::ListOffsets;
 use crate::peers::transactions::{AddPartitions, WriteMarkers};
 
@@ -161,6 +162,9 @@ impl Session {
             }
             PeerRequest::AssignDirectories(epoch, replicas) => {
                 self.call(AssignDirectories(epoch, replicas), link).await
+            }
+            PeerRequest::Envelope(own) if own.principal.is_empty() => {
+                self.call(OwnTopics(own), link).await
             }
             PeerRequest::Envelope(envelope) => self.call(envelope, link).await,
             PeerRequest::Fetch(fetch) => self.call(fetch, link).await,

@@ -9,7 +9,7 @@ use corelog_core::id::Instant;
 use corelog_core::metadata::Image;
 use corelog_core::metadata::record::QuotaEntity;
 use corelog_drive::{Close, ConnectionContext, ShardHandle};
-use corelog_security::Principal;
+use corelog_security::principal::Principal;
 
 use crate::broker::Broker;
 use crate::quotas::bucket::Bucket;
