@@ -69,7 +69,8 @@ impl Recovery {
         let (path, options) = (home.quorum(), controller::options(config, home.meta.as_ref()));
         let survivor = Survivor::read_or(&path, || broker_copy(config, &home).map_err(Refusals));
         let survivor = survivor.map_err(|Refusals(all)| all)?;
-        let known = survivor.voters.iter().map(|one| (one.id.node, one.endpoints[0].1.clone()));
+        let listener = &options.endpoints[0].0;
+        let known = survivor.voters.iter().map(|it| (it.id.node, it.address_on(listener).clone()));
         let (listed, bootstrap) = match survivor.voters.is_empty() {
             true => (options.voters.clone(), &options.bootstrap[..]),
             false => (known.collect(), &[][..]),

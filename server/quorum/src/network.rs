@@ -10,7 +10,7 @@ use std::time::Duration;
 use corelog_core::id::Timestamp;
 use corelog_core::metadata::image::Address;
 use corelog_core::quorum::forming::{NodeStatus, QuorumId};
-use corelog_core::quorum::voters::Voter;
+use corelog_core::quorum::voters::{Voter, address_on};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{Backoff, RPCOption};
 use openraft::raft::{
@@ -136,6 +136,8 @@ pub(crate) struct Network<P> {
     pub(crate) cluster_id: Arc<str>,
     pub(crate) quorum: QuorumId,
     pub(crate) own: NodeId,
+    /// The listener on which it connects.
+    pub(crate) listener: Arc<str>,
     /// The time limit of a request without a payload, unless openraft sets a shorter one.
     pub(crate) timeout: Duration,
 }
@@ -147,7 +149,8 @@ impl<P: Platform> Network<P> {
             platform: self.platform.clone(),
             peers: self.peers.clone(),
             envelope: Envelope { cluster_id, quorum, from: self.own, to },
-            address: endpoints[0].1.clone(),
+            endpoints: endpoints.clone(),
+            listener: self.listener.clone(),
             timeout: self.timeout,
             is_heartbeat,
             link: Link::default(),
@@ -172,7 +175,8 @@ pub(crate) struct Client<P> {
     platform: Arc<P>,
     peers: Arc<Peers>,
     envelope: Envelope,
-    address: Address,
+    endpoints: Endpoints,
+    listener: Arc<str>,
     timeout: Duration,
     is_heartbeat: bool,
     link: Link,
@@ -182,8 +186,8 @@ impl<P: Platform> Client<P> {
     /// Sends a request for which the peer must store so many bytes.
     async fn call(&mut self, rpc: Rpc, bytes: usize) -> Result<Reply, Unreachable<Config<P>>> {
         let to = self.envelope.to;
-        let address =
-            self.peers.moved(to).map_or_else(|| self.address.clone(), |it| it[0].1.clone());
+        let moved = self.peers.moved(to);
+        let address = address_on(moved.as_ref().unwrap_or(&self.endpoints), &self.listener).clone();
         let limit = self.timeout + Duration::from_millis((bytes / BYTES_PER_MS) as u64);
         let message = Message::Raft(self.envelope.clone(), rpc);
         let reply = self.link.call(&*self.platform, &address, &message, limit).await;

@@ -12,9 +12,6 @@ use crate::quorum::request::BrokerRegistration;
 use crate::quorum::settings::CORELOG_VERSION;
 use crate::quorum::voters::Voter;
 
-/// Kafka's number of the security protocol of controller listeners.
-const PLAINTEXT: i16 = 0;
-
 /// A change of a broker's registration.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum BrokerChange<'a> {
@@ -80,16 +77,16 @@ pub(super) fn controller_features() -> impl Iterator<Item = (&'static str, Range
     admin::controller_features().chain([(CORELOG_VERSION, 0..=1)])
 }
 
-pub(super) fn register_controller(own: &Voter, incarnation: [u8; 16]) -> Record {
-    let listener = |(name, Address { host, port }): &(Arc<str>, Address)| {
-        endpoint(name, host, *port, PLAINTEXT)
+pub(super) fn register_controller(own: &Voter, protocols: &[i16], incarnation: [u8; 16]) -> Record {
+    let listener = |((name, Address { host, port }), protocol): (&(Arc<str>, Address), &i16)| {
+        endpoint(name, host, *port, *protocol)
     };
     let features = controller_features().map(|(name, levels)| feature(name, &levels));
     let fields = vec![
         ("controller_id", Value::Int(own.id.node.0.into())),
         ("incarnation_id", Value::Uuid(incarnation)),
         ("zk_migration_ready", Value::Bool(false)),
-        ("end_points", Value::List(own.endpoints.iter().map(listener).collect())),
+        ("end_points", Value::List(own.endpoints.iter().zip(protocols).map(listener).collect())),
         ("features", Value::List(features.collect())),
     ];
     Record::of_type("register_controller", fields)

@@ -44,6 +44,8 @@ pub struct ControllerSettings {
     pub producer_id_block: u32,
     /// Records after which a decision that need not be atomic continues in another batch.
     pub batch_records: usize,
+    /// Kafka's number of each controller listener's security protocol; PLAINTEXT if it is missing.
+    pub security_protocols: Vec<i16>,
 }
 
 impl Default for ControllerSettings {
@@ -62,6 +64,7 @@ impl Default for ControllerSettings {
             bootstrap: Vec::new(),
             producer_id_block: 1_000,
             batch_records: 10_000,
+            security_protocols: Vec::new(),
         }
     }
 }

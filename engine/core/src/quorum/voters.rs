@@ -22,8 +22,28 @@ pub struct VoterId {
 pub struct Voter {
     /// Its identity.
     pub id: VoterId,
-    /// Its advertised listeners, by name. Not empty; other voters connect to the first.
+    /// Its advertised listeners, by name. Not empty; it connects to other voters on the first.
     pub endpoints: Vec<(Arc<str>, Address)>,
+}
+
+impl Voter {
+    /// Its address for a controller that connects on `listener`.
+    #[must_use]
+    pub fn address_on(&self, listener: &str) -> &Address {
+        address_on(&self.endpoints, listener)
+    }
+}
+
+/// The position of the endpoint with this name, or else of the first.
+#[must_use]
+pub fn position_of(endpoints: &[(Arc<str>, Address)], listener: &str) -> usize {
+    endpoints.iter().position(|(name, _)| **name == *listener).unwrap_or(0)
+}
+
+/// The address of that endpoint.
+#[must_use]
+pub fn address_on<'a>(endpoints: &'a [(Arc<str>, Address)], listener: &str) -> &'a Address {
+    &endpoints[position_of(endpoints, listener)].1
 }
 
 /// The voters of a quorum, by ascending node id, each node once.

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use corelog_core::io::peer::PeerError;
 use corelog_core::quorum::forming::{NodeStatus, Stage};
 use corelog_core::quorum::request::{ControllerError, Refused, VoterChange};
-use corelog_core::quorum::voters::{ANY_DIRECTORY, Voter, VoterId};
+use corelog_core::quorum::voters::{ANY_DIRECTORY, Voter, VoterId, position_of};
 use openraft::errors::{ClientWriteError, RaftError};
 use openraft::{AsyncRuntime, ChangeMembers};
 
@@ -143,9 +143,10 @@ async fn identify<P: Platform>(shared: &Shared<P>, asked: &Voter) -> Result<Vote
              directory, and start it again."
         ));
     }
-    // The other voters connect to the node's first listener, wherever the request has that.
-    let first = asked.endpoints.iter().find(|(name, _)| *name == status.voter.endpoints[0].0);
-    Ok(status.voter_at(first.map_or(address, |(_, address)| address)))
+    // Voters connect on one of the node's listeners, at the address that the request has for it.
+    let (used, _) =
+        &status.voter.endpoints[position_of(&status.voter.endpoints, shared.listener())];
+    Ok(status.voter_at(used, asked.address_on(used)))
 }
 
 /// Refuses voters of which no majority responds: they could not even undo the change.
@@ -243,10 +244,8 @@ pub(super) async fn transfer<P: Platform>(shared: &Shared<P>, candidates: &[Vote
     members.sort_by_key(|it| Reverse((it.matched, it.acknowledged)));
     for to in members.into_iter().map(|it| it.id) {
         // openraft cannot take a transfer back, so one to a stopping node would cost an election.
-        let endpoints = shared.peers.moved(to).or_else(|| Some(shared.member(to)?.endpoints));
-        let Some(endpoints) = endpoints else { continue };
-        let status =
-            shared.ask(&endpoints[0].1).await.ok().filter(|status| status.voter.id == to.0);
+        let Some(address) = shared.address_of(to) else { continue };
+        let status = shared.ask(&address).await.ok().filter(|status| status.voter.id == to.0);
         if shared.leading_term() != Some(term) {
             break;
         }

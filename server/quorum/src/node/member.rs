@@ -68,7 +68,8 @@ pub(super) async fn start<P: Platform>(shared: &Arc<Shared<P>>) -> Result<(), Qu
     }
     let (platform, peers, own) = (shared.platform.clone(), shared.peers.clone(), shared.id());
     let timeout = millis(4 * shared.timing.election_ms);
-    let network = Network { platform, peers, cluster_id, quorum, own, timeout };
+    let listener = shared.listener().clone();
+    let network = Network { platform, peers, cluster_id, quorum, own, listener, timeout };
     let (store, client) = (shared.store.clone(), shared.client.clone());
     let machine = StateMachine::new(store.clone(), move |it| client.send(Input::Applied(it)));
     let config = Arc::new(config(shared.timing));

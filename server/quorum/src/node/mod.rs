@@ -78,6 +78,7 @@ impl<P: Platform> Node<P> {
         shared.spawn(proposer::run(shared.clone(), queue));
         shared.spawn(survey::run(shared.clone()));
         shared.spawn(survey::report_rivals(shared.clone()));
+        shared.spawn(moves::report(shared.clone()));
         Ok(Node(shared))
     }
 

@@ -7,10 +7,11 @@
 use std::sync::Arc;
 
 use corelog_core::metadata::image::Address;
-use corelog_core::quorum::voters::Voter;
+use corelog_core::quorum::voters::{Voter, position_of};
 use openraft::AsyncRuntime;
 
 use super::shared::{Shared, millis};
+use crate::network::ask_status;
 use crate::platform::Platform;
 use crate::types::{Endpoints, NodeId};
 
@@ -37,9 +38,29 @@ pub(super) fn consider<P: Platform>(shared: &Arc<Shared<P>>, reported: Voter) {
 /// The verified address of a voter that the membership still has at `recorded`.
 pub(super) fn successor<P: Platform>(shared: &Shared<P>, recorded: &Address) -> Option<Address> {
     let status = shared.status();
-    let voter = status.member()?.voters.iter().find(|it| it.endpoints[0].1 == *recorded)?;
-    let (_, address) = shared.peers.moved(NodeId(voter.id))?.first()?.clone();
-    (address != *recorded).then_some(address)
+    let mut voters = status.member()?.voters.iter();
+    let voter = voters.find(|it| it.address_on(shared.listener()) == recorded)?;
+    shared.address_of(NodeId(voter.id)).filter(|address| address != recorded)
+}
+
+/// Tells the leader of this node's listeners until the membership has their names. The survey does
+/// that at a start, unless the leader's first heartbeat ends it sooner.
+pub(super) async fn report<P: Platform>(shared: Arc<Shared<P>>) {
+    let names = |voter: &Voter| Vec::from_iter(voter.endpoints.iter().map(|it| it.0.clone()));
+    loop {
+        P::Runtime::sleep(millis(shared.timing.lease_ms)).await;
+        let leader = shared.view().leader;
+        if shared.member(shared.id()).is_none_or(|it| names(&it) == names(&shared.own)) {
+            continue;
+        }
+        if leader == Some(shared.id()) {
+            consider(&shared, shared.own.clone());
+        } else if let Some(address) = leader.and_then(|leader| shared.address_of(leader)) {
+            let asker = Some((shared.own.clone(), shared.store.standing().quorum));
+            let limit = millis(shared.timing.election_ms);
+            drop(ask_status(&*shared.platform, &address, asker, limit).await);
+        }
+    }
 }
 
 /// Returns whether the member has responded at either address.
@@ -49,15 +70,20 @@ async fn verify<P: Platform>(
     known: Endpoints,
     mut new: Endpoints,
 ) -> bool {
-    let (node, old_address, new_address) = (id.0.node.0, known[0].1.clone(), new[0].1.clone());
-    if shared.ask(&old_address).await.is_ok_and(|status| status.voter.id == id.0) {
+    let (node, at) = (id.0.node.0, position_of(&new, shared.listener()));
+    let (old_name, old_address) = known[position_of(&known, shared.listener())].clone();
+    let (new_name, new_address) = new[at].clone();
+    // The address of another listener may have another security protocol.
+    if old_name == new_name
+        && shared.ask(&old_address).await.is_ok_and(|status| status.voter.id == id.0)
+    {
         if old_address != new_address && shared.volatile().explained.insert(id) {
             tracing::info!(
                 "controller {node} is configured as {new_address}; the quorum keeps its address \
                  {old_address} as long as it responds there"
             );
         }
-        new[0].1 = old_address;
+        new[at].1 = old_address;
     } else if shared.ask(&new_address).await.is_ok_and(|status| status.voter.id == id.0) {
         if old_address != new_address {
             tracing::info!("controller {node} has moved from {old_address} to {new_address}");

@@ -12,7 +12,7 @@ use corelog_core::quorum::forming::{Member, NodeStatus, QuorumId, Stage};
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::notice::Severity;
 use corelog_core::quorum::request::Leader;
-use corelog_core::quorum::voters::{Voter, VoterId};
+use corelog_core::quorum::voters::{Voter, VoterId, address_on};
 use openraft::async_runtime::WatchReceiver;
 use openraft::type_config::TypeConfigExt;
 use openraft::{AsyncRuntime, Instant as _, RaftMetrics, ServerState};
@@ -72,6 +72,8 @@ pub(super) struct Contact {
 #[derive(Default)]
 pub(super) struct Volatile {
     pub(super) contact: Option<Contact>,
+    /// The first commit index that a leader has sent. The ACLs are loaded once it is applied.
+    pub(super) first_commit: Option<u64>,
     /// The open connections on which a leader has sent entries or heartbeats.
     pub(super) leader_connections: BTreeSet<ConnectionId>,
     /// The pieces of a snapshot so far: the last one, and the bytes of all.
@@ -239,6 +241,17 @@ impl<P: Platform> Shared<P> {
         let (sender, receiver) = oneshot::channel();
         self.spawn(async move { drop(sender.send(task.await)) });
         receiver.await.ok()
+    }
+
+    /// The listener on which this node connects to the others: its own first.
+    pub(super) fn listener(&self) -> &Arc<str> {
+        &self.own.endpoints[0].0
+    }
+
+    /// The address at which this node reaches a member.
+    pub(super) fn address_of(&self, id: NodeId) -> Option<Address> {
+        let endpoints = self.peers.moved(id).or_else(|| Some(self.member(id)?.endpoints))?;
+        Some(address_on(&endpoints, self.listener()).clone())
     }
 
     /// Asks for a status without naming this node, which has no effect on the peer.

@@ -78,7 +78,7 @@ async fn ask<P: Platform>(
     if let Ok(status) = &status
         && status.voter.id != shared.own.id
     {
-        moves::consider(shared, status.voter_at(&at));
+        moves::consider(shared, status.voter_at(shared.listener(), &at));
     }
     (at, status.map_err(|error| error.to_string()))
 }

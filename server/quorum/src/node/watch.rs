@@ -124,10 +124,8 @@ async fn gone_leader<P: Platform>(shared: &Shared<P>) -> Option<Contact> {
     let (since, mut pause_ms) = (shared.instant(), 1);
     while shared.instant().ms_since(since) < SUSPICION_MS {
         let leader = shared.view().leader.filter(|leader| *leader != shared.id())?;
-        let endpoints =
-            shared.peers.moved(leader).or_else(|| Some(shared.member(leader)?.endpoints))?;
-        let asked = shared.instant();
-        let is_gone = match shared.ask(&endpoints[0].1).await {
+        let (address, asked) = (shared.address_of(leader)?, shared.instant());
+        let is_gone = match shared.ask(&address).await {
             Ok(status) => match status.member().filter(|_| status.voter.id == leader.0) {
                 Some(member) if member.leader.is_some() || member.is_campaigning => return None,
                 _ => true,

@@ -97,6 +97,8 @@ pub struct RegisteredController {
     pub id: BrokerId,
     /// Its advertised listeners, by name.
     pub endpoints: Vec<(Arc<str>, Address)>,
+    /// Kafka's numbers of their security protocols.
+    pub protocols: Vec<i16>,
     /// The features that it supports.
     pub features: Features,
 }
@@ -111,7 +113,14 @@ impl RegisteredController {
     /// Parses a `RegisterControllerRecord`.
     pub(super) fn of(record: &AnyRecord) -> RegisteredController {
         let endpoints = list(record.get("end_points")).iter().filter_map(endpoint).collect();
-        RegisteredController { id: broker_id(record), endpoints, features: features(record) }
+        let protocol = |value| Some(int(field(value, "security_protocol")?) as i16);
+        let protocols = list(record.get("end_points")).iter().filter_map(protocol).collect();
+        RegisteredController {
+            id: broker_id(record),
+            endpoints,
+            protocols,
+            features: features(record),
+        }
     }
 }
 

@@ -120,7 +120,7 @@ impl Forming {
         let members = ours.filter_map(NodeStatus::member);
         let voters = members.flat_map(|member| member.voters.iter().chain(&member.leader));
         let others = voters.filter(|voter| voter.id.node != own.voter.id.node);
-        addresses.extend(others.map(|voter| &voter.endpoints[0].1));
+        addresses.extend(others.map(|voter| voter.address_on(own.listener())));
         addresses.into_iter().cloned().collect()
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::id::LeaderEpoch;
 use crate::metadata::image::Address;
 use crate::metadata::record::{BrokerId, DirectoryId};
-use crate::quorum::voters::Voter;
+use crate::quorum::voters::{Voter, position_of};
 
 /// The random id of a quorum. A cluster gets a new one when it is recovered from a survivor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -71,11 +71,17 @@ impl NodeStatus {
         }
     }
 
-    /// The node with `address` in place of that of its first listener.
+    /// The listener on which it connects to other controllers.
     #[must_use]
-    pub fn voter_at(&self, address: &Address) -> Voter {
+    pub fn listener(&self) -> &str {
+        &self.voter.endpoints[0].0
+    }
+
+    /// The node with the `address` at which a controller has reached it on `listener`.
+    #[must_use]
+    pub fn voter_at(&self, listener: &str, address: &Address) -> Voter {
         let mut voter = self.voter.clone();
-        voter.endpoints[0].1 = address.clone();
+        voter.endpoints[position_of(&self.voter.endpoints, listener)].1 = address.clone();
         voter
     }
 }

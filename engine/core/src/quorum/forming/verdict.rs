@@ -125,7 +125,8 @@ fn follow(own: &NodeStatus, (member, leader): (&Member, &Voter), verdict: &mut V
     verdict.leader = Some(Leader { epoch: member.epoch, voter: Some(leader.clone()) });
     if !has_voter(member, own) {
         let asked = (own.voter.id.node, own.voter.endpoints[0].1.clone());
-        verdict.notices.push(FormingNotice::NotVoter(asked, leader.endpoints[0].1.clone()));
+        let leader = leader.address_on(own.listener()).clone();
+        verdict.notices.push(FormingNotice::NotVoter(asked, leader));
     }
 }
 
@@ -168,7 +169,8 @@ fn as_member(own: &NodeStatus, member: &Member, peers: &[Peer<'_>], verdict: &mu
         return;
     }
     let missing = member.voters.iter().filter(|v| statuses.iter().all(|s| s.voter.id != v.id));
-    let missing: Vec<_> = missing.map(|v| (v.id.node, v.endpoints[0].1.clone())).collect();
+    let missing: Vec<_> =
+        missing.map(|v| (v.id.node, v.address_on(own.listener()).clone())).collect();
     if missing.len() * 2 >= member.voters.len() {
         return verdict.notices.push(FormingNotice::NoMajority(member.voters.len(), missing));
     }
@@ -260,8 +262,10 @@ fn found(
         Stage::Unformed { voters, .. } => voters.iter().find(|(id, _)| *id == founder),
         _ => None,
     });
-    let mut voters: Vec<Voter> = peers.iter().map(|(at, status)| status.voter_at(at)).collect();
-    voters.push(own_address.map_or_else(|| own.voter.clone(), |(_, at)| own.voter_at(at)));
+    let listener = own.listener();
+    let mut voters = Vec::from_iter(peers.iter().map(|(at, it)| it.voter_at(listener, at)));
+    voters
+        .push(own_address.map_or_else(|| own.voter.clone(), |(_, at)| own.voter_at(listener, at)));
     voters.sort_by_key(|voter| voter.id);
     Some(Action::Found(cluster_id.cloned(), voters))
 }

@@ -13,8 +13,10 @@ use crate::quorum::settings::MIN_ISR;
 use crate::quorum::voters::Voter;
 
 pub(super) fn decide(draft: &mut Draft<'_>, own: &Voter, incarnation: [u8; 16]) {
-    if !is_registered(draft.image(), own) {
-        draft.write(records::register_controller(own, incarnation));
+    let mut protocols = draft.settings().security_protocols.clone();
+    protocols.resize(own.endpoints.len(), 0);
+    if !is_registered(draft.image(), own, &protocols) {
+        draft.write(records::register_controller(own, &protocols, incarnation));
     }
     adopt_single_node(draft);
     let stopping = draft.image().brokers().filter(|one| one.is_shutting_down && !one.is_fenced);
@@ -24,11 +26,13 @@ pub(super) fn decide(draft: &mut Draft<'_>, own: &Voter, incarnation: [u8; 16]) 
     partitions::elect_for_leaderless(draft);
 }
 
-fn is_registered(image: &Image, own: &Voter) -> bool {
+fn is_registered(image: &Image, own: &Voter, protocols: &[i16]) -> bool {
     image.controller(own.id.node).is_some_and(|registered| {
         let features = registered.features.iter().map(|(name, levels)| (&**name, levels.clone()));
         let supported = Vec::from_iter(records::controller_features());
-        registered.endpoints == own.endpoints && Vec::from_iter(features) == supported
+        registered.endpoints == own.endpoints
+            && registered.protocols == protocols
+            && Vec::from_iter(features) == supported
     })
 }
 
