@@ -24,6 +24,9 @@ pub(crate) const MAX_REQUEST_BYTES: usize = MAX_BATCH_BYTES + (2 << 20);
 /// The most bytes of a response.
 pub(crate) const MAX_REPLY_BYTES: usize = 1 << 20;
 
+/// The start of the refusal of a sender that lacks CLUSTER_ACTION.
+const DENIED: &str = "it denies the request: ";
+
 /// The most bytes of a snapshot.
 const MAX_SNAPSHOT_BYTES: u64 = 4 << 30;
 
@@ -191,6 +194,24 @@ impl Reply {
     pub(crate) fn refused(reason: impl ToString) -> Reply {
         let reason = reason.to_string();
         Reply::Refused(reason[..reason.floor_char_boundary(1024)].into())
+    }
+
+    /// The response to the request that begins with `prefix`, whose sender is not authorized.
+    pub(crate) fn deny(mut prefix: Bytes, why: &str) -> Bytes {
+        let (correlation, _) = take_header(&mut prefix).unwrap_or((0, VERSION));
+        Reply::refused(format!("{DENIED}{why}")).frame(correlation)
+    }
+
+    /// The reason in a response of [`deny`](Self::deny).
+    pub(crate) fn denial(frame: &Bytes) -> Option<String> {
+        // The tag of `Refused` follows the correlation id.
+        frame.get(4).filter(|tag| **tag == 0)?;
+        match <(i32, Reply)>::decode(unseal(frame.clone()).ok()?).ok()? {
+            (_, Reply::Refused(why)) if why.starts_with(DENIED) => {
+                Some(why.replace(char::is_control, " "))
+            }
+            _ => None,
+        }
     }
 
     pub(crate) fn frame(&self, correlation: i32) -> Bytes {

@@ -1,12 +1,13 @@
 //! The environment of a controller: a runtime, a disk, a network, a clock and randomness.
 
 use std::pin::Pin;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use std::{fmt, io};
 
 use bytes::Bytes;
 use corelog_core::id::Timestamp;
+use corelog_core::metadata::Image;
 use corelog_core::metadata::image::Address;
 use corelog_core::quorum::io::{Effect, Event};
 use openraft::AsyncRuntime;
@@ -27,8 +28,17 @@ pub trait Platform: Send + Sync + 'static {
     /// Runs CPU-heavy work on neither thread.
     fn offload<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> Boxed<T>;
 
-    /// Resolves an address and connects to it. The caller sets the time limit.
+    /// Resolves a controller's address and connects to it. The caller sets the time limit.
     fn connect(&self, address: &Address) -> Boxed<Result<Box<dyn Connection>, NetworkError>>;
+
+    /// Finds out whether a broker's port is open, without sending anything.
+    fn probe(&self, address: &Address) -> Boxed<Result<(), NetworkError>> {
+        let connection = self.connect(address);
+        Box::pin(async { connection.await.map(drop) })
+    }
+
+    /// Gets each version of the committed metadata, from when this node has first caught up.
+    fn publish(&self, _image: &Arc<Image>) {}
 
     /// The time of day.
     fn wall(&self) -> Timestamp;

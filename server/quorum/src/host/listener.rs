@@ -2,8 +2,9 @@
 //!
 //! Voters have their own connection slots and their own memory for frames. A connection beyond the
 //! limit is still accepted, in a spare slot, for as long as its first frame may be a controller's.
+//! A connection that has yet to authenticate has neither: its slot and its memory are separate.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,16 +13,24 @@ use std::time::{Duration, Instant};
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use corelog_core::quorum::io::ConnectionId;
+use corelog_security::endpoint::ListenerSecurity;
+use corelog_security::principal::Principal;
+use corelog_security::protocol::SecurityProtocol;
+use corelog_security::sasl::Credentials;
+use corelog_security::session::{Authenticator, Route};
 use tokio::io::{AsyncReadExt, Interest};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::runtime::Handle;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout};
 
-use super::sockets::{configure, write_frame};
-use super::system::System;
+use super::admission::{Eviction, Handshakes, TemporarySlots};
+use super::security::Security;
+use super::sockets::configure;
+use super::stream::{SAME_PROTOCOL, Stream, TLS_HANDSHAKE, tls_failure, write_frame};
+use super::system::{System, wall};
 use crate::error::QuorumError;
-use crate::message::{API_KEY, MAX_REQUEST_BYTES};
+use crate::message::{API_KEY, MAX_REQUEST_BYTES, Reply};
 use crate::node::Node;
 use crate::platform::{Boxed, lock};
 
@@ -29,6 +38,15 @@ use crate::platform::{Boxed, lock};
 const CLIENT_SLOTS: usize = if cfg!(test) { 32 } else { 4096 };
 const VOTER_SLOTS: usize = 256;
 const SPARE_SLOTS: usize = 256;
+
+/// The connections that have yet to authenticate.
+const LOGIN_SLOTS: usize = if cfg!(test) { 32 } else { 1024 };
+
+/// Their frames of up to so many bytes, such as Kerberos tickets, wait for no memory.
+const SMALL_LOGIN_BYTES: usize = 64 << 10;
+
+/// The memory for their larger frames.
+const LOGIN_MEMORY_BYTES: usize = 16 << 20;
 
 /// A frame of up to so many bytes waits for no memory, so heartbeats pass large requests.
 const SMALL_FRAME_BYTES: usize = 8 << 10;
@@ -46,12 +64,27 @@ const LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// The pause after a failed accept, and between two looks at a connection with a full buffer.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Answers a Kafka request on a controller listener; neither frame has its length. An error closes
-/// the connection, and says why. The futures run on the controller's thread.
-pub type Service = Arc<dyn Fn(Peer, Bytes) -> Boxed<Result<Bytes, String>> + Send + Sync>;
+/// The Kafka front of a controller.
+pub trait Front: Send + Sync {
+    /// Answers a Kafka request; neither frame has its length. An error closes the connection, and
+    /// says why. The future runs on the controller's thread.
+    fn respond(self: Arc<Self>, peer: Peer, frame: Bytes) -> Boxed<Result<Bytes, String>>;
+
+    /// Checks that a peer may send the quorum's own requests. It runs on the quorum's thread.
+    ///
+    /// # Errors
+    /// The cause and the remedy, for the logs of both nodes.
+    fn authorize_voter(&self, peer: &Peer) -> Result<(), String>;
+
+    /// The current SCRAM credentials and delegation tokens.
+    fn credentials(&self) -> Box<dyn Credentials>;
+}
+
+/// The front that all connections share.
+pub type Service = Arc<dyn Front>;
 
 /// The sender of a request.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct Peer {
     /// Its connection.
     pub connection: ConnectionId,
@@ -59,6 +92,8 @@ pub struct Peer {
     pub address: SocketAddr,
     /// The position of the listener in [`Listeners::addresses`].
     pub listener: usize,
+    /// Its principal. ANONYMOUS until it has authenticated, when it can send only ApiVersions.
+    pub principal: Principal,
 }
 
 /// The controller listeners.
@@ -68,6 +103,8 @@ pub struct Listeners {
     pub addresses: Vec<SocketAddr>,
     /// `socket.request.max.bytes`
     pub max_frame_bytes: usize,
+    /// Their security, and that of connections to other controllers.
+    pub security: Security,
 }
 
 pub(super) fn bind(address: SocketAddr) -> Result<TcpListener, QuorumError> {
@@ -88,11 +125,14 @@ pub(super) struct Server {
     node: Node<System>,
     service: Service,
     controller: Handle,
+    handshakes: Handshakes,
+    security: Security,
     max_frame_bytes: usize,
     client_slots: Arc<Semaphore>,
     voter_slots: Arc<Semaphore>,
-    /// Dropping one closes its connection. The oldest first.
-    spare_slots: Mutex<VecDeque<oneshot::Sender<()>>>,
+    spare_slots: TemporarySlots,
+    login_slots: TemporarySlots,
+    login_memory: Arc<Semaphore>,
     client_memory: Arc<Semaphore>,
     voter_memory: Arc<Semaphore>,
     connections: AtomicU64,
@@ -108,6 +148,8 @@ enum Cause {
     Memory,
     Timeout,
     Request,
+    Authentication,
+    Authorization,
 }
 
 /// Why a connection ends.
@@ -118,9 +160,13 @@ enum End {
 }
 
 impl From<io::Error> for End {
-    fn from(_: io::Error) -> End {
-        End::Closed
+    fn from(error: io::Error) -> End {
+        tls_failure(&error).map_or(End::Closed, unauthenticated)
     }
+}
+
+fn unauthenticated(why: impl ToString) -> End {
+    End::Refused(Cause::Authentication, why.to_string())
 }
 
 fn over_limit() -> End {
@@ -136,8 +182,9 @@ impl Server {
     pub(super) fn new(
         node: Node<System>,
         service: Service,
-        controller: Handle,
+        [controller, handshakes]: [Handle; 2],
         max_frame_bytes: usize,
+        security: Security,
     ) -> Server {
         let max_frame_bytes = max_frame_bytes.min(i32::MAX as usize);
         let semaphore = |permits| Arc::new(Semaphore::new(permits));
@@ -148,7 +195,11 @@ impl Server {
             max_frame_bytes,
             client_slots: semaphore(CLIENT_SLOTS),
             voter_slots: semaphore(VOTER_SLOTS),
-            spare_slots: Mutex::default(),
+            spare_slots: TemporarySlots::new(SPARE_SLOTS),
+            login_slots: TemporarySlots::new(LOGIN_SLOTS),
+            login_memory: semaphore(LOGIN_MEMORY_BYTES.max(security.max_unauthenticated_bytes)),
+            handshakes: Handshakes::new(handshakes),
+            security,
             client_memory: semaphore(FRAME_MEMORY_BYTES.max(max_frame_bytes)),
             voter_memory: semaphore(FRAME_MEMORY_BYTES),
             connections: AtomicU64::new(0),
@@ -176,7 +227,8 @@ impl Server {
             match accepted {
                 Ok((stream, address)) => {
                     let connection = ConnectionId(self.connections.fetch_add(1, Ordering::Relaxed));
-                    let peer = Peer { connection, address, listener };
+                    let principal = Principal::anonymous();
+                    let peer = Peer { connection, address, listener, principal };
                     tokio::spawn(self.clone().serve(stream, peer));
                 }
                 Err(error) => {
@@ -188,42 +240,86 @@ impl Server {
         }
     }
 
-    async fn serve(self: Arc<Self>, stream: TcpStream, peer: Peer) {
-        let slot = self.client_slots.clone().try_acquire_owned().ok();
-        let (spare, evicted) = oneshot::channel();
-        let spare = match slot {
-            Some(_) => Some(spare),
-            None => {
-                let mut spares = lock(&self.spare_slots);
-                spares.retain(|spare| !spare.is_closed());
-                spares.push_front(spare);
-                spares.truncate(SPARE_SLOTS);
-                None
-            }
-        };
-        let buffer = BytesMut::new();
-        let mut inbound = Inbound { server: &self, stream, peer, buffer, slot, is_voter: false };
-        let end = tokio::select! {
+    async fn serve(self: Arc<Self>, socket: TcpStream, peer: Peer) {
+        let (connection, from) = (peer.connection, peer.address);
+        let served = async { self.admit(socket, peer).await?.run().await };
+        let served = tokio::select! {
             biased;
-            () = self.node.halted() => End::Closed,
-            end = inbound.run(evicted) => end,
+            () = self.node.halted() => Ok(()),
+            served = served => served,
         };
-        drop((inbound, spare));
-        if let End::Refused(cause, why) = end {
-            let from = peer.address;
+        if let Err(End::Refused(cause, why)) = served {
             self.warn(cause, &format!("closed the controller's connection from {from}: {why}"));
         }
-        self.node.disconnected(peer.connection);
+        self.node.disconnected(connection);
+    }
+
+    /// Authenticates a connection, in a slot for logins and before their deadline.
+    async fn admit(&self, socket: TcpStream, peer: Peer) -> Result<Inbound<'_>, End> {
+        configure(&socket)?;
+        let security = self.security.listeners.get(peer.listener).cloned().unwrap_or_default();
+        if security.protocol == SecurityProtocol::Plaintext {
+            return self.authenticate(socket, peer, &security).await;
+        }
+        let eviction = self.login_slots.take(peer.address.ip());
+        let limit = self.security.authentication_timeout;
+        tokio::select! {
+            biased;
+            inbound = self.authenticate(socket, peer, &security) => inbound,
+            _ = eviction => {
+                let why = format!("{LOGIN_SLOTS} connections are waiting to authenticate");
+                Err(End::Refused(Cause::Connections, why))
+            }
+            () = sleep(limit) => Err(End::Refused(Cause::Timeout, format!(
+                "it has not authenticated within {} ms (connection.authentication.timeout.ms)",
+                limit.as_millis()
+            ))),
+        }
+    }
+
+    async fn authenticate(
+        &self,
+        socket: TcpStream,
+        peer: Peer,
+        security: &ListenerSecurity,
+    ) -> Result<Inbound<'_>, End> {
+        let (stream, session): (Stream, _) = match &security.tls {
+            None => (Box::new(socket), Authenticator::new(security, None)),
+            Some(tls) => {
+                let stream = self.handshakes.accept(tls, socket).await?;
+                let session = Authenticator::new(security, stream.get_ref().1.peer_certificates());
+                (Box::new(stream), session)
+            }
+        };
+        let mut inbound = Inbound {
+            server: self,
+            stream,
+            peer,
+            session: None,
+            is_authenticated: false,
+            buffer: BytesMut::new(),
+            slot: None,
+            is_voter: false,
+        };
+        inbound.keep(session.map_err(unauthenticated)?);
+        while !inbound.is_authenticated {
+            let head = inbound.head().await?;
+            inbound.exchange(head).await?;
+        }
+        Ok(inbound)
     }
 }
 
 /// One accepted connection.
 struct Inbound<'a> {
     server: &'a Server,
-    stream: TcpStream,
+    stream: Stream,
     peer: Peer,
+    /// `None` during a SASL step.
+    session: Option<Authenticator>,
+    is_authenticated: bool,
     buffer: BytesMut,
-    /// `None` in a spare slot.
+    /// `None` in a temporary slot.
     slot: Option<OwnedSemaphorePermit>,
     is_voter: bool,
 }
@@ -235,27 +331,30 @@ struct Head {
 }
 
 impl Inbound<'_> {
-    async fn run(&mut self, mut evicted: oneshot::Receiver<()>) -> End {
-        if configure(&self.stream).is_err() {
-            return End::Closed;
-        }
-        loop {
-            let is_spare = self.slot.is_none();
+    /// Serves an authenticated connection.
+    async fn run(mut self) -> Result<(), End> {
+        self.slot = self.server.client_slots.clone().try_acquire_owned().ok();
+        if self.slot.is_none() {
+            let mut eviction: Eviction = self.server.spare_slots.take(self.peer.address.ip());
             let head = tokio::select! {
                 biased;
-                head = self.head() => head,
-                _ = &mut evicted, if is_spare => Err(over_limit()),
+                head = self.head() => head?,
+                _ = &mut eviction => return Err(over_limit()),
             };
-            let served = match head {
-                Ok(head) => self.exchange(head).await,
-                Err(end) => Err(end),
-            };
-            match served {
-                Err(end) => return end,
-                Ok(()) if self.slot.is_none() => return End::Closed,
-                Ok(()) => {}
-            }
+            self.exchange(head).await?;
         }
+        while self.slot.is_some() {
+            let head = self.head().await?;
+            self.exchange(head).await?;
+        }
+        Ok(())
+    }
+
+    fn keep(&mut self, session: Authenticator) {
+        if let Some(principal) = session.principal() {
+            (self.peer.principal, self.is_authenticated) = (principal.clone(), true);
+        }
+        self.session = Some(session);
     }
 
     /// Reads until the buffer has so many bytes.
@@ -277,19 +376,34 @@ impl Inbound<'_> {
         timeout(FRAME_TIMEOUT, self.fill(4)).await.map_err(too_slow)??;
         let claimed = self.buffer.get_i32();
         let length = usize::try_from(claimed).unwrap_or(usize::MAX);
-        let max_frame_bytes = self.server.max_frame_bytes;
+        let (setting, max_frame_bytes) = match self.is_authenticated {
+            true => ("socket.request.max.bytes", self.server.max_frame_bytes),
+            false => {
+                ("sasl.server.max.receive.size", self.server.security.max_unauthenticated_bytes)
+            }
+        };
         let too_large = || {
-            let why = format!(
-                "a request has {claimed} bytes, and socket.request.max.bytes is {max_frame_bytes}"
-            );
+            let why = match claimed.cast_unsigned() >> 16 {
+                TLS_HANDSHAKE => format!("it uses TLS, and the listener does not; {SAME_PROTOCOL}"),
+                _ => format!("a request has {claimed} bytes, and {setting} is {max_frame_bytes}"),
+            };
             End::Refused(Cause::FrameSize, why)
         };
+        if !self.is_authenticated {
+            let head = Head { length, is_private: false };
+            return if length > max_frame_bytes { Err(too_large()) } else { Ok(head) };
+        }
         if length > max_frame_bytes.max(MAX_REQUEST_BYTES) {
             return Err(too_large());
         }
         let prefix = length.min(SMALL_FRAME_BYTES);
         timeout(FRAME_TIMEOUT, self.fill(prefix)).await.map_err(too_slow)??;
         let is_private = self.buffer[..prefix].starts_with(&API_KEY.to_be_bytes());
+        if is_private && let Err(why) = self.server.service.authorize_voter(&self.peer) {
+            let denial = Reply::deny(Bytes::copy_from_slice(&self.buffer[..prefix]), &why);
+            drop(timeout(FRAME_TIMEOUT, write_frame(&mut self.stream, denial)).await);
+            return Err(End::Refused(Cause::Authorization, why));
+        }
         if is_private
             && !self.is_voter
             && self.server.node.is_addressed(Bytes::copy_from_slice(&self.buffer[..prefix]))
@@ -309,12 +423,15 @@ impl Inbound<'_> {
     }
 
     /// Waits for the memory of a large frame, which is held until its response has left.
-    async fn reserve(&self, head: &Head) -> Result<Option<OwnedSemaphorePermit>, End> {
-        if head.length <= SMALL_FRAME_BYTES {
+    async fn reserve(&mut self, head: &Head) -> Result<Option<OwnedSemaphorePermit>, End> {
+        let (memory, small) = match (self.is_authenticated, head.is_private && self.is_voter) {
+            (false, _) => (&self.server.login_memory, SMALL_LOGIN_BYTES),
+            (true, false) => (&self.server.client_memory, SMALL_FRAME_BYTES),
+            (true, true) => (&self.server.voter_memory, SMALL_FRAME_BYTES),
+        };
+        if head.length <= small {
             return Ok(None);
         }
-        let Server { voter_memory, client_memory, .. } = self.server;
-        let memory = if head.is_private && self.is_voter { voter_memory } else { client_memory };
         let reserved =
             timeout(FRAME_TIMEOUT, memory.clone().acquire_many_owned(head.length as u32));
         reserved.await.ok().and_then(Result::ok).map(Some).ok_or_else(|| {
@@ -329,23 +446,45 @@ impl Inbound<'_> {
         // The frame takes the allocation, so that no large buffer stays with the connection.
         let rest = BytesMut::from(&self.buffer[head.length..]);
         let frame = std::mem::replace(&mut self.buffer, rest).freeze().slice(..head.length);
-        let (server, peer) = (self.server, self.peer);
-        let response = if head.is_private {
-            tokio::select! {
+        let (server, connection) = (self.server, self.peer.connection);
+        let session = self.session.as_mut().expect("no SASL step is in progress");
+        let response = match session.route(&frame, wall().0) {
+            Route::Close(why) => return Err(unauthenticated(why)),
+            Route::Authenticate => return self.sasl_step(frame).await,
+            Route::Serve if head.is_private => tokio::select! {
                 biased;
-                response = server.node.receive(peer.connection, frame) => response,
+                response = server.node.receive(connection, frame) => response,
                 () = self.closed() => None,
-            }
-        } else {
-            self.call_service(frame).await?
+            },
+            Route::Serve => self.call_service(frame).await?,
         };
-        let written = write_frame(&mut self.stream, response.ok_or(End::Closed)?);
+        self.send(response.ok_or(End::Closed)?).await
+    }
+
+    async fn send(&mut self, frame: Bytes) -> Result<(), End> {
+        let written = write_frame(&mut self.stream, frame);
         Ok(timeout(FRAME_TIMEOUT, written).await.map_err(too_slow)??)
     }
 
+    async fn sasl_step(&mut self, frame: Bytes) -> Result<(), End> {
+        let mut session = self.session.take().expect("no SASL step is in progress");
+        let service = self.server.service.clone();
+        let step = move || (session.step(frame, &*service.credentials(), wall().0), session);
+        let (reply, session) = self.server.handshakes.step(step).await?;
+        match reply.failure {
+            None => self.keep(session),
+            Some(_) => sleep(self.server.security.failure_delay).await,
+        }
+        let sent = match reply.frame {
+            Some(frame) => self.send(frame).await,
+            None => Ok(()),
+        };
+        reply.failure.map_or(sent, |why| Err(unauthenticated(format!("its login failed: {why}"))))
+    }
+
     async fn call_service(&mut self, frame: Bytes) -> Result<Option<Bytes>, End> {
-        let (service, peer) = (self.server.service.clone(), self.peer);
-        let mut task = self.server.controller.spawn(async move { service(peer, frame).await });
+        let (service, peer) = (self.server.service.clone(), self.peer.clone());
+        let mut task = self.server.controller.spawn(async { service.respond(peer, frame).await });
         let response = tokio::select! {
             biased;
             response = &mut task => response.ok(),
@@ -366,7 +505,13 @@ impl Inbound<'_> {
                 return;
             }
         }
-        while self.stream.ready(Interest::READABLE).await.is_ok_and(|it| !it.is_read_closed()) {
+        while self
+            .stream
+            .socket()
+            .ready(Interest::READABLE)
+            .await
+            .is_ok_and(|it| !it.is_read_closed())
+        {
             sleep(PAUSE).await;
         }
     }

@@ -1,8 +1,12 @@
 //! A controller on this machine: its threads, files and sockets.
 
+mod admission;
 mod directory;
 mod listener;
+mod outbound;
+mod security;
 mod sockets;
+mod stream;
 mod system;
 #[cfg(test)]
 mod tests;
@@ -21,9 +25,13 @@ use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::request::{Refused, Request, Response};
 use corelog_core::quorum::seed::Seed;
 use corelog_core::quorum::voters::{VoterId, VoterSet};
+use corelog_security::protocol::SecurityProtocol;
 use directory::{Directory, sibling};
 use listener::Server;
-pub use listener::{Listeners, Peer, Service};
+pub use listener::{Front, Listeners, Peer, Service};
+use outbound::{Connector, Identity};
+pub use security::Security;
+pub use system::Metadata;
 use system::{System, Tokio};
 use threads::Worker;
 
@@ -32,7 +40,7 @@ use crate::node::{Client, Node};
 pub use crate::options::Format;
 use crate::options::{Founding, Options};
 pub use crate::platform::Boxed;
-use crate::platform::random_id;
+use crate::platform::{lock, random_id};
 use crate::store::{self, Contents, LoadError, Replayed};
 
 /// A timer for a [`Service`], whose futures run on the controller's thread.
@@ -188,6 +196,22 @@ async fn open(path: &Path, options: &Options) -> Result<(Directory, Contents), Q
     Ok((directory, contents))
 }
 
+/// The image with the SCRAM credentials by which voters log in before a leader is known: those of
+/// the whole log, or else those of `corelog format`.
+fn stored_credentials(contents: &Contents, options: &Options) -> Result<Image, QuorumError> {
+    if store::has_metadata(contents) {
+        return store::replay(contents).map(|replayed| replayed.image);
+    }
+    let mut image = Image::default();
+    for record in &options.controller.bootstrap {
+        image.replay(record).map_err(|error| {
+            let fault = format!("a record of `corelog format` cannot be replayed: {error}");
+            QuorumError::new(fault, "empty the directory, and format it again")
+        })?;
+    }
+    Ok(image)
+}
+
 /// Starts a controller on the quorum directory `path`, and returns when it listens. A missing or
 /// damaged directory is replaced by an empty one with a random identity. `on_failure` is called at
 /// most once, on one of the controller's threads, when the controller has stopped for good.
@@ -203,26 +227,46 @@ pub fn start(
 ) -> Result<Running, QuorumError> {
     let controller = Worker::start("controller", "controller-work", Duration::ZERO)?;
     let quorum = Worker::quorum()?;
+    let (path, Listeners { addresses, max_frame_bytes, security }) = (path.to_owned(), listeners);
+    // Peers that flood a listener with handshakes must not delay this node's own.
+    let worker = |name: &str, is_needed: bool| {
+        is_needed.then(|| Worker::start(name, "quorum-sasl", Duration::ZERO)).transpose()
+    };
+    let accepts = worker("quorum-accept", security.has_secure_listener())?;
+    let connects =
+        worker("quorum-connect", security.client.protocol != SecurityProtocol::Plaintext)?;
+    let identity = connects.as_ref().map(|worker| Identity {
+        security: security.client.clone(),
+        timeout: security.authentication_timeout,
+        runtime: worker.runtime.clone(),
+    });
+    let (metadata, has_sasl) = (Arc::<Mutex<Metadata>>::default(), security.has_sasl_listener());
     let system = Arc::new(System {
         quorum: quorum.runtime.clone(),
         controller: controller.runtime.clone(),
-        resolver: Arc::default(),
+        connector: Arc::new(Connector::new(identity)),
+        metadata: (has_sasl || security.has_authorizer).then(|| metadata.clone()),
         on_failure: Mutex::new(Some(Box::new(on_failure))),
     });
-    let (path, Listeners { addresses, max_frame_bytes }) = (path.to_owned(), listeners);
+    let stored = metadata.clone();
     let (node, sockets) = quorum.run(async move {
         let (directory, contents) = open(&path, &options).await?;
+        if has_sasl {
+            lock(&stored).image = Arc::new(stored_credentials(&contents, &options)?);
+        }
         let sockets = addresses.into_iter().map(listener::bind).collect::<Result<Vec<_>, _>>()?;
         let node = Node::start(system, Arc::new(directory), contents, options).await?;
         Ok::<_, QuorumError>((node, sockets))
     })?;
-    let service = service(Handle(node.client()));
-    let server = Server::new(node.clone(), service, controller.runtime.clone(), max_frame_bytes);
-    let server = Arc::new(server);
+    let handle = Handle(node.client(), metadata);
+    let runtimes =
+        [&controller, accepts.as_ref().unwrap_or(&controller)].map(|one| one.runtime.clone());
+    let service = service(handle.clone());
+    let server = Arc::new(Server::new(node.clone(), service, runtimes, max_frame_bytes, security));
     for (position, socket) in sockets.into_iter().enumerate() {
         quorum.runtime.spawn(server.clone().listen(socket, position));
     }
-    Ok(Running { quorum, _controller: controller, node })
+    Ok(Running { quorum, _controller: controller, _handshakes: [accepts, connects], node, handle })
 }
 
 /// A running controller. Dropping it stops the controller without a hand-over.
@@ -230,14 +274,16 @@ pub fn start(
 pub struct Running {
     quorum: Worker,
     _controller: Worker,
+    _handshakes: [Option<Worker>; 2],
     node: Node<System>,
+    handle: Handle,
 }
 
 impl Running {
     /// The way to ask it.
     #[must_use]
     pub fn handle(&self) -> Handle {
-        Handle(self.node.client())
+        self.handle.clone()
     }
 
     /// Its identity.
@@ -261,7 +307,7 @@ impl Drop for Running {
 
 /// Sends requests to the controller of this process, from any thread.
 #[derive(Clone, Debug)]
-pub struct Handle(Client);
+pub struct Handle(Client, Arc<Mutex<Metadata>>);
 
 impl Handle {
     /// The response. A controller that has stopped refuses with NOT_CONTROLLER.
@@ -278,6 +324,12 @@ impl Handle {
     #[must_use]
     pub fn cluster_id(&self) -> Option<Arc<str>> {
         self.0.cluster_id()
+    }
+
+    /// The metadata for logins and ACLs; empty without a SASL listener or an authorizer.
+    #[must_use]
+    pub fn metadata(&self) -> Metadata {
+        lock(&self.1).clone()
     }
 
     /// Random bytes.

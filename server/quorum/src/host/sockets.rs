@@ -1,4 +1,4 @@
-//! Connections to other nodes, and the options of all sockets.
+//! TCP connections to other nodes, and the options of all sockets.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
@@ -6,19 +6,16 @@ use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use bytes::{Buf, Bytes};
 use corelog_core::metadata::image::Address;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use rustix::io::Errno;
 use rustix::net::sockopt;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use crate::message::MAX_REPLY_BYTES;
-use crate::platform::{Connection, Exchange, NetworkError, lock};
+use crate::platform::{NetworkError, lock};
 
 /// A silent peer's connection ends after this time and three probes at this interval.
 const KEEPALIVE: Duration = Duration::from_secs(10);
@@ -34,13 +31,7 @@ pub(super) fn configure(stream: &TcpStream) -> io::Result<()> {
     Ok(sockopt::set_tcp_keepcnt(stream, 3)?)
 }
 
-/// Writes a frame with its length.
-pub(super) async fn write_frame(stream: &mut TcpStream, frame: Bytes) -> io::Result<()> {
-    let length = i32::try_from(frame.len()).map_err(io::Error::other)?.to_be_bytes();
-    stream.write_all_buf(&mut Buf::chain(&length[..], frame)).await
-}
-
-fn other(error: impl ToString) -> NetworkError {
+pub(super) fn other(error: impl ToString) -> NetworkError {
     NetworkError::Other(error.to_string())
 }
 
@@ -112,13 +103,13 @@ impl Resolver {
     }
 
     /// Tries all addresses of a host at once.
-    pub(super) async fn connect(&self, address: &Address) -> Result<Outbound, NetworkError> {
+    pub(super) async fn connect(&self, address: &Address) -> Result<TcpStream, NetworkError> {
         let addresses = self.resolve(address, look_up).await.map_err(other)?;
         let mut attempts: FuturesUnordered<_> = addresses.into_iter().map(connect).collect();
         let (mut is_refused, mut unusable, mut failure) = (false, None, None);
         while let Some(attempt) = attempts.next().await {
             match attempt {
-                Ok(stream) => return Ok(Outbound(stream)),
+                Ok(stream) => return Ok(stream),
                 Err(error) if error.kind() == ErrorKind::ConnectionRefused => is_refused = true,
                 Err(error) if lacks_family(&error) => unusable = Some(error),
                 Err(error) => failure = Some(error),
@@ -146,35 +137,6 @@ async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
         return Err(ErrorKind::ConnectionRefused.into());
     }
     configure(&stream).map(|()| stream)
-}
-
-/// A connection that this node has opened.
-pub(super) struct Outbound(TcpStream);
-
-impl Outbound {
-    async fn call(&mut self, frame: Bytes) -> io::Result<Bytes> {
-        write_frame(&mut self.0, frame).await?;
-        let length = self.0.read_u32().await? as usize;
-        if length > MAX_REPLY_BYTES {
-            return Err(io::Error::other("its response is not a Corelog controller's"));
-        }
-        let mut response = vec![0; length];
-        self.0.read_exact(&mut response).await?;
-        Ok(response.into())
-    }
-}
-
-impl Connection for Outbound {
-    fn exchange(&mut self, frame: Bytes) -> Exchange<'_> {
-        Box::pin(async move {
-            self.call(frame).await.map_err(|error| match error.kind() {
-                ErrorKind::UnexpectedEof => {
-                    other("it closed the connection, so it has stopped or is no Corelog controller")
-                }
-                _ => other(error),
-            })
-        })
-    }
 }
 
 #[cfg(test)]

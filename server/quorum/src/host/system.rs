@@ -4,12 +4,13 @@ use std::sync::{Arc, Mutex};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use corelog_core::id::Timestamp;
+use corelog_core::metadata::Image;
 use corelog_core::metadata::image::Address;
 use rustix::io::retry_on_intr;
 use rustix::rand::{GetRandomFlags, getrandom};
 use tokio::runtime::Handle;
 
-use super::sockets::Resolver;
+use super::outbound::Connector;
 use crate::error::QuorumError;
 use crate::platform::{Boxed, Connection, NetworkError, Platform, Thread, lock};
 
@@ -17,10 +18,21 @@ pub(super) type Tokio = openraft::impls::TokioRuntime;
 
 pub(super) type OnFailure = Box<dyn FnOnce(QuorumError) + Send>;
 
+/// The metadata for authentication and authorization, which wait for no other thread.
+#[derive(Clone, Debug, Default)]
+pub struct Metadata {
+    /// The committed image. Until it is loaded, the SCRAM credentials of the quorum directory.
+    pub image: Arc<Image>,
+    /// Whether this node has caught up with a leader since its start, so that its ACLs count.
+    pub is_loaded: bool,
+}
+
 pub(super) struct System {
     pub(super) quorum: Handle,
     pub(super) controller: Handle,
-    pub(super) resolver: Arc<Resolver>,
+    pub(super) connector: Arc<Connector>,
+    /// `None` if nothing reads it: a shared image makes each commit copy the parts it changes.
+    pub(super) metadata: Option<Arc<Mutex<Metadata>>>,
     pub(super) on_failure: Mutex<Option<OnFailure>>,
 }
 
@@ -59,10 +71,23 @@ impl Platform for System {
     }
 
     fn connect(&self, address: &Address) -> Boxed<Result<Box<dyn Connection>, NetworkError>> {
-        let (resolver, address) = (self.resolver.clone(), address.clone());
+        let (connector, address) = (self.connector.clone(), address.clone());
         Box::pin(
-            async move { Ok(Box::new(resolver.connect(&address).await?) as Box<dyn Connection>) },
+            async move { Ok(Box::new(connector.connect(&address).await?) as Box<dyn Connection>) },
         )
+    }
+
+    fn probe(&self, address: &Address) -> Boxed<Result<(), NetworkError>> {
+        let (connector, address) = (self.connector.clone(), address.clone());
+        Box::pin(async move { connector.resolver.connect(&address).await.map(drop) })
+    }
+
+    fn publish(&self, image: &Arc<Image>) {
+        if let Some(metadata) = &self.metadata {
+            let new = Metadata { image: image.clone(), is_loaded: true };
+            // A large image is freed without the lock.
+            let _old = std::mem::replace(&mut *lock(metadata), new);
+        }
     }
 
     fn wall(&self) -> Timestamp {

@@ -1,5 +1,7 @@
 //! Real nodes on loopback, with real files.
 
+mod security;
+
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::PathBuf;
@@ -12,6 +14,8 @@ use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::request::{ControllerStatus, VoterChange};
 use corelog_core::quorum::voters::Voter;
+use corelog_security::sasl::scram::{ScramCredential, ScramMechanism};
+use corelog_security::sasl::{Credentials, TokenOwner};
 
 use super::*;
 use crate::message::{Message, Reply};
@@ -41,6 +45,49 @@ impl Drop for Abandoned {
     }
 }
 
+/// Echoes a frame, except that it fails at "fail", never answers "wait", and answers "who" with the
+/// principal. Every principal but `User:stranger` may vote.
+struct Echo(mpsc::Sender<()>);
+
+impl Front for Echo {
+    fn respond(self: Arc<Self>, peer: Peer, frame: Bytes) -> Boxed<Result<Bytes, String>> {
+        Box::pin(async move {
+            assert_eq!(std::thread::current().name(), Some("controller"));
+            if frame == "wait" {
+                self.0.send(()).unwrap();
+                let _abandoned = Abandoned(self.0.clone());
+                std::future::pending::<()>().await;
+            }
+            match &frame[..] {
+                b"fail" => Err("it is malformed".to_owned()),
+                b"who" => Ok(peer.principal.to_string().into()),
+                _ => Ok(frame),
+            }
+        })
+    }
+
+    fn authorize_voter(&self, peer: &Peer) -> Result<(), String> {
+        let is_stranger = peer.principal.name().ends_with("stranger");
+        if is_stranger { Err("it is a stranger".to_owned()) } else { Ok(()) }
+    }
+
+    fn credentials(&self) -> Box<dyn Credentials> {
+        Box::new(NoCredentials)
+    }
+}
+
+struct NoCredentials;
+
+impl Credentials for NoCredentials {
+    fn scram(&self, _: &str, _: ScramMechanism) -> Option<ScramCredential> {
+        None
+    }
+
+    fn token(&self, _: &str) -> Option<TokenOwner> {
+        None
+    }
+}
+
 struct Cluster {
     root: PathBuf,
     addresses: Vec<SocketAddr>,
@@ -48,6 +95,8 @@ struct Cluster {
     /// Gets a message when a request that never ends begins, and when it is dropped.
     waits: (mpsc::Sender<()>, mpsc::Receiver<()>),
     caller: Worker,
+    /// For the nodes that start next.
+    security: Security,
 }
 
 impl Cluster {
@@ -61,7 +110,14 @@ impl Cluster {
         let sockets: Vec<_> = (0..nodes).map(|_| TcpListener::bind((host, 0)).unwrap()).collect();
         let addresses = sockets.iter().map(|socket| socket.local_addr().unwrap()).collect();
         let (nodes, caller) = ((0..nodes).map(|_| None).collect(), Worker::quorum().unwrap());
-        Cluster { root, addresses, nodes, waits: mpsc::channel(), caller }
+        Cluster {
+            root,
+            addresses,
+            nodes,
+            waits: mpsc::channel(),
+            caller,
+            security: Security::default(),
+        }
     }
 
     fn path(&self, node: usize) -> PathBuf {
@@ -82,23 +138,10 @@ impl Cluster {
         }
     }
 
-    /// The service echoes a frame, except that it fails at "fail" and never answers "wait".
     fn try_start(&self, node: usize, options: Options) -> Result<Running, QuorumError> {
-        let waits = self.waits.0.clone();
-        let service: Service = Arc::new(move |_, frame: Bytes| {
-            let waits = waits.clone();
-            Box::pin(async move {
-                assert_eq!(std::thread::current().name(), Some("controller"));
-                if frame == "wait" {
-                    waits.send(()).unwrap();
-                    let _abandoned = Abandoned(waits);
-                    std::future::pending::<()>().await;
-                }
-                if frame == "fail" { Err("it is malformed".to_owned()) } else { Ok(frame) }
-            })
-        });
-        let addresses = vec![self.addresses[node]];
-        let listeners = Listeners { addresses, max_frame_bytes: MAX_FRAME_BYTES };
+        let service: Service = Arc::new(Echo(self.waits.0.clone()));
+        let (addresses, security) = (vec![self.addresses[node]], self.security.clone());
+        let listeners = Listeners { addresses, max_frame_bytes: MAX_FRAME_BYTES, security };
         start(&self.path(node), options, listeners, |_| service, |error| panic!("{error}"))
     }
 

@@ -54,6 +54,8 @@ pub(super) struct Driver<P: Platform> {
     applied: SnapshotMeta,
     voters: Option<VoterSet>,
     offsets: Offsets,
+    /// The version of the last published image; `None` until this node has caught up.
+    published: Option<u64>,
 }
 
 impl<P: Platform> Driver<P> {
@@ -74,6 +76,7 @@ impl<P: Platform> Driver<P> {
             applied: SnapshotMeta::default(),
             voters: None,
             offsets: Offsets::default(),
+            published: None,
         }
     }
 
@@ -124,6 +127,21 @@ impl<P: Platform> Driver<P> {
                 self.retry_at = Some(self.shared.instant().plus_ms(RETRY_MS));
             }
             Input::BarrierApplied(_) | Input::ProposalRefused(_) => {}
+        }
+        self.publish();
+    }
+
+    /// Runs before a step's effects, so a response never precedes the ACLs of its request.
+    fn publish(&mut self) {
+        let (image, applied) = (self.machine.image(), self.applied.last_log_id);
+        let has_caught_up = || {
+            let first_commit = self.shared.volatile().first_commit;
+            matches!(self.role, Role::Leading(_))
+                || first_commit.zip(applied).is_some_and(|(first, last)| first <= last.index)
+        };
+        if self.published.map_or_else(has_caught_up, |version| version != image.version()) {
+            self.published = Some(image.version());
+            self.shared.platform.publish(image);
         }
     }
 
@@ -215,6 +233,7 @@ impl<P: Platform> Driver<P> {
         let mut effects = Vec::new();
         self.shared.platform.observe_event(&event);
         self.machine.step(self.shared.now(), event, &mut effects);
+        self.publish();
         for effect in effects {
             self.shared.platform.observe_effect(&effect);
             self.perform(effect);

@@ -115,6 +115,7 @@ async fn dispatch<P: Platform>(
     let raft = shared.raft.get().ok_or_else(|| stopped(()))?;
     if matches!(rpc, Rpc::Append(..) | Rpc::Heartbeat(..) | Rpc::Piece(..)) {
         note_contact(shared, connection, rpc.vote());
+        note_commit(shared, &rpc);
     }
     let voted =
         |it: VoteResponse<Config<P>>| Reply::Voted(it.vote, it.last_log_id, it.vote_granted);
@@ -152,6 +153,17 @@ fn note_contact<P: Platform>(shared: &Shared<P>, connection: ConnectionId, vote:
         let mut volatile = shared.volatile();
         volatile.contact = Some(Contact { vote, at: shared.instant() });
         volatile.leader_connections.insert(connection);
+    }
+}
+
+/// A leader knows the quorum's commit index only once it has committed in its own term.
+fn note_commit<P: Platform>(shared: &Shared<P>, rpc: &Rpc) {
+    let (Rpc::Append(vote, append) | Rpc::Heartbeat(vote, append)) = rpc else { return };
+    let term = vote.leader_id.term;
+    if let Some(committed) = append.committed.filter(|it| it.leader_id.term == term)
+        && term >= shared.view().term
+    {
+        shared.volatile().first_commit.get_or_insert(committed.index);
     }
 }
 

@@ -16,8 +16,8 @@ use crate::types::{Snapshot, SnapshotFile, SnapshotMeta};
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) async fn probe<P: Platform>(shared: &Shared<P>, address: &Address) -> Reachability {
-    match within::<P::Runtime, _>(PROBE_TIMEOUT, shared.platform.connect(address)).await {
-        Some(Ok(_)) => Reachability::Open,
+    match within::<P::Runtime, _>(PROBE_TIMEOUT, shared.platform.probe(address)).await {
+        Some(Ok(())) => Reachability::Open,
         Some(Err(NetworkError::Refused)) => Reachability::Refused,
         Some(Err(NetworkError::Other(_))) | None => Reachability::Unknown,
     }

@@ -1,0 +1,241 @@
+//! Connections to other controllers, with TLS and SASL.
+//!
+//! A login may take longer than the heartbeat that needs it. So it completes even if its caller
+//! gives up, and a secured connection that nobody holds waits a while for the next request.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io::{self, ErrorKind};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use corelog_core::metadata::image::Address;
+use corelog_security::endpoint::ClientSecurity;
+use corelog_security::session::{Login, LoginStep};
+use corelog_security::tls::server_name;
+use futures_util::FutureExt;
+use tokio::io::AsyncReadExt;
+use tokio::net::TcpStream;
+use tokio::runtime::Handle;
+use tokio::sync::Semaphore;
+use tokio::time::{sleep, timeout};
+use tokio_rustls::{TlsConnector, TlsStream};
+
+use super::sockets::{Resolver, other};
+use super::stream::{SAME_PROTOCOL, Stream, call, denied, tls_failure};
+use crate::message::Reply;
+use crate::platform::{Connection, Exchange, NetworkError, lock};
+
+/// The logins in progress at one address, and its idle connections.
+const PER_ADDRESS: usize = 8;
+
+/// The time for which an idle connection is kept.
+const IDLE: Duration = Duration::from_secs(2);
+
+/// The addresses from which on those without a connection are forgotten.
+const MAX_TARGETS: usize = 1024;
+
+/// The least time between two warnings about one address.
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
+
+const CLIENT_ID: &str = "corelog-quorum";
+
+/// The settings of secured connections, and the runtime for their cryptography.
+#[derive(Clone)]
+pub(super) struct Identity {
+    pub(super) security: ClientSecurity,
+    pub(super) timeout: Duration,
+    pub(super) runtime: Handle,
+}
+
+/// Opens connections to controllers.
+pub(super) struct Connector {
+    pub(super) resolver: Resolver,
+    /// `None` for PLAINTEXT.
+    identity: Option<Identity>,
+    targets: Mutex<BTreeMap<Address, Arc<Target>>>,
+}
+
+/// One address of a controller.
+struct Target {
+    address: Address,
+    identity: Option<Identity>,
+    logins: Arc<Semaphore>,
+    /// The oldest first.
+    idle: Mutex<VecDeque<(Instant, Session)>>,
+    warned: Mutex<Option<Instant>>,
+}
+
+/// An authenticated connection without a request in flight.
+struct Session {
+    stream: Stream,
+    /// When it must authenticate again (KIP-368).
+    renewal: Option<Instant>,
+}
+
+/// A connection that this node has opened.
+pub(super) struct Outbound {
+    target: Arc<Target>,
+    /// `None` during an exchange, and after one that has failed or was cancelled.
+    session: Option<Session>,
+}
+
+impl Connector {
+    pub(super) fn new(identity: Option<Identity>) -> Connector {
+        Connector { resolver: Resolver::default(), identity, targets: Mutex::default() }
+    }
+
+    fn target(&self, address: &Address) -> Arc<Target> {
+        let mut targets = lock(&self.targets);
+        if targets.len() >= MAX_TARGETS {
+            targets.retain(|_, target| Arc::strong_count(target) > 1);
+        }
+        let new = || Target {
+            address: address.clone(),
+            identity: self.identity.clone(),
+            logins: Arc::new(Semaphore::new(PER_ADDRESS)),
+            idle: Mutex::default(),
+            warned: Mutex::default(),
+        };
+        targets.entry(address.clone()).or_insert_with(|| Arc::new(new())).clone()
+    }
+
+    pub(super) async fn connect(&self, address: &Address) -> Result<Outbound, NetworkError> {
+        let target = self.target(address);
+        let Some(identity) = self.identity.clone() else {
+            let stream: Stream = Box::new(self.resolver.connect(address).await?);
+            return Ok(Outbound { target, session: Some(Session { stream, renewal: None }) });
+        };
+        if let Some(session) = target.take_idle() {
+            return Ok(Outbound { target, session: Some(session) });
+        }
+        let turn = target.logins.clone().acquire_owned().await.map_err(other)?;
+        let socket = self.resolver.connect(address).await?;
+        let runtime = identity.runtime.clone();
+        let login = runtime.spawn(async move {
+            let _turn = turn;
+            let opened = timeout(identity.timeout, identity.open(socket, &target.address.host));
+            let session = opened.await.unwrap_or_else(|_| Err(ErrorKind::TimedOut.into()));
+            let session = session.map_err(|error| target.explain(&error))?;
+            Ok(Outbound { target, session: Some(session) })
+        });
+        login.await.map_err(other)?
+    }
+}
+
+impl Identity {
+    async fn open(&self, socket: TcpStream, host: &str) -> io::Result<Session> {
+        let mut stream: Stream = match &self.security.tls {
+            None => Box::new(socket),
+            Some(tls) => {
+                let name = server_name(host).map_err(denied)?;
+                let stream = TlsConnector::from(tls.config()).connect(name, socket).await?;
+                Box::new(TlsStream::from(stream))
+            }
+        };
+        let renewal = self.log_in(&mut stream, host).await?;
+        Ok(Session { stream, renewal })
+    }
+
+    /// Returns the time of the next login, if the session has an end.
+    async fn log_in(&self, stream: &mut Stream, host: &str) -> io::Result<Option<Instant>> {
+        let Some(sasl) = &self.security.sasl else { return Ok(None) };
+        let (mut login, mut response) = (Login::new(sasl, host, CLIENT_ID), None);
+        loop {
+            let stepped = self.runtime.spawn_blocking(move || (login.step(response), login));
+            let (step, returned) = stepped.await.map_err(io::Error::other)?;
+            login = returned;
+            let step = step.map_err(|error| {
+                denied(format!(
+                    "the login has failed: {error}; check sasl.mechanism.controller.protocol and \
+                     the controller listener's sasl.jaas.config on both nodes"
+                ))
+            })?;
+            match step {
+                LoginStep::Send(frame) => response = Some(call(stream, frame).await?),
+                LoginStep::Done { renew_after } => {
+                    return Ok(renew_after.and_then(|after| Instant::now().checked_add(after)));
+                }
+            }
+        }
+    }
+}
+
+impl Target {
+    /// The latest idle connection that its peer has not closed.
+    fn take_idle(&self) -> Option<Session> {
+        let mut idle = lock(&self.idle);
+        while let Some((_, mut session)) = idle.pop_back() {
+            if session.stream.read(&mut [0]).now_or_never().is_none() {
+                return Some(session);
+            }
+        }
+        None
+    }
+
+    /// The error for the caller. A refusal is logged here, since the caller may have given up.
+    fn explain(&self, error: &io::Error) -> NetworkError {
+        let is_denied = error.kind() == ErrorKind::PermissionDenied;
+        let Some(why) = tls_failure(error).or_else(|| is_denied.then(|| error.to_string())) else {
+            return match error.kind() {
+                ErrorKind::UnexpectedEof => other(format!(
+                    "it closed the connection, so it has stopped or is no Corelog controller; if \
+                     it runs, {SAME_PROTOCOL}"
+                )),
+                _ => other(error),
+            };
+        };
+        let mut warned = lock(&self.warned);
+        if warned.is_none_or(|at| at.elapsed() >= LOG_INTERVAL) {
+            *warned = Some(Instant::now());
+            tracing::warn!("cannot use the controller at {}: {why}", self.address);
+        }
+        NetworkError::Other(why)
+    }
+}
+
+impl Outbound {
+    async fn call(&mut self, frame: Bytes) -> io::Result<Bytes> {
+        let mut session = self.session.take().ok_or(ErrorKind::NotConnected)?;
+        if let Some(identity) = &self.target.identity
+            && session.renewal.is_some_and(|at| at <= Instant::now())
+        {
+            let host = &self.target.address.host;
+            session.renewal = identity.log_in(&mut session.stream, host).await?;
+        }
+        let response = call(&mut session.stream, frame).await?;
+        if let Some(why) = Reply::denial(&response) {
+            return Err(denied(why));
+        }
+        self.session = Some(session);
+        Ok(response)
+    }
+}
+
+impl Connection for Outbound {
+    fn exchange(&mut self, frame: Bytes) -> Exchange<'_> {
+        Box::pin(async move {
+            let response = self.call(frame).await;
+            response.map_err(|error| self.target.explain(&error))
+        })
+    }
+}
+
+impl Drop for Outbound {
+    fn drop(&mut self) {
+        let (Some(session), Some(identity)) = (self.session.take(), &self.target.identity) else {
+            return;
+        };
+        let mut idle = lock(&self.target.idle);
+        if idle.len() == PER_ADDRESS {
+            idle.pop_front();
+        }
+        idle.push_back((Instant::now(), session));
+        drop(idle);
+        let target = self.target.clone();
+        identity.runtime.spawn(async move {
+            sleep(IDLE).await;
+            lock(&target.idle).retain(|(since, _)| since.elapsed() < IDLE);
+        });
+    }
+}
