@@ -6,17 +6,24 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use bytes::Bytes;
 use corelog_config::broker::Config;
 use corelog_config::controller::ControllerConfig;
 use corelog_core::id::{self, Timestamp};
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::request::{ControllerStatus, Request, Response};
+use corelog_core::quorum::settings::ControllerSettings;
 use corelog_drive::{Formatted, Settings, Stop};
-use corelog_kafka::controller::{ControllerService, Pending, Quorum};
+use corelog_kafka::ImageCredentials;
+use corelog_kafka::controller::{Committed, ControllerService, Pending, Quorum};
 use corelog_metrics::monitor::Monitor;
-use corelog_quorum::host::{self, Boxed, Listeners, Peer, QuorumError, Survivor};
+use corelog_quorum::host::{
+    self, Boxed, Front, Listeners, Metadata, Peer, QuorumError, Security, Survivor,
+};
 use corelog_quorum::{Handle, Options, Running, Service};
+use corelog_security::endpoint::NodeSecurity;
+use corelog_security::sasl::Credentials;
 
 use crate::ownership::{AS_SINGLE_NODE, Home};
 use crate::probe::{is_storable, retry_pause};
@@ -39,6 +46,8 @@ pub(crate) fn options(config: &Config, meta: Option<&Formatted>) -> Options {
     let (cluster, own) = config.cluster.as_ref().zip(config.controller.as_ref()).expect("a voter");
     let endpoints = own.listeners.iter().map(|one| (one.name[..].into(), one.advertised.clone()));
     let cluster_id = meta.map(|meta| &meta.cluster_id).or(config.cluster_id.as_ref());
+    let protocols = config.security.controller_listeners.iter().map(|one| one.protocol as i16);
+    let security_protocols = protocols.collect();
     Options {
         node: BrokerId(config.node_id),
         endpoints: endpoints.collect(),
@@ -47,7 +56,7 @@ pub(crate) fn options(config: &Config, meta: Option<&Formatted>) -> Options {
         voters: cluster.voters.clone(),
         bootstrap: own.bootstrap.clone(),
         election_timeout_ms: own.election_timeout_ms,
-        controller: own.settings.clone(),
+        controller: ControllerSettings { security_protocols, ..own.settings.clone() },
     }
 }
 
@@ -73,11 +82,13 @@ impl Controller {
         own: &ControllerConfig,
         home: Home,
         monitor: &Monitor,
+        security: &NodeSecurity,
     ) -> Result<Controller, Vec<Refusal>> {
         let (path, options) = (home.quorum(), options(config, home.meta.as_ref()));
         let listeners = Listeners {
             addresses: run_settings::bound(&own.listeners)?,
             max_frame_bytes: config.connections.request_max_bytes as usize,
+            security: security_of(config, security),
         };
         let has_joined = || host::is_formatted(&path) && Survivor::read(&path).is_ok();
         let is_new = home.meta.is_none() && !has_joined();
@@ -176,6 +187,18 @@ impl Controller {
     }
 }
 
+fn security_of(config: &Config, loaded: &NodeSecurity) -> Security {
+    let settings = &config.security;
+    Security {
+        listeners: loaded.controller_listeners.clone(),
+        client: loaded.to_controllers.clone(),
+        has_authorizer: settings.authorizer.is_some(),
+        authentication_timeout: Duration::from_millis(settings.authentication_timeout_ms),
+        failure_delay: Duration::from_millis(settings.failed_authentication_delay_ms),
+        max_unauthenticated_bytes: settings.max_unauthenticated_bytes as usize,
+    }
+}
+
 fn wait_remedy(options: &Options, home: &Home, is_new: bool) -> String {
     let start = match is_new && options.voters.is_empty() {
         true => format!(
@@ -201,14 +224,30 @@ async fn status(handle: Handle) -> Option<ControllerStatus> {
 
 fn service(config: Arc<Config>, own: &ControllerConfig, handle: Handle) -> Service {
     let names = own.listeners.iter().map(|one| one.name[..].into()).collect();
-    let quorum = Arc::new(LocalQuorum { handle, started: Instant::now() });
-    let front = Arc::new(ControllerService::new(config, names, quorum));
-    Arc::new(move |peer: Peer, frame| {
-        let front = front.clone();
-        Box::pin(
-            async move { front.respond(peer.connection, peer.address, peer.listener, frame).await },
-        )
-    })
+    let quorum = Arc::new(LocalQuorum { handle: handle.clone(), started: Instant::now() });
+    Arc::new(KafkaFront { service: ControllerService::new(config, names, quorum), handle })
+}
+
+struct KafkaFront {
+    service: ControllerService,
+    handle: Handle,
+}
+
+impl Front for KafkaFront {
+    fn respond(self: Arc<Self>, peer: Peer, frame: Bytes) -> Boxed<Result<Bytes, String>> {
+        let Peer { connection, address, listener, principal } = peer;
+        Box::pin(async move {
+            self.service.respond(connection, (address, principal), listener, frame).await
+        })
+    }
+
+    fn authorize_voter(&self, peer: &Peer) -> Result<(), String> {
+        self.service.authorize_voter(peer.address, &peer.principal)
+    }
+
+    fn credentials(&self) -> Box<dyn Credentials> {
+        Box::new(ImageCredentials(self.handle.metadata().image))
+    }
 }
 
 struct LocalQuorum {
@@ -223,6 +262,11 @@ impl Quorum for LocalQuorum {
 
     fn cluster_id(&self) -> Option<Arc<str>> {
         self.handle.cluster_id()
+    }
+
+    fn committed(&self) -> Committed {
+        let Metadata { image, is_loaded } = self.handle.metadata();
+        Committed { image, is_loaded }
     }
 
     fn random(&self) -> [u8; 16] {

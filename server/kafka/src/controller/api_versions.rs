@@ -1,13 +1,17 @@
-//! The first requests of a connection: ApiVersions, and SaslHandshake, which no listener supports.
+//! The first requests of a connection: ApiVersions, and SASL requests outside a login.
 
 use corelog_core::metadata::image::KRAFT_VERSION;
 use corelog_core::quorum::admin::controller_features;
 use corelog_wire::api::{ApiKey, Message, Served};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse};
+use corelog_wire::messages::sasl_authenticate::{
+    SaslAuthenticateRequest, SaslAuthenticateResponse,
+};
 use corelog_wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 
 use crate::api::api_versions::{LEVEL_ZERO_FROM, finalized, is_software_name, supported};
+use crate::api::sasl_authenticate::outside_login;
 use crate::controller::call::{ControllerCall, ControllerHandler};
 use crate::translate::ApiError;
 
@@ -67,5 +71,15 @@ impl ControllerHandler for SaslHandshakeRequest {
 
     fn refusal(self, error: ApiError) -> SaslHandshakeResponse {
         SaslHandshakeResponse { error_code: error.code, mechanisms: Vec::new() }
+    }
+}
+
+impl ControllerHandler for SaslAuthenticateRequest {
+    async fn answer(&self, _: &ControllerCall) -> Result<SaslAuthenticateResponse, ApiError> {
+        Ok(outside_login())
+    }
+
+    fn refusal(self, _: ApiError) -> SaslAuthenticateResponse {
+        outside_login()
     }
 }

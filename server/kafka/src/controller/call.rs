@@ -1,7 +1,7 @@
 //! The context of a request to a controller.
 
 use std::fmt::Display;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
 use std::sync::Arc;
 
@@ -12,9 +12,13 @@ use corelog_core::metadata::image::Address;
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::request::{ControllerStatus, Refused, Request, Response};
 use corelog_core::quorum::voters::Voter;
+use corelog_security::principal::Principal;
+use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::text::Str;
 
+use crate::authorization::Access;
+use crate::controller::access::Committed;
 use crate::limits::{Limit, LogLimit};
 use crate::quotas::controller::ControllerLimits;
 use crate::translate::{self, ApiError};
@@ -29,6 +33,9 @@ pub trait Quorum: Send + Sync {
 
     /// The cluster's id, once it is known.
     fn cluster_id(&self) -> Option<Arc<str>>;
+
+    /// The metadata with the ACLs.
+    fn committed(&self) -> Committed;
 
     /// Random bytes.
     fn random(&self) -> [u8; 16];
@@ -47,11 +54,15 @@ pub(super) struct ControllerCall {
     pub(super) connection: ConnectionId,
     /// The name of the listener.
     pub(super) listener: Arc<str>,
-    /// The version of the request, which may have come in an envelope.
+    /// The API and the version of the request, which may have come in an envelope.
+    pub(super) api: ApiKey,
     pub(super) version: i16,
     pub(super) client_id: Str,
     /// The other end of the connection.
     pub(super) peer: SocketAddr,
+    /// The client's principal and address; those in the envelope for a forwarded request.
+    pub(super) principal: Principal,
+    pub(super) address: IpAddr,
     /// Whether the request came in an envelope, so that a broker has checked it.
     pub(super) is_forwarded: bool,
     pub(super) limits: Arc<ControllerLimits>,
@@ -64,6 +75,25 @@ impl LogLimit for ControllerCall {
 }
 
 impl ControllerCall {
+    /// The client's rights, by this node's committed metadata.
+    pub(super) fn access(&self) -> Access {
+        let policy = self.config.security.authorizer.as_ref();
+        self.quorum.committed().access(policy, (&self.principal, self.address), self.api)
+    }
+
+    /// Checks the right that covers the whole request, if its API has one.
+    pub(super) fn authorize(&self) -> Result<(), ApiError> {
+        let Some(policy) = &self.config.security.authorizer else { return Ok(()) };
+        if matches!(
+            self.api,
+            ApiKey::ApiVersions | ApiKey::SaslHandshake | ApiKey::SaslAuthenticate
+        ) {
+            return Ok(());
+        }
+        self.quorum.committed().check_loaded(policy, &self.principal)?;
+        self.access().check_controller_request()
+    }
+
     /// Asks the controller.
     pub(super) async fn ask(&self, request: Request) -> Result<Response, ApiError> {
         let response = self.quorum.call(self.connection, request).await;

@@ -16,7 +16,6 @@ use corelog_wire::messages::describe_quorum::{
 use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
-use crate::authorized_operations;
 use crate::controller::call::{ControllerCall, ControllerHandler};
 use crate::translate::ApiError;
 
@@ -174,10 +173,9 @@ impl ControllerHandler for DescribeClusterRequest {
             cluster_id: Str::from(&*cluster_id),
             controller_id: leader.map_or(-1, |voter| voter.id.node.0),
             brokers: nodes.collect(),
-            cluster_authorized_operations: authorized_operations::of(
-                self.include_cluster_authorized_operations,
-                authorized_operations::CLUSTER,
-            ),
+            cluster_authorized_operations: call
+                .access()
+                .cluster_operations(self.include_cluster_authorized_operations),
             ..Default::default()
         })
     }

@@ -72,11 +72,13 @@ impl<R: ControllerHandler + Sync> Dispatch for R {
         Box::pin(async move {
             let Exchange { call, correlation_id, log } = exchange;
             let request: R = decode(&mut body, call.version)?;
-            let result = match check_elements(R::API, body.spent().elements)? {
-                Some(why) => {
+            let excess = check_elements(R::API, body.spent().elements)?;
+            let result = match (call.authorize(), excess) {
+                (Err(denial), _) => Err(denial),
+                (Ok(()), Some(why)) => {
                     Err(call.refuse(Limit::RequestElements, ErrorCode::PolicyViolation, why))
                 }
-                None => request.answer(&call).await,
+                (Ok(()), None) => request.answer(&call).await,
             };
             let (is_redirect, response) = match result {
                 Ok(response) => (R::is_redirect(&response), response),

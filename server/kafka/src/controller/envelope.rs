@@ -1,7 +1,10 @@
-//! Envelope: a client's request that a broker has forwarded (KIP-590). There is no authorizer, so
-//! the client's principal is not read.
+//! Envelope: a client's request that a broker has forwarded (KIP-590). The broker needs
+//! CLUSTER_ACTION, and the request then has the rights of the client's principal and address.
+
+use std::net::IpAddr;
 
 use bytes::Bytes;
+use corelog_security::principal::Principal;
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::header::{HeaderError, RequestHeader};
@@ -11,6 +14,7 @@ use corelog_wire::reader::Reader;
 use crate::controller::dispatch::{
     Answer, Answering, Dispatch, Exchange, Failure, decode, dispatch, encode,
 };
+use crate::forwarding::principal::decode_principal;
 use crate::translate::ApiError;
 
 /// The APIs that Kafka's brokers forward.
@@ -58,17 +62,37 @@ impl Dispatch for EnvelopeRequest {
     }
 }
 
+/// The client's principal and address. Only without an authorizer may the principal be missing.
+fn client_of(
+    envelope: &EnvelopeRequest,
+    has_authorizer: bool,
+) -> Result<(Principal, IpAddr), ApiError> {
+    let principal = match &envelope.request_principal {
+        None => (!has_authorizer).then(Principal::anonymous),
+        Some(encoded) => decode_principal(encoded.clone()),
+    };
+    let principal = principal.ok_or_else(|| {
+        let why = "The client's principal is not in Kafka's default format; remove the broker's \
+                   principal.builder.class.";
+        ApiError::new(ErrorCode::PrincipalDeserializationFailure, why)
+    })?;
+    let address = &envelope.client_host_address[..];
+    let v4 = <[u8; 4]>::try_from(address).map(IpAddr::from);
+    let parsed = v4.or_else(|_| <[u8; 16]>::try_from(address).map(IpAddr::from)).map_err(|_| {
+        let why = format!("The client's address has {} bytes.", address.len());
+        ApiError::new(ErrorCode::InvalidRequest, why)
+    })?;
+    Ok((principal, parsed.to_canonical()))
+}
+
 /// The response for the client, or the envelope's own error. On NOT_CONTROLLER the broker retries,
 /// and on UNSUPPORTED_VERSION it closes the client's connection.
 async fn answer_inner(
     envelope: EnvelopeRequest,
     mut exchange: Exchange<'_>,
 ) -> Result<Bytes, ApiError> {
-    let address = envelope.client_host_address.len();
-    if address != 4 && address != 16 {
-        let why = format!("The client's address has {address} bytes.");
-        return Err(ApiError::new(ErrorCode::InvalidRequest, why));
-    }
+    exchange.call.authorize()?;
+    let client = client_of(&envelope, exchange.call.config.security.authorizer.is_some())?;
     let mut body = Reader::new(envelope.request_data);
     let header = match RequestHeader::decode_for_controller(&mut body) {
         Ok(RequestHeader { api, .. }) | Err(HeaderError::NotServed { api, .. })
@@ -81,8 +105,9 @@ async fn answer_inner(
         Err(error) => return Err(ApiError::new(ErrorCode::UnsupportedVersion, error.to_string())),
     };
     exchange.correlation_id = header.correlation_id;
-    exchange.call.version = header.version;
+    (exchange.call.api, exchange.call.version) = (header.api, header.version);
     exchange.call.client_id = header.client_id;
+    (exchange.call.principal, exchange.call.address) = client;
     exchange.call.is_forwarded = true;
     match dispatch(header.api, body, exchange).await {
         Ok(Answer { is_redirect: true, .. }) => Err(ErrorCode::NotController.into()),

@@ -1,9 +1,10 @@
 //! Answers Kafka's requests on a controller listener, on any executor.
 //!
 //! ```text
-//! frame → header → (envelope → header →) decode → limit → handler → controller → response
+//! frame → header → (envelope → header →) decode → limit → rights → handler → controller → response
 //! ```
 
+mod access;
 mod admin;
 mod api_versions;
 mod brokers;
@@ -25,10 +26,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use corelog_config::broker::Config;
 use corelog_core::quorum::io::ConnectionId;
+use corelog_security::principal::Principal;
 use corelog_wire::api::ApiKey;
 use corelog_wire::header::{HeaderError, RequestHeader};
 use corelog_wire::reader::Reader;
 
+pub use access::Committed;
 use call::ControllerCall;
 pub use call::{Pending, Quorum};
 use dispatch::{Exchange, dispatch, encode};
@@ -58,6 +61,20 @@ impl ControllerService {
         }
     }
 
+    /// Checks that a peer may send the quorum's own requests, which need CLUSTER_ACTION.
+    ///
+    /// # Errors
+    /// The cause and the remedy.
+    pub fn authorize_voter(&self, peer: SocketAddr, principal: &Principal) -> Result<(), String> {
+        let Some(policy) = &self.config.security.authorizer else { return Ok(()) };
+        if policy.super_users.contains(principal.as_str()) {
+            return Ok(());
+        }
+        self.quorum.committed().check_voter(policy, (principal, peer.ip()))?;
+        self.log.note_plain_voter(self.quorum.now(), peer, principal);
+        Ok(())
+    }
+
     /// The response to a request on the listener at this position. Neither frame has its length.
     ///
     /// # Errors
@@ -65,7 +82,7 @@ impl ControllerService {
     pub async fn respond(
         &self,
         connection: ConnectionId,
-        peer: SocketAddr,
+        (peer, principal): (SocketAddr, Principal),
         listener: usize,
         frame: Bytes,
     ) -> Result<Bytes, String> {
@@ -79,9 +96,12 @@ impl ControllerService {
             quorum: self.quorum.clone(),
             connection,
             listener: self.listeners[listener].clone(),
+            api: header.api,
             version: header.version,
             client_id: header.client_id,
             peer,
+            principal,
+            address: peer.ip(),
             is_forwarded: false,
             limits: self.limits.clone(),
         };

@@ -36,6 +36,7 @@ impl ControllerHandler for AddRaftVoterRequest {
         let timeout_ms = self.timeout_ms.clamp(*ADD_TIMEOUT_MS.start(), *ADD_TIMEOUT_MS.end());
         let addition = VoterChange::Add(Voter { id, endpoints });
         change(call, addition, timeout_ms.cast_unsigned().into()).await?;
+        call.access().audit_change(format_args!("added voter {}", self.voter_id));
         Ok(AddRaftVoterResponse::default())
     }
 
@@ -78,6 +79,7 @@ impl ControllerHandler for RemoveRaftVoterRequest {
             return Err(ApiError::new(ErrorCode::InvalidRequest, why));
         }
         change(call, VoterChange::Remove(id), REMOVE_TIMEOUT_MS).await?;
+        call.access().audit_change(format_args!("removed voter {}", self.voter_id));
         Ok(RemoveRaftVoterResponse::default())
     }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use corelog_config::broker::Config;
 use corelog_config::client_metrics::Subscription;
 use corelog_config::table;
+use corelog_core::acl::Operation;
 use corelog_core::metadata::command::{AlterConfigs, Alteration, Configured, Mode};
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::{Command, Image, Outcome};
@@ -75,11 +76,13 @@ async fn alter(
     for resource in &resources {
         *counts.entry((resource.resource_type, resource.resource_name.clone())).or_default() += 1;
     }
-    let mut results = Vec::with_capacity(resources.len());
+    let (access, mut results) = (call.access(), Vec::with_capacity(resources.len()));
     for resource in &resources {
         yield_now().await;
         let is_twice = counts[&(resource.resource_type, resource.resource_name.clone())] > 1;
-        results.push(match broker_id(resource) {
+        let (kind, name) = (resource.resource_type, &resource.resource_name);
+        let allowed = access.check_configs(Operation::AlterConfigs, kind, name);
+        results.push(match allowed.and_then(|()| broker_id(resource)) {
             Ok(id) => {
                 let id = id.map_or(call.config.node_id, |id| id.0);
                 config_changes::local_result(call, id, resource, is_twice, mode)

@@ -1,5 +1,6 @@
 //! DescribeConfigs. Every controller answers it, from its own settings and committed metadata.
 
+use corelog_core::acl::Operation;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResponse, DescribeConfigsResult,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::metadata::command::{CreatePartitions, CreateResult, Limits, TopicRef};
 use corelog_core::metadata::{Command, Image, Outcome};
 use corelog_wire::messages::create_partitions::{
@@ -25,11 +26,13 @@ impl ControllerHandler for CreateTopicsRequest {
         let image = call.image().await?;
         let (config, names) = (live_config(call, &image), create_topics::count_names(self));
         let mut quota = mutations(call, &image, 6);
-        let (mut admitted, mut refused) = (Vec::new(), Vec::new());
+        let (access, mut admitted, mut refused) = (call.access(), Vec::new(), Vec::new());
         for wanted in &self.topics {
             yield_now().await;
             let id = topic_creation::topic_id_from(|| call.quorum.random());
-            let checked = create_topics::check(call, &config, &image, &names, wanted, id);
+            let checked = access
+                .check_topic_creation(&wanted.name)
+                .and_then(|()| create_topics::check(call, &config, &image, &names, wanted, id));
             match checked.and_then(|(topic, cost)| quota.admit(cost).map(|()| topic)) {
                 Ok(topic) => admitted.push(topic),
                 Err(error) => refused.push(create_topics::failed(wanted.name.clone(), error)),
@@ -47,7 +50,12 @@ impl ControllerHandler for CreateTopicsRequest {
         let mut topics = Vec::with_capacity(results.len() + refused.len());
         for result in results {
             yield_now().await;
-            topics.push(create_topics::answer(&config, Ok(result)));
+            if result.result.is_ok() && !self.validate_only {
+                access.audit_change(format_args!("created topic {}", result.name));
+            }
+            let mut topic = create_topics::answer(&config, Ok(result));
+            access.hide_configs(&mut topic);
+            topics.push(topic);
         }
         topics.append(&mut refused);
         Ok(CreateTopicsResponse { throttle_time_ms, topics })
@@ -62,7 +70,7 @@ impl ControllerHandler for CreatePartitionsRequest {
     async fn answer(&self, call: &ControllerCall) -> Result<CreatePartitionsResponse, ApiError> {
         let image = call.image().await?;
         let mut quota = mutations(call, &image, 3);
-        let mut counts = BTreeMap::<&Str, usize>::new();
+        let (access, mut counts) = (call.access(), BTreeMap::<&Str, usize>::new());
         self.topics.iter().for_each(|topic| *counts.entry(&topic.name).or_default() += 1);
         let (mut results, mut topics, mut admitted) = (Vec::new(), Vec::new(), Vec::new());
         for wanted in &self.topics {
@@ -71,8 +79,11 @@ impl ControllerHandler for CreatePartitionsRequest {
             let growth = create_partitions::growth(wanted.clone());
             let present = partitions(&image, &TopicRef::ByName(growth.name.clone()));
             let cost = create_partitions::added(&growth, present);
-            match if count > 1 { Err(create_partitions::named_twice()) } else { quota.admit(cost) }
-            {
+            let allowed = match count {
+                1 => access.require(Operation::Alter, ResourceType::Topic, &wanted.name),
+                _ => Err(create_partitions::named_twice()),
+            };
+            match allowed.and_then(|()| quota.admit(cost)) {
                 Ok(()) => {
                     topics.push(growth);
                     admitted.push((wanted.name.clone(), cost));
@@ -90,7 +101,10 @@ impl ControllerHandler for CreatePartitionsRequest {
         };
         let mut added = 0;
         for ((name, cost), result) in admitted.into_iter().zip(grown) {
-            added += if result.is_ok() && !self.validate_only { u64::from(cost) } else { 0 };
+            if result.is_ok() && !self.validate_only {
+                added += u64::from(cost);
+                access.audit_change(format_args!("added {cost} partitions to topic {name}"));
+            }
             let error = result.err().as_ref().map(translate::grow);
             results.push(create_partitions::result(name, error));
         }
@@ -111,7 +125,8 @@ impl ControllerHandler for DeleteTopicsRequest {
         }
         let mut quota = mutations(call, &image, 5);
         let (topics, mut refused) = delete_topics::wanted(self.clone());
-        let (mut responses, mut deleted) = (Vec::new(), 0);
+        let (access, mut responses, mut deleted) = (call.access(), Vec::new(), 0);
+        let topics = access.deletable(&image, topics, &mut refused);
         for mut portion in delete_topics::portions(&image, topics) {
             portion.retain(|topic| {
                 let admitted = quota.admit(partitions(&image, topic));
@@ -122,6 +137,8 @@ impl ControllerHandler for DeleteTopicsRequest {
                     for result in results {
                         if let (Some(id), Ok(())) = (result.id, &result.result) {
                             deleted += u64::from(partitions(&image, &TopicRef::ById(id)));
+                            let name = result.name.as_deref().unwrap_or_default();
+                            access.audit_change(format_args!("deleted topic {name}"));
                         }
                         responses.push(delete_topics::answer(result));
                     }
@@ -146,5 +163,6 @@ impl ControllerHandler for DeleteTopicsRequest {
 
 /// The quota of a request whose API has THROTTLING_QUOTA_EXCEEDED from this version on.
 fn mutations(call: &ControllerCall, image: &Image, strict_version: i16) -> ControllerMutations {
-    call.limits.mutations(image, &call.client_id, call.version >= strict_version, call.quorum.now())
+    let client = (call.principal.name(), &call.client_id[..]);
+    call.limits.mutations(image, client, call.version >= strict_version, call.quorum.now())
 }

@@ -1,5 +1,6 @@
 //! Requests through [`ControllerService::respond`], to a stand-in for the controller.
 
+mod access;
 mod describe;
 mod dispatch;
 mod hostile;
@@ -20,11 +21,12 @@ use corelog_core::metadata::record::{BrokerId, DirectoryId, Record};
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::request::{ControllerStatus, Leader, Refused, Request, Response};
 use corelog_core::quorum::voters::{Voter, VoterId};
+use corelog_security::principal::Principal;
 use corelog_wire::api::Request as WireRequest;
 use corelog_wire::header::{decode_response, encode_request};
 use corelog_wire::messages::envelope::{EnvelopeRequest, EnvelopeResponse};
 
-use crate::controller::{ControllerService, Pending, Quorum};
+use crate::controller::{Committed, ControllerService, Pending, Quorum};
 
 type Decide = Box<dyn Fn(&Request) -> Result<Response, Refused> + Send + Sync>;
 
@@ -37,6 +39,7 @@ struct FakeQuorum {
     now: Mutex<Instant>,
     /// It knows no leader until then.
     election_end: Mutex<Instant>,
+    committed: Mutex<Committed>,
 }
 
 impl Quorum for FakeQuorum {
@@ -53,6 +56,10 @@ impl Quorum for FakeQuorum {
 
     fn cluster_id(&self) -> Option<Arc<str>> {
         self.cluster_id.map(Arc::from)
+    }
+
+    fn committed(&self) -> Committed {
+        self.committed.lock().unwrap().clone()
     }
 
     fn random(&self) -> [u8; 16] {
@@ -106,13 +113,18 @@ pub(crate) struct Front {
     quorum: Arc<FakeQuorum>,
     /// The position of the listener that gets the requests.
     pub(crate) listener: usize,
+    principal: Principal,
 }
 
 impl Front {
     fn new(cluster_id: Option<&'static str>, decide: Decide) -> Front {
+        Front::configured("", cluster_id, decide)
+    }
+
+    fn configured(settings: &str, cluster_id: Option<&'static str>, decide: Decide) -> Front {
         let sources = Sources {
             mode: Mode::Production,
-            file: Some(ConfigFile::new("server.properties", "log.dirs=/d".to_owned())),
+            file: Some(ConfigFile::new("server.properties", format!("log.dirs=/d\n{settings}"))),
             environment: Vec::new(),
             flags: Flags::default(),
             host_name: "host".to_owned(),
@@ -126,10 +138,11 @@ impl Front {
             requests: Mutex::default(),
             now: Mutex::default(),
             election_end: Mutex::default(),
+            committed: Mutex::default(),
         });
         let listeners = vec!["CONTROLLER".into(), "OTHER".into(), "THIRD".into()];
         let service = ControllerService::new(config, listeners, quorum.clone());
-        Front { service, quorum, listener: 0 }
+        Front { service, quorum, listener: 0, principal: Principal::anonymous() }
     }
 
     /// Of the cluster `cluster`, whose controller always gives this result.
@@ -148,7 +161,7 @@ impl Front {
     }
 
     pub(crate) fn respond(&self, frame: Bytes) -> Result<Bytes, String> {
-        let peer = ([127, 0, 0, 1], 1).into();
+        let peer = (([127, 0, 0, 1], 1).into(), self.principal.clone());
         let mut response = pin!(self.service.respond(ConnectionId(1), peer, self.listener, frame));
         // The stand-in never waits, but handlers yield.
         loop {

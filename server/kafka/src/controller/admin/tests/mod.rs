@@ -24,9 +24,12 @@ use corelog_core::quorum::request::{
 };
 use corelog_core::quorum::settings::ControllerSettings;
 use corelog_core::quorum::voters::{Voter, VoterId};
+use corelog_security::principal::Principal;
+use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
 
+use crate::controller::Committed;
 use crate::controller::call::{ControllerCall, ControllerHandler, Pending, Quorum};
 
 /// This controller. Brokers 1 to 3 are active.
@@ -112,6 +115,10 @@ impl Quorum for FakeQuorum {
         None
     }
 
+    fn committed(&self) -> Committed {
+        Committed { image: Arc::new(self.0.lock().unwrap().image.clone()), is_loaded: true }
+    }
+
     fn random(&self) -> [u8; 16] {
         let mut state = self.0.lock().unwrap();
         state.draws += 1;
@@ -142,9 +149,12 @@ impl Cluster {
             quorum: quorum.clone(),
             connection: ConnectionId(1),
             listener: "CONTROLLER".into(),
+            api: ApiKey::CreateTopics,
             version: 7,
             client_id: "tool".into(),
             peer: ([127, 0, 0, 1], 1).into(),
+            principal: Principal::anonymous(),
+            address: [127, 0, 0, 1].into(),
             is_forwarded: true,
             limits: Arc::default(),
         };

@@ -1,0 +1,94 @@
+//! The rights of brokers, of voters, and of the clients in envelopes.
+
+use corelog_core::acl::{Acl, CLUSTER, Operation, PatternType, Permission, ResourceType};
+use corelog_core::metadata::image::acl_record;
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::api_versions::ApiVersionsRequest;
+use corelog_wire::messages::broker_heartbeat::BrokerHeartbeatRequest;
+use corelog_wire::messages::fetch::FetchRequest;
+use corelog_wire::messages::unregister_broker::{
+    UnregisterBrokerRequest, UnregisterBrokerResponse,
+};
+
+use super::*;
+use crate::forwarding::principal::encode_principal;
+
+use ErrorCode::{ClusterAuthorizationFailed as Denied, NotController};
+
+const AUTHORIZER: &str = "\
+    authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
+    super.users=User:root\nallow.everyone.if.no.acl.found=true";
+
+/// `broker` has CLUSTER_ACTION, and `alice` has ALTER from 10.0.0.1. The controller refuses
+/// everything that reaches it with BROKER_ID_NOT_REGISTERED.
+fn front(user: &str, is_loaded: bool) -> Front {
+    let decide = Box::new(|_: &Request| Err(PeerError::BrokerIdNotRegistered.into()));
+    let mut front = Front::configured(AUTHORIZER, Some("cluster"), decide);
+    let mut image = Image::default();
+    let rights =
+        [("broker", "*", Operation::ClusterAction), ("alice", "10.0.0.1", Operation::Alter)];
+    for (id, (user, host, operation)) in (1..).zip(rights) {
+        let acl = Acl {
+            resource_type: ResourceType::Cluster,
+            resource_name: CLUSTER.to_owned(),
+            pattern_type: PatternType::Literal,
+            principal: format!("User:{user}"),
+            host: host.to_owned(),
+            operation,
+            permission: Permission::Allow,
+        };
+        image.replay(&acl_record([id; 16], &acl)).unwrap();
+    }
+    *front.quorum.committed.lock().unwrap() = Committed { image: image.into(), is_loaded };
+    front.principal = Principal::user(user);
+    front
+}
+
+const SERVED: ErrorCode = ErrorCode::BrokerIdNotRegistered;
+
+#[test]
+fn brokers_and_voters_need_cluster_action_and_before_the_acls_are_loaded_a_super_user() {
+    let rows = [
+        ("root", false, SERVED, None),
+        ("broker", true, SERVED, None),
+        ("broker", false, NotController, Some("the quorum cannot form")),
+        ("alice", true, Denied, Some("lacks ClusterAction")),
+    ];
+    for (user, is_loaded, code, words) in rows {
+        let front = front(user, is_loaded);
+        assert_eq!(front.call(1, &BrokerHeartbeatRequest::default()).error_code, code, "{user}");
+        assert_eq!(front.received().len(), usize::from(code == SERVED), "{user}");
+        assert_eq!(front.call(0, &ApiVersionsRequest::default()).error_code, ErrorCode::None);
+        let vote = front.service.authorize_voter(([10, 0, 0, 9], 1).into(), &front.principal);
+        assert_eq!(vote.is_err(), words.is_some(), "{user}");
+        assert!(vote.err().zip(words).is_none_or(|(why, words)| why.contains(words)), "{user}");
+    }
+    let fetched = front("broker", false).call(17, &FetchRequest::default());
+    assert_eq!(fetched.error_code, ErrorCode::BrokerNotAvailable);
+}
+
+#[test]
+fn an_envelope_needs_cluster_action_and_has_only_the_rights_of_its_client() {
+    let encoded = |user| Some(encode_principal(&Principal::user(user)));
+    let malformed = ErrorCode::PrincipalDeserializationFailure;
+    // The sender, the client and its host; the error of the envelope, or of the request in it.
+    let rows = [
+        ("broker", encoded("alice"), 1, Ok(SERVED)),
+        ("broker", encoded("alice"), 2, Ok(Denied)),
+        ("root", encoded("bob"), 1, Ok(Denied)),
+        ("alice", encoded("root"), 1, Err(Denied)),
+        ("root", None, 1, Err(malformed)),
+        ("root", Some(Bytes::from_static(b"User:root")), 1, Err(malformed)),
+    ];
+    for (row, (sender, request_principal, host, expected)) in rows.into_iter().enumerate() {
+        let envelope = EnvelopeRequest {
+            request_data: frame(0, 8, &UnregisterBrokerRequest::default()),
+            request_principal,
+            client_host_address: vec![10, 0, 0, host].into(),
+        };
+        let EnvelopeResponse { response_data, error_code } = front(sender, true).call(0, &envelope);
+        let inner =
+            |data| decode_response::<UnregisterBrokerResponse>(data, 0).unwrap().1.error_code;
+        assert_eq!(response_data.map(inner).ok_or(error_code), expected, "row {row}");
+    }
+}
