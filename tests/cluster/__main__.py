@@ -27,6 +27,7 @@ from . import (
     quorum,
     scale,
     scenarios,
+    secured,
     selftest,
 )
 from .launch import ARRANGEMENTS, NO_REBALANCE, Arrangement, Cluster, install
@@ -43,6 +44,8 @@ QUICK = {
     "combined": ([("kill", "controller"), ("mute", "controller"), ("wipe", "standby")], []),
     "java-under-corelog": ([("kill", "controller")], []),
 }
+# This one has mutual TLS and ACLs.
+QUICK_SECURE = "combined"
 QUICK_POWER_CUTS = 3
 # Every node syncs and replays each NoOp record, which Kafka writes twice a second.
 FEW_NO_OPS = {"metadata.max.idle.interval.ms": 10_000}
@@ -84,6 +87,8 @@ def parse_arguments() -> argparse.Namespace:
     matrix.add_argument("--rounds", type=int, default=1)
     matrix.add_argument("--fault", action="append", choices=faults.FAULTS)
     matrix.add_argument("--target", action="append", choices=faults.TARGETS)
+    matrix.add_argument("--secure", action="store_true",
+                        help="mutual TLS and ACLs; each round begins with new certificates")
     test("scenarios", "restarts, elections, reassignments, snapshots and refusals", 1)
     cuts = test("power", "power cuts of three combined nodes at one instant", 3)
     cuts.add_argument("--rounds", type=int, default=QUICK_POWER_CUTS)
@@ -129,7 +134,10 @@ def run_faults(report: Report, options: Options, chosen: argparse.Namespace) -> 
                  if fault in (chosen.fault or [fault]) and target in (chosen.target or [target])]
         order = random.Random(f"{options.seed} {number} {name}").sample(pairs, len(pairs))
         with Stage(report, options, f"round-{number}/{name}", **ARRANGEMENTS[name],
-                   controller_settings={} if name in quorum.ARRANGED else FEW_NO_OPS) as stage:
+                   controller_settings={} if name in quorum.ARRANGED else FEW_NO_OPS,
+                   security="SSL" if chosen.secure else None) as stage:
+            if chosen.secure:
+                stage.test("swap-certificates", secured.swap_certificates)
             faults.run(stage, order)
 
 
@@ -150,6 +158,7 @@ def run_scenarios(report: Report, options: Options, chosen: argparse.Namespace) 
         operating.run(report, options, name)
         parking.run(report, options, name)
         listeners.run(report, options, name)
+        secured.run(report, options, name)
     if "combined" in chosen.arrangement:
         growing.run(report, options)
         if options.is_long:
@@ -167,7 +176,10 @@ def play(names: list[str], stage: Stage) -> None:
 def run_quick(report: Report, options: Options, chosen: argparse.Namespace) -> None:
     for name in chosen.arrangement:
         pairs, names = QUICK[name]
-        with Stage(report, options, name, **ARRANGEMENTS[name]) as stage:
+        security = "SSL" if name == QUICK_SECURE else None
+        with Stage(report, options, name, security=security, **ARRANGEMENTS[name]) as stage:
+            if security:
+                stage.test("swap-certificates", secured.swap_certificates, is_checked=False)
             faults.run(stage, pairs)
             for scenario in names:
                 stage.test(scenario, functools.partial(play, scenario.split("+")))

@@ -2,13 +2,14 @@
 
 import contextlib
 import socket
+import ssl
 import struct
 import time
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
-from kafka.protocol import admin, metadata, producer
+from kafka.protocol import admin, metadata, producer, sasl
 from kafka.protocol.consumer import fetch, group, offsets
 from raw import built
 
@@ -22,11 +23,13 @@ PATIENCE_S = 120
 REQUEST_S = 10
 CLIENT_ID = "cluster-tests"
 MESSAGES = {
-    name: message for module in (admin, metadata, producer, fetch, group, offsets)
+    name: message for module in (admin, metadata, producer, sasl, fetch, group, offsets)
     for name, message in vars(module).items() if name.endswith(("Request", "Response"))}
 OFFSETS_TOPIC, TRANSACTIONS_TOPIC = "__consumer_offsets", "__transaction_state"
 GROUP, TRANSACTION = 0, 1
 TOPIC_ALREADY_EXISTS = 36
+# Kafka's codes in ACLs.
+TOPICS, GROUPS, TRANSACTIONAL_IDS, LITERAL, ALL, ALLOW, ANY = 2, 3, 5, 3, 2, 3, 1
 
 
 class NotYet(Exception):
@@ -64,9 +67,20 @@ def eventually(check: Callable[[], None], seconds: float = PATIENCE_S) -> None:
     return until(check)
 
 
-def connect(node: Node, to_controller: bool = False, seconds: float = REQUEST_S) -> socket.socket:
+def connect(node: Node, to_controller: bool = False, seconds: float = REQUEST_S,
+            tls: ssl.SSLContext | None = None) -> socket.socket:
+    """In a secured cluster as a super user, unless `tls` has another certificate."""
     port = node.controller_port if to_controller else node.port
-    return socket.create_connection((node.host, port), timeout=seconds)
+    connection = socket.create_connection((node.host, port), timeout=seconds)
+    if context := tls or node.tls:
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        connection = context.wrap_socket(connection, server_hostname=node.host)
+    if to_controller and node.controller_login:
+        # After version 0 of the handshake, the token and its empty response are bare frames.
+        ask(node, "SaslHandshake", 0, over=connection, mechanism="PLAIN")
+        connection.sendall(struct.pack(">i", len(node.controller_login)) + node.controller_login)
+        require(connection.recv(4) == bytes(4), f"{node} refuses the login")
+    return connection
 
 
 def ask(node: Node, api: str, version: int, *, over: socket.socket | None = None,
@@ -257,5 +271,23 @@ class Admin:
             ids = sorted(voter.replica_id for voter in voters)
             require(is_current and ids == [node.id for node in self.cluster.voters],
                     f"the voters are {voters}")
+
+        until(attempt)
+
+    def grant(self, user: str) -> None:
+        """Allows a user everything on topics, groups and transactional ids, on every broker."""
+        acls = [{"resource_type": kind, "resource_name": "*", "resource_pattern_type": LITERAL,
+                 "principal": f"User:{user}", "host": "*", "operation": ALL,
+                 "permission_type": ALLOW} for kind in (TOPICS, GROUPS, TRANSACTIONAL_IDS)]
+
+        def attempt() -> None:
+            results = ask(self.any_broker(), "CreateAcls", 2, creations=acls).results
+            require(not any(one.error_code for one in results), f"CreateAcls: {results}")
+            for node in self.running():
+                listed = ask(node, "DescribeAcls", 2, resource_type_filter=ANY,
+                             resource_name_filter=None, pattern_type_filter=ANY,
+                             principal_filter=f"User:{user}", host_filter=None, operation=ANY,
+                             permission_type=ANY).resources
+                require(len(listed) == len(acls), f"{node} has the ACLs {listed}")
 
         until(attempt)

@@ -17,6 +17,7 @@ from protocol import KafkaFailure
 from . import checks
 from .admin import Overdue, require, until
 from .launch import Cluster
+from .security import CLIENT
 
 LEDGER = "ledger"
 # Broker 1 leads the ledger, and its partitions fail over to both other brokers.
@@ -31,6 +32,7 @@ TRANSACTION_RECORDS = 300
 # No fault excuses these errors.
 FORBIDDEN = re.compile(
     "UnknownServer|OutOfOrder|InvalidRecord|CorruptRecord|OffsetOutOfRange|LogTruncation|"
+    "AUTHORIZATION_FAILED|AuthorizationException|AuthenticationException|"
     "code=(UNKNOWN|OUT_OF_ORDER_SEQUENCE_NUMBER|INVALID_RECORD|INVALID_MSG|_AUTO_OFFSET_RESET),")
 
 
@@ -40,7 +42,8 @@ def client_settings(cluster: Cluster, name: str) -> dict[str, Any]:
     handler = logging.FileHandler(cluster.directory / "clients.log")
     handler.setFormatter(logging.Formatter("%(asctime)s %(name)s %(message)s"))
     logger.addHandler(handler)
-    return {
+    security = cluster.security.librdkafka(CLIENT) if cluster.security else {}
+    return security | {
         "bootstrap.servers": cluster.bootstrap, "client.id": name, "logger": logger,
         "socket.timeout.ms": 5000, "socket.connection.setup.timeout.ms": 3000,
         "reconnect.backoff.max.ms": 1000, "topic.metadata.refresh.interval.ms": 2000}

@@ -26,6 +26,7 @@ from .nodes import (
     java,
     random_id,
 )
+from .security import AUTHORIZER, Security
 
 
 class Arrangement(TypedDict):
@@ -101,7 +102,8 @@ class Cluster:
     has its own network namespace and disk where the machine allows it; see machine.py. With
     `is_static` all nodes have `controller.quorum.voters`: Corelog's are then not formatted, and the
     disks of Apache's controllers are not replaceable. With `is_standalone` only the first one is a
-    voter. With `has_broker_listener` brokers reach each other on a listener of their own.
+    voter. With `has_broker_listener` brokers reach each other on a listener of their own. With
+    `security` they do too, by that protocol; clients need certificates, and ACLs are on.
     """
 
     def __init__(
@@ -110,13 +112,15 @@ class Cluster:
             settings: Settings | None = None, corelog_settings: Settings | None = None,
             controller_settings: Settings | None = None, features: Sequence[str] = FEATURES,
             is_isolated: bool = False, is_static: bool = False, is_standalone: bool = False,
-            has_broker_listener: bool = False) -> None:
+            has_broker_listener: bool = False, security: str | None = None) -> None:
         self.binary, self.directory = Path(binary).resolve(), Path(directory).resolve()
         self.kinds, self.quorum_size, self.features = kinds, controllers, features
         self.settings, self.corelog_settings = settings or {}, corelog_settings or {}
         self.controller_settings, self.is_isolated = controller_settings or {}, is_isolated
         self.is_static, self.is_standalone = is_static, is_standalone
-        self.controller_kind, self.has_broker_listener = controller_kind, has_broker_listener
+        self.controller_kind = controller_kind
+        self.has_broker_listener = has_broker_listener or security is not None
+        self.security = Security(self.directory / "security", security) if security else None
         self.id = random_id()
         self.controllers: list[Node] = []
         # The controllers that are not meant to be voters at present.
@@ -264,6 +268,12 @@ class Cluster:
             settings["controller.quorum.bootstrap.servers"] = self.quorum
         if isinstance(node, CorelogNode):
             settings["http.listener"] = node.http_address
+        if self.security is not None:
+            protocol = self.security.protocol
+            settings |= AUTHORIZER | self.security.node_settings(node.id, node.host) | {
+                "listener.security.protocol.map":
+                    f"CLIENTS:SSL,BROKERS:{protocol},CONTROLLER:{protocol}"}
+            node.secure(self.security)
         return COMMON | settings | {
             "process.roles": ",".join(roles),
             "node.id": node.id,

@@ -6,6 +6,7 @@ import os
 import shutil
 import signal
 import socket
+import ssl
 import subprocess
 import time
 import uuid
@@ -19,6 +20,7 @@ from protocol import Unsupported
 from . import CACHE
 from .checks import check_exit
 from .machine import Disk, Link
+from .security import ADMIN, Security
 
 Settings = dict[str, object]
 
@@ -71,6 +73,9 @@ class Node:
         self.jvm = java("256m", "info")
         self.process: subprocess.Popen[bytes] | None = None
         self.log_start = 0
+        # For the tests' single requests: TLS, and the PLAIN token for the controller listener.
+        self.tls: ssl.SSLContext | None = None
+        self.controller_login: bytes | None = None
         self.link: Link | Unsupported = Unsupported("the node is on loopback")
         self.disk: Disk | Unsupported = Unsupported("the node has no disk of its own")
         directory.mkdir(parents=True)
@@ -101,6 +106,11 @@ class Node:
             self.disk = Disk(self.data.parent)
         except Unsupported as why:
             self.disk = why
+
+    def secure(self, security: Security) -> None:
+        self.tls = security.context(ADMIN)
+        if security.protocol == "SASL_SSL":
+            self.controller_login = f"\0{ADMIN}\0{security.password}".encode()
 
     def command(self) -> list[str]:
         return [*self.jvm, "kafka.Kafka", str(self.properties)]

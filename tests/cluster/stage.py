@@ -18,6 +18,7 @@ from . import checks
 from .admin import Admin
 from .launch import Cluster
 from .nodes import CorelogNode, Node
+from .security import CLIENT
 from .workload import Workload
 
 SETTINGS = {
@@ -117,6 +118,8 @@ class Stage:
         self.cluster = self.make(self.options.binary, directory, **self.arguments)
         self.running.enter_context(self.cluster)
         self.admin = Admin(self.cluster)
+        if self.cluster.security:
+            self.admin.grant(CLIENT)
         if self.is_loaded:
             self.workload = Workload(self.admin, self.options.per_tick, self.is_light)
             self.running.callback(self.workload.close)

@@ -12,6 +12,7 @@ from . import checks
 from .admin import PATIENCE_S, require, until
 from .metadata import MetadataLog
 from .nodes import CorelogNode, Node, scrape
+from .security import ADMIN
 from .stage import Stage
 
 ADD_VOTER = re.compile("`corelog (cluster add-voter [^`]*)`")
@@ -37,6 +38,8 @@ def rejoin(stage: Stage, node: Node, former: object) -> None:
     assert isinstance(node, CorelogNode)
     command = until(printed)
     assert stage.admin.identities()[node.id] == former, f"{node} has made itself a voter"
+    if security := stage.cluster.security:
+        command += f" --command-config {shlex.quote(str(security.properties(ADMIN)))}"
     stage.note(f"corelog {command}")
     done = subprocess.run([node.binary, *shlex.split(command)], text=True, capture_output=True,
                           check=False, timeout=PATIENCE_S)

@@ -50,6 +50,7 @@ from .client import (
 from .crossing import Crossing
 from .launch import Cluster
 from .nodes import java
+from .security import CLIENT
 
 GROUP_SESSION_MS = 10_000
 ABORT_EVERY = 5
@@ -251,7 +252,10 @@ class JavaCopier(Copier):
 
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster, "java-copy", group_coordinator=3)
-        command = [*java("128m", "warn"), "ClientAdapter", "consumer", cluster.bootstrap]
+        jvm = java("128m", "warn")
+        if cluster.security:
+            jvm.append(f"-Dclient.properties={cluster.security.properties(CLIENT)}")
+        command = [*jvm, "ClientAdapter", "consumer", cluster.bootstrap]
         self.adapter = Peer(self.name, command, cluster.directory / "java-client.log", None)
         self.is_open = False
 

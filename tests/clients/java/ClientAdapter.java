@@ -44,7 +44,7 @@ public final class ClientAdapter {
     private final TransactionAdmin transactionAdmin;
 
     private ClientAdapter(String groupProtocol, String bootstrap) {
-        Admin admin = Admin.create(Map.of("bootstrap.servers", bootstrap));
+        Admin admin = Admin.create(Records.connecting(bootstrap, Map.of()));
         topics = new Topics(admin);
         configs = new Configs(admin);
         records = new Records(bootstrap, groupProtocol);

@@ -1,5 +1,7 @@
 import com.fasterxml.jackson.databind.JsonNode;
 import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Base64;
@@ -18,6 +20,7 @@ import org.apache.kafka.common.header.Header;
 import org.apache.kafka.common.header.internals.RecordHeader;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
+import org.apache.kafka.common.utils.Utils;
 
 /** The operations of the producer and the consumer. */
 final class Records {
@@ -34,17 +37,28 @@ final class Records {
         this.groupProtocol = groupProtocol;
     }
 
-    KafkaProducer<byte[], byte[]> producer(String codec, Map<String, Object> settings) {
+    /** Adds the address, and the file that the system property client.properties names. */
+    static Map<String, Object> connecting(String bootstrap, Map<String, Object> settings) {
         Map<String, Object> all = new HashMap<>(settings);
         all.put("bootstrap.servers", bootstrap);
+        String file = System.getProperty("client.properties");
+        try {
+            all.putAll(file == null ? Map.of() : Utils.propsToStringMap(Utils.loadProps(file)));
+        } catch (IOException error) {
+            throw new UncheckedIOException(error);
+        }
+        return all;
+    }
+
+    KafkaProducer<byte[], byte[]> producer(String codec, Map<String, Object> settings) {
+        Map<String, Object> all = connecting(bootstrap, settings);
         all.put("compression.type", codec);
         all.putIfAbsent("max.block.ms", 5_000);
         return new KafkaProducer<>(all, new ByteArraySerializer(), new ByteArraySerializer());
     }
 
     KafkaConsumer<byte[], byte[]> consumer(Map<String, Object> settings) {
-        Map<String, Object> all = new HashMap<>(settings);
-        all.put("bootstrap.servers", bootstrap);
+        Map<String, Object> all = connecting(bootstrap, settings);
         all.put("group.protocol", groupProtocol);
         all.put("allow.auto.create.topics", false);
         return new KafkaConsumer<>(all, new ByteArrayDeserializer(), new ByteArrayDeserializer());

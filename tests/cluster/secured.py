@@ -1,0 +1,158 @@
+"""Secured clusters: new certificates, SASL beside Apache Kafka, and securing a running cluster."""
+
+import signal
+import ssl
+from collections.abc import Callable
+
+from broker import free_port
+from report import Report
+
+from .admin import NotYet, ask, connect, require, until
+from .client import LEDGER, SPREAD_REPLICAS
+from .launch import ARRANGEMENTS
+from .nodes import CorelogNode, Node, Settings
+from .scenarios import rolling_restart
+from .security import AUTHORIZER, CLIENT, NODE, STRANGER, Security
+from .stage import Options, Stage
+from .workload import Ledger, Workload
+
+TOPIC_AUTHORIZATION_FAILED = 29
+ALLOW_EVERYONE = "allow.everyone.if.no.acl.found"
+
+
+def security_of(stage: Stage) -> Security:
+    assert stage.cluster.security is not None
+    return stage.cluster.security
+
+
+def await_certificate(node: Node, to_controller: bool, expected: bytes) -> None:
+    def attempt() -> None:
+        try:
+            with connect(node, to_controller) as connection:
+                assert isinstance(connection, ssl.SSLSocket)
+                served = connection.getpeercert(binary_form=True)
+        except OSError as error:
+            raise AssertionError(f"{node} refuses a connection: {error}") from error
+        require(served == expected, f"{node} has its old certificate")
+
+    until(attempt)
+
+
+def swap_certificates(stage: Stage) -> None:
+    """Corelog's nodes with an odd id get SIGHUP, and the others notice the file themselves."""
+    cluster, security = stage.cluster, security_of(stage)
+    nodes = [node for node in cluster.nodes if isinstance(node, CorelogNode)]
+    issued = [security.issue(security.keystore(f"{NODE}-{node.id}"), NODE, node.host)
+              for node in nodes]
+    for node, certificate in zip(nodes, issued, strict=True):
+        if node.id % 2:
+            node.send(signal.SIGHUP)
+        for to_controller, role in ((False, cluster.brokers), (True, cluster.controllers)):
+            if node in role:
+                await_certificate(node, to_controller, certificate)
+        stage.note(f"{node} has a new certificate")
+
+
+def create_as(stage: Stage, user: str, node: Node, topic: str) -> int:
+    def attempt() -> int:
+        try:
+            connection = connect(node, tls=security_of(stage).context(user))
+        except OSError as error:
+            raise NotYet(f"{node} refuses {user}: {error}") from error
+        with connection:
+            topics = [{"name": topic, "num_partitions": 1, "replication_factor": 1}]
+            response = ask(node, "CreateTopics", 5, over=connection, topics=topics,
+                           timeout_ms=8000, validate_only=True)
+        return int(response.topics[0].error_code)
+
+    return until(attempt)
+
+
+def forwarding(stage: Stage) -> None:
+    """Every broker is a super user, so a denial shows that the controller has the client's name."""
+    for node in stage.cluster.brokers:
+        codes = [create_as(stage, user, node, "forwarded") for user in (CLIENT, STRANGER)]
+        assert codes == [0, TOPIC_AUTHORIZATION_FAILED], f"{node} responds with {codes}"
+        with connect(node, tls=security_of(stage).context(STRANGER)) as connection:
+            topics = ask(node, "Metadata", 9, over=connection, topics=None).topics
+        assert not topics, f"{node} shows a stranger {[one.name for one in topics]}"
+
+
+def roll(stage: Stage, load: Ledger | Workload, change: Callable[[Node], Settings]) -> None:
+    """Restarts each node with changed settings. `None` removes one."""
+    for node in stage.cluster.brokers:
+        node.stop()
+        changed = node.settings | change(node)
+        node.settings = {name: value for name, value in changed.items() if value is not None}
+        node.start()
+        stage.admin.settle()
+        load.await_progress()
+
+
+def open_listeners(**addresses: str) -> Settings:
+    listeners = ",".join(f"{name}://{address}" for name, address in addresses.items())
+    return {"listeners": listeners, "advertised.listeners": listeners}
+
+
+def add_secure_listeners(stage: Stage, ledger: Ledger) -> None:
+    """The first step. The tests' own requests then move to the new listeners."""
+    cluster = stage.cluster
+    security = Security(cluster.directory / "security", "SSL")
+    ports = {node: (free_port(), free_port()) for node in cluster.nodes}
+    roll(stage, ledger, lambda node: security.node_settings(node.id, node.host) | {
+        "controller.listener.names": "CONTROLLER,QUORUM",
+        "listener.security.protocol.map":
+            "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SECURE:SSL,QUORUM:SSL",
+    } | open_listeners(
+        PLAINTEXT=node.address, CONTROLLER=node.controller_address,
+        SECURE=f"{node.host}:{ports[node][0]}", QUORUM=f"{node.host}:{ports[node][1]}"))
+    cluster.security = security
+    for node in cluster.nodes:
+        node.port, node.controller_port = ports[node]
+        node.secure(security)
+
+
+def switch(stage: Stage) -> Settings:
+    """The second step."""
+    cluster = stage.cluster
+    voters = ",".join(f"{node.id}@{node.controller_address}" for node in cluster.controllers)
+    return {"controller.listener.names": "QUORUM,CONTROLLER", "controller.quorum.voters": voters,
+            "inter.broker.listener.name": "SECURE"}
+
+
+def secure_while_running(stage: Stage) -> None:
+    """The steps of docs/cluster-security.md, with a client on each listener while it is open."""
+    admin, old = stage.admin, Ledger(stage.cluster, "plaintext", len(SPREAD_REPLICAS))
+    admin.create(old.topic, SPREAD_REPLICAS, min_insync_replicas=2)
+    old.start()
+    load = None
+    try:
+        add_secure_listeners(stage, old)
+        load = Workload(admin, stage.options.per_tick)
+        load.start()
+        roll(stage, load, lambda _: switch(stage))
+        old.finish()
+        roll(stage, load, lambda node: AUTHORIZER | {
+            "controller.listener.names": "QUORUM", ALLOW_EVERYONE: "true",
+        } | open_listeners(SECURE=node.address, QUORUM=node.controller_address))
+        assert create_as(stage, STRANGER, admin.any_broker(), LEDGER + "-2") == 0
+        admin.grant(CLIENT)
+        roll(stage, load, lambda _: {ALLOW_EVERYONE: None})
+        forwarding(stage)
+        old.check(admin)
+        load.finish()
+    finally:
+        old.over.set()
+        if load is not None:
+            load.close()
+
+
+def run(report: Report, options: Options, arrangement: str) -> None:
+    with Stage(report, options, f"{arrangement}/sasl", is_isolated=False, security="SASL_SSL",
+               **ARRANGEMENTS[arrangement]) as stage:
+        for body in (forwarding, swap_certificates, rolling_restart):
+            stage.test(body.__name__.replace("_", "-"), body)
+    if arrangement == "combined":
+        with Stage(report, options, "combined/securing", is_loaded=False, is_isolated=False,
+                   **ARRANGEMENTS[arrangement]) as stage:
+            stage.test("while-running", secure_while_running)
