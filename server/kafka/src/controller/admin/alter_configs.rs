@@ -7,10 +7,11 @@ use std::sync::Arc;
 use corelog_config::broker::Config;
 use corelog_config::client_metrics::Subscription;
 use corelog_config::table;
-use corelog_core::acl::Operation;
+use corelog_core::acl::{CLUSTER, Operation, ResourceType};
 use corelog_core::metadata::command::{AlterConfigs, Alteration, Configured, Mode};
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::{Command, Image, Outcome};
+use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::alter_configs::{
     AlterConfigsRequest, AlterConfigsResourceResponse, AlterConfigsResponse,
@@ -20,8 +21,9 @@ use corelog_wire::messages::incremental_alter_configs::{
 };
 
 use crate::api::{alter_configs, incremental_alter_configs};
+use crate::authorization::Access;
 use crate::config_changes::{self, Changes, GROUPS, ResourceChanges, response};
-use crate::config_resource::{BROKER, CLIENT_METRICS};
+use crate::config_resource::{BROKER, BROKER_LOGGER, CLIENT_METRICS};
 use crate::controller::admin::{decide, live_config, mode, yield_now};
 use crate::controller::call::{ControllerCall, ControllerHandler};
 use crate::translate::{ApiError, invalid_request};
@@ -80,8 +82,7 @@ async fn alter(
     for resource in &resources {
         yield_now().await;
         let is_twice = counts[&(resource.resource_type, resource.resource_name.clone())] > 1;
-        let (kind, name) = (resource.resource_type, &resource.resource_name);
-        let allowed = access.check_configs(Operation::AlterConfigs, kind, name);
+        let allowed = authorize(call, &access, resource);
         results.push(match allowed.and_then(|()| broker_id(resource)) {
             Ok(id) => {
                 let id = id.map_or(call.config.node_id, |id| id.0);
@@ -94,9 +95,22 @@ async fn alter(
         attempt(call, &resources, mode, &mut results).await?;
     }
     let respond = |(one, result): (ResourceChanges, Result<(), ApiError>)| {
+        if result.is_ok() && mode == Mode::Apply {
+            access.audit_change(&one);
+        }
         response(one.resource_type, one.resource_name, result.err())
     };
     Ok(resources.into_iter().zip(results.into_iter().flatten()).map(respond).collect())
+}
+
+/// As in Kafka, the loggers of a controller need CLUSTER_ACTION.
+fn authorize(call: &ControllerCall, access: &Access, of: &ResourceChanges) -> Result<(), ApiError> {
+    match (call.api, of.resource_type) {
+        (ApiKey::IncrementalAlterConfigs, BROKER_LOGGER) => {
+            access.require(Operation::ClusterAction, ResourceType::Cluster, CLUSTER)
+        }
+        (_, kind) => access.check_configs(Operation::AlterConfigs, kind, &of.resource_name),
+    }
 }
 
 /// The broker that a resource names; `None` for all brokers and for other types of resources.

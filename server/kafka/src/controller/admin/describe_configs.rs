@@ -6,7 +6,7 @@ use corelog_wire::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResponse, DescribeConfigsResult,
 };
 
-use crate::api::describe_configs::{describe_resource, settings};
+use crate::api::describe_configs::{describe_resource, refused, settings};
 use crate::controller::admin::{live_config, yield_now};
 use crate::controller::call::{ControllerCall, ControllerHandler};
 use crate::limits::{Limit, LogLimit};
@@ -25,11 +25,15 @@ impl ControllerHandler for DescribeConfigsRequest {
             );
             return Err(call.refuse(Limit::ResponseMemory, ErrorCode::PolicyViolation, why));
         }
-        let config = live_config(call, &image);
+        let (config, access) = (live_config(call, &image), call.access());
         let mut results = Vec::with_capacity(self.resources.len());
         for resource in &self.resources {
             yield_now().await;
-            results.push(describe_resource(&config, &image, self, resource));
+            let (kind, name) = (resource.resource_type, &resource.resource_name);
+            results.push(match access.check_configs(Operation::DescribeConfigs, kind, name) {
+                Ok(()) => describe_resource(&config, &image, self, resource),
+                Err(error) => refused(resource, error),
+            });
         }
         Ok(DescribeConfigsResponse { results, throttle_time_ms: 0 })
     }
