@@ -80,7 +80,7 @@ pub(super) fn certificate(error: &CertificateError) -> (String, &'static str) {
         E::BadSignature
         | E::UnsupportedSignatureAlgorithmContext { .. }
         | E::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => (
-            "has a signature that is wrong, or is made with SHA-1, DSA, P-521 or RSA below 2048 bits"
+            "has a signature that is wrong, or uses SHA-1, DSA, P-521 or RSA below 2048 bits"
                 .to_owned(),
             "check that the truststore has its authority and not another of the same name, or \
              issue it again with SHA-256",

@@ -75,9 +75,11 @@ impl Identity {
 }
 
 fn unusable(source: &Source, key: &PrivateKeyDer, leaf: &X509Certificate) -> SettingError {
-    let is_supported = any_supported_type(key).is_ok()
-        || matches!(leaf.public_key().parsed(), Ok(PublicKey::EC(point)) if point.data().len() <= 97);
-    if !is_supported {
+    let is_on_known_curve = match leaf.public_key().parsed() {
+        Ok(PublicKey::EC(point)) => matches!(point.key_size(), 256 | 384),
+        _ => false,
+    };
+    if !is_on_known_curve && any_supported_type(key).is_err() {
         return source.error("has a key of an unsupported type or size", KEY_TYPES);
     }
     let fault = format!("has a key that does not match the certificate {:?}", subject::of(leaf));
