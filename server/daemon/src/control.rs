@@ -1,28 +1,44 @@
 //! Opens the HTTP listener, before recovery, so that it can say that the broker is starting.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::refusal::Refusal;
 use super::remedy::listen_remedy;
 use corelog_config::broker::Config;
 use corelog_config::origin::Origin;
-use corelog_kafka::OFFSETS_TOPIC;
+use corelog_http::Access;
+use corelog_kafka::{ImageCredentials, OFFSETS_TOPIC};
 use corelog_metrics::collect::Collector;
 use corelog_metrics::monitor::Monitor;
+use corelog_security::endpoint::NodeSecurity;
 
 /// Starts the control thread, unless the listener is off.
 ///
 /// # Errors
 /// An address that was asked for cannot be had. The default may be taken by another broker on this
 /// machine, which is no reason not to start.
-pub(super) fn start(config: &Config, monitor: Arc<Monitor>) -> Result<(), Refusal> {
+pub(super) fn start(
+    config: &Config,
+    monitor: Arc<Monitor>,
+    security: &NodeSecurity,
+) -> Result<(), Refusal> {
     let Some(address) = config.http_listener else { return Ok(()) };
+    let access = Access {
+        security: security.http.clone(),
+        policy: config.security.authorizer.clone(),
+        monitor: monitor.clone(),
+        credentials: |image| Box::new(ImageCredentials(image)),
+        handshake_timeout: Duration::from_millis(config.security.authentication_timeout_ms),
+        failure_delay: Duration::from_millis(config.security.failed_authentication_delay_ms),
+    };
+    let scheme = if security.http.tls.is_some() { "https" } else { "http" };
     let mut collector = Collector::new(monitor, OFFSETS_TOPIC, config.max_series);
     if let Some(cluster) = &config.cluster {
         collector = collector.in_cluster(cluster.inter_broker_listener.clone());
     }
-    match corelog_http::serve(address, collector) {
-        Ok(address) => tracing::info!("metrics and health are at http://{address}"),
+    match corelog_http::serve(address, collector, access) {
+        Ok(address) => tracing::info!("metrics and health are at {scheme}://{address}"),
         Err(error) => {
             let what = format!("metrics and health cannot be served on {address}: {error}");
             let remedy = listen_remedy(address, &error, "http.listener");

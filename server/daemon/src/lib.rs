@@ -33,6 +33,7 @@ mod join;
 mod ownership;
 mod probe;
 mod ready;
+mod reload;
 mod run_settings;
 mod storage;
 

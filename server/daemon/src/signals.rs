@@ -1,5 +1,6 @@
 //! SIGTERM and SIGINT. The first one stops the broker gracefully. The second ends it without
-//! waiting for anything; the next start recovers. SIGHUP is logged and ignored.
+//! waiting for anything; the next start recovers. SIGHUP reloads certificates, and without TLS is
+//! logged and ignored.
 
 use std::process;
 use std::sync::Arc;
@@ -12,6 +13,7 @@ use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
 use super::refusal::Refusal;
+use super::reload::Trigger;
 
 /// The exit code of a process that did not end gracefully.
 pub(super) const NOT_GRACEFUL: u8 = 1;
@@ -38,7 +40,7 @@ impl Received {
 ///
 /// # Errors
 /// The signal handlers cannot be installed.
-pub(super) fn watch(stop: Stop) -> Result<Received, Refusal> {
+pub(super) fn watch(stop: Stop, reload: Option<Trigger>) -> Result<Received, Refusal> {
     let received = Received::default();
     let mut signals = Signals::new([SIGTERM, SIGINT, SIGHUP]).map_err(|error| {
         let remedy = "see what limits this process, such as its container";
@@ -47,6 +49,11 @@ pub(super) fn watch(stop: Stop) -> Result<Received, Refusal> {
     let (seen, main) = (received.clone(), thread::current());
     thread::spawn(move || {
         for signal in signals.forever() {
+            if let (SIGHUP, Some(reload)) = (signal, &reload) {
+                tracing::info!("SIGHUP: reloading certificates");
+                reload.notify_one();
+                continue;
+            }
             if signal == SIGHUP {
                 tracing::info!("SIGHUP is ignored; `corelog config set` changes live settings");
                 continue;

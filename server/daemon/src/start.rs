@@ -12,7 +12,8 @@ use super::ready::ReadyLine;
 use super::refusal::{FAILED, MISCONFIGURED, Refusal, refuse};
 use super::systemd::Systemd;
 use super::{
-    control, cores, directories, grow, join, logging, panic_hook, remedy, run_settings, signals,
+    control, cores, directories, grow, join, logging, panic_hook, reload, remedy, run_settings,
+    signals,
 };
 use corelog_config::broker::Config;
 use corelog_config::controller::ControllerConfig;
@@ -48,13 +49,14 @@ pub fn start(mut loaded: Loaded) -> ExitCode {
     };
     settings.roles.take_if(|_| is_kept_single);
     let stop = Stop::new();
-    let received = match signals::watch(stop.clone()) {
+    let (config, monitor) = (Arc::new(config), Monitor::new(stop.clone()));
+    let reload = reload::start(&config, &security, &monitor);
+    let received = match reload.and_then(|reload| signals::watch(stop.clone(), reload)) {
         Ok(received) => received,
         Err(refusal) => return refuse(&[refusal], FAILED),
     };
-    let monitor = Monitor::new(stop.clone());
     let systemd = Systemd::start(monitor.clone(), stop.clone());
-    let node = Node { config: Arc::new(config), security, monitor, stop, systemd };
+    let node = Node { config, security, monitor, stop, systemd };
     match node.run(settings) {
         Err(refusals) => refuse(&refusals, FAILED),
         Ok(()) if received.at_once() => ExitCode::from(signals::NOT_GRACEFUL),
@@ -79,7 +81,7 @@ impl Node {
         if config.controller.as_ref().is_some_and(|own| !own.has_broker) {
             monitor.set_controller_only();
         }
-        control::start(config, monitor.clone())?;
+        control::start(config, monitor.clone(), &self.security)?;
         if let Some(own) = &config.controller {
             return self.run_voter(own, settings);
         }

@@ -17,6 +17,9 @@ use corelog_metrics::version::{VERSION, commit};
 
 const PATHS: &str = "Corelog serves /metrics, /healthz, /readyz, /version, /status and /traffic.\n";
 
+/// Paths that need no credentials.
+pub(super) const OPEN: [&str; 2] = ["/healthz", "/readyz"];
+
 type Shared = State<Arc<Collector>>;
 
 pub(super) fn router(collector: Collector) -> Router {

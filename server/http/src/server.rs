@@ -9,18 +9,23 @@ use std::{io, thread};
 use axum::Router;
 use hyper::Request;
 use hyper::body::Incoming;
+use hyper::header::AUTHORIZATION;
 use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::TokioIo;
 use hyper_util::service::TowerToHyperService;
-use tokio::net::{TcpListener, TcpSocket};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::runtime;
 use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
+use tokio_rustls::TlsAcceptor;
 
-use super::routes::router;
+use super::access::{Access, Peer};
+use super::routes::{OPEN, router};
 use corelog_metrics::collect::Collector;
+use corelog_security::tls::explain;
 
 const THREAD: &str = "corelog-control";
 
@@ -36,6 +41,9 @@ const HEAD_BYTES: usize = 16 << 10;
 /// How long a request may take to come while others wait to be accepted.
 const GRACE: Duration = Duration::from_millis(100);
 
+/// The same with a TLS handshake before it.
+const TLS_GRACE: Duration = Duration::from_millis(300);
+
 /// How long a connection may last.
 const LIFETIME: Duration = Duration::from_secs(30);
 
@@ -49,12 +57,12 @@ const LOG_PAUSE: Duration = Duration::from_secs(60);
 ///
 /// # Errors
 /// The address cannot be listened on, or no thread can be started.
-pub fn serve(address: SocketAddr, collector: Collector) -> io::Result<SocketAddr> {
+pub fn serve(address: SocketAddr, collector: Collector, access: Access) -> io::Result<SocketAddr> {
     let runtime =
         runtime::Builder::new_current_thread().enable_all().thread_name(THREAD).build()?;
     let listener = runtime.block_on(async { listen(address) })?;
     let address = listener.local_addr()?;
-    let run = move || runtime.block_on(accept(listener, router(collector)));
+    let run = move || runtime.block_on(accept(listener, router(collector), Arc::new(access)));
     thread::Builder::new().name(THREAD.to_owned()).spawn(run)?;
     Ok(address)
 }
@@ -68,9 +76,8 @@ fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     socket.listen(BACKLOG)
 }
 
-async fn accept(listener: TcpListener, router: Router) {
-    let mut http = http1::Builder::new();
-    http.max_buf_size(HEAD_BYTES).keep_alive(false).half_close(true);
+async fn accept(listener: TcpListener, router: Router, access: Arc<Access>) {
+    let grace = if access.security.tls.is_some() { TLS_GRACE } else { GRACE };
     let mut open = Vec::new();
     loop {
         let Ok((socket, peer)) = listener.accept().await else {
@@ -79,35 +86,100 @@ async fn accept(listener: TcpListener, router: Router) {
         };
         make_room(&mut open).await;
         let has_asked = Arc::new(AtomicBool::new(false));
-        let (routes, asks) = (TowerToHyperService::new(router.clone()), has_asked.clone());
-        let service = service_fn(move |request: Request<Incoming>| {
-            asks.store(true, Ordering::Relaxed);
-            routes.call(request)
-        });
-        let connection = http.serve_connection(TokioIo::new(socket), service);
+        let connection = Connection {
+            peer: Peer { address: peer, certificate: None },
+            router: router.clone(),
+            access: access.clone(),
+            has_asked: has_asked.clone(),
+        };
         let task = tokio::spawn(async move {
-            match timeout(LIFETIME, connection).await {
-                Ok(Ok(())) => {}
-                Ok(Err(error)) if error.is_parse_too_large() => {
-                    log_closed(peer, "its request head is too large");
-                }
-                Ok(Err(error)) => tracing::debug!(%peer, %error, "an HTTP connection has failed"),
-                Err(_) => log_closed(peer, "it was open for too long"),
+            if timeout(LIFETIME, Box::pin(connection.serve(socket))).await.is_err() {
+                log_closed(peer, "it was open for too long");
             }
         });
-        open.push(Open { peer, task, grace: tokio::spawn(sleep(GRACE)), has_asked });
+        open.push(Open { peer, task, grace: tokio::spawn(sleep(grace)), has_asked });
+    }
+}
+
+struct Connection {
+    peer: Peer,
+    router: Router,
+    access: Arc<Access>,
+    has_asked: Arc<AtomicBool>,
+}
+
+impl Connection {
+    async fn serve(mut self, socket: TcpStream) {
+        let Some(tls) = self.access.security.tls.clone() else { return self.answer(socket).await };
+        // Health checks come without a certificate.
+        let handshake = TlsAcceptor::from(tls.config_allowing_anonymous()).accept(socket);
+        let peer = self.peer.address;
+        match timeout(self.access.handshake_timeout, handshake).await {
+            Ok(Ok(stream)) => {
+                let chain = stream.get_ref().1.peer_certificates();
+                self.peer.certificate = chain.map(|chain| tls.principal(Some(chain)));
+                self.answer(stream).await;
+            }
+            Ok(Err(error)) => match error.get_ref().and_then(|inner| inner.downcast_ref()) {
+                Some(error) => log_closed(peer, &explain(error)),
+                None => tracing::debug!(%peer, %error, "an HTTP connection has failed"),
+            },
+            Err(_) => log_closed(peer, "its TLS handshake took too long"),
+        }
+    }
+
+    async fn answer(self, stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) {
+        let Connection { peer: client, router, access, has_asked } = self;
+        let peer = client.address;
+        let service = service_fn(move |request: Request<Incoming>| {
+            has_asked.store(true, Ordering::Relaxed);
+            let (routes, access) = (TowerToHyperService::new(router.clone()), access.clone());
+            let (client, header) = (client.clone(), request.headers().get(AUTHORIZATION).cloned());
+            let is_open = OPEN.contains(&request.uri().path());
+            async move {
+                let refusal = if is_open { None } else { access.refusal(&client, header).await };
+                match refusal {
+                    Some(response) => Ok(response),
+                    None => routes.call(request).await,
+                }
+            }
+        });
+        let mut http = http1::Builder::new();
+        http.max_buf_size(HEAD_BYTES).keep_alive(false).half_close(true);
+        match http.serve_connection(TokioIo::new(stream), service).await {
+            Ok(()) => {}
+            Err(error) if error.is_parse_too_large() => {
+                log_closed(peer, "its request head is too large");
+            }
+            Err(error) => tracing::debug!(%peer, %error, "an HTTP connection has failed"),
+        }
+    }
+}
+
+/// Limits one kind of log line to one in [`LOG_PAUSE`].
+pub(crate) struct LogGate(Semaphore);
+
+impl LogGate {
+    pub(crate) const fn new() -> LogGate {
+        LogGate(Semaphore::const_new(1))
+    }
+
+    /// Whether a line may be logged now.
+    pub(crate) fn opens(&'static self) -> bool {
+        let Ok(line) = self.0.try_acquire() else { return false };
+        tokio::spawn(async move {
+            sleep(LOG_PAUSE).await;
+            drop(line);
+        });
+        true
     }
 }
 
 /// Logs that a limit has closed a connection, unless that was logged recently.
 fn log_closed(peer: SocketAddr, why: &str) {
-    static LINES: Semaphore = Semaphore::const_new(1);
-    if let Ok(line) = LINES.try_acquire() {
+    static LOG: LogGate = LogGate::new();
+    if LOG.opens() {
         tracing::warn!(%peer, why, "closed an HTTP connection");
-        tokio::spawn(async move {
-            sleep(LOG_PAUSE).await;
-            drop(line);
-        });
     }
 }
 

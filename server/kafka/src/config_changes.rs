@@ -21,6 +21,7 @@ use corelog_wire::text::Str;
 
 use crate::broker::Broker;
 use crate::call::Call;
+use crate::certificates;
 use crate::config_resource::{
     self, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, check_broker, check_subscription,
     unknown_type,
@@ -126,13 +127,33 @@ async fn decide_locally(
             results.push(Some(Err(denied)));
             continue;
         }
-        let result = local_result(call, call.broker.id(), resource, is_twice, mode);
+        let result = match local_result(call, call.broker.id(), resource, is_twice, mode) {
+            None => check_certificates(call, resource).await.err().map(Err),
+            result => result,
+        };
         if result == Some(Ok(())) && mode == Mode::Apply {
             access.audit_change(resource);
         }
         results.push(result);
     }
     results
+}
+
+/// Refuses this broker's new configs if a listener could not load the stores that they name.
+async fn check_certificates(call: &Call, resource: &ResourceChanges) -> Result<(), ApiError> {
+    let (BROKER, false, Ok(changes)) =
+        (resource.resource_type, resource.resource_name.is_empty(), &resource.changes)
+    else {
+        return Ok(());
+    };
+    let (config, image) = (call.broker.live_config(), call.broker.image());
+    let own = broker_alteration(&config, &image, Some(BrokerId(config.node_id)), changes)?.to;
+    let names = match changes {
+        Changes::Some(some) => some.iter().map(|(name, _)| name.clone()).collect(),
+        Changes::All(all) => all.iter().map(|(name, _)| name.clone()).collect(),
+    };
+    certificates::validate(call, config.restore_dynamic(&image.broker_configs(None), &own).0, names)
+        .await
 }
 
 /// The same for one resource. A broker or its loggers must be those of the node `id`.

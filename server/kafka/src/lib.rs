@@ -14,6 +14,7 @@ mod authorization;
 mod auto_creation;
 mod broker;
 mod call;
+mod certificates;
 mod check;
 mod client;
 mod cluster_view;
@@ -63,6 +64,7 @@ use corelog_config::broker::Config;
 use corelog_metrics::monitor::Monitor;
 
 pub use credentials::ImageCredentials;
+pub use certificates::TlsListener;
 pub use groups::OFFSETS_TOPIC;
 pub use session::{BrokerService, LogNotice};
 

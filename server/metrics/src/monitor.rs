@@ -1,5 +1,6 @@
 //! How the control thread asks shards: a queue of questions to each, and a task there that answers.
 
+mod certificates;
 mod ping;
 
 use std::collections::BTreeMap;
@@ -23,6 +24,7 @@ use super::histogram::Histogram;
 use super::report::{Check, Problem};
 use super::telemetry::Telemetry;
 use super::traffic::Counts;
+pub use certificates::Certificates;
 pub use ping::Pings;
 
 /// Questions that wait for one shard.
@@ -38,6 +40,7 @@ pub(super) const TOPICS: usize = 4_000;
 pub(super) enum Question {
     Ping(oneshot::Sender<()>),
     Snapshot(oneshot::Sender<Snapshot>),
+    Image(oneshot::Sender<Arc<Image>>),
     Clients(oneshot::Sender<Vec<(Arc<str>, Counts)>>),
     /// The topics behind this one, [`TOPICS`] at most.
     Topics(Option<TopicId>, oneshot::Sender<Vec<(TopicId, Counts)>>),
@@ -98,6 +101,7 @@ pub struct Monitor {
     shards: OnceLock<Shards>,
     pub(super) controller: OnceLock<ControllerSource>,
     is_controller_only: AtomicBool,
+    certificates: Mutex<Arc<Certificates>>,
 }
 
 impl Monitor {
@@ -109,7 +113,27 @@ impl Monitor {
             shards: OnceLock::new(),
             controller: OnceLock::new(),
             is_controller_only: AtomicBool::new(false),
+            certificates: Mutex::default(),
         })
+    }
+
+    /// Replaces the certificates that scrapes report.
+    pub fn set_certificates(&self, certificates: Certificates) {
+        *self.certificates.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(certificates);
+    }
+
+    pub(super) fn certificates(&self) -> Arc<Certificates> {
+        self.certificates.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// The broker's metadata, or without a running broker the controller's. `None` until they are
+    /// loaded, and if they do not come in time.
+    pub async fn image(&self) -> Option<Arc<Image>> {
+        if let Ok(shards) = self.shards() {
+            return shards.ask(0, Question::Image).await.ok();
+        }
+        let status = timeout(PATIENCE, self.controller.get()?()).await.ok()??;
+        status.image.metadata_version().is_some().then_some(status.image)
     }
 
     /// The controller of this process has started.

@@ -183,3 +183,18 @@ groups:
         annotations:
           summary: 'A transaction on {{ $labels.instance }} is open for longer than any may be'
           description: 'Its log says where. `corelog transaction abort` ends it.'
+
+      - alert: CorelogCertificateExpires
+        expr: corelog_tls_expiry_seconds < 14 * 24 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: 'A certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
+          description: 'Its metrics name the certificate. Replace the file; it is reloaded.'
+
+      - alert: CorelogCertificateRefused
+        expr: corelog_tls_refused_listeners > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has refused a new keystore or truststore'
+          description: 'Its log says why. It keeps the old one until it restarts.'

@@ -14,7 +14,7 @@ use super::logs::{self, Logs};
 use super::process::Process;
 use super::request_times::RequestTimes;
 use super::{counters, disk, health, replication};
-use crate::monitor::{Monitor, PATIENCE, Shards, Snapshot};
+use crate::monitor::{Certificates, Monitor, PATIENCE, Shards, Snapshot};
 use crate::report::{Check, Health, Problem, Status, Summary};
 use crate::telemetry::Pushed;
 use crate::traffic::{ShardTraffic, Traffic};
@@ -32,6 +32,7 @@ pub struct NodeScrape {
     /// While `broker` is `None`: the checks that fail.
     pub(crate) problems: Vec<Problem>,
     pub(crate) process: Process,
+    pub(crate) certificates: Arc<Certificates>,
 }
 
 /// All that a scrape has found.
@@ -153,7 +154,8 @@ impl Collector {
             },
         };
         let controller = status.ok().map(ControllerScrape::of);
-        Ok(NodeScrape { broker, has_controller, controller, problems, process: Process::now() })
+        let (process, certificates) = (Process::now(), self.monitor.certificates());
+        Ok(NodeScrape { broker, has_controller, controller, problems, process, certificates })
     }
 
     async fn scrape(&self) -> Result<Scrape, Problem> {

@@ -179,6 +179,18 @@ pub(super) const FAMILIES: &[Family] = &[
     counter("corelog_audit_suppressed_total", &[])
         .help("Lines that the audit log has left out because of its rate limits.")
         .of_node(|_, out| out.add(&[], SUPPRESSED.load(Ordering::Relaxed))),
+    gauge("corelog_tls_certificate_expiry_timestamp_seconds", &["listener", "store", "subject"])
+        .help("When a certificate in a keystore or truststore expires, as Unix time.")
+        .of_node(expiries),
+    gauge("corelog_tls_expiry_seconds", &[])
+        .help("Time until an own certificate or one of its issuers expires; +Inf without TLS.")
+        .of_node(seconds_left),
+    counter("corelog_tls_reload_failures_total", &[])
+        .help("Changes of keystores or truststores that were refused.")
+        .of_node(|n, out| out.add(&[], n.certificates.reload_failures)),
+    gauge("corelog_tls_refused_listeners", &[])
+        .help("Listeners that keep old certificates, because the current files are refused.")
+        .of_node(|n, out| out.add(&[], n.certificates.refused)),
     counter("process_cpu_seconds_total", &[])
         .help("Processor time of all threads.")
         .of_node(|n, out| out.add_known(&[], n.process.cpu_seconds)),
@@ -186,6 +198,19 @@ pub(super) const FAMILIES: &[Family] = &[
         .help("Resident memory.")
         .of_node(|n, out| out.add_known(&[], n.process.resident_bytes)),
 ];
+
+fn expiries(node: &NodeScrape, out: &mut Samples<'_>) {
+    for ((listener, store, subject), expiry) in &node.certificates.expiries {
+        out.add(&[listener, store, subject], expiry.not_after);
+    }
+}
+
+fn seconds_left(node: &NodeScrape, out: &mut Samples<'_>) {
+    match node.certificates.seconds_left() {
+        Some(seconds) => out.add(&[], seconds),
+        None => out.add(&[], "+Inf"),
+    }
+}
 
 fn info(scrape: &Scrape, out: &mut Samples<'_>) {
     let Summary { version, cluster_id, node_id, .. } = &scrape.summary;

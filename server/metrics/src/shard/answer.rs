@@ -45,6 +45,7 @@ fn answer(counters: &ShardCounters, question: Question, submitted: &mut Submitte
             let (usage, now, image) = (shard.usage(), shard.now(), shard.image());
             drop(asker.send(Snapshot { totals: totals.borrow().clone(), usage, now, image }));
         }
+        Question::Image(asker) => drop(asker.send(shard.image())),
         Question::Clients(asker) => drop(asker.send(clients.borrow().all())),
         Question::Topics(last, asker) => drop(asker.send(topics.borrow().page(last))),
         Question::Engine(requests, asker) => {

@@ -2,6 +2,9 @@
 
 #![allow(dead_code, reason = "each module uses a part of the fixture")]
 
+mod http;
+mod reload;
+
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::process::{Command, ExitStatus, Output};

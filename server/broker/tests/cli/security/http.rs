@@ -1,0 +1,103 @@
+//! The HTTP listener with TLS, passwords and client certificates.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use corelog_security::properties::Properties;
+use corelog_security::protocol::SecurityProtocol::{SaslSsl, Ssl};
+use corelog_security::tls::rustls::{ClientConnection, StreamOwned};
+use corelog_security::tls::{TlsClient, server_name};
+
+use super::{ADMIN, HOST, Secured, Site, TIMEOUT, password};
+
+pub(super) const LISTENER: &str = "http.listener=127.0.0.1:0";
+const GUARDED: [&str; 5] = ["/metrics", "/status", "/traffic", "/version", "/healthz/../metrics"];
+
+/// The listener's address.
+pub(super) struct Http(String);
+
+impl Http {
+    pub(super) fn of(secured: &Secured) -> Http {
+        let line = secured.logged("metrics and health are at ");
+        Http(line.rsplit_once("://").expect("a URL").1.trim().to_owned())
+    }
+
+    /// The status and the whole response; 0 if that is not HTTP.
+    pub(super) fn get(&self, path: &str, tls: Option<&Properties>, login: &str) -> (u16, String) {
+        let mut socket = TcpStream::connect(&self.0).expect("it listens");
+        socket.set_read_timeout(Some(TIMEOUT)).expect("a socket");
+        let request = format!("GET {path} HTTP/1.1\r\nHost: test\r\n{login}\r\n");
+        let mut response = Vec::new();
+        // A refused handshake ends with an error.
+        let _ = match tls {
+            None => socket
+                .write_all(request.as_bytes())
+                .and_then(|()| socket.read_to_end(&mut response)),
+            Some(tls) => {
+                let config = TlsClient::new(tls).expect("valid").config();
+                let session = ClientConnection::new(config, server_name(HOST).expect("a name"));
+                let mut stream = StreamOwned::new(session.expect("a session"), socket);
+                stream
+                    .write_all(request.as_bytes())
+                    .and_then(|()| stream.read_to_end(&mut response))
+            }
+        };
+        let response = String::from_utf8_lossy(&response).into_owned();
+        let status = response.strip_prefix("HTTP/1.1 ").and_then(|rest| rest[..3].parse().ok());
+        (status.unwrap_or(0), response)
+    }
+}
+
+fn basic(user: &str, password: &str) -> String {
+    format!("Authorization: Basic {}\r\n", STANDARD.encode(format!("{user}:{password}")))
+}
+
+#[test]
+fn users_need_their_password_and_a_right_but_health_checks_are_open() {
+    let secured = Secured::start(&[LISTENER, "http.security.protocol=SASL_SSL"]);
+    let (http, tls) = (Http::of(&secured), secured.site.client(SaslSsl, ADMIN));
+    let status = |path: &str, login: &str| http.get(path, Some(&tls), login).0;
+    assert_eq!([status("/healthz", ""), status("/readyz?exclude=disk", "")], [200, 200]);
+    let (_, challenge) = http.get("/metrics", Some(&tls), "");
+    assert!(challenge.contains("www-authenticate: Basic"), "{challenge}");
+    for path in GUARDED {
+        for (login, expected) in [
+            (String::new(), 401),
+            (basic(ADMIN, "wrong-secret"), 401),
+            (basic("nobody", ""), 401),
+            ("Authorization: Bearer e30.e30.\r\n".to_owned(), 401),
+            (basic("alice", &password("alice")), 403),
+            (basic(ADMIN, &password(ADMIN)), if path.contains("..") { 404 } else { 200 }),
+        ] {
+            assert_eq!(status(path, &login), expected, "{path} {login}");
+        }
+    }
+    let (_, metrics) = http.get("/metrics", Some(&tls), &basic(ADMIN, &password(ADMIN)));
+    let series =
+        r#"expiry_timestamp_seconds{listener="HTTP",store="keystore",subject="CN=broker"}"#;
+    assert!(metrics.contains(series), "{metrics}");
+    let left = metrics.lines().find_map(|line| line.strip_prefix("corelog_tls_expiry_seconds "));
+    assert_eq!(left.expect("a series").parse::<i64>().expect("a number") / 86_400 / 10, 36);
+    assert_eq!(http.get("/healthz", None, "").0, 0);
+    secured.logged("the peer does not speak TLS");
+    assert!(!secured.stop().1.contains("-secret"));
+}
+
+#[test]
+fn a_client_certificate_is_required_except_for_health_checks() {
+    let own = ["http.security.protocol=SSL", "listener.name.http.ssl.client.auth=required"];
+    let secured = Site::new().start(&[Ssl], &[LISTENER, own[0], own[1]]);
+    let (http, site) = (Http::of(&secured), &secured.site);
+    for (client, expected) in [
+        (site.client(SaslSsl, "no certificate"), [200, 403]),
+        (site.client(Ssl, "alice"), [200, 403]),
+        (site.client(Ssl, ADMIN), [200, 200]),
+    ] {
+        assert_eq!(
+            ["/healthz", "/metrics"].map(|path| http.get(path, Some(&client), "").0),
+            expected
+        );
+    }
+}

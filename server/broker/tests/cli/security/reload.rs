@@ -1,0 +1,158 @@
+//! Certificates are replaced under load, by file, by SIGHUP and by a dynamic config.
+
+use std::fs;
+use std::os::unix::fs::symlink;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use corelog_security::protocol::SecurityProtocol::Ssl;
+use corelog_security::tls::authority::{Authority, Issued};
+use corelog_security::tls::rustls::pki_types::CertificateDer;
+use corelog_security::tls::rustls::pki_types::pem::PemObject;
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::incremental_alter_configs::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+};
+use corelog_wire::messages::metadata::MetadataRequest;
+use rustix::process::{Pid, Signal, kill_process};
+
+use super::http::{Http, LISTENER};
+use super::{ADMIN, HOST, Secured, Site, TIMEOUT};
+
+const KEYSTORE: &str = "listener.name.ssl.ssl.keystore.location";
+
+fn renewal(site: &Site) -> Issued {
+    site.authority.issue("broker", &[HOST, "localhost"])
+}
+
+#[track_caller]
+fn wait_until(mut holds: impl FnMut() -> bool) {
+    let deadline = Instant::now() + TIMEOUT;
+    while !holds() {
+        assert!(Instant::now() < deadline, "the state was not reached");
+        thread::sleep(Duration::from_millis(50));
+    }
+}
+
+/// Whether a new connection gets this certificate.
+fn serves(secured: &Secured, issued: &Issued) -> bool {
+    let expected = CertificateDer::from_pem_slice(issued.certificate.as_bytes()).expect("PEM");
+    let mut stream = secured.stream(ADMIN);
+    stream.socket().tls().and_then(|tls| tls.peer_certificates()).expect("TLS")[0] == expected
+}
+
+fn set_keystore(secured: &Secured, path: &str) -> (ErrorCode, String) {
+    let value = Some(path.to_owned().into());
+    let configs = vec![AlterableConfig { name: KEYSTORE.into(), config_operation: 0, value }];
+    let resource = AlterConfigsResource { resource_type: 4, resource_name: "1".into(), configs };
+    let request =
+        IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
+    let result = secured.connect(ADMIN).call(&request).expect("a response").responses.remove(0);
+    (result.error_code, result.error_message.unwrap_or_default().to_string())
+}
+
+fn hang_up(secured: &Secured) {
+    let pid = Pid::from_raw(secured.broker.pid().cast_signed()).expect("a process");
+    kill_process(pid, Signal::HUP).expect("it runs");
+}
+
+/// Ends the load also if the test fails.
+struct Running<'a>(&'a AtomicBool);
+
+impl Drop for Running<'_> {
+    fn drop(&mut self) {
+        self.0.store(false, Ordering::Relaxed);
+    }
+}
+
+#[test]
+fn certificates_are_swapped_under_load_and_bad_ones_are_refused() {
+    let secured = Site::new().start(&[Ssl], &["node.id=1", LISTENER]);
+    let (client, is_running) = (secured.site.client(Ssl, "alice"), AtomicBool::new(true));
+    let last = thread::scope(|scope| {
+        let _running = Running(&is_running);
+        scope.spawn(|| {
+            let connect = || secured.try_connect(Ssl, client.clone()).expect("a connection");
+            let mut old = connect();
+            while is_running.load(Ordering::Relaxed) {
+                for connection in [&mut old, &mut connect()] {
+                    connection.call(&MetadataRequest::default()).expect("a response");
+                }
+                thread::sleep(Duration::from_millis(20));
+            }
+        });
+        swap_files(&secured);
+        swap_by_config(&secured)
+    });
+    let (status, _, site) = secured.stop();
+    assert!(status.success());
+    let restarted = site.start(&[Ssl], &["node.id=1"]);
+    wait_until(|| serves(&restarted, &last));
+}
+
+fn swap_files(secured: &Secured) {
+    let (site, http) = (&secured.site, Http::of(secured));
+    let metric = |line: &str| http.get("/metrics", None, "").1.lines().any(|one| one == line);
+    // As Kubernetes does it.
+    let linked = renewal(site);
+    symlink(site.write("linked.pem", &linked.keystore()), site.path("link")).expect("a link");
+    fs::rename(site.path("link"), site.path("server.pem")).expect("renamed");
+    wait_until(|| serves(secured, &linked));
+    let next = renewal(site);
+    site.write("server.pem", &next.keystore()[..400]);
+    assert!(secured.logged("listener SSL keeps its old certificates").contains("no END line"));
+    wait_until(|| metric("corelog_tls_refused_listeners 1"));
+    assert!(metric("corelog_tls_reload_failures_total 1") && serves(secured, &linked));
+    site.write("server.pem", &next.keystore());
+    hang_up(secured);
+    wait_until(|| serves(secured, &next) && metric("corelog_tls_refused_listeners 0"));
+    hang_up(secured);
+    secured.logged("the certificates of listener SSL are unchanged");
+}
+
+/// Returns the last certificate.
+fn swap_by_config(secured: &Secured) -> Issued {
+    let site = &secured.site;
+    let renamed = site.authority.issue("other", &[HOST, "localhost"]).keystore();
+    for (path, cause) in [
+        (site.path("missing.pem"), "No such file"),
+        (site.write("renamed.pem", &renamed), "ssl.allow.dn.changes"),
+    ] {
+        let (code, message) = set_keystore(secured, &path);
+        assert!(code == ErrorCode::InvalidRequest && message.contains(cause), "{message}");
+    }
+    let (moved, last) = (renewal(site), renewal(site));
+    let path = site.write("moved.pem", &moved.keystore());
+    assert_eq!(set_keystore(secured, &path), (ErrorCode::None, String::new()));
+    wait_until(|| serves(secured, &moved));
+    // The same value again, with another content.
+    site.write("moved.pem", "");
+    assert_eq!(set_keystore(secured, &path).0, ErrorCode::InvalidRequest);
+    site.write("moved.pem", &last.keystore());
+    assert_eq!(set_keystore(secured, &path).0, ErrorCode::None);
+    wait_until(|| serves(secured, &last));
+    last
+}
+
+#[test]
+fn a_new_truststore_decides_who_connects() {
+    let site = Site::new();
+    let trust = format!(
+        "ssl.truststore.location={}",
+        site.write("trust.pem", &site.authority.certificate())
+    );
+    let secured = site.start(&[Ssl], &[&trust]);
+    let (site, authority) = (&secured.site, Authority::new("new CA"));
+    let (old, mut new) = (site.client(Ssl, "alice"), site.client(Ssl, "bob"));
+    new.set(
+        "ssl.keystore.location",
+        site.write("new.pem", &authority.issue("bob", &[]).keystore()),
+    );
+    let connects = || [&old, &new].map(|one| secured.try_connect(Ssl, one.clone()).is_ok());
+    assert_eq!(connects(), [true, false]);
+    site.write("trust.pem", &authority.certificate());
+    hang_up(&secured);
+    secured.logged("listener SSL has reloaded its certificates");
+    assert_eq!(connects(), [false, true]);
+}

@@ -1,0 +1,193 @@
+//! Authenticates and authorizes a request, with the users and ACLs of the Kafka listeners.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use axum::http::header::WWW_AUTHENTICATE;
+use axum::http::{HeaderValue, StatusCode};
+use axum::response::{IntoResponse, Response};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use corelog_core::acl::{CLUSTER, Operation, Policy, ResourceType, Subject, host_text};
+use corelog_core::metadata::Image;
+use corelog_metrics::monitor::Monitor;
+use corelog_security::endpoint::ListenerSecurity;
+use corelog_security::principal::Principal;
+use corelog_security::sasl::{Credentials, Mechanism, SaslServer};
+use corelog_security::secret::Secret;
+use corelog_security::tls::ClientAuth;
+use tokio::sync::Semaphore;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+
+use crate::server::LogGate;
+
+/// Passwords and tokens that are checked at a time. Each takes up to milliseconds of a core.
+static CHECKS: Semaphore = Semaphore::const_new(2);
+
+/// Who may connect and ask.
+pub struct Access {
+    /// The listener's TLS and users.
+    pub security: ListenerSecurity,
+    /// `None` without an authorizer.
+    pub policy: Option<Arc<Policy>>,
+    /// The source of the metadata, which hold SCRAM credentials and ACLs.
+    pub monitor: Arc<Monitor>,
+    /// Reads the credentials in the metadata.
+    pub credentials: fn(Arc<Image>) -> Box<dyn Credentials>,
+    /// The deadline of a TLS handshake.
+    pub handshake_timeout: Duration,
+    /// The delay of the response to wrong credentials.
+    pub failure_delay: Duration,
+}
+
+/// The other end of a connection.
+#[derive(Clone)]
+pub(crate) struct Peer {
+    pub(crate) address: SocketAddr,
+    /// The principal of its certificate, or why that has none.
+    pub(crate) certificate: Option<Result<Principal, String>>,
+}
+
+/// The content of an `Authorization` header.
+#[derive(Debug, PartialEq, Eq)]
+enum Login {
+    Basic(String, Secret),
+    Bearer(Secret),
+}
+
+impl Login {
+    fn parse(header: &HeaderValue) -> Option<Login> {
+        let (scheme, value) = header.to_str().ok()?.trim().split_once(' ')?;
+        match scheme.to_ascii_lowercase().as_str() {
+            "bearer" => Some(Login::Bearer(value.trim().into())),
+            "basic" => {
+                let pair =
+                    Secret::from(String::from_utf8(STANDARD.decode(value.trim()).ok()?).ok()?);
+                let (user, password) = pair.expose().split_once(':')?;
+                Some(Login::Basic(user.to_owned(), password.into()))
+            }
+            _ => None,
+        }
+    }
+}
+
+impl Access {
+    /// The response that refuses a request, or `None` if it is allowed.
+    pub(crate) async fn refusal(
+        &self,
+        peer: &Peer,
+        header: Option<HeaderValue>,
+    ) -> Option<Response> {
+        let client_auth = self.security.tls.as_ref().map_or(ClientAuth::None, |t| t.client_auth());
+        if client_auth == ClientAuth::Required && peer.certificate.is_none() {
+            return Some(forbid(peer, "a client certificate is required; send one"));
+        }
+        let (principal, image) = match (&self.security.sasl, &peer.certificate) {
+            (Some(sasl), _) => match self.login(sasl, peer, header).await {
+                Some(found) => found,
+                None => return Some(challenge(sasl)),
+            },
+            (None, _) if client_auth == ClientAuth::None => return None,
+            (None, Some(Err(why))) => return Some(forbid(peer, why)),
+            (None, Some(Ok(principal))) => (principal.clone(), self.monitor.image().await),
+            (None, None) => (Principal::anonymous(), self.monitor.image().await),
+        };
+        let policy =
+            self.policy.as_ref().filter(|p| !p.super_users.contains(principal.as_str()))?;
+        let Some(image) = image else {
+            let text = "the ACLs are not loaded yet; wait, or ask as a super user\n";
+            return Some((StatusCode::SERVICE_UNAVAILABLE, text).into_response());
+        };
+        let host = host_text(peer.address.ip());
+        let subject = Subject { principal: principal.as_str(), host: &host };
+        let (operation, resource) = (Operation::Describe, ResourceType::Cluster);
+        let decision = image.acls().authorize(policy, subject, operation, resource, CLUSTER);
+        (!decision.is_allowed()).then(|| {
+            let name = principal.as_str();
+            forbid(peer, &format!("{name:?} lacks DESCRIBE on the cluster; see `corelog acl add`"))
+        })
+    }
+
+    /// The principal, and the metadata if they are loaded.
+    async fn login(
+        &self,
+        sasl: &Arc<SaslServer>,
+        peer: &Peer,
+        header: Option<HeaderValue>,
+    ) -> Option<(Principal, Option<Arc<Image>>)> {
+        static LOG: LogGate = LogGate::new();
+        let login = Login::parse(&header?)?;
+        let image = self.monitor.image().await;
+        let (sasl, credentials) =
+            (sasl.clone(), (self.credentials)(image.clone().unwrap_or_default()));
+        let permit = CHECKS.acquire().await.ok()?;
+        let check = move || {
+            let _permit = permit;
+            match login {
+                Login::Basic(user, password) => {
+                    sasl.check_password(&user, password.expose(), &*credentials)
+                }
+                Login::Bearer(token) => sasl.check_bearer(token.expose(), now_ms()),
+            }
+        };
+        match spawn_blocking(check).await.ok()? {
+            Ok(principal) => Some((principal, image)),
+            Err(error) => {
+                if LOG.opens() {
+                    tracing::warn!(peer = %peer.address, "an HTTP login has failed: {error}");
+                }
+                sleep(self.failure_delay).await;
+                None
+            }
+        }
+    }
+}
+
+fn now_ms() -> i64 {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
+}
+
+/// Status 401. It is the same for missing and for wrong credentials.
+fn challenge(sasl: &SaslServer) -> Response {
+    let text = "credentials are missing or wrong; send a user's password or token\n";
+    let mut response = (StatusCode::UNAUTHORIZED, text).into_response();
+    let bearer = sasl.mechanisms().contains(&Mechanism::OauthBearer);
+    let schemes = [r#"Basic realm="corelog", charset="UTF-8""#, r#"Bearer realm="corelog""#];
+    for scheme in schemes.into_iter().take(if bearer { 2 } else { 1 }) {
+        response.headers_mut().append(WWW_AUTHENTICATE, HeaderValue::from_static(scheme));
+    }
+    response
+}
+
+fn forbid(peer: &Peer, why: &str) -> Response {
+    static LOG: LogGate = LogGate::new();
+    if LOG.opens() {
+        tracing::warn!(peer = %peer.address, "denied an HTTP request: {why}");
+    }
+    (StatusCode::FORBIDDEN, format!("{why}\n")).into_response()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn authorization_headers_are_parsed() {
+        let basic = |user: &str, password: &str| Some(Login::Basic(user.into(), password.into()));
+        for (header, login) in [
+            ("Basic YTpiOmM=", basic("a", "b:c")),
+            ("bASIC   YTo=", basic("a", "")),
+            ("Bearer a.b.c", Some(Login::Bearer("a.b.c".into()))),
+            ("Basic YQ==", None),
+            ("Basic /zph", None),
+            ("Basic !", None),
+            ("Basic", None),
+            ("Negotiate YTo=", None),
+        ] {
+            assert_eq!(Login::parse(&HeaderValue::from_static(header)), login, "{header}");
+        }
+    }
+}
