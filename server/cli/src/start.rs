@@ -11,7 +11,8 @@ use corelog_config::load::{
     CONFIG_FILE_VARIABLE, ConfigFile, Flags, Mode, Sources, UnknownNames, load,
 };
 use corelog_config::problem::Rejected;
-use corelog_daemon::{MISCONFIGURED, start_dev_cluster};
+use corelog_config::security;
+use corelog_daemon::{DevSecurity, MISCONFIGURED, start_dev_cluster};
 
 /// Flags win over the environment (CORELOG_NUM_PARTITIONS, then KAFKA_NUM_PARTITIONS, is
 /// num.partitions), which wins over the file.
@@ -38,13 +39,16 @@ pub(super) struct StartArguments {
     /// With --dev: run a cluster of so many nodes, on consecutive ports and in subdirectories
     #[arg(long, value_name = "N", requires = "dev", value_parser = value_parser!(u16).range(1..=9))]
     nodes: Option<u16>,
+    /// With --dev: use TLS, SASL and ACLs, with a CA and an admin user in the data directory
+    #[arg(long, requires = "dev")]
+    secure: bool,
     /// For the nodes of --nodes
     #[arg(long, hide = true)]
     stop_with_parent: bool,
     /// Refuse a server.properties with names that neither Kafka nor Corelog has
     #[arg(long)]
     strict: bool,
-    /// Any setting of `corelog config list`; may be repeated
+    /// Any setting of `corelog config list` but a secret; may be repeated
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
 }
@@ -53,12 +57,28 @@ pub(super) fn run(arguments: StartArguments) -> ExitCode {
     if arguments.stop_with_parent {
         corelog_daemon::stop_with_parent();
     }
-    let nodes = arguments.nodes;
-    match (sources(arguments).and_then(|sources| Ok((load(&sources)?, sources))), nodes) {
-        (Ok((loaded, _)), None) => corelog_daemon::start(loaded),
-        (Ok((base, sources)), Some(nodes)) => start_dev_cluster(&sources, &base, nodes),
-        (Err(rejected), _) => refuse(&rejected),
-    }
+    start(arguments).unwrap_or_else(|rejected| refuse(&rejected))
+}
+
+fn start(arguments: StartArguments) -> Result<ExitCode, Rejected> {
+    let (nodes, secure) = (arguments.nodes, arguments.secure);
+    let mut sources = sources(arguments)?;
+    let mut loaded = load(&sources)?;
+    let dev = match secure.then(|| DevSecurity::prepare(&mut sources, &loaded.config)) {
+        None => None,
+        Some(Ok(dev)) => {
+            loaded = load(&sources)?;
+            Some(dev)
+        }
+        Some(Err(refusal)) => {
+            print_error(&refusal);
+            return Ok(ExitCode::from(MISCONFIGURED));
+        }
+    };
+    Ok(match nodes {
+        None => corelog_daemon::start(loaded, dev),
+        Some(nodes) => start_dev_cluster(&sources, &loaded, nodes, dev),
+    })
 }
 
 fn sources(arguments: StartArguments) -> Result<Sources, Rejected> {
@@ -72,6 +92,7 @@ fn sources(arguments: StartArguments) -> Result<Sources, Rejected> {
 
 /// The sources of a start without `--dev` and `--strict`.
 pub(super) fn read_sources(config: Option<&Path>, flags: Flags) -> Result<Sources, Rejected> {
+    security::check_arguments(&flags.set)?;
     Ok(Sources {
         mode: Mode::Production,
         file: config.map(ConfigFile::read).transpose()?,

@@ -127,6 +127,7 @@ fn decisions(s: &Settings) -> ControllerSettings {
         snapshot_ms: positive("metadata.log.max.snapshot.interval.ms"),
         min_insync_replicas: s.count32("min.insync.replicas"),
         allows_unclean_election: s.bool("unclean.leader.election.enable"),
+        token_check_ms: s.count("delegation.token.expiry.check.interval.ms"),
         ..defaults
     }
 }

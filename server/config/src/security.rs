@@ -8,13 +8,14 @@ use std::sync::Arc;
 
 use corelog_core::acl::Policy;
 use corelog_security::endpoint::EndpointSettings;
-use corelog_security::properties::Properties;
+use corelog_security::properties::{Properties, SettingError};
 use corelog_security::protocol::SecurityProtocol;
 use corelog_security::secret::Secret;
 
 use super::controller::ControllerConfig;
 use super::listener::{self, Listener};
 use super::origin::Origin;
+use super::problem::{Problem, Rejected, Wrong};
 pub use super::security_settings::STANDARD_AUTHORIZER;
 use super::settings::Settings;
 use super::{cluster, properties, roles};
@@ -80,6 +81,23 @@ pub fn client_properties(text: &str) -> Result<Properties, String> {
         Some(problem) => Err(problem.to_string().replacen(':', " ", 1)),
         None => Ok(entries.into_iter().map(|entry| (entry.name, entry.raw.to_string())).collect()),
     }
+}
+
+/// Checks the `--set` arguments of a command line, which every user of the machine can read.
+///
+/// # Errors
+/// Those that set a password or a key.
+pub fn check_arguments(set: &[String]) -> Result<(), Rejected> {
+    let pairs = set.iter().filter_map(|pair| pair.split_once('='));
+    let secrets = pairs.filter(|(name, value)| is_secret(name.trim()) && !value.is_empty());
+    let problem = |(name, _): (&str, &str)| {
+        let fault = "a secret on the command line shows in the process list";
+        let remedy = "put it into the file of --config, or into a CORELOG_* variable";
+        let wrong = Wrong::Security(SettingError::new(name.trim(), fault, remedy));
+        Problem { origin: Origin::Flag("--set".to_owned()), wrong }
+    };
+    let problems: Vec<Problem> = secrets.map(problem).collect();
+    if problems.is_empty() { Ok(()) } else { Err(Rejected { problems, notices: Vec::new() }) }
 }
 
 impl SecurityConfig {

@@ -193,7 +193,9 @@ pub(super) const SASL: &[Setting] = &[
         .default("10s")
         .effect(NO_BACKOFF)
         .doc("The longest such pause."),
-    fraction("sasl.login.refresh.window.factor", "0.8").doc("When a token is renewed."),
+    fraction("sasl.login.refresh.window.factor", "0.8")
+        .effect(Effect::Full)
+        .doc("The part of its lifetime after which a node's token is renewed."),
     fraction("sasl.login.refresh.window.jitter", "0.05").doc("The variation of that time."),
     row("sasl.login.refresh.min.period.seconds", short(0).of(Unit::Count))
         .default("60")
@@ -232,8 +234,7 @@ const CLIENT_HANDLERS: &[&str] = classes![
 const LOGIN_HANDLERS: &[&str] = classes![
     "authenticator.AbstractLogin$DefaultLoginCallbackHandler",
     "oauthbearer.OAuthBearerLoginCallbackHandler",
-    "oauthbearer.secured.OAuthBearerLoginCallbackHandler",
-    "oauthbearer.internals.unsecured.OAuthBearerUnsecuredLoginCallbackHandler"
+    "oauthbearer.secured.OAuthBearerLoginCallbackHandler"
 ];
 const LOGINS: &[&str] = classes![
     "authenticator.DefaultLogin",

@@ -11,6 +11,7 @@
 
 mod cores;
 mod dev_cluster;
+mod dev_security;
 mod format;
 mod grow;
 mod preflight;
@@ -18,6 +19,7 @@ mod recover;
 mod start;
 pub use cores::machine;
 pub use dev_cluster::{start_dev_cluster, stop_with_parent};
+pub use dev_security::DevSecurity;
 pub use format::{QuorumFlag, VoterFlags, format};
 pub use grow::{Grown, grow};
 pub use preflight::{Preflight, Requirement, preflight, preflight_directory};

@@ -33,7 +33,7 @@ pub(crate) type Trigger = Arc<Notify>;
 /// Starts the thread. `None` if the node uses no TLS.
 ///
 /// # Errors
-/// Other nodes could not verify this node's certificate, or no thread can be started.
+/// No thread can be started.
 pub(crate) fn start(
     config: &Arc<Config>,
     security: &Arc<NodeSecurity>,
@@ -41,11 +41,6 @@ pub(crate) fn start(
 ) -> Result<Option<Trigger>, Refusal> {
     if TlsListener::all(security, config).is_empty() {
         return Ok(None);
-    }
-    for client in [&security.to_brokers.tls, &security.to_controllers.tls].into_iter().flatten() {
-        client.check_own_certificate().map_err(|error| {
-            Refusal::new(format!("{}: {}", error.setting, error.fault), error.remedy)
-        })?;
     }
     let reloader = Reloader {
         config: config.clone(),

@@ -1,5 +1,6 @@
 //! Runs a node with checked settings, and returns the exit code.
 
+use std::io;
 use std::process::ExitCode;
 use std::sync::Arc;
 
@@ -7,6 +8,7 @@ use corelog_drive::{Ready, RunError, Settings, Stop};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::controller::Controller;
+use super::dev_security::DevSecurity;
 use super::ownership::{self, Home};
 use super::ready::ReadyLine;
 use super::refusal::{FAILED, MISCONFIGURED, Refusal, refuse};
@@ -26,7 +28,7 @@ use corelog_metrics::version;
 use corelog_security::endpoint::NodeSecurity;
 
 /// Runs the node until it is stopped.
-pub fn start(mut loaded: Loaded) -> ExitCode {
+pub fn start(mut loaded: Loaded, dev: Option<DevSecurity>) -> ExitCode {
     // Dropped last, so that every line is written before the process ends.
     let flush = logging::start(&loaded.config);
     panic_hook::install(flush.lines());
@@ -42,6 +44,7 @@ pub fn start(mut loaded: Loaded) -> ExitCode {
         }
     };
     log_variables(&config);
+    log_listeners(&config);
     cores::log_limit(config.layout());
     let mut settings = match run_settings::of(&config) {
         Ok(settings) => settings,
@@ -56,7 +59,7 @@ pub fn start(mut loaded: Loaded) -> ExitCode {
         Err(refusal) => return refuse(&[refusal], FAILED),
     };
     let systemd = Systemd::start(monitor.clone(), stop.clone());
-    let node = Node { config, security, monitor, stop, systemd };
+    let node = Node { config, security, dev, monitor, stop, systemd };
     match node.run(settings) {
         Err(refusals) => refuse(&refusals, FAILED),
         Ok(()) if received.at_once() => ExitCode::from(signals::NOT_GRACEFUL),
@@ -70,6 +73,8 @@ pub fn start(mut loaded: Loaded) -> ExitCode {
 struct Node {
     config: Arc<Config>,
     security: Arc<NodeSecurity>,
+    /// Present under `--dev --secure`.
+    dev: Option<DevSecurity>,
     monitor: Arc<Monitor>,
     stop: Stop,
     systemd: Systemd,
@@ -140,7 +145,7 @@ impl Node {
             super::notice::log,
             self.security.clone(),
         );
-        let ended = run(settings, stop.clone(), monitor, systemd, service);
+        let ended = run(settings, stop.clone(), monitor, systemd, self.dev.as_ref(), service);
         ended.map_err(|error| remedy::of_run(&error, config.cluster.is_some()))
     }
 
@@ -174,17 +179,35 @@ fn run<S: corelog_drive::Service>(
     stop: Stop,
     monitor: &Monitor,
     systemd: &Systemd,
+    dev: Option<&DevSecurity>,
     service: impl Fn(corelog_drive::ShardHandle) -> S + Clone + Send + 'static,
 ) -> Result<(), RunError> {
-    let seen = settings.clone();
+    let (seen, stopping) = (settings.clone(), stop.clone());
     let ready = |ready: &Ready| {
         monitor.set_ready(ready);
         log_recovery(ready);
         directories::log(ready, &seen);
         let cores: Vec<usize> = seen.per_core.keys().copied().collect();
+        let dev = dev.map(|dev| (dev, [dev.address(ready.addresses[0].port())]));
+        if let Some((dev, addresses)) = &dev {
+            dev.add_admin(addresses, &stopping);
+        }
         ReadyLine::of_broker(ready, &cores).announce(systemd);
+        if let Some((dev, [address])) = &dev {
+            // The node runs whether or not anybody reads this.
+            let _ = dev.announce(address, &mut io::stdout().lock());
+        }
     };
     corelog_drive::run(settings, stop, ready, service)
+}
+
+fn log_listeners(config: &Config) {
+    let (security, controllers) = (&config.security, config.controller.iter());
+    let listeners = config.listeners.iter().chain(controllers.flat_map(|own| &own.listeners));
+    let all = listeners.zip(security.listeners.iter().chain(&security.controller_listeners));
+    let all = all.map(|(one, of)| format!("{}://{} ({})", one.name, one.bind, of.protocol));
+    let acls = if security.authorizer.is_some() { "on" } else { "off" };
+    tracing::info!("listeners: {}; ACLs are {acls}", Vec::from_iter(all).join(", "));
 }
 
 /// Variables are inherited unseen, so the log names those that are in effect.
@@ -193,7 +216,10 @@ fn log_variables(config: &Config) {
         Origin::Environment(variable) => Some(format!("{name} ({variable})")),
         _ => None,
     };
-    let settings: Vec<String> = table::broker().filter_map(|row| from_variable(row.name)).collect();
+    let of_listeners = config.settings().written().map(|(name, _)| name);
+    let of_listeners = of_listeners.filter(|name| table::find_broker(name).is_none());
+    let names = table::broker().map(|row| -> &str { row.name }).chain(of_listeners);
+    let settings: Vec<String> = names.filter_map(from_variable).collect();
     if !settings.is_empty() {
         tracing::info!("settings from the environment: {}", settings.join(", "));
     }
@@ -333,7 +359,7 @@ mod tests {
             service(shard)
         };
         let systemd = Systemd::start(monitor.clone(), Stop::new());
-        run(settings, Stop::new(), &monitor, &systemd, broken).expect("it goes on");
+        run(settings, Stop::new(), &monitor, &systemd, None, broken).expect("it goes on");
     }
 
     fn backwards() -> Append {

@@ -10,6 +10,9 @@ NAME = "settings/all-of-kafka"
 WITHOUT_DEFAULT = {"node.id": "1", "process.roles": "broker", "log.dirs": "data"}
 # Dynamic in Kafka, and with an effect here, but only at the start (docs/administration.md).
 NOT_LIVE = {"listeners", "listener.security.protocol.map"}
+# Of the security settings, a listener's keystore and truststore alone can change.
+SECURITY = ("ssl.", "sasl.", "principal.builder.class")
+STORES = ("ssl.keystore.", "ssl.key.password", "ssl.truststore.")
 
 
 def all_of_kafka(binary, tools, directory):
@@ -34,6 +37,8 @@ def all_of_kafka(binary, tools, directory):
         if not row and kind != "internal" and name not in noted:
             faults.append(f"{name} is unknown, or ignored in silence")
         if row and kind == "dynamic" and row["effect"] in ("full", "partly"):
-            if (row["change"] == "live") == (name in NOT_LIVE):
+            expected = ("live per listener" if name.startswith(STORES) else
+                        "at start" if name in NOT_LIVE or name.startswith(SECURITY) else "live")
+            if row["change"] != expected:
                 faults.append(f"{name} changes {row['change']}")
     assert not faults, faults

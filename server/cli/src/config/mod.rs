@@ -17,6 +17,7 @@ use corelog_config::check;
 use corelog_config::list::{ListFormat, list};
 use corelog_config::load::{ConfigFile, Flags, Loaded, Mode, Sources, load};
 use corelog_config::problem::Rejected;
+use corelog_config::security;
 use corelog_daemon::MISCONFIGURED;
 
 #[derive(Debug, Subcommand)]
@@ -83,7 +84,7 @@ pub(super) fn run(command: ConfigCommand) -> ExitCode {
 }
 
 fn outcome(file: &Path, strict: bool) -> Result<Loaded, Rejected> {
-    load(&Sources {
+    let mut loaded = load(&Sources {
         mode: Mode::Production,
         file: Some(ConfigFile::read(file)?),
         environment: environment(),
@@ -91,7 +92,11 @@ fn outcome(file: &Path, strict: bool) -> Result<Loaded, Rejected> {
         flags: Flags::default(),
         host_name: host_name(),
         machine: corelog_daemon::machine(),
-    })
+    })?;
+    match security::load(&mut loaded) {
+        Ok(_) => Ok(loaded),
+        Err(problems) => Err(Rejected { problems, notices: loaded.notices }),
+    }
 }
 
 fn print(text: &str) -> ExitCode {

@@ -1,6 +1,7 @@
 //! A record of the metadata as a line of a dump.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use corelog_config::security;
 use corelog_core::id::Offset;
 use corelog_core::metadata::record::{AnyRecord, DecodeError, Value};
 use corelog_wire::uuid::Uuid;
@@ -13,7 +14,16 @@ pub(crate) fn line(offset: Option<Offset>, value: &[u8]) -> Result<Line, DecodeE
     let record = AnyRecord::decode(value)?;
     let offset = offset.map(|offset| ("offset", Value::Int(offset.0)));
     let fields = offset.iter().chain(record.fields());
-    Ok(fields.fold(Line::new(record.name()), |line, (name, value)| line.with(name, json(value))))
+    let is_secret = record
+        .fields()
+        .iter()
+        .any(|field| matches!(field, ("name", Value::Text(name)) if security::is_secret(name)));
+    let shown = |name: &str, value: &Value| match (name, value) {
+        ("value", Value::Text(_)) if is_secret => "(hidden)".into(),
+        _ => json(value),
+    };
+    Ok(fields
+        .fold(Line::new(record.name()), |line, (name, value)| line.with(name, shown(name, value))))
 }
 
 fn json(value: &Value) -> Json {

@@ -35,7 +35,7 @@ pub fn load(loaded: &mut Loaded) -> Result<NodeSecurity, Vec<Problem>> {
         None => ListenerSecurity::default(),
     };
     let [to_brokers, to_controllers] = [&settings.to_brokers, &settings.to_controllers]
-        .map(|of| or_problem(config, of, ClientSecurity::load(of), &mut problems));
+        .map(|of| or_problem(config, of, client(of), &mut problems));
     notices.extend(exposures(config));
     match problems.is_empty() {
         true => {
@@ -43,6 +43,13 @@ pub fn load(loaded: &mut Loaded) -> Result<NodeSecurity, Vec<Problem>> {
         }
         false => Err(problems),
     }
+}
+
+/// Other nodes must be able to verify this node's certificate.
+fn client(of: &EndpointSettings) -> Result<ClientSecurity, SettingError> {
+    let client = ClientSecurity::load(of)?;
+    client.tls.iter().try_for_each(|tls| tls.check_own_certificate())?;
+    Ok(client)
 }
 
 fn or_problem<T: Default>(

@@ -53,9 +53,9 @@ fn settings_that_cannot_join_are_refused() {
         ("controller.quorum.voters=a:1", "not of the form id@host:port"),
         ("controller.quorum.bootstrap.servers=:1", "not of the form host:port"),
         ("controller.quorum.voters=4@a:1", "also the id of a controller"),
-        ("controller.listener.names=SSL", "listener SSL uses SSL"),
+        ("listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:X", "no security protocol"),
         ("inter.broker.listener.name=IN", "IN, which is not in `listeners`"),
-        ("listeners=PLAINTEXT://:1,SSL://:2\ninter.broker.listener.name=SSL", "use a PLAINTEXT"),
+        ("listeners=PLAINTEXT://:1,SSL://:2", "CONTROLLER has no security protocol"),
         ("replica.selector.class=a.B", "no Java class is loaded"),
         ("replica.lag.time.max.ms=100", "exceeds replica.lag.time.max.ms"),
     ];

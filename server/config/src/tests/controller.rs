@@ -135,7 +135,7 @@ fn a_controllers_wrong_settings_are_refused() {
         ("listeners=PLAINTEXT://:9092,CONTROLLER://:0", "give it a fixed port"),
         ("advertised.listeners=CONTROLLER://0.0.0.0:9093", "advertises every address"),
         ("inter.broker.listener.name=CONTROLLER", "set inter.broker.listener.name"),
-        ("controller.listener.names=CONTROLLER,SSL", "listener SSL uses SSL"),
+        ("controller.listener.names=CONTROLLER,SSL", "listener SSL is not in `listeners`"),
         ("controller.listener.names=", "controller.listener.names is empty"),
         ("controller.quorum.voters=1@a:1,1@b:1", "`1@b:1`, whose id or address"),
         ("controller.quorum.voters=1@a:1,2@a:1", "`2@a:1`, whose id or address"),

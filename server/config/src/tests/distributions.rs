@@ -15,7 +15,7 @@ fn each_line_has_an_effect_or_a_notice() {
         ("apache", 1, "localhost:9092", "/tmp/kraft-combined-logs"),
         ("apache-image", 1, "localhost:9092 broker:19092", "/tmp/kraft-combined-logs"),
         ("confluent", 1, "broker:29092 localhost:9092", "/var/lib/kafka/data"),
-        ("bitnami", 0, "kafka-0.headless:9092", "/bitnami/kafka/data"),
+        ("bitnami", 0, "kafka-0.headless:9092 kafka-0.headless:9094", "/bitnami/kafka/data"),
         ("strimzi", 2, "c-pool-2.brokers:9092", "/var/lib/kafka/data-0/kafka-log2"),
     ] {
         let text = file(name);
@@ -27,7 +27,7 @@ fn each_line_has_an_effect_or_a_notice() {
         for (key, written) in lines.filter_map(|line| line.split_once('=')) {
             let is_noticed = found.notices.iter().any(|notice| notice.name == key);
             let provides = key == "config.providers" || written.ends_with("ConfigProvider");
-            assert!(is_noticed || provides || table::find_broker(key).is_some(), "{name}: {key}");
+            assert!(is_noticed || provides || table::find_key(key).is_some(), "{name}: {key}");
         }
     }
 }

@@ -97,9 +97,10 @@ fn a_properties_file_with_one_mistake() {
              with h or d; allowed is at least 1h, or negative, the default is `7d`",
         ),
         (
-            "\nauthorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            "s.properties:2: `authorizer.class.name` cannot be honoured: there is no \
-             authorization, every client may do everything; remove it",
+            "\nauthorizer.class.name=kafka.security.authorizer.AclAuthorizer",
+            "s.properties:2: `authorizer.class.name` cannot be honoured: it names a Java class, \
+             and none is loaded; replace it with one that is built in: \
+             org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         ),
         (
             "process.roles=brokers",
@@ -228,14 +229,9 @@ fn the_protocols_of_groups_are_always_on() {
 fn listeners_that_do_not_go_together() {
     let table = [
         (
-            "listeners=SASL_SSL://:9092",
-            "s.properties:1: listener SASL_SSL uses SASL_SSL, and only PLAINTEXT is served; use a \
-             PLAINTEXT listener, on a network that is safe without encryption",
-        ),
-        (
-            "listeners=IN://:1,PLAINTEXT://:2\nlistener.security.protocol.map=IN:SSL",
-            "s.properties:1: listener IN uses SSL, and only PLAINTEXT is served; use a PLAINTEXT \
-             listener, on a network that is safe without encryption\n\
+            "listeners=IN://:1,PLAINTEXT://:2\nlistener.security.protocol.map=IN:TLS",
+            "s.properties:1: listener IN uses TLS, which is no security protocol; use PLAINTEXT, \
+             SSL, SASL_PLAINTEXT or SASL_SSL\n\
              s.properties:1: listener PLAINTEXT has no security protocol; add PLAINTEXT:PLAINTEXT \
              to `listener.security.protocol.map`",
         ),

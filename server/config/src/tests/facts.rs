@@ -42,7 +42,9 @@ fn names_are_unique_and_can_be_tables() {
             let nested = format!("{name}.");
             let is_table = names.iter().any(|other| other.starts_with(&nested));
             assert!(
-                !is_table || name.starts_with("max.connections") || *name == "log.dir",
+                !is_table
+                    || name.starts_with("max.connections")
+                    || ["log.dir", "sasl.oauthbearer.scope"].contains(name),
                 "{name}"
             );
             assert!(

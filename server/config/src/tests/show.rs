@@ -61,18 +61,17 @@ fn a_check_says_what_counts_and_where_it_comes_from() {
     let environment = [("CORELOG_LOG_LEVEL", "warn")];
     let outcome = loaded((Some(("s.properties", file)), &environment, &[]));
     let expected = "\
+ssl.protocol = TLS  (s.properties:2)
 num.partitions = 3  (s.properties:1)
 log.retention.hours = 168  (s.properties:3)
 log.level = warn  (environment CORELOG_LOG_LEVEL)
-note: s.properties:2: ssl.protocol: ignored: only PLAINTEXT listeners are served, and any other is \
-refused
+note: s.properties:2: ssl.protocol: ignored: it applies to no listener that uses TLS or SASL here
 ok
 ";
     assert_eq!(check::report(&outcome), expected);
     let outcome = loaded((Some(("s.properties", "ssl.protocol=TLS\nbroker.id=x\n")), &[], &[]));
     let expected = "\
-note: s.properties:1: ssl.protocol: ignored: only PLAINTEXT listeners are served, and any other is \
-refused
+note: s.properties:1: ssl.protocol: ignored: it applies to no listener that uses TLS or SASL here
 error: s.properties:2: broker.id = x: expected a whole number; allowed is at least 0, the default \
 is `1`
 ";

@@ -17,6 +17,7 @@ use corelog_drive::Stop;
 use rustix::process::{Pid, Signal, kill_process, set_parent_process_death_signal};
 
 use crate::cores::comma_separated;
+use crate::dev_security::{DevSecurity, write_private};
 use crate::refusal::{FAILED, MISCONFIGURED, Refusal, refuse};
 use crate::remedy::shell_word;
 use crate::run_settings;
@@ -34,7 +35,12 @@ pub fn stop_with_parent() {
 }
 
 /// Runs `count` nodes until a signal stops them. `base` is the single node of `sources`.
-pub fn start_dev_cluster(sources: &Sources, base: &Loaded, count: u16) -> ExitCode {
+pub fn start_dev_cluster(
+    sources: &Sources,
+    base: &Loaded,
+    count: u16,
+    dev: Option<DevSecurity>,
+) -> ExitCode {
     let _flush = logging::start(&base.config);
     // Each node reports the settings that it ignores.
     let warnings = base.notices.iter().filter(|notice| !notice.why.starts_with("ignored: "));
@@ -53,7 +59,7 @@ pub fn start_dev_cluster(sources: &Sources, base: &Loaded, count: u16) -> ExitCo
     if let Err(refusal) = check_stopped(&nodes).and_then(|()| signals::watch(stop.clone())) {
         return refuse(&[refusal], FAILED);
     }
-    let mut cluster = Cluster { binary, nodes, children: Vec::new() };
+    let mut cluster = Cluster { binary, nodes, dev, children: Vec::new() };
     let ended = cluster.run(&cores, &stop);
     cluster.stop();
     match ended {
@@ -85,6 +91,8 @@ fn holder(directory: &Path) -> Option<Pid> {
 struct Cluster {
     binary: PathBuf,
     nodes: Vec<Node>,
+    /// Present under `--secure`.
+    dev: Option<DevSecurity>,
     /// Those that run, with the indexes of their nodes.
     children: Vec<(usize, Child)>,
 }
@@ -106,6 +114,10 @@ impl Cluster {
             } else if let Ok(line) = lines.recv_timeout(POLL) {
                 ready += 1;
                 if ready == self.nodes.len() {
+                    if let Some(dev) = &self.dev {
+                        let addresses = self.nodes.iter().map(|node| node.address.to_string());
+                        dev.add_admin(&Vec::from_iter(addresses), stop);
+                    }
                     // The cluster runs whether or not anybody reads this.
                     let _ = self.announce(&line, cores, &mut io::stdout().lock());
                 }
@@ -125,7 +137,7 @@ impl Cluster {
     /// In a process group of its own, so that Ctrl-C does not signal it a second time.
     fn spawn(&self, node: &Node, ready: Sender<String>) -> io::Result<Child> {
         fs::create_dir_all(&node.directory)?;
-        fs::write(node.file(), &node.text)?;
+        write_private(&node.file(), &node.text)?;
         let log = File::options().create(true).append(true).open(node.log())?;
         let mut command = Command::new(&self.binary);
         command.args(["start", "--stop-with-parent", "--config"]).arg(node.file());
@@ -157,6 +169,9 @@ impl Cluster {
             let http = node.http.map(|http| format!(", metrics {http}")).unwrap_or_default();
             let (pid, log) = (child.id(), node.log());
             writeln!(out, "node {id}: {address}, pid {pid}{http}, log {}", log.display())?;
+        }
+        if let Some(dev) = &self.dev {
+            dev.announce(&self.nodes[0].address.to_string(), out)?;
         }
         let restart = self.restart_command(&self.nodes[0]);
         writeln!(out, "Kill a node, and the others go on. Restart node 1 with: {restart}")?;

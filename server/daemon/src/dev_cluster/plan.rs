@@ -9,8 +9,10 @@ use corelog_config::load::{Flags, Mode, Sources, load_voter};
 use corelog_config::origin::{Origin, Source};
 use corelog_config::table;
 use corelog_core::metadata::image::Address;
+use corelog_security::protocol::SecurityProtocol;
 
 use crate::cores::comma_separated;
+use crate::dev_security::property_value;
 use crate::refusal::Refusal;
 
 /// The distance of a node's controller port from its client port.
@@ -76,6 +78,8 @@ pub(super) fn nodes(
     check_voters(root, &voters.join(","))?;
     let share = (cores.len() / usize::from(count)).max(1);
     let memory = base.memory.total * cores.len() as u64 / (share as u64 * u64::from(count));
+    let protocol = base.security.listeners[0].protocol;
+    let name = if protocol == SecurityProtocol::Plaintext { "PLAINTEXT" } else { &listener.name };
     let node = |index: u16| {
         let (id, address) = (index + 1, shifted(&listener.advertised, index));
         let (directory, http) = (root.join(format!("node-{id}")), http(base, index));
@@ -85,10 +89,10 @@ pub(super) fn nodes(
             ("process.roles", "broker,controller".to_owned()),
             ("node.id", id.to_string()),
             ("data.dir", directory.display().to_string()),
-            ("listeners", format!("PLAINTEXT://{bind},CONTROLLER://{}", controller(index))),
-            ("advertised.listeners", format!("PLAINTEXT://{address}")),
-            ("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT".into()),
-            ("inter.broker.listener.name", "PLAINTEXT".to_owned()),
+            ("listeners", format!("{name}://{bind},CONTROLLER://{}", controller(index))),
+            ("advertised.listeners", format!("{name}://{address}")),
+            ("listener.security.protocol.map", format!("{name}:{protocol},CONTROLLER:{protocol}")),
+            ("inter.broker.listener.name", name.to_owned()),
             ("controller.listener.names", "CONTROLLER".to_owned()),
             ("controller.quorum.bootstrap.servers", String::new()),
             (VOTERS, voters.join(",")),
@@ -158,14 +162,17 @@ fn settings(
         .map_err(|rejected| Refusal::new(rejected.to_string(), "nothing was started"))?
         .config;
     let line = |name: &str| {
-        let written = config.settings().at(name, Source::Static).map(|it| it.value.to_string());
+        let written = config.settings().at(name, Source::Static).map(|it| it.value.expose());
         let default = || defaults.iter().find(|it| it.0 == name).map(|it| it.1.to_string());
         // Kafka's tools read the file too.
         let name = if name == "data.dir" { "log.dirs" } else { name };
-        let value = written.or_else(default)?.replace('\\', r"\\").replace('\n', r"\n");
+        let value = property_value(&written.or_else(default)?);
         Some(format!("{name}={value}\n"))
     };
-    let lines: String = table::broker().filter_map(|row| line(row.name)).collect();
+    let of_listeners = config.settings().written().map(|(name, _)| name);
+    let of_listeners = of_listeners.filter(|name| table::find_broker(name).is_none());
+    let lines = table::broker().filter_map(|row| line(row.name));
+    let lines: String = lines.chain(of_listeners.filter_map(line)).collect();
     Ok(format!("# `corelog start --dev --nodes` rewrites this file at each start.\n{lines}"))
 }
 

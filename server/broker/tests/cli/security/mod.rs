@@ -2,8 +2,10 @@
 
 #![allow(dead_code, reason = "each module uses a part of the fixture")]
 
+mod dev;
 mod http;
 mod reload;
+mod settings;
 
 use std::fs;
 use std::io::{BufRead, BufReader};

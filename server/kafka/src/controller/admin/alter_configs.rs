@@ -209,6 +209,12 @@ fn broker_alteration(
     let find = |name: &str| table::find_broker(name).or_else(|| table::find_broker(CORDONED_DIRS));
     let from = image.broker_configs(id);
     let to = config_changes::after(find, &from, changes)?;
+    let is_new = |name: &&String| from.get(*name) != to.get(*name);
+    let fixed = to.keys().filter(is_new).find(|name| corelog_config::security::is_static(name));
+    if let Some(name) = fixed.filter(|_| !call.is_forwarded) {
+        let why = format!("{name} cannot be changed while a node runs; set it in the node's file.");
+        return Err(ApiError::new(ErrorCode::InvalidConfig, why));
+    }
     if !call.is_forwarded && !cordoned(&to).is_subset(&cordoned(&from)) {
         let why = "A controller cannot check a broker's paths; add to cordoned.log.dirs through \
                    that broker.";

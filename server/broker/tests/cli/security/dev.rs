@@ -1,0 +1,101 @@
+//! `corelog start --dev --secure`.
+
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+
+use rustix::process::{Pid, Signal, kill_process};
+
+use crate::broker::{BrokerProcess, Directory, corelog, run, start_command};
+use crate::printed;
+
+/// A node, or the parent of a cluster's nodes.
+struct Running {
+    child: Child,
+    /// Its output up to the last command that it suggests.
+    lines: Vec<String>,
+}
+
+impl Running {
+    fn start(directory: &Directory, listen: &str, more: &[&str]) -> Running {
+        let mut command = start_command(directory, listen);
+        command.args(["--dev", "--secure", "--set", "http.listener=off"]).args(more);
+        let mut child = command.stdout(Stdio::piped()).spawn().expect("it starts");
+        let output = BufReader::new(child.stdout.take().expect("piped")).lines();
+        let lines = output.map_while(Result::ok).take_while(|line| !line.starts_with("  kcat "));
+        Running { lines: lines.collect(), child }
+    }
+
+    /// Runs the printed `corelog` command, with other words in place of `topic list`.
+    fn ask(&self, words: &str) -> String {
+        let line = self.lines.iter().find(|line| line.contains(" topic list "));
+        let line = line.unwrap_or_else(|| panic!("no command in {:?}", self.lines));
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &line.replace("topic list", words)]);
+        printed(run(shell, b""))
+    }
+
+    fn stop(mut self) {
+        kill_process(Pid::from_child(&self.child), Signal::TERM).expect("our own child");
+        assert!(self.child.wait().expect("it ends").success());
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+#[test]
+fn a_directory_with_data_is_secured_and_its_files_are_reused() {
+    let directory = Directory::new();
+    let open = BrokerProcess::start(&directory);
+    printed(open.ask(&["topic", "create", "earlier"]));
+    open.terminate();
+
+    let files = directory.0.join("security");
+    let read =
+        || ["client.properties", "ca.pem"].map(|name| fs::read(files.join(name)).expect(name));
+    let running = Running::start(&directory, "127.0.0.1:0", &[]);
+    assert!(running.ask("topic list").contains("earlier"));
+    let address = running.lines[0].trim_start_matches("corelog ready on ").split(',').next();
+    let mut stranger = corelog();
+    stranger.args(["topic", "list", "--bootstrap", address.expect("an address")]);
+    assert!(!run(stranger, b"").status.success());
+    let paths = fs::read_dir(&files).expect("made").map(|entry| entry.expect("an entry").path());
+    for path in paths.chain([files.clone()]) {
+        let mode = fs::metadata(&path).expect("it exists").permissions().mode();
+        assert_eq!(mode & 0o077, 0, "{}", path.display());
+    }
+    let password = fs::read_to_string(files.join("password")).expect("a password");
+    assert!(password.trim().len() > 30 && !running.lines.concat().contains(password.trim()));
+    let before = read();
+    running.stop();
+
+    let running = Running::start(&directory, "127.0.0.1:0", &[]);
+    assert!(running.ask("topic list").contains("earlier"));
+    assert!(read() == before);
+    running.stop();
+}
+
+#[test]
+fn three_nodes_replicate_with_no_secret_in_their_arguments_or_settings() {
+    // Voters need fixed ports, so no other test has this address.
+    let [low, high, ..] = std::process::id().to_le_bytes();
+    let (directory, listen) = (Directory::new(), format!("127.{}.{low}.1:22090", high | 0x80));
+    let running = Running::start(&directory, &listen, &["--nodes", "3"]);
+    assert!(running.ask("topic create t").contains("replication factor 3"));
+    let password = fs::read_to_string(directory.0.join("security/password")).expect("a password");
+    let pids = running.lines.iter().filter_map(|line| line.split_once("pid ")?.1.split(',').next());
+    let mut paths = Vec::from_iter(pids.map(|pid| Path::new("/proc").join(pid).join("cmdline")));
+    assert_eq!(paths.len(), 3, "{:?}", running.lines);
+    paths.extend(["node-1.properties", "node-1.log"].map(|name| directory.0.join(name)));
+    for path in paths {
+        assert!(!fs::read_to_string(path).expect("readable").contains(password.trim()));
+    }
+    running.stop();
+}
