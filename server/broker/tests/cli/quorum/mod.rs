@@ -7,7 +7,7 @@ mod growth;
 mod handoff;
 mod late_requests;
 mod moving;
-mod nodes;
+pub(crate) mod nodes;
 mod operating;
 mod recover;
 mod systemd;

@@ -10,50 +10,50 @@ use std::time::{Duration, Instant};
 use crate::broker::{BrokerProcess, Directory, corelog, first_core, run};
 use crate::printed;
 
-pub(super) const ID: &str = "5L6g3nShT-eMCtK--X86sw";
+pub(crate) const ID: &str = "5L6g3nShT-eMCtK--X86sw";
 /// Node N listens on this port plus N, and its controller 100 above.
-pub(super) const PORTS: u16 = 21_090;
+pub(crate) const PORTS: u16 = 21_090;
 
 /// Little memory and disk.
-pub(super) const SMALL: [&str; 4] =
+pub(crate) const SMALL: [&str; 4] =
     ["memory.per.core=128MiB", "journal.file.bytes=4MiB", "journal.files=2", "http.listener=off"];
 
-pub(super) struct Cluster {
-    pub(super) root: Directory,
+pub(crate) struct Cluster {
+    pub(crate) root: Directory,
     /// Voters need fixed ports, so no other test has this address.
-    pub(super) host: String,
+    pub(crate) host: String,
 }
 
 impl Cluster {
-    pub(super) fn new() -> Cluster {
+    pub(crate) fn new() -> Cluster {
         static NEXT: AtomicU8 = AtomicU8::new(1);
         let [low, high, ..] = std::process::id().to_le_bytes();
         let host = format!("127.{}.{low}.{}", high | 0x80, NEXT.fetch_add(1, Ordering::Relaxed));
         Cluster { root: Directory::new(), host }
     }
 
-    pub(super) fn controller(&self, node: u16) -> String {
+    pub(crate) fn controller(&self, node: u16) -> String {
         format!("{}:{}", self.host, PORTS + 100 + node)
     }
 
     /// The line for a static quorum of the nodes from 1 to `count`.
-    pub(super) fn voters(&self, count: u16) -> String {
+    pub(crate) fn voters(&self, count: u16) -> String {
         let all = Vec::from_iter((1..=count).map(|id| format!("{id}@{}", self.controller(id))));
         format!("controller.quorum.voters={}", all.join(","))
     }
 
     /// The same for a dynamic one.
-    pub(super) fn servers(&self, count: u16) -> String {
+    pub(crate) fn servers(&self, count: u16) -> String {
         let all = Vec::from_iter((1..=count).map(|id| self.controller(id)));
         format!("controller.quorum.bootstrap.servers={}", all.join(","))
     }
 
-    pub(super) fn data(&self, node: u16) -> PathBuf {
+    pub(crate) fn data(&self, node: u16) -> PathBuf {
         self.root.0.join(node.to_string())
     }
 
     /// Writes a node's file. `more` has its controllers, and may replace other lines.
-    pub(super) fn configure(&self, node: u16, roles: &str, more: &str) {
+    pub(crate) fn configure(&self, node: u16, roles: &str, more: &str) {
         let listener = |role: &str| match role {
             "broker" => format!("PLAINTEXT://{}:{}", self.host, PORTS + node),
             _ => format!("CONTROLLER://{}", self.controller(node)),
@@ -70,26 +70,26 @@ impl Cluster {
     }
 
     /// Three combined nodes with these controllers.
-    pub(super) fn configure_three(&self, controllers: &str) {
+    pub(crate) fn configure_three(&self, controllers: &str) {
         (1..=3).for_each(|node| self.configure(node, "broker,controller", controllers));
     }
 
-    pub(super) fn command(&self, node: u16, arguments: &[&str]) -> Command {
+    pub(crate) fn command(&self, node: u16, arguments: &[&str]) -> Command {
         let mut command = corelog();
         command.args(arguments).arg("--config").arg(self.data(node).with_extension("properties"));
         command
     }
 
-    pub(super) fn run(&self, node: u16, arguments: &[&str]) -> Output {
+    pub(crate) fn run(&self, node: u16, arguments: &[&str]) -> Output {
         run(self.command(node, arguments), b"")
     }
 
-    pub(super) fn format(&self, node: u16, flags: &[&str]) -> Output {
+    pub(crate) fn format(&self, node: u16, flags: &[&str]) -> Output {
         self.run(node, &[&["format", "--cluster-id", ID], flags].concat())
     }
 
     /// Starts the nodes together, and waits until all are ready.
-    pub(super) fn start<const N: usize>(&self, nodes: [u16; N]) -> [BrokerProcess; N] {
+    pub(crate) fn start<const N: usize>(&self, nodes: [u16; N]) -> [BrokerProcess; N] {
         thread::scope(|scope| {
             let start =
                 |node| scope.spawn(move || BrokerProcess::spawn(self.command(node, &["start"])));
@@ -98,7 +98,7 @@ impl Cluster {
     }
 
     /// A value of a node's `meta.properties`.
-    pub(super) fn meta(&self, node: u16, key: &str) -> String {
+    pub(crate) fn meta(&self, node: u16, key: &str) -> String {
         let text = fs::read_to_string(self.data(node).join("meta.properties")).expect("formatted");
         let value = text.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('='));
         value.expect(key).to_owned()
@@ -107,7 +107,7 @@ impl Cluster {
 
 /// Repeats a command that may fail while leaders change, and returns its output.
 #[track_caller]
-pub(super) fn eventually(mut command: impl FnMut() -> Output) -> String {
+pub(crate) fn eventually(mut command: impl FnMut() -> Output) -> String {
     let deadline = Instant::now() + Duration::from_secs(120);
     loop {
         let output = command();
@@ -120,7 +120,7 @@ pub(super) fn eventually(mut command: impl FnMut() -> Output) -> String {
 
 /// Creates a topic with one record, its name. It needs an active controller.
 #[track_caller]
-pub(super) fn create(broker: &BrokerProcess, topic: &str, replicas: u16) {
+pub(crate) fn create(broker: &BrokerProcess, topic: &str, replicas: u16) {
     let create = ["topic", "create", topic, "--replication-factor", &replicas.to_string()];
     eventually(|| {
         // An attempt that has failed may have created it.
@@ -133,13 +133,13 @@ pub(super) fn create(broker: &BrokerProcess, topic: &str, replicas: u16) {
 
 /// That a topic of [`create`] has its record.
 #[track_caller]
-pub(super) fn has(broker: &BrokerProcess, topic: &str) {
+pub(crate) fn has(broker: &BrokerProcess, topic: &str) {
     let first = eventually(|| broker.ask(&["consume", topic, "-n", "1", "--follow"]));
     assert_eq!(first, format!("{topic}\n"));
 }
 
 /// Runs the command that a node logs while it is no voter.
-pub(super) fn add_as_logged(node: &mut BrokerProcess) {
+pub(crate) fn add_as_logged(node: &mut BrokerProcess) {
     let line = node.logged_after("`corelog cluster add-voter ");
     let (arguments, _) = line.split_once('`').expect("the end of the command");
     eventually(|| {
@@ -150,7 +150,7 @@ pub(super) fn add_as_logged(node: &mut BrokerProcess) {
 }
 
 /// Stops the nodes together, and returns their logs, which have no error.
-pub(super) fn stop<const N: usize>(nodes: [BrokerProcess; N]) -> String {
+pub(crate) fn stop<const N: usize>(nodes: [BrokerProcess; N]) -> String {
     let ended = thread::scope(|scope| {
         let stopping = nodes.map(|node| scope.spawn(|| node.terminate()));
         stopping.map(|node| node.join().expect("the node ends"))

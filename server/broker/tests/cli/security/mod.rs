@@ -2,6 +2,7 @@
 
 #![allow(dead_code, reason = "each module uses a part of the fixture")]
 
+mod cluster;
 mod dev;
 mod http;
 mod reload;
