@@ -14,6 +14,10 @@ use corelog_config::problem::Rejected;
 use corelog_config::security;
 use corelog_daemon::{DevSecurity, MISCONFIGURED, start_dev_cluster};
 
+/// Variables of the client commands, which are no settings.
+const CLIENT_VARIABLES: [&str; 4] =
+    [BOOTSTRAP_VARIABLE, "CORELOG_COMMAND_CONFIG", "CORELOG_NEW_PASSWORD", "CORELOG_SASL_PASSWORD"];
+
 /// Flags win over the environment (CORELOG_NUM_PARTITIONS, then KAFKA_NUM_PARTITIONS, is
 /// num.partitions), which wins over the file.
 #[derive(Debug, Args)]
@@ -124,7 +128,7 @@ pub(super) fn refuse(rejected: &Rejected) -> ExitCode {
 pub(super) fn environment() -> Vec<(String, String)> {
     std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
-        .filter(|(name, _)| name != BOOTSTRAP_VARIABLE)
+        .filter(|(name, _)| !CLIENT_VARIABLES.contains(&name.as_str()))
         .collect()
 }
 

@@ -92,20 +92,20 @@ impl Loader {
 /// Hides unknown names that may be parts of secrets: those after a secret in a properties file,
 /// where a missing backslash makes each further line of a key or a login module a name.
 pub(super) fn hide_strays(entries: &mut [Entry]) {
-    let mut secret: Option<String> = None;
+    let mut follows_secret = false;
     for entry in entries {
         let name = &entry.name;
         let is_known = table::find_key(name).is_some()
             || core_names::parse_name(name).is_some()
             || kafka_only::unsupported(name, "").is_some()
-            || (secret.is_some()
+            || (follows_secret
                 && !matches!(
                     unknown(name.clone(), Names::Kafkas),
                     Wrong::UnknownKey { nearest: None, .. }
                 ));
-        match &secret {
-            Some(of) if !is_known => entry.name = format!("(a line after {of})"),
-            _ => secret = names::find(name).filter(|it| it.secret).map(|it| it.name.to_owned()),
+        match follows_secret && !is_known {
+            true => entry.name = "(hidden: the secret above may lack a backslash)".to_owned(),
+            false => follows_secret = names::is_secret(name),
         }
     }
 }

@@ -128,7 +128,7 @@ impl Config {
         };
         let written = || settings.written().map(|(name, _)| name);
         let of_mechanisms: Vec<&str> = written().filter(is_of_mechanism).collect();
-        let name = match of_mechanisms[..] {
+        let name: &str = match of_mechanisms[..] {
             _ if written().any(|name| name == own) => &own,
             [only] => only,
             _ if names::row(&error.setting).is_some() => &error.setting,
