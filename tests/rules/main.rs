@@ -37,7 +37,11 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     ("engine/sys/os", &["corelog-mem"], &["glommio", "tokio"]),
     ("engine/drive", &["corelog-core", "corelog-mem", "corelog-os"], &["corelog-wire", "tokio"]),
     ("server/wire", &[], &["glommio", "tokio", "rustix", "libc"]),
-    ("server/client", &["corelog-wire"], &["glommio", "io-uring", "tokio"]),
+    (
+        "server/client",
+        &["corelog-config", "corelog-security", "corelog-wire"],
+        &["glommio", "io-uring", "tokio"],
+    ),
     ("server/config", &["corelog-core", "corelog-host"], &["glommio", "io-uring", "tokio"]),
     (
         "server/metrics",

@@ -5,14 +5,19 @@
 //! - [`Stream`] owns the socket: timeouts, frames, correlation ids and the SASL login. Its caller
 //!   chooses API versions, and may send raw bytes.
 //! - [`Connection`] adds name lookup, version negotiation, and errors that name the broker.
+//! - [`SecurityFlags`] are the TLS and SASL settings of a command.
 
 mod connection;
 mod error;
+mod password;
+mod settings;
 mod socket;
 mod stream;
 
 pub use connection::{Connection, Options, Pending};
 pub use corelog_security::endpoint::ClientSecurity;
 pub use error::ClientError;
+pub use password::PasswordSource;
+pub use settings::{ClientSettings, SecurityFlags};
 pub use socket::{Socket, tls_error};
 pub use stream::{Stream, StreamError};
