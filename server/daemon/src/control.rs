@@ -35,7 +35,8 @@ pub(super) fn start(
     let scheme = if security.http.tls.is_some() { "https" } else { "http" };
     let mut collector = Collector::new(monitor, OFFSETS_TOPIC, config.max_series);
     if let Some(cluster) = &config.cluster {
-        collector = collector.in_cluster(cluster.inter_broker_listener.clone());
+        collector =
+            collector.in_cluster(cluster.inter_broker_listener.clone(), &security.to_brokers);
     }
     match corelog_http::serve(address, collector, access) {
         Ok(address) => tracing::info!("metrics and health are at {scheme}://{address}"),

@@ -70,7 +70,7 @@ pub(crate) fn found(
     let of_run = |error: RunError| remedy::of_run(&error, false);
     let options = controller::options(config, Some(single));
     check_id(&options, single)?;
-    check_peers(&options, single)?;
+    check_peers(config, &options, single)?;
     let mut growth = Growth::recover(settings).map_err(of_run)?;
     check_whole(&growth)?;
     let founder = growth.begin().map_err(of_run)?;
@@ -117,10 +117,10 @@ fn check_id(options: &Options, single: &Formatted) -> Result<(), Refusal> {
 }
 
 /// A single node can found a cluster, but its topics cannot join one.
-fn check_peers(options: &Options, single: &Formatted) -> Result<(), Refusal> {
+fn check_peers(config: &Config, options: &Options, single: &Formatted) -> Result<(), Refusal> {
     let voters = options.voters.iter().map(|(_, address)| address);
     let others = voters.chain(&options.bootstrap).filter(|one| **one != options.endpoints[0].1);
-    let mut answers = probe::survey(others.cloned()).into_iter();
+    let mut answers = probe::survey(others.cloned(), config)?.into_iter();
     let taken = answers.find(|(_, it)| it.cluster_id != single.cluster_id || !it.voters.is_empty());
     let Some((address, described)) = taken else { return Ok(()) };
     Err(Refusal::new(

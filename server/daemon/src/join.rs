@@ -6,6 +6,7 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use corelog_client::ClientSecurity;
 use corelog_core::io::cluster::ClusterSettings;
 use corelog_core::metadata::image::Address;
 use corelog_drive::{Settings, Stop};
@@ -20,16 +21,22 @@ const STOP_CHECK: Duration = Duration::from_millis(50);
 const QUIET: Duration = Duration::from_secs(2);
 /// The time for which a formatted broker waits for controllers without metadata to elect a leader.
 const ELECTION: Duration = Duration::from_secs(15);
+/// The pause after a failed login. A controller may accept it once it has loaded its metadata.
+const AFTER_DENIAL: Duration = Duration::from_secs(1);
 
 /// A controller and its cluster id. `None` if the broker goes on with the id that it knows.
 type Found = Option<(Address, String)>;
 
 /// Gives a cluster's broker the id of its controllers. Returns early if a stop is requested.
-pub(crate) fn prepare(settings: &mut Settings, stop: &Stop) -> Result<(), Refusal> {
+pub(crate) fn prepare(
+    settings: &mut Settings,
+    stop: &Stop,
+    security: &ClientSecurity,
+) -> Result<(), Refusal> {
     let directories = check_roles(settings)?;
     let Some(cluster) = &settings.limits.cluster else { return Ok(()) };
     let known = settings.cluster_id.as_ref().or(directories.first().map(|one| &one.cluster_id));
-    let Some((controller, id)) = ask_controllers(cluster, known.is_some(), stop)? else {
+    let Some((controller, id)) = ask_controllers(cluster, known.is_some(), stop, security)? else {
         settings.cluster_id = known.cloned();
         return Ok(());
     };
@@ -58,15 +65,25 @@ fn ask_controllers(
     cluster: &ClusterSettings,
     is_known: bool,
     stop: &Stop,
+    security: &ClientSecurity,
 ) -> Result<Found, Refusal> {
     let (sender, probes) = mpsc::channel();
     let (started, timeout) =
         (Instant::now(), Duration::from_millis(cluster.quorum_fetch_timeout_ms));
     for address in cluster.controllers.clone() {
-        let sender = sender.clone();
+        let (sender, security) = (sender.clone(), security.clone());
         thread::spawn(move || {
-            while sender.send((address.clone(), probe(&address, timeout))).is_ok() {
-                thread::sleep(retry_pause(started.elapsed()));
+            loop {
+                let probed = probe(&address, timeout, &security);
+                let is_denied = matches!(probed, Probe::Denied(_));
+                if sender.send((address.clone(), probed)).is_err() {
+                    return;
+                }
+                thread::sleep(if is_denied {
+                    AFTER_DENIAL
+                } else {
+                    retry_pause(started.elapsed())
+                });
             }
         });
     }
@@ -118,7 +135,16 @@ impl Inquiry {
             }
             (Some((_, Probe::Withheld(_))), true) => return Some(Ok(None)),
             (Some((_, Probe::Early(_))), true) if waited >= election => return Some(Ok(None)),
-            (Some((address, Probe::Withheld(why) | Probe::Early(why) | Probe::Failed(why))), _) => {
+            (
+                Some((
+                    address,
+                    Probe::Withheld(why)
+                    | Probe::Early(why)
+                    | Probe::Denied(why)
+                    | Probe::Failed(why),
+                )),
+                _,
+            ) => {
                 self.failures.insert(address, why);
             }
             (None, _) => {}
@@ -181,7 +207,8 @@ mod tests {
             quorum_fetch_timeout_ms: 300_000,
             ..ClusterSettings::new(vec![mock_controller(codes)])
         };
-        Ok(ask_controllers(&cluster, is_known, &Stop::new())?.map(|(_, id)| id))
+        Ok(ask_controllers(&cluster, is_known, &Stop::new(), &ClientSecurity::default())?
+            .map(|(_, id)| id))
     }
 
     #[test]

@@ -77,7 +77,7 @@ impl Recovery {
         };
         let others = listed.iter().filter(|(node, _)| *node != survivor.id.node);
         let others = others.map(|(_, address)| address).chain(bootstrap);
-        let mut answers = probe::survey(others.cloned());
+        let mut answers = probe::survey(others.cloned(), config)?;
         answers
             .retain(|(_, it)| options.cluster_id.as_deref().is_none_or(|id| id == it.cluster_id));
         let voters = states(survivor.id.node, &listed, &answers);

@@ -93,7 +93,7 @@ impl Node {
         if config.cluster.is_some() {
             systemd.starting("waiting for a controller");
         }
-        join::prepare(&mut settings, stop)?;
+        join::prepare(&mut settings, stop, &self.security.to_controllers)?;
         if config.cluster.is_some() && stop.is_requested() {
             return Ok(());
         }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use corelog_client::ClientSecurity;
 use tokio::sync::Mutex;
 
 use super::ages::Ages;
@@ -92,9 +93,9 @@ impl Collector {
 
     /// For a broker of a cluster, which reaches the others on this listener.
     #[must_use]
-    pub fn in_cluster(mut self, listener: Arc<str>) -> Self {
+    pub fn in_cluster(mut self, listener: Arc<str>, security: &ClientSecurity) -> Self {
         self.is_clustered = true;
-        self.previous.get_mut().leaders = Some(Leaders::new(listener));
+        self.previous.get_mut().leaders = Some(Leaders::new(listener, security));
         self
     }
 

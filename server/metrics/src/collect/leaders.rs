@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use corelog_client::{ClientError, Connection, Options};
+use corelog_client::{ClientError, ClientSecurity, Connection, Options};
 use corelog_core::id::{Offset, PartitionIndex, TopicPartition};
 use corelog_core::log::Isolation;
 use corelog_core::metadata::Image;
@@ -34,6 +34,7 @@ pub(super) type Ranges = HashMap<TopicPartition, (Offset, Offset)>;
 pub(super) struct Leaders {
     /// `inter.broker.listener.name`
     listener: Arc<str>,
+    options: Options,
     peers: BTreeMap<Address, Peer>,
 }
 
@@ -52,8 +53,9 @@ struct Call<T> {
 }
 
 impl Leaders {
-    pub(super) fn new(listener: Arc<str>) -> Leaders {
-        Leaders { listener, peers: BTreeMap::new() }
+    pub(super) fn new(listener: Arc<str>, security: &ClientSecurity) -> Leaders {
+        let options = Options::new("corelog-metrics", TIMEOUT).secured(security);
+        Leaders { listener, options, peers: BTreeMap::new() }
     }
 
     /// Begins a scrape, and closes the connections to addresses that no unfenced broker has.
@@ -140,9 +142,10 @@ impl Leaders {
         }
         let (connection, target) = (peer.connection.clone(), address.to_string());
         let (sender, result) = oneshot::channel();
+        let options = self.options.clone();
         let work = move || {
             let mut slot = connection.lock().unwrap_or_else(PoisonError::into_inner);
-            let response = call(&mut slot, &target, ask);
+            let response = call(&mut slot, &target, options, ask);
             drop(slot);
             drop(connection);
             if let Ok(response) = response {
@@ -164,13 +167,14 @@ impl Leaders {
 fn call<T>(
     slot: &mut Option<Connection>,
     address: &str,
+    options: Options,
     ask: impl Fn(&mut Connection) -> Result<T, ClientError>,
 ) -> Result<T, ClientError> {
     if let Some(Ok(response)) = slot.as_mut().map(&ask) {
         return Ok(response);
     }
     *slot = None;
-    let mut connection = Connection::open(address, Options::new("corelog-metrics", TIMEOUT))?;
+    let mut connection = Connection::open(address, options)?;
     let response = ask(&mut connection)?;
     *slot = Some(connection);
     Ok(response)
