@@ -70,6 +70,9 @@ pub(super) enum Failure {
     /// A change of the cluster that is unsafe or impossible, with the reason and the remedy.
     #[error("{0}")]
     Declined(String),
+    /// Flags or settings that cannot be used, with the reason and the remedy.
+    #[error("{0}")]
+    Usage(String),
     /// The benchmark could not start, or some of its scenarios failed.
     #[error("{0}")]
     Bench(String),
@@ -114,6 +117,9 @@ pub(super) enum Failure {
     Write { path: PathBuf, error: io::Error },
     #[error("{url}: {why}; does the broker run, and is --http its http.listener?")]
     Http { url: String, why: String },
+    /// The listener responds, but TLS or the login fails.
+    #[error("{url}: {why}")]
+    HttpSecurity { url: String, why: String },
     #[error(
         "the input is {0}, and nothing was sent: save it as UTF-8, or pipe it through \
          `iconv -f {0} -t UTF-8`; --raw sends the bytes unchanged"

@@ -5,21 +5,28 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use axum::body::{Body, to_bytes};
+use bytes::Bytes;
 use clap::Args;
 use hyper::client::conn::http1::handshake;
-use hyper::header::HOST;
+use hyper::header::{AUTHORIZATION, HOST, HeaderValue};
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use serde::de::DeserializeOwned;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
+use tokio_rustls::TlsConnector;
 
 use super::failure::Failure;
 use super::output::OutputFormat;
+use corelog_client::{ClientSettings, SecurityFlags, tls_error};
 use corelog_config::setting::Unit;
 use corelog_config::{DEFAULT_HTTP_LISTENER, units};
 use corelog_metrics::report::Health;
 use corelog_metrics::traffic::Traffic;
+use corelog_security::protocol::SecurityProtocol;
+use corelog_security::sasl::Mechanism;
+use corelog_security::tls::{explain, server_name};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 const LARGEST_BODY: usize = 256 << 20;
@@ -27,7 +34,7 @@ const LARGEST_BODY: usize = 256 << 20;
 /// What the commands that watch a broker are told.
 #[derive(Debug, Args)]
 pub(super) struct WatchArguments {
-    /// The broker's http.listener
+    /// The broker's http.listener; with TLS, https://HOST:PORT
     #[arg(long, value_name = "HOST:PORT", env = "CORELOG_HTTP_LISTENER")]
     #[arg(default_value = DEFAULT_HTTP_LISTENER)]
     http: String,
@@ -40,7 +47,15 @@ pub(super) struct WatchArguments {
     /// How to print
     #[arg(short, long, value_enum, default_value_t = OutputFormat::Text)]
     pub(super) output: OutputFormat,
+    // Installed for the whole process before the command runs.
+    #[command(flatten)]
+    _security: SecurityFlags,
 }
+
+/// A failure of TLS or of the login.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct Refusal(String);
 
 fn interval(text: &str) -> Result<Duration, &'static str> {
     let ms = units::parse(text, Unit::Millis).filter(|ms| *ms >= 100);
@@ -50,14 +65,21 @@ fn interval(text: &str) -> Result<Duration, &'static str> {
 impl WatchArguments {
     /// The JSON at a path.
     pub(super) fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Failure> {
-        let address = self.http.trim_start_matches("http://").trim_end_matches('/');
+        let (scheme, address) = match self.http.strip_prefix("https://") {
+            Some(address) => ("https", address),
+            None => ("http", self.http.trim_start_matches("http://")),
+        };
+        let (address, is_https) = (address.trim_end_matches('/'), scheme == "https");
         let ask = || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-            runtime.block_on(async { timeout(PATIENCE, get(address, path)).await? })
+            runtime.block_on(async { timeout(PATIENCE, get(address, is_https, path)).await? })
         };
-        ask().map_err(|why| Failure::Http {
-            url: format!("http://{address}{path}"),
-            why: why.to_string(),
+        ask().map_err(|error: Box<dyn Error>| {
+            let (url, why) = (format!("{scheme}://{address}{path}"), error.to_string());
+            match error.is::<Refusal>() {
+                true => Failure::HttpSecurity { url, why },
+                false => Failure::Http { url, why },
+            }
         })
     }
 
@@ -72,16 +94,98 @@ impl WatchArguments {
     }
 }
 
-async fn get<T: DeserializeOwned>(address: &str, path: &str) -> Result<T, Box<dyn Error>> {
+/// Sends credentials only to a listener that asks for them.
+async fn get<T: DeserializeOwned>(
+    address: &str,
+    is_https: bool,
+    path: &str,
+) -> Result<T, Box<dyn Error>> {
+    let request = || Request::get(path).header(HOST, address).body(Body::empty());
     let socket = TcpStream::connect(address).await?;
+    let (mut status, mut body) = send(socket, address, is_https, request()?).await?;
+    if status == StatusCode::UNAUTHORIZED {
+        let (socket, mut request) = (TcpStream::connect(address).await?, request()?);
+        let is_private = is_https || socket.peer_addr()?.ip().is_loopback();
+        request.headers_mut().insert(AUTHORIZATION, credentials(is_private).map_err(Refusal)?);
+        (status, body) = send(socket, address, is_https, request).await?;
+    }
+    let refusal = match status {
+        StatusCode::OK => return Ok(serde_json::from_slice(&body)?),
+        StatusCode::UNAUTHORIZED => "the credentials were not accepted",
+        StatusCode::FORBIDDEN => "the user needs DESCRIBE on the cluster",
+        _ => {
+            let health = serde_json::from_slice(&body).ok();
+            let problem = health.and_then(|mut all: Health| all.problems.pop());
+            return Err(problem.map_or(status.to_string(), |problem| problem.reason).into());
+        }
+    };
+    Err(Refusal(format!("{status}: {refusal}")).into())
+}
+
+fn credentials(is_private: bool) -> Result<HeaderValue, String> {
+    let security = &ClientSettings::current().security;
+    let sasl = security.sasl.as_ref();
+    let sasl = sasl.ok_or("the listener requires a login; use --command-config or --sasl-user")?;
+    if !is_private && !is_sent_in_clear(security.protocol, sasl.mechanism()) {
+        return Err("the listener has no TLS, so the credentials were not sent; use \
+                    http.security.protocol=SASL_SSL, or run this on the broker's host"
+            .to_owned());
+    }
+    let text = sasl.http_authorization().map_err(|error| error.to_string())?;
+    let mut value = HeaderValue::from_str(text.expose()).map_err(|error| error.to_string())?;
+    value.set_sensitive(true);
+    Ok(value)
+}
+
+/// Whether a login to a broker reveals the secret to the network already.
+fn is_sent_in_clear(protocol: SecurityProtocol, mechanism: Mechanism) -> bool {
+    !protocol.uses_tls() && matches!(mechanism, Mechanism::Plain | Mechanism::OauthBearer)
+}
+
+async fn send(
+    socket: TcpStream,
+    address: &str,
+    is_https: bool,
+    request: Request<Body>,
+) -> Result<(StatusCode, Bytes), Box<dyn Error>> {
+    if !is_https {
+        return exchange(socket, request).await.map_err(|error| match error.is::<hyper::Error>() {
+            true => format!("{error}; a listener with TLS needs --http https://{address}").into(),
+            false => error,
+        });
+    }
+    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+    let name = server_name(host.trim_matches(['[', ']'])).map_err(Refusal)?;
+    let connector = TlsConnector::from(ClientSettings::current().tls()?.config());
+    let socket = connector.connect(name, socket).await.map_err(|error| {
+        let why = tls_error(&error).map_or_else(|| error.to_string(), explain);
+        Refusal(format!("TLS failed: {why}"))
+    })?;
+    exchange(socket, request).await
+}
+
+async fn exchange(
+    socket: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    request: Request<Body>,
+) -> Result<(StatusCode, Bytes), Box<dyn Error>> {
     let (mut sender, connection) = handshake(TokioIo::new(socket)).await?;
     tokio::spawn(connection);
-    let request = Request::get(path).header(HOST, address).body(Body::empty())?;
     let (head, body) = sender.send_request(request).await?.into_parts();
-    let body = to_bytes(Body::new(body), LARGEST_BODY).await?;
-    if head.status == StatusCode::OK {
-        return Ok(serde_json::from_slice(&body)?);
+    Ok((head.status, to_bytes(Body::new(body), LARGEST_BODY).await?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn http_reveals_no_secret_that_the_login_to_a_broker_protects() {
+        for (protocol, mechanism, expected) in [
+            (SecurityProtocol::SaslPlaintext, Mechanism::Plain, true),
+            (SecurityProtocol::SaslPlaintext, Mechanism::ScramSha512, false),
+            (SecurityProtocol::SaslSsl, Mechanism::Plain, false),
+        ] {
+            assert_eq!(is_sent_in_clear(protocol, mechanism), expected);
+        }
     }
-    let problem = serde_json::from_slice(&body).ok().and_then(|mut all: Health| all.problems.pop());
-    Err(problem.map_or(head.status.to_string(), |problem| problem.reason).into())
 }

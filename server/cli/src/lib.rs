@@ -24,9 +24,11 @@ mod output;
 mod place;
 mod progress;
 mod rates;
+mod rights;
 mod separator;
 mod unread;
 
+mod acl;
 mod bench;
 mod cluster;
 mod consume;
@@ -40,15 +42,24 @@ mod status;
 mod top;
 mod topic;
 mod transaction;
+mod user;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::OnceLock;
 
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 use clap_complete::Shell;
+use corelog_client::SecurityFlags;
 use corelog_metrics::version;
 
 use failure::Failure;
+
+/// The exit code for wrong flags or settings.
+const USAGE: u8 = 2;
+
+/// The running command, such as `topic create`.
+static COMMAND: OnceLock<String> = OnceLock::new();
 
 /// A Kafka-compatible broker in one binary: durable, a thread per core.
 #[derive(Debug, Parser)]
@@ -92,6 +103,12 @@ enum Command {
     /// List, describe and abort transactions.
     #[command(subcommand)]
     Transaction(transaction::TransactionCommand),
+    /// List, add and remove ACLs; explain why an operation is allowed or denied.
+    #[command(subcommand)]
+    Acl(acl::AclCommand),
+    /// List, add and remove users with SCRAM passwords.
+    #[command(subcommand)]
+    User(user::UserCommand),
     /// Write each line of standard input to a topic, as one record.
     Produce(produce::ProduceArguments),
     /// Print the records of a topic.
@@ -144,8 +161,13 @@ pub fn run(commit: Option<&'static str>) -> ExitCode {
     if let Some(commit) = commit {
         version::set_commit(commit);
     }
-    let command =
-        Cli::parse_from(consume::short_flag::resolve(std::env::args_os().collect())).command;
+    let mut root = Cli::command();
+    let line = consume::short_flag::resolve(std::env::args_os().collect());
+    let matches = root.try_get_matches_from_mut(line).unwrap_or_else(|error| error.exit());
+    let command = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command;
+    if let Err(failure) = prepare(&root, &matches) {
+        return report(failure);
+    }
     if command.shows_progress() {
         progress::start();
     }
@@ -163,6 +185,8 @@ pub fn run(commit: Option<&'static str>) -> ExitCode {
         Command::Topic(command) => topic::run(command),
         Command::Group(command) => group::run(command),
         Command::Transaction(command) => transaction::run(command),
+        Command::Acl(command) => return acl::run(command).unwrap_or_else(report),
+        Command::User(command) => user::run(command),
         Command::Produce(arguments) => produce::run(&arguments),
         Command::Consume(arguments) => consume::run(&arguments),
         Command::Bench(arguments) => bench::run(&arguments),
@@ -174,6 +198,22 @@ pub fn run(commit: Option<&'static str>) -> ExitCode {
     exit_code(done)
 }
 
+/// Notes the command's name, and loads its TLS and SASL settings if it has those flags. A prompt
+/// for a password thus precedes the progress line.
+fn prepare(mut command: &clap::Command, mut matches: &ArgMatches) -> Result<(), Failure> {
+    let mut names = Vec::new();
+    while let Some((name, inner)) = matches.subcommand() {
+        (command, matches) = (command.find_subcommand(name).expect("it has matched"), inner);
+        names.push(name);
+    }
+    COMMAND.get_or_init(|| names.join(" "));
+    if !command.get_arguments().any(|flag| flag.get_id() == "command_config") {
+        return Ok(());
+    }
+    let flags = SecurityFlags::from_arg_matches(matches).unwrap_or_else(|error| error.exit());
+    flags.install().map_err(Failure::Usage)
+}
+
 fn exit_code(done: Result<(), Failure>) -> ExitCode {
     progress::stop();
     done.map_or_else(report, |()| ExitCode::SUCCESS)
@@ -181,11 +221,14 @@ fn exit_code(done: Result<(), Failure>) -> ExitCode {
 
 /// A closed pipe is no error: its reader has read enough.
 fn report(failure: Failure) -> ExitCode {
-    if !failure.is_closed_pipe() {
-        output::print_error(failure);
-        return ExitCode::FAILURE;
+    if failure.is_closed_pipe() {
+        return ExitCode::SUCCESS;
     }
-    ExitCode::SUCCESS
+    match COMMAND.get().and_then(|command| rights::remedy(command, &failure)) {
+        Some(remedy) => output::print_error(format_args!("{failure}; {remedy}")),
+        None => output::print_error(&failure),
+    }
+    if matches!(failure, Failure::Usage(_)) { USAGE.into() } else { ExitCode::FAILURE }
 }
 
 #[cfg(test)]
@@ -195,6 +238,17 @@ mod tests {
     #[test]
     fn the_definition_is_consistent() {
         Cli::command().debug_assert();
+    }
+
+    #[test]
+    fn every_command_that_connects_has_the_security_flags() {
+        let root = Cli::command();
+        let mut commands = vec![&root];
+        while let Some(command) = commands.pop() {
+            commands.extend(command.get_subcommands());
+            let has = |name| command.get_arguments().any(|flag| flag.get_long() == Some(name));
+            assert_eq!(has("command-config"), has("bootstrap") || has("http"), "`{command}`");
+        }
     }
 
     #[test]

@@ -160,6 +160,11 @@ impl Resource {
         Resource { kind: ResourceType::Topic, name: name.to_owned() }
     }
 
+    /// The broker of this id.
+    pub(crate) fn broker(node: i32) -> Resource {
+        Resource { kind: ResourceType::Broker, name: node.to_string() }
+    }
+
     fn is_all_brokers(&self) -> bool {
         self.kind == ResourceType::Broker && self.name == "all"
     }
@@ -183,6 +188,11 @@ impl fmt::Display for Resource {
 }
 
 impl Config {
+    /// The value, which is empty for null. `None` if the broker hides it.
+    pub(crate) fn text(&self) -> Option<&str> {
+        (!self.sensitive).then(|| self.value.as_deref().unwrap_or_default())
+    }
+
     /// Whether nobody has set it.
     pub(crate) fn is_default(&self) -> bool {
         self.source == DEFAULT

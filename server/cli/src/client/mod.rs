@@ -32,6 +32,7 @@ pub(super) use retries::{Retries, is_transient};
 pub(super) use units::plain_value;
 
 use clap::Args;
+use corelog_client::SecurityFlags;
 
 use super::output::OutputFormat;
 
@@ -53,4 +54,7 @@ pub(super) struct ClientArguments {
     /// How to print
     #[arg(short, long, value_enum, default_value_t = OutputFormat::Text)]
     pub(super) output: OutputFormat,
+    // Installed for the whole process before the command runs.
+    #[command(flatten)]
+    _security: SecurityFlags,
 }

@@ -262,7 +262,7 @@ fn is_outage(error: &ClientError) -> bool {
     match error {
         Advertised { error, .. } => is_outage(error),
         NotAnAddress(_) | NotKafka { .. } | Versions { .. } | Request { .. } => false,
-        _ => true,
+        _ => !error.is_security_failure(),
     }
 }
 
@@ -317,6 +317,12 @@ mod tests {
             ),
             (advertised(ClientError::Refused { address: address() }).into(), [false, true, false]),
             (advertised(ClientError::NotAnAddress(address())).into(), [false; 3]),
+            (ClientError::Tls { address: address(), why: String::new() }.into(), [false; 3]),
+            (
+                advertised(ClientError::Authentication { address: address(), why: String::new() })
+                    .into(),
+                [false; 3],
+            ),
         ] {
             let found = [
                 is_transient(&failure, false),

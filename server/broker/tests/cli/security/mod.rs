@@ -3,6 +3,7 @@
 #![allow(dead_code, reason = "each module uses a part of the fixture")]
 
 mod cluster;
+mod commands;
 mod dev;
 mod http;
 mod reload;

@@ -1,0 +1,266 @@
+//! `corelog acl explain`: runs the broker's own authorizer on the cluster's ACLs.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::net::IpAddr;
+use std::process::ExitCode;
+
+use clap::Args;
+use corelog_core::acl::{
+    Acls, CLUSTER, Decision, Operation, Policy, ResourceType, Subject, WILDCARD, host_text,
+};
+use corelog_wire::error_code::ErrorCode;
+use serde::Serialize;
+
+use super::binding::{self, Row, check_operation, describe, table};
+use crate::client::{ClientArguments, Cluster, Config, Resource};
+use crate::escape::Escaped;
+use crate::failure::Failure;
+use crate::output::print;
+
+/// The exit code if the operation is denied.
+const DENIED: u8 = 10;
+const SUPER_USERS: &str = "super.users";
+const ALLOW_EVERYONE: &str = "allow.everyone.if.no.acl.found";
+
+#[derive(Debug, Args)]
+pub(crate) struct ExplainArguments {
+    #[command(flatten)]
+    question: Question,
+    #[command(flatten)]
+    client: ClientArguments,
+}
+
+#[derive(Debug, Args)]
+struct Question {
+    /// A user's name, or TYPE:NAME
+    #[arg(value_parser = binding::principal)]
+    user: String,
+    /// Such as read, write, create, delete, alter, describe or describe-configs
+    #[arg(value_parser = operation)]
+    operation: Operation,
+    /// topic:NAME, group:NAME, transactional-id:ID, delegation-token:ID, user:NAME or cluster
+    #[arg(value_parser = resource)]
+    resource: (ResourceType, String),
+    /// The client's IP address [default: one that no ACL names]
+    #[arg(long, value_name = "ADDRESS")]
+    host: Option<IpAddr>,
+}
+
+fn operation(text: &str) -> Result<Operation, String> {
+    match binding::operation(text)? {
+        Operation::All => Err("a request needs one operation; name it".to_owned()),
+        operation => Ok(operation),
+    }
+}
+
+fn resource(text: &str) -> Result<(ResourceType, String), String> {
+    let (kind, name) = text.split_once(':').unwrap_or((text, ""));
+    match (binding::resource_type(kind), name) {
+        (Ok(ResourceType::Cluster), "" | CLUSTER) => Ok((ResourceType::Cluster, CLUSTER.into())),
+        (Ok(ResourceType::Cluster), _) | (_, "") => {
+            Err("expected `cluster`, or TYPE:NAME such as topic:orders".to_owned())
+        }
+        (kind, name) => Ok((kind?, name.to_owned())),
+    }
+}
+
+/// The authorizer's settings. `None` is a value that the broker does not reveal.
+#[derive(Debug, Default)]
+struct Settings {
+    super_users: Option<BTreeSet<String>>,
+    allows_without_acl: Option<bool>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Rule {
+    NoAuthorizer,
+    SuperUser,
+    Acl,
+    NoAclOnResource,
+    NoMatchingAcl,
+}
+
+#[derive(Debug, Serialize)]
+struct Explanation {
+    principal: String,
+    operation: &'static str,
+    resource_type: &'static str,
+    resource_name: String,
+    host: Option<String>,
+    allowed: bool,
+    rule: Rule,
+    acl: Option<Row>,
+    /// The settings that the broker does not reveal, and that could reverse the decision.
+    unknown: Vec<&'static str>,
+    /// Without `--host`: the addresses for which the decision is the opposite.
+    other_hosts: Vec<String>,
+}
+
+pub(super) fn run(
+    ExplainArguments { question, client }: &ExplainArguments,
+) -> Result<ExitCode, Failure> {
+    check_operation(question.resource.0, question.operation)?;
+    let mut cluster = Cluster::connect(&client.bootstrap)?;
+    let explanation = match cluster.retrying(|cluster| describe(cluster.any()?)) {
+        Ok(acls) => question.explain(&Acls::from_iter(acls), &settings(&mut cluster)?),
+        Err(failure) if failure.has_code(ErrorCode::SecurityDisabled) => question.unrestricted(),
+        Err(failure) => return Err(failure),
+    };
+    match print(client.output, &explanation) {
+        Err(failure) if !failure.is_closed_pipe() => Err(failure),
+        _ => Ok(if explanation.allowed { ExitCode::SUCCESS } else { DENIED.into() }),
+    }
+}
+
+/// The settings of the broker with the lowest id.
+fn settings(cluster: &mut Cluster) -> Result<Settings, Failure> {
+    let Some(&node) = cluster.brokers()?.first() else { return Ok(Settings::default()) };
+    let configs = match cluster.configs(&Resource::broker(node)) {
+        Err(failure) if failure.has_code(ErrorCode::ClusterAuthorizationFailed) => {
+            return Ok(Settings::default());
+        }
+        configs => configs?,
+    };
+    // Apache Kafka omits these settings if they are not set, and hides their values otherwise.
+    let value = |name| configs.iter().find(|one| one.name == name).map_or(Some(""), Config::text);
+    let users = |list: &str| list.split(';').map(|user| user.trim().to_owned()).collect();
+    Ok(Settings {
+        super_users: value(SUPER_USERS).map(users),
+        allows_without_acl: value(ALLOW_EVERYONE).map(|it| it.trim().eq_ignore_ascii_case("true")),
+    })
+}
+
+impl Question {
+    fn unrestricted(&self) -> Explanation {
+        Explanation {
+            principal: self.user.clone(),
+            operation: self.operation.name(),
+            resource_type: self.resource.0.name(),
+            resource_name: self.resource.1.clone(),
+            host: self.host.map(host_text),
+            allowed: true,
+            rule: Rule::NoAuthorizer,
+            acl: None,
+            unknown: Vec::new(),
+            other_hosts: Vec::new(),
+        }
+    }
+
+    /// A hidden setting counts as its default.
+    fn explain(&self, acls: &Acls, settings: &Settings) -> Explanation {
+        let policy = Policy {
+            super_users: settings.super_users.clone().unwrap_or_default(),
+            allows_without_acl: settings.allows_without_acl.unwrap_or(false),
+        };
+        let (kind, name) = &self.resource;
+        let decide = |host: &str| {
+            let subject = Subject { principal: &self.user, host };
+            acls.authorize(&policy, subject, self.operation, *kind, name)
+        };
+        let decision = decide(&self.host.map_or_else(|| WILDCARD.to_owned(), host_text));
+        let allowed = decision.is_allowed();
+        let (rule, acl) = match decision {
+            Decision::SuperUser => (Rule::SuperUser, None),
+            Decision::Acl(acl) => (Rule::Acl, Some(Row::new(acl))),
+            Decision::NoAclOnResource { .. } => (Rule::NoAclOnResource, None),
+            Decision::NoMatchingAcl => (Rule::NoMatchingAcl, None),
+        };
+        let hidden = [
+            (SUPER_USERS, settings.super_users.is_none() && !allowed),
+            (
+                ALLOW_EVERYONE,
+                settings.allows_without_acl.is_none() && rule == Rule::NoAclOnResource,
+            ),
+        ];
+        let unknown = hidden.into_iter().filter_map(|(name, is)| is.then_some(name)).collect();
+        let hosts = BTreeSet::from_iter(acls.iter().map(|acl| acl.host.as_str()));
+        let differs = |host: &&str| self.host.is_none() && decide(host).is_allowed() != allowed;
+        let other_hosts = hosts.into_iter().filter(differs).map(str::to_owned).collect();
+        Explanation { allowed, rule, acl, unknown, other_hosts, ..self.unrestricted() }
+    }
+}
+
+impl fmt::Display for Explanation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (principal, name) = (Escaped(&self.principal), Escaped(&self.resource_name));
+        let (verdict, opposite) =
+            if self.allowed { ("allowed", "denied") } else { ("denied", "allowed") };
+        write!(f, "{verdict}: {} on {} `{name}`", self.operation, self.resource_type)?;
+        write!(f, " for {principal}")?;
+        self.host.iter().try_for_each(|host| write!(f, " from {host}"))?;
+        match self.rule {
+            Rule::NoAuthorizer => write!(f, "\nthe cluster has no authorizer"),
+            Rule::SuperUser => write!(f, "\n{principal} is in {SUPER_USERS}"),
+            Rule::Acl => write!(f, "\nthis ACL decides:\n{}", table(self.acl.as_slice())),
+            Rule::NoAclOnResource => {
+                let is = if self.unknown.contains(&ALLOW_EVERYONE) { "defaults to" } else { "is" };
+                write!(f, "\nthe resource has no ACL, and {ALLOW_EVERYONE} {is} {}", self.allowed)
+            }
+            Rule::NoMatchingAcl => write!(f, "\nthe resource has ACLs, and none of them allows it"),
+        }?;
+        if !self.other_hosts.is_empty() {
+            write!(f, "\nit is {opposite} from {}", Escaped(self.other_hosts.join(", ")))?;
+        }
+        if !self.unknown.is_empty() {
+            write!(
+                f,
+                "\nuncertain: {} may allow it. Apache Kafka hides these settings; Corelog shows \
+                 them to users with DESCRIBE_CONFIGS on the cluster",
+                self.unknown.join(" or ")
+            )?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::FromArgMatches;
+
+    use super::*;
+    use crate::acl::selection::tests::added;
+
+    fn parse(line: &str) -> Result<Question, clap::Error> {
+        let command = Question::augment_args(clap::Command::new("x")).no_binary_name(true);
+        Question::from_arg_matches(&command.try_get_matches_from(line.split(' '))?)
+    }
+
+    #[test]
+    fn the_deciding_rule_is_named() {
+        let acls = Acls::from_iter(added(&[
+            "--principal a --topic t --prefixed --operation read",
+            "--principal * --topic top --operation all --deny --host 10.0.0.1",
+        ]));
+        let known = |allows| Settings {
+            super_users: Some(["User:root".to_owned()].into()),
+            allows_without_acl: Some(allows),
+        };
+        let (closed, open, hidden) = (known(false), known(true), Settings::default());
+        for (line, settings, allowed, words) in [
+            ("root read topic:top --host 10.0.0.1", &closed, true, "User:root is in super.users"),
+            ("a describe topic:tea", &closed, true, "PREFIXED  User:a     *     READ"),
+            ("a read topic:top --host 10.0.0.1", &closed, false, "10.0.0.1  ALL        DENY"),
+            ("a read topic:top", &hidden, true, "it is denied from 10.0.0.1"),
+            ("a write topic:tea", &open, false, "none of them allows it"),
+            ("a read group:g", &open, true, "no.acl.found is true"),
+            ("a alter cluster", &closed, false, "no.acl.found is false"),
+            ("a write topic:tea", &hidden, false, "uncertain: super.users may allow it"),
+            ("a read group:g", &hidden, false, "super.users or allow.everyone.if.no.acl.found may"),
+            ("a\n read group:\x1b", &closed, false, "`\\u{1b}` for User:a\\n"),
+        ] {
+            let explanation = parse(line).expect(line).explain(&acls, settings);
+            let text = explanation.to_string();
+            assert!(explanation.allowed == allowed && text.contains(words), "{line}: {text}");
+            assert_eq!(text.contains("uncertain"), words.contains(" may"), "{line}: {text}");
+        }
+    }
+
+    #[test]
+    fn a_question_has_one_operation_and_a_typed_resource() {
+        for line in ["a all cluster", "a fly cluster", "a read t", "a read x:t", "a read topic:"] {
+            assert!(parse(line).is_err(), "{line}");
+        }
+    }
+}

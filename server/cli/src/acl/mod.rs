@@ -1,0 +1,63 @@
+//! `corelog acl`: lists, adds and removes ACLs, and explains a decision.
+
+mod binding;
+mod change;
+mod explain;
+mod selection;
+
+use std::process::ExitCode;
+
+use clap::{Args, Subcommand};
+
+use crate::client::{ClientArguments, Cluster};
+use crate::failure::Failure;
+use crate::output::print;
+use binding::{Listing, describe};
+use selection::Selection;
+
+#[derive(Debug, Subcommand)]
+pub(super) enum AclCommand {
+    /// List ACLs. For a resource these include the prefixes and wildcards that cover it.
+    List(AclArguments),
+    /// Add an ACL for each principal, host, resource and operation.
+    Add(AclArguments),
+    /// Remove the ACLs that `add` makes from the same flags.
+    ///
+    /// Without a principal, a resource or an operation it removes all ACLs that match the other
+    /// flags, after a confirmation.
+    Remove {
+        #[command(flatten)]
+        arguments: AclArguments,
+        /// Do not ask for a confirmation
+        #[arg(long)]
+        yes: bool,
+    },
+    /// Name the rule that allows or denies an operation; exit code 10 if it is denied.
+    Explain(explain::ExplainArguments),
+}
+
+#[derive(Debug, Args)]
+pub(super) struct AclArguments {
+    #[command(flatten)]
+    selection: Selection,
+    #[command(flatten)]
+    client: ClientArguments,
+}
+
+pub(super) fn run(command: AclCommand) -> Result<ExitCode, Failure> {
+    let done = match command {
+        AclCommand::List(arguments) => list(&arguments),
+        AclCommand::Add(arguments) => change::add(&arguments.selection, &arguments.client),
+        AclCommand::Remove { arguments, yes } => {
+            change::remove(&arguments.selection, &arguments.client, yes)
+        }
+        AclCommand::Explain(arguments) => return explain::run(&arguments),
+    };
+    done.map(|()| ExitCode::SUCCESS)
+}
+
+fn list(AclArguments { selection, client }: &AclArguments) -> Result<(), Failure> {
+    let mut acls = Cluster::connect(&client.bootstrap)?.retrying(|at| describe(at.any()?))?;
+    acls.retain(|acl| selection.lists(acl));
+    print(client.output, &Listing::new(None, &acls))
+}

@@ -1,0 +1,289 @@
+//! The flags of `acl list`, `add` and `remove`, and the ACLs that they select.
+
+use std::net::IpAddr;
+
+use clap::Args;
+use clap::builder::NonEmptyStringValueParser as Name;
+use corelog_core::acl::{Acl, CLUSTER, Operation, PatternType, Permission, ResourceType, WILDCARD};
+
+use super::binding::{self, check_operation};
+use crate::failure::Failure;
+
+#[derive(Debug, Args)]
+pub(super) struct Selection {
+    /// A user's name or TYPE:NAME; `*` is every user. May be repeated, as may hosts and resources
+    #[arg(long, value_name = "NAME", value_parser = binding::principal)]
+    principal: Vec<String>,
+    /// The client's IP address [default: *]
+    #[arg(long, value_name = "ADDRESS")]
+    host: Vec<String>,
+    /// Such as read, write, create, delete, alter, describe, describe-configs or all
+    #[arg(long, value_name = "NAME,...", value_delimiter = ',', value_parser = binding::operation)]
+    operation: Vec<Operation>,
+    /// Write, describe and create on the topics; write and describe on the transactional ids
+    #[arg(long, requires = "topic", conflicts_with_all = ["operation", "deny"])]
+    producer: bool,
+    /// Read and describe on the topics; read on the groups
+    #[arg(long, requires_all = ["topic", "group"], conflicts_with_all = ["operation", "deny"])]
+    consumer: bool,
+    /// ACLs that deny, which win over those that allow
+    #[arg(long)]
+    deny: bool,
+    /// A topic; `*` is every topic
+    #[arg(long, value_name = "NAME", value_parser = Name::new())]
+    topic: Vec<String>,
+    /// A consumer group
+    #[arg(long, value_name = "NAME", value_parser = Name::new())]
+    group: Vec<String>,
+    /// A transactional id
+    #[arg(long, value_name = "ID", value_parser = Name::new())]
+    transactional_id: Vec<String>,
+    /// A delegation token
+    #[arg(long, value_name = "ID", value_parser = Name::new())]
+    delegation_token: Vec<String>,
+    /// An owner of delegation tokens, such as User:alice
+    #[arg(long, value_name = "NAME", value_parser = Name::new())]
+    user_principal: Vec<String>,
+    /// The cluster
+    #[arg(long)]
+    cluster: bool,
+    /// The names of the resources are prefixes
+    #[arg(long)]
+    prefixed: bool,
+}
+
+impl Selection {
+    /// Whether the flags name whole ACLs, and so are no filter.
+    pub(super) fn is_complete(&self) -> bool {
+        !self.principal.is_empty() && !self.resources().is_empty() && self.has_operations()
+    }
+
+    /// The ACLs that `add` creates.
+    pub(super) fn acls(&self) -> Result<Vec<Acl>, Failure> {
+        self.check()?;
+        let permission = if self.deny { Permission::Deny } else { Permission::Allow };
+        let hosts = if self.host.is_empty() { vec![WILDCARD.to_owned()] } else { self.hosts() };
+        let mut acls = Vec::new();
+        for (kind, name) in self.resources() {
+            let operations = self.operations(kind);
+            if operations.is_empty() {
+                let why = format!("--producer or --consumer has no operation on a {kind}");
+                return Err(Failure::Usage(why));
+            }
+            for operation in operations {
+                check_operation(kind, operation)?;
+                for principal in &self.principal {
+                    acls.extend(hosts.iter().map(|host| Acl {
+                        resource_type: kind,
+                        resource_name: name.to_owned(),
+                        pattern_type: self.pattern_type(kind),
+                        principal: principal.clone(),
+                        host: host.clone(),
+                        operation,
+                        permission,
+                    }));
+                }
+            }
+        }
+        acls.sort_by_cached_key(binding::Row::new);
+        acls.dedup();
+        Ok(acls)
+    }
+
+    /// Refuses ACLs that a broker would store, but that would not match as intended.
+    fn check(&self) -> Result<(), Failure> {
+        let is_name = |host: &&String| *host != WILDCARD && host.parse::<IpAddr>().is_err();
+        let is_glob = |(kind, name): &&(ResourceType, &str)| {
+            *kind == ResourceType::Topic
+                && name.contains('*')
+                && (*name != WILDCARD || self.prefixed)
+        };
+        let why = if !self.is_complete() {
+            "an ACL needs --principal, a resource such as --topic, and --operation, --producer or \
+             --consumer"
+                .to_owned()
+        } else if let Some(host) = self.host.iter().find(is_name) {
+            format!("--host `{host}` would never match: brokers compare single IP addresses")
+        } else if let Some((_, name)) = self.resources().iter().find(is_glob) {
+            format!("no topic matches `{name}`: use `*` alone, or --prefixed and a prefix")
+        } else {
+            return Ok(());
+        };
+        Err(Failure::Usage(why))
+    }
+
+    /// Whether `list` shows an ACL.
+    pub(super) fn lists(&self, acl: &Acl) -> bool {
+        let covers = |name: &str| match acl.pattern_type {
+            PatternType::Literal => [name, WILDCARD].contains(&acl.resource_name.as_str()),
+            PatternType::Prefixed => name.starts_with(&acl.resource_name),
+        };
+        if self.prefixed { self.matches_exactly(acl) } else { self.matches(acl, covers) }
+    }
+
+    /// Whether `remove` removes an ACL.
+    pub(super) fn removes(&self, acl: &Acl) -> bool {
+        let has_defaults = || {
+            (self.deny || acl.permission == Permission::Allow)
+                && (!self.host.is_empty() || acl.host == WILDCARD)
+        };
+        self.matches_exactly(acl) && (!self.is_complete() || has_defaults())
+    }
+
+    fn matches_exactly(&self, acl: &Acl) -> bool {
+        let pattern_type = self.pattern_type(acl.resource_type);
+        self.matches(acl, |name| name == acl.resource_name && acl.pattern_type == pattern_type)
+    }
+
+    /// A flag that is absent matches every ACL.
+    fn matches(&self, acl: &Acl, has_name: impl Fn(&str) -> bool) -> bool {
+        let resources = self.resources();
+        let has_resource = match resources.is_empty() {
+            true => !self.prefixed || acl.pattern_type == PatternType::Prefixed,
+            false => {
+                resources.iter().any(|(kind, name)| *kind == acl.resource_type && has_name(name))
+            }
+        };
+        has_resource
+            && (self.principal.is_empty() || self.principal.contains(&acl.principal))
+            && (self.host.is_empty()
+                || self.host.contains(&acl.host)
+                || self.hosts().contains(&acl.host))
+            && (!self.has_operations()
+                || self.operations(acl.resource_type).contains(&acl.operation))
+            && (!self.deny || acl.permission == Permission::Deny)
+    }
+
+    fn resources(&self) -> Vec<(ResourceType, &str)> {
+        let named = [
+            (ResourceType::Topic, &self.topic),
+            (ResourceType::Group, &self.group),
+            (ResourceType::TransactionalId, &self.transactional_id),
+            (ResourceType::DelegationToken, &self.delegation_token),
+            (ResourceType::User, &self.user_principal),
+        ];
+        let named = named.into_iter();
+        let named = named.flat_map(|(kind, all)| all.iter().map(move |name| (kind, name.as_str())));
+        named.chain(self.cluster.then_some((ResourceType::Cluster, CLUSTER))).collect()
+    }
+
+    fn pattern_type(&self, kind: ResourceType) -> PatternType {
+        let is_prefix = self.prefixed && kind != ResourceType::Cluster;
+        if is_prefix { PatternType::Prefixed } else { PatternType::Literal }
+    }
+
+    fn hosts(&self) -> Vec<String> {
+        self.host.iter().map(|host| binding::host(host)).collect()
+    }
+
+    fn has_operations(&self) -> bool {
+        !self.operation.is_empty() || self.producer || self.consumer
+    }
+
+    /// The roles have the same operations as in `kafka-acls`.
+    fn operations(&self, kind: ResourceType) -> Vec<Operation> {
+        use Operation::{Create, Describe, Read, Write};
+        let roles: [(bool, ResourceType, &[Operation]); 4] = [
+            (self.producer, ResourceType::Topic, &[Write, Describe, Create]),
+            (self.producer, ResourceType::TransactionalId, &[Write, Describe]),
+            (self.consumer, ResourceType::Topic, &[Read, Describe]),
+            (self.consumer, ResourceType::Group, &[Read]),
+        ];
+        let chosen = roles.into_iter().filter(|(is_chosen, on, _)| *is_chosen && *on == kind);
+        chosen.flat_map(|(.., operations)| operations).chain(&self.operation).copied().collect()
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use clap::FromArgMatches;
+
+    use super::*;
+
+    fn parse(flags: &str) -> Selection {
+        let command = Selection::augment_args(clap::Command::new("x")).no_binary_name(true);
+        let matches = command.try_get_matches_from(flags.split_whitespace()).expect(flags);
+        Selection::from_arg_matches(&matches).expect(flags)
+    }
+
+    /// The ACLs that these lines of flags add.
+    pub(in crate::acl) fn added(lines: &[&str]) -> Vec<Acl> {
+        lines.iter().flat_map(|flags| parse(flags).acls().expect(flags)).collect()
+    }
+
+    #[test]
+    fn roles_and_lists_expand_to_acls() {
+        for (flags, expected) in [
+            ("--producer --topic t", "t:CREATE t:DESCRIBE t:WRITE"),
+            ("--consumer --topic t --group g", "t:DESCRIBE t:READ g:READ"),
+            (
+                "--producer --consumer --topic t --group g --transactional-id x",
+                "t:CREATE t:DESCRIBE t:READ t:WRITE g:READ x:DESCRIBE x:WRITE",
+            ),
+            (
+                "--cluster --operation describe-configs,DescribeConfigs",
+                "kafka-cluster:DESCRIBE_CONFIGS",
+            ),
+        ] {
+            let acls = added(&[&format!("--principal a {flags}")]);
+            let word = |acl: &Acl| format!("{}:{}", acl.resource_name, acl.operation.name());
+            let mut words = Vec::from_iter(acls.iter().map(word));
+            let mut expected = Vec::from_iter(expected.split(' '));
+            words.sort();
+            expected.sort_unstable();
+            assert_eq!(words, expected);
+        }
+        let acl = &added(&["--principal a --host ::1 --cluster --prefixed --operation all"])[0];
+        assert_eq!((&*acl.principal, &*acl.host), ("User:a", "0:0:0:0:0:0:0:1"));
+        assert_eq!(acl.pattern_type, PatternType::Literal);
+    }
+
+    #[test]
+    fn acls_that_would_never_match_are_refused() {
+        for (flags, words) in [
+            ("--topic t", "an ACL needs"),
+            ("--topic t --operation read --host example.com", "single IP addresses"),
+            ("--topic t --operation read --host 10.0.0.0/8", "single IP addresses"),
+            ("--topic t* --operation read", "--prefixed and a prefix"),
+            ("--topic * --prefixed --operation read", "--prefixed and a prefix"),
+            ("--group g --operation write", "WRITE is no operation on a GROUP"),
+            ("--producer --topic t --group g", "no operation on a GROUP"),
+        ] {
+            let error = parse(&format!("--principal a {flags}")).acls().expect_err(flags);
+            assert!(error.to_string().contains(words), "{flags}: {error}");
+        }
+    }
+
+    #[test]
+    fn a_list_includes_covering_patterns_and_a_removal_does_not() {
+        let acls = added(&[
+            "--principal a --topic ab --operation read",
+            "--principal a --topic a --prefixed --operation read",
+            "--principal b --topic * --operation read",
+            "--principal a --topic ab --operation read --deny",
+            "--principal a --topic ab --operation read --host ::1",
+            "--principal a --group ab --operation read",
+        ]);
+        for (flags, listed, removed) in [
+            ("", "012345", "012345"),
+            ("--topic ab", "01234", "034"),
+            ("--topic a --prefixed", "1", "1"),
+            ("--prefixed", "1", "1"),
+            ("--principal b", "2", "2"),
+            ("--operation write", "", ""),
+            ("--principal a --topic ab --operation read", "0134", "0"),
+            ("--principal a --topic ab --operation read --deny", "3", "3"),
+            ("--principal a --topic ab --operation read --host ::1", "4", "4"),
+        ] {
+            let chosen = |test: fn(&Selection, &Acl) -> bool| -> String {
+                let all = (0..acls.len()).filter(|at| test(&parse(flags), &acls[*at]));
+                all.map(|at| at.to_string()).collect()
+            };
+            assert_eq!(
+                [Selection::lists, Selection::removes].map(chosen),
+                [listed, removed],
+                "{flags}"
+            );
+        }
+    }
+}

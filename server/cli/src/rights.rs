@@ -1,0 +1,81 @@
+//! The rights that each command needs, for the message after a denial. A broker's error names
+//! only the type of the resource.
+
+use corelog_wire::error_code::ErrorCode;
+
+use crate::failure::Failure;
+
+const CONFIG_GET: &str = "DESCRIBE_CONFIGS";
+const CONFIG_SET: &str = "ALTER_CONFIGS";
+const OPERATE: &str = "ALTER, ALTER_CONFIGS and DESCRIBE_CONFIGS";
+
+/// A command or the start of one, and its operations on topics, groups, transactional ids and the
+/// cluster. The first row that matches counts.
+const RIGHTS: &[(&str, [&str; 4])] = &[
+    ("acl list", ["", "", "", "DESCRIBE"]),
+    ("acl explain", ["", "", "", "DESCRIBE"]),
+    ("acl", ["", "", "", "ALTER"]),
+    ("cluster status", ["DESCRIBE and DESCRIBE_CONFIGS", "", "", "DESCRIBE and DESCRIBE_CONFIGS"]),
+    ("cluster", ["ALTER_CONFIGS", "", "", OPERATE]),
+    ("config get", [CONFIG_GET, CONFIG_GET, "", CONFIG_GET]),
+    ("config set", [CONFIG_SET, CONFIG_SET, "", CONFIG_SET]),
+    ("consume", ["READ", "", "", ""]),
+    ("group delete", ["READ", "DELETE", "", ""]),
+    ("group reset", ["READ", "READ", "", ""]),
+    ("group", ["DESCRIBE", "DESCRIBE", "", "DESCRIBE"]),
+    ("produce", ["WRITE", "", "", ""]),
+    ("topic alter", ["DESCRIBE and ALTER_CONFIGS", "", "", OPERATE]),
+    ("topic create", ["CREATE and DESCRIBE", "", "", "CREATE"]),
+    ("topic delete", ["DELETE", "", "", ""]),
+    ("topic grow", ["ALTER", "", "", ""]),
+    ("topic", ["READ and DESCRIBE_CONFIGS", "", "DESCRIBE", "DESCRIBE and DESCRIBE_CONFIGS"]),
+    ("transaction abort", ["READ", "", "WRITE", "ALTER"]),
+    ("transaction", ["READ", "", "DESCRIBE", ""]),
+    ("user list", ["", "", "", "DESCRIBE"]),
+    ("user", ["", "", "", "ALTER"]),
+];
+
+/// The remedy for a failure of `command`, such as `topic delete`, if it is a denial.
+pub(super) fn remedy(command: &str, failure: &Failure) -> Option<String> {
+    let Failure::Refused { code, .. } = failure else { return None };
+    let (column, resource) = match code {
+        ErrorCode::TopicAuthorizationFailed => (0, "the topic"),
+        // A producer id is refused to a user who may write to no topic.
+        ErrorCode::ClusterAuthorizationFailed if command == "produce" => (0, "the topic"),
+        ErrorCode::GroupAuthorizationFailed => (1, "the group"),
+        ErrorCode::TransactionalIdAuthorizationFailed => (2, "the transactional id"),
+        ErrorCode::ClusterAuthorizationFailed => (3, "the cluster"),
+        _ => return None,
+    };
+    let (_, rights) = RIGHTS.iter().find(|(start, _)| command.starts_with(start))?;
+    let operations = Some(rights[column]).filter(|operations| !operations.is_empty())?;
+    Some(format!(
+        "`{command}` needs {operations} on {resource}, which an administrator grants with \
+         `corelog acl add`"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_denial_names_the_commands_right_on_that_resource() {
+        use ErrorCode::{ClusterAuthorizationFailed, GroupAuthorizationFailed, InvalidConfig};
+        for (command, code, expected) in [
+            ("topic delete-records", ErrorCode::TopicAuthorizationFailed, "DELETE on the topic"),
+            ("produce", ClusterAuthorizationFailed, "WRITE on the topic"),
+            ("group reset", GroupAuthorizationFailed, "READ on the group"),
+            ("acl list", ClusterAuthorizationFailed, "DESCRIBE on the cluster"),
+            ("acl add", ClusterAuthorizationFailed, "ALTER on the cluster"),
+            ("config set", InvalidConfig, ""),
+        ] {
+            let failure = Failure::Refused { what: String::new(), code, message: None };
+            let remedy = remedy(command, &failure).unwrap_or_default();
+            assert!(
+                remedy.contains(expected) && remedy.is_empty() == expected.is_empty(),
+                "{remedy}"
+            );
+        }
+    }
+}
