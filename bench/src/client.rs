@@ -8,7 +8,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 pub(crate) use corelog_client::Connection;
-use corelog_client::Options;
+use corelog_client::{ClientSettings, Options, StreamError};
 use corelog_measure::address::Address;
 use corelog_wire::api::ApiKey;
 use corelog_wire::error::{DecodeError, EncodeError};
@@ -30,6 +30,8 @@ pub(crate) enum ClientError {
     Connection(#[from] corelog_client::ClientError),
     #[error("the connection failed: {0}")]
     Io(#[from] io::Error),
+    #[error("re-authentication failed: {0}")]
+    Renewal(StreamError),
     #[error("the broker closed the connection")]
     Closed,
     #[error("the broker said nothing for {} s", PATIENCE.as_secs())]
@@ -46,8 +48,32 @@ pub(crate) enum ClientError {
     NoVersion(ApiKey),
     #[error("the answer to {api} lacks what was asked for")]
     Missing { api: ApiKey },
-    #[error("{api}: {code}")]
+    #[error("{api}: {code}{}", missing_right(*.api, *.code))]
     Refused { api: ApiKey, code: ErrorCode },
+}
+
+/// The right that a denied request needs, as the end of a message.
+fn missing_right(api: ApiKey, code: ErrorCode) -> String {
+    let resource = match code {
+        ErrorCode::TopicAuthorizationFailed => "topic",
+        ErrorCode::ClusterAuthorizationFailed if api == ApiKey::InitProducerId => "topic",
+        ErrorCode::ClusterAuthorizationFailed => "cluster",
+        ErrorCode::GroupAuthorizationFailed => "group",
+        ErrorCode::TransactionalIdAuthorizationFailed => "transactional id",
+        _ => return String::new(),
+    };
+    let operation = match api {
+        ApiKey::Metadata | ApiKey::ListOffsets | ApiKey::FindCoordinator => "DESCRIBE",
+        ApiKey::Produce | ApiKey::InitProducerId | ApiKey::AddPartitionsToTxn | ApiKey::EndTxn => {
+            "WRITE"
+        }
+        ApiKey::CreateTopics => "CREATE",
+        ApiKey::DeleteTopics | ApiKey::DeleteRecords => "DELETE",
+        ApiKey::CreatePartitions | ApiKey::CreateAcls => "ALTER",
+        ApiKey::IncrementalAlterConfigs => "ALTER_CONFIGS",
+        _ => "READ",
+    };
+    format!("; the user needs {operation} on the {resource}")
 }
 
 /// `Ok` when the broker reports no error.
@@ -84,8 +110,13 @@ pub(crate) fn persist<T>(
 /// # Errors
 /// Nobody answers there, or not as a Kafka broker does.
 pub(crate) fn connect(address: &Address) -> Result<Connection, ClientError> {
-    let options = Options { client_id: CLIENT_ID, timeout: PATIENCE, response_max: MAX_RESPONSE };
+    let options = Options { response_max: MAX_RESPONSE, ..options(PATIENCE) };
     Ok(Connection::open(&address.to_string(), options)?)
+}
+
+/// With the TLS and SASL settings of this process.
+pub(crate) fn options(timeout: Duration) -> Options {
+    Options::new(CLIENT_ID, timeout).secured(&ClientSettings::current().security)
 }
 
 /// What a failed read or write of a socket with a time limit means.

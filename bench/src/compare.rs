@@ -24,6 +24,7 @@ use crate::measurement::has_flag;
 use crate::results::{self, ABSENT, BYTES_IN_FLIGHT, RAW};
 use crate::rival::{ECHO, Protocol, Rival};
 use crate::scenario::{Extent, Part, Scenario, factor};
+use crate::tls::Keys;
 use crate::warm::{PROMPT_DELETION, WarmBroker};
 
 /// Those whose protocol is another one are driven by this program, which lies beside this one.
@@ -128,7 +129,7 @@ pub(crate) fn run(args: &CompareArgs) -> Result<(), Failure> {
 impl CompareArgs {
     fn rivals_in<'a>(&'a self, scenario: &'a Scenario) -> Vec<&'a str> {
         // It takes no settings.
-        let echo = (scenario.only_produces() && scenario.settings().is_empty()).then_some(ECHO);
+        let echo = (scenario.only_produces() && scenario.has_default_brokers()).then_some(ECHO);
         let named = scenario.systems().iter().map(String::as_str).chain(echo);
         let is_chosen =
             |name: &&str| self.systems.is_empty() || self.systems.iter().any(|one| one == name);
@@ -143,7 +144,7 @@ impl CompareArgs {
 
     /// Whether a broker that is already running can serve the scenario.
     fn keeps_warm_for(&self, scenario: &Scenario) -> bool {
-        self.keep_warm && scenario.settings().is_empty() && !scenario.starts_brokers()
+        self.keep_warm && scenario.has_default_brokers() && !scenario.starts_brokers()
     }
 }
 
@@ -299,9 +300,11 @@ impl Comparison<'_> {
         let code = if scenario.starts_brokers() {
             self.wait(&mut self.starting(rival, scenario, dir.path(), round)?)
         } else {
-            match rival.start(dir.path(), scenario.settings()) {
+            let keys = scenario.uses_tls().then(|| Keys::new(dir.path())).transpose()?;
+            match rival.start(dir.path(), scenario.settings(), keys.as_ref()) {
                 Ok((broker, launch)) => {
-                    let code = self.wait(&mut self.load(rival, scenario, &broker, &launch, round)?);
+                    let mut load = self.load(rival, scenario, &broker, &launch, round)?;
+                    let code = self.wait(load.args(keys.iter().flat_map(Keys::client_flags)));
                     broker.stop();
                     code
                 }
@@ -369,7 +372,8 @@ impl Comparison<'_> {
         (dir, log): (Temporary, Temporary),
         warm: &Warm<'_>,
     ) -> Result<WarmBroker, Failure> {
-        let (broker, launch) = match rival.start(dir.path(), &PROMPT_DELETION.map(str::to_owned)) {
+        let settings = PROMPT_DELETION.map(str::to_owned);
+        let (broker, launch) = match rival.start(dir.path(), &settings, None) {
             Ok(started) => started,
             Err(failure) => {
                 log.keep();
@@ -474,7 +478,9 @@ fn in_turn(mut systems: Vec<&str>, round: u32) -> Vec<&str> {
 }
 
 fn own_program() -> Result<Command, Failure> {
-    Ok(Command::new(own_path()?))
+    let mut command = Command::new(own_path()?);
+    command.env_remove("CORELOG_COMMAND_CONFIG");
+    Ok(command)
 }
 
 fn own_path() -> Result<PathBuf, Failure> {

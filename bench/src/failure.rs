@@ -44,6 +44,8 @@ pub(crate) enum Failure {
     Tool { tool: &'static str, last_line: String },
     #[error("no round has results of both Corelog and Kafka for {0}")]
     NoRatio(String),
+    #[error("{0}")]
+    Security(String),
     #[error("a thread panicked")]
     Thread,
     #[error("the account of a process cannot be read: {0}")]

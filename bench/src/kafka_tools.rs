@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use clap::Args;
+use corelog_client::ClientSettings;
 use corelog_measure::process::Usage;
 use corelog_measure::report::Report;
 use corelog_measure::units;
@@ -68,7 +69,7 @@ type Reading = (&'static str, f64, &'static str);
 pub(crate) fn producer_perf_test(args: &PerfTestArgs) -> Result<(), Failure> {
     let tool = &args.tool;
     let total = u64::from(tool.records) + u64::from(args.warm_up_records);
-    let mut command = tool.command("ProducerPerformance", total);
+    let mut command = tool.command("ProducerPerformance", total)?;
     command.args(["--throughput", "-1", "--warmup-records", &args.warm_up_records.to_string()]);
     if !args.properties.is_empty() {
         command.arg("--command-property").args(&args.properties);
@@ -82,21 +83,24 @@ pub(crate) fn producer_perf_test(args: &PerfTestArgs) -> Result<(), Failure> {
 /// # Errors
 /// The tool fails.
 pub(crate) fn e2e_latency(args: &ToolArgs) -> Result<(), Failure> {
-    let mut command = args.command("EndToEndLatency", args.records.into());
+    let mut command = args.command("EndToEndLatency", args.records.into())?;
     command.args(["--producer-acks", "all"]);
     let report = args.result.report("e2e-latency", args);
     args.run(command, args.records.into(), report, e2e_readings)
 }
 
 impl ToolArgs {
-    fn command(&self, class: &str, records: u64) -> Command {
+    fn command(&self, class: &str, records: u64) -> Result<Command, Failure> {
+        let (options, security) = ClientSettings::current().for_kafka_tools().ok_or_else(|| {
+            Failure::Security("Kafka's tools take TLS and SASL only from --command-config".into())
+        })?;
         let mut command = Command::new("java");
-        command.args(JVM).arg("-cp").arg(self.jars.join("*"));
-        command.arg(format!("org.apache.kafka.tools.{class}"));
+        command.args(JVM).args(options).arg("-cp").arg(self.jars.join("*"));
+        command.arg(format!("org.apache.kafka.tools.{class}")).args(security);
         command.args(["--bootstrap-server", &self.topic.bootstrap.to_string()]);
         command.args(["--topic", &self.topic.topic, "--num-records", &records.to_string()]);
         command.args(["--record-size", &self.record_size.to_string()]);
-        command
+        Ok(command)
     }
 
     /// The broker's costs cover the whole run of the tool, which sends `records`.

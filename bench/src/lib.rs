@@ -19,6 +19,7 @@ pub mod suite;
 
 mod measurement;
 
+mod acls;
 mod bound;
 mod churn;
 mod cleaning;
@@ -36,6 +37,7 @@ mod transactions;
 
 mod rival;
 mod scenario;
+mod tls;
 mod warm;
 
 mod produce;
@@ -73,6 +75,7 @@ mod failure;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+use corelog_client::SecurityFlags;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::failure::Failure;
@@ -84,6 +87,8 @@ use crate::measurement::Measurement;
 struct Cli {
     #[command(subcommand)]
     command: Command,
+    #[command(flatten)]
+    security: SecurityFlags,
 }
 
 #[derive(Debug, Subcommand)]
@@ -106,8 +111,11 @@ enum Command {
 
 /// Runs the command line of `corelog-bench`.
 pub fn run() -> ExitCode {
-    let command = Cli::parse().command;
-    match prepare(&command).and_then(|()| execute(&command)) {
+    let Cli { command, security } = Cli::parse();
+    // `compare` starts its own brokers, and gives each load the settings for them.
+    let is_own = matches!(command, Command::Compare(_));
+    let secured = if is_own { Ok(()) } else { security.install().map_err(Failure::Security) };
+    match secured.and_then(|()| prepare(&command)).and_then(|()| execute(&command)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             eprintln!("corelog-bench: {failure}");
@@ -162,6 +170,9 @@ mod tests {
             ("produce --bytes 1GB --json out.json --broker-pid 1", true),
             ("produce --bytes 1GB --seconds 3", false),
             ("produce --records-per-batch 3 --batch-bytes 1KiB", false),
+            ("produce --command-config f --sasl-user u --tls-ca c", true),
+            ("produce --sasl-password p", false),
+            ("acls --count 10000", true),
             ("produce --acks 0 --keys 1000", true),
             ("produce --bootstrap localhost", false),
             ("produce --topic-config flush.messages=1", true),

@@ -5,12 +5,12 @@
 //! sent whatever is outstanding. Answers come in the order of the requests, as Kafka promises.
 
 use std::collections::VecDeque;
-use std::io::{self, IoSlice, Write};
-use std::net::TcpStream;
+use std::io::{self, ErrorKind, IoSlice, Read};
 use std::num::NonZeroU64;
 use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
+use corelog_client::{Socket, Stream};
 use corelog_measure::latencies::Latencies;
 use corelog_measure::random::xorshift;
 use corelog_measure::report::Errors;
@@ -21,7 +21,7 @@ use corelog_wire::messages::api_versions::ApiVersionsRequest;
 use corelog_wire::messages::produce::ProduceResponse;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
-use rustix::net::{RecvFlags, SendAncillaryBuffer, SendFlags, recv, sendmsg};
+use rustix::net::RecvFlags;
 use rustix::thread::set_current_timer_slack;
 
 use crate::client::{CLIENT_ID, ClientError, MAX_RESPONSE, PATIENCE, read_error};
@@ -105,7 +105,7 @@ impl Tally {
 /// A connection and what it is to do.
 #[derive(Debug)]
 pub(crate) struct Load {
-    pub(crate) socket: TcpStream,
+    pub(crate) stream: Stream,
     /// Of Produce, as in the prepared requests.
     pub(crate) version: i16,
     /// As in the prepared requests.
@@ -182,11 +182,12 @@ impl Running {
                 Some(Wait::Answer) => self.receive(RecvFlags::empty())?,
                 Some(Wait::Until(due)) => {
                     let left = due.saturating_duration_since(Instant::now());
-                    wait(&self.load.socket, PollFlags::IN, exact_part(left))?;
+                    wait(self.load.stream.socket(), PollFlags::IN, exact_part(left))?;
                     self.receive(RecvFlags::DONTWAIT)?;
                 }
                 Some(Wait::Room) => {
-                    if wait(&self.load.socket, PollFlags::IN | PollFlags::OUT, PATIENCE)? == 0 {
+                    let events = PollFlags::IN | PollFlags::OUT;
+                    if wait(self.load.stream.socket(), events, PATIENCE)? == 0 {
                         return Err(ClientError::Silent);
                     }
                     self.receive(RecvFlags::DONTWAIT)?;
@@ -216,6 +217,12 @@ impl Running {
             if !self.push()? {
                 return Ok(Some(Wait::Room));
             }
+            if self.load.stream.is_renewal_due() {
+                if !self.unanswered.is_empty() {
+                    return Ok(Some(Wait::Answer));
+                }
+                self.load.stream.renew().map_err(ClientError::Renewal)?;
+            }
             match self.load.pace.turn(Instant::now(), self.sent, self.unanswered.len()) {
                 Turn::Send(intended) => self.begin(intended),
                 Turn::At(due) => return Ok(Some(Wait::Until(due))),
@@ -243,17 +250,18 @@ impl Running {
     fn push(&mut self) -> Result<bool, ClientError> {
         let Some(outgoing) = &mut self.outgoing else { return Ok(true) };
         let request = &self.load.requests[outgoing.sent.request];
-        while outgoing.written < request.len() {
-            let mut slices = [IoSlice::new(&[]); MAX_SLICES];
-            let used = request.slices(outgoing.written, &mut slices);
-            let flags = SendFlags::DONTWAIT | SendFlags::NOSIGNAL;
-            let mut no_control = SendAncillaryBuffer::default();
-            match sendmsg(&self.load.socket, &slices[..used], &mut no_control, flags) {
-                Ok(written) => outgoing.written += written,
-                Err(Errno::AGAIN) => return Ok(false),
-                Err(Errno::INTR) => {}
-                Err(error) => return Err(io::Error::from(error).into()),
+        let socket = self.load.stream.socket();
+        let mut write = || {
+            while outgoing.written < request.len() {
+                let mut slices = [IoSlice::new(&[]); MAX_SLICES];
+                let used = request.slices(outgoing.written, &mut slices);
+                outgoing.written += socket.try_write(&slices[..used])?;
             }
+            socket.try_flush()
+        };
+        match write() {
+            Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(false),
+            written => written?,
         }
         let sent = outgoing.sent;
         self.outgoing = None;
@@ -273,7 +281,7 @@ impl Running {
     fn settle(&mut self) -> Result<(), ClientError> {
         let question = encode_request(0, 0, Some(CLIENT_ID), &ApiVersionsRequest::default())?;
         let question = question.into_bytes().ok_or(ClientError::Closed)?;
-        self.load.socket.write_all(&question).map_err(read_error)?;
+        self.load.stream.send_bytes(&question).map_err(read_error)?;
         while frame::split(&mut self.received, MAX_RESPONSE)?.is_none() {
             self.fill(RecvFlags::empty())?;
         }
@@ -286,6 +294,10 @@ impl Running {
         if self.fill(flags)? == 0 {
             return Ok(());
         }
+        // `poll` does not report the bytes that TLS has read ahead.
+        while self.load.stream.socket().has_buffered() {
+            self.fill(RecvFlags::DONTWAIT)?;
+        }
         let now = Instant::now();
         while let Some(frame) = frame::split(&mut self.received, MAX_RESPONSE)? {
             self.answer(frame, now)?;
@@ -296,13 +308,13 @@ impl Running {
     /// Reads once; how many bytes came.
     fn fill(&mut self, flags: RecvFlags) -> Result<usize, ClientError> {
         let mut chunk = [0; RECEIVE_BYTES];
-        let received = match recv(&self.load.socket, &mut chunk, flags) {
-            Ok((0, _)) => return Err(ClientError::Closed),
-            Ok((received, _)) => received,
-            Err(Errno::INTR) => 0,
-            Err(Errno::AGAIN) if flags.contains(RecvFlags::DONTWAIT) => 0,
-            Err(Errno::AGAIN) => return Err(ClientError::Silent),
-            Err(error) => return Err(io::Error::from(error).into()),
+        let (socket, blocks) = (self.load.stream.socket(), !flags.contains(RecvFlags::DONTWAIT));
+        let read = if blocks { socket.read(&mut chunk) } else { socket.try_read(&mut chunk) };
+        let received = match read {
+            Ok(0) => return Err(ClientError::Closed),
+            Ok(received) => received,
+            Err(error) if !blocks && error.kind() == ErrorKind::WouldBlock => 0,
+            Err(error) => return Err(read_error(error)),
         };
         self.received.extend_from_slice(&chunk[..received]);
         Ok(received)
@@ -363,7 +375,7 @@ fn exact_part(time: Duration) -> Duration {
 }
 
 /// Waits until the socket is ready for one of `events`, or for so long; how many are ready, 0 or 1.
-fn wait(socket: &TcpStream, events: PollFlags, time: Duration) -> Result<usize, ClientError> {
+fn wait(socket: &Socket, events: PollFlags, time: Duration) -> Result<usize, ClientError> {
     let time = Timespec {
         tv_sec: i64::try_from(time.as_secs()).unwrap_or(i64::MAX),
         tv_nsec: i64::from(time.subsec_nanos()),

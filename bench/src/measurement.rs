@@ -2,6 +2,7 @@
 
 use clap::{CommandFactory, Parser, Subcommand};
 
+use crate::acls;
 use crate::bound;
 use crate::churn;
 use crate::cleaning;
@@ -44,6 +45,8 @@ pub(crate) enum Measurement {
     Settling(groups::settling::SettlingArgs),
     /// Producers that write a few records and commit, again and again
     Transactions(transactions::TransactionsArgs),
+    /// Create many ACLs around a topic, for a load that measures their cost
+    Acls(acls::AclsArgs),
     /// Measure the disk without a broker
     Raw(raw::RawArgs),
     /// Measure the disk's synced overwrites with a load's bytes in flight
@@ -83,6 +86,7 @@ impl Measurement {
             Measurement::Groups(args) => groups::run(args),
             Measurement::Settling(args) => groups::settling::run(args),
             Measurement::Transactions(args) => transactions::run(args),
+            Measurement::Acls(args) => acls::run(args),
             Measurement::Raw(args) => raw::run(args),
             Measurement::Bound(args) => bound::run(args),
             Measurement::ProducerPerfTest(args) => kafka_tools::producer_perf_test(args),

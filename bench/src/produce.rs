@@ -350,7 +350,7 @@ impl Plan<'_> {
         };
         let batches = ready.requests.first().map_or(1, |request| request.content.batches);
         Load {
-            socket: ready.connection.into_socket(),
+            stream: ready.connection.into_stream(),
             version: ready.version,
             acks: self.acks,
             requests: ready.requests,

@@ -10,6 +10,7 @@ use serde::Deserialize;
 use crate::broker::{Broker, Launch, Sign, free_port};
 use crate::failure::Failure;
 use crate::held::Group;
+use crate::tls::Keys;
 
 /// Ports behind the one that a system listens at, which are free too: some need more than one.
 const FURTHER_PORTS: u16 = 3;
@@ -129,12 +130,14 @@ impl Rival {
         &self,
         dir: &Path,
         settings: &[String],
+        keys: Option<&Keys>,
     ) -> Result<(Broker, Launch), Failure> {
-        let launch = self.launch(dir, settings)?;
+        let tls = keys.map(Keys::broker_settings).unwrap_or_default();
+        let launch = self.launch(dir, &[settings, &tls].concat())?;
         let mut broker = launch.start()?;
         broker.wait_for(&match self.about.protocol {
-            Protocol::Kafka => Sign::Answer(&launch.address),
-            Protocol::Nats | Protocol::Rabbitmq => Sign::Listening(&launch.address),
+            Protocol::Kafka if keys.is_none() => Sign::Answer(&launch.address),
+            _ => Sign::Listening(&launch.address),
         })?;
         Ok((broker, launch))
     }

@@ -18,7 +18,7 @@ const COMMAND: &str = "command";
 /// The flag of what a quick run leaves out.
 const STEADY: &str = "steady";
 /// What a load can be.
-const COMMANDS: [&str; 14] = [
+const COMMANDS: [&str; 15] = [
     "produce",
     "open",
     "fetch",
@@ -30,6 +30,7 @@ const COMMANDS: [&str; 14] = [
     "groups",
     "settling",
     "transactions",
+    "acls",
     "producer-perf-test",
     "e2e-latency",
     START,
@@ -57,6 +58,9 @@ struct Content {
     /// What brokers get otherwise than they ship, as `name=value` with Kafka's names.
     #[serde(default)]
     settings: Vec<String>,
+    /// Whether brokers get a certificate, and the load connects with TLS.
+    #[serde(default)]
+    tls: bool,
     /// Whether it is among those that tell quickly that everything works.
     #[serde(default)]
     quick: bool,
@@ -156,6 +160,15 @@ impl Scenario {
 
     pub(crate) fn settings(&self) -> &[String] {
         &self.content.settings
+    }
+
+    pub(crate) fn uses_tls(&self) -> bool {
+        self.content.tls
+    }
+
+    /// Whether brokers run it with their default settings.
+    pub(crate) fn has_default_brokers(&self) -> bool {
+        self.content.settings.is_empty() && !self.content.tls
     }
 
     pub(crate) fn title(&self) -> &str {

@@ -92,7 +92,7 @@ fn load(socket: TcpStream, pace: Pace, record_size: u64, stamp: Stamp) -> Load {
         Prepared::new(&topic(), VERSION, Acks::All, &parts, stamp).expect("a request")
     };
     Load {
-        socket,
+        stream: socket.into(),
         version: VERSION,
         acks: Acks::All,
         recorder: Recorder::new(),

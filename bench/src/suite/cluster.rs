@@ -12,7 +12,7 @@ use corelog_wire::messages::metadata::MetadataRequest;
 use serde::Serialize;
 
 use super::{MIN_BYTES, Options};
-use crate::client::CLIENT_ID;
+use crate::client;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 const REPLICATION_FACTOR: usize = 3;
@@ -100,13 +100,16 @@ pub(super) fn inspect(options: &Options) -> Result<(Setup, Address, Vec<Address>
 }
 
 pub(super) fn open(address: &str) -> Result<Connection, ClientError> {
-    Connection::open(address, corelog_client::Options::new(CLIENT_ID, TIMEOUT))
+    Connection::open(address, client::options(TIMEOUT))
 }
 
 fn open_any(addresses: &str) -> Result<Connection, ClientError> {
     let mut opened = Err(ClientError::NotAnAddress(addresses.to_owned()));
     for address in addresses.split(',') {
-        opened = opened.or_else(|_| open(address.trim()));
+        opened = opened.or_else(|error| match error {
+            ClientError::Authentication { .. } => Err(error),
+            _ => open(address.trim()),
+        });
     }
     opened
 }
