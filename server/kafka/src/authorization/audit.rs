@@ -71,10 +71,7 @@ pub(super) fn denied(access: &Access, (operation, kind): Right, name: &str, why:
     DENIALS.fetch_add(1, Ordering::Relaxed);
     let principal = access.principal.as_str();
     let Some(suppressed) = DENIAL_LIMIT.admit(principal, Instant::now()) else { return };
-    let reason = match why {
-        Decision::Acl(_) => "an ACL denies it",
-        _ => "no ACL allows it",
-    };
+    let reason = why.to_string();
     tracing::info!(
         target: "corelog_audit",
         principal = cut(principal, NAME_BYTES),
@@ -83,7 +80,7 @@ pub(super) fn denied(access: &Access, (operation, kind): Right, name: &str, why:
         ?operation,
         resource_type = ?kind,
         resource = cut(name, NAME_BYTES),
-        reason,
+        reason = cut(&reason, CHANGE_BYTES),
         suppressed,
         "audit: denied"
     );

@@ -12,6 +12,7 @@ mod own_times;
 mod restart;
 mod stat;
 mod topics;
+mod viewers;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

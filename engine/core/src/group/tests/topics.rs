@@ -26,7 +26,7 @@ impl Topics {
         &self.image
     }
 
-    fn replay(&mut self, record: Record) {
+    pub(super) fn replay(&mut self, record: Record) {
         Arc::make_mut(&mut self.image).replay(&record).expect("a record that fits");
     }
 

@@ -7,6 +7,7 @@ mod commands;
 mod dev;
 mod http;
 mod reload;
+mod rights;
 mod settings;
 
 use std::fs;
