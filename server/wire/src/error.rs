@@ -42,6 +42,8 @@ pub enum Malformed {
     TagOrder(u32),
     /// A tagged field whose content is shorter than its size.
     TagSize(u32),
+    /// A request header with more tagged fields than this limit.
+    TagCount(u32),
     /// A version of the message that is not served.
     Version(i16),
 }
@@ -86,6 +88,7 @@ impl fmt::Display for Malformed {
             Self::ArrayMemory => f.write_str("arrays need more memory than may be spent"),
             Self::TagOrder(tag) => write!(f, "tag {tag} does not follow its predecessor"),
             Self::TagSize(tag) => write!(f, "tag {tag} is longer than its content"),
+            Self::TagCount(max) => write!(f, "more than {max} tagged fields"),
             Self::Version(version) => write!(f, "version {version} is not served"),
         }
     }

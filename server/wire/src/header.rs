@@ -10,10 +10,13 @@ use std::fmt;
 use bytes::Bytes;
 
 use crate::api::{ApiKey, Request, Response, Served};
-use crate::error::{DecodeError, EncodeError};
+use crate::error::{DecodeError, EncodeError, Malformed};
 use crate::reader::Reader;
 use crate::text::Str;
 use crate::writer::{Frame, Writer};
+
+/// Tagged fields of a request header. Kafka defines none, and millions would stall a shard.
+const MAX_TAGS: u32 = 64;
 
 /// The header of a request in a served version.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -98,7 +101,11 @@ impl RequestHeader {
             None => Str::new(),
         };
         if version >= served.first_flexible {
-            reader.tagged(|_, _| Ok(false))?;
+            let mut tags = 0;
+            reader.tagged(|_, _| {
+                tags += 1;
+                if tags > MAX_TAGS { Err(Malformed::TagCount(MAX_TAGS).into()) } else { Ok(false) }
+            })?;
         }
         Ok(RequestHeader { api, version, correlation_id, client_id })
     }
