@@ -75,6 +75,8 @@ pub struct Settings {
     /// A larger frame of up to this size is read and dropped but for its first bytes, which go to
     /// [`Session::oversized`](crate::Session::oversized).
     pub max_skipped_bytes: u32,
+    /// Present if a listener has TLS or SASL. Part of `request_bytes` then goes to logins.
+    pub logins: Option<LoginLimits>,
     /// Connections of all shards together.
     pub max_connections: usize,
     /// Milliseconds after which a connection that says nothing, and waits for nothing, is closed
@@ -105,6 +107,15 @@ impl Settings {
             answer_bytes: self.answer_bytes,
         }
     }
+}
+
+/// The limits of a connection that is not authenticated yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LoginLimits {
+    /// Milliseconds for TLS and SASL together.
+    pub timeout_ms: u64,
+    /// The largest frame, in bytes without its length prefix.
+    pub max_frame_bytes: u32,
 }
 
 /// The settings of one core, for each of its shards.

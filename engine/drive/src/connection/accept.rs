@@ -20,6 +20,7 @@ use crate::connection::connection_task::{BUFFER_BYTES, ConnectionTask, Departure
 use crate::connection::context::{ConnectionContext, Listener, Liveness};
 use crate::connection::framing::Framing;
 use crate::connection::handoff::{MovedConnection, OpenConnection};
+use crate::connection::login::Logins;
 use crate::connection::registry::Connections;
 use crate::connection::response_sender::{ConnectionEnd, ResponseSender};
 use crate::connection::service::{Service, Session};
@@ -34,6 +35,7 @@ use crate::runtime::timers::Timers;
 use crate::settings::ShardSettings;
 use crate::threads::bulk::BulkThread;
 use crate::transport::Transport;
+use crate::transport::tls::TlsStream;
 
 /// Connections that wait to be accepted, for each listener.
 const BACKLOG: u32 = 1024;
@@ -111,6 +113,7 @@ pub(crate) struct Acceptor<S> {
     pub(crate) ring: Rc<RefCell<ShardRing>>,
     pub(crate) bulk: BulkThread,
     pub(crate) budgets: Budgets,
+    pub(crate) logins: Rc<Logins>,
     pub(crate) connections: Rc<Connections>,
     pub(crate) tasks: Rc<Tasks>,
     pub(crate) timers: Rc<Timers>,
@@ -212,7 +215,10 @@ impl<S: Service> Acceptor<S> {
         net::set_nodelay(&socket)?;
         let local = net::local_address(&socket)?;
         let Some(slot) = self.connections.take_slot() else { return Ok(false) };
-        let transport = Transport::plain(socket);
+        let mut transport = Transport::plain(socket);
+        if let Some(settings) = self.service.tls(&listener) {
+            transport = transport.with_tls(TlsStream::server(settings)?);
+        }
         let connection = OpenConnection { transport, listener, peer, local, _slot: slot };
         self.serve(connection, Vec::new(), |context| self.service.connect(context));
         Ok(true)
@@ -249,7 +255,9 @@ impl<S: Service> Acceptor<S> {
                 bulk: self.bulk.clone(),
                 state,
                 tasks: self.tasks.clone(),
+                records: self.budgets.records.clone(),
             },
+            logins: (self.logins.clone(), context.listener.index),
             budgets: self.budgets.all_frames().map(Arc::clone),
             framing: context.listener.framing,
             timers: self.timers.clone(),

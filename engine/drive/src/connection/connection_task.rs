@@ -18,11 +18,12 @@ use futures_lite::future;
 use crate::connection::close::Close;
 use crate::connection::frame_reader::{FramePosition, FrameReader};
 use crate::connection::framing::{BadSize, Framing};
+use crate::connection::login::Logins;
 use crate::connection::response_queue::ResponseQueue;
 use crate::connection::response_sender::{ConnectionEnd, ResponseSender};
 use crate::connection::service::Session;
 use crate::connection::state::{ConnectionState, Receiving};
-use crate::memory::budget::Budget;
+use crate::memory::budget::{Budget, Charge};
 use crate::runtime::oneshot;
 use crate::runtime::timers::Timers;
 
@@ -42,6 +43,8 @@ pub(crate) const BUFFER_BYTES: usize = 64 << 10;
 pub(crate) struct ConnectionTask<S> {
     pub(crate) session: S,
     pub(crate) sender: ResponseSender,
+    /// With the index of its listener.
+    pub(crate) logins: (Rc<Logins>, usize),
     /// The budgets for frames, in the order of [`Payer`](crate::Payer).
     pub(crate) budgets: [Arc<Budget>; 3],
     pub(crate) framing: Framing,
@@ -62,8 +65,15 @@ type Served<M> = Result<Option<Departure<M>>, ConnectionEnd>;
 impl<S: Session> ConnectionTask<S> {
     /// Serves the connection, beginning with the bytes that its previous shard has not read.
     pub(crate) async fn serve(self, unread: Vec<u8>) -> Served<S::Moved> {
-        let ConnectionTask { session, sender, budgets, framing, timers, receive_buffer } = self;
-        let state = sender.state.clone();
+        let ConnectionTask { mut session, sender, logins, budgets, framing, .. } = self;
+        let (timers, receive_buffer, state) =
+            (self.timers, self.receive_buffer, sender.state.clone());
+        let ended = || async { ConnectionEnd::Close(state.closed().await) };
+        if !session.is_authenticated() {
+            let login = Box::pin(logins.0.run(&mut session, &sender, logins.1));
+            future::or(async { Err(ended().await) }, login).await?;
+            state.begin_receiving();
+        }
         let responses = ResponseQueue::new(state.clone());
         let reader = RequestReader {
             frames: FrameReader::new(budgets[session.payer() as usize].clone(), framing),
@@ -71,16 +81,16 @@ impl<S: Session> ConnectionTask<S> {
             hang_up: None,
             hung_up: false,
             emptied: false,
+            tls_input: None,
             state: state.clone(),
             budgets,
             timers,
             receive_buffer,
             responses: &responses,
         };
-        let ended = async { Err(ConnectionEnd::Close(state.closed().await)) };
         let halves =
             future::or(reader.run(session, &sender, unread), send_responses(&responses, &sender));
-        future::or(ended, halves).await
+        future::or(async { Err(ended().await) }, halves).await
     }
 }
 
@@ -106,6 +116,8 @@ struct RequestReader<'a> {
     hung_up: bool,
     /// Whether the last receive took all bytes that there were.
     emptied: bool,
+    /// For the input that TLS holds between two receives, such as an incomplete record.
+    tls_input: Option<Charge>,
     state: Rc<ConnectionState>,
     budgets: [Arc<Budget>; 3],
     receive_buffer: Rc<RefCell<Vec<u8>>>,
@@ -174,6 +186,7 @@ impl RequestReader<'_> {
             bad?;
             self.wait_until_wanted(sender).await;
             let holds = self.frames.is_amid_frame() || self.frames.is_out_of_budget();
+            let holds = holds || self.tls_input.is_some();
             self.wait_while_muted(&session, holds).await?;
             if self.frames.is_out_of_budget() {
                 self.frames.budget().released().await;
@@ -276,7 +289,7 @@ impl RequestReader<'_> {
             if let Some(arrival) = self.receive_once(sender)? {
                 return Ok(arrival);
             }
-            let amid = self.frames.is_amid_frame();
+            let amid = self.frames.is_amid_frame() || self.tls_input.is_some();
             self.state.set_receiving(if amid { Receiving::AmidFrame } else { Receiving::Nothing });
             poll_fn(|cx| self.poll_readable(sender, cx)).await;
             if self.state.is_draining() {
@@ -326,10 +339,17 @@ impl RequestReader<'_> {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => 0,
             Err(error) => return Err(ConnectionEnd::Peer(error)),
         };
-        self.emptied = count < room;
+        self.emptied = count < room && !sender.transport.has_input();
+        match sender.transport.input_memory() as u64 {
+            0 => self.tls_input = None,
+            bytes => {
+                self.tls_input.get_or_insert_with(|| self.frames.budget().charge(0)).settle(bytes)
+            }
+        }
         self.state.received(count as u64);
         let taken = match to {
-            _ if count == 0 => return Ok(None),
+            // TLS may have taken only records without data, and have more.
+            _ if count == 0 => return Ok((!self.emptied).then_some(Arrival::Bytes)),
             ReceivedTo::Frame => {
                 self.frames.received();
                 Ok(())

@@ -26,12 +26,23 @@ pub(crate) struct BadSize {
 
 impl fmt::Display for BadSize {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(why) = other_protocol(self.size) {
+            return f.write_str(why);
+        }
         write!(
             f,
             "a frame of {} bytes; 1 to {} are allowed, by socket.request.max.bytes",
             self.size, self.max_bytes
         )
     }
+}
+
+/// An explanation for a size that is the start of a TLS handshake.
+pub(crate) fn other_protocol(size: i32) -> Option<&'static str> {
+    matches!(size.to_be_bytes(), [22, 3, 0..=4, _]).then_some(
+        "it began a TLS handshake on a listener without TLS; set the client's security.protocol \
+         to this listener's",
+    )
 }
 
 impl Framing {

@@ -1,4 +1,5 @@
 //! Sending responses: memory by vectored sends, long file ranges by splice, short ones read first.
+//! With TLS the bulk thread reads a long range from its pipe and encrypts it in pieces.
 //!
 //! All files of a response are opened before its first byte is sent. An error after that closes the
 //! connection, as the announced size cannot be kept.
@@ -8,6 +9,7 @@ use std::collections::VecDeque;
 use std::io::{self, ErrorKind, IoSlice};
 use std::mem;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
 use corelog_core::log::{FileLease, Piece};
@@ -17,6 +19,7 @@ use corelog_os::ring::Readiness;
 
 use crate::connection::close::Close;
 use crate::connection::state::{ConnectionState, Sending};
+use crate::memory::budget::Budget;
 use crate::memory::response_memory::{MAX_READ_BYTES, MIN_SPLICE_BYTES};
 use crate::ring::ShardRing;
 use crate::ring::reads::FileKind;
@@ -26,7 +29,7 @@ use crate::storage::layout::SegmentFile;
 use crate::threads::bulk::BulkThread;
 use crate::threads::bulk::chunk_cache::FileRange;
 use crate::threads::bulk::transfers::{Transfer, TransferError, TransferPart};
-use crate::transport::Transport;
+use crate::transport::{Transport, tls};
 
 /// Shorter pieces are copied when a peer is slow, so that they do not keep a whole slab in memory.
 const MIN_PINNED_BYTES: usize = 64 << 10;
@@ -66,6 +69,8 @@ pub(crate) struct ResponseSender {
     pub(crate) bulk: BulkThread,
     pub(crate) state: Rc<ConnectionState>,
     pub(crate) tasks: Rc<Tasks>,
+    /// The budget for the records of responses.
+    pub(crate) records: Arc<Budget>,
 }
 
 impl ResponseSender {
@@ -97,7 +102,14 @@ impl ResponseSender {
     async fn send_parts(&self, mut parts: VecDeque<TransferPart>) -> Result<(), ConnectionEnd> {
         parts.retain(|part| !matches!(part, TransferPart::Memory(bytes) if bytes.is_empty()));
         self.state.set_sending(Sending::Bytes);
-        if parts.iter().any(|part| matches!(part, TransferPart::File { .. })) {
+        let has_file = parts.iter().any(|part| matches!(part, TransferPart::File { .. }));
+        // The response's own charge does not cover a piece of a file that waits for the socket.
+        let _encrypted = (has_file && self.transport.is_encrypted()).then(|| {
+            let mut charge = self.records.charge(0);
+            charge.settle(tls::SEND_BYTES as u64);
+            charge
+        });
+        if has_file {
             self.transfer(parts).await?;
         } else {
             let memory = |part| match part {
@@ -105,6 +117,12 @@ impl ResponseSender {
                 TransferPart::File { .. } => None,
             };
             self.send_memory(parts.into_iter().filter_map(memory).collect()).await?;
+        }
+        while let Err(error) = self.transport.flush() {
+            if error.kind() != ErrorKind::WouldBlock {
+                return Err(ConnectionEnd::Peer(error));
+            }
+            self.writable().await?;
         }
         self.state.set_sending(Sending::Nothing);
         Ok(())
@@ -116,7 +134,7 @@ impl ResponseSender {
             parts.push(match piece {
                 Piece::Memory(bytes) => OpenPiece::Memory(bytes),
                 Piece::File { directory, segment, at, len, flushed, .. }
-                    if len >= MIN_SPLICE_BYTES && self.transport.can_splice() =>
+                    if len >= MIN_SPLICE_BYTES =>
                 {
                     let range =
                         FileRange { segment: (directory, segment), at, end: at + len, flushed };

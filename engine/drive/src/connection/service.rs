@@ -9,17 +9,26 @@ use bytes::Bytes;
 use corelog_core::id::ShardId;
 use corelog_core::io::effect::Notice;
 use corelog_core::log::Piece;
+use rustls::ServerConfig;
+use rustls::pki_types::CertificateDer;
 
 use crate::connection::close::Close;
-use crate::connection::context::ConnectionContext;
+use crate::connection::context::{ConnectionContext, Listener};
 use crate::memory::budget::Charge;
 use crate::memory::budgets::Payer;
 use crate::peer::protocol::PeerProtocol;
+use crate::transport::tls::TlsSettings;
 
 /// One for each shard, on the shard's thread.
 pub trait Service: 'static {
     /// Its connections.
     type Session: Session;
+
+    /// The TLS of a new connection, if its listener has TLS. Its session must not be
+    /// [authenticated](Session::is_authenticated) before [`Session::tls_established`].
+    fn tls(&self, _listener: &Listener) -> Option<TlsSettings<ServerConfig>> {
+        None
+    }
 
     /// A client has connected.
     fn connect(&self, context: &ConnectionContext) -> Self::Session;
@@ -53,6 +62,31 @@ pub trait Session: 'static {
 
     /// How the request of a frame is executed.
     fn execution(frame: &[u8]) -> Execution;
+
+    /// Whether the client's identity is known. Until then frames come one at a time, within
+    /// [`LoginLimits`](crate::LoginLimits), each after the previous response has left. They may be
+    /// empty.
+    fn is_authenticated(&self) -> bool {
+        true
+    }
+
+    /// The TLS handshake has completed, with this verified chain of the client.
+    ///
+    /// # Errors
+    /// [`Close`] closes the connection.
+    fn tls_established(&mut self, _peer: Option<&[CertificateDer<'static>]>) -> Result<(), Close> {
+        Ok(())
+    }
+
+    /// The TLS handshake has failed for this reason, and the connection is closed.
+    fn tls_failed(&mut self, why: &str) -> Close {
+        Close::because(why.to_owned())
+    }
+
+    /// The client has left during its login. Returns the reason if the login had failed.
+    fn login_abandoned(&mut self) -> Option<Close> {
+        None
+    }
 
     /// Takes one frame, without the header that tells its size, in the order of arrival.
     ///

@@ -6,6 +6,9 @@ use std::sync::Arc;
 
 use crate::memory::budget::Budget;
 
+/// Logins get one part in so many of the memory for frames.
+const LOGIN_SHARE: u64 = 8;
+
 /// Whose memory a request takes. Each kind waits only for later kinds, on any broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Payer {
@@ -23,6 +26,8 @@ pub enum Payer {
 pub(crate) struct Budgets {
     /// Frames, received or being received.
     pub(crate) frames: Arc<Budget>,
+    /// Connections that are not authenticated yet. They take no other memory for their input.
+    pub(crate) logins: Arc<Budget>,
     /// Requests being worked on, and their responses.
     pub(crate) work: Arc<Budget>,
     /// Records of responses that are being sent.
@@ -64,6 +69,7 @@ impl Budgets {
         let transactions = [part(frames, 32), part(work, 32)];
         Budgets {
             frames: Budget::new(frames - followers[0] - transactions[0]),
+            logins: Budget::new(0),
             work: Budget::new(work - followers[1] - transactions[1]),
             records: Budget::new(records - followers[2]),
             permits: Budget::new(0),
@@ -78,6 +84,13 @@ impl Budgets {
                 work: Budget::new(transactions[1]),
             },
         }
+    }
+
+    /// Moves a part of the clients' memory for frames to logins.
+    pub(crate) fn with_logins(self) -> Budgets {
+        let frames = self.frames.usage().1;
+        let logins = frames / LOGIN_SHARE;
+        Budgets { frames: Budget::new(frames - logins), logins: Budget::new(logins), ..self }
     }
 
     /// The budgets for frames, in the order of [`Payer`].

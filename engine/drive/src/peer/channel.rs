@@ -140,7 +140,8 @@ impl ChannelTask {
         let mut errors = Vec::new();
         for (tried, candidate) in candidates.iter().enumerate() {
             let share_ms = remaining_ms() / (candidates.len() - tried) as u64;
-            let link = within(timers, share_ms, PeerLink::connect(*candidate, links.clone())).await;
+            let link = PeerLink::connect(*candidate, address.host.clone(), links.clone());
+            let link = within(timers, share_ms, link).await;
             match link.unwrap_or_else(|| Err(ErrorKind::TimedOut.into())) {
                 Ok(link) => return self.open(address, link, remaining_ms()).await,
                 Err(error) if candidates.len() == 1 => errors.push(error.to_string()),

@@ -1,19 +1,24 @@
 //! An outbound socket: connects, sends a request, and receives the frame of its response.
 
 use std::cell::RefCell;
+use std::future::Future;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use corelog_core::io::peer::PeerFailure;
 use corelog_os::net::{self, Rest};
 use corelog_os::ring::Readiness;
+use rustls::ClientConfig;
+use rustls::pki_types::ServerName;
 
 use crate::ring::ShardRing;
 use crate::runtime::oneshot::Receiver;
 use crate::runtime::tasks::Tasks;
 use crate::transport::Transport;
+use crate::transport::tls::{Handshake, TlsSettings, TlsStream};
 
 /// Bytes in front of a frame that tell its size.
 const HEADER_BYTES: usize = 4;
@@ -38,9 +43,13 @@ impl LinkContext {
     }
 }
 
+/// The cryptography of one step of a TLS handshake.
+pub type HandshakeStep = Box<dyn FnOnce() -> io::Result<()> + Send>;
+
 /// A connection to a peer, closed when dropped.
 pub struct PeerLink {
     transport: Transport,
+    host: Arc<str>,
     context: Rc<LinkContext>,
     /// The ring's poll for input. The one that watches an idle connection also serves the next
     /// response, so watching costs no system call.
@@ -50,12 +59,61 @@ pub struct PeerLink {
 }
 
 impl PeerLink {
-    pub(super) async fn connect(to: SocketAddr, context: Rc<LinkContext>) -> io::Result<PeerLink> {
+    pub(super) async fn connect(
+        to: SocketAddr,
+        host: Arc<str>,
+        context: Rc<LinkContext>,
+    ) -> io::Result<PeerLink> {
         let transport = Transport::plain(net::connect(to)?);
-        let link = PeerLink { transport, context, readable: None, is_emptied: true };
+        let link = PeerLink { transport, host, context, readable: None, is_emptied: true };
         link.writable().await?;
         net::check_connected(link.transport.socket())?;
         Ok(link)
+    }
+
+    /// The peer's host, as it was named before it was resolved.
+    #[must_use]
+    pub fn host(&self) -> &str {
+        &self.host
+    }
+
+    /// Performs a TLS handshake on a new link. `offload` runs its steps on another thread.
+    ///
+    /// # Errors
+    /// The handshake has failed, so the peer is unreachable.
+    pub async fn start_tls<F: Future<Output = io::Result<()>>>(
+        &mut self,
+        settings: TlsSettings<ClientConfig>,
+        name: ServerName<'static>,
+        offload: impl Fn(HandshakeStep) -> F,
+    ) -> Result<(), PeerFailure> {
+        let handshake = async {
+            self.transport = self.transport.with_tls(TlsStream::client(settings, name)?);
+            loop {
+                match self.transport.handshake()? {
+                    Handshake::Done => return io::Result::Ok(()),
+                    Handshake::Send => self.writable().await?,
+                    Handshake::Receive => {
+                        self.readable().await?;
+                        self.transport.receive_handshake()?;
+                    }
+                    Handshake::Compute => {
+                        let transport = self.transport.clone();
+                        offload(Box::new(move || transport.compute())).await?;
+                    }
+                }
+            }
+        };
+        handshake.await.map_err(|error| {
+            let why = match error.kind() {
+                ErrorKind::InvalidData => format!("the TLS handshake failed: {error}"),
+                _ => format!(
+                    "the peer ended the TLS handshake ({error}); see its log, and check that its \
+                     listener has TLS"
+                ),
+            };
+            PeerFailure::Unreachable(why.into())
+        })
     }
 
     /// Sends the pieces of a request, and returns the response's frame without its header.
@@ -73,7 +131,8 @@ impl PeerLink {
             let rest = if pieces.peek().is_some() { Rest::Follows } else { Rest::None };
             self.send(&piece, rest).await.map_err(disconnected)?;
         }
-        self.is_emptied = true;
+        self.flush().await.map_err(disconnected)?;
+        self.is_emptied = !self.transport.has_input();
         let (mut frame, size) = self.receive_start(frame_bytes).await?;
         while frame.len() < size {
             self.context.tasks.yield_if_late().await;
@@ -88,7 +147,7 @@ impl PeerLink {
     /// Resolves when the peer closes the idle connection, or sends bytes without a request.
     pub(super) async fn closed(&mut self) {
         loop {
-            self.is_emptied = true;
+            self.is_emptied = !self.transport.has_input();
             let received = self.readable().await.and_then(|()| self.transport.receive(&mut [0]));
             if !received.is_err_and(|error| error.kind() == ErrorKind::WouldBlock) {
                 return;
@@ -110,6 +169,15 @@ impl PeerLink {
             }
         }
         Ok(())
+    }
+
+    async fn flush(&self) -> io::Result<()> {
+        loop {
+            match self.transport.flush() {
+                Err(error) if error.kind() == ErrorKind::WouldBlock => self.writable().await?,
+                flushed => return flushed,
+            }
+        }
     }
 
     /// Receives the header. Returns the start of the frame, with room for the rest, and its size.
@@ -150,7 +218,7 @@ impl PeerLink {
             Err(error) if error.kind() == ErrorKind::WouldBlock => 0,
             Err(error) => return Err(disconnected(error)),
         };
-        self.is_emptied = count < room;
+        self.is_emptied = count < room && !self.transport.has_input();
         Ok(count)
     }
 

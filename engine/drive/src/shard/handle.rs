@@ -24,6 +24,7 @@ use crate::memory::response_memory::response_memory;
 use crate::shard::state::ShardState;
 use crate::shard::usage::{MemoryUsage, Usage};
 use crate::storage::identity::{Identity, random};
+use crate::threads::authentication::AuthQueue;
 
 /// Submits requests to a shard's core. Cheap to clone; stays on the shard's thread.
 #[derive(Clone)]
@@ -118,7 +119,7 @@ impl ShardHandle {
             stalls: self.0.tasks.stalls(),
             holds_back_appends: self.0.pressure.get() == Pressure::Full,
             memory: [
-                sum("frames", &all.all_frames()),
+                sum("frames", &[&all.all_frames()[..], &[&all.logins]].concat()),
                 sum("work", &all.all_work()),
                 sum("fetches", &[&all.records, &all.reserve.records]),
             ],
@@ -287,6 +288,20 @@ impl ShardHandle {
         W: FnOnce() -> T + Send + 'static,
     {
         self.0.work.call(work)
+    }
+
+    /// As [`offload`](Self::offload), for a step of a TLS handshake or a login. It may block, and
+    /// delays only the later steps in its queue.
+    pub fn authenticate<T, W>(
+        &self,
+        queue: AuthQueue,
+        step: W,
+    ) -> impl Future<Output = T> + use<T, W>
+    where
+        T: Send + 'static,
+        W: FnOnce() -> T + Send + 'static,
+    {
+        self.0.auth.call(queue, step)
     }
 
     /// Names what this task does from now on, for the log if it takes too long.

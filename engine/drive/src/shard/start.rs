@@ -18,6 +18,7 @@ use corelog_os::SharedFd;
 
 use crate::clock::Clock;
 use crate::connection::accept::{Acceptor, ListeningSocket, receive_buffer};
+use crate::connection::login::Logins;
 use crate::connection::registry::{ConnectionLimit, Connections};
 use crate::connection::service::Service;
 use crate::error::{IoContext, RunError};
@@ -30,7 +31,7 @@ use crate::runtime::mailbox::Mailbox;
 use crate::runtime::stall::StallDetector;
 use crate::runtime::tasks::Tasks;
 use crate::runtime::timers::Timers;
-use crate::settings::ShardSettings;
+use crate::settings::{LoginLimits, ShardSettings};
 use crate::shard::effects::EffectHandler;
 use crate::shard::event_loop::{ShardLoop, Turn};
 use crate::shard::handle::ShardHandle;
@@ -65,6 +66,7 @@ pub(crate) struct RunContext {
     pub(crate) shards: Arc<[ShardSettings]>,
     pub(crate) record: Option<Recording>,
     pub(crate) idle_connection_ms: u64,
+    pub(crate) logins: Option<LoginLimits>,
     /// Segment files that a shard keeps open for reads, and again for writes.
     pub(crate) open_files: usize,
 }
@@ -84,7 +86,8 @@ impl RunContext {
     fn budgets(&self, setup: &ShardSetup) -> Budgets {
         let memory = self.shard(setup.id).memory;
         let bytes = [memory.request_bytes, memory.work_bytes, self.fetch_memory(setup.id).records];
-        Budgets::new(bytes, setup.limits.cluster.is_some())
+        let budgets = Budgets::new(bytes, setup.limits.cluster.is_some());
+        if self.logins.is_some() { budgets.with_logins() } else { budgets }
     }
 }
 
@@ -223,6 +226,7 @@ fn prepare<S: Service>(
         ring: ring.clone(),
         bulk: helpers.bulk.clone(),
         budgets: budgets.clone(),
+        logins: logins(&context, &budgets, &state, &timers),
         connections: connections(&context, budgets, &state, &timers),
         tasks: tasks.clone(),
         timers: timers.clone(),
@@ -281,6 +285,18 @@ fn shard_state(
         tasks: tasks.clone(),
         timers: timers.clone(),
     }))
+}
+
+/// Without limits, a session that needs a login is closed at once.
+fn logins(
+    context: &RunContext,
+    budgets: &Budgets,
+    state: &ShardState,
+    timers: &Rc<Timers>,
+) -> Rc<Logins> {
+    let limits = context.logins.unwrap_or(LoginLimits { timeout_ms: 0, max_frame_bytes: 0 });
+    let (budget, threads) = (budgets.logins.clone(), state.auth.clone());
+    Rc::new(Logins::new(limits, budget, threads, timers.clone(), context.clock))
 }
 
 fn connections(

@@ -23,6 +23,7 @@ use crate::runtime::timers::Timers;
 use crate::shard::loads::Loads;
 use crate::shard::replies::Replies;
 use crate::storage::identity::Identity;
+use crate::threads::authentication::AuthThreads;
 use crate::threads::work::WorkThread;
 
 /// State that the event loop shares with the tasks.
@@ -45,6 +46,7 @@ pub(crate) struct ShardState {
     pub(super) polled_us: Cell<u64>,
     pub(super) budgets: Budgets,
     pub(super) work: WorkThread,
+    pub(super) auth: Rc<AuthThreads>,
     pub(super) tasks: Rc<Tasks>,
     pub(super) timers: Rc<Timers>,
 }
@@ -95,6 +97,7 @@ impl ShardState {
             waiting_for_disk: RefCell::default(),
             polled_us: Cell::new(0),
             budgets,
+            auth: Rc::new(AuthThreads::new(work.clone())),
             work,
             tasks,
         }

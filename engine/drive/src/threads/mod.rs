@@ -2,6 +2,7 @@
 //! work and clean threads come from pools, which shards with the same helper cores share.
 
 pub(crate) mod abort;
+pub(crate) mod authentication;
 pub(crate) mod bulk;
 pub(crate) mod files;
 mod pool;

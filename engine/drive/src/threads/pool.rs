@@ -76,9 +76,7 @@ impl Pool {
 
     /// Adds a queue.
     pub(super) fn queue(&self) -> Queue {
-        let mut state = self.0.lock();
-        state.queues.push(QueueState::default());
-        Queue { pool: self.0.clone(), index: state.queues.len() - 1 }
+        self.0.add_queue()
     }
 }
 
@@ -92,6 +90,11 @@ impl Drop for Pool {
 }
 
 impl Queue {
+    /// Adds another queue to the pool.
+    pub(super) fn sibling(&self) -> Queue {
+        self.pool.add_queue()
+    }
+
     /// Runs `task` after the earlier tasks of this queue.
     pub(super) fn push(&self, task: impl FnOnce() + Send + 'static) {
         let task = Box::new(task);
@@ -113,6 +116,12 @@ impl Queue {
 impl Shared {
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn add_queue(self: &Arc<Self>) -> Queue {
+        let mut state = self.lock();
+        state.queues.push(QueueState::default());
+        Queue { pool: self.clone(), index: state.queues.len() - 1 }
     }
 
     fn spawn(self: &Arc<Self>, prepare: impl FnOnce() + Send + 'static) -> io::Result<()> {

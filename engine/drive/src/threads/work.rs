@@ -22,6 +22,11 @@ impl WorkThread {
         WorkThread { queue, mailbox }
     }
 
+    /// Another queue in the same pool.
+    pub(super) fn sibling(&self) -> WorkThread {
+        WorkThread::new(self.queue.sibling(), self.mailbox.clone())
+    }
+
     /// Runs a job for the core. The result goes to the shard's mailbox.
     pub(crate) fn run(&self, RunJob { id, job }: RunJob) {
         let mailbox = self.mailbox.clone();

@@ -52,6 +52,7 @@ pub(crate) fn settings(dir: &Path, shards: usize) -> Settings {
         answer_bytes: 8 << 20,
         max_frame_bytes: 8 << 20,
         max_skipped_bytes: 0,
+        logins: None,
         max_connections: 1000,
         idle_connection_ms: 600_000,
         defaults: Arc::new(LogConfig::default()),

@@ -47,7 +47,7 @@ pub(crate) enum TransferPart {
 /// A response to send, its parts in order.
 pub(crate) struct Transfer {
     pub(crate) parts: VecDeque<TransferPart>,
-    /// Can splice, if there are file ranges.
+    /// It may hold encrypted bytes at the end, which the shard flushes.
     pub(crate) transport: Transport,
     pub(crate) progress: TransferProgress,
     /// Answered when all of it is sent, or has failed.
