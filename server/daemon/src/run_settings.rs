@@ -18,8 +18,9 @@ use corelog_core::metadata::image::{
     Address, GROUP_VERSION, GROUP_VERSIONS, TRANSACTION_VERSION, TRANSACTION_VERSIONS,
 };
 use corelog_core::metadata::registration::{Endpoint, Registration};
-use corelog_drive::{Roles, Settings};
+use corelog_drive::{LoginLimits, Roles, Settings};
 use corelog_host::Host;
+use corelog_security::protocol::SecurityProtocol;
 
 use super::cores;
 use super::refusal::Refusal;
@@ -112,6 +113,7 @@ fn with(config: &Config, cores: Vec<usize>, listen: Vec<SocketAddr>) -> Settings
         answer_bytes: memory.answer_bytes,
         max_frame_bytes: config.connections.request_max_bytes,
         max_skipped_bytes: config.connections.skipped_max_bytes,
+        logins: logins(config),
         // As many as there are descriptors for: `max.connections` is live, and held by the front.
         max_connections: usize::MAX,
         idle_connection_ms: config.connections.idle_ms.unwrap_or(u64::MAX),
@@ -126,6 +128,16 @@ fn with(config: &Config, cores: Vec<usize>, listen: Vec<SocketAddr>) -> Settings
         bootstrap: Vec::new(),
         record: None,
     }
+}
+
+fn logins(config: &Config) -> Option<LoginLimits> {
+    let security = &config.security;
+    let is_secured =
+        security.listeners.iter().any(|one| one.protocol != SecurityProtocol::Plaintext);
+    is_secured.then_some(LoginLimits {
+        timeout_ms: security.authentication_timeout_ms,
+        max_frame_bytes: security.max_unauthenticated_bytes,
+    })
 }
 
 fn registration(config: &Config) -> Registration {

@@ -348,11 +348,12 @@ mod tests {
         panic_hook::install(logging::start(&config).lines());
         let settings = run_settings::of(&config).expect("a machine for it");
         let monitor = Monitor::new(Stop::new());
+        let listeners = vec![Default::default(); config.listeners.len()];
         let service = corelog_kafka::service(
             Arc::new(config),
             monitor.clone(),
             crate::notice::log,
-            Arc::default(),
+            Arc::new(NodeSecurity { listeners, ..NodeSecurity::default() }),
         );
         let broken = move |shard: ShardHandle| {
             drop(shard.submit(Request::Produce(vec![backwards()])));

@@ -14,6 +14,7 @@ use corelog_core::log::ReadError;
 use corelog_core::metadata::command::ProducerIdBlock;
 use corelog_core::metadata::{Image, Topic};
 use corelog_drive::{LogRate, ShardHandle};
+use corelog_security::endpoint::NodeSecurity;
 use corelog_wire::text::Str;
 
 use crate::creations::Creations;
@@ -46,6 +47,7 @@ pub(crate) struct Broker {
     /// The settings of the start, without dynamic configs.
     pub(crate) config: Arc<Config>,
     pub(crate) live: Rc<LiveConfig>,
+    pub(crate) security: Arc<NodeSecurity>,
     pub(crate) shard: ShardHandle,
     pub(crate) topics: TopicCache,
     /// Producer ids that this shard can give to clients.

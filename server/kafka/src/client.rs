@@ -8,6 +8,8 @@ use corelog_core::id::{ShardId, TopicPartition};
 use corelog_core::metadata::image::Address;
 use corelog_core::placement::affinity::Affinity;
 use corelog_drive::{ConnectionContext, Liveness, ShardHandle};
+use corelog_security::principal::Principal;
+use corelog_security::protocol::SecurityProtocol;
 
 use crate::authorization::Grants;
 use crate::follower_session::FollowerSession;
@@ -24,6 +26,10 @@ pub(crate) struct Client {
     pub(crate) advertised: Address,
     /// The name of that listener.
     pub(crate) listener: Arc<str>,
+    /// The protocol of that listener.
+    pub(crate) protocol: SecurityProtocol,
+    /// ANONYMOUS until it has authenticated. Only ApiVersions is served before that.
+    principal: RefCell<Principal>,
     /// The client's address as Java prints it (`/127.0.0.1`), for descriptions of groups.
     pub(crate) host: Arc<str>,
     pub(crate) peer: SocketAddr,
@@ -44,7 +50,7 @@ pub(crate) struct Client {
     pub(crate) fetch_session: Cell<Option<FetchSessionKey>>,
     /// `None` if connections stay on their shard.
     affinity: RefCell<Option<Affinity>>,
-    listener_index: usize,
+    pub(crate) listener_index: usize,
 }
 
 /// Locates a fetch session on a shard.
@@ -57,6 +63,7 @@ pub(crate) struct FetchSessionKey {
 
 /// What a client has gathered since it connected, on its way to another shard.
 pub(crate) struct MovedClient {
+    principal: Principal,
     coordinator_epoch: CoordinatorEpoch,
     refusals: PipelinedRefusals,
     id: Arc<str>,
@@ -68,6 +75,7 @@ impl Client {
     pub(crate) fn new(
         config: &Config,
         context: &ConnectionContext,
+        protocol: SecurityProtocol,
         throttle: Throttle,
         meter: ConnectionMeter,
         shards: u16,
@@ -80,6 +88,8 @@ impl Client {
         Client {
             advertised: advertised(listener, local),
             listener: listener.name.as_str().into(),
+            protocol,
+            principal: Principal::anonymous().into(),
             follower_session: RefCell::default(),
             host: format!("/{}", peer.ip()).into(),
             peer,
@@ -95,6 +105,16 @@ impl Client {
             affinity: affinity.into(),
             listener_index: context.listener.index,
         }
+    }
+
+    pub(crate) fn principal(&self) -> Principal {
+        self.principal.borrow().clone()
+    }
+
+    /// The client has authenticated.
+    pub(crate) fn set_principal(&self, principal: &Principal) {
+        self.principal.replace(principal.clone());
+        self.throttle.set_user(principal);
     }
 
     /// Counts the records written to or read from a partition, for the choice of its shard.
@@ -113,6 +133,7 @@ impl Client {
     pub(crate) fn take_moved(&self) -> MovedClient {
         // No `..`, so that a new field has to be moved or named here.
         let Client {
+            principal,
             coordinator_epoch,
             refusals,
             id,
@@ -125,6 +146,7 @@ impl Client {
             grants: _,
             advertised: _,
             listener: _,
+            protocol: _,
             listener_index: _,
             host: _,
             peer: _,
@@ -134,15 +156,24 @@ impl Client {
         } = self;
         let (id, software) = (id.take(), software.take());
         let (refusals, coordinator_epoch) = (refusals.take(), coordinator_epoch.clone());
-        MovedClient { coordinator_epoch, refusals, id, software, affinity: affinity.take() }
+        let (principal, affinity) = (principal.borrow().clone(), affinity.take());
+        MovedClient { principal, coordinator_epoch, refusals, id, software, affinity }
     }
 
     /// Continues with that state.
     pub(crate) fn with_moved(self, moved: MovedClient) -> Client {
-        let MovedClient { coordinator_epoch, refusals, id, software, affinity } = moved;
+        let MovedClient { principal, coordinator_epoch, refusals, id, software, affinity } = moved;
         let (id, software) = (id.into(), software.into());
         let (refusals, affinity) = (refusals.into(), affinity.into());
-        Client { coordinator_epoch, refusals, id, software, affinity, ..self }
+        Client {
+            principal: principal.into(),
+            coordinator_epoch,
+            refusals,
+            id,
+            software,
+            affinity,
+            ..self
+        }
     }
 
     /// A copy of a request's `client.id`, which does not keep the request's frame. Clients send the

@@ -2,7 +2,7 @@
 //! into engine requests and engine replies into responses.
 //!
 //! ```text
-//! frame → header → API and version known → decode → validate → engine → response
+//! frame → authenticator → header → API and version known → decode → validate → engine → response
 //! ```
 //!
 //! A connection's next Produce is begun once the engine has the batches of the one before. Every
@@ -10,6 +10,7 @@
 
 mod admission;
 mod api;
+mod authentication;
 mod authorization;
 mod auto_creation;
 mod broker;
@@ -58,13 +59,14 @@ mod translate;
 use std::sync::Arc;
 
 use corelog_drive::ShardHandle;
+use corelog_security::endpoint::NodeSecurity;
 
 use crate::session::Shared;
 use corelog_config::broker::Config;
 use corelog_metrics::monitor::Monitor;
 
-pub use credentials::ImageCredentials;
 pub use certificates::TlsListener;
+pub use credentials::ImageCredentials;
 pub use groups::OFFSETS_TOPIC;
 pub use session::{BrokerService, LogNotice};
 
@@ -73,7 +75,9 @@ pub fn service(
     config: Arc<Config>,
     monitor: Arc<Monitor>,
     log: LogNotice,
+    security: Arc<NodeSecurity>,
 ) -> impl Fn(ShardHandle) -> BrokerService + Clone + Send + 'static {
-    let shared = Shared::default();
+    assert_eq!(security.listeners.len(), config.listeners.len(), "each listener has its security");
+    let shared = Shared::new(security);
     move |shard| BrokerService::new(config.clone(), shared.clone(), shard, monitor.clone(), log)
 }

@@ -12,9 +12,12 @@ use corelog_core::io::request::Request as EngineRequest;
 use corelog_core::metadata::command::ProducerIdBlock;
 use corelog_core::metadata::record::BrokerId;
 use corelog_drive::{
-    Close, ConnectionContext, Execution, LogRate, Payer, PeerProtocol, Response, Service, Session,
-    ShardHandle,
+    Close, ConnectionContext, Execution, Listener, LogRate, Payer, PeerProtocol, Response, Service,
+    Session, ShardHandle, TlsSettings,
 };
+use corelog_security::endpoint::NodeSecurity;
+use corelog_security::tls::rustls::ServerConfig;
+use corelog_security::tls::rustls::pki_types::CertificateDer;
 use corelog_wire::api::ApiKey;
 use corelog_wire::header::{HeaderError, RequestHeader};
 use corelog_wire::match_api;
@@ -22,6 +25,8 @@ use corelog_wire::reader::Reader;
 
 use crate::admission::UndecodedRequest;
 use crate::api::{Dispatch, add_partitions_to_txn, api_versions};
+use crate::authentication::{self, Authentication, Receiver};
+use crate::authorization::is_broker;
 use crate::broker::Broker;
 use crate::client::{Client, FetchSessionKey, MovedClient};
 use crate::creations::Creations;
@@ -41,7 +46,7 @@ use crate::quotas::throttle::{MovedThrottle, Throttle};
 use crate::replica_id::peek_follower;
 use crate::topics::TopicCache;
 use corelog_config::broker::Config;
-use corelog_metrics::monitor::Monitor;
+use corelog_metrics::monitor::{LoginEvent, Monitor};
 use corelog_metrics::shard::{ConnectionMeter, ShardCounters, answer_questions};
 
 /// Logs what the core of a shard noticed.
@@ -50,11 +55,18 @@ pub type LogNotice = fn(&ShardHandle, &Notice);
 /// The tables that all shards share.
 #[derive(Clone, Default)]
 pub(crate) struct Shared {
+    security: Arc<NodeSecurity>,
     buckets: Arc<Buckets>,
     creations: Arc<Creations>,
     controller_versions: Arc<ControllerVersions>,
     /// The sessions of clients.
     fetch_sessions: SessionCount,
+}
+
+impl Shared {
+    pub(crate) fn new(security: Arc<NodeSecurity>) -> Shared {
+        Shared { security, ..Shared::default() }
+    }
 }
 
 /// A shard's views of the broker for the requests of other brokers.
@@ -96,6 +108,7 @@ impl BrokerService {
             Rc::new(Broker {
                 config: config.clone(),
                 live: live.clone(),
+                security: shared.security.clone(),
                 topics: TopicCache::new(config.clone()),
                 producer_ids: ProducerIdBlock::new(ProducerId(0), ProducerId(0)).into(),
                 fetch_sessions: sessions.into(),
@@ -123,31 +136,45 @@ impl BrokerService {
         throttle: Throttle,
         meter: fn(&Rc<ShardCounters>, &str) -> ConnectionMeter,
     ) -> Client {
-        let Broker { config, shard, .. } = &*self.broker;
+        let Broker { config, shard, security, .. } = &*self.broker;
         let meter = meter(&self.counters, &config.listeners[context.listener.index].name);
-        Client::new(config, context, throttle, meter, shard.shards())
+        let protocol = security.listeners[context.listener.index].protocol;
+        Client::new(config, context, protocol, throttle, meter, shard.shards())
     }
 
-    fn connection(&self, client: Client, payer: Payer) -> ClientConnection {
+    fn connection(
+        &self,
+        client: Client,
+        authentication: Authentication,
+        payer: Payer,
+    ) -> ClientConnection {
         let for_peers =
             self.broker.is_inter_broker(&client.listener).then(|| self.for_peers.clone());
-        ClientConnection { broker: self.broker.clone(), for_peers, payer, client: Rc::new(client) }
+        let (broker, client) = (self.broker.clone(), Rc::new(client));
+        ClientConnection { broker, for_peers, payer, client, authentication }
     }
 }
 
 impl Service for BrokerService {
     type Session = ClientConnection;
 
+    fn tls(&self, listener: &Listener) -> Option<TlsSettings<ServerConfig>> {
+        let config = self.broker.security.listeners[listener.index].tls.as_ref()?.config();
+        Some(TlsSettings { config, explain: corelog_security::tls::explain })
+    }
+
     fn connect(&self, context: &ConnectionContext) -> ClientConnection {
         let throttle = Throttle::new(&self.broker, self.buckets.clone(), context);
-        self.connection(self.client(context, throttle, ConnectionMeter::new), Payer::Clients)
+        let client = self.client(context, throttle, ConnectionMeter::new);
+        let authentication = Authentication::new(&self.broker, &client);
+        self.connection(client, authentication, Payer::Clients)
     }
 
     fn adopt(&self, context: &ConnectionContext, moved: MovedSession) -> ClientConnection {
-        let MovedSession { payer, client, throttle, fetch_session } = moved;
+        let MovedSession { payer, client, authentication, throttle, fetch_session } = moved;
         let throttle = Throttle::adopt(&self.broker, self.buckets.clone(), throttle);
         let client = self.client(context, throttle, ConnectionMeter::adopted).with_moved(client);
-        let connection = self.connection(client, payer);
+        let connection = self.connection(client, authentication, payer);
         if let Some((key, session)) = fetch_session {
             connection.adopt_fetch_session(key, session);
         }
@@ -176,12 +203,14 @@ pub struct ClientConnection {
     /// The payer of the latest request.
     payer: Payer,
     client: Rc<Client>,
+    authentication: Authentication,
 }
 
 /// A connection's session on its way to another shard.
 pub struct MovedSession {
     payer: Payer,
     client: MovedClient,
+    authentication: Authentication,
     throttle: MovedThrottle,
     fetch_session: Option<(FetchSessionKey, MovedFetchSession)>,
 }
@@ -208,11 +237,14 @@ impl ClientConnection {
         }
     }
 
-    /// The broker for a request.
+    /// The broker for a request. The reserves need the right ClusterAction.
     fn broker_for(&mut self, header: &RequestHeader, body: &[u8]) -> Rc<Broker> {
         let Some(views) = &self.for_peers else { return self.broker.clone() };
         let is_registered = |id: BrokerId| self.broker.image().broker(id).is_some();
         self.payer = payer_of(header.api, header.version, body, is_registered);
+        if self.payer != Payer::Clients && !is_broker(&self.broker, &self.client) {
+            self.payer = Payer::Clients;
+        }
         match self.payer {
             Payer::Clients => self.broker.clone(),
             Payer::Transactions => views.transactions.clone(),
@@ -253,7 +285,24 @@ impl Session for ClientConnection {
         }
     }
 
+    fn is_authenticated(&self) -> bool {
+        self.authentication.is_authenticated()
+    }
+
+    fn tls_established(&mut self, peer: Option<&[CertificateDer<'static>]>) -> Result<(), Close> {
+        self.authentication.begin(&self.broker, &self.client, peer)
+    }
+
+    fn tls_failed(&mut self, why: &str) -> Close {
+        authentication::failed(&self.client, LoginEvent::Failed, why)
+    }
+
+    fn login_abandoned(&mut self) -> Option<Close> {
+        self.authentication.abandoned(&self.client)
+    }
+
     fn muted_ms(&self) -> Result<u64, Close> {
+        self.authentication.check()?;
         self.client.throttle.muted_ms()
     }
 
@@ -276,14 +325,22 @@ impl Session for ClientConnection {
             Some((key, self.broker_with(key).fetch_sessions.borrow_mut().release(key.id)?))
         });
         let (client, throttle) = (self.client.take_moved(), self.client.throttle.take_moved());
-        MovedSession { payer: self.payer, client, throttle, fetch_session }
+        let (payer, authentication) = (self.payer, self.authentication);
+        MovedSession { payer, client, authentication, throttle, fetch_session }
     }
 
     fn oversized(&mut self, head: Bytes, size: usize) -> Result<Response, Close> {
-        oversized::request(&self.broker, &self.client, head, size)
+        match self.authentication.route(&self.broker, &self.client, &head)? {
+            Receiver::Handler => oversized::request(&self.broker, &self.client, head, size),
+            Receiver::Authenticator => Err(Close::because(format!("a SASL frame of {size} bytes"))),
+        }
     }
 
     async fn request(&mut self, frame: Bytes) -> Result<Option<Response>, Close> {
+        let ClientConnection { broker, client, authentication, .. } = self;
+        if let Receiver::Authenticator = authentication.route(broker, client, &frame)? {
+            return Box::pin(authentication.step(broker, client, frame)).await;
+        }
         let mut body = Reader::new(frame.clone());
         let header = match RequestHeader::decode(&mut body) {
             Ok(header) => header,
@@ -292,7 +349,9 @@ impl Session for ClientConnection {
         let broker = self.broker_for(&header, &frame[frame.len() - body.remaining()..]);
         let client = self.client.clone();
         drop(frame);
-        begin(UndecodedRequest { broker, client, header, body }).await.map(Some)
+        let is_marker = header.api == ApiKey::WriteTxnMarkers && self.payer == Payer::Transactions;
+        let is_exempt = is_marker || broker.serves_followers || !self.is_authenticated();
+        begin(UndecodedRequest { broker, client, header, body }, is_exempt).await.map(Some)
     }
 }
 
@@ -317,12 +376,10 @@ fn refuse_header(
     }
 }
 
-/// Begins a request, and counts it for the quotas of its client.
-async fn begin(undecoded: UndecodedRequest) -> Result<Response, Close> {
-    let UndecodedRequest { broker, client, header, body } = &undecoded;
-    let is_marker =
-        header.api == ApiKey::WriteTxnMarkers && broker.is_inter_broker(&client.listener);
-    match broker.serves_followers || is_marker {
+/// Begins a request, and counts it for the quotas of its client unless it is exempt.
+async fn begin(undecoded: UndecodedRequest, is_exempt: bool) -> Result<Response, Close> {
+    let UndecodedRequest { client, header, body, .. } = &undecoded;
+    match is_exempt {
         true => client.throttle.select_none(),
         false => client.throttle.select(&header.client_id),
     }

@@ -48,6 +48,21 @@ pub(super) enum Question {
     Engine(Vec<Request>, oneshot::Sender<Vec<Reply>>),
 }
 
+/// An event in the authentication of a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LoginEvent {
+    /// It has its principal, on a listener of any protocol.
+    Succeeded,
+    /// Its TLS handshake or its first SASL login has failed.
+    Failed,
+    /// It has re-authenticated.
+    Renewed,
+    /// Its re-authentication has failed.
+    RenewalFailed,
+    /// It is closed for a request after the end of its session.
+    Expired,
+}
+
 /// What a shard counts of itself as a whole.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Totals {
@@ -61,6 +76,8 @@ pub(super) struct Totals {
     /// Open ones, by the name of their listener.
     pub(super) connections: BTreeMap<Arc<str>, u64>,
     pub(super) accepted: u64,
+    /// By event and the name of the listener.
+    pub(super) logins: BTreeMap<(LoginEvent, Arc<str>), u64>,
     /// Connections taken over from other shards.
     pub(super) adopted: u64,
     pub(super) rebalances: u64,

@@ -3,6 +3,7 @@
 use corelog_core::io::notice::coordinator::{CoordinatorNotice, PeerTask};
 use corelog_core::metadata::Image;
 
+use super::rights;
 use crate::refusal::Refusal;
 use crate::severity::Severity;
 
@@ -13,10 +14,11 @@ pub(super) fn words(image: &Image, notice: &CoordinatorNotice) -> (Severity, Ref
                 PeerTask::Markers => "send transaction markers to",
                 PeerTask::Verification => "verify transactions with their coordinator on",
             };
+            let remedy = "this is retried; if it lasts, check that the broker runs and that its \
+                          inter-broker listener is reachable from here";
             Refusal::new(
                 format!("cannot {task} broker {}: {failure}", broker.0),
-                "this is retried; if it lasts, check that the broker runs and that its \
-                 inter-broker listener is reachable from here",
+                rights::remedy(failure, remedy),
             )
         }
         CoordinatorNotice::WriteTimedOut(partition, ms) => {

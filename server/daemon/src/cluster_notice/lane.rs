@@ -6,6 +6,7 @@ use corelog_core::io::peer::{PeerError, PeerFailure};
 use corelog_core::io::request::AppendError;
 use corelog_core::metadata::Image;
 
+use super::rights;
 use crate::refusal::Refusal;
 use crate::severity::Severity;
 
@@ -28,7 +29,10 @@ pub(super) fn words(image: &Image, notice: &LaneNotice) -> (Severity, Refusal) {
         LaneNotice::Unreachable(leader, address, failure) => (
             Severity::Warn,
             format!("fetches from broker {} at {address} fail: {failure}", leader.0),
-            "they are retried. If it is up, check its advertised.listeners and the network",
+            rights::remedy(
+                failure,
+                "they are retried. If it is up, check its advertised.listeners and the network",
+            ),
         ),
         LaneNotice::NoAddress(leader, listener) => (
             Severity::Error,
@@ -98,7 +102,7 @@ fn explain(fault: &FollowerFault) -> (String, &'static str) {
         ),
         FollowerFault::Refused(error) => (
             format!("the leader responds with {}", PeerFailure::Refused(*error)),
-            "see the leader's log for the cause",
+            rights::remedy(&PeerFailure::Refused(*error), "see the leader's log for the cause"),
         ),
         FollowerFault::Malformed(offset, error) => {
             (format!("the leader sends no valid batch at offset {offset}: {error}"), INSPECT)

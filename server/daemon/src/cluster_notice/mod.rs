@@ -5,6 +5,7 @@ mod lane;
 mod lifecycle;
 mod observer;
 mod replica;
+mod rights;
 
 use corelog_core::io::notice::ClusterNotice;
 use corelog_core::metadata::Image;

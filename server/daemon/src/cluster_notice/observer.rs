@@ -3,6 +3,7 @@
 use corelog_core::io::notice::observer::ObserverNotice;
 use corelog_core::metadata::Image;
 
+use super::rights;
 use crate::refusal::Refusal;
 use crate::severity::Severity;
 
@@ -17,7 +18,7 @@ pub(super) fn words(_image: &Image, notice: &ObserverNotice) -> (Severity, Refus
             );
             let remedy = "check that a majority of the controllers runs, that they are reachable \
                           from here, and controller.quorum.bootstrap.servers";
-            (Severity::Warn, what, remedy)
+            (Severity::Warn, what, rights::remedy(failure, remedy))
         }
         ObserverNotice::ActiveController { id, epoch, address } => {
             let what = format!(
@@ -40,7 +41,8 @@ pub(super) fn words(_image: &Image, notice: &ObserverNotice) -> (Severity, Refus
                  retried ({failure})",
                 ms / 1_000
             );
-            (Severity::Warn, what, "check that controller's log, and the network to it")
+            let remedy = "check that controller's log, and the network to it";
+            (Severity::Warn, what, rights::remedy(failure, remedy))
         }
         ObserverNotice::MoveRefused => {
             let what = "a broker in a cluster does not move replicas between its directories";

@@ -1,9 +1,11 @@
 //! The translation of one kind of request, and helpers that several kinds share.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use corelog_core::id::{PartitionIndex, TopicId, TopicPartition};
 use corelog_core::io::peer::{PeerFailure, PeerResponse};
+use corelog_security::protocol::SecurityProtocol;
 use corelog_wire::api::{Message, Request};
 use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
@@ -18,6 +20,8 @@ pub(super) const RESPONSE_BYTES: usize = 128 << 20;
 pub(super) struct Sender {
     pub(super) id: i32,
     pub(super) cluster_id: Str,
+    /// Of its listeners, by name.
+    pub(super) protocols: Arc<[(String, SecurityProtocol)]>,
 }
 
 /// The wire response of a call.

@@ -24,9 +24,6 @@ use corelog_wire::uuid::Uuid;
 use crate::peers::call::{PeerCall, ResponseOf, Sender, grouped, partition_of, wire_index};
 use crate::peers::errors::{MISSING, accepted, malformed, result_of};
 
-/// Kafka's number of the security protocol.
-const PLAINTEXT: i16 = 0;
-
 /// Earlier versions of BrokerRegistration cannot have a feature whose lowest level is 0
 /// (KAFKA-17492).
 const LEVEL_ZERO_FROM: i16 = 4;
@@ -42,11 +39,15 @@ impl PeerCall for Register {
     type Request = BrokerRegistrationRequest;
 
     fn request(&self, sender: &Sender, version: i16) -> Self::Request {
+        let protocol = |name: &str| {
+            let found = sender.protocols.iter().find(|(listener, _)| listener == name);
+            found.map(|(_, protocol)| *protocol).unwrap_or_default()
+        };
         let listeners = self.registration.endpoints.iter().map(|endpoint| Listener {
             name: endpoint.name.as_str().into(),
             host: endpoint.host.as_str().into(),
             port: endpoint.port,
-            security_protocol: PLAINTEXT,
+            security_protocol: protocol(&endpoint.name) as i16,
         });
         let features = self.features.iter().map(|(name, levels)| Feature {
             name: Str::from_static(name),

@@ -7,6 +7,7 @@ mod errors;
 mod own_topics;
 mod quorum;
 mod replicas;
+mod security;
 mod session;
 #[cfg(test)]
 mod tests;
@@ -18,10 +19,12 @@ use bytes::Bytes;
 use corelog_core::id::ShardId;
 use corelog_core::io::peer::{Channel, PeerFailure, PeerRequest, PeerResponse};
 use corelog_drive::{PeerFuture, PeerLink, PeerProtocol, PeerSession, ShardHandle};
+use corelog_security::endpoint::NodeSecurity;
 
 use crate::broker::Broker;
 use crate::peer_versions::ControllerVersions;
 use call::Sender;
+use security::PeerSecurity;
 use session::{Link, Session, frame_bytes};
 
 /// Fetcher numbers that each shard has for its lane classes.
@@ -32,14 +35,19 @@ const FETCHERS_PER_SHARD: u32 = 10;
 pub(crate) struct KafkaPeers {
     shard: ShardHandle,
     sender: Sender,
+    security: Arc<NodeSecurity>,
     controller_versions: Arc<ControllerVersions>,
 }
 
 impl KafkaPeers {
     pub(crate) fn new(broker: &Broker) -> KafkaPeers {
+        let listeners = broker.config.listeners.iter().zip(&broker.security.listeners);
+        let protocols = listeners.map(|(one, security)| (one.name.clone(), security.protocol));
+        let protocols = protocols.collect();
         KafkaPeers {
             shard: broker.shard.clone(),
-            sender: Sender { id: broker.id(), cluster_id: broker.cluster_id() },
+            sender: Sender { id: broker.id(), cluster_id: broker.cluster_id(), protocols },
+            security: broker.security.clone(),
             controller_versions: broker.controller_versions.clone(),
         }
     }
@@ -53,9 +61,13 @@ impl PeerProtocol for KafkaPeers {
     ) -> PeerFuture<'a, Box<dyn PeerSession>> {
         Box::pin(async move {
             let client_id = client_id(channel, self.sender.id, self.shard.shard());
+            let mut security = PeerSecurity::new(&self.shard, &self.security, channel, &client_id);
+            security.start_tls(link).await?;
             let mut link = ShardLink { link, shard: &self.shard };
             let session = Session::open(self.sender.clone(), client_id.into(), &mut link).await?;
-            Ok(Box::new(Connection { peers: self.clone(), session }) as Box<dyn PeerSession>)
+            security.keep_logged_in(link.link).await?;
+            Ok(Box::new(Connection { peers: self.clone(), session, security })
+                as Box<dyn PeerSession>)
         })
     }
 }
@@ -63,6 +75,7 @@ impl PeerProtocol for KafkaPeers {
 struct Connection {
     peers: KafkaPeers,
     session: Session,
+    security: PeerSecurity,
 }
 
 impl PeerSession for Connection {
@@ -72,6 +85,7 @@ impl PeerSession for Connection {
         link: &'a mut PeerLink,
     ) -> PeerFuture<'a, PeerResponse> {
         Box::pin(async move {
+            self.security.keep_logged_in(link).await?;
             let mut link = ShardLink { link, shard: &self.peers.shard };
             let response = self.session.send(request, &mut link).await?;
             // Only the active controller accepts these.

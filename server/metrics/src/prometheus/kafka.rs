@@ -2,9 +2,11 @@
 //! its metrics reporter spell them, and those of kafka_exporter.
 
 use super::family::{Family, Labels, counter, gauge};
+use crate::monitor::LoginEvent;
 
 const PARTITION: Labels = &["topic", "partition"];
 const REQUEST: Labels = &["name", "request"];
+const PROCESSOR: Labels = &["listener", "networkProcessor"];
 const GROUP_TOPIC: Labels = &["consumergroup", "topic"];
 const COMMIT: Labels = &["consumergroup", "topic", "partition"];
 
@@ -153,6 +155,21 @@ pub(super) const FAMILIES: &[Family] = &[
                 }
             }
         }),
+    counter("kafka_server_socket_server_metrics_successful_authentication_total", PROCESSOR)
+        .help("Connections that have got their principal, on listeners of any protocol.")
+        .of(|s, out| out.logins(s, LoginEvent::Succeeded)),
+    counter("kafka_server_socket_server_metrics_failed_authentication_total", PROCESSOR)
+        .help("Connections whose TLS handshake or SASL login has failed.")
+        .of(|s, out| out.logins(s, LoginEvent::Failed)),
+    counter("kafka_server_socket_server_metrics_successful_reauthentication_total", PROCESSOR)
+        .help("Re-authentications of SASL sessions.")
+        .of(|s, out| out.logins(s, LoginEvent::Renewed)),
+    counter("kafka_server_socket_server_metrics_failed_reauthentication_total", PROCESSOR)
+        .help("Failed re-authentications.")
+        .of(|s, out| out.logins(s, LoginEvent::RenewalFailed)),
+    gauge("kafka_server_socket_server_metrics_expired_connections_killed_count", PROCESSOR)
+        .help("Connections closed for a request after the end of their SASL session.")
+        .of(|s, out| out.logins(s, LoginEvent::Expired)),
     gauge("kafka_server_kafkaserver_linux_disk_read_bytes", &[])
         .help("Bytes that the process has read from disks.")
         .of_node(|n, out| out.add_known(&[], n.process.read_bytes)),

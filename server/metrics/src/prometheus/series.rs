@@ -9,7 +9,7 @@ use crate::collect::{
     Average, ClusterCounts, Leadership, NodeScrape, PartitionLag, PartitionLog, Scrape, Times,
     TopicLag, TopicLogs,
 };
-use crate::monitor::Snapshot;
+use crate::monitor::{LoginEvent, Snapshot};
 use crate::report::{Directory, GroupLag};
 use crate::traffic::{Counts, ShardTraffic};
 
@@ -20,7 +20,17 @@ impl Samples<'_> {
         }
     }
 
-    /// Likewise, from the shard's traffic.
+    /// A count for each shard, on each listener that it has had a connection on.
+    pub(super) fn logins(&mut self, scrape: &Scrape, event: LoginEvent) {
+        for (number, shard) in scrape.shards.iter().enumerate() {
+            for listener in shard.totals.connections.keys() {
+                let count = shard.totals.logins.get(&(event, listener.clone()));
+                self.add(&[listener, &number], count.copied().unwrap_or(0));
+            }
+        }
+    }
+
+    /// A value for each shard, from its traffic.
     pub(super) fn owners(&mut self, scrape: &Scrape, value: fn(&ShardTraffic) -> Option<u64>) {
         for (number, shard) in scrape.traffic.shards.iter().enumerate() {
             self.add_known(&[&number], value(shard));

@@ -11,6 +11,7 @@ use corelog_wire::error_code::ErrorCode;
 
 use super::clients::SharedCounts;
 use super::counters::ShardCounters;
+use crate::monitor::LoginEvent;
 use crate::traffic::Counts;
 
 /// An open connection.
@@ -37,6 +38,12 @@ impl ConnectionMeter {
         let (mut totals, listener) = (counters.totals.borrow_mut(), Arc::<str>::from(listener));
         *totals.connections.entry(listener.clone()).or_default() += 1;
         ConnectionMeter { counters: counters.clone(), listener, client: RefCell::default() }
+    }
+
+    /// Counts an event of its authentication.
+    pub fn login(&self, event: LoginEvent) {
+        let logins = &mut self.counters.totals.borrow_mut().logins;
+        *logins.entry((event, self.listener.clone())).or_default() += 1;
     }
 
     /// A request begins.

@@ -126,6 +126,15 @@ impl Authenticator {
         matches!(self.state, State::Authenticated)
     }
 
+    /// The failure that the last challenge has told the client, which may leave without a reply.
+    #[must_use]
+    pub fn pending_failure(&self) -> Option<&AuthError> {
+        match &self.state {
+            State::Tokens(tokens) => tokens.exchange.pending_failure(),
+            _ => None,
+        }
+    }
+
     /// Whether the session's lifetime is over.
     #[must_use]
     pub fn is_expired(&self, now_ms: i64) -> bool {
@@ -267,7 +276,12 @@ impl Authenticator {
             }
             Err(error) => {
                 response.error_code = ErrorCode::SaslAuthenticationFailed;
-                response.error_message = Some(printable(&error.for_client).into());
+                let mut message = printable(&error.for_client);
+                if self.principal.is_some() {
+                    message =
+                        message.replacen("during authentication", "during re-authentication", 1);
+                }
+                response.error_message = Some(message.into());
                 respond(&header, &response, Some(error))
             }
         }

@@ -19,6 +19,11 @@ def sasl_handshake(b):
     b.vary(dict(Mechanism="PLAIN"))
 
 
+@cases("SaslAuthenticate")
+def sasl_authenticate(b):
+    b.vary(dict(AuthBytes=b"token"))
+
+
 @cases("DescribeCluster")
 def describe_cluster(b):
     b.vary({})

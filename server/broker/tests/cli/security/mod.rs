@@ -8,7 +8,10 @@ mod dev;
 mod http;
 mod reload;
 mod rights;
+mod sasl;
 mod settings;
+mod tls;
+mod transport;
 
 use std::fs;
 use std::io::{BufRead, BufReader};

@@ -49,7 +49,7 @@ fn registration() {
         let (sent, outcome) =
             exchange::<BrokerRegistrationRequest>(version, request.clone(), &response);
         let listener =
-            Listener { name: "IN".into(), host: "h".into(), port: 9092, security_protocol: 0 };
+            Listener { name: "IN".into(), host: "h".into(), port: 9092, security_protocol: 3 };
         let wanted = BrokerRegistrationRequest {
             broker_id: 7,
             cluster_id: "cluster".into(),

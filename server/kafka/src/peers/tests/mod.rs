@@ -15,6 +15,7 @@ use std::task::{Context, Poll, Waker};
 use bytes::Bytes;
 use corelog_core::id::{PartitionIndex, TopicId, TopicPartition};
 use corelog_core::io::peer::{PeerFailure, PeerRequest, PeerResponse};
+use corelog_security::protocol::SecurityProtocol;
 use corelog_wire::api::{ApiKey, Request, Response};
 use corelog_wire::header::encode_response;
 use corelog_wire::messages::api_versions::{ApiVersion, ApiVersionsResponse};
@@ -59,7 +60,8 @@ impl Script {
     }
 
     fn run(&mut self, request: PeerRequest) -> Outcome {
-        let sender = Sender { id: 7, cluster_id: "cluster".into() };
+        let protocols = [("IN".to_owned(), SecurityProtocol::SaslSsl)].into();
+        let sender = Sender { id: 7, cluster_id: "cluster".into(), protocols };
         ready(async { Session::open(sender, "c".into(), self).await?.send(request, self).await })
     }
 

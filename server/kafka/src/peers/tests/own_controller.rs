@@ -43,7 +43,7 @@ impl Link for Front {
 }
 
 fn open(front: &mut Front, cluster_id: &str) -> Session {
-    let sender = Sender { id: BROKER.0, cluster_id: cluster_id.into() };
+    let sender = Sender { id: BROKER.0, cluster_id: cluster_id.into(), protocols: [].into() };
     ready(Session::open(sender, "c".into(), front)).unwrap()
 }
 
