@@ -32,6 +32,10 @@ pub(super) struct FormatArguments {
     /// Any setting of `corelog config list`; may be repeated
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
+    /// A first user, as SCRAM-SHA-256=[name=NAME,password=PASSWORD]; may be repeated. @FILE has
+    /// one on each line, which keeps passwords out of the process list; @- is standard input
+    #[arg(short = 'S', long, value_name = "CREDENTIAL")]
+    add_scram: Vec<String>,
     /// How to print
     #[arg(short, long, value_enum, default_value_t = OutputFormat::Text)]
     output: OutputFormat,
@@ -106,8 +110,16 @@ impl fmt::Display for Report {
 }
 
 pub(super) fn run(arguments: FormatArguments) -> Result<ExitCode, Failure> {
-    let FormatArguments { cluster_id, config, ignore_formatted, data_dir, set, output, voter } =
-        arguments;
+    let FormatArguments {
+        cluster_id,
+        config,
+        ignore_formatted,
+        data_dir,
+        set,
+        add_scram,
+        output,
+        voter,
+    } = arguments;
     let flags = Flags { set, data_dir, ..Flags::default() };
     let sources = start::read_sources(config.as_deref(), flags);
     let voter = VoterFlags::from(voter);
@@ -116,13 +128,33 @@ pub(super) fn run(arguments: FormatArguments) -> Result<ExitCode, Failure> {
         Ok(loaded) => loaded.config,
         Err(rejected) => return Ok(start::refuse(&rejected)),
     };
-    let formatted = match corelog_daemon::format(&config, &cluster_id, ignore_formatted, &voter) {
+    let credentials = match corelog_daemon::scram_credentials(&add_scram) {
+        Ok(credentials) => credentials,
+        Err(message) => {
+            print_error(&message);
+            return Ok(ExitCode::from(corelog_daemon::MISCONFIGURED));
+        }
+    };
+    let is_new = corelog_daemon::begins_metadata(&config);
+    let formatted = match corelog_daemon::format(
+        &config,
+        &cluster_id,
+        ignore_formatted,
+        &voter,
+        &credentials,
+    ) {
         Ok(formatted) => formatted,
         Err(messages) => {
             messages.iter().for_each(print_error);
             return Ok(ExitCode::FAILURE);
         }
     };
+    if !is_new && !credentials.is_empty() {
+        print_error(
+            "warning: --add-scram has no effect on a node that was formatted before, or that is \
+             only a broker; add users with `corelog user add`",
+        );
+    }
     let formatted = formatted.into_iter().map(|one| Directory {
         path: one.path.display().to_string(),
         directory_id: TopicId(one.id).to_string(),

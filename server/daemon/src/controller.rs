@@ -84,7 +84,8 @@ impl Controller {
         monitor: &Monitor,
         security: &NodeSecurity,
     ) -> Result<Controller, Vec<Refusal>> {
-        let (path, options) = (home.quorum(), options(config, home.meta.as_ref()));
+        let (path, mut options) = (home.quorum(), options(config, home.meta.as_ref()));
+        options.controller.bootstrap = crate::bootstrap::read(config)?;
         let listeners = Listeners {
             addresses: run_settings::bound(&own.listeners)?,
             max_frame_bytes: config.connections.request_max_bytes as usize,
@@ -267,6 +268,10 @@ impl Quorum for LocalQuorum {
     fn committed(&self) -> Committed {
         let Metadata { image, is_loaded } = self.handle.metadata();
         Committed { image, is_loaded }
+    }
+
+    fn wall(&self) -> Timestamp {
+        now()
     }
 
     fn random(&self) -> [u8; 16] {

@@ -1,9 +1,14 @@
 //! Formats the data directories of checked settings, as `kafka-storage format` does.
 
+mod scram;
 mod voter;
 
+use std::path::PathBuf;
+
 use corelog_config::broker::Config;
+use corelog_config::controller::QUORUM_DIRECTORY;
 use corelog_core::id::TopicId;
+use corelog_core::metadata::image::StoredCredential;
 use corelog_core::metadata::record::DirectoryId;
 use corelog_drive::{Formatted, Settings, random_id};
 use corelog_quorum::Options;
@@ -11,7 +16,8 @@ use corelog_quorum::host::{self, Format};
 
 use crate::ownership::{self, Home};
 use crate::refusal::Refusal;
-use crate::{controller, probe, remedy, run_settings};
+use crate::{bootstrap, controller, probe, remedy, run_settings};
+pub use scram::scram_credentials;
 pub use voter::{QuorumFlag, VoterFlags};
 
 /// Formats the empty directories of `config` and returns them.
@@ -23,6 +29,7 @@ pub fn format(
     cluster_id: &str,
     ignores_formatted: bool,
     flags: &VoterFlags,
+    credentials: &[StoredCredential],
 ) -> Result<Vec<Formatted>, Vec<Refusal>> {
     check_id(config, cluster_id)?;
     let mut settings = run_settings::for_storage(config);
@@ -35,6 +42,10 @@ pub fn format(
             (false, _) => "nothing was changed: correct --cluster-id, or use an empty directory",
         };
         Err(Refusal::new(fact, remedy))?;
+    }
+    // First, so that no formatted directory lacks them.
+    if begins_metadata(config) {
+        bootstrap::write(config, credentials)?;
     }
     if config.controller.is_some() {
         let home = Home::find(&settings)?;
@@ -52,6 +63,17 @@ pub fn format(
     }
     let is_in_cluster = config.cluster.is_some();
     corelog_drive::format(&settings).map_err(|error| remedy::of_run(&error, is_in_cluster))
+}
+
+/// Whether this is a single node or a controller that has not been formatted. Only then do the
+/// credentials of a format take effect.
+#[must_use]
+pub fn begins_metadata(config: &Config) -> bool {
+    let is_empty = |path: &PathBuf| {
+        Formatted::read(path).is_none() && !host::is_formatted(&path.join(QUORUM_DIRECTORY))
+    };
+    (config.cluster.is_none() || config.controller.is_some())
+        && config.data_dirs.iter().all(is_empty)
 }
 
 /// The quorum directory comes first: a start completes a format that has only that, whereas a

@@ -9,6 +9,7 @@
 //! once by a second signal. 2: wrong flags or settings. SIGABRT: a panic, for example since an
 //! invariant is broken.
 
+mod bootstrap;
 mod cores;
 mod dev_cluster;
 mod dev_security;
@@ -20,7 +21,7 @@ mod start;
 pub use cores::machine;
 pub use dev_cluster::{start_dev_cluster, stop_with_parent};
 pub use dev_security::DevSecurity;
-pub use format::{QuorumFlag, VoterFlags, format};
+pub use format::{QuorumFlag, VoterFlags, begins_metadata, format, scram_credentials};
 pub use grow::{Grown, grow};
 pub use preflight::{Preflight, Requirement, preflight, preflight_directory};
 pub use recover::{OldVoter, Recovery, VoterState};

@@ -46,7 +46,8 @@ pub(super) fn of(config: &Config) -> Result<Settings, Vec<Refusal>> {
             "allow sched_getaffinity in the seccomp profile of the container or the systemd unit",
         )]
     })?;
-    assemble(config, &allowed, any_address(), &Host::at(Path::new("/")))
+    let settings = assemble(config, &allowed, any_address(), &Host::at(Path::new("/")))?;
+    Ok(Settings { bootstrap: crate::bootstrap::read(config)?, ..settings })
 }
 
 fn any_address() -> IpAddr {
