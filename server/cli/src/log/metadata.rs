@@ -9,8 +9,19 @@ use serde_json::Value as Json;
 
 use super::report::Line;
 
+/// Whether a line has salts, SCRAM keys and the values of secret configs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Secrets {
+    Hidden,
+    Shown,
+}
+
 /// Of the record with this value.
-pub(crate) fn line(offset: Option<Offset>, value: &[u8]) -> Result<Line, DecodeError> {
+pub(crate) fn line(
+    offset: Option<Offset>,
+    value: &[u8],
+    secrets: Secrets,
+) -> Result<Line, DecodeError> {
     let record = AnyRecord::decode(value)?;
     let offset = offset.map(|offset| ("offset", Value::Int(offset.0)));
     let fields = offset.iter().chain(record.fields());
@@ -19,7 +30,9 @@ pub(crate) fn line(offset: Option<Offset>, value: &[u8]) -> Result<Line, DecodeE
         .iter()
         .any(|field| matches!(field, ("name", Value::Text(name)) if security::is_secret(name)));
     let shown = |name: &str, value: &Value| match (name, value) {
+        _ if secrets == Secrets::Shown => json(value),
         ("value", Value::Text(_)) if is_secret => "(hidden)".into(),
+        (_, Value::Bytes(_)) => "(hidden)".into(),
         _ => json(value),
     };
     Ok(fields

@@ -5,7 +5,7 @@ use bytes::{BufMut, BytesMut};
 use crate::big_endian::{
     DecodeError, Fault, Reader, put_bytes, put_list, put_string, put_tagged, put_varint,
 };
-use crate::metadata::record::hidden::{HIDDEN, Hidden, is_secret_config};
+use crate::metadata::record::hidden::Hidden;
 use crate::metadata::record::table::{Field, Kind, RecordType, TYPES};
 
 pub(super) const FRAME_VERSION: u32 = 1;
@@ -93,16 +93,6 @@ impl AnyRecord {
             Value::Int(number) => *number,
             other => panic!("{name} of {} is {other:?}", self.name()),
         }
-    }
-
-    /// The record for an output, without the value of a secret config.
-    #[must_use]
-    pub fn redacted(mut self) -> AnyRecord {
-        let has_value = self.name() == "config" && *self.get("value") != Value::Null;
-        if has_value && is_secret_config(self.text("name")) {
-            self.set("value", Value::Text(HIDDEN.to_owned()));
-        }
-        self
     }
 
     pub(in crate::metadata) fn set(&mut self, name: &'static str, value: Value) {

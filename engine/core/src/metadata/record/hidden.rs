@@ -3,7 +3,7 @@
 use std::fmt;
 
 /// The text that stands for a secret.
-pub const HIDDEN: &str = "[hidden]";
+pub(super) const HIDDEN: &str = "[hidden]";
 
 /// Bytes that `Debug` does not print: a salt or a key.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,8 +23,7 @@ impl fmt::Debug for Hidden {
 
 /// Whether the value of a config may be a secret: Kafka's type `PASSWORD`, also after a listener's
 /// prefix, and the like in the configs of plugins.
-#[must_use]
-pub fn is_secret_config(name: &str) -> bool {
+pub(super) fn is_secret_config(name: &str) -> bool {
     let endings = [".key", "jaas.config", "certificate.chain", "truststore.certificates"];
     name.contains("password")
         || name.contains("secret")
