@@ -48,6 +48,8 @@ mod remedy;
 mod replica_id;
 mod replicated_appends;
 mod response;
+mod security_changes;
+mod security_upkeep;
 mod session;
 mod telemetry;
 mod topic_creation;

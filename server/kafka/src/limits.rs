@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use corelog_core::id::Instant;
 use corelog_core::io::request::{AppendError, MetadataError, Reply};
 use corelog_core::metadata::refusal::{AlterRefusal, CreateRefusal, GrowRefusal, PlacementFault};
+use corelog_core::metadata::security::{SecurityOutcome, SecurityRefusal};
 use corelog_core::metadata::{Outcome, Refusal};
 use corelog_core::record::compress::DecompressError;
 use corelog_core::record::{Invalid, RecordsError};
@@ -32,6 +33,7 @@ pub(crate) enum Limit {
     QuotaName,
     RequestElements,
     ResponseMemory,
+    SecurityMetadata,
     TelemetrySize,
 }
 
@@ -56,6 +58,7 @@ impl Limit {
             Limit::QuotaName => "quota-name",
             Limit::RequestElements => "request-elements",
             Limit::ResponseMemory => "response-memory",
+            Limit::SecurityMetadata => "security-metadata",
             Limit::TelemetrySize => "telemetry-size",
         }
     }
@@ -111,6 +114,11 @@ impl Limit {
         }
     }
 
+    fn of_security(refusal: &SecurityRefusal) -> Option<Limit> {
+        matches!(refusal, SecurityRefusal::Limit(..) | SecurityRefusal::TooManyDeletions(_))
+            .then_some(Limit::SecurityMetadata)
+    }
+
     /// The first limit that refused a part of a command, with its message.
     pub(crate) fn of_outcome(outcome: &Outcome) -> Option<(Limit, String)> {
         match outcome {
@@ -139,6 +147,13 @@ impl Limit {
                 | AlterRefusal::TooManySubscriptions(_)
                 | AlterRefusal::TooManyEntities(_) => Some(Limit::ConfiguredResources),
             }),
+            Outcome::Security(Ok(SecurityOutcome::AclsCreated(results))) => {
+                first(results, Limit::of_security)
+            }
+            Outcome::Security(Ok(SecurityOutcome::Credentials(users))) => {
+                first(users.iter().map(|(_, result)| result), Limit::of_security)
+            }
+            Outcome::Security(result) => first([result], Limit::of_security),
             _ => None,
         }
     }

@@ -187,7 +187,8 @@ impl Service for BrokerService {
     }
 
     fn background(&self) -> Pin<Box<dyn Future<Output = ()>>> {
-        Box::pin(answer_questions(&self.monitor, self.counters.clone()))
+        let questions = answer_questions(&self.monitor, self.counters.clone());
+        Box::pin(crate::security_upkeep::beside(self.broker.clone(), questions))
     }
 
     fn peer_protocol(&self) -> Option<Rc<dyn PeerProtocol>> {

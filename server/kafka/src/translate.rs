@@ -1,6 +1,7 @@
 //! Maps engine errors to Kafka's error codes and messages. This is the only place that does.
 
 pub(crate) mod controller;
+pub(crate) mod security;
 
 use corelog_core::group::request::{GroupError, GroupState, Refused};
 use corelog_core::id::LeaderEpoch;

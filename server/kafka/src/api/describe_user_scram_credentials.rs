@@ -1,5 +1,4 @@
-//! DescribeUserScramCredentials: those in the metadata, which only a cluster's controller writes.
-//! `kafka-configs` asks beside a user's quotas.
+//! DescribeUserScramCredentials: the mechanisms and iterations of users, without salts or keys.
 
 use std::collections::BTreeMap;
 
@@ -13,12 +12,30 @@ use corelog_wire::messages::describe_user_scram_credentials::{
 use corelog_wire::text::Str;
 
 use crate::api::Handler;
+use crate::authorization::Denial;
 use crate::call::Call;
 
 /// Memory for a credential in the response, with its user's name.
 const CREDENTIAL: u64 = 512;
 
 impl Handler for DescribeUserScramCredentialsRequest {
+    const DENIAL: Option<Denial<Self>> = Denial::of_cluster(|request, _, error| {
+        let (error_code, error_message) = (error.code, error.message);
+        // Kafka has a result without a name for each user of the request.
+        let result = DescribeUserScramCredentialsResult {
+            error_code,
+            error_message: error_message.clone(),
+            ..Default::default()
+        };
+        let results = vec![result; request.users.map_or(0, |users| users.len())];
+        DescribeUserScramCredentialsResponse {
+            error_code,
+            error_message,
+            results,
+            throttle_time_ms: 0,
+        }
+    });
+
     async fn handle(self, mut call: Call) -> Result<Answer, Close> {
         let image = call.broker.image();
         let stored = call.broker.shard.offload(move || credentials(&image)).await;
@@ -54,7 +71,7 @@ fn describe(
         is_repeated.entry(user.name).and_modify(|is| *is = true).or_insert(false);
     }
     let missing = match stored.is_empty() {
-        true => "No user has credentials; connect without SASL.",
+        true => "No user has credentials; add one with `corelog user add`.",
         false => "The user has no credentials; check the name.",
     };
     let result = |(user, is_repeated): (Str, bool)| match stored.remove(&user) {

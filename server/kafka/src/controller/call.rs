@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use corelog_config::broker::Config;
-use corelog_core::id::Instant;
+use corelog_core::id::{Instant, Timestamp};
 use corelog_core::metadata::Image;
 use corelog_core::metadata::image::Address;
 use corelog_core::quorum::io::ConnectionId;
@@ -42,6 +42,9 @@ pub trait Quorum: Send + Sync {
 
     /// The monotonic time.
     fn now(&self) -> Instant;
+
+    /// The time of day.
+    fn wall(&self) -> Timestamp;
 
     /// Completes after so many milliseconds.
     fn sleep(&self, ms: u64) -> Pin<Box<dyn Future<Output = ()> + Send>>;

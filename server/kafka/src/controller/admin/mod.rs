@@ -1,11 +1,11 @@
 //! The admin APIs of a controller: topics, configs, quotas, features, elections and reassignments.
 //! They share their checks and responses with the single node's handlers in [`crate::api`].
 
-mod acls;
 mod alter_configs;
 mod cluster;
 mod describe_configs;
 mod partitions;
+mod security;
 mod topics;
 
 #[cfg(test)]

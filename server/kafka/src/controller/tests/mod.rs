@@ -62,6 +62,10 @@ impl Quorum for FakeQuorum {
         self.committed.lock().unwrap().clone()
     }
 
+    fn wall(&self) -> corelog_core::id::Timestamp {
+        corelog_core::id::Timestamp(1)
+    }
+
     fn random(&self) -> [u8; 16] {
         [9; 16]
     }

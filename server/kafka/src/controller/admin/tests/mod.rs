@@ -119,6 +119,10 @@ impl Quorum for FakeQuorum {
         Committed { image: Arc::new(self.0.lock().unwrap().image.clone()), is_loaded: true }
     }
 
+    fn wall(&self) -> corelog_core::id::Timestamp {
+        corelog_core::id::Timestamp(1)
+    }
+
     fn random(&self) -> [u8; 16] {
         let mut state = self.0.lock().unwrap();
         state.draws += 1;

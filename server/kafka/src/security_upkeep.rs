@@ -1,0 +1,59 @@
+//! A single node's background work for security. In a cluster the controller removes tokens, and
+//! a broker without an authorizer refuses ACLs.
+
+use std::future::poll_fn;
+use std::pin::pin;
+use std::rc::Rc;
+
+use corelog_core::id::ShardId;
+use corelog_core::io::request::{Reply, Request};
+use corelog_core::metadata::security::{SecurityCommand, SecurityOutcome};
+use corelog_core::metadata::{Command, Outcome};
+
+use crate::broker::Broker;
+
+/// Does this work until the shard's other background task ends.
+pub(crate) async fn beside(broker: Rc<Broker>, other: impl Future<Output = ()>) {
+    let mut upkeep = pin!(async {
+        run(broker).await;
+        std::future::pending::<()>().await;
+    });
+    let mut other = pin!(other);
+    poll_fn(|context| {
+        _ = upkeep.as_mut().poll(context);
+        other.as_mut().poll(context)
+    })
+    .await;
+}
+
+/// Warns of ACLs that are not enforced, and then removes expired tokens periodically.
+async fn run(broker: Rc<Broker>) {
+    let (shard, security) = (&broker.shard, &broker.config.security);
+    if broker.is_clustered() || shard.shard() != ShardId(0) {
+        return;
+    }
+    if security.authorizer.is_none() && broker.image().has_acls() {
+        tracing::warn!(
+            acls = broker.image().acls().len(),
+            "ACLs are stored but NOT ENFORCED: every client may read, write and delete \
+             everything; set authorizer.class.name to enforce them"
+        );
+    }
+    let Some(tokens) = &security.tokens else { return };
+    loop {
+        shard.sleep_until(shard.instant().plus_ms(tokens.check_interval_ms.max(1))).await;
+        while broker.image().token_count() > 0 {
+            let command = Command::Security(SecurityCommand::RemoveExpiredTokens(shard.now().wall));
+            match shard.submit(Request::Metadata(command)).await {
+                Reply::Metadata(Ok(Outcome::Security(Ok(SecurityOutcome::TokensRemoved(
+                    count,
+                )))))
+                    if count > 0 =>
+                {
+                    tracing::info!(count, "removed expired delegation tokens");
+                }
+                _ => break,
+            }
+        }
+    }
+}
