@@ -1,8 +1,10 @@
 //! Runs seeds of the simulator: `sim --seeds N [--from S] [--scenario NAME]`, or one of them to
 //! look at: `sim --seed N [--scenario NAME] [--verbose]`. With `--cluster` in place of a
-//! scenario, the seeds are those of a cluster. With `--partition-changes`, each prints a case for a
-//! differential test. `sim --scale [PARTITIONS]` measures a controller of a large cluster.
+//! scenario, the seeds are those of a cluster. With `--partition-changes` or `--acl-decisions`,
+//! each prints a case for a differential test. `sim --scale [PARTITIONS]` measures a controller of
+//! a large cluster.
 
+mod acl_decisions;
 mod partition_changes;
 
 use std::collections::BTreeMap;
@@ -19,7 +21,7 @@ use corelog_tests::sim::trace::Detail;
 use corelog_tests::sim::world::{Broken, run};
 
 const USAGE: &str = "usage: sim (--seed N [--verbose] | --seeds N [--from S] [--fail-fast]) \
-                     [--scenario NAME | --cluster | --partition-changes]\n       \
+                     [--scenario NAME | --cluster | --partition-changes | --acl-decisions]\n       \
                      sim --scale [PARTITIONS]";
 
 #[derive(Default)]
@@ -31,6 +33,7 @@ struct Options {
     verbose: bool,
     cluster: bool,
     partition_changes: bool,
+    acl_decisions: bool,
     fail_fast: bool,
     /// The partitions of the cluster that is measured.
     scale: Option<u64>,
@@ -53,6 +56,9 @@ fn main() -> ExitCode {
     if options.partition_changes {
         return partition_changes::print(options.from, if options.one { 1 } else { options.seeds });
     }
+    if options.acl_decisions {
+        return acl_decisions::print(options.from, if options.one { 1 } else { options.seeds });
+    }
     if options.one { look_at(&options) } else { run_all(&options) }
 }
 
@@ -73,6 +79,7 @@ fn options(mut args: impl Iterator<Item = String>) -> Result<Options, String> {
             "--verbose" => options.verbose = true,
             "--cluster" => options.cluster = true,
             "--partition-changes" => options.partition_changes = true,
+            "--acl-decisions" => options.acl_decisions = true,
             "--scale" => options.scale = Some(value().map_or(Ok(1_000_000), number)?),
             "--fail-fast" => options.fail_fast = true,
             _ => return Err(format!("unknown option {arg}")),

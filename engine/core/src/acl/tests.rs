@@ -1,1 +1,175 @@
-//! Tests of the authorizer.
+//! The decisions and filters in tables, and the index against a scan of all ACLs.
+
+use proptest::prelude::*;
+
+use super::Operation::{All, Alter, AlterConfigs, Describe, DescribeConfigs, Read, Write};
+use super::ResourceType::{Group, Topic};
+use super::*;
+
+const ANN: Subject<'_> = Subject { principal: "User:ann", host: "10.0.0.1" };
+
+/// `+` or `-`, the principal's name, the host, the operation and a topic; a prefix ends in `~`.
+fn acl(text: &str) -> Acl {
+    let [sign, user, host, operation, name] = Vec::from_iter(text.split(' '))[..] else { panic!() };
+    Acl {
+        resource_type: Topic,
+        resource_name: name.trim_end_matches('~').to_owned(),
+        pattern_type: if name.ends_with('~') {
+            PatternType::Prefixed
+        } else {
+            PatternType::Literal
+        },
+        principal: format!("User:{user}"),
+        host: host.to_owned(),
+        operation: *Operation::ALL.iter().find(|one| one.name() == operation).expect(operation),
+        permission: if sign == "+" { Permission::Allow } else { Permission::Deny },
+    }
+}
+
+fn acls(texts: &[&str]) -> Acls {
+    texts.iter().copied().map(acl).collect()
+}
+
+#[test]
+fn a_deny_wins_and_only_an_allow_implies_describe() {
+    // The position of the deciding ACL.
+    let rows: [(&[&str], Operation, Option<usize>); 15] = [
+        (&["+ ann * READ orders"], Read, Some(0)),
+        (&["+ ann * READ orders"], Write, None),
+        (&["+ ann * READ orders"], Describe, Some(0)),
+        (&["+ ann * READ orders"], DescribeConfigs, None),
+        (&["+ ann * ALTER_CONFIGS orders"], DescribeConfigs, Some(0)),
+        (&["+ ann * DESCRIBE_CONFIGS orders"], AlterConfigs, None),
+        (&["+ bob * ALL orders"], Read, None),
+        (&["+ * * ALL *"], Alter, Some(0)),
+        (&["+ ann 10.0.0.2 ALL *", "+ ann 10.0.0.1 READ ord~"], Read, Some(1)),
+        (&["+ ann * READ orders~", "+ ann * READ o~"], Read, Some(0)),
+        (&["+ ann * READ ord", "+ ann * READ *~", "+ bob * READ orders"], Read, None),
+        (&["+ ann * READ orders", "- * * ALL o~"], Read, Some(1)),
+        (&["+ ann * READ orders", "- ann 10.0.0.1 READ *"], Read, Some(1)),
+        (&["+ ann * READ orders", "- ann * READ orders"], Describe, Some(0)),
+        (&["+ ann * READ orders", "- ann * DESCRIBE orders"], Read, Some(0)),
+    ];
+    let policy = Policy { allows_without_acl: true, ..Policy::default() };
+    for (texts, operation, position) in rows {
+        let (acls, deciding) = (acls(texts), position.map(|at| acl(texts[at])));
+        let expected = deciding.as_ref().map_or(Decision::NoMatchingAcl, Decision::Acl);
+        assert_eq!(acls.authorize(&policy, ANN, operation, Topic, "orders"), expected, "{texts:?}");
+        let other = acls.authorize(&policy, ANN, operation, Group, "orders");
+        assert_eq!(other, Decision::NoAclOnResource { is_allowed: true });
+    }
+}
+
+#[test]
+fn super_users_pass_a_deny_and_others_need_an_acl() {
+    let (acls, mut policy) = (acls(&["- * * ALL *"]), Policy::default());
+    assert!(!acls.authorize(&policy, ANN, Read, Group, "g").is_allowed());
+    policy.super_users.insert(ANN.principal.to_owned());
+    assert_eq!(acls.authorize(&policy, ANN, Read, Topic, "t"), Decision::SuperUser);
+    assert!(acls.authorize_any(&policy, ANN, Write, Topic));
+}
+
+#[test]
+fn some_resource_is_allowed_unless_denials_cover_every_allow() {
+    let rows: [(&[&str], bool); 10] = [
+        (&[], false),
+        (&["+ ann * WRITE a"], true),
+        (&["+ ann * READ a", "+ bob * WRITE a", "+ ann 10.0.0.2 WRITE a"], false),
+        (&["+ ann * WRITE a", "- * * ALL a"], false),
+        (&["+ ann * WRITE a~", "- ann * WRITE a"], true),
+        (&["+ ann * WRITE ab~", "- ann * WRITE a~"], false),
+        (&["+ ann * WRITE a~", "- ann * WRITE ab~"], true),
+        (&["+ ann * WRITE ab", "+ * * ALL b", "- ann * WRITE a~"], true),
+        (&["+ ann * WRITE *", "- ann * WRITE h~"], true),
+        (&["+ ann * WRITE a", "- ann * WRITE *"], false),
+    ];
+    for (texts, expected) in rows {
+        let found = acls(texts).authorize_any(&Policy::default(), ANN, Write, Topic);
+        assert_eq!(found, expected, "{texts:?}");
+    }
+}
+
+#[test]
+fn a_filter_compares_names_by_its_pattern_type() {
+    use PatternFilter::{Any, Match, Only};
+    let all =
+        ["+ a * ALL *", "+ a * ALL ab", "+ a * ALL a~", "+ a * ALL ab~", "+ * * ALL b"].map(acl);
+    let rows: [(PatternFilter, Option<&str>, &[usize]); 6] = [
+        (Any, None, &[0, 1, 2, 3, 4]),
+        (Any, Some("ab"), &[1, 3]),
+        (Match, Some("ab"), &[0, 1, 2, 3]),
+        (Match, Some("*"), &[0]),
+        (Only(PatternType::Prefixed), None, &[2, 3]),
+        (Only(PatternType::Literal), Some("ab"), &[1]),
+    ];
+    for (pattern, name, expected) in rows {
+        let filter =
+            AclFilter { pattern, resource_name: name.map(Into::into), ..AclFilter::default() };
+        let found = Vec::from_iter((0..all.len()).filter(|at| filter.matches(&all[*at])));
+        assert_eq!(found, expected, "{filter:?}");
+    }
+}
+
+#[test]
+fn addresses_are_written_as_by_java() {
+    for (address, expected) in [
+        ("10.0.0.1", "10.0.0.1"),
+        ("::ffff:10.0.0.1", "10.0.0.1"),
+        ("::1", "0:0:0:0:0:0:0:1"),
+        ("2001:DB8::a0", "2001:db8:0:0:0:0:0:a0"),
+    ] {
+        assert_eq!(host_text(address.parse().expect("an address")), expected);
+    }
+}
+
+fn any_acl() -> impl Strategy<Value = Acl> {
+    r"[+-] (ann|bob|\*) (\*|10\.0\.0\.[12]) (ALL|READ|DESCRIBE) (\*|[aé]{1,3})~?"
+        .prop_map(|text| acl(&text))
+}
+
+/// Whether it is allowed; `None` if no ACL applies to the topic.
+fn scan(all: &[&Acl], operation: Operation, name: &str) -> Option<bool> {
+    let (resource_name, pattern) = (Some(name.to_owned()), PatternFilter::Match);
+    let filter = AclFilter { resource_name, pattern, ..AclFilter::default() };
+    let applying = Vec::from_iter(all.iter().filter(|acl| filter.matches(acl)));
+    let has = |permission| {
+        applying.iter().any(|acl| {
+            [ANN.principal, WILDCARD_PRINCIPAL].contains(&acl.principal.as_str())
+                && [ANN.host, WILDCARD].contains(&acl.host.as_str())
+                && acl.covers(operation)
+                && acl.permission == permission
+        })
+    };
+    (!applying.is_empty()).then(|| has(Permission::Allow) && !has(Permission::Deny))
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+    #[test]
+    fn the_index_agrees_with_a_scan_after_removals_and_its_clones_stay(
+        all in prop::collection::vec((any_acl(), any::<bool>()), 0..24),
+    ) {
+        let before: Acls = all.iter().map(|(acl, _)| acl.clone()).collect();
+        let (mut after, mut kept) = (before.clone(), Vec::new());
+        for (id, (acl, is_kept)) in (0u128..).zip(&all) {
+            if *is_kept { kept.push(acl) } else { after.remove(id.to_be_bytes(), acl) }
+        }
+        assert_eq!(before.fingerprint() == after.fingerprint(), kept.len() == all.len());
+        let (policy, whole) = (Policy::default(), Vec::from_iter(all.iter().map(|one| &one.0)));
+        for (index, list) in [(before, whole), (after, kept)] {
+            for name in ["a", "é", "aa", "aé", "éa", "aéa", "aaaa", "*a", "b"] {
+                for operation in [Read, Describe, All] {
+                    let found = match index.authorize(&policy, ANN, operation, Topic, name) {
+                        Decision::NoAclOnResource { .. } => None,
+                        decision => Some(decision.is_allowed()),
+                    };
+                    assert_eq!(found, scan(&list, operation, name), "{operation} {name}");
+                }
+            }
+            let principal = Some(ANN.principal.into());
+            let filter = AclFilter { principal, ..AclFilter::default() };
+            let own = list.iter().filter(|acl| acl.principal == ANN.principal);
+            assert_eq!(index.matching(&filter).count(), own.count());
+        }
+    }
+}

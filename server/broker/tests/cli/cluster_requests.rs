@@ -7,6 +7,11 @@ use corelog_wire::messages::alter_partition_reassignments::{
 use corelog_wire::messages::alter_replica_log_dirs::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
 };
+use corelog_wire::messages::alter_user_scram_credentials::AlterUserScramCredentialsRequest;
+use corelog_wire::messages::delegation_tokens::{
+    CreateDelegationTokenRequest, DescribeDelegationTokenRequest, ExpireDelegationTokenRequest,
+    RenewDelegationTokenRequest,
+};
 use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
 use corelog_wire::messages::describe_quorum::{
     DescribeQuorumRequest, PartitionRequest, TopicRequest,
@@ -72,6 +77,12 @@ fn administration(asker: &mut Asker, names: &[Str]) {
     asker.ask_all(&CreateAclsRequest { creations: vec![Default::default()] });
     asker.ask_all(&DeleteAclsRequest { filters: vec![Default::default()] });
     asker.ask_all(&DescribeUserScramCredentialsRequest { users: Some(vec![Default::default()]) });
+    let (deletions, upsertions) = (vec![Default::default()], vec![Default::default()]);
+    asker.ask_all(&AlterUserScramCredentialsRequest { deletions, upsertions });
+    asker.ask_all(&CreateDelegationTokenRequest::default());
+    asker.ask_all(&RenewDelegationTokenRequest::default());
+    asker.ask_all(&ExpireDelegationTokenRequest::default());
+    asker.ask_all(&DescribeDelegationTokenRequest::default());
 }
 
 fn elections(asker: &mut Asker, names: &[Str]) {

@@ -68,6 +68,40 @@ def describe_user_scram_credentials(b):
     b.vary(dict(Users=[dict(Name="ann")]))
 
 
+@cases("AlterUserScramCredentials")
+def alter_user_scram_credentials(b):
+    user = dict(Name="joe", Mechanism=1)
+    valid = user | dict(Iterations=4096, Salt=b"salt", SaltedPassword=b"x" * 32)
+    b.ask("unknown", dict(Deletions=[user]))
+    for change in (dict(Name=""), dict(Mechanism=0), dict(Mechanism=3), dict(Iterations=4095),
+                   dict(Iterations=16385)):
+        b.ask(str(change), dict(Upsertions=[valid | change]))
+    b.ask("twice", dict(Upsertions=[valid, valid | dict(Mechanism=2)]))
+    b.ask("valid", dict(Upsertions=[valid]))
+    b.ask("both", dict(Deletions=[user], Upsertions=[valid]))
+    b.ask("delete", dict(Deletions=[user]))
+
+
+@cases("CreateDelegationToken")
+def create_delegation_token(b):
+    b.ask("valid", dict(Renewers=[dict(PrincipalType="User", PrincipalName="ann")]))
+
+
+@cases("RenewDelegationToken")
+def renew_delegation_token(b):
+    b.ask("valid", dict(Hmac=b"x"))
+
+
+@cases("ExpireDelegationToken")
+def expire_delegation_token(b):
+    b.ask("valid", dict(Hmac=b"x"))
+
+
+@cases("DescribeDelegationToken")
+def describe_delegation_token(b):
+    b.ask("valid", dict(Owners=None))
+
+
 @cases("UnregisterBroker")
 def unregister_broker(b):
     b.vary(dict(BrokerId=7))  # not the broker itself: Kafka would do it

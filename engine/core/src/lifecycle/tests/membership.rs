@@ -434,3 +434,11 @@ fn the_kind_of_the_controllers_sets_the_pace() {
         assert!(run.time_to_leave().abs_diff(handover_ms) <= 100, "{feature} {session:?}");
     }
 }
+
+#[test]
+fn a_broker_with_an_authorizer_stays_when_an_acl_is_created() {
+    let mut run = Run::serving(ClusterSettings { has_authorizer: true, ..settings() });
+    run.controller.add_acl();
+    run.pass(10_000);
+    assert_eq!(run.machine.failure(), None);
+}

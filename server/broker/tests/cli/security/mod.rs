@@ -2,8 +2,10 @@
 
 #![allow(dead_code, reason = "each module uses a part of the fixture")]
 
+mod acls;
 mod cluster;
 mod commands;
+mod credentials;
 mod dev;
 mod http;
 mod reload;
@@ -11,6 +13,7 @@ mod rights;
 mod sasl;
 mod settings;
 mod tls;
+mod tokens;
 mod transport;
 
 use std::fs;

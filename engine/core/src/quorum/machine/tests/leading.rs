@@ -231,3 +231,19 @@ fn allowing_unclean_elections_starts_them() {
     rig.wait(0);
     assert_eq!((rig.partition().0, rig.status().counters.unclean_elections), (3, 1));
 }
+
+#[test]
+fn every_leader_removes_expired_delegation_tokens() {
+    use crate::metadata::security::{NewToken, SecurityCommand};
+    let mut rig = Rig::active(ControllerSettings { token_check_ms: 1_000, ..settings() });
+    for (id, period_ms) in [("expired", 1), ("valid", i64::MAX)] {
+        let (id, owner, requester) = (id.into(), "User:a".into(), "User:a".into());
+        let (renewers, now, lifetime_ms) = (Vec::new(), Timestamp(0), i64::MAX);
+        let token = NewToken { id, owner, requester, renewers, now, lifetime_ms, period_ms };
+        rig.admin(Command::Security(SecurityCommand::CreateToken(Box::new(token))));
+    }
+    rig.fail_over();
+    assert_eq!(rig.image().token_count(), 2);
+    rig.wait(2_000);
+    assert!(rig.image().tokens().map(|token| token.id.as_str()).eq(["valid"]));
+}
