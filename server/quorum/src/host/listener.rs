@@ -16,7 +16,6 @@ use corelog_core::quorum::io::ConnectionId;
 use corelog_security::endpoint::ListenerSecurity;
 use corelog_security::principal::Principal;
 use corelog_security::protocol::SecurityProtocol;
-use corelog_security::sasl::Credentials;
 use corelog_security::session::{Authenticator, Route};
 use tokio::io::{AsyncReadExt, Interest};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
@@ -25,6 +24,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout};
 
 use super::admission::{Eviction, Handshakes, TemporarySlots};
+use super::front::{Peer, Service};
 use super::security::Security;
 use super::sockets::configure;
 use super::stream::{SAME_PROTOCOL, Stream, TLS_HANDSHAKE, tls_failure, write_frame};
@@ -32,7 +32,7 @@ use super::system::{System, wall};
 use crate::error::QuorumError;
 use crate::message::{API_KEY, MAX_REQUEST_BYTES, Reply};
 use crate::node::Node;
-use crate::platform::{Boxed, lock};
+use crate::platform::lock;
 
 /// The connections of brokers and clients, of voters, and of not yet identified peers.
 const CLIENT_SLOTS: usize = if cfg!(test) { 32 } else { 4096 };
@@ -63,38 +63,6 @@ const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The pause after a failed accept, and between two looks at a connection with a full buffer.
 const PAUSE: Duration = Duration::from_millis(20);
-
-/// The Kafka front of a controller.
-pub trait Front: Send + Sync {
-    /// Answers a Kafka request; neither frame has its length. An error closes the connection, and
-    /// says why. The future runs on the controller's thread.
-    fn respond(self: Arc<Self>, peer: Peer, frame: Bytes) -> Boxed<Result<Bytes, String>>;
-
-    /// Checks that a peer may send the quorum's own requests. It runs on the quorum's thread.
-    ///
-    /// # Errors
-    /// The cause and the remedy, for the logs of both nodes.
-    fn authorize_voter(&self, peer: &Peer) -> Result<(), String>;
-
-    /// The current SCRAM credentials and delegation tokens.
-    fn credentials(&self) -> Box<dyn Credentials>;
-}
-
-/// The front that all connections share.
-pub type Service = Arc<dyn Front>;
-
-/// The sender of a request.
-#[derive(Clone, Debug)]
-pub struct Peer {
-    /// Its connection.
-    pub connection: ConnectionId,
-    /// Its address.
-    pub address: SocketAddr,
-    /// The position of the listener in [`Listeners::addresses`].
-    pub listener: usize,
-    /// Its principal. ANONYMOUS until it has authenticated, when it can send only ApiVersions.
-    pub principal: Principal,
-}
 
 /// The controller listeners.
 #[derive(Clone, Debug)]

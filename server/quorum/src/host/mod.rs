@@ -2,6 +2,7 @@
 
 mod admission;
 mod directory;
+mod front;
 mod listener;
 mod outbound;
 mod security;
@@ -27,8 +28,9 @@ use corelog_core::quorum::seed::Seed;
 use corelog_core::quorum::voters::{VoterId, VoterSet};
 use corelog_security::protocol::SecurityProtocol;
 use directory::{Directory, sibling};
+pub use front::{Front, Peer, Service};
+pub use listener::Listeners;
 use listener::Server;
-pub use listener::{Front, Listeners, Peer, Service};
 use outbound::{Connector, Identity};
 pub use security::Security;
 pub use system::Metadata;

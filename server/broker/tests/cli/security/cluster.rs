@@ -331,7 +331,8 @@ fn scram_from_the_format_forms_a_quorum_renews_its_sessions_and_survives_a_resta
         let module = "scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.\
                       ScramLoginModule required username=\"node\" password=\"node-secret\";";
         let settings = format!(
-            "{}\n{AUTHORIZER}\nlisteners=SSL://{clients},BROKERS://{brokers},CONTROLLER://{controller}\n\
+            "{}\n{AUTHORIZER}\n\
+             listeners=SSL://{clients},BROKERS://{brokers},CONTROLLER://{controller}\n\
              listener.security.protocol.map=SSL:SSL,BROKERS:SASL_SSL,CONTROLLER:SASL_SSL\n\
              inter.broker.listener.name=BROKERS\nsasl.enabled.mechanisms=SCRAM-SHA-256\n\
              sasl.mechanism.inter.broker.protocol=SCRAM-SHA-256\n\
