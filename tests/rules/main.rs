@@ -155,6 +155,8 @@ const CLOCKS: &[&str] = &[
     "server/client/src/stream.rs",
     // When a client's OAuth token is due for renewal.
     "server/security/src/sasl/oauth/token.rs",
+    // The audit log's rate limit, which shards, work threads and the controller share.
+    "server/kafka/src/authorization/audit.rs",
     // The quorum's threads.
     "server/quorum/src/host/",
     "bench/",
