@@ -56,7 +56,7 @@ pub fn start_dev_cluster(
         Err(refusals) => return refuse(&refusals, MISCONFIGURED),
     };
     let (stop, binary) = (Stop::new(), env::current_exe().unwrap_or_else(|_| "corelog".into()));
-    if let Err(refusal) = check_stopped(&nodes).and_then(|()| signals::watch(stop.clone())) {
+    if let Err(refusal) = check_stopped(&nodes).and_then(|()| signals::watch(stop.clone(), None)) {
         return refuse(&[refusal], FAILED);
     }
     let mut cluster = Cluster { binary, nodes, dev, children: Vec::new() };
