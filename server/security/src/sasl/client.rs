@@ -47,6 +47,26 @@ impl SaslClient {
         self.mechanism
     }
 
+    /// The value of an HTTP `Authorization` header. May wait for a token endpoint.
+    ///
+    /// # Errors
+    /// There is no token, or the credential is one that HTTP does not take.
+    pub fn http_authorization(&self) -> Result<Secret, AuthError> {
+        let value = match &self.identity {
+            Identity::Password { user, password, is_token: false } => {
+                Ok(oauth::basic_header(user, password.expose()))
+            }
+            Identity::Bearer(source) => source.header(),
+            _ => Err("HTTP takes only a user's password or an OAuth token".to_owned()),
+        };
+        value.map_err(|cause| self.error(&cause))
+    }
+
+    fn error(&self, cause: &str) -> AuthError {
+        let for_log = format!("{}: {cause}", self.mechanism);
+        AuthError { for_client: for_log.clone(), for_log }
+    }
+
     /// Starts a login to `host`, which is part of the server's name in Kerberos.
     #[must_use]
     pub fn begin(self: &Arc<Self>, host: &str) -> ClientExchange {
@@ -108,10 +128,7 @@ impl ClientExchange {
         if !matches!(step, Ok(ClientStep::Send(_))) {
             self.state = State::Ended;
         }
-        step.map_err(|cause| {
-            let for_log = format!("{}: {cause}", self.client.mechanism);
-            AuthError { for_client: for_log.clone(), for_log }
-        })
+        step.map_err(|cause| self.client.error(&cause))
     }
 
     fn advance(&mut self, challenge: &[u8]) -> Result<ClientStep, String> {

@@ -143,6 +143,9 @@ fn http_takes_the_passwords_of_both_kinds() {
         assert_eq!(principal, is_right.then(|| Principal::user(user)), "{user}");
     }
     assert!(server.check_bearer("a.b.c", NOW_MS).is_err());
+    let client =
+        client(&[("sasl.mechanism", "PLAIN"), ("sasl.username", "a"), ("sasl.password", "b")]);
+    assert_eq!(client.unwrap().http_authorization().unwrap().expose(), "Basic YTpi");
 }
 
 #[test]

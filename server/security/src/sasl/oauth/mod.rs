@@ -16,7 +16,7 @@ use super::{AuthError, Mechanism, ServerStep, is_extension, quoted, split_gs2_he
 use crate::principal::Principal;
 use crate::properties::SettingError;
 use jwks::KeySet;
-pub(super) use token::TokenSource;
+pub(super) use token::{TokenSource, basic_header};
 
 /// Ends each field of the client's message. Alone, it acknowledges an error.
 pub(super) const SEPARATOR: char = '\x01';

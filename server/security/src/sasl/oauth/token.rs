@@ -63,7 +63,11 @@ impl TokenSource {
         }
         let factor: f64 = properties.parse("sasl.login.refresh.window.factor", 0.8)?;
         Ok(TokenSource {
-            authorization: if location.is_file() { Secret::default() } else { basic(settings)? },
+            authorization: if location.is_file() {
+                Secret::default()
+            } else {
+                client_header(settings)?
+            },
             location,
             scope: settings.setting_or_option("sasl.oauthbearer.scope", "scope").map(str::to_owned),
             extensions,
@@ -72,12 +76,17 @@ impl TokenSource {
         })
     }
 
-    /// The only message of a login.
-    pub(in crate::sasl) fn first_message(&self) -> Result<Vec<u8>, String> {
+    /// `Bearer` and the token.
+    pub(in crate::sasl) fn header(&self) -> Result<Secret, String> {
         let token = self.token(&now_ms);
         let token = token.map_err(|cause| format!("no token from {}: {cause}", self.location))?;
-        let (token, extensions) = (token.expose(), &self.extensions);
-        Ok(format!("n,,\x01auth=Bearer {token}\x01{extensions}\x01").into_bytes())
+        Ok(format!("Bearer {}", token.expose()).into())
+    }
+
+    /// The only message of a login.
+    pub(in crate::sasl) fn first_message(&self) -> Result<Vec<u8>, String> {
+        let (header, extensions) = (self.header()?, &self.extensions);
+        Ok(format!("n,,\x01auth={}\x01{extensions}\x01", header.expose()).into_bytes())
     }
 
     /// A server has refused the token, perhaps because its key was revoked.
@@ -148,21 +157,24 @@ fn checked(token: &str) -> Result<Secret, String> {
 }
 
 /// The `Authorization` header with the client's id and secret.
-fn basic(settings: &Settings) -> Result<Secret, SettingError> {
+fn client_header(settings: &Settings) -> Result<Secret, SettingError> {
     let is_encoded = settings.properties.parse("sasl.oauthbearer.header.urlencode", false)?;
     let part = |name: &str, option: &str| -> Result<Secret, SettingError> {
         let kafka = format!("sasl.oauthbearer.client.credentials.client.{name}");
-        let librdkafka = format!("sasl.oauthbearer.client.{name}");
-        let value = settings.setting_or_option(&kafka, option);
-        let value = value.or_else(|| settings.properties.text(&librdkafka)).ok_or_else(|| {
+        let value = settings.setting_or_option(&kafka, option).ok_or_else(|| {
             let fault = "the token endpoint needs it, as client assertions are not supported";
             SettingError::new(&kafka, fault, format!("set it, or the login module's {option}"))
         })?;
         Ok(Secret::from(if is_encoded { form_encoded(value) } else { value.to_owned() }))
     };
     let (id, secret) = (part("id", "clientId")?, part("secret", "clientSecret")?);
-    let pair = Secret::from(format!("{}:{}", id.expose(), secret.expose()));
-    Ok(format!("Basic {}", STANDARD.encode(pair.expose())).into())
+    Ok(basic_header(id.expose(), secret.expose()))
+}
+
+/// The value of an `Authorization` header with a password (RFC 7617).
+pub(in crate::sasl) fn basic_header(user: &str, password: &str) -> Secret {
+    let pair = Secret::from(format!("{user}:{password}"));
+    format!("Basic {}", STANDARD.encode(pair.expose())).into()
 }
 
 fn form_encoded(text: &str) -> String {
