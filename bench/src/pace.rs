@@ -123,7 +123,7 @@ mod tests {
         }
         let missed = |pace: Pace, sent| pace.missed(sent).collect::<Vec<_>>();
         assert_eq!(missed(open, 8), [start + 8 * MS, start + 9 * MS]);
-        assert_eq!([missed(open, 10), missed(timed, 0)], [[], []]);
+        assert_eq!([missed(open, 10), missed(timed, 0)], [[start; 0]; 2]);
     }
 
     /// Latencies of a connection whose broker answers in no time, except that it stands still

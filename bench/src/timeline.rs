@@ -153,7 +153,8 @@ mod tests {
         let seconds = thread::scope(|scope| {
             scope.spawn(|| {
                 let _running = running;
-                let at = |time| thread::sleep((start + time).duration_since(Instant::now()));
+                let at =
+                    |time: Duration| thread::sleep((start + time).duration_since(Instant::now()));
                 at(500 * MS);
                 recorders[0].answer(MS, 100);
                 recorders[1].answer(3000 * MS, 50);

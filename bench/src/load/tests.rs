@@ -1,7 +1,7 @@
 //! Against a broker of a few lines that checks what it gets, and stalls when told to.
 
 use std::io::{Read, Write};
-use std::net::TcpListener;
+use std::net::{TcpListener, TcpStream};
 use std::thread::{self, JoinHandle};
 
 use corelog_core::record::batch::{BatchHeader, crc_matches};

@@ -47,7 +47,7 @@ fn flags_connect_and_each_mismatch_names_its_remedy() {
         (Ssl, "--tls-ca ca.pem", "certificate"),
         (SaslPlaintext, "", "one of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512"),
         (SaslPlaintext, &secure, "if the listener has no TLS"),
-        (Plaintext, &clear, "security.protocol"),
+        (Plaintext, &clear, "expects no SASL"),
     ] {
         let line = format!("acl list --bootstrap {} {flags}", broker.address(listener));
         let output = command(site, &line, Some(&password(ADMIN)));
