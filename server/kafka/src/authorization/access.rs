@@ -17,7 +17,7 @@ use super::{audit, table};
 use crate::translate::ApiError;
 
 /// The authorized operations of a response to a request that does not ask for them.
-pub(crate) const OMITTED: i32 = i32::MIN;
+const OMITTED: i32 = i32::MIN;
 
 /// Decides for one request, by the ACLs at its start. Without an authorizer everything is allowed.
 #[derive(Clone)]

@@ -13,7 +13,7 @@ use corelog_core::acl::{CLUSTER, ResourceType};
 use corelog_wire::api::Request;
 
 use crate::translate::ApiError;
-pub(crate) use access::{Access, OMITTED};
+pub(crate) use access::Access;
 pub(crate) use connection::{Grants, is_broker};
 
 /// The parts of the check of a whole request that depend on its API.
