@@ -134,6 +134,8 @@ async def aiokafka(login):
             return login.token
 
     settings = python_settings(login, Provider())
+    if login.is_refused:
+        settings["request_timeout_ms"] = 1_500  # it waits for that after a refused token
     producer = AIOKafkaProducer(**settings)
     try:
         await producer.start()

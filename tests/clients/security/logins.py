@@ -31,9 +31,9 @@ LACKS = {
 CLIENTS = (*LACKS, "java", "franz-go", "sarama", "kafka-python", "aiokafka")
 RENEWING = ("java", "librdkafka", "franz-go", "sarama", "kafkajs")
 DELEGATING = ("java", "franz-go")
-KEYTAB_READERS = ("java", "franz-go", "sarama")
-# The Java client refuses these itself.
-NOT_SENT_BY_JAVA = ("expired-token", "unsigned-token")
+KEYTAB_READERS = ("franz-go", "sarama")
+# The Java client refuses these tokens itself, and retries an unmapped user for a minute.
+NOT_WITH_JAVA = ("expired-token", "unsigned-token", "unmapped-user")
 # Several TLS records.
 VALUE_BYTES = 100_000
 DENIED = re.compile(r"(?i)authoriz")
@@ -137,6 +137,7 @@ class Logins:
         self.realm, self.node, self.admin, self.delegated = realm, node, admin, delegated
         self.token_file = realm.pki.directory / "token"
         self.cases = cases(realm)
+        self.last_offsets = {}  # by client and principal
 
     def secrets(self):
         logins = [it for right, wrong in self.cases.values() for it in (right, *wrong.values())]
@@ -146,7 +147,7 @@ class Logins:
 
     def run_all(self, report):
         for user in USERS:
-            rights = ["--operation", "Read", "--operation", "Write", "--topic", user]
+            rights = ["--operation", "All", "--topic", user]
             prefixed = ["--group", user, "--resource-pattern-type", "prefixed"]
             self.admin(ACLS, "--add", "--allow-principal", f"User:{user}", *rights, *prefixed)
         for topic in (f"{user}-{client}" for user in USERS for client in CLIENTS):
@@ -173,7 +174,7 @@ class Logins:
             if right.mechanism:
                 test(f"{mechanism}/without-tls", self.login, right.but(listener="CLEAR"))
             for name, login in wrong.items():
-                if client.name == "java" and name in NOT_SENT_BY_JAVA:
+                if client.name == "java" and name in NOT_WITH_JAVA:
                     continue
                 if name != "unmapped-user" or client.name in KEYTAB_READERS:
                     test(f"{mechanism}/{name}", self.refused, right, login)
@@ -196,7 +197,9 @@ class Logins:
         }
         if client.name == "java":
             fields["java"] = login.java(self.realm, self.token_file)
-        return client.call("login", login=fields)
+        offset = client.call("login", login=fields)
+        self.last_offsets[client.name, login.principal] = offset
+        return offset
 
     def refusal(self, client, login, is_refused):
         try:
@@ -209,7 +212,8 @@ class Logins:
 
     def refused(self, client, right, wrong):
         """The same client gets in before and after, and the login between writes nothing."""
-        before = self.login(client, right)
+        before = self.last_offsets.get((client.name, right.principal))
+        before = self.login(client, right) if before is None else before
         why = self.refusal(client, wrong, is_refused=True)
         assert not DENIED.search(why.replace("authorization id", "")), f"it logged in: {why}"
         expect(self.login(client, right), before + 1, "the offset of the next record")
