@@ -36,9 +36,12 @@ def run_all(report, corelog, console, secrets):
         expect_none(secrets, text, "DescribeConfigs")
 
     def listed():
-        text = checked([corelog, "config", "list", "--config", config])
-        assert "ssl.keystore.password" in text, text
-        expect_none(secrets, text, "corelog config list")
+        client = ["--bootstrap", node.bootstrap("CLEAR")]
+        client += ["--command-config", console.config("admin")]
+        for arguments in (["list"], ["check", config], ["get", "broker", "1", *client]):
+            text = checked([corelog, "config", *arguments])
+            assert "ssl.keystore.password" in text, text
+            expect_none(secrets, text, f"corelog config {arguments[0]}")
 
     def process_list():
         arguments = pathlib.Path(f"/proc/{node.broker.process.pid}/cmdline").read_text()

@@ -61,6 +61,10 @@ TOKEN = re.compile(r"^(\S{22}) +(\S{86}==)", re.MULTILINE)
 VARIABLE = (
     (TOKEN, "TOKEN HMAC"),
     (re.compile(r"\S{86}=="), "HMAC"),
+    (re.compile(r"tokenId : \S+"), "tokenId : TOKEN"),
+    (re.compile(r"--bootstrap-server \S+ --command-config \S+"), "BROKER"),
+    # Kafka lists a user's credentials in the order of a hash table.
+    (re.compile(r"(SCRAM-SHA-512=\S+), (SCRAM-SHA-256=\S+)"), r"\2, \1"),
     (re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d"), "DATE"),
     (re.compile(r"^\s+(at |\.\.\. ).*", re.MULTILINE), ""),
     # Messages are each broker's own; the exception names the error code.
