@@ -258,7 +258,6 @@ impl Config {
         match listener::resolve(&settings, host_name) {
             Ok((listeners, mut notices)) if conflicts.is_empty() => {
                 let controller = controller::parse(&settings, host_name, &mut notices);
-                notices.extend(review::notices(&settings));
                 let config = Config::assemble(settings, listeners, controller.map(Arc::new));
                 notices.extend(config.smaller_requests());
                 notices.extend(config.smaller_batches());

@@ -62,9 +62,10 @@ impl Loader {
         }
     }
 
-    /// Turns each postponed fault into a problem or a warning. Returns the reason to leave the
-    /// optional listener closed, if there is one.
+    /// Adds the notices of security settings, and turns each postponed fault into a problem or a
+    /// warning. Returns the reason to leave the optional listener closed, if there is one.
     pub(super) fn settle_security(&mut self) -> Option<String> {
+        self.notices.extend(review::notices(&self.settings));
         let optional = security::optional_listener(&self.settings);
         let mut required = review::in_use(&self.settings);
         required.retain(|one| Some(&one.listener) != optional.as_ref());

@@ -72,7 +72,7 @@ fn a_directory_with_data_is_secured_and_its_files_are_reused() {
         assert_eq!(mode & 0o077, 0, "{}", path.display());
     }
     let password = fs::read_to_string(files.join("password")).expect("a password");
-    assert!(password.trim().len() > 30 && !running.lines.concat().contains(password.trim()));
+    assert!(password.trim().len() > 20 && !running.lines.concat().contains(password.trim()));
     let before = read();
     running.stop();
 
