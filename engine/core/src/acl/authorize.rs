@@ -84,7 +84,7 @@ impl fmt::Display for Decision<'_> {
 }
 
 impl<'a> Subject<'a> {
-    /// The principals and hosts of the ACLs that apply to it.
+    /// The principals and hosts of the ACLs that apply to it, in the order of [`Acls::scopes`].
     fn keys<T: Copy>(self, key: impl Fn(&'a str) -> T) -> [(T, T); 4] {
         let (principal, host) = (key(self.principal), key(self.host));
         let (everyone, anywhere) = (key(WILDCARD_PRINCIPAL), key(WILDCARD));
@@ -111,11 +111,9 @@ impl Acls {
             (Pattern::new(of, Literal, name), Pattern::new(of, Literal, WILDCARD));
         let (mut has_acls, mut allow) = (false, None);
         for pattern in once(literal).chain(self.prefixes(of, name)).chain(once(wildcard)) {
-            if !self.has(pattern) {
-                continue;
-            }
+            let Some(scopes) = self.scopes(pattern) else { continue };
             has_acls = true;
-            for (principal, host) in keys {
+            for (&(principal, host), _) in keys.iter().zip(scopes).filter(|(_, acls)| **acls > 0) {
                 let rules = self.rules(pattern, principal, host).iter().map(|entry| &entry.0);
                 for acl in rules.filter(|acl| acl.covers(operation)) {
                     match acl.permission {
@@ -147,15 +145,10 @@ impl Acls {
         }
         let keys = subject.keys(Hashed::new);
         let is_denied = |pattern: Pattern<'_>| {
-            let rules =
-                keys.iter().flat_map(|(principal, host)| self.rules(pattern, *principal, *host));
-            let mut denials = rules.filter(|entry| entry.0.permission == Permission::Deny);
-            self.has(pattern) && denials.any(|entry| entry.0.covers(operation))
-        };
-        let is_effective = |allow: &Acl| match (allow.pattern_type, allow.resource_name.as_str()) {
-            (Literal, WILDCARD) => true,
-            (Literal, name) if is_denied(Pattern::new(of, Literal, name)) => false,
-            (Literal | Prefixed, name) => !self.prefixes(of, name).any(is_denied),
+            let scopes = keys.iter().zip(self.scopes(pattern).into_iter().flatten());
+            let keys = scopes.filter(|(_, acls)| **acls > 0).map(|(key, _)| *key);
+            let mut rules = keys.flat_map(|(principal, host)| self.rules(pattern, principal, host));
+            rules.any(|entry| entry.0.permission == Permission::Deny && entry.0.covers(operation))
         };
         let has_allow = |(principal, host): (&str, &str), operation: Operation| {
             let filter = AclFilter {
@@ -166,7 +159,18 @@ impl Acls {
                 permission: Some(Permission::Allow),
                 ..AclFilter::default()
             };
-            self.matching(&filter).any(is_effective)
+            // The ALLOWs come by name, so the prefix that overrides one often overrides the next.
+            let mut denied: Option<&str> = None;
+            self.matching(&filter).any(|allow| match (allow.pattern_type, &*allow.resource_name) {
+                (Literal, WILDCARD) => true,
+                (_, name) if denied.is_some_and(|prefix| name.starts_with(prefix)) => false,
+                (Literal, name) if is_denied(Pattern::new(of, Literal, name)) => false,
+                (Literal | Prefixed, name) => {
+                    denied =
+                        self.prefixes(of, name).find(|one| is_denied(*one)).map(|one| one.name);
+                    denied.is_none()
+                }
+            })
         };
         let mut keys = subject.keys(|text| text).into_iter();
         !is_denied(Pattern::new(of, Literal, WILDCARD))

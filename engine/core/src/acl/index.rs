@@ -1,5 +1,5 @@
 //! A set of ACLs. A decision costs a few hash lookups for each pattern that applies to the
-//! resource, and one for each distinct length of prefixes, however many ACLs there are.
+//! resource, and at most one for each length of prefixes, however many ACLs there are.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -9,7 +9,7 @@ use std::sync::Arc;
 use foldhash::fast::FixedState;
 
 use crate::acl::filter::{AclFilter, PatternFilter};
-use crate::acl::model::{Acl, PatternType, ResourceType};
+use crate::acl::model::{Acl, PatternType, ResourceType, WILDCARD, WILDCARD_PRINCIPAL};
 use crate::acl::table::Table;
 use crate::sorted::Sorted;
 
@@ -26,14 +26,34 @@ type Entry = Arc<(Acl, AclId)>;
 struct Index {
     /// In the order of [`order`], then by id.
     all: Sorted<Entry>,
-    /// For each pattern, an ACL that has or had it, and how many have it.
-    patterns: Table<(Entry, usize)>,
+    /// For the hash of each pattern, its ACLs by [`scope`]. If two patterns collide, a resource
+    /// without ACLs may count as one with some, which only denies.
+    patterns: Table<[u32; 4]>,
     /// The ACLs that share a pattern, a principal and a host. No list is empty.
     rules: Table<Arc<[Entry]>>,
-    /// By resource type: the lengths of prefixes in ascending order, and how many ACLs have each.
-    lengths: [Vec<(usize, usize)>; ResourceType::User as usize + 1],
+    /// By resource type, in ascending order.
+    lengths: [Vec<PrefixLength>; ResourceType::User as usize + 1],
     /// The exclusive or of the hashes of all entries.
     fingerprint: u64,
+}
+
+/// The prefixes of one length.
+#[derive(Clone, Copy)]
+struct PrefixLength {
+    len: usize,
+    acls: usize,
+    /// The [`ending`] of each, and perhaps of removed ones. It saves most lookups.
+    endings: u64,
+}
+
+/// A bit for the last byte of a prefix.
+fn ending(prefix: &[u8]) -> u64 {
+    1 << (prefix.last().unwrap_or(&0) % 64)
+}
+
+/// From 0 to 3: whether the principal (2) and the host (1) are wildcards.
+fn scope(acl: &Acl) -> usize {
+    2 * usize::from(acl.principal == WILDCARD_PRINCIPAL) + usize::from(acl.host == WILDCARD)
 }
 
 /// A text with its hash.
@@ -58,7 +78,7 @@ fn hash(kind: u64, text: &str) -> u64 {
 pub(super) struct Pattern<'a> {
     resource_type: ResourceType,
     pattern_type: PatternType,
-    name: &'a str,
+    pub(super) name: &'a str,
     hash: u64,
 }
 
@@ -125,11 +145,12 @@ impl Index {
     /// Adds an entry to the tables, or removes it from them.
     fn update(&mut self, entry: &Entry, is_added: bool) {
         self.fingerprint ^= FixedState::default().hash_one(entry);
-        let count = |before: usize| if is_added { before + 1 } else { before - 1 };
         let (acl, pattern) = (&entry.0, Pattern::of(&entry.0));
-        let before = self.patterns.remove(pattern.hash, |(other, _)| pattern.is_of(&other.0));
-        if let acls @ 1.. = count(before.map_or(0, |(_, acls)| acls)) {
-            self.patterns.insert(pattern.hash, (entry.clone(), acls));
+        let mut scopes = self.patterns.remove(pattern.hash, |_| true).unwrap_or_default();
+        let count = &mut scopes[scope(acl)];
+        *count = if is_added { *count + 1 } else { *count - 1 };
+        if scopes != [0; 4] {
+            self.patterns.insert(pattern.hash, scopes);
         }
         let (hash, is_wanted) = pattern.rules(Hashed::new(&acl.principal), Hashed::new(&acl.host));
         let before = self.rules.remove(hash, is_wanted).unwrap_or_default();
@@ -141,12 +162,16 @@ impl Index {
             self.rules.insert(hash, rules.into());
         }
         if acl.pattern_type == PatternType::Prefixed {
-            let (lengths, len) =
-                (&mut self.lengths[acl.resource_type as usize], pattern.name.len());
-            match lengths.binary_search_by_key(&len, |(len, _)| *len) {
-                Ok(at) if count(lengths[at].1) == 0 => _ = lengths.remove(at),
-                Ok(at) => lengths[at].1 = count(lengths[at].1),
-                Err(at) => lengths.insert(at, (len, 1)),
+            let lengths = &mut self.lengths[acl.resource_type as usize];
+            let (len, endings) = (pattern.name.len(), ending(pattern.name.as_bytes()));
+            match lengths.binary_search_by_key(&len, |one| one.len) {
+                Err(at) => lengths.insert(at, PrefixLength { len, acls: 1, endings }),
+                Ok(at) if is_added => {
+                    lengths[at].acls += 1;
+                    lengths[at].endings |= endings;
+                }
+                Ok(at) if lengths[at].acls == 1 => _ = lengths.remove(at),
+                Ok(at) => lengths[at].acls -= 1,
             }
         }
     }
@@ -208,10 +233,9 @@ impl Acls {
         }
     }
 
-    /// Whether any ACL has this pattern.
-    pub(super) fn has(&self, pattern: Pattern<'_>) -> bool {
-        let is_wanted = |(other, _): &(Entry, usize)| pattern.is_of(&other.0);
-        self.0.as_ref().is_some_and(|index| index.patterns.get(pattern.hash, is_wanted).is_some())
+    /// The numbers of a pattern's ACLs by [`scope`]; `None` if it has none.
+    pub(super) fn scopes(&self, pattern: Pattern<'_>) -> Option<&[u32; 4]> {
+        self.0.as_ref()?.patterns.get(pattern.hash, |_| true)
     }
 
     /// The ACLs with exactly this pattern, principal and host.
@@ -233,8 +257,11 @@ impl Acls {
         name: &'a str,
     ) -> impl Iterator<Item = Pattern<'a>> {
         let lengths = self.0.as_ref().map_or(&[][..], |index| &index.lengths[of as usize][..]);
-        let lengths = &lengths[..lengths.partition_point(|(len, _)| *len <= name.len())];
-        let prefixes = lengths.iter().rev().filter_map(move |(len, _)| name.get(..*len));
+        let lengths = &lengths[..lengths.partition_point(|one| one.len <= name.len())];
+        let is_possible =
+            move |one: &&PrefixLength| one.endings & ending(&name.as_bytes()[..one.len]) != 0;
+        let prefixes =
+            lengths.iter().rev().filter(is_possible).filter_map(|one| name.get(..one.len));
         prefixes.map(move |prefix| Pattern::new(of, PatternType::Prefixed, prefix))
     }
 
