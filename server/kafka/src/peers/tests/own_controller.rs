@@ -78,7 +78,8 @@ fn the_broker_learns_the_controllers_apis_and_kraft_version() {
     versions.set(open(&mut Front::unformed(), "cluster").versions().clone());
     assert_eq!(versions.kraft_version(), Some(1));
     assert_eq!(versions.common(ApiKey::AddRaftVoter, 0..=1), Some(0..=1));
-    assert_eq!(versions.common(ApiKey::AlterUserScramCredentials, 0..=0), None);
+    assert_eq!(versions.common(ApiKey::AlterUserScramCredentials, 0..=0), Some(0..=0));
+    assert_eq!(versions.common(ApiKey::Vote, 0..=0), None);
 }
 
 #[test]
