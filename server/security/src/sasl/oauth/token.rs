@@ -161,7 +161,9 @@ fn client_header(settings: &Settings) -> Result<Secret, SettingError> {
     let is_encoded = settings.properties.parse("sasl.oauthbearer.header.urlencode", false)?;
     let part = |name: &str, option: &str| -> Result<Secret, SettingError> {
         let kafka = format!("sasl.oauthbearer.client.credentials.client.{name}");
-        let value = settings.setting_or_option(&kafka, option).ok_or_else(|| {
+        let librdkafka = format!("sasl.oauthbearer.client.{name}");
+        let value = settings.setting_or_option(&kafka, option);
+        let value = value.or_else(|| settings.properties.text(&librdkafka)).ok_or_else(|| {
             let fault = "the token endpoint needs it, as client assertions are not supported";
             SettingError::new(&kafka, fault, format!("set it, or the login module's {option}"))
         })?;
