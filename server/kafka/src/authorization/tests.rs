@@ -114,7 +114,7 @@ fn a_controller_serves_only_logins_and_per_element_apis_to_a_client_without_righ
         open.map(|api| api.name()).collect::<Vec<_>>().join(" "),
         "SaslHandshake ApiVersions CreateTopics DeleteTopics DescribeConfigs AlterConfigs \
          SaslAuthenticate CreatePartitions CreateDelegationToken RenewDelegationToken \
-         ExpireDelegationToken DescribeDelegationToken IncrementalAlterConfigs"
+         ExpireDelegationToken IncrementalAlterConfigs"
     );
 }
 
