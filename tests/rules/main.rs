@@ -37,6 +37,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     ("engine/sys/os", &["corelog-mem"], &["glommio", "tokio"]),
     ("engine/drive", &["corelog-core", "corelog-mem", "corelog-os"], &["corelog-wire", "tokio"]),
     ("server/wire", &[], &["glommio", "tokio", "rustix", "libc"]),
+    ("server/security", &["corelog-gss", "corelog-wire"], &["glommio", "io-uring", "tokio"]),
     (
         "server/client",
         &["corelog-config", "corelog-security", "corelog-wire"],
@@ -55,7 +56,11 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     ),
     ("server/host", &[], &["glommio", "io-uring", "libc", "tokio"]),
     ("server/quorum", &["corelog-core"], &["glommio", "io-uring", "serde"]),
-    ("server/http", &["corelog-drive", "corelog-metrics"], &["glommio", "io-uring"]),
+    (
+        "server/http",
+        &["corelog-core", "corelog-drive", "corelog-metrics", "corelog-security"],
+        &["glommio", "io-uring"],
+    ),
     (
         "server/daemon",
         &[
@@ -151,6 +156,10 @@ const CLOCKS: &[&str] = &[
     // Time-outs of the command line's client, and the time in front of log lines.
     "server/cli/src/",
     "server/daemon/src/",
+    // The validity of certificates, and of tokens on HTTP; none of it runs in a shard's machines.
+    "server/http/src/access.rs",
+    "server/metrics/src/monitor/certificates.rs",
+    "server/security/src/tls/authority.rs",
     // When a client re-authenticates.
     "server/client/src/stream.rs",
     // When a client's OAuth token is due for renewal.
