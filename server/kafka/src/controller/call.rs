@@ -51,6 +51,7 @@ pub trait Quorum: Send + Sync {
 }
 
 /// Everything about a request but its body.
+#[derive(Clone)]
 pub(super) struct ControllerCall {
     pub(super) config: Arc<Config>,
     pub(super) quorum: Arc<dyn Quorum>,

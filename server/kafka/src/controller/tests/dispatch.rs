@@ -27,8 +27,8 @@ fn api_versions_lists_a_controllers_apis_and_features() {
     let response = front.call(4, &named("java"));
     let keys: Vec<_> = response.api_keys.iter().map(|row| row.api_key).collect();
     let expected = [
-        1, 17, 18, 19, 20, 29, 30, 31, 32, 33, 37, 43, 44, 45, 46, 49, 55, 56, 57, 58, 59, 60, 62,
-        63, 64, 67, 73, 80, 81, 32_000,
+        1, 17, 18, 19, 20, 29, 30, 31, 32, 33, 36, 37, 38, 39, 40, 43, 44, 45, 46, 49, 51, 55, 56,
+        57, 58, 59, 60, 62, 63, 64, 67, 73, 80, 81, 32_000,
     ];
     assert_eq!(keys, expected);
     let finalized = response.finalized_features.iter();

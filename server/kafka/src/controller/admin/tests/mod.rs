@@ -1,5 +1,6 @@
 //! Tests of the handlers against a controller that commits each decision at once.
 
+mod access;
 mod cluster;
 mod configs;
 mod partitions;
@@ -177,7 +178,8 @@ impl Cluster {
     }
 
     fn send<R: ControllerHandler>(&self, request: R) -> R::Response {
-        let result = block_on(request.answer(&self.call));
+        let call = ControllerCall { api: R::API, ..self.call.clone() };
+        let result = block_on(request.answer(&call));
         result.unwrap_or_else(|error| request.refusal(error))
     }
 }
