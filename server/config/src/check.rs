@@ -7,7 +7,7 @@ use super::load::Loaded;
 use super::notice::{Detail, Notice};
 use super::origin::Source;
 use super::problem::Rejected;
-use super::security::names;
+use super::security_names as names;
 use super::setting::Setting;
 use super::table;
 

@@ -163,7 +163,7 @@ pub(super) fn parse(s: &Settings) -> Option<ClusterSettings> {
         quorum_backoff_ms: s.count("controller.quorum.retry.backoff.ms"),
         request_timeout_ms: s.count("request.timeout.ms"),
         commit_timeout_ms: s.count("offsets.commit.timeout.ms"),
-        has_authorizer: super::security::has_authorizer(s),
+        has_authorizer: roles::has_authorizer(s),
         has_controlled_shutdown: s.bool("controlled.shutdown.enable"),
         directory_failure_timeout_ms: s.count("log.dir.failure.timeout.ms"),
         disk_hang_timeout_ms: s.count("disk.hang.timeout.ms"),

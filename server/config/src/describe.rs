@@ -15,7 +15,7 @@ use super::core_settings::CoreEntry;
 use super::fixed::FIXED;
 use super::origin::Source;
 use super::roles;
-use super::security::names;
+use super::security_names as names;
 use super::setting::{Scope, Setting, UpdateMode};
 use super::settings::Settings;
 use super::table;

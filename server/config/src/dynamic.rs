@@ -14,7 +14,7 @@ use super::memory::Memory;
 use super::origin::Origin;
 use super::problem::{Problem, Wrong};
 use super::roles::{self, CLUSTER_WIDE};
-use super::security::names;
+use super::security_names as names;
 use super::setting::{Effect, Setting, UpdateMode};
 use super::settings::{Assigned, Settings};
 use super::table;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::origin::Origin;
 use super::problem::{Problem, Rejected, Wrong};
-use super::security::names;
+use super::security_names as names;
 use super::{core_names, kafka_only, properties, table, toml_file};
 
 /// A file's text and format.

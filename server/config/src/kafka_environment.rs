@@ -7,7 +7,7 @@ use super::entry::Entry;
 use super::kafka_only;
 use super::notice::{Detail, Notice};
 use super::origin::Origin;
-use super::security::names;
+use super::security_names as names;
 use super::value::{Dialect, Raw};
 use super::{paths, table};
 

@@ -7,7 +7,7 @@
 //!
 //! `load` reads the static sources and checks every entry against the table; what comes out is a
 //! `broker::Config`, the parsed settings. No other module reads a file of settings or the
-//! environment, and only `file`, `paths`, `mode`, `host_names`, `providers` and `security::load` do
+//! environment, and only `file`, `paths`, `mode`, `host_names`, `providers` and `keys` do
 //! I/O. A topic's settings are the broker's defaults with the topic's own entries over them
 //! (`topic::TopicConfig`), a group's likewise (`group`).
 
@@ -23,6 +23,7 @@ mod fixed;
 mod group_settings;
 mod metadata_settings;
 mod network_settings;
+mod security_names;
 mod security_settings;
 pub mod table;
 mod thread_settings;
@@ -70,6 +71,7 @@ pub mod broker;
 pub mod client_metrics;
 mod dynamic;
 pub mod group;
+pub mod keys;
 mod per_core;
 pub mod topic;
 mod topic_values;

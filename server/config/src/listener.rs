@@ -5,8 +5,8 @@ use corelog_security::protocol::SecurityProtocol;
 
 use super::notice::Notice;
 use super::origin::Origin;
+use super::roles;
 use super::settings::Settings;
-use super::{roles, security};
 
 /// Whether an address stands for all those of the machine, so that it cannot be advertised.
 fn is_wildcard(address: &Address) -> bool {
@@ -118,7 +118,7 @@ pub(super) fn resolve(
     let protocols = protocol_map(settings.text("listener.security.protocol.map"));
     let mut advertised = specs(settings, "advertised.listeners");
     advertised.retain(|spec| !controllers.contains(&spec.name));
-    let optional = security::optional_listener(settings);
+    let optional = optional_listener(settings);
     let is_optional = |spec: &ListenerSpec| optional.as_ref() == Some(&spec.name);
     // It comes last, so that the first address stays that of clients whether or not it opens.
     opened.sort_by_key(is_optional);
@@ -156,6 +156,23 @@ pub(super) fn resolve(
         Notice::new(settings.origin("listeners"), "listeners", why)
     };
     Ok((listeners, for_controllers.into_iter().chain(for_brokers).map(notice).collect()))
+}
+
+/// The inter-broker listener of a single node on which nothing else is secured. Earlier releases
+/// left it closed, so a fault in its settings closes it and does not prevent the start.
+pub(super) fn optional_listener(s: &Settings) -> Option<String> {
+    let name = s.optional_text("inter.broker.listener.name")?.to_ascii_uppercase();
+    let is_plain = |name: &str| protocol(s, name).is_none_or(|it| it == "PLAINTEXT");
+    let controllers = controller_names(s);
+    let all = specs(s, "listeners").into_iter().map(|spec| spec.name);
+    let (own, others): (Vec<_>, Vec<_>) =
+        all.filter(|one| !controllers.contains(one)).partition(|one| *one == name);
+    let is_rest_open = !others.is_empty()
+        && others.iter().all(|other| is_plain(other))
+        && !roles::has_authorizer(s)
+        && s.text("http.security.protocol") == "PLAINTEXT";
+    (!roles::is_in_cluster(s) && !own.is_empty() && !is_plain(&name) && is_rest_open)
+        .then_some(name)
 }
 
 /// `controller.listener.names`, upper case.

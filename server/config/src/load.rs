@@ -22,7 +22,7 @@ use super::origin::Origin;
 use super::origin::Source;
 use super::problem::{Problem, Rejected, Wrong};
 use super::roles::{ROLES, is_controller, is_in_cluster};
-use super::security::names::redact;
+use super::security_names::redact;
 use super::setting::{Effect, Kind, Setting};
 use super::settings::{Assigned, Settings};
 use super::value::{Dialect, Raw, Value};

@@ -10,7 +10,7 @@ use super::core_fault::CoreFault;
 use super::listener::ListenerFault;
 use super::notice::Notice;
 use super::origin::Origin;
-use super::security::names;
+use super::security_names as names;
 use super::setting::Setting;
 use super::value::{HIDDEN, Invalid, Raw};
 

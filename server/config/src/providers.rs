@@ -8,7 +8,7 @@ use std::path::Path;
 use super::entry::Entry;
 use super::origin::Origin;
 use super::problem::{Problem, Wrong};
-use super::security::names;
+use super::security_names as names;
 use super::value::Raw;
 use super::{properties, table};
 

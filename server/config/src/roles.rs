@@ -35,3 +35,8 @@ pub(super) fn is_controller(settings: &Settings) -> bool {
 pub(super) fn is_for_controllers(name: &str) -> bool {
     CONTROLLER.iter().any(|row| row.name == name)
 }
+
+/// Whether this node enforces ACLs.
+pub(super) fn has_authorizer(settings: &Settings) -> bool {
+    !settings.exposed("authorizer.class.name").is_empty()
+}

@@ -1,7 +1,5 @@
 //! The security settings of a node, resolved for each listener by Kafka's rules.
 
-mod keys;
-pub(crate) mod names;
 pub(crate) mod review;
 
 use std::sync::Arc;
@@ -16,21 +14,21 @@ use super::controller::ControllerConfig;
 use super::listener::{self, Listener};
 use super::origin::Origin;
 use super::problem::{Problem, Rejected, Wrong};
+use super::security_names as names;
+pub use super::security_names::{is_secret, is_static};
 pub use super::security_settings::STANDARD_AUTHORIZER;
 use super::settings::Settings;
 use super::{cluster, properties, roles};
-pub use keys::load;
-pub use names::{is_secret, is_static};
 
 /// The listener name of `http.listener`.
 pub const HTTP: &str = "HTTP";
 
 const AUTHORIZER: &str = "authorizer.class.name";
-const CLIENT_AUTH: &str = "ssl.client.auth";
+pub(super) const CLIENT_AUTH: &str = "ssl.client.auth";
 const JAAS: &str = "sasl.jaas.config";
 const MAX_RECEIVE: &str = "sasl.server.max.receive.size";
-const BROKER_MECHANISM: &str = "sasl.mechanism.inter.broker.protocol";
-const CONTROLLER_MECHANISM: &str = "sasl.mechanism.controller.protocol";
+pub(super) const BROKER_MECHANISM: &str = "sasl.mechanism.inter.broker.protocol";
+pub(super) const CONTROLLER_MECHANISM: &str = "sasl.mechanism.controller.protocol";
 
 /// A node's security settings. No file has been read yet.
 #[derive(Clone, Debug, PartialEq)]
@@ -137,7 +135,22 @@ fn http_protocol(s: &Settings) -> SecurityProtocol {
 
 fn http(s: &Settings) -> EndpointSettings {
     // A demand for certificates that is meant for Kafka's clients would lock out health checks.
-    resolve(s, HTTP, http_protocol(s), false)
+    let mut http = resolve(s, HTTP, http_protocol(s), false);
+    // Without SASL settings of its own it has the users of the first listener with SASL.
+    let is_of_sasl = |name: &&str| !name.starts_with("ssl.");
+    let prefix = names::prefix(HTTP);
+    let mut own = s.written().filter_map(|(name, _)| name.strip_prefix(&prefix)).filter(is_of_sasl);
+    let mut listeners = listener::specs(s, "listeners").into_iter().map(|it| endpoint(s, &it.name));
+    if http.protocol.uses_sasl()
+        && own.next().is_none()
+        && let Some(EndpointSettings { properties, .. }) =
+            listeners.find(|it| it.protocol.uses_sasl())
+    {
+        for name in properties.names().filter(is_of_sasl) {
+            http.properties.set(name, properties.get(name).unwrap_or_default());
+        }
+    }
+    http
 }
 
 fn endpoint(s: &Settings, listener: &str) -> EndpointSettings {
@@ -194,14 +207,10 @@ fn client(s: &Settings, listener: &str, mechanism: &str) -> EndpointSettings {
     client
 }
 
-pub(super) fn has_authorizer(s: &Settings) -> bool {
-    !s.exposed(AUTHORIZER).is_empty()
-}
-
 fn policy(s: &Settings) -> Option<Policy> {
     let users = s.exposed("super.users");
     let users = users.split(';').map(str::trim).filter(|user| !user.is_empty());
-    has_authorizer(s).then(|| Policy {
+    roles::has_authorizer(s).then(|| Policy {
         super_users: users.map(str::to_owned).collect(),
         allows_without_acl: s.bool("allow.everyone.if.no.acl.found"),
     })
@@ -217,25 +226,8 @@ fn tokens(s: &Settings) -> Option<TokenConfig> {
     })
 }
 
-/// The inter-broker listener of a single node on which nothing else is secured. Earlier releases
-/// left it closed, so a fault in its settings closes it and does not prevent the start.
-pub(super) fn optional_listener(s: &Settings) -> Option<String> {
-    let name = s.optional_text("inter.broker.listener.name")?.to_ascii_uppercase();
-    let is_plain = |name: &str| listener::protocol(s, name).is_none_or(|it| it == "PLAINTEXT");
-    let controllers = listener::controller_names(s);
-    let all = listener::specs(s, "listeners").into_iter().map(|spec| spec.name);
-    let (own, others): (Vec<_>, Vec<_>) =
-        all.filter(|one| !controllers.contains(one)).partition(|one| *one == name);
-    let is_rest_open = !others.is_empty()
-        && others.iter().all(|other| is_plain(other))
-        && !has_authorizer(s)
-        && http_protocol(s) == SecurityProtocol::Plaintext;
-    (!roles::is_in_cluster(s) && !own.is_empty() && !is_plain(&name) && is_rest_open)
-        .then_some(name)
-}
-
 /// The place of the first of `names` that is written.
-fn first_origin(s: &Settings, names: &[&str]) -> Origin {
+pub(super) fn first_origin(s: &Settings, names: &[&str]) -> Origin {
     let origins = names.iter().map(|name| s.origin(name));
     origins.into_iter().find(|origin| *origin != Origin::Default).unwrap_or(Origin::Default)
 }

@@ -6,7 +6,7 @@ use super::broker_settings::BROKER;
 use super::core_settings::CORE;
 use super::group_settings::GROUP;
 use super::kafka_only;
-use super::security::names;
+use super::security_names as names;
 use super::setting::{self, Effect, Setting, UpdateMode};
 use super::topic_settings::TOPIC;
 

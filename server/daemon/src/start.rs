@@ -32,7 +32,7 @@ pub fn start(mut loaded: Loaded, dev: Option<DevSecurity>) -> ExitCode {
     // Dropped last, so that every line is written before the process ends.
     let flush = logging::start(&loaded.config);
     panic_hook::install(flush.lines());
-    let security = corelog_config::security::load(&mut loaded);
+    let security = corelog_config::keys::load(&mut loaded);
     let Loaded { config, notices, is_kept_single } = loaded;
     for line in Notice::lines(&notices) {
         tracing::warn!("{line}");

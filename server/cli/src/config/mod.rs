@@ -14,10 +14,10 @@ use super::failure::Failure;
 use super::output::OutputFormat;
 use super::start::{environment, host_name, unknown_names};
 use corelog_config::check;
+use corelog_config::keys;
 use corelog_config::list::{ListFormat, list};
 use corelog_config::load::{ConfigFile, Flags, Loaded, Mode, Sources, load};
 use corelog_config::problem::Rejected;
-use corelog_config::security;
 use corelog_daemon::MISCONFIGURED;
 
 #[derive(Debug, Subcommand)]
@@ -93,7 +93,7 @@ fn outcome(file: &Path, strict: bool) -> Result<Loaded, Rejected> {
         host_name: host_name(),
         machine: corelog_daemon::machine(),
     })?;
-    match security::load(&mut loaded) {
+    match keys::load(&mut loaded) {
         Ok(_) => Ok(loaded),
         Err(problems) => Err(Rejected { problems, notices: loaded.notices }),
     }

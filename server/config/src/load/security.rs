@@ -5,14 +5,17 @@ use corelog_security::endpoint::EndpointSettings;
 use corelog_security::protocol::SecurityProtocol;
 
 use super::{Loader, Names, unknown};
+use crate::broker::Config;
 use crate::entry::Entry;
+use crate::listener::optional_listener;
 use crate::notice::Notice;
 use crate::origin::Origin;
 use crate::problem::{Problem, Wrong};
-use crate::security::{self, names, review};
+use crate::security::review;
+use crate::security_names as names;
 use crate::setting::{Form, Kind, Setting};
 use crate::value::{HIDDEN, Invalid, Value};
-use crate::{core_names, kafka_only, providers, table};
+use crate::{core_names, kafka_only, providers, roles, table};
 
 /// These turn security on, so their faults always prevent a start.
 const SWITCHES: [&str; 2] = ["authorizer.class.name", "http.security.protocol"];
@@ -66,10 +69,10 @@ impl Loader {
     /// warning. Returns the reason to leave the optional listener closed, if there is one.
     pub(super) fn settle_security(&mut self) -> Option<String> {
         self.notices.extend(review::notices(&self.settings));
-        let optional = security::optional_listener(&self.settings);
+        let optional = optional_listener(&self.settings);
         let mut required = review::in_use(&self.settings);
         required.retain(|one| Some(&one.listener) != optional.as_ref());
-        let is_secured = security::has_authorizer(&self.settings)
+        let is_secured = roles::has_authorizer(&self.settings)
             || required.iter().any(|one| one.protocol != SecurityProtocol::Plaintext);
         let mut closing = None;
         for (name, problem) in std::mem::take(&mut self.security_problems) {
@@ -113,7 +116,35 @@ pub(super) fn hide_strays(entries: &mut [Entry]) {
 
 /// The warning for a name that resembles a security setting: a typing error may open a listener.
 pub(super) fn misspelt(origin: &Origin, name: &str) -> Option<Notice> {
-    let meant = names::is_alike(name).then(|| names::nearest(name)).flatten()?;
+    let meant = is_alike(name).then(|| nearest(name)).flatten()?;
     let why = format!("not a setting of brokers, and ignored as by Kafka; did you mean `{meant}`?");
     Some(Notice::warning(origin.clone(), name, why))
+}
+
+/// Whether an unknown name looks like that of a security setting.
+fn is_alike(name: &str) -> bool {
+    let has = |part: &str| name.starts_with(&part[1..]) || name.contains(part);
+    has(".ssl.") || has(".sasl.")
+}
+
+/// The security setting that an unknown name was probably meant to be.
+fn nearest(name: &str) -> Option<String> {
+    let starts = std::iter::once(0).chain(name.match_indices('.').map(|(at, _)| at + 1));
+    let near = |at: usize| {
+        let found = table::nearest(&name[at..], names::rows().map(|row| row.name))?;
+        Some(format!("{}{found}", &name[..at]))
+    };
+    starts.filter(|at| ["ssl", "sasl"].iter().any(|it| name[*at..].starts_with(it))).find_map(near)
+}
+
+impl Config {
+    /// Leaves a single node's optional inter-broker listener closed, and returns the warning.
+    pub(crate) fn close_optional_listener(&mut self, cause: &str) -> Option<Notice> {
+        let name = optional_listener(self.settings())?;
+        let index = self.listeners.iter().position(|one| one.name == name)?;
+        self.listeners.remove(index);
+        self.security.listeners.remove(index);
+        let why = format!("{name} is for other brokers and is not opened: {cause}");
+        Some(Notice::warning(self.settings().origin("listeners"), "listeners", why))
+    }
 }

@@ -32,7 +32,7 @@ pub(crate) fn in_use(s: &Settings) -> Vec<EndpointSettings> {
 }
 
 /// The mechanisms that a listener offers.
-pub(super) fn mechanisms(of: &EndpointSettings) -> Vec<&str> {
+pub(crate) fn mechanisms(of: &EndpointSettings) -> Vec<&str> {
     match of.properties.get("sasl.enabled.mechanisms") {
         Some(_) => of.properties.list("sasl.enabled.mechanisms"),
         None => vec!["GSSAPI"],

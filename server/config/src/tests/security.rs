@@ -7,6 +7,7 @@ use corelog_security::endpoint::EndpointSettings;
 use super::super::check;
 use super::super::config_type::ConfigType;
 use super::super::describe::describe_broker;
+use super::super::keys;
 use super::super::load::Loaded;
 use super::super::origin::Source;
 use super::super::security::{self, STANDARD_AUTHORIZER, client_properties};
@@ -205,7 +206,7 @@ fn secrets_are_in_no_report_description_or_debug_text() {
         let mut said = format!("{outcome:?}{}{}", check::report(&outcome), check::json(&outcome));
         if let Ok(mut found) = outcome {
             said += &format!("{:?}", describe_broker(&found.config));
-            said += &format!("{:?}", security::load(&mut found).err());
+            said += &format!("{:?}", keys::load(&mut found).err());
         }
         assert!(!said.contains(SECRET), "{line}: {said}");
     }
@@ -246,7 +247,7 @@ fn a_listeners_stores_are_dynamic_for_one_broker_and_nothing_else_is() {
 
 /// The names of the listeners that open, and the notices; or the errors.
 fn opened(mut found: Loaded) -> String {
-    match security::load(&mut found) {
+    match keys::load(&mut found) {
         Ok(node) => {
             assert_eq!(node.listeners.len(), found.config.listeners.len());
             let names = Vec::from_iter(node.listeners.iter().map(|one| one.name.as_str()));

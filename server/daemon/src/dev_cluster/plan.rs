@@ -78,8 +78,7 @@ pub(super) fn nodes(
     check_voters(root, &voters.join(","))?;
     let share = (cores.len() / usize::from(count)).max(1);
     let memory = base.memory.total * cores.len() as u64 / (share as u64 * u64::from(count));
-    let protocol = base.security.listeners[0].protocol;
-    let name = if protocol == SecurityProtocol::Plaintext { "PLAINTEXT" } else { &listener.name };
+    let (name, protocol) = listener_of(base);
     let node = |index: u16| {
         let (id, address) = (index + 1, shifted(&listener.advertised, index));
         let (directory, http) = (root.join(format!("node-{id}")), http(base, index));
@@ -103,6 +102,14 @@ pub(super) fn nodes(
         Ok(Node { id, address, http, directory, text })
     };
     (0..count).map(node).collect()
+}
+
+/// The name and the protocol of the nodes' listener. Their controllers use that protocol too.
+fn listener_of(base: &Config) -> (&str, SecurityProtocol) {
+    match &base.security.listeners[0] {
+        own if own.protocol == SecurityProtocol::Plaintext => ("PLAINTEXT", own.protocol),
+        own => (&own.listener, own.protocol),
+    }
 }
 
 /// As on a single node, a default port that is taken is no error.

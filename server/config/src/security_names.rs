@@ -10,7 +10,8 @@ pub(crate) fn prefix(listener: &str) -> String {
     format!("{PREFIX}{}.", listener.to_ascii_lowercase())
 }
 
-fn rows() -> impl Iterator<Item = &'static Setting> {
+/// Every security setting.
+pub(crate) fn rows() -> impl Iterator<Item = &'static Setting> {
     ACCESS.iter().chain(TLS).chain(SASL)
 }
 
@@ -43,22 +44,6 @@ pub fn is_secret(name: &str) -> bool {
 #[must_use]
 pub fn is_static(name: &str) -> bool {
     row(name).is_some() || prefixed(name).is_some_and(|row| row.change == UpdateMode::AtStart)
-}
-
-/// Whether an unknown name looks like that of a security setting.
-pub(crate) fn is_alike(name: &str) -> bool {
-    let has = |part: &str| name.starts_with(&part[1..]) || name.contains(part);
-    has(".ssl.") || has(".sasl.")
-}
-
-/// The security setting that an unknown name was probably meant to be.
-pub(crate) fn nearest(name: &str) -> Option<String> {
-    let starts = std::iter::once(0).chain(name.match_indices('.').map(|(at, _)| at + 1));
-    let near = |at: usize| {
-        let found = crate::table::nearest(&name[at..], rows().map(|row| row.name))?;
-        Some(format!("{}{found}", &name[..at]))
-    };
-    starts.filter(|at| ["ssl", "sasl"].iter().any(|it| name[*at..].starts_with(it))).find_map(near)
 }
 
 /// `text` up to the end of the first name of a secret in it: a wrong separator or a stray

@@ -8,11 +8,15 @@ use corelog_security::endpoint::{
 };
 use corelog_security::properties::SettingError;
 
-use super::{CLIENT_AUTH, HTTP, first_origin, names, optional_listener, review};
 use crate::broker::Config;
+use crate::listener::optional_listener;
 use crate::load::Loaded;
 use crate::notice::Notice;
 use crate::problem::{Problem, Wrong};
+use crate::security::{
+    BROKER_MECHANISM, CLIENT_AUTH, CONTROLLER_MECHANISM, HTTP, first_origin, review,
+};
+use crate::security_names as names;
 use crate::value::{HIDDEN, Value};
 
 /// Reads the files of all listeners and of the connections to other nodes. It adds warnings to
@@ -133,8 +137,8 @@ impl Config {
             [only] => only,
             _ if names::row(&error.setting).is_some() => &error.setting,
             _ if error.setting != "sasl.mechanism" => &own,
-            _ if *endpoint == self.security.to_brokers => super::BROKER_MECHANISM,
-            _ => super::CONTROLLER_MECHANISM,
+            _ if *endpoint == self.security.to_brokers => BROKER_MECHANISM,
+            _ => CONTROLLER_MECHANISM,
         };
         let mut fault = format!("{} (listener {})", error.fault, endpoint.listener);
         let mut remedy = error.remedy.clone();
@@ -149,15 +153,5 @@ impl Config {
             if endpoint.listener == HTTP { "http.security.protocol" } else { "listeners" };
         let origin = first_origin(settings, &[name, protocol]);
         Problem { origin, wrong: Wrong::Security(SettingError::new(name, fault, remedy)) }
-    }
-
-    /// Leaves a single node's optional inter-broker listener closed, and returns the warning.
-    pub(crate) fn close_optional_listener(&mut self, cause: &str) -> Option<Notice> {
-        let name = optional_listener(self.settings())?;
-        let index = self.listeners.iter().position(|one| one.name == name)?;
-        self.listeners.remove(index);
-        self.security.listeners.remove(index);
-        let why = format!("{name} is for other brokers and is not opened: {cause}");
-        Some(Notice::warning(self.settings().origin("listeners"), "listeners", why))
     }
 }
