@@ -55,7 +55,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
         &["glommio", "io-uring", "tokio"],
     ),
     ("server/host", &[], &["glommio", "io-uring", "libc", "tokio"]),
-    ("server/quorum", &["corelog-core"], &["glommio", "io-uring", "serde"]),
+    ("server/quorum", &["corelog-core", "corelog-security"], &["glommio", "io-uring", "serde"]),
     (
         "server/http",
         &["corelog-core", "corelog-drive", "corelog-metrics", "corelog-security"],
