@@ -11,8 +11,8 @@ use corelog_drive::{ConnectionContext, Liveness, ShardHandle};
 use corelog_security::principal::Principal;
 use corelog_security::protocol::SecurityProtocol;
 
-use crate::authorization::Grants;
 use crate::follower_session::FollowerSession;
+use crate::grants::Grants;
 use crate::late_requests::CoordinatorEpoch;
 use crate::pipelined_refusals::PipelinedRefusals;
 use crate::quotas::throttle::Throttle;

@@ -30,6 +30,7 @@ mod fetch_portions;
 mod fetch_sessions;
 mod follower_session;
 mod forwarding;
+mod grants;
 mod groups;
 mod internal_topics;
 mod late_requests;

@@ -6,12 +6,15 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use corelog_core::id::{PartitionIndex, TopicId, TopicPartition};
+use corelog_core::metadata::command::TopicRef;
 use corelog_core::metadata::{Image, Topic};
 use corelog_core::record::{Codec, Compression, Rules, TimestampRule};
 use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::delete_topics::DeletableTopicResult;
 use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
+use crate::translate::ApiError;
 use corelog_config::broker::Config;
 use corelog_config::topic::{self, Cleanup, Timestamps, TopicConfig};
 
@@ -82,6 +85,16 @@ pub(crate) fn find<'a>(
         return image.topic(name).ok_or(ErrorCode::UnknownTopicOrPartition);
     }
     image.topic_by_id(TopicId(id.0)).ok_or(ErrorCode::UnknownTopicId)
+}
+
+/// The result of a topic that is not deleted.
+pub(crate) fn failed_deletion(topic: &TopicRef, error: &ApiError) -> DeletableTopicResult {
+    let (name, topic_id) = match topic {
+        TopicRef::ByName(name) => (Some(Str::from(name.to_string())), Uuid::ZERO),
+        TopicRef::ById(id) => (None, Uuid(id.0)),
+    };
+    let (error_code, error_message) = (error.code, error.message.clone());
+    DeletableTopicResult { name, topic_id, error_code, error_message }
 }
 
 /// The cache of one shard.

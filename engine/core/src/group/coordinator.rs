@@ -263,11 +263,8 @@ impl GroupCoordinator {
     }
 
     /// A pattern was looked up.
-    pub fn matched(
-        &mut self,
-        now: Now,
-        Matched { group, regex, found, checked }: Matched,
-    ) -> Output {
+    pub fn matched(&mut self, now: Now, matched: Matched) -> Output {
+        let Matched { group, regex, found, checked } = matched;
         self.turn(now, |groups, turn| {
             if let Some(Group { kind: Kind::Consumer(group), .. }) = groups.get_mut(&group) {
                 group.matched(&regex, found, &checked, turn);

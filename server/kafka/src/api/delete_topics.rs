@@ -19,6 +19,7 @@ use crate::api::Handler;
 use crate::broker::AT_ONCE;
 use crate::call::Call;
 use crate::quotas::mutations::Mutations;
+pub(crate) use crate::topics::failed_deletion as failed;
 use crate::translate::{self, ApiError};
 
 impl Handler for DeleteTopicsRequest {
@@ -152,15 +153,6 @@ pub(crate) fn answer(result: DeleteResult) -> DeletableTopicResult {
         error_code,
         error_message,
     }
-}
-
-pub(crate) fn failed(topic: &TopicRef, error: &ApiError) -> DeletableTopicResult {
-    let (name, topic_id) = match topic {
-        TopicRef::ByName(name) => (Some(Str::from(name.to_string())), Uuid::ZERO),
-        TopicRef::ById(id) => (None, Uuid(id.0)),
-    };
-    let (error_code, error_message) = (error.code, error.message.clone());
-    DeletableTopicResult { name, topic_id, error_code, error_message }
 }
 
 #[cfg(test)]

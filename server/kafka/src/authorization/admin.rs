@@ -12,8 +12,8 @@ use corelog_wire::messages::delete_topics::DeletableTopicResult;
 use corelog_wire::text::Str;
 
 use super::Access;
-use crate::api::delete_topics::failed;
 use crate::config_resource::{GROUP, TOPIC};
+use crate::topics::failed_deletion as failed;
 use crate::translate::{ApiError, invalid_request};
 
 impl Access {

@@ -1,7 +1,5 @@
-//! Authorization on a broker's connection. Produce and Fetch repeat the same questions, so the
-//! connection remembers the granted ones until the metadata change.
+//! Authorization on a broker's connection.
 
-use std::cell::{Cell, OnceCell, RefCell};
 use std::sync::Arc;
 
 use corelog_core::acl::{Operation, ResourceType, host_text};
@@ -16,43 +14,11 @@ use super::access::{Access, Authorizer};
 use crate::broker::Broker;
 use crate::call::Call;
 use crate::client::Client;
+use crate::grants::Grant;
 use crate::topics;
-
-/// Grants that a connection remembers. Further ones are decided each time.
-pub(super) const REMEMBERED: usize = 256;
 
 /// ClusterAction is no operation on topics, so the id does not matter.
 const CLUSTER_ACTION: Grant = (TopicId([0; 16]), Operation::ClusterAction as i8);
-
-/// A topic and the code of an operation.
-type Grant = (TopicId, i8);
-
-/// The rights that a connection was granted. Its principal never changes.
-#[derive(Default)]
-pub(crate) struct Grants {
-    /// Its address as ACLs have it.
-    host: OnceCell<Arc<str>>,
-    /// The version of the image that granted them.
-    version: Cell<u64>,
-    /// Sorted.
-    granted: RefCell<Vec<Grant>>,
-}
-
-impl Grants {
-    /// Whether the image of this version grants a right. Asks `decide` unless that is known.
-    pub(super) fn check(&self, version: u64, grant: Grant, decide: impl FnOnce() -> bool) -> bool {
-        let mut granted = self.granted.borrow_mut();
-        if self.version.replace(version) != version {
-            granted.clear();
-        }
-        let Err(place) = granted.binary_search(&grant) else { return true };
-        let is_allowed = decide();
-        if is_allowed && granted.len() < REMEMBERED {
-            granted.insert(place, grant);
-        }
-        is_allowed
-    }
-}
 
 impl Access {
     /// For a request on a broker's connection.

@@ -14,7 +14,7 @@ use corelog_wire::api::Request;
 
 use crate::translate::ApiError;
 pub(crate) use access::Access;
-pub(crate) use connection::{Grants, is_broker};
+pub(crate) use connection::is_broker;
 
 /// The parts of the check of a whole request that depend on its API.
 pub(crate) struct Denial<R: Request> {

@@ -1,4 +1,4 @@
-//! The table against the manual, the checks of whole requests, and the two caches and limits.
+//! The table against the manual, the checks of whole requests, and the audit log's limit.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,7 +6,6 @@ use std::time::Instant;
 use std::{env, fs};
 
 use corelog_core::acl::{Acl, Operation, PatternType, Permission};
-use corelog_core::id::TopicId;
 use corelog_core::metadata::Image;
 use corelog_core::metadata::image::acl_record;
 use corelog_security::principal::Principal;
@@ -14,7 +13,6 @@ use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 
 use super::audit::{INTERVAL, RateLimit};
-use super::connection::REMEMBERED;
 use super::table::{Right, row};
 use super::*;
 
@@ -116,17 +114,6 @@ fn a_controller_serves_only_logins_and_per_element_apis_to_a_client_without_righ
          SaslAuthenticate CreatePartitions CreateDelegationToken RenewDelegationToken \
          ExpireDelegationToken IncrementalAlterConfigs"
     );
-}
-
-#[test]
-fn a_connection_remembers_grants_of_one_image_and_no_denial() {
-    let (grants, grant) = (Grants::default(), |id: usize| (TopicId((id as u128).to_be_bytes()), 3));
-    assert!(!grants.check(1, grant(0), || false));
-    assert!((0..=REMEMBERED).all(|id| grants.check(1, grant(id), || true)));
-    assert!((0..REMEMBERED).all(|id| grants.check(1, grant(id), || unreachable!())));
-    assert!(!grants.check(1, grant(REMEMBERED), || false));
-    assert!(!grants.check(1, (grant(0).0, 4), || false));
-    assert!(!grants.check(2, grant(0), || false));
 }
 
 #[test]
