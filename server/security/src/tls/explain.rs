@@ -1,4 +1,8 @@
-//! The cause and the remedy of a failed handshake.
+//! Messages for the operator: the cause and remedy of a failed handshake, and warnings.
+
+use std::collections::BTreeSet;
+use std::fmt::Display;
+use std::sync::{Mutex, PoisonError};
 
 use rustls::pki_types::UnixTime;
 use rustls::{AlertDescription, CertificateError, Error, InvalidMessage};
@@ -94,6 +98,19 @@ pub(super) fn certificate(error: &CertificateError) -> (String, &'static str) {
             "issue it and its intermediate authorities as X.509 v3 without unusual critical \
              extensions",
         ),
+    }
+}
+
+/// Logs a warning about the settings, once: several listeners and clients load the same files.
+pub(super) fn warn(warning: impl Display) {
+    const REMEMBERED: usize = 100;
+    static LOGGED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let mut logged = LOGGED.lock().unwrap_or_else(PoisonError::into_inner);
+    if logged.len() >= REMEMBERED {
+        logged.clear();
+    }
+    if logged.insert(warning.to_string()) {
+        tracing::warn!("{warning}");
     }
 }
 

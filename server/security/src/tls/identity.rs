@@ -9,6 +9,7 @@ use x509_parser::certificate::X509Certificate;
 use x509_parser::public_key::PublicKey;
 
 use super::der::{self, BIT_STRING, EXPLICIT, INTEGER, OCTET_STRING, SEQUENCE, encode};
+use super::explain::warn;
 use super::source::{Source, Sources};
 use super::store::{Role, Store};
 use super::subject;
@@ -55,10 +56,10 @@ impl Identity {
         let (signer, leaf) = pair.ok_or_else(|| unusable(source, &keys[0], &parsed[0]))?;
         if keys.len() > 1 {
             let fault = format!("has several keys; that of {:?} is used", subject::of(leaf));
-            tracing::warn!("{}", source.error(fault, "remove the others"));
+            warn(source.error(fault, "remove the others"));
         }
         if source.is_readable_by_all() {
-            tracing::warn!("{}", source.error("is readable by all users", "run `chmod o-r` on it"));
+            warn(source.error("is readable by all users", "run `chmod o-r` on it"));
         }
         let key = Arc::new(CertifiedKey::new(chain(leaf, &parsed), signer));
         Ok(Some(Identity { key, setting: source.setting }))

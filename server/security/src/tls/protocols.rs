@@ -7,6 +7,7 @@ use rustls::crypto::ring::{ALL_CIPHER_SUITES, default_provider};
 use rustls::version::{TLS12, TLS13};
 use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
 
+use super::explain::warn;
 use crate::properties::{Properties, SettingError};
 
 const PROTOCOL: &str = "ssl.protocol";
@@ -83,7 +84,7 @@ fn select<T: Copy>(
         ));
     }
     if !unknown.is_empty() {
-        tracing::warn!("{setting}: {unknown:?} are not supported and stay off; {remedy}");
+        warn(format_args!("{setting}: {unknown:?} are not supported and stay off; {remedy}"));
     }
     Ok(selected)
 }

@@ -6,6 +6,7 @@ use rustls::pki_types::UnixTime;
 use rustls::{CertificateError, Error};
 use x509_parser::certificate::X509Certificate;
 
+use super::explain::warn;
 use super::identity::Identity;
 use super::source::{Fingerprint, Sources};
 use super::trust::{self, Peer, Trust};
@@ -68,7 +69,7 @@ impl<T> Slot<T> {
         let sources = Sources::read(properties)?;
         let loaded = load(&sources)?;
         if let Some(Err(error)) = loaded.identity.as_ref().map(check_period) {
-            tracing::warn!("{error}");
+            warn(error);
         }
         Ok(Slot { current: RwLock::new((sources.fingerprint(), Arc::new(loaded))), load })
     }

@@ -9,6 +9,7 @@ use rustls::server::{NoClientAuth, NoServerSessionStorage};
 use rustls::sign::SingleCertAndKey;
 use rustls::{DigitallySignedStruct, DistinguishedName, Error, ServerConfig, SignatureScheme};
 
+use super::explain::warn;
 use super::identity::Identity;
 use super::mapping::Mapping;
 use super::protocols::Protocols;
@@ -113,10 +114,10 @@ fn load(sources: &Sources) -> Result<Loaded<Configs>, SettingError> {
     })?;
     let trust = (client_auth != ClientAuth::None).then(|| Trust::load(sources)).transpose()?;
     if trust.is_some() && sources.trust.is_none() {
-        tracing::warn!(
+        warn(format_args!(
             "{CLIENT_AUTH} is on without a truststore, so a certificate from any public authority \
              is accepted; set ssl.truststore.location"
-        );
+        ));
     }
     let trust = trust.map(Arc::new);
     let config = |is_required| {

@@ -1,5 +1,8 @@
 //! Reads keys and certificates from PEM, PKCS12 and JKS. The content decides the format.
 
+use std::cell::Cell;
+use std::io::{self, Read};
+
 use jks::common::{MAGIC, PRIVATE_KEY_TAG, TRUSTED_CERT_TAG, VERSION_01, WHITENER_MESSAGE};
 use jks::decoder::Decoder;
 use jks::{KeyStoreError, keyprotector};
@@ -207,8 +210,17 @@ impl Reader<'_> {
 
 /// The certificates and the encrypted keys. Without a password the digest is not checked, as in
 /// Java. The library's own loop needs a password, and allocates by the counts in the file.
-fn decode_jks(mut bytes: &[u8], password: Option<&str>) -> jks::Result<(Store, Vec<Vec<u8>>)> {
-    let mut decoder = Decoder::new(&mut bytes);
+fn decode_jks(bytes: &[u8], password: Option<&str>) -> jks::Result<(Store, Vec<Vec<u8>>)> {
+    let rest = Cell::new(bytes);
+    let mut reader = Rest(&rest);
+    let mut decoder = Decoder::new(&mut reader);
+    // A length, then bytes: the first version's framing of a certificate.
+    let read_bytes = |decoder: &mut Decoder<Rest>| match rest.get().split_first_chunk() {
+        Some((length, after)) if u32::from_be_bytes(*length) as usize <= after.len() => {
+            Ok(decoder.read_certificate(VERSION_01)?.content)
+        }
+        _ => Err(KeyStoreError::InvalidEntry),
+    };
     decoder.update_digest(&utf16(password.unwrap_or_default()));
     decoder.update_digest(WHITENER_MESSAGE);
     let (_magic, version) = (decoder.read_u32()?, decoder.read_u32()?);
@@ -218,20 +230,34 @@ fn decode_jks(mut bytes: &[u8], password: Option<&str>) -> jks::Result<(Store, V
             (decoder.read_u32()?, decoder.read_string()?, decoder.read_u64()?);
         let certificates = match tag {
             PRIVATE_KEY_TAG => {
-                // A key is framed like a certificate of the first version: a length, then bytes.
-                keys.push(decoder.read_certificate(VERSION_01)?.content);
+                keys.push(read_bytes(&mut decoder)?);
                 decoder.read_u32()?
             }
             TRUSTED_CERT_TAG => 1,
             other => return Err(KeyStoreError::UnknownEntryTag(other)),
         };
         for index in 0..certificates {
-            store.add(&decoder.read_certificate(version)?.content, index == 0);
+            if version != VERSION_01 {
+                let _type = decoder.read_string()?;
+            }
+            store.add(&read_bytes(&mut decoder)?, index == 0);
         }
     }
     match decoder.verify_digest() {
         Err(KeyStoreError::InvalidDigest) if password.is_none() => Ok((store, keys)),
         verified => verified.map(|()| (store, keys)),
+    }
+}
+
+/// A reader whose unread bytes can be inspected.
+struct Rest<'a>(&'a Cell<&'a [u8]>);
+
+impl Read for Rest<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let mut rest = self.0.get();
+        let count = rest.read(buffer)?;
+        self.0.set(rest);
+        Ok(count)
     }
 }
 

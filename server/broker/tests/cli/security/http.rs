@@ -11,6 +11,7 @@ use corelog_security::tls::rustls::{ClientConnection, StreamOwned};
 use corelog_security::tls::{TlsClient, server_name};
 
 use super::{ADMIN, HOST, Secured, Site, TIMEOUT, password};
+use crate::printed;
 
 pub(super) const LISTENER: &str = "http.listener=127.0.0.1:0";
 const GUARDED: [&str; 5] = ["/metrics", "/status", "/traffic", "/version", "/healthz/../metrics"];
@@ -99,5 +100,43 @@ fn a_client_certificate_is_required_except_for_health_checks() {
             ["/healthz", "/metrics"].map(|path| http.get(path, Some(&client), "").0),
             expected
         );
+    }
+}
+
+#[test]
+fn scram_users_tokens_and_acls_count() {
+    // A public key, and its token for `admin` that expires in 2100.
+    let keys = r#"{"keys": [{"kty": "OKP", "crv": "Ed25519", "kid": "1",
+        "x": "THYc5WWMEqYdlpv9xHoAKa0ouLoxs8SY62HsctWW-Cg"}]}"#;
+    let token = "eyJhbGciOiJFZERTQSIsImtpZCI6IjEifQ.\
+        eyJpc3MiOiJpIiwiYXVkIjoiYSIsInN1YiI6ImFkbWluIiwiaWF0IjoxLCJleHAiOjQxMDI0NDQ4MDB9.\
+        vVcvciqkrQYL8RBJ-2_72eoUcwrEiCfaUFQkwFXtmVt5MueS3-W6xpruKHWYKcOTMVoH0Lr3YR9nQ9vDLl1gDA";
+    let site = Site::new();
+    let url = format!("sasl.oauthbearer.jwks.endpoint.url=file:{}", site.write("jwks", keys));
+    let settings = [
+        LISTENER,
+        "http.security.protocol=SASL_PLAINTEXT",
+        "listener.name.http.sasl.enabled.mechanisms=SCRAM-SHA-512,OAUTHBEARER",
+        "sasl.oauthbearer.expected.issuer=i",
+        "sasl.oauthbearer.expected.audience=a",
+        &url,
+    ];
+    let secured = site.start(&[SaslSsl], &settings);
+    let http = Http::of(&secured);
+    let status = |login: &str| http.get("/version", None, login).0;
+    let bearer = |token: &str| status(&format!("Authorization: Bearer {token}\r\n"));
+    assert_eq!([bearer(token), bearer(&token[..token.len() - 4])], [200, 401]);
+    assert_eq!(status(&basic(ADMIN, &password(ADMIN))), 401, "PLAIN is not enabled for HTTP");
+    let carol = basic("carol", "carol-secret");
+    let file = secured.site.write("password", "carol-secret");
+    assert_eq!(status(&carol), 401);
+    for (line, expected) in [
+        (&format!("user add carol --password-file {file}")[..], 403),
+        ("acl add --principal carol --cluster --operation describe", 200),
+        ("acl add --principal carol --cluster --operation describe --deny --host 127.0.0.1", 403),
+        ("user remove carol", 401),
+    ] {
+        printed(secured.ask(ADMIN, &Vec::from_iter(line.split(' '))));
+        assert_eq!([status(&carol), status(&basic("carol", "wrong"))], [expected, 401], "{line}");
     }
 }
