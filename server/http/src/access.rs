@@ -21,7 +21,7 @@ use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
-use crate::server::LogGate;
+use crate::log_gate::LogGate;
 
 /// Passwords and tokens that are checked at a time. Each takes up to milliseconds of a core.
 static CHECKS: Semaphore = Semaphore::const_new(2);

@@ -1,6 +1,7 @@
 //! The HTTP listener for metrics and health, on the control thread. `docs/metrics.md` describes it.
 
 mod access;
+mod log_gate;
 mod routes;
 mod server;
 

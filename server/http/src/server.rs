@@ -17,12 +17,12 @@ use hyper_util::service::TowerToHyperService;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::runtime;
-use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
 use super::access::{Access, Peer};
+use super::log_gate::LogGate;
 use super::routes::{OPEN, router};
 use corelog_metrics::collect::Collector;
 use corelog_security::tls::explain;
@@ -49,9 +49,6 @@ const LIFETIME: Duration = Duration::from_secs(30);
 
 /// The pause after accepting has failed, as it does while descriptors are short.
 const PAUSE: Duration = Duration::from_millis(100);
-
-/// The pause between two warnings about connections that a limit has closed.
-const LOG_PAUSE: Duration = Duration::from_secs(60);
 
 /// Serves until the process ends. Returns the address, port 0 resolved.
 ///
@@ -153,25 +150,6 @@ impl Connection {
             }
             Err(error) => tracing::debug!(%peer, %error, "an HTTP connection has failed"),
         }
-    }
-}
-
-/// Limits one kind of log line to one in [`LOG_PAUSE`].
-pub(crate) struct LogGate(Semaphore);
-
-impl LogGate {
-    pub(crate) const fn new() -> LogGate {
-        LogGate(Semaphore::const_new(1))
-    }
-
-    /// Whether a line may be logged now.
-    pub(crate) fn opens(&'static self) -> bool {
-        let Ok(line) = self.0.try_acquire() else { return false };
-        tokio::spawn(async move {
-            sleep(LOG_PAUSE).await;
-            drop(line);
-        });
-        true
     }
 }
 

@@ -74,7 +74,7 @@ impl Access {
         self.check_row(operation, kind);
         let decision = self.decide(operation, kind, name);
         let Some(denial) = decision.filter(|decision| !decision.is_allowed()) else { return true };
-        audit::denied(self, (operation, kind), name, &denial);
+        audit::denied(&self.source(), (operation, kind), name, &denial);
         false
     }
 
@@ -171,11 +171,15 @@ impl Access {
         Some(Arc::new(Viewer { policy: policy.clone(), principal, host: host.clone() }))
     }
 
+    fn source(&self) -> audit::Source<'_> {
+        audit::Source { principal: self.principal.as_str(), address: self.address, api: self.api }
+    }
+
     /// Writes an admin change to the audit log, unless the node neither knows nor restricts the
     /// client.
     pub(crate) fn audit_change(&self, change: impl Display) {
         if self.is_enforced() || !self.principal.is_anonymous() {
-            audit::changed(self, &change);
+            audit::changed(&self.source(), &change);
         }
     }
 

@@ -5,14 +5,15 @@
 
 use std::fmt::Display;
 use std::hash::{BuildHasher, RandomState};
+use std::net::IpAddr;
 use std::sync::atomic::Ordering;
 use std::sync::{LazyLock, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use corelog_core::acl::Decision;
 use corelog_metrics::audit::{DENIALS, SUPPRESSED};
+use corelog_wire::api::ApiKey;
 
-use super::Access;
 use super::table::Right;
 
 /// Principals are hashed to so many windows.
@@ -66,17 +67,24 @@ impl RateLimit {
     }
 }
 
+/// The request that a line is about.
+pub(super) struct Source<'a> {
+    pub(super) principal: &'a str,
+    pub(super) address: IpAddr,
+    pub(super) api: ApiKey,
+}
+
 /// Counts and logs a denial.
-pub(super) fn denied(access: &Access, (operation, kind): Right, name: &str, why: &Decision<'_>) {
+pub(super) fn denied(source: &Source, (operation, kind): Right, name: &str, why: &Decision<'_>) {
     DENIALS.fetch_add(1, Ordering::Relaxed);
-    let principal = access.principal.as_str();
+    let principal = source.principal;
     let Some(suppressed) = DENIAL_LIMIT.admit(principal, Instant::now()) else { return };
     let reason = why.to_string();
     tracing::info!(
         target: "corelog_audit",
         principal = cut(principal, NAME_BYTES),
-        host = %access.address,
-        api = %access.api,
+        host = %source.address,
+        api = %source.api,
         ?operation,
         resource_type = ?kind,
         resource = cut(name, NAME_BYTES),
@@ -87,15 +95,15 @@ pub(super) fn denied(access: &Access, (operation, kind): Right, name: &str, why:
 }
 
 /// Logs an admin change.
-pub(super) fn changed(access: &Access, change: &dyn Display) {
-    let principal = access.principal.as_str();
+pub(super) fn changed(source: &Source, change: &dyn Display) {
+    let principal = source.principal;
     let Some(suppressed) = CHANGE_LIMIT.admit(principal, Instant::now()) else { return };
     let change = change.to_string();
     tracing::info!(
         target: "corelog_audit",
         principal = cut(principal, NAME_BYTES),
-        host = %access.address,
-        api = %access.api,
+        host = %source.address,
+        api = %source.api,
         change = cut(&change, CHANGE_BYTES),
         suppressed,
         "audit: changed"
