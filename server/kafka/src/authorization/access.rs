@@ -183,10 +183,6 @@ impl Access {
         }
     }
 
-    fn actor(&self) -> audit::Actor<'_> {
-        audit::Actor { principal: self.principal.as_str(), address: self.address, api: self.api }
-    }
-
     /// `None` without an authorizer.
     fn decide(&self, operation: Operation, kind: ResourceType, name: &str) -> Option<Decision<'_>> {
         let Authorizer { policy, acls, host } = self.authorizer.as_ref()?;

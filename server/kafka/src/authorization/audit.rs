@@ -6,14 +6,12 @@
 use std::fmt::Display;
 use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
-use std::net::IpAddr;
 use std::sync::atomic::Ordering;
 use std::sync::{LazyLock, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use corelog_core::acl::Decision;
 use corelog_metrics::audit::{DENIALS, SUPPRESSED};
-use corelog_wire::api::ApiKey;
 use corelog_wire::api::ApiKey;
 
 use super::table::Right;
@@ -30,13 +28,6 @@ const CHANGE_BYTES: usize = 2048;
 
 static DENIAL_LIMIT: LazyLock<RateLimit> = LazyLock::new(|| RateLimit::new(20));
 static CHANGE_LIMIT: LazyLock<RateLimit> = LazyLock::new(|| RateLimit::new(20_000));
-
-/// The client and the API of a line.
-pub(super) struct Actor<'a> {
-    pub(super) principal: &'a str,
-    pub(super) address: IpAddr,
-    pub(super) api: ApiKey,
-}
 
 /// Limits the lines of each principal, on all threads.
 pub(super) struct RateLimit {
