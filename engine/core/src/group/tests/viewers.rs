@@ -80,3 +80,22 @@ fn a_pattern_matches_the_topics_that_all_its_members_may_describe() {
         assert_eq!((&*seen[0].1, &*seen[1].1), (expected, expected));
     }
 }
+
+#[test]
+fn a_classic_join_after_a_restart_does_not_widen_a_pattern() {
+    let mut world = World::prompt();
+    world.topics.create("t1", 4);
+    world.topics.create("t2", 4);
+    world.grant(1, "b", "t1", Permission::Allow);
+    let mut b = world.subscriber("b");
+    assert_eq!(world.watch(&mut [&mut b])[0].1, "t1");
+
+    world.restart();
+    world.topics.create("t3", 4);
+    world.pass(1_000);
+    let asker = world.enter(&mut super::Member::new("c"));
+    world.joined(asker).expect("joined");
+    world.tells(&mut b);
+    assert_eq!(b.has.count(), 4);
+    assert_eq!(world.watch(&mut [&mut b])[0].0, "t1".repeat(6));
+}

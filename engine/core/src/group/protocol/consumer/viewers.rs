@@ -14,8 +14,8 @@ use crate::metadata::Image;
 /// The identities of a group's members that use a pattern.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Viewers {
-    /// Whether a heartbeat has shown that there is an authorizer.
-    is_enforced: bool,
+    /// Whether there is an authorizer; `None` until a heartbeat has shown it.
+    is_enforced: Option<bool>,
     members: BTreeMap<MemberId, Known>,
 }
 
@@ -37,8 +37,8 @@ impl Viewers {
 impl ConsumerGroup {
     /// Notes the identity in a heartbeat, before the member's subscription is updated.
     pub(super) fn note_viewer(&mut self, id: &MemberId, request: &ConsumerHeartbeat) {
+        self.viewers.is_enforced = Some(request.viewer.is_some());
         let Some(viewer) = &request.viewer else { return };
-        self.viewers.is_enforced = true;
         let before = self.members.get(id).map(|member| &member.metadata.regex);
         let regex = request.regex.as_ref().map(Pattern::text).or(before);
         if regex.is_none_or(|regex| regex.is_empty()) {
@@ -61,6 +61,7 @@ impl ConsumerGroup {
 
     /// The identities of a pattern's members; `None` while one is unknown.
     pub(super) fn viewers_of(&self, regex: &str) -> Option<Vec<Arc<Viewer>>> {
+        self.viewers.is_enforced?;
         self.subscribers(regex).map(|known| Some(known?.viewer.clone())).collect()
     }
 
@@ -89,7 +90,7 @@ impl ConsumerGroup {
 
     /// The state of each member that uses a pattern; empty without an authorizer.
     fn subscribers(&self, regex: &str) -> impl Iterator<Item = Option<&Known>> {
-        let members = self.members.iter().take_while(|_| self.viewers.is_enforced);
+        let members = self.members.iter().take_while(|_| self.viewers.is_enforced == Some(true));
         let users = members.filter(move |(_, member)| *member.metadata.regex == *regex);
         users.map(|(id, _)| self.viewers.members.get(id))
     }
