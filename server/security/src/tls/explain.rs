@@ -62,6 +62,7 @@ pub(super) fn certificate(error: &CertificateError) -> (String, &'static str) {
     use CertificateError as E;
     match error {
         E::ExpiredContext { not_after, .. } => (format!("expired on {}", date(*not_after)), RENEW),
+        E::Expired => ("has expired before its start".to_owned(), RENEW),
         E::NotValidYetContext { not_before, .. } => {
             (format!("is not valid before {}", date(*not_before)), "wait, or correct the clock")
         }
