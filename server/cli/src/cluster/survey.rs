@@ -7,6 +7,7 @@ use std::thread::{self, ScopedJoinHandle};
 
 use corelog_client::ClientError;
 use corelog_core::quorum::settings::DRAINED_NODES;
+use corelog_wire::error_code::ErrorCode::ClusterAuthorizationFailed;
 use corelog_wire::messages::describe_cluster::{DescribeClusterRequest, DescribeClusterResponse};
 
 use super::configs::{self, Configs, Kind, MIN_ISR, THROTTLED_REPLICAS};
@@ -93,6 +94,17 @@ pub(super) fn first_to_respond(addresses: &str) -> Result<Connection, ClientErro
     Err(failure)
 }
 
+/// A broker that denies a request must not be reported as down.
+fn fail_on_denial(
+    reports: Vec<Result<Report, Failure>>,
+) -> Result<Vec<Result<Report, Failure>>, Failure> {
+    let checked = reports.into_iter().map(|report| match report {
+        Err(denial) if denial.has_code(ClusterAuthorizationFailed) => Err(denial),
+        report => Ok(report),
+    });
+    checked.collect()
+}
+
 impl Survey {
     /// Surveys the cluster of this broker or controller.
     pub(super) fn take(mut node: Connection) -> Result<Survey, Failure> {
@@ -136,7 +148,7 @@ impl Survey {
             (joined(reports), joined(control), joined(open), topics)
         });
         let (topics, topic_configs) = topics?;
-        let all = cluster.brokers.into_iter().zip(listed).zip(reports);
+        let all = cluster.brokers.into_iter().zip(listed).zip(fail_on_denial(reports)?);
         let brokers = all.map(|((one, (id, address)), report)| {
             let (rack, report) = (one.rack.map(String::from), report.map_err(|why| symptom(&why)));
             (id, Broker { address, rack, is_fenced: one.is_fenced, report })
@@ -158,7 +170,10 @@ impl Survey {
         let mut node = nodes::open(cluster.any()?.address())?;
         let list = |node: &mut Connection| {
             let failed = |why| format!("reassignments cannot be listed: {}", symptom(&why));
-            Open::list(node).map_err(|why| Failure::NoQuorum(failed(why)))
+            Open::list(node).map_err(|why| match why.has_code(ClusterAuthorizationFailed) {
+                true => why,
+                false => Failure::NoQuorum(failed(why)),
+            })
         };
         // A reassignment may start or end while the broker describes the topics.
         let earlier = list(&mut node)?;

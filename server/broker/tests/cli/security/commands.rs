@@ -80,6 +80,7 @@ fn acls_are_added_explained_and_removed() {
     let broker = Secured::start(&[]);
     let ask = |user, line: &str| broker.ask(user, &words(line));
     let produce = || broker.feed("alice", &["produce", "orders"], b"one\n");
+    refused(&ask("alice", "cluster status"), 1, &["DESCRIBE_CONFIGS on the cluster"]);
     printed(ask(ADMIN, "topic create orders"));
     refused(&produce(), 1, &["TOPIC_AUTHORIZATION_FAILED", "needs WRITE on the topic"]);
     refused(&ask("alice", "acl list"), 1, &["`acl list` needs DESCRIBE on the cluster"]);
