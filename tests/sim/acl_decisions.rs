@@ -14,7 +14,7 @@ use corelog_core::acl::{
 };
 use corelog_tests::sim::rng::Rng;
 
-const PRINCIPALS: [&str; 5] = ["User:a", "User:b", "Group:a", "User:*", "Group:*"];
+const PRINCIPALS: [&str; 5] = ["User:a", "User:b", "Group:a", "Group:*", "User:*"];
 const ADDRESSES: [&str; 4] = ["10.0.0.1", "10.0.0.2", "::1", "::ffff:10.0.0.1"];
 const HOSTS: [&str; 7] = ["*", "*", "*", "10.0.0.1", "::1", "0:0:0:0:0:0:0:1", "10.0.0.0/8"];
 /// With prefixes of the name that `authorizeByResourceType` tries first.
@@ -80,7 +80,8 @@ impl Draw {
     /// One for a resource, and one for its type.
     fn decisions(&mut self, acls: &Acls, policy: &Policy) -> [String; 2] {
         let rng = &mut self.rng;
-        let (principal, address) = (rng.pick(&PRINCIPALS), rng.pick(&ADDRESSES));
+        // Kafka throws an exception for a client whose own principal is the wildcard.
+        let (principal, address) = (rng.pick(&PRINCIPALS[..4]), rng.pick(&ADDRESSES));
         let host = host_text(address.parse::<IpAddr>().expect("an address"));
         let subject = Subject { principal, host: &host };
         let (operation, of) = (rng.pick(&self.operations), rng.pick(&self.types));
