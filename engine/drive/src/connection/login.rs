@@ -94,6 +94,11 @@ impl Logins {
         Logins { limits, budget, threads, timers, clock, queue, arrivals }
     }
 
+    /// Whether a login waits for memory. The budget alone forgets that at each release.
+    fn is_short(&self) -> bool {
+        !self.queue.borrow().is_empty() || self.budget.is_short()
+    }
+
     /// Runs a connection until its session is authenticated.
     pub(super) async fn run(
         &self,
@@ -216,7 +221,7 @@ impl Login<'_> {
         if self.granted.get() == 0 {
             return Ok(event.await);
         }
-        let (Logins { timers, clock, budget, .. }, mut event) = (self.logins, pin!(event));
+        let (Logins { timers, clock, .. }, mut event) = (self.logins, pin!(event));
         loop {
             let began = clock.instant();
             let check = async {
@@ -225,7 +230,7 @@ impl Login<'_> {
             };
             let result = future::or(async { Some(event.as_mut().await) }, check).await;
             self.waited_ms.update(|ms| ms + clock.instant().ms_since(began));
-            if self.waited_ms.get() > PATIENCE_MS && budget.is_short() {
+            if self.waited_ms.get() > PATIENCE_MS && self.logins.is_short() {
                 return Err(Close::because(
                     "it is slow to authenticate while other logins wait for memory; if it is a \
                      real client, raise memory.share.requests",

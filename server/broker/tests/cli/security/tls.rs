@@ -2,7 +2,7 @@
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use bytes::Bytes;
 use corelog_client::Stream;
@@ -141,7 +141,11 @@ fn a_client_needs_a_valid_certificate_of_a_trusted_authority() {
         }
     }
     assert_served(&mut bystander);
-    while count(&secured, "failed_authentication_total") < 6 {}
+    // A client sees the alert before the broker counts the failure.
+    let deadline = Instant::now() + TIMEOUT;
+    while count(&secured, "failed_authentication_total") < 6 {
+        assert!(Instant::now() < deadline, "{}", secured.log());
+    }
     let log = secured.stop().1;
     let lines = Vec::from_iter(log.lines().filter(|line| line.contains("failed on listener SSL")));
     assert_eq!(lines.len(), 6, "{log}");
@@ -189,10 +193,11 @@ fn slow_and_abandoned_handshakes_take_bounded_memory_and_disturb_nobody() {
     assert_served(&mut bystander);
     assert_served(&mut secured.stream("alice"));
     secured.logged("slow to authenticate while other logins wait for memory");
-    // Unbounded, they would hold 12 MiB. The budget has 1.6 MiB, and each connection a task.
+    // Unbounded, they would hold over 8 MiB. The budget has 1.6 MiB, and each connection a task.
     let grown = metric(&secured, "corelog_heap_peak_bytes") - before;
     assert!(grown < 7 << 20, "{grown}");
-    drop(sockets);
+    // On the flooded listener it gets its turn when those before it have been dropped.
     assert_served(&mut secured.try_stream(Ssl, secured.site.client(Ssl, ADMIN)).expect("TLS"));
+    drop(sockets);
     assert_served(&mut bystander);
 }
