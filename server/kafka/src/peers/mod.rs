@@ -66,8 +66,8 @@ impl PeerProtocol for KafkaPeers {
             let mut link = ShardLink { link, shard: &self.shard };
             let session = Session::open(self.sender.clone(), client_id.into(), &mut link).await?;
             security.keep_logged_in(link.link).await?;
-            Ok(Box::new(Connection { peers: self.clone(), session, security })
-                as Box<dyn PeerSession>)
+            let connection = Connection { peers: self.clone(), session, security, is_new: true };
+            Ok(Box::new(connection) as Box<dyn PeerSession>)
         })
     }
 }
@@ -76,6 +76,8 @@ struct Connection {
     peers: KafkaPeers,
     session: Session,
     security: PeerSecurity,
+    /// Whether it has sent no request of the engine yet.
+    is_new: bool,
 }
 
 impl PeerSession for Connection {
@@ -87,7 +89,11 @@ impl PeerSession for Connection {
         Box::pin(async move {
             self.security.keep_logged_in(link).await?;
             let mut link = ShardLink { link, shard: &self.peers.shard };
-            let response = self.session.send(request, &mut link).await?;
+            let mut response = self.session.send(request, &mut link).await;
+            if std::mem::take(&mut self.is_new) {
+                response = response.map_err(|failure| self.security.explain_first(failure));
+            }
+            let response = response?;
             // Only the active controller accepts these.
             if matches!(response, PeerResponse::Register(_) | PeerResponse::Heartbeat(_)) {
                 self.peers.controller_versions.set(self.session.versions().clone());

@@ -60,6 +60,18 @@ impl PeerSecurity {
         Ok(())
     }
 
+    /// Explains the failure of a connection's first request: a listener with SASL answers
+    /// ApiVersions, and closes the connection at any other request before a login.
+    pub(super) fn explain_first(&self, failure: PeerFailure) -> PeerFailure {
+        match failure {
+            PeerFailure::Disconnected(why) if self.client.sasl.is_none() => {
+                let hint = "if its listener has SASL, correct listener.security.protocol.map";
+                PeerFailure::Disconnected(format!("{why} at the first request ({hint})").into())
+            }
+            other => other,
+        }
+    }
+
     /// Returns the time of the next login.
     async fn log_in(&self, link: &mut PeerLink) -> Result<Option<Instant>, String> {
         let sasl = self.client.sasl.as_ref().expect("only SASL has a login");
