@@ -129,7 +129,7 @@ impl Connection {
         let Connection { peer: client, router, access, has_asked } = self;
         let peer = client.address;
         let service = service_fn(move |request: Request<Incoming>| {
-            has_asked.store(true, Ordering::Relaxed);
+            let has_asked = has_asked.clone();
             let (routes, access) = (TowerToHyperService::new(router.clone()), access.clone());
             let (client, header) = (client.clone(), request.headers().get(AUTHORIZATION).cloned());
             let is_open = OPEN.contains(&request.uri().path());
@@ -137,7 +137,11 @@ impl Connection {
                 let refusal = if is_open { None } else { access.refusal(&client, header).await };
                 match refusal {
                     Some(response) => Ok(response),
-                    None => routes.call(request).await,
+                    None => {
+                        // Only now, so that delayed failures keep no slot from a health check.
+                        has_asked.store(true, Ordering::Relaxed);
+                        routes.call(request).await
+                    }
                 }
             }
         });

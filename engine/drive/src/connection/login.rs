@@ -113,7 +113,7 @@ impl Logins {
             charge: RefCell::new(self.budget.charge(0)),
             granted: Cell::new(0),
             frame_bytes: Cell::new(0),
-            waited_ms: Cell::new(0),
+            waited_us: Cell::new(0),
         };
         let drained = poll_fn(|_| match sender.state.is_draining() {
             true => Poll::Ready(Err(ConnectionEnd::Peer(io::Error::other("the broker stops")))),
@@ -135,8 +135,9 @@ struct Login<'a> {
     granted: Cell<usize>,
     /// Bytes of the earlier frames, parts of which a mechanism keeps.
     frame_bytes: Cell<usize>,
-    /// Milliseconds of waiting, for the peer or for more memory, while it held some.
-    waited_ms: Cell<u64>,
+    /// Microseconds of waiting, for the peer or for more memory, while it held some. Whole
+    /// milliseconds would miss a peer that sends a byte in each.
+    waited_us: Cell<u64>,
 }
 
 impl Login<'_> {
@@ -229,8 +230,8 @@ impl Login<'_> {
                 None
             };
             let result = future::or(async { Some(event.as_mut().await) }, check).await;
-            self.waited_ms.update(|ms| ms + clock.instant().ms_since(began));
-            if self.waited_ms.get() > PATIENCE_MS && self.logins.is_short() {
+            self.waited_us.update(|us| us + (clock.instant().0 - began.0));
+            if self.waited_us.get() > PATIENCE_MS * 1_000 && self.logins.is_short() {
                 return Err(Close::because(
                     "it is slow to authenticate while other logins wait for memory; if it is a \
                      real client, raise memory.share.requests",

@@ -289,7 +289,12 @@ impl TlsStream {
                 if !self.has_record() {
                     // One record more than the room, so that a busy socket fills it.
                     let end = (self.presented + sink.room + MAX_RECORD_BYTES).min(RECEIVE_BYTES);
-                    len += self.receive_records(socket, &mut buffer[len..end])?;
+                    match self.receive_records(socket, &mut buffer[len..end]) {
+                        Ok(count) => len += count,
+                        // The caller must learn of the bytes that were already delivered.
+                        Err(_) if sink.room < room => self.output.has_ended = true,
+                        Err(error) => return Err(error),
+                    }
                 }
                 self.process(socket, &mut buffer[..len], &mut sink)
             })?;

@@ -435,6 +435,13 @@ impl Inbound<'_> {
     }
 
     async fn sasl_step(&mut self, frame: Bytes) -> Result<(), End> {
+        let (bytes, max) = (frame.len(), self.server.security.max_unauthenticated_bytes);
+        if bytes > max {
+            let why = format!(
+                "a SASL frame has {bytes} bytes, and sasl.server.max.receive.size is {max}"
+            );
+            return Err(End::Refused(Cause::FrameSize, why));
+        }
         let mut session = self.session.take().expect("no SASL step is in progress");
         let service = self.server.service.clone();
         let step = move || (session.step(frame, &*service.credentials(), wall().0), session);
