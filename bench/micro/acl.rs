@@ -22,9 +22,12 @@ fn allow(pattern_type: PatternType, name: &str, principal: &str) -> Acl {
     }
 }
 
+/// Makes the ACL with this number.
+type Shape = fn(u32) -> Acl;
+
 fn main() {
     use PatternType::{Literal, Prefixed};
-    let shapes: [(&str, fn(u32) -> Acl); 4] = [
+    let shapes: [(&str, Shape); 4] = [
         ("literal", |n| allow(Literal, &format!("orders.eu.{n}"), SUBJECT.principal)),
         ("prefixed", |n| allow(Prefixed, &format!("orders.eu.{n}"), SUBJECT.principal)),
         ("one topic", |n| allow(Literal, TOPIC, &format!("User:{n}"))),

@@ -6,10 +6,12 @@ use hashbrown::HashTable;
 
 const PARTS: usize = if cfg!(test) { 4 } else { 256 };
 
+type Part<T> = Arc<HashTable<(u64, T)>>;
+
 /// Values with their hashes.
 #[derive(Clone)]
 pub(super) struct Table<T> {
-    parts: [Option<Arc<HashTable<(u64, T)>>>; PARTS],
+    parts: [Option<Part<T>>; PARTS],
 }
 
 impl<T> Default for Table<T> {

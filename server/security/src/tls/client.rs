@@ -55,7 +55,7 @@ impl TlsClient {
             Ok(()) | Err((E::UnknownIssuer, _)) => Ok(()),
             Err((E::InvalidPurpose | E::InvalidPurposeContext { .. }, _)) => Ok(()),
             Err((E::ExpiredContext { .. } | E::NotValidYetContext { .. }, _)) => Ok(()),
-            Err((_, error)) => Err(error),
+            Err((_, error)) => Err(*error),
         }
     }
 }
@@ -66,7 +66,7 @@ impl Reloadable for TlsClient {
         self.0.prepare(properties, |old, new| {
             for peer in [Peer::Server, Peer::Client] {
                 if old.verify_own(peer).is_ok() {
-                    new.verify_own(peer).map_err(|(_, error)| error)?;
+                    new.verify_own(peer).map_err(|(_, error)| *error)?;
                 }
             }
             Ok(())

@@ -102,13 +102,16 @@ impl<T> Slot<T> {
 
 impl<T> Loaded<T> {
     /// Verifies the own certificate as a peer with the same truststore would.
-    pub(super) fn verify_own(&self, peer: Peer) -> Result<(), (CertificateError, SettingError)> {
+    pub(super) fn verify_own(
+        &self,
+        peer: Peer,
+    ) -> Result<(), (CertificateError, Box<SettingError>)> {
         let (Some(identity), Some(trust)) = (&self.identity, &self.trust) else { return Ok(()) };
         let (leaf, rest) = identity.key.cert.split_first().expect("a chain has a certificate");
         match trust.verify(peer, leaf, rest, UnixTime::now()) {
             Err(Error::InvalidCertificate(error)) => {
                 let explained = refusal(identity, &identity.leaf(), &error);
-                Err((error, explained))
+                Err((error, Box::new(explained)))
             }
             _ => Ok(()),
         }

@@ -51,8 +51,7 @@ impl Validator {
         if audiences.is_empty() {
             return Err(required(name, "the aud claim of the tokens for this cluster"));
         }
-        let mut validation = Validation::default();
-        validation.validate_exp = false;
+        let mut validation = Validation { validate_exp: false, ..Validation::default() };
         validation.set_required_spec_claims(&["iss", "aud"]);
         validation.set_issuer(&[issuer]);
         validation.set_audience(&audiences);
