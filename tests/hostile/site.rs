@@ -26,8 +26,9 @@ const SLOWEST: Duration = Duration::from_secs(3);
 /// A test fails if it stalls a shard in so many runs in a row. A step that does too much work
 /// stalls in every run; a step that the machine slowed down does not.
 const STALLED_RUNS: usize = 3;
-/// The broker's limit for a step.
-const MAX_STEP: Duration = Duration::from_millis(if cfg!(debug_assertions) { 60 } else { 5 });
+/// The limit for a step of a debug build and of a release build of the broker.
+const MAX_DEBUG_STEP: Duration = Duration::from_millis(60);
+const MAX_RELEASE_STEP: Duration = Duration::from_millis(5);
 /// A shard logs one stall in this interval.
 const STALL_LOG_INTERVAL: Duration = Duration::from_secs(1);
 /// Lines that have nothing to do with connections.
@@ -204,9 +205,11 @@ impl Site {
     fn stall_since(&self, counted: usize, logged: usize) -> io::Result<Option<String>> {
         let counted = metrics::stalls(self.http)? - counted;
         let lines = self.broker.stalls()?.split_off(logged);
+        // Only a debug build counts its heap.
+        let max_step = if self.heap_peak.is_some() { MAX_DEBUG_STEP } else { MAX_RELEASE_STEP };
         for line in &lines {
             let running = self.pauses.running_time(line);
-            if running >= MAX_STEP {
+            if running >= max_step {
                 return Ok(Some(line.clone()));
             }
             println!("  the machine paused, and the step ran for {running:.0?}: {line}");
