@@ -181,6 +181,8 @@ struct Loader {
     security_problems: Vec<(String, Problem)>,
     /// The places of values that config providers have supplied.
     provided: Vec<Origin>,
+    /// The config providers of the file.
+    providers: crate::providers::Declarations,
 }
 
 impl Loader {

@@ -24,14 +24,28 @@ pub(super) struct Resolved {
     pub(super) problems: Vec<(String, Problem)>,
 }
 
+/// The entries that name providers, by name.
+pub(super) type Declarations = BTreeMap<String, String>;
+
+pub(super) fn declarations(entries: &[Entry]) -> Declarations {
+    let declaring = entries.iter().filter(|entry| entry.name.starts_with(LIST));
+    declaring.map(|entry| (entry.name.clone(), entry.raw.to_string().trim().to_owned())).collect()
+}
+
 /// Fills in the values of the broker's settings, and takes out the entries that name providers.
 /// Values that are ignored stay as they are: most are secrets, of providers that only Java has.
-pub(super) fn resolve(entries: &mut Vec<Entry>, environment: &[(String, String)]) -> Resolved {
+/// The providers that `others` declares apply too.
+pub(super) fn resolve(
+    entries: &mut Vec<Entry>,
+    others: &Declarations,
+    environment: &[(String, String)],
+) -> Resolved {
     let mut take = |name: &str| {
         let last = entries.extract_if(.., |entry| entry.name == name).last();
-        last.map(|entry| entry.raw.to_string().trim().to_owned())
+        let own = last.map(|entry| entry.raw.to_string().trim().to_owned());
+        own.or_else(|| others.get(name).cloned())
     };
-    let list = take(LIST).unwrap_or_default();
+    let list = Vec::from_iter(take(LIST).into_iter().chain(others.get(LIST).cloned())).join(",");
     let class = |name| Some((name, take(&format!("{LIST}.{name}.class"))?));
     let listed: Vec<&str> = list.split(',').map(str::trim).collect();
     let classes = listed.iter().copied().filter_map(class).collect();

@@ -15,15 +15,18 @@ use crate::security::review;
 use crate::security_names as names;
 use crate::setting::{Form, Kind, Setting};
 use crate::value::{HIDDEN, Invalid, Value};
-use crate::{core_names, kafka_only, providers, roles, table};
+use crate::{core_names, kafka_environment, kafka_only, providers, roles, table};
 
 /// These turn security on, so their faults always prevent a start.
 const SWITCHES: [&str; 2] = ["authorizer.class.name", "http.security.protocol"];
 
 impl Loader {
-    /// Fills in the variables of config providers.
+    /// Fills in the variables of config providers. Kafka's image makes one file of its file and
+    /// the `KAFKA_*` variables, so each uses the providers of the other.
     pub(super) fn provide(&mut self, entries: &mut Vec<Entry>, environment: &[(String, String)]) {
-        let resolved = providers::resolve(entries, environment);
+        let mut others = providers::declarations(&kafka_environment::read(environment).0);
+        others.extend(std::mem::replace(&mut self.providers, providers::declarations(entries)));
+        let resolved = providers::resolve(entries, &others, environment);
         self.provided.extend(resolved.filled);
         for (name, problem) in resolved.problems {
             self.reject(name, problem, Names::Kafkas);

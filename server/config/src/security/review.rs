@@ -63,7 +63,10 @@ pub(crate) fn faults(s: &Settings) -> Vec<Problem> {
         add(&[SUPER_USERS], "a principal has no type".to_owned(), remedy);
     }
     let all = in_use(s);
-    let is_secured = all.iter().any(|one| one.listener != HTTP && !is_plain(one));
+    let map = s.text(MAP).to_ascii_uppercase();
+    let maps_secured =
+        s.origin(MAP) != Origin::Default && (map.contains(":SSL") || map.contains(":SASL"));
+    let is_secured = maps_secured || all.iter().any(|one| one.listener != HTTP && !is_plain(one));
     let controllers = listener::controller_names(s);
     for name in all.iter().map(|one| &one.listener).filter(|name| controllers.contains(name)) {
         // The default of PLAINTEXT is only for nodes on which nothing is secured.

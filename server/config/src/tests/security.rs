@@ -285,3 +285,28 @@ fn keys_are_loaded_and_open_listeners_are_warned_of() {
     }
     assert_eq!(opened(properties("")), "[PLAINTEXT] ok\n");
 }
+
+#[test]
+fn the_file_and_the_variables_share_their_providers() {
+    let class = "org.apache.kafka.common.config.provider.EnvVarConfigProvider";
+    let declared = [("KAFKA_CONFIG_PROVIDERS", "env"), ("KAFKA_CONFIG_PROVIDERS_ENV_CLASS", class)];
+    let used = [("KAFKA_DELEGATION_TOKEN_SECRET_KEY", "${env:KEY}")];
+    let cases: [(&str, &[(&str, &str)]); 2] =
+        [(PROVIDER, &used), ("delegation.token.secret.key=${env:KEY}", &declared)];
+    for (lines, variables) in cases {
+        let file = format!("{SASL}{lines}");
+        let environment = [variables, &[("KEY", SECRET)][..]].concat();
+        let found = accepted(loaded((Some(("s.properties", file.as_str())), &environment, &[])));
+        let tokens = found.config.security.tokens.as_ref().expect("a key is set");
+        assert_eq!(tokens.secret_key.expose(), SECRET, "{lines}");
+    }
+}
+
+#[test]
+fn a_misspelt_controller_listener_in_a_secured_map_is_refused() {
+    let file = "process.roles=controller\nnode.id=1\ncontroller.quorum.voters=1@a:1\n\
+        listeners=CONTROLLER://a:1\ncontroller.listener.names=CONTROLLER\n\
+        listener.security.protocol.map=CONTROLER:SSL\n";
+    let why = refused(loaded((Some(("s.properties", file)), &[], &[])));
+    assert!(why.contains("CONTROLLER has no security protocol"), "{why}");
+}

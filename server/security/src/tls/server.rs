@@ -142,7 +142,7 @@ fn load(sources: &Sources) -> Result<Loaded<Configs>, SettingError> {
 }
 
 fn client_auth(properties: &Properties) -> Result<ClientAuth, SettingError> {
-    match properties.text(CLIENT_AUTH).unwrap_or("none").to_ascii_lowercase().as_str() {
+    match properties.get(CLIENT_AUTH).unwrap_or("none").to_ascii_lowercase().as_str() {
         "none" => Ok(ClientAuth::None),
         "requested" => Ok(ClientAuth::Requested),
         "required" => Ok(ClientAuth::Required),

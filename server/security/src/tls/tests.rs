@@ -247,6 +247,7 @@ fn settings_choose_versions_suites_and_client_authentication() {
             "not from a trusted",
         ),
         ("client.auth=REQUIRED", "", "sent no certificate"),
+        ("client.auth=", "", "use none, requested or required"),
         ("client.auth=true", "", "use none, requested or required"),
         ("client.auth=required", "key=subject.pem", subject),
         (
