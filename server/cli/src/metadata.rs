@@ -13,7 +13,7 @@ use corelog_core::id::{Offset, TopicId};
 use corelog_core::metadata::{Image, Record, batch, snapshot};
 
 use super::failure::Failure;
-use super::log::metadata::{Secrets, line};
+use super::log::metadata::line;
 use super::log::report::{Line, Report};
 use super::output::{self, OutputFormat};
 
@@ -28,9 +28,6 @@ pub(super) struct DumpArguments {
     /// A snapshot (.checkpoint), a segment (.log), or a data directory, of Corelog or of Kafka
     #[arg(value_name = "FILE")]
     path: PathBuf,
-    /// Print the salts and keys of SCRAM credentials, and the values of secret configs
-    #[arg(long)]
-    show_secrets: bool,
     /// How to print
     #[arg(short, long, value_enum, default_value_t = OutputFormat::Text)]
     output: OutputFormat,
@@ -40,14 +37,12 @@ pub(super) fn run(MetadataCommand::Dump(arguments): &MetadataCommand) -> Result<
     let path = &path::absolute(&arguments.path).map_err(Failure::reading(&arguments.path))?;
     let image = read(path)?;
     let (image, mut out) = (image.committed(), output::stream());
-    let secrets = if arguments.show_secrets { Secrets::Shown } else { Secrets::Hidden };
     let mut report = Report::new(&mut out, arguments.output);
     report.print(&Line::new("image").with("next_offset", image.version()))?;
     for record in
         image.records().filter(|one| !matches!(one, Record::FeatureLevel { level: 0, .. }))
     {
-        report
-            .print(&line(None, &record.encode(), secrets).map_err(|why| unreadable(path, why))?)?;
+        report.print(&line(None, &record.encode()).map_err(|why| unreadable(path, why))?)?;
     }
     Ok(out.flush()?)
 }

@@ -27,8 +27,7 @@ def failures(corelog, cache, data):
              theirs.parent: their_log, log[-2]: log[:-1], log[-1]: log, snapshot: [snapshot]}
     images = output(*java, "MetadataImages", records, made, *map(listed, cases.values()))
     for path, image in zip(cases, images.splitlines(), strict=True):
-        dump = output(corelog, "metadata", "dump", path, "--show-secrets", "-o", "json")
-        lines = dump.splitlines()[1:]
+        lines = output(corelog, "metadata", "dump", path, "-o", "json").splitlines()[1:]
         found, wanted = comparable(map(json.loads, lines)), comparable(json.loads(image))
         name = f"metadata-files {path.relative_to(data)}:"
         yield from (f"{name} only Corelog reads {line}" for line in found - wanted)

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use clap::{Args, ValueEnum};
+use corelog_config::security::is_secret;
 use corelog_wire::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult,
     DescribeConfigsResponse,
@@ -250,6 +251,14 @@ impl Changes {
         })
     }
 
+    /// The same for printing, without passwords and keys.
+    pub(crate) fn hiding_secrets(mut self) -> Changes {
+        for setting in self.set.iter_mut().filter(|setting| is_secret(&setting.name)) {
+            setting.value = "(hidden)".to_owned();
+        }
+        self
+    }
+
     /// Whether a broker that reports these configs has applied the changes.
     fn show_in(&self, resource: &Resource, configs: &[Config]) -> bool {
         let source = match resource.kind {
@@ -289,6 +298,15 @@ mod tests {
     use corelog_wire::messages::describe_configs::DescribeConfigsResult;
 
     use super::*;
+
+    #[test]
+    fn a_changed_password_is_not_printed() {
+        let names = ["listener.name.ssl.ssl.keystore.password", "cleanup.policy"];
+        let set = names.map(|name| (name.to_owned(), "compact".to_owned()));
+        let changes = Changes::new(&set, &[]).unwrap().hiding_secrets();
+        let values = Vec::from_iter(changes.set.iter().map(|setting| setting.value.as_str()));
+        assert_eq!(values, ["(hidden)", "compact"]);
+    }
 
     #[test]
     fn all_is_a_name_like_any_other_but_for_brokers() {

@@ -40,6 +40,7 @@ pub(super) fn run(arguments: &SetArguments) -> Result<(), Failure> {
     let SetArguments { resource, set, unset, dry_run, client } = arguments;
     let changes = Changes::new(set, unset)?;
     Cluster::connect(&client.bootstrap)?.alter_configs(resource, &changes, *dry_run)?;
+    let changes = changes.hiding_secrets();
     print(client.output, &Altered { resource, changes, dry_run: *dry_run })
 }
 

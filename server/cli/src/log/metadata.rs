@@ -1,7 +1,6 @@
 //! A record of the metadata as a line of a dump.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use corelog_config::security;
 use corelog_core::id::Offset;
 use corelog_core::metadata::record::{AnyRecord, DecodeError, Value};
 use corelog_wire::uuid::Uuid;
@@ -9,34 +8,12 @@ use serde_json::Value as Json;
 
 use super::report::Line;
 
-/// Whether a line has salts, SCRAM keys and the values of secret configs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Secrets {
-    Hidden,
-    Shown,
-}
-
 /// Of the record with this value.
-pub(crate) fn line(
-    offset: Option<Offset>,
-    value: &[u8],
-    secrets: Secrets,
-) -> Result<Line, DecodeError> {
+pub(crate) fn line(offset: Option<Offset>, value: &[u8]) -> Result<Line, DecodeError> {
     let record = AnyRecord::decode(value)?;
     let offset = offset.map(|offset| ("offset", Value::Int(offset.0)));
     let fields = offset.iter().chain(record.fields());
-    let is_secret = record
-        .fields()
-        .iter()
-        .any(|field| matches!(field, ("name", Value::Text(name)) if security::is_secret(name)));
-    let shown = |name: &str, value: &Value| match (name, value) {
-        _ if secrets == Secrets::Shown => json(value),
-        ("value", Value::Text(_)) if is_secret => "(hidden)".into(),
-        (_, Value::Bytes(_)) => "(hidden)".into(),
-        _ => json(value),
-    };
-    Ok(fields
-        .fold(Line::new(record.name()), |line, (name, value)| line.with(name, shown(name, value))))
+    Ok(fields.fold(Line::new(record.name()), |line, (name, value)| line.with(name, json(value))))
 }
 
 fn json(value: &Value) -> Json {

@@ -5,7 +5,7 @@ use corelog_core::record::compress::MAX_DECOMPRESSED;
 use corelog_core::record::{BatchHeader, Marker, Record, Records};
 use corelog_core::record::{TimestampType, TransactionEnd};
 
-use super::metadata::{self, Secrets};
+use super::metadata;
 use super::reader::Reader;
 use super::report::{Line, Report};
 use crate::failure::Failure;
@@ -102,7 +102,7 @@ impl Segment {
     fn record_line(self, record: &Record<'_>) -> Result<Line, String> {
         let offset = record.offset;
         if self.detail == Detail::Metadata {
-            return metadata::line(Some(offset), record.value.unwrap_or_default(), Secrets::Hidden)
+            return metadata::line(Some(offset), record.value.unwrap_or_default())
                 .map_err(|error| format!("offset {offset} is no metadata record: {error}"));
         }
         Ok(Line::new("record")

@@ -104,15 +104,14 @@ fn the_first_user_comes_from_format_and_only_once() {
     );
     let (_, _, _site) = secured.stop();
     let salt = "c2FsdA==";
-    for (arguments, has_salt) in [
-        (&["log", "dump"][..], false),
-        (&["metadata", "dump"], false),
-        (&["metadata", "dump", "--show-secrets"], true),
-    ] {
+    for arguments in [["log", "dump"], ["metadata", "dump"]] {
         let mut command = corelog();
         command.args(arguments).arg(&data);
         let dump = printed(run(command, b""));
-        assert!(dump.contains("stored_key") && dump.contains(salt) == has_salt, "{dump}");
+        assert!(
+            dump.contains("stored_key") && dump.contains(salt) && !dump.contains("sesame"),
+            "{dump}"
+        );
     }
 }
 
