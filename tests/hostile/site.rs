@@ -201,7 +201,8 @@ impl Site {
         Ok(Run { summary, stall })
     }
 
-    /// A stall that was counted but not logged has no time, so no pause explains it.
+    /// A shard does not log the stalls that soon follow a logged one. Each of those needs a pause
+    /// of its own in that interval.
     fn stall_since(&self, counted: usize, logged: usize) -> io::Result<Option<String>> {
         let counted = metrics::stalls(self.http)? - counted;
         let lines = self.broker.stalls()?.split_off(logged);
@@ -214,7 +215,9 @@ impl Site {
             }
             println!("  the machine paused, and the step ran for {running:.0?}: {line}");
         }
-        let unlogged = counted.saturating_sub(lines.len());
+        let paused = |line: &String| self.pauses.count_after(line, STALL_LOG_INTERVAL, max_step);
+        let explained = lines.len() + lines.iter().map(paused).sum::<usize>();
+        let unlogged = counted.saturating_sub(explained);
         Ok((unlogged > 0).then(|| format!("{unlogged} stalls were counted but not logged")))
     }
 

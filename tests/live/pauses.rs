@@ -47,8 +47,7 @@ impl Pauses {
     /// If the line is no stall.
     #[must_use]
     pub fn running_time(&self, line: &str) -> Duration {
-        let logged = line.split_whitespace().next().expect("a line starts with its time");
-        let end = humantime::parse_rfc3339(logged).expect("a line starts with its time");
+        let end = time_of(line);
         let took = Duration::from_millis(field(line, "took_ms"));
         let pauses = self.0.lock().expect("no witness panics");
         let on_core = pauses.iter().filter(|pause| pause.core as u64 == field(line, "shard"));
@@ -57,6 +56,25 @@ impl Pauses {
         });
         took.saturating_sub(overlaps.sum())
     }
+
+    /// The pauses of about `least` or more that a stall's core had `within` this time after it.
+    ///
+    /// # Panics
+    /// If the line is no stall.
+    #[must_use]
+    pub fn count_after(&self, line: &str, within: Duration, least: Duration) -> usize {
+        let (logged, pauses) = (time_of(line), self.0.lock().expect("no witness panics"));
+        // A witness misses the part of a pause during which it would have slept anyway.
+        let is_long = |pause: &&Pause| pause.start + least <= pause.end + INTERVAL;
+        let on_core = pauses.iter().filter(|pause| pause.core as u64 == field(line, "shard"));
+        let after = on_core.filter(|pause| pause.start > logged && pause.end <= logged + within);
+        after.filter(is_long).count()
+    }
+}
+
+fn time_of(line: &str) -> SystemTime {
+    let time = line.split_whitespace().next().map(humantime::parse_rfc3339);
+    time.and_then(Result::ok).expect("a line starts with its time")
 }
 
 fn field(line: &str, name: &str) -> u64 {
@@ -114,6 +132,24 @@ mod tests {
             let pause = |&(core, start, end)| Pause { core, start: at(start), end: at(end) };
             let pauses = Pauses(Arc::new(Mutex::new(pauses.iter().map(pause).collect())));
             assert_eq!(pauses.running_time(line), Duration::from_millis(running_ms), "{pauses:?}");
+        }
+    }
+
+    #[test]
+    fn only_long_pauses_of_its_core_soon_after_a_stall_are_counted() {
+        let line = "1970-01-01T00:00:01.000000Z  WARN a step held up its shard shard=1 took_ms=90";
+        let at = |ms| SystemTime::UNIX_EPOCH + Duration::from_millis(ms);
+        for (core, start, end, count) in [
+            (1, 1100, 1160, 1),
+            (1, 1100, 1150, 0),
+            (0, 1100, 1190, 0),
+            (1, 910, 1000, 0),
+            (1, 1950, 2040, 0),
+        ] {
+            let pause = Pause { core, start: at(start), end: at(end) };
+            let pauses = Pauses(Arc::new(Mutex::new(vec![pause])));
+            let [within, least] = [1000, 60].map(Duration::from_millis);
+            assert_eq!(pauses.count_after(line, within, least), count, "{pause:?}");
         }
     }
 }
