@@ -12,6 +12,7 @@ use std::sync::{Arc, Mutex, Weak};
 use std::thread::{sleep, spawn};
 use std::time::{Duration, SystemTime};
 
+use rustix::process::setpriority_process;
 use rustix::thread::{CpuSet, sched_setaffinity};
 
 const INTERVAL: Duration = Duration::from_millis(5);
@@ -86,6 +87,8 @@ fn witness(core: usize, seen: &Weak<Mutex<Vec<Pause>>>) -> io::Result<()> {
     let mut cores = CpuSet::new();
     cores.set(core);
     sched_setaffinity(None, &cores)?;
+    // A pause that finds this thread in the run queue goes unseen. Raising its priority needs root.
+    let _ = setpriority_process(None, -20);
     let statistics = File::open("/proc/thread-self/schedstat")?;
     let mut queued_before = queued(&statistics)?;
     while let Some(seen) = seen.upgrade() {
