@@ -12,7 +12,7 @@ const STABLE: f64 = 0.05;
 /// A window that takes so many bytes of the machine's free memory is not.
 const FILLING: u64 = 256 << 20;
 /// It is not taken for stable earlier.
-const LEAST: Duration = Duration::from_secs(30);
+const LEAST: Duration = Duration::from_secs(60);
 /// It is measured then as it is.
 const MOST: Duration = Duration::from_secs(150);
 
@@ -83,12 +83,12 @@ mod tests {
     #[test]
     fn stable_is_what_changes_little_and_not_at_once() {
         for (seconds, bytes, before, rate, taken, expected) in [
-            (10, 0, 100.0, 100.0, 0, None),
-            (30, 0, 0.0, 0.0, 0, None),
-            (30, 0, 100.0, 104.0, 0, Some(End::Steady)),
-            (30, 0, 100.0, 96.0, 0, Some(End::Steady)),
-            (30, 0, 100.0, 106.0, 0, None),
-            (30, 0, 100.0, 100.0, FILLING, None),
+            (50, 0, 100.0, 100.0, 0, None),
+            (60, 0, 0.0, 0.0, 0, None),
+            (60, 0, 100.0, 104.0, 0, Some(End::Steady)),
+            (60, 0, 100.0, 96.0, 0, Some(End::Steady)),
+            (60, 0, 100.0, 106.0, 0, None),
+            (60, 0, 100.0, 100.0, FILLING, None),
             (150, 0, 100.0, 200.0, FILLING, Some(End::Bound)),
             (150, MOST_BYTES, 100.0, 100.0, 0, Some(End::Steady)),
             (10, MOST_BYTES, 100.0, 100.0, 0, Some(End::Bound)),

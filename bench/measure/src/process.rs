@@ -97,6 +97,7 @@ fn parse_switches(status: &str) -> u64 {
 pub struct Machine {
     all: u64,
     stolen: u64,
+    busy: u64,
     /// Bytes that have gone to its block devices.
     pub written: u64,
     /// The requests that its disks have completed.
@@ -121,14 +122,22 @@ impl Machine {
         let fields: Vec<u64> =
             line.split_ascii_whitespace().map_while(|field| field.parse().ok()).take(8).collect();
         let stolen = *fields.get(7)?;
-        Some(Machine { all: fields.iter().sum(), stolen, ..Machine::default() })
+        let busy = fields[..3].iter().chain(&fields[5..7]).sum();
+        Some(Machine { all: fields.iter().sum(), stolen, busy, ..Machine::default() })
     }
 
     fn since(self, earlier: Machine) -> Machine {
         let all = self.all.saturating_sub(earlier.all);
         let written = self.written.saturating_sub(earlier.written);
         let devices = self.devices.since(earlier.devices);
-        Machine { all, written, devices, stolen: self.stolen.saturating_sub(earlier.stolen) }
+        let busy = self.busy.saturating_sub(earlier.busy);
+        Machine { all, busy, written, devices, stolen: self.stolen.saturating_sub(earlier.stolen) }
+    }
+
+    /// Seconds of CPU time of all processes, kernel threads and interrupts.
+    #[must_use]
+    pub fn busy_seconds(self) -> f64 {
+        self.busy as f64 / rustix::param::clock_ticks_per_second() as f64
     }
 
     /// What a virtual machine wanted and its host gave to others, in percent of all time. Nothing
@@ -235,6 +244,7 @@ mod tests {
         let earlier = Machine::parse("cpu  1 1 1 1 1 1 1 1 9 9\ncpu0 1 1").expect("a machine");
         let now = Machine::parse("cpu  11 11 11 51 1 1 11 11 9 9\n").expect("a machine");
         assert_eq!((earlier.all, now.since(earlier).steal()), (8, 10.0));
+        assert_eq!(now.since(earlier).busy, 40);
         assert_eq!(Machine::default().steal(), 0.0);
         assert_eq!(Machine::parse("cpu  1 1 1 1 1 1 1"), None);
     }

@@ -163,6 +163,7 @@ impl Report {
         if let Some(broker) = usage.broker.filter(|_| bytes > 0) {
             let both = (usage.client.cpu + broker.cpu).as_secs_f64();
             self.reading("cpu per GB", both / gigabytes, "s");
+            self.reading("machine cpu per GB", usage.machine.busy_seconds() / gigabytes, "s");
             self.reading(
                 "written to disks per GB",
                 usage.machine.written as f64 / bytes as f64,
