@@ -35,6 +35,7 @@ use crate::storage::sweep::Sweeper;
 use crate::storage::unsynced::{Names, UnsyncedFiles};
 use crate::threads::bulk::BulkThread;
 use crate::threads::pool::Queue;
+use crate::threads::tail_growth::TailGrowth;
 
 /// Only an earlier process can hold a lock on our files, and not for long.
 const LOCK_PATIENCE: Patience = Patience { tries: 50, pause: Duration::from_millis(20) };
@@ -44,10 +45,6 @@ const PAUSE: Duration = Duration::from_millis(2);
 
 /// The part of the memory that shards leave free: others may want it at once.
 const KEPT_FREE: u64 = 16;
-
-/// Processor time that the growth of a tail may take between two measures, a second apart. Beyond
-/// that the tail reuses its oldest slabs, so that page faults do not limit producers.
-const GROWTH_TIME: Duration = Duration::from_millis(50);
 
 /// What a files thread works with.
 pub(crate) struct FilesSetup {
@@ -86,7 +83,14 @@ impl FilesThread {
         let manifest = ManifestFile::open(&layout.manifest(setup.manifest))?;
         let root = file::open_directory(layout.root()).context("opening", layout.root())?;
         let (root, truncations) = (Arc::new(root), PendingTruncations::default());
-        let worker = FilesWorker { manifest, root, has_journal: false, truncations, setup };
+        let worker = FilesWorker {
+            growth: TailGrowth::default(),
+            manifest,
+            root,
+            has_journal: false,
+            truncations,
+            setup,
+        };
         let (worker, wants_measures) = (Mutex::new(worker), AtomicBool::new(false));
         Ok(FilesThread { queue, shared: Arc::new(SharedWorker { worker, wants_measures }) })
     }
@@ -148,6 +152,7 @@ struct FilesWorker {
     /// Whether a journal file was formatted.
     has_journal: bool,
     truncations: PendingTruncations,
+    growth: TailGrowth,
 }
 
 impl FilesWorker {
@@ -164,7 +169,8 @@ impl FilesWorker {
             let kept_free = total / KEPT_FREE;
             give_back_freed_slabs(available < 2 * kept_free);
             let spare = available.cast_signed() - kept_free.cast_signed();
-            let growth = i64::try_from(prefaulted_within(GROWTH_TIME)).unwrap_or(i64::MAX);
+            let growth = prefaulted_within(self.growth.next_budget());
+            let growth = i64::try_from(growth).unwrap_or(i64::MAX);
             let each = spare / i64::from(self.setup.shards);
             self.setup.mailbox.send(MailboxMessage::MemoryFree(each.min(growth)));
         }

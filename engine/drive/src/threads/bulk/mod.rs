@@ -134,6 +134,7 @@ impl BulkThread {
     }
 
     pub(crate) fn transfer(&self, transfer: Transfer) {
+        super::tail_growth::count_file_read();
         self.send(BulkCommand::Transfer(transfer));
     }
 
