@@ -182,7 +182,7 @@ pub(super) const TOPIC: &[Setting] = &[
     ),
     topic_row("preallocate", Kind::Bool, &[same("log.preallocate")])
         .default("false")
-        .effect(Effect::Never("only the journal is preallocated, segments grow as they fill"))
+        .effect(Effect::Never("segments are preallocated in steps, and only for large batches"))
         .doc("Reserve a segment's full size on the disk when it is created."),
     topic_row("remote.log.copy.disable", Kind::Bool, &[])
         .default("false")

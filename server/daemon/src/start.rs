@@ -254,7 +254,7 @@ fn log_recovery(ready: &Ready) {
         tracing::warn!(
             segments = report.orphaned_segments,
             "moved files to orphans/ that no manifest names; another file of the same segment \
-             counts, or the log has none there"
+             counts, or the log has none there. Files with only preallocated zeros were removed"
         );
     }
     if report.unknown_entries > 0 {

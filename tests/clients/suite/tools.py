@@ -257,10 +257,13 @@ def kafka_dump_log(tools, helper, topic):
 
 
 def sealed(segment, wait_s=20):
-    """Waits until the next segment has been written, which follows the sealing of this one."""
+    """Waits until the next segment exists, and this one ends with its last batch."""
     deadline = time.monotonic() + wait_s
     while time.monotonic() < deadline:
-        if len(list(segment.parent.glob("*.log"))) > 1:
+        data, end = segment.read_bytes(), 0
+        while length := int.from_bytes(data[end + 8:end + 12], "big"):
+            end += 12 + length
+        if end == len(data) and len(list(segment.parent.glob("*.log"))) > 1:
             return segment
         time.sleep(0.5)
     raise AssertionError(f"no segment follows {segment}")

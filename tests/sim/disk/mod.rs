@@ -133,8 +133,6 @@ pub struct Disk {
     open: BTreeMap<Op, Targets>,
     /// Manifests that are not whole yet.
     drafts: BTreeMap<ManifestName, Vec<u8>>,
-    /// Bytes that files were given room for, where they are shorter.
-    allocated: BTreeMap<Inode, u64>,
     next: u64,
     reports: u64,
     /// Bytes that all files may take together.
@@ -157,22 +155,7 @@ impl Disk {
     /// Bytes in all files together.
     #[must_use]
     pub fn used(&self) -> u64 {
-        self.visible().map(|(name, _)| self.allocated(name)).sum()
-    }
-
-    /// Bytes that a file takes, or may without asking for more.
-    #[must_use]
-    pub fn allocated(&self, name: Name) -> u64 {
-        let inode = self.find(name);
-        let room = inode.and_then(|inode| self.allocated.get(&inode)).copied().unwrap_or(0);
-        self.len(name).unwrap_or(0).max(room)
-    }
-
-    /// A file has room for so many bytes.
-    pub fn allocate(&mut self, name: Name, bytes: u64) {
-        if let Some(inode) = self.find(name) {
-            self.allocated.insert(inode, bytes);
-        }
+        self.visible().map(|(_, inode)| self.view(inode).len() as u64).sum()
     }
 
     /// Bytes that are free; very many when there is no limit.
@@ -236,8 +219,6 @@ impl Disk {
 
     /// Begins to cut or extend a file.
     pub fn cut(&mut self, name: Name, len: u64) -> Op {
-        let inode = self.find(name);
-        self.allocated.retain(|other, _| Some(*other) != inode);
         self.change(name, Act::Cut(len as usize))
     }
 
@@ -467,7 +448,6 @@ impl Disk {
     /// Forgets what no process can reach any more.
     fn restart(&mut self) {
         self.drafts.clear();
-        self.allocated.clear();
         self.forget_durable();
         let entries = self.names.values();
         let led_to = entries.flat_map(|entry| {

@@ -2,6 +2,7 @@
 //! lost is read from its first batch to its last whole one. Slow, and said so in the report.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 
 use corelog_mem::align_up;
 
@@ -35,6 +36,8 @@ struct Reading {
     segments: VecDeque<(SegmentId, u64)>,
     asked: u32,
     leftover: Leftover,
+    /// Unread blocks after the log end. If all are zeros, they are only preallocated.
+    preallocated: Option<(SegmentId, Range<u64>)>,
     /// The base of a segment that the journal has whole, and that the log goes on in after its last
     /// cut.
     cut: Option<Offset>,
@@ -130,6 +133,9 @@ impl Rescan {
     fn next_effect(&mut self) -> Option<BootEffect> {
         let reading = self.reading.as_mut()?;
         reading.skip_read();
+        if let Some((segment, unread)) = &reading.preallocated {
+            return Some(BootEffect::ReadSegment(*segment, unread.start, READ_AT_ONCE));
+        }
         let (segment, _) = reading.segments.front()?;
         Some(BootEffect::ReadSegment(*segment, reading.image.end.position.at, reading.asked))
     }
@@ -157,6 +163,7 @@ impl Rescan {
             segments,
             asked: READ_AT_ONCE,
             leftover: Leftover::No,
+            preallocated: None,
             cut: self.entries.get_mut(&partition).and_then(begin_at_cut),
             is_past_cut: false,
         });
@@ -165,6 +172,9 @@ impl Rescan {
 
     fn take(&mut self, answer: BootAnswer) {
         let Some(reading) = &mut self.reading else { return };
+        if let Some((segment, unread)) = reading.preallocated.take() {
+            return reading.check_zeros(segment, unread, &answer);
+        }
         match answer {
             BootAnswer::Segments(segments) => reading.list(segments),
             BootAnswer::Bytes(bytes) => reading.parse(&bytes),
@@ -248,6 +258,19 @@ impl Reading {
         self.segments = segments.into();
     }
 
+    /// Takes the next piece of the blocks after the log end.
+    fn check_zeros(&mut self, segment: SegmentId, unread: Range<u64>, answer: &BootAnswer) {
+        if let BootAnswer::Bytes(bytes) = answer
+            && !bytes.is_empty()
+            && bytes.iter().all(|byte| *byte == 0)
+        {
+            match unread.start + bytes.len() as u64 {
+                next if next < unread.end => self.preallocated = Some((segment, next..unread.end)),
+                _ => self.leftover = Leftover::No,
+            }
+        }
+    }
+
     /// The active segment is in this file.
     fn begin(&mut self, segment: SegmentId) {
         if let Some(active) = self.image.segments.last_mut() {
@@ -269,9 +292,12 @@ impl Reading {
             while is_cleaned && self.segments.front().is_some_and(|(s, _)| s.base < end.offset) {
                 self.segments.pop_front();
             }
-            let behind = len > align_up(end.position.at as usize) as u64;
+            let after_end = align_up(end.position.at as usize) as u64..len;
+            let behind = !after_end.is_empty();
             let Some((next, _)) = self.segments.front().copied() else {
                 self.leftover = if behind { Leftover::Yes } else { Leftover::No };
+                let active = read.filter(|_| behind && !is_cleaned);
+                self.preallocated = active.map(|(segment, _)| (segment, after_end));
                 // It was closed, and what is in the journal has another length.
                 if is_cleaned && !behind {
                     self.partial.clear();

@@ -151,7 +151,7 @@ pub enum FileAction {
     /// The same with the last part, or the only one; then the manifest is replaced: sync, rename,
     /// directory sync.
     ReplaceManifest(u64, Bytes),
-    /// Gives a segment's file room on the disk, its length unchanged, and makes its name durable
+    /// Preallocates a segment's file, which extends it with zeros, and makes its name durable
     /// (fallocate; syncs of file and directories). Makes the file if it need not have a byte.
     Allocate(Allocation),
     /// Cuts a segment's file to this length. Durable at the next barrier.

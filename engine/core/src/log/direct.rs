@@ -178,7 +178,8 @@ impl Log {
         let has_room = is_named && room.at >= ahead(more / 2);
         let segment = self.segment_id(next.segment);
         let until = align_up(ahead(more) as usize) as u64;
-        let reach = self.reach(segment);
+        // Preallocation must not fill a file with zeros that another process has truncated.
+        let reach = self.reach(segment).max(if is_named { room.at } else { 0 });
         (!has_room).then_some(Allocation { segment, until, reach, is_named })
     }
 
@@ -350,7 +351,7 @@ mod tests {
         let segment = world.log.segment_id(crate::id::Offset::ZERO);
         world.log.set_room(segment, 12_288);
         world.append(20_000);
-        let allocation = Allocation { segment, until: 32_768, reach: 0, is_named: true };
+        let allocation = Allocation { segment, until: 32_768, reach: 12_288, is_named: true };
         assert_eq!(world.log.wants_room(LIMITS), Some(allocation));
         assert_eq!(world.journal()[0].1, None);
         assert_eq!(world.log.wants_room(LIMITS), None, "nothing is left");

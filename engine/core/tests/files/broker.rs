@@ -555,7 +555,7 @@ impl Broker {
                     && self.change(|d| d.replace_by_draft(manifest))
             }
             FileAction::Allocate(room) => {
-                self.change(|d| d.write(Name::Segment(room.segment), 0, &[]))
+                self.change(|d| d.write(Name::Segment(room.segment), room.until, &[]))
             }
             FileAction::Truncate(segment, len) | FileAction::TruncateRecords(segment, len) => {
                 self.change(|d| d.cut(segment, len))

@@ -80,6 +80,34 @@ fn no_flipped_bit_of_a_segment_holds_a_rescan() {
 }
 
 #[test]
+fn a_rescan_accepts_preallocated_zeros_and_no_other_bytes() {
+    let mut left = left("stopped");
+    // After another start the journals confirm no log end.
+    drop(Broker::start(&mut left.directory, SHARDS).expect("it starts"));
+    let files = &mut left.directory.files;
+    files.retain(|name, _| !matches!(name, Name::Manifest(name) if name.shard.0 == 1));
+    let active =
+        std::collections::BTreeMap::from_iter(files.keys().filter_map(|name| match name {
+            Name::Segment(segment) => Some((index_of(*segment)?, *name)),
+            _ => None,
+        }));
+    // The second length takes several reads.
+    for (len, last, is_offline) in
+        [(8192, 0, false), (9 << 20, 0, false), (8192, 1, true), (9 << 20, 1, true)]
+    {
+        let mut directory = left.directory.clone();
+        for name in active.values() {
+            let file = directory.files.get_mut(name).expect("a file");
+            file.resize(file.len() + len, 0);
+            file.push(last);
+        }
+        let broker = Broker::start(&mut directory, SHARDS).expect("it starts");
+        assert!(broker.report.rescanned > 0, "shard 1 has partitions");
+        assert_eq!(!broker.report.offline.is_empty(), is_offline, "{len} zeros and {last}");
+    }
+}
+
+#[test]
 fn groups_whose_segment_was_cut_are_not_loaded_for_ever() {
     let mut left = left("stopped");
     for index in (0..super::PARTITIONS).filter(|index| *index != RESCUED) {

@@ -309,6 +309,9 @@ impl RecoveryFiles<'_> {
     }
 
     fn orphan_segment(&self, segment: SegmentId) -> io::Result<()> {
+        if super::segment_file::is_blank(self.layout, segment).unwrap_or(false) {
+            return self.sweeper.discard_segment(self.layout, segment);
+        }
         let TopicPartition { topic, index } = segment.partition;
         let name = format!("{topic}-{}-{}.log", index.0, segment.name());
         self.orphan(&self.layout.segment(segment), &name)?;

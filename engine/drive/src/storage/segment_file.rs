@@ -3,7 +3,7 @@
 //! it would hold zeros where records were.
 
 use std::fs;
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, Read};
 use std::os::fd::{AsFd, OwnedFd};
 
 use corelog_core::file::SegmentId;
@@ -61,6 +61,18 @@ pub(crate) fn reaches(file: impl AsFd, at: u64) -> io::Result<()> {
     }
 }
 
+/// Whether a segment has only zeros, as after its preallocation.
+pub(crate) fn is_blank(layout: &Layout, segment: SegmentId) -> io::Result<bool> {
+    let (mut file, mut buffer) = (fs::File::open(layout.segment(segment))?, vec![0; 64 << 10]);
+    loop {
+        match file.read(&mut buffer)? {
+            0 => return Ok(true),
+            len if buffer[..len].iter().any(|byte| *byte != 0) => return Ok(false),
+            _ => {}
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -104,6 +116,18 @@ mod tests {
             let outcome = file.map(drop).map_err(|error| failure(&error));
             assert_eq!((outcome, found), (expected, names), "at {at}");
             assert_eq!(layout.segment(SEGMENT).exists(), before || expected.is_ok(), "at {at}");
+        }
+    }
+
+    #[test]
+    fn a_segment_with_any_byte_but_zero_is_not_blank() {
+        let dir = TestDir::new();
+        let layout = Layout::new(dir.path());
+        with_bytes(0)(&layout);
+        for (zeros, last, expected) in [(0, 1, false), (200_000, 0, true), (200_000, 1, false)] {
+            let bytes = [vec![0; zeros], vec![last]].concat();
+            fs::write(layout.segment(SEGMENT), bytes).expect("written");
+            assert_eq!(is_blank(&layout, SEGMENT).expect("read"), expected, "{zeros}, {last}");
         }
     }
 

@@ -115,7 +115,7 @@ impl Node {
                 if reach == 0 && env.rng.disk.one_in(2) {
                     self.disk(shard).recycle(segment);
                 }
-                Act::Allocate { op: self.disk(shard).write(name, 0, Bytes::new()), name, until }
+                Act::Allocate { op: self.disk(shard).write(name, until, Bytes::new()), name, until }
             }
             FileAction::Truncate(segment, _) | FileAction::TruncateRecords(segment, _)
                 if self.disk(shard).find(Name::Segment(segment)).is_none() =>
@@ -179,7 +179,8 @@ impl Node {
             }
             Act::Allocate { op, name, until } => {
                 reports = vec![op];
-                self.end_allocation(env, shard, op, name, until, fails)
+                let grows = until.saturating_sub(self.disk(shard).len(name).unwrap_or(0));
+                self.end_change(env, shard, op, Landing::Durable, grows, fails)
             }
             Act::Missing => Outcome::Failed(Failure::Missing),
             Act::Draft { manifest, grows } => {
@@ -224,23 +225,6 @@ impl Node {
         }
         directory.disk.settle(cover);
         Outcome::Done
-    }
-
-    fn end_allocation(
-        &mut self,
-        env: &mut Env,
-        shard: ShardId,
-        op: Op,
-        name: Name,
-        until: u64,
-        fails: bool,
-    ) -> Outcome {
-        let grows = until.saturating_sub(self.disk(shard).allocated(name));
-        let outcome = self.end_change(env, shard, op, Landing::Durable, grows, fails);
-        if matches!(outcome, Outcome::Done) {
-            self.disk(shard).allocate(name, until);
-        }
-        outcome
     }
 
     /// As that of a manifest, which is then no manifest.

@@ -153,7 +153,7 @@ impl Node {
             return broken(format!("shard {} writes {write:?}, {len} bytes there", shard.0));
         }
         let (landing, grows) = match is_durable {
-            true if end > self.disk(shard).allocated(name) => {
+            true if end > len => {
                 return broken(format!("no room: {write:?}"));
             }
             true => (Landing::Bytes, 0),

@@ -48,11 +48,13 @@ pub(super) struct SegmentWrite {
 enum Then {
     /// The next barrier makes it durable.
     Report,
-    /// A sync of the file. Not a flag of the write (RWF_DSYNC): before Linux 6.7 ext4 may lose the
-    /// size of a file that such a write has extended.
+    /// A sync of the file, after the one that is under way.
     Sync,
     /// That is under way.
     Synced,
+    /// Nothing: the write is its own sync (RWF_DSYNC), which needs no kernel worker. It is within
+    /// the preallocated size: before Linux 6.7 ext4 may lose a size that such a write has extended.
+    Durable,
 }
 
 /// All segment writes of a shard.
@@ -106,10 +108,17 @@ impl SegmentWrites {
             Ok(file) => {
                 self.in_flight.push((id, segment));
                 self.started = self.clock.instant();
+                let end = at + bytes.iter().map(|piece| piece.len() as u64).sum::<u64>();
                 let pieces = bytes.into();
                 let then = match durability {
                     Durability::AtBarrier => Then::Report,
-                    Durability::Durable => Then::Sync,
+                    Durability::Durable => match self.syncing.entry(segment) {
+                        Entry::Vacant(free) if segment_file::reaches(&file, end).is_ok() => {
+                            free.insert(VecDeque::new());
+                            Then::Durable
+                        }
+                        _ => Then::Sync,
+                    },
                 };
                 let write = SegmentWrite { id, segment, file, at, pieces, submitted: 0, then };
                 submit(write, ring);
@@ -128,18 +137,27 @@ impl SegmentWrites {
         result: io::Result<u32>,
         ring: &mut Ring<BulkOp>,
     ) {
-        match result {
-            _ if write.then == Then::Synced => self.synced(&write, &result, ring),
-            Ok(count) => match write.advance(count as usize) {
-                Ok(()) if !write.pieces.is_empty() => submit(write, ring),
-                Ok(()) if write.then == Then::Sync => self.sync(write, ring),
+        // After a failed sync the kernel may have dropped any dirty page.
+        let lost = Outcome::Failed(Failure::Lost);
+        let outcome = match (write.then, result) {
+            (Then::Synced, Ok(_)) => Outcome::Done,
+            (Then::Synced, Err(_)) => lost,
+            (Then::Durable, Err(error)) if !is_refusal(&error) => lost,
+            (_, Err(error)) => Outcome::Failed(failure(&error)),
+            (then, Ok(count)) => match write.advance(count as usize) {
+                Ok(()) if !write.pieces.is_empty() => return submit(write, ring),
+                Ok(()) if then == Then::Sync => return self.sync(write, ring),
+                Ok(()) if then == Then::Durable => Outcome::Done,
                 Ok(()) => {
                     self.unsynced.add(write.segment, write.file.clone());
-                    self.end(&write, Outcome::Done);
+                    Outcome::Done
                 }
-                Err(failure) => self.end(&write, Outcome::Failed(failure)),
+                Err(failure) => Outcome::Failed(failure),
             },
-            Err(error) => self.end(&write, Outcome::Failed(failure(&error))),
+        };
+        self.end(&write, outcome);
+        if matches!(write.then, Then::Synced | Then::Durable) {
+            self.sync_next(write.segment, ring);
         }
     }
 
@@ -154,15 +172,10 @@ impl SegmentWrites {
         }
     }
 
-    fn synced(&mut self, write: &SegmentWrite, result: &io::Result<u32>, ring: &mut Ring<BulkOp>) {
-        // What the kernel has forgotten of it, and of what else, nobody knows.
-        self.end(
-            write,
-            if result.is_ok() { Outcome::Done } else { Outcome::Failed(Failure::Lost) },
-        );
-        match self.syncing.get_mut(&write.segment).and_then(VecDeque::pop_front) {
+    fn sync_next(&mut self, segment: SegmentId, ring: &mut Ring<BulkOp>) {
+        match self.syncing.get_mut(&segment).and_then(VecDeque::pop_front) {
             Some(next) => submit_sync(next, ring),
-            None => drop(self.syncing.remove(&write.segment)),
+            None => drop(self.syncing.remove(&segment)),
         }
     }
 
@@ -226,10 +239,17 @@ impl SegmentWrite {
     }
 }
 
+/// Whether the kernel has refused a write before any I/O. Another error may be that of its sync.
+fn is_refusal(error: &io::Error) -> bool {
+    use io::ErrorKind::{FileTooLarge, InvalidInput, PermissionDenied};
+    matches!(error.kind(), FileTooLarge | InvalidInput | PermissionDenied)
+}
+
 fn submit(mut write: SegmentWrite, ring: &mut Ring<BulkOp>) {
     let from: Vec<_> = write.pieces.iter().take(MAX_PIECES).cloned().collect();
     write.submitted = from.iter().map(|piece| piece.len()).sum();
-    let op = Op::WriteVectored { file: write.file.clone(), at: write.at, from };
+    let syncs = write.then == Then::Durable;
+    let op = Op::WriteVectored { file: write.file.clone(), at: write.at, from, syncs };
     ring.submit(op, BulkOp::Write(write));
 }
 
@@ -334,6 +354,59 @@ mod tests {
             }
         }
         assert!(segments.syncing.is_empty());
+    }
+
+    #[test]
+    fn a_preallocated_write_is_its_own_sync_unless_another_is_under_way() {
+        // Preallocated blocks, writes, and an operation with its errno; then all operations
+        // (Durable write, plain Write, Sync) and the failure of the last write.
+        let rows = [
+            (1, 1, None, "D", None),
+            (0, 1, None, "SW", None),
+            (2, 2, None, "DSW", None),
+            (1, 1, Some(('D', 5)), "D", Some(Failure::Lost)),
+            (1, 1, Some(('D', 1)), "D", Some(Failure::Io(1))),
+            (0, 1, Some(('W', 5)), "W", Some(Failure::Io(5))),
+            (2, 2, Some(('S', 5)), "DSW", Some(Failure::Lost)),
+        ];
+        for (blocks, writes, failing, expected, expected_failure) in rows {
+            let dir = TestDir::new();
+            let (layout, mailbox) = (Layout::new(dir.path()), Mailbox::new().expect("eventfd"));
+            let file = segment_file::open(&layout, SEGMENT, 0).0.expect("a file");
+            corelog_os::file::truncate(&file, blocks * BLOCK as u64).expect("extended");
+            let mut segments =
+                SegmentWrites::new(layout, mailbox.into(), Arc::default(), Clock::start(), 1);
+            let (mut ring, mut kinds) = (Ring::new(8).expect("a ring"), Vec::new());
+            for number in 0..writes {
+                let (id, at) = (EffectId(number), number * BLOCK as u64);
+                let (bytes, durability) = (write_of(&[1]).pieces.into(), Durability::Durable);
+                let write = WriteSegment { id, segment: SEGMENT, at, bytes, durability, reach: 0 };
+                segments.start(write, &mut ring);
+            }
+            while segments.in_flight() > 0 {
+                ring.wait(None).expect("wait");
+                for done in ring.completions().collect::<Vec<_>>() {
+                    let BulkOp::Write(write) = done.payload else { panic!("only writes") };
+                    let kind = match done.op {
+                        Op::WriteVectored { syncs: true, .. } => 'D',
+                        Op::WriteVectored { .. } => 'W',
+                        _ => 'S',
+                    };
+                    kinds.push(kind);
+                    let errno = failing.filter(|(failing, _)| *failing == kind);
+                    let error = errno.map(|(_, errno)| io::Error::from_raw_os_error(errno));
+                    segments.complete(write, error.map_or(done.result, Err), &mut ring);
+                }
+            }
+            kinds.sort_unstable();
+            let failure = match std::iter::from_fn(|| segments.mailbox.pop()).last() {
+                Some(MailboxMessage::EffectDone(_, Outcome::Failed(failure))) => Some(failure),
+                Some(MailboxMessage::EffectDone(_, Outcome::Done)) => None,
+                other => panic!("{other:?}"),
+            };
+            assert_eq!((&*String::from_iter(kinds), failure), (expected, expected_failure));
+            assert!(segments.syncing.is_empty());
+        }
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::io::{self, IoSlice};
 use std::os::fd::OwnedFd;
 
-use rustix::io::{pread, pwrite, pwritev, retry_on_intr};
+use rustix::io::{ReadWriteFlags, pread, pwrite, pwritev2, retry_on_intr};
 use rustix::pipe::{SpliceFlags, splice};
 
 use super::{Completion, Op};
@@ -29,9 +29,10 @@ pub(super) fn perform<T>(mut op: Op, payload: T) -> Completion<T> {
 fn call(op: &mut Op, opened: &mut Option<OwnedFd>) -> rustix::io::Result<usize> {
     match op {
         Op::Write { file, at, from } => pwrite(&*file, &from[..], *at),
-        Op::WriteVectored { file, at, from } => {
+        Op::WriteVectored { file, at, from, syncs } => {
             let pieces: Vec<_> = from.iter().map(|piece| IoSlice::new(piece)).collect();
-            pwritev(&*file, &pieces, *at)
+            let flags = if *syncs { ReadWriteFlags::DSYNC } else { ReadWriteFlags::empty() };
+            pwritev2(&*file, &pieces, *at, flags)
         }
         Op::SyncData { file } => rustix::fs::fdatasync(&*file).map(|()| 0),
         Op::Read { file, at, into, len } => {

@@ -32,6 +32,8 @@ pub enum Op {
         at: u64,
         /// What, in order.
         from: Vec<SlabSlice>,
+        /// Whether the written bytes are durable at the completion (RWF_DSYNC).
+        syncs: bool,
     },
     /// Makes a file's bytes durable, and the size that they need (fdatasync).
     SyncData {
@@ -118,10 +120,13 @@ impl Op {
                 let length = length(from.len());
                 opcode::Write::new(target(file), from.as_ptr(), length).offset(*at).build()
             }
-            Op::WriteVectored { file, at, from } => {
+            Op::WriteVectored { file, at, from, syncs } => {
                 vectors.extend(from.iter().map(vector));
                 let count = length(vectors.len());
-                opcode::Writev::new(target(file), vectors.as_ptr(), count).offset(*at).build()
+                opcode::Writev::new(target(file), vectors.as_ptr(), count)
+                    .offset(*at)
+                    .rw_flags(if *syncs { libc::RWF_DSYNC } else { 0 })
+                    .build()
             }
             Op::SyncData { file } => {
                 opcode::Fsync::new(target(file)).flags(types::FsyncFlags::DATASYNC).build()

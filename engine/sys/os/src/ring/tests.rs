@@ -76,7 +76,8 @@ fn direct_writes_are_read_back_and_buffers_return() {
     let file = shared(&dir.file("a"), Access::WriteDurable, Existence::Either);
     let from =
         vec![filled(BLOCK, 1), filled(4 * BLOCK, 2).slice(BLOCK..3 * BLOCK), filled(BLOCK, 3)];
-    let done = run(&mut ring, Op::WriteVectored { file: Arc::clone(&file), at: 0, from });
+    let done =
+        run(&mut ring, Op::WriteVectored { file: Arc::clone(&file), at: 0, from, syncs: true });
     assert_eq!(done.result.expect("write"), 4 * BLOCK as u32);
     let Op::WriteVectored { from, .. } = done.op else { panic!("{:?}", done.op) };
     assert_eq!(from.len(), 3);
@@ -132,7 +133,7 @@ fn the_kernels_errors_surface() {
     let read = Op::Read { file: Arc::clone(&file), at: 1, into, len: BLOCK };
     assert_eq!(code(&run(&mut ring, read)), Some(libc::EINVAL));
     let many = (0..1025).map(|_| from()).collect();
-    let write = Op::WriteVectored { file: Arc::clone(&file), at: 0, from: many };
+    let write = Op::WriteVectored { file: Arc::clone(&file), at: 0, from: many, syncs: false };
     assert!(matches!(code(&run(&mut ring, write)), Some(libc::EINVAL | libc::EBADF)));
     let socket = Arc::new(OwnedFd::from(UnixStream::pair().expect("pair").0));
     let splice = Op::SpliceIn { file, at: 0, pipe: socket, len: 10 };
@@ -159,7 +160,10 @@ fn every_file_operation_that_lacked_a_worker_is_performed() {
     let at = BLOCK as u64;
     assert_eq!(cancelled(Op::Write { file: file.clone(), at: 0, from: filled(BLOCK, 1) }).0, BLOCK);
     let from = vec![filled(BLOCK, 2), filled(BLOCK, 3)];
-    assert_eq!(cancelled(Op::WriteVectored { file: file.clone(), at, from }).0, 2 * BLOCK);
+    assert_eq!(
+        cancelled(Op::WriteVectored { file: file.clone(), at, from, syncs: true }).0,
+        2 * BLOCK
+    );
     assert_eq!(cancelled(Op::SyncData { file: file.clone() }).0, 0);
     let into = AlignedBuf::zeroed(2 * BLOCK);
     let (count, read, _) = cancelled(Op::Read { file, at, into, len: BLOCK });
