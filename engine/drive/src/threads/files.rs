@@ -277,7 +277,7 @@ impl FilesWorker {
             file::sync_directory(&layout.removed())?;
         }
         let file = file?;
-        file::allocate_extending(&file, until)?;
+        file::allocate_extending(&file, reach, until)?;
         file::sync_all(&file)?;
         if is_named {
             return Ok(());

@@ -235,13 +235,13 @@ pub fn allocate(file: impl AsFd, end: u64) -> io::Result<()> {
     Ok(rustix::fs::fallocate(file, FallocateFlags::KEEP_SIZE, 0, end)?)
 }
 
-/// Preallocates a file up to `end`, and extends it with zeros if it is shorter. Direct writes below
+/// Preallocates a range of a file, and extends it with zeros if it is shorter. Direct writes below
 /// its size are asynchronous, whereas one that extends it blocks a kernel worker.
 ///
 /// # Errors
 /// Those of `fallocate`.
-pub fn allocate_extending(file: impl AsFd, end: u64) -> io::Result<()> {
-    Ok(rustix::fs::fallocate(file, FallocateFlags::empty(), 0, end)?)
+pub fn allocate_extending(file: impl AsFd, from: u64, end: u64) -> io::Result<()> {
+    Ok(rustix::fs::fallocate(file, FallocateFlags::empty(), from, end - from)?)
 }
 
 /// `FALLOC_FL_WRITE_ZEROES`, since Linux 6.17.

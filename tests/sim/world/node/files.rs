@@ -112,6 +112,7 @@ impl Node {
             }
             FileAction::Allocate(Allocation { segment, until, reach, .. }) => {
                 let name = Name::Segment(segment);
+                assert!(reach < until, "{segment} is preallocated from {reach} to {until}");
                 if reach == 0 && env.rng.disk.one_in(2) {
                     self.disk(shard).recycle(segment);
                 }
