@@ -347,7 +347,7 @@ impl RequestReader<'_> {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => 0,
             Err(error) => return Err(ConnectionEnd::Peer(error)),
         };
-        self.emptied = count < room && !sender.transport.has_input();
+        self.emptied = count < room && !sender.transport.may_have_more();
         match sender.transport.input_memory() as u64 {
             0 => self.tls_input = None,
             bytes => {

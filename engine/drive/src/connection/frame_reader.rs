@@ -1,7 +1,8 @@
 //! Cuts a connection's incoming bytes into frames, as its [`Framing`] says.
 //!
 //! A size is checked before anything is allocated, and a frame is charged at most twice what has
-//! arrived of it. A frame owns its memory and releases its charge when its last slice is dropped.
+//! arrived of it or of its predecessor. A frame owns its memory and releases its charge when its
+//! last slice is dropped.
 
 use std::collections::VecDeque;
 use std::mem;
@@ -106,6 +107,8 @@ pub(crate) struct FrameReader {
     frames: VecDeque<(Bytes, usize)>,
     /// Position of the next frame behind those that were taken.
     position: FramePosition,
+    /// Bytes of the previous frame.
+    previous: usize,
 }
 
 impl FrameReader {
@@ -120,6 +123,7 @@ impl FrameReader {
             held_back: Vec::new(),
             frames: VecDeque::new(),
             position: FramePosition::Next,
+            previous: 0,
         }
     }
 
@@ -257,6 +261,12 @@ impl FrameReader {
         Ok(())
     }
 
+    /// Whether half of the budget stays free after a charge of `bytes`.
+    fn is_budget_ample(&self, bytes: usize) -> bool {
+        let (used, limit) = self.budget.usage();
+        used + bytes as u64 <= limit / 2
+    }
+
     /// Takes bytes of a header; a whole one starts a frame.
     fn parse_header<'a>(&mut self, bytes: &'a [u8]) -> Result<&'a [u8], BadSize> {
         let missing = (HEADER_BYTES - self.header_len).min(bytes.len());
@@ -268,15 +278,18 @@ impl FrameReader {
             let whole = self.framing.frame_bytes(self.header)?;
             let size = self.framing.kept_bytes(whole);
             let (skipped, to_skip) = (whole - size, whole - size);
-            let charge = self.budget.charge(size as u64);
-            self.partial = Some(PartialFrame {
-                bytes: Vec::new(),
-                size,
-                skipped,
-                to_skip,
-                granted: 0,
-                charge,
-            });
+            let (bytes, charge) = (Vec::new(), self.budget.charge(size as u64));
+            let mut frame = PartialFrame { bytes, size, skipped, to_skip, granted: 0, charge };
+            // A frame like its predecessor is allocated whole, so that it is never moved.
+            let expected = (2 * mem::replace(&mut self.previous, size)).min(MAX_MOVED_BYTES);
+            if (FIRST_BYTES + 1..=expected).contains(&size)
+                && self.is_budget_ample(size)
+                && frame.charge.grow_within(size as u64)
+            {
+                frame.granted = size;
+                frame.allocate();
+            }
+            self.partial = Some(frame);
         }
         Ok(later)
     }
@@ -378,6 +391,22 @@ mod tests {
             }
         }
         assert_eq!(reader.next().map(|frame| frame.len()), Some(1 << 20));
+    }
+
+    #[test]
+    fn a_frame_like_its_predecessor_is_charged_whole_while_memory_is_ample() {
+        for (limit, previous, charged) in
+            [(1 << 20, 100_000, 200_000), (1 << 20, 99_999, 64 << 10), (399_000, 100_000, 64 << 10)]
+        {
+            let mut reader = reader(limit);
+            reader.push(&frame(&body(previous, 1))).expect("a good size");
+            drop(reader.next());
+            let stream = frame(&body(200_000, 2));
+            reader.push(&stream[..10]).expect("a good size");
+            assert_eq!(reader.budget.usage().0, charged, "{limit}, {previous}");
+            reader.push(&stream[10..]).expect("a good size");
+            assert_eq!(reader.next().expect("whole"), stream[HEADER_BYTES..]);
+        }
     }
 
     #[test]

@@ -218,7 +218,7 @@ impl PeerLink {
             Err(error) if error.kind() == ErrorKind::WouldBlock => 0,
             Err(error) => return Err(disconnected(error)),
         };
-        self.is_emptied = count < room && !self.transport.has_input();
+        self.is_emptied = count < room && !self.transport.may_have_more();
         Ok(count)
     }
 

@@ -83,6 +83,11 @@ impl Transport {
         self.tls().is_some_and(|stream| stream.has_input())
     }
 
+    /// Whether more may have arrived, although the last receive has left room.
+    pub(crate) fn may_have_more(&self) -> bool {
+        self.tls().is_some_and(|stream| stream.has_input() || stream.was_filled)
+    }
+
     /// Bytes of memory that hold input between two receives.
     pub(crate) fn input_memory(&self) -> usize {
         self.tls().map_or(0, |stream| stream.input_memory())

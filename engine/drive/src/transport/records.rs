@@ -12,6 +12,15 @@ const HEADER_BYTES: usize = 5;
 /// Bytes of the largest record on the wire.
 pub(super) const MAX_RECORD_BYTES: usize = HEADER_BYTES + FRAGMENT_BYTES + 2048;
 
+/// Bytes that AES-GCM adds to a record in TLS 1.2. Other ciphers, and TLS 1.3, add fewer.
+const OVERHEAD_BYTES: usize = HEADER_BYTES + 8 + 16;
+
+/// Bytes to receive for so much plaintext in full records; at least any one record. The plaintext
+/// of a further record would be copied twice.
+pub(super) fn wire_bytes(plaintext: usize) -> usize {
+    (plaintext + plaintext.div_ceil(FRAGMENT_BYTES) * OVERHEAD_BYTES).max(MAX_RECORD_BYTES)
+}
+
 /// Bytes of the first complete records, at most `most` of them. Bytes that are no record count
 /// whole, so that rustls refuses them at once.
 pub(super) fn complete(bytes: &[u8], most: usize) -> usize {

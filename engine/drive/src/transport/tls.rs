@@ -179,6 +179,8 @@ pub(crate) struct TlsStream {
     output: Output,
     /// After an error or our close_notify, rustls is not called again.
     is_closed: bool,
+    /// Whether the last receive from the socket got all the bytes that it asked for.
+    pub(super) was_filled: bool,
 }
 
 impl fmt::Debug for TlsStream {
@@ -207,7 +209,15 @@ impl TlsStream {
     ) -> io::Result<TlsStream> {
         let side = side.map_err(|error| invalid(explain(&error)))?;
         let (incoming, output) = Default::default();
-        Ok(TlsStream { side, explain, incoming, presented: 0, output, is_closed: false })
+        Ok(TlsStream {
+            side,
+            explain,
+            incoming,
+            presented: 0,
+            output,
+            is_closed: false,
+            was_filled: false,
+        })
     }
 
     fn common(&self) -> &CommonState {
@@ -287,14 +297,14 @@ impl TlsStream {
                 let mut len = self.incoming.len();
                 buffer[..len].copy_from_slice(&self.incoming);
                 if !self.has_record() {
-                    // One record more than the room, so that a busy socket fills it.
-                    let end = (self.presented + sink.room + MAX_RECORD_BYTES).min(RECEIVE_BYTES);
+                    let end = (self.presented + records::wire_bytes(sink.room)).min(RECEIVE_BYTES);
                     match self.receive_records(socket, &mut buffer[len..end]) {
                         Ok(count) => len += count,
                         // The caller must learn of the bytes that were already delivered.
                         Err(_) if sink.room < room => self.output.has_ended = true,
                         Err(error) => return Err(error),
                     }
+                    self.was_filled = len == end;
                 }
                 self.process(socket, &mut buffer[..len], &mut sink)
             })?;
