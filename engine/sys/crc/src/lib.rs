@@ -3,7 +3,10 @@
 //! That one detects arm64's CRC instructions at run time, but compiles its main loop without the
 //! `crc` target feature, so every eight bytes cost a function call. A compiler flag would fix that
 //! only for builds that read this repository's Cargo configuration, which `cargo install --git`
-//! does not. On other processors this crate only forwards.
+//! does not. On x86-64 large buffers use carry-less multiplication too. All else is forwarded.
+
+#[cfg(target_arch = "x86_64")]
+mod x86;
 
 pub use crc32c::crc32c_combine;
 
@@ -22,6 +25,11 @@ pub fn crc32c_append(crc: u32, bytes: &[u8]) -> u32 {
     if std::arch::is_aarch64_feature_detected!("crc") {
         // SAFETY: the processor has the feature.
         return unsafe { append_on_arm64(crc, bytes) };
+    }
+    #[cfg(target_arch = "x86_64")]
+    if bytes.len() >= x86::BLOCK && x86::is_supported() {
+        // SAFETY: the processor has the features.
+        return unsafe { x86::append(crc, bytes) };
     }
     crc32c::crc32c_append(crc, bytes)
 }
@@ -57,6 +65,17 @@ mod tests {
     fn bitwise(bytes: &[u8]) -> u32 {
         let shift = |crc: u32, _| (crc >> 1) ^ ((crc & 1) * 0x82f6_3b78);
         !bytes.iter().fold(!0, |crc, byte| (0..8).fold(crc ^ u32::from(*byte), shift))
+    }
+
+    #[test]
+    fn large_buffers_match_the_definition() {
+        let bytes = Vec::from_iter((0..110_000u32).map(|at| (at.wrapping_pow(3) >> 9) as u8));
+        for start in [0, 1, 21, 32] {
+            for len in [8_191, 8_192, 8_193, 16_383, 16_384, 24_583, 102_400] {
+                let appended = crc32c_append(crc32c(&bytes[..start]), &bytes[start..][..len]);
+                assert_eq!(appended, bitwise(&bytes[..start + len]), "{len} from {start}");
+            }
+        }
     }
 
     #[test]
