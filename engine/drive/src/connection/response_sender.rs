@@ -90,6 +90,7 @@ impl ResponseSender {
                         read_bytes = 0;
                     }
                     read_bytes += len;
+                    crate::threads::tail_growth::count_file_read();
                     TransferPart::Memory(self.read(file, at, len).await?)
                 }
             };

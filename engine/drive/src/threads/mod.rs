@@ -6,7 +6,7 @@ pub(crate) mod authentication;
 pub(crate) mod bulk;
 pub(crate) mod files;
 mod pool;
-mod tail_growth;
+pub(crate) mod tail_growth;
 pub(crate) mod work;
 
 use std::collections::BTreeMap;

@@ -16,7 +16,7 @@ const FAST_MEASURES: u32 = 600;
 static FILE_READS: AtomicU64 = AtomicU64::new(0);
 
 /// Counts a response that is sent from a segment file.
-pub(super) fn count_file_read() {
+pub(crate) fn count_file_read() {
     FILE_READS.fetch_add(1, Relaxed);
 }
 

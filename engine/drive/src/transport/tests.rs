@@ -83,7 +83,7 @@ fn drain(side: &Transport, room: usize, into: &mut Vec<u8>) {
         let count = unless_blocked(side.receive(&mut buffer));
         into.extend_from_slice(&buffer[..count]);
         let is_readable = rustix::io::ioctl_fionread(side.socket()).unwrap() > 0;
-        if count < room && !side.has_input() && !is_readable {
+        if count < room && !side.may_have_more() && !is_readable {
             return;
         }
     }

@@ -365,6 +365,7 @@ mod tests {
             (0, 1, None, "SW", None),
             (2, 2, None, "DSW", None),
             (1, 1, Some(('D', 5)), "D", Some(Failure::Lost)),
+            (1, 1, Some(('D', 28)), "D", Some(Failure::Lost)),
             (1, 1, Some(('D', 1)), "D", Some(Failure::Io(1))),
             (0, 1, Some(('W', 5)), "W", Some(Failure::Io(5))),
             (2, 2, Some(('S', 5)), "DSW", Some(Failure::Lost)),
