@@ -261,14 +261,18 @@ mod tests {
         let resident = own.resident().expect("an account");
         assert!(resident > 100 << 10);
         assert!(own.peak().expect("an account") >= resident);
-        let before = Usage::now(Some(own)).expect("an account");
         let work = || {
             (0..3).for_each(|_| std::thread::sleep(Duration::from_millis(1)));
             thread_ends();
         };
-        std::thread::spawn(work).join().expect("a thread");
-        let used = Usage::now(Some(own)).expect("an account").since(before);
-        assert!(used.client.switches >= 3, "{used:?}");
+        let measure = |_| {
+            let before = Usage::now(Some(own)).expect("an account");
+            std::thread::spawn(work).join().expect("a thread");
+            Usage::now(Some(own)).expect("an account").since(before)
+        };
+        // The thread of another test takes its switches out of the sum when it exits.
+        let used = (0..100).map(measure).find(|used| used.client.switches >= 3);
+        let used = used.expect("three sleeps are three switches");
         assert!(used.broker.is_some());
     }
 }

@@ -321,8 +321,8 @@ mod tests {
     fn programs_read_it_as_json() {
         let value = serde_json::to_value(report()).expect("JSON");
         assert_eq!(value["settings"], serde_json::json!({"acks": 1, "later": "known"}));
-        let readings: Vec<_> = (0..8).map(|i| value["readings"][i]["value"].as_f64()).collect();
-        assert_eq!(readings, [250.0, 3.0, 1.5, 2.0, 1.0, 0.0, 500.0, 250.0].map(Some));
+        let readings: Vec<_> = (0..9).map(|i| value["readings"][i]["value"].as_f64()).collect();
+        assert_eq!(readings, [250.0, 3.0, 0.0, 1.5, 2.0, 1.0, 0.0, 500.0, 250.0].map(Some));
         assert_eq!((&value["scenario"], &value["round"]), (&"s".into(), &2.into()));
         assert!(value["started_ms"].as_u64() > Some(1_600_000_000_000));
         assert_eq!(value["timeline"], Value::Array(vec![]));

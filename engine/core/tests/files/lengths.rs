@@ -82,9 +82,11 @@ fn no_flipped_bit_of_a_segment_holds_a_rescan() {
 #[test]
 fn a_rescan_accepts_preallocated_zeros_and_no_other_bytes() {
     let mut left = left("stopped");
-    // After another start the journals confirm no log end.
-    drop(Broker::start(&mut left.directory, SHARDS).expect("it starts"));
+    left.directory = Broker::start(&mut left.directory, SHARDS).expect("it starts").stop();
     let files = &mut left.directory.files;
+    // No journal entry may confirm a log end.
+    let is_journal = |name: &Name| matches!(name, Name::Journal(file) if file.shard.0 == 1);
+    files.iter_mut().filter(|(name, _)| is_journal(name)).for_each(|(_, bytes)| bytes.fill(0));
     files.retain(|name, _| !matches!(name, Name::Manifest(name) if name.shard.0 == 1));
     let active =
         std::collections::BTreeMap::from_iter(files.keys().filter_map(|name| match name {

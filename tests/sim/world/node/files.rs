@@ -110,14 +110,7 @@ impl Node {
                 let op = self.disk(shard).replace_by_draft(manifest);
                 Act::Manifest { op, landing: Landing::Durable, grows: end, end }
             }
-            FileAction::Allocate(Allocation { segment, until, reach, .. }) => {
-                let name = Name::Segment(segment);
-                assert!(reach < until, "{segment} is preallocated from {reach} to {until}");
-                if reach == 0 && env.rng.disk.one_in(2) {
-                    self.disk(shard).recycle(segment);
-                }
-                Act::Allocate { op: self.disk(shard).write(name, until, Bytes::new()), name, until }
-            }
+            FileAction::Allocate(allocation) => self.begin_allocation(env, shard, allocation),
             FileAction::Truncate(segment, _) | FileAction::TruncateRecords(segment, _)
                 if self.disk(shard).find(Name::Segment(segment)).is_none() =>
             {
@@ -145,6 +138,16 @@ impl Node {
                 self.change(shard, |disk| disk.remove(|name| name == Name::Snapshot(id)))
             }
         }
+    }
+
+    fn begin_allocation(&mut self, env: &mut Env, shard: ShardId, allocation: Allocation) -> Act {
+        let Allocation { segment, until, reach, .. } = allocation;
+        assert!(reach < until, "{segment} is preallocated from {reach} to {until}");
+        if reach == 0 && env.rng.disk.one_in(2) {
+            self.disk(shard).recycle(segment);
+        }
+        let name = Name::Segment(segment);
+        Act::Allocate { op: self.disk(shard).write(name, until, Bytes::new()), name, until }
     }
 
     fn note_removal(&mut self, shard: ShardId, partition: TopicPartition) {
