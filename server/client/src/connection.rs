@@ -61,6 +61,7 @@ pub struct Connection {
     stream: Stream,
     served: Vec<ApiVersion>,
     features: Vec<SupportedFeatureKey>,
+    features_epoch: i64,
     is_broken: bool,
     /// Whether a request has had a response that a SASL listener gives only after a login.
     is_admitted: bool,
@@ -86,6 +87,7 @@ impl Connection {
         let mut connection = Connection::start(address, options)?;
         let response = connection.api_versions()?;
         (connection.served, connection.features) = (response.api_keys, response.supported_features);
+        connection.features_epoch = response.finalized_features_epoch;
         if let Some(sasl) = connection.options.security.sasl.clone() {
             let login = connection.stream.login(split(address)?.0, &sasl);
             login.map_err(|error| connection.failed(ApiKey::SaslAuthenticate, error))?;
@@ -108,6 +110,7 @@ impl Connection {
             stream,
             served: Vec::new(),
             features: Vec::new(),
+            features_epoch: -1,
             is_broken: false,
             is_admitted: false,
         })
@@ -187,6 +190,19 @@ impl Connection {
     #[must_use]
     pub fn supports(&self, feature: &str) -> bool {
         self.features.iter().any(|supported| *supported.name == *feature)
+    }
+
+    /// The features that the server supports.
+    #[must_use]
+    pub fn features(&self) -> &[SupportedFeatureKey] {
+        &self.features
+    }
+
+    /// The server's metadata offset when it accepted this connection: Kafka reports the last one
+    /// that it has applied, a Corelog broker the next.
+    #[must_use]
+    pub fn features_epoch(&self) -> i64 {
+        self.features_epoch
     }
 
     /// The newest version of an API that both sides speak.

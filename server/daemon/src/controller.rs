@@ -10,6 +10,7 @@ use bytes::Bytes;
 use corelog_config::broker::Config;
 use corelog_config::controller::ControllerConfig;
 use corelog_core::id::{self, Timestamp};
+use corelog_core::metadata::command::Command;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::request::{ControllerStatus, Request, Response};
@@ -29,6 +30,7 @@ use crate::ownership::{AS_SINGLE_NODE, Home};
 use crate::probe::{is_storable, retry_pause};
 use crate::refusal::Refusal;
 use crate::run_settings;
+use crate::voter_features::VoterSurvey;
 
 /// Stands for this process in its own requests. The listener counts its connections from 0.
 const LOCAL: ConnectionId = ConnectionId(u64::MAX);
@@ -104,7 +106,9 @@ impl Controller {
             failed.get_or_init(|| refusal);
             main.unpark();
         };
-        let service = |handle| service(config.clone(), own, handle);
+        let survey =
+            VoterSurvey::new(options.endpoints[0].0.clone(), security.to_controllers.clone());
+        let service = |handle| service(config.clone(), own, handle, survey);
         let running = corelog_quorum::start(&path, options, listeners, service, on_failure);
         let running = running.map_err(Refusal::from)?;
         let handle = running.handle();
@@ -223,9 +227,14 @@ async fn status(handle: Handle) -> Option<ControllerStatus> {
     }
 }
 
-fn service(config: Arc<Config>, own: &ControllerConfig, handle: Handle) -> Service {
+fn service(
+    config: Arc<Config>,
+    own: &ControllerConfig,
+    handle: Handle,
+    survey: VoterSurvey,
+) -> Service {
     let names = own.listeners.iter().map(|one| one.name[..].into()).collect();
-    let quorum = Arc::new(LocalQuorum { handle: handle.clone(), started: Instant::now() });
+    let quorum = Arc::new(LocalQuorum { handle: handle.clone(), started: Instant::now(), survey });
     Arc::new(KafkaFront { service: ControllerService::new(config, names, quorum), handle })
 }
 
@@ -254,11 +263,22 @@ impl Front for KafkaFront {
 struct LocalQuorum {
     handle: Handle,
     started: Instant,
+    survey: VoterSurvey,
 }
 
 impl Quorum for LocalQuorum {
     fn call(&self, connection: ConnectionId, request: Request) -> Pending {
-        self.handle.call(connection, request)
+        let Request::Admin(command @ Command::UpdateFeatures(..)) = request else {
+            return self.handle.call(connection, request);
+        };
+        let (handle, survey) = (self.handle.clone(), self.survey.clone());
+        Box::pin(async move {
+            let reports = match status(handle.clone()).await {
+                Some(status) => survey.run(&status).await,
+                None => Vec::new(),
+            };
+            handle.call(connection, Request::AdminWithFeatures(command, reports)).await
+        })
     }
 
     fn cluster_id(&self) -> Option<Arc<str>> {

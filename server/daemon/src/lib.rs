@@ -39,6 +39,7 @@ mod ready;
 mod reload;
 mod run_settings;
 mod storage;
+mod voter_features;
 
 pub mod escape;
 mod json_lines;

@@ -228,8 +228,10 @@ pub enum FeatureFault {
     Unsupported(RangeInclusive<i16>),
     /// A registered broker supports only these levels.
     Broker(BrokerId, RangeInclusive<i16>),
-    /// A registered controller supports only these levels.
+    /// A voter supports only these levels.
     Controller(BrokerId, RangeInclusive<i16>),
+    /// A voter has not reported its levels.
+    SilentVoter(BrokerId),
     /// An upgrade, from this higher level.
     Lower(i16),
     /// A downgrade, from this lower level.
@@ -253,6 +255,9 @@ impl fmt::Display for FeatureRefusal {
             FeatureFault::Controller(id, levels) => {
                 let (id, min, max) = (id.0, levels.start(), levels.end());
                 write!(f, "controller {id} supports levels {min} to {max}; upgrade it")
+            }
+            FeatureFault::SilentVoter(BrokerId(id)) => {
+                write!(f, "controller {id} does not report its levels; start or remove that voter")
             }
             FeatureFault::Lower(now) => write!(f, "it is {now} now; ask for a downgrade"),
             FeatureFault::Higher(now) => write!(f, "it is {now} now; ask for an upgrade"),

@@ -8,6 +8,7 @@ use crate::io::peer::{
     CommittedIsr, Heartbeat, HeartbeatReply, IsrChange, MetadataFetch, MetadataFetched, PeerError,
     SnapshotFetch, SnapshotPiece,
 };
+use crate::metadata::image::Features;
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::metadata::registration::Endpoint;
 use crate::metadata::{Command, Image, Outcome, Refusal};
@@ -32,6 +33,8 @@ pub enum Request {
     AssignDirectories(BrokerId, BrokerEpoch, Vec<(TopicPartition, DirectoryId)>),
     /// A change of topics, configs, quotas or features.
     Admin(Command),
+    /// The same, with the features that other voters have just reported. A higher level needs all.
+    AdminWithFeatures(Command, Vec<(BrokerId, Features)>),
     /// ElectLeaders, for these partitions or for all.
     ElectLeaders(Election, Option<Vec<TopicPartition>>),
     /// AlterPartitionReassignments.

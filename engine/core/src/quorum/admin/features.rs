@@ -1,17 +1,21 @@
-//! Feature levels in a cluster. A new level needs the support of this controller and of every
-//! registered broker and controller, fenced or not.
+//! Feature levels in a cluster. A new level needs the support of every voter and of every
+//! registered broker, fenced or not.
 
 use std::ops::RangeInclusive;
 
 use crate::metadata::command::FeatureUpdate;
 use crate::metadata::image::{Features, KRAFT_VERSION, METADATA_VERSION};
-use crate::metadata::record::{ConfigRecord, ConfigResource};
+use crate::metadata::record::{BrokerId, ConfigRecord, ConfigResource};
 use crate::metadata::refusal::{FeatureFault, FeatureRefusal};
 use crate::metadata::registration::cluster_features;
 use crate::metadata::{Image, Record, clear_elr, features};
 use crate::quorum::draft::Draft;
 use crate::quorum::partitions::ELR_VERSION;
 use crate::quorum::settings::{KRAFT_LEVEL, MIN_ISR};
+
+/// The other voters, each with the features that it has reported for this decision. Registrations
+/// would not do: a voter registers only when it leads, and may run another release since.
+pub(crate) type VoterFeatures<'a> = [(BrokerId, Option<&'a Features>)];
 
 /// The features that a controller can finalize, with their levels. It writes only the newest
 /// versions of the records, so `metadata.version` has one level.
@@ -36,6 +40,7 @@ pub fn enable_elr(draft: &mut Draft<'_>) {
 pub(super) fn decide(
     draft: &Draft<'_>,
     updates: &[FeatureUpdate],
+    voters: &VoterFeatures<'_>,
 ) -> (Vec<Record>, Result<(), FeatureRefusal>) {
     let image = draft.image();
     let current = |name: &str| match name {
@@ -45,7 +50,7 @@ pub(super) fn decide(
     let (levels, result) = features::decide_with(updates, current, |update, now| {
         let supported = controller_features().find(|(name, _)| *name == update.name);
         features::check(update, now, supported.map(|(_, levels)| levels))?;
-        if update.level == now { Ok(()) } else { check_nodes(image, update) }
+        if update.level == now { Ok(()) } else { check_nodes(image, voters, update) }
     });
     let enables_elr = levels.iter().any(
         |record| matches!(record, Record::FeatureLevel { name, level: 1.. } if name == ELR_VERSION),
@@ -55,7 +60,11 @@ pub(super) fn decide(
     (records, result)
 }
 
-fn check_nodes(image: &Image, update: &FeatureUpdate) -> Result<(), FeatureFault> {
+fn check_nodes(
+    image: &Image,
+    voters: &VoterFeatures<'_>,
+    update: &FeatureUpdate,
+) -> Result<(), FeatureFault> {
     // A node that does not name a feature supports it only at level 0.
     let other_levels = |features: &Features| {
         let named = features.iter().find(|(name, _)| **name == *update.name);
@@ -67,9 +76,11 @@ fn check_nodes(image: &Image, update: &FeatureUpdate) -> Result<(), FeatureFault
             return Err(FeatureFault::Broker(broker.id, levels));
         }
     }
-    for controller in image.controllers() {
-        if let Some(levels) = other_levels(&controller.features) {
-            return Err(FeatureFault::Controller(controller.id, levels));
+    for &(id, features) in voters {
+        if let Some(levels) = features.and_then(other_levels) {
+            return Err(FeatureFault::Controller(id, levels));
+        } else if features.is_none() && !update.is_downgrade {
+            return Err(FeatureFault::SilentVoter(id));
         }
     }
     Ok(())

@@ -18,6 +18,7 @@ use crate::metadata::security::SecurityCommand;
 use crate::metadata::{Command, Outcome, Record, Refusal, create, delete, grow, quotas, security};
 use crate::quorum::draft::Draft;
 
+use features::VoterFeatures;
 pub(crate) use features::min_isr_record;
 pub use features::{controller_features, enable_elr};
 use placement::ClusterPlacer;
@@ -31,7 +32,7 @@ const BATCH_OVERHEAD: usize = 61;
 /// The most bytes that a batch adds to a record's value.
 const RECORD_OVERHEAD: usize = 15;
 
-/// Decides an operator's command. Its records are one batch if the draft is new.
+/// Decides an operator's command, as the only voter. Its records are one batch if the draft is new.
 ///
 /// # Errors
 ///
@@ -41,7 +42,16 @@ const RECORD_OVERHEAD: usize = 15;
 ///
 /// The command is one that only a single node gives itself.
 pub fn decide(draft: &mut Draft<'_>, command: &Command) -> Result<Outcome, Refusal> {
-    let (records, outcome) = records(draft, command)?;
+    decide_among(draft, command, &[])
+}
+
+/// The same with other voters, whose features matter to an update of features.
+pub(crate) fn decide_among(
+    draft: &mut Draft<'_>,
+    command: &Command,
+    voters: &VoterFeatures<'_>,
+) -> Result<Outcome, Refusal> {
+    let (records, outcome) = records(draft, command, voters)?;
     check_size(&records)?;
     if command.mode() == Mode::Apply {
         draft.write_together(records);
@@ -57,7 +67,11 @@ pub(crate) fn remove_expired_tokens(draft: &mut Draft<'_>, now: Timestamp) -> bo
     has_any
 }
 
-fn records(draft: &Draft<'_>, command: &Command) -> Result<(Vec<Record>, Outcome), Refusal> {
+fn records(
+    draft: &Draft<'_>,
+    command: &Command,
+    voters: &VoterFeatures<'_>,
+) -> Result<(Vec<Record>, Outcome), Refusal> {
     let image = draft.image();
     Ok(match command {
         Command::CreateTopics(command) => {
@@ -82,7 +96,7 @@ fn records(draft: &Draft<'_>, command: &Command) -> Result<(Vec<Record>, Outcome
             (records, Outcome::Altered(results))
         }
         Command::UpdateFeatures(updates, _) => {
-            let (records, result) = features::decide(draft, updates);
+            let (records, result) = features::decide(draft, updates, voters);
             (records, Outcome::Features(result))
         }
         Command::Security(command) => {

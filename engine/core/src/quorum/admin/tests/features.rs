@@ -20,7 +20,7 @@ fn update(updates: &[(&str, i16, bool)]) -> Command {
 }
 
 #[test]
-fn a_level_needs_the_support_of_every_registered_node() {
+fn a_level_needs_the_support_of_every_registered_broker_and_of_no_former_voter() {
     use FeatureFault::*;
     const TRANSACTIONS: &str = "transaction.version";
     // The updates, and the number of records or the fault.
@@ -30,7 +30,7 @@ fn a_level_needs_the_support_of_every_registered_node() {
             vec![("group.version", 0, true), (TRANSACTIONS, 2, false)],
             Err(Broker(BrokerId(5), 0..=1)),
         ),
-        (vec![(ELR_VERSION, 1, false)], Err(Controller(BrokerId(9), 0..=0))),
+        (vec![(ELR_VERSION, 1, false)], Ok(2)),
         (vec![(TRANSACTIONS, 3, false)], Err(Unsupported(0..=2))),
         (vec![("group.version", 0, false)], Err(Lower(1))),
         (vec![(TRANSACTIONS, 1, true)], Err(Higher(0))),

@@ -4,6 +4,8 @@ use super::{Condition, Leadership, Queued};
 use crate::id::{BrokerEpoch, CallId, ProducerId};
 use crate::io::peer::PeerError;
 use crate::metadata::Record;
+use crate::metadata::command::Command;
+use crate::metadata::image::Features;
 use crate::metadata::record::BrokerId;
 use crate::quorum::draft::Draft;
 use crate::quorum::io::ConnectionId;
@@ -74,10 +76,26 @@ impl Leadership {
                 let result = self.decide(cx, |draft, _| registration::unregister(draft, id));
                 result.map(|()| self.sessions.remove(id)).map(|()| Response::Unregister)
             }
+            Request::Admin(command) => self.admin(&command, &[], cx),
+            Request::AdminWithFeatures(command, reports) => self.admin(&command, &reports, cx),
             Request::Image => Ok(Response::Image(self.pipeline.image().clone())),
             request => self.decide(cx, |draft, _| decide(draft, request)),
         };
         self.pipeline.respond(call, response, cx);
+    }
+
+    fn admin(
+        &mut self,
+        command: &Command,
+        reports: &[(BrokerId, Features)],
+        cx: &mut Context<'_>,
+    ) -> Result<Response, Refused> {
+        let reported = |id| reports.iter().find(|(from, _)| *from == id).map(|(_, all)| all);
+        let others = cx.node.voters.iter().filter(|voter| voter.id != cx.node.own.id);
+        let voters = Vec::from_iter(others.map(|voter| (voter.id.node, reported(voter.id.node))));
+        self.decide(cx, |draft, _| {
+            Ok(Response::Admin(admin::decide_among(draft, command, &voters)))
+        })
     }
 }
 
@@ -96,7 +114,6 @@ fn decide(draft: &mut Draft<'_>, request: Request) -> Result<Response, Refused> 
             Response::AssignDirectories(all.into_iter().map(assign).collect())
         }
         Request::AllocateProducerIds(broker, epoch) => allocate(draft, broker, epoch)?,
-        Request::Admin(command) => Response::Admin(admin::decide(draft, &command)),
         Request::ElectLeaders(election, named) => {
             Response::ElectLeaders(partitions::elect(draft, election, named.as_deref()))
         }

@@ -137,3 +137,33 @@ fn the_description_lists_each_node_once_and_forgets_silent_observers() {
     rig.wait(300_000);
     assert_eq!(describe(&mut rig).1, [(4, 5, true)]);
 }
+
+#[test]
+fn a_higher_feature_level_needs_a_report_from_every_voter() {
+    use crate::metadata::command::{FeatureUpdate, Mode, Outcome};
+    use crate::metadata::refusal::FeatureFault::{Controller, SilentVoter};
+    // The update; the highest level that voters 8 and 9 report; and the fault.
+    for (name, level, highest, expected) in [
+        ("share.version", 1, [Some(1), Some(1)], None),
+        ("share.version", 1, [Some(1), Some(0)], Some(Controller(BrokerId(9), 0..=0))),
+        ("share.version", 1, [None, Some(1)], Some(SilentVoter(BrokerId(8)))),
+        ("group.version", 1, [None, None], None),
+        ("group.version", 0, [None, None], None),
+    ] {
+        let mut rig = Rig::active(settings());
+        let own = rig.status().id.node.0;
+        rig.step(Event::Voters(voter_set(&[own, 8, 9])));
+        let report =
+            |(id, max): (i32, Option<i16>)| Some((BrokerId(id), vec![(name.into(), 0..=max?)]));
+        let reports = [8, 9].into_iter().zip(highest).filter_map(report).collect();
+        let update = FeatureUpdate { name: name.to_owned(), level, is_downgrade: level == 0 };
+        let command = Command::UpdateFeatures(vec![update], Mode::Apply);
+        let response = rig.call(Request::AdminWithFeatures(command, reports));
+        let Ok(Response::Admin(Ok(Outcome::Features(result)))) = response else {
+            panic!("{response:?}")
+        };
+        let is_set = rig.image().features().get(name).copied().unwrap_or(0) == level;
+        assert_eq!(is_set, expected.is_none());
+        assert_eq!(result.err().map(|refusal| refusal.fault), expected, "{name} {highest:?}");
+    }
+}
