@@ -15,6 +15,7 @@ mod dev_cluster;
 mod dev_security;
 mod format;
 mod grow;
+pub mod migrate;
 mod preflight;
 mod recover;
 mod start;

@@ -2,10 +2,13 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-use crate::big_endian::{put_list, put_string, put_tagged};
-use crate::metadata::record::BrokerId;
+use crate::big_endian::{DecodeError, Reader, put_list, put_string, put_tagged};
+use crate::metadata::image::Address;
+use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::quorum::settings::KRAFT_LEVEL;
-use crate::quorum::voters::Voter;
+use crate::quorum::voters::{Voter, VoterId};
+use crate::record::compress::MAX_DECOMPRESSED;
+use crate::record::{BatchHeader, Records};
 
 /// The key and the value of a control record.
 pub(super) type ControlRecord = ([u8; 4], Bytes);
@@ -62,12 +65,42 @@ fn put_voter(out: &mut BytesMut, voter: &Voter) {
     put_tagged(out, &[]);
 }
 
+/// The voters of a batch's last `VotersRecord`, if it has one.
+pub(super) fn last_voters(
+    header: &BatchHeader,
+    batch: &[u8],
+) -> Result<Option<Vec<Voter>>, String> {
+    if !header.is_control() {
+        return Ok(None);
+    }
+    let records = Records::open(header, batch, MAX_DECOMPRESSED).map_err(|why| why.to_string())?;
+    let mut last = None;
+    for record in records.iter() {
+        let record = record.map_err(|why| why.to_string())?;
+        if record.key == Some(&[0, 0, 0, KRAFT_VOTERS]) {
+            let fields = record.value.and_then(|value| value.strip_prefix(&[0, 0]));
+            let mut reader = Reader::new(fields.ok_or("a VotersRecord has an unknown version")?);
+            last = Some(reader.list(read_voter).map_err(|why| why.to_string())?);
+        }
+    }
+    Ok(last)
+}
+
+fn read_voter(reader: &mut Reader<'_>) -> Result<Voter, DecodeError> {
+    let id = VoterId { node: BrokerId(reader.i32()?), directory: DirectoryId(reader.array()?) };
+    let endpoints = reader.list(|reader| {
+        let (name, host) = (reader.string()?.into(), reader.string()?.into());
+        let port = u16::from_be_bytes(reader.array()?);
+        reader.no_tagged().map(|()| (name, Address { host, port }))
+    })?;
+    let _levels = (reader.i16()?, reader.i16()?);
+    reader.no_tagged()?;
+    reader.no_tagged().map(|()| Voter { id, endpoints })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::metadata::image::Address;
-    use crate::metadata::record::DirectoryId;
-    use crate::quorum::voters::VoterId;
 
     #[test]
     fn control_records_have_kafkas_layout() {

@@ -10,6 +10,7 @@
 //! - [`admin`]: topics and their placement, configs, quotas and features
 //! - `records`: the records about brokers and controllers; `control`: those about the quorum
 //! - [`seed`]: the snapshot with which a quorum begins
+//! - [`migration`]: the seed from the logs of another kind of controllers
 //! - [`machine`]: activation, sessions, commits and the log for observers
 
 pub mod admin;
@@ -18,6 +19,7 @@ pub mod draft;
 pub mod forming;
 pub mod io;
 pub mod machine;
+pub mod migration;
 pub mod notice;
 pub mod partitions;
 mod records;

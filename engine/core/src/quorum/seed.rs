@@ -139,7 +139,7 @@ impl Seed {
         Seed::new(leaped.moved_to(version), LeaderEpoch(leap(epoch.0)), now)
     }
 
-    fn new(image: Image, epoch: LeaderEpoch, timestamp: Timestamp) -> Seed {
+    pub(super) fn new(image: Image, epoch: LeaderEpoch, timestamp: Timestamp) -> Seed {
         let id = SnapshotId { end: Offset(image.version().cast_signed()), epoch };
         let metadata = Snapshot { id, image: Arc::new(image), timestamp };
         Seed { metadata, epoch: epoch.max(LeaderEpoch(1)) }

@@ -148,6 +148,12 @@ impl Survivor {
         Ok(Survivor { id, voters, is_joint, epoch, last_record, image, directory, contents })
     }
 
+    /// Its quorum, and the term and the index of its last entry.
+    #[must_use]
+    pub fn position(&self) -> (Option<QuorumId>, (u64, u64)) {
+        self.contents.position()
+    }
+
     /// Makes the node the only voter of a new quorum, all or nothing.
     ///
     /// # Errors

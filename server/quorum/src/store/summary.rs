@@ -48,6 +48,14 @@ fn members(membership: &Membership) -> Members {
 }
 
 impl Contents {
+    /// The quorum, and the term and the index of the last entry.
+    pub(crate) fn position(&self) -> (Option<QuorumId>, (u64, u64)) {
+        let in_snapshot = self.snapshot.as_ref().and_then(|snapshot| snapshot.meta.last_log_id);
+        let ids = self.log.entries.iter().map(|(_, entry)| entry.log_id).chain(in_snapshot);
+        let last = ids.map(|id| (id.leader_id.term, id.index)).max();
+        (self.state.standing.quorum, last.unwrap_or_default())
+    }
+
     /// The vote, the entries and the memberships.
     #[must_use]
     pub fn summary(&self) -> Summary {

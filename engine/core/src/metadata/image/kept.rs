@@ -216,6 +216,15 @@ impl Image {
     pub fn controllers(&self) -> impl Iterator<Item = &RegisteredController> {
         self.kept.controllers.values()
     }
+
+    /// This image without those registrations, which no record removes.
+    pub(crate) fn without_controllers(mut self) -> Image {
+        for record in Vec::from_iter(self.kept.of_type(REGISTER_CONTROLLER).cloned()) {
+            self.kept.forget(REGISTER_CONTROLLER, &record);
+        }
+        self.kept.controllers = Arc::default();
+        self
+    }
 }
 
 fn place(key: u16, about: &AnyRecord) -> impl Fn(&Arc<AnyRecord>) -> Ordering {

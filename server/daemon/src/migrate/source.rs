@@ -1,0 +1,178 @@
+//! Reads and fences the directory of an old controller.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+
+use corelog_client::read_properties;
+use corelog_config::controller::QUORUM_DIRECTORY;
+use corelog_core::file::SnapshotId;
+use corelog_core::id::{LeaderEpoch, TopicId};
+use corelog_core::metadata::record::{BrokerId, DirectoryId};
+use corelog_core::quorum::migration::{ApacheLog, VoterLog};
+use corelog_core::quorum::voters::{ANY_DIRECTORY, VoterId};
+use corelog_drive::Formatted;
+use corelog_quorum::host::Survivor;
+
+use super::unwritable;
+use crate::probe::is_storable;
+use crate::refusal::Refusal;
+
+pub(super) const META: &str = "meta.properties";
+pub(super) const APACHE_LOG: &str = "__cluster_metadata-0";
+
+/// Kafka neither starts with nor formats a directory whose `meta.properties` ends in this line.
+const APACHE_FENCE: &str = "version=migrated-to-corelog\n";
+/// The name of a fenced quorum directory. A node without its quorum directory is no voter.
+const FENCED_QUORUM: &str = "quorum.migrated";
+
+#[derive(Debug)]
+pub(super) struct Source {
+    pub(super) path: PathBuf,
+    pub(super) cluster_id: String,
+    pub(super) log: VoterLog,
+    /// Corelog's quorum directory, locked.
+    quorum: Option<(PathBuf, Survivor)>,
+}
+
+impl Source {
+    pub(super) fn of_apache(path: &Path) -> Result<Source, Refusal> {
+        let other = |why: &str| {
+            Refusal::new(
+                format!("{} is not an Apache controller's directory: {why}", path.display()),
+                "give the directory with meta.properties and __cluster_metadata-0; to leave \
+                 Corelog's controllers, add --to kafka",
+            )
+        };
+        let (meta, files) = (read_properties(&path.join(META)), path.join(APACHE_LOG));
+        let meta = meta.map_err(|why| other(&why))?;
+        let node = meta.get("node.id").and_then(|id| id.parse().ok()).map(BrokerId);
+        let cluster_id = meta.get("cluster.id").filter(|id| is_storable(id)).map(str::to_owned);
+        let (node, cluster_id) =
+            node.zip(cluster_id).ok_or_else(|| other("it has no node.id or no cluster.id"))?;
+        if !files.is_dir() {
+            return Err(other("it has no metadata log"));
+        }
+        let directory = meta.get("directory.id").and_then(TopicId::parse);
+        let id =
+            VoterId { node, directory: directory.map_or(ANY_DIRECTORY, |id| DirectoryId(id.0)) };
+        let (epoch, voters) = quorum_state(&files.join("quorum-state"))?;
+        let log = replay(&files)?.finish(id, epoch, &voters).map_err(|BrokerId(voter)| {
+            Refusal::new(
+                format!("voter {voter} has no registration in {}", files.display()),
+                "run every voter with Kafka 4.3 and its metadata.version first",
+            )
+        })?;
+        Ok(Source { path: path.to_owned(), cluster_id, log, quorum: None })
+    }
+
+    pub(super) fn of_corelog(path: &Path) -> Result<Source, Refusal> {
+        let [live, fenced] = [QUORUM_DIRECTORY, FENCED_QUORUM].map(|name| path.join(name));
+        let Some(meta) = Formatted::read(path).filter(|_| live.exists() || fenced.exists()) else {
+            return Err(Refusal::new(
+                format!("{} is not the data directory of a Corelog controller", path.display()),
+                "give the directory with meta.properties and quorum",
+            ));
+        };
+        // A start after the fencing leaves an empty quorum directory.
+        let read = match Survivor::read(&live) {
+            Err(_) if fenced.exists() => Survivor::read(&fenced).map(|voter| (fenced, voter)),
+            read => read.map(|voter| (live, voter)),
+        };
+        let (quorum, voter) = read.map_err(|error| {
+            let fact = format!("{}: {}", path.display(), error.fault);
+            Refusal::new(fact, "stop that controller, or give the directories of other voters")
+        })?;
+        if voter.is_joint {
+            return Err(Refusal::new(
+                format!("the log in {} ends during a change of the voters", path.display()),
+                "start the controllers, which completes the change, and stop them again",
+            ));
+        }
+        let log = VoterLog {
+            id: voter.id,
+            voters: voter.voters.to_vec(),
+            last_entry: voter.position().1,
+            epoch: voter.epoch,
+            image: voter.image.clone(),
+        };
+        let (path, quorum) = (path.to_owned(), Some((quorum, voter)));
+        Ok(Source { path, cluster_id: meta.cluster_id, log, quorum })
+    }
+
+    pub(super) fn has_quorum_of(&self, other: &Source) -> bool {
+        let quorum = |source: &Source| source.quorum.as_ref().map(|(_, voter)| voter.position().0);
+        self.cluster_id == other.cluster_id && quorum(self) == quorum(other)
+    }
+
+    /// Keeps the old controller from voting again, durably.
+    pub(super) fn fence(&self) -> Result<(), Refusal> {
+        let meta = self.path.join(META);
+        match &self.quorum {
+            None => fence_apache(&meta).map_err(unwritable(&meta)),
+            Some((quorum, _)) => fs::rename(quorum, self.path.join(FENCED_QUORUM))
+                .and_then(|()| File::open(&self.path)?.sync_all())
+                .map_err(unwritable(&self.path)),
+        }
+    }
+}
+
+/// Appends, so that the file keeps its owner.
+fn fence_apache(meta: &Path) -> io::Result<()> {
+    let mut file = File::options().append(true).open(meta)?;
+    if !fs::read(meta)?.ends_with(APACHE_FENCE.as_bytes()) {
+        file.write_all(format!("\n{APACHE_FENCE}").as_bytes())?;
+    }
+    file.sync_all()
+}
+
+fn unreadable<E: Display>(path: &Path) -> impl Fn(E) -> Refusal {
+    move |why| {
+        Refusal::new(
+            format!("{} cannot be read: {why}", path.display()),
+            "copy the whole directory again, or give the directories of other voters",
+        )
+    }
+}
+
+/// The highest epoch, and the voters of a static quorum.
+fn quorum_state(path: &Path) -> Result<(LeaderEpoch, Vec<BrokerId>), Refusal> {
+    let file = fs::read(path).map_err(unreadable(path))?;
+    let state: serde_json::Value = serde_json::from_slice(&file).map_err(unreadable(path))?;
+    let number = |value: &serde_json::Value| {
+        let number = value.as_i64().and_then(|number| i32::try_from(number).ok());
+        number.ok_or("an epoch or an id is missing").map_err(unreadable(path))
+    };
+    let voters = state["currentVoters"].as_array().into_iter().flatten();
+    let voters = voters.map(|voter| number(&voter["voterId"]).map(BrokerId));
+    Ok((LeaderEpoch(number(&state["leaderEpoch"])?), voters.collect::<Result<_, _>>()?))
+}
+
+/// Reads the newest snapshot, and the segments from there on.
+fn replay(directory: &Path) -> Result<ApacheLog, Refusal> {
+    let (mut snapshots, mut segments) = (BTreeMap::new(), BTreeMap::new());
+    for entry in fs::read_dir(directory).map_err(unreadable(directory))? {
+        let entry = entry.map_err(unreadable(directory))?;
+        let name = entry.file_name().to_string_lossy().into_owned();
+        // The first leader copies the snapshot at offset 0 into the log.
+        let id = SnapshotId::parse(&name).filter(|id| id.end.0 > 0);
+        snapshots.extend(id.map(|id| (id, entry.path())));
+        let base = name.strip_suffix(".log").and_then(|base| base.parse::<i64>().ok());
+        segments.extend(base.map(|base| (base, entry.path())));
+    }
+    let read = |path: &Path| fs::read(path).map_err(unreadable(path));
+    let (mut log, from) = match snapshots.last_key_value() {
+        None => (ApacheLog::default(), 0),
+        Some((id, path)) => {
+            (ApacheLog::of_snapshot(*id, &read(path)?).map_err(unreadable(path))?, id.end.0)
+        }
+    };
+    let first = segments.range(..=from).next_back().map_or(from, |(base, _)| *base);
+    let mut paths = segments.range(first..).map(|(_, path)| path).peekable();
+    while let Some(path) = paths.next() {
+        log.append(&read(path)?, paths.peek().is_none()).map_err(unreadable(path))?;
+    }
+    Ok(log)
+}

@@ -1,0 +1,246 @@
+//! The settings of a new controller, and the writing of its directory.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write};
+use std::path::{self, Path, PathBuf};
+use std::sync::Arc;
+
+use corelog_client::read_properties;
+use corelog_config::broker::Config;
+use corelog_config::controller::QUORUM_DIRECTORY;
+use corelog_config::parse_voter;
+use corelog_core::id::TopicId;
+use corelog_core::metadata::image::Address;
+use corelog_core::metadata::record::{BrokerId, DirectoryId};
+use corelog_core::quorum::seed::{QuorumSnapshot, Seed};
+use corelog_core::quorum::voters::{Voter, VoterId};
+use corelog_drive::random_id;
+use corelog_quorum::host::{self, Format};
+use corelog_quorum::{Founding, Options};
+use corelog_security::properties::Properties;
+
+use super::source::{APACHE_LOG, META};
+use super::unwritable;
+use crate::refusal::Refusal;
+use crate::{controller, remedy, run_settings};
+
+/// The first file of a new directory: the log that it is made from. `meta.properties` is the last.
+const STAMP: &str = "migration.properties";
+/// A file before its rename.
+const PART: &str = "migration.part";
+/// In the order of Kafka's numbers.
+pub(super) const PROTOCOLS: [&str; 4] = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
+
+/// A new controller.
+#[derive(Debug)]
+pub struct Target {
+    /// Its `node.id`.
+    pub node: i32,
+    /// Its metadata directory.
+    pub directory: PathBuf,
+    /// Its advertised controller listeners. Not empty.
+    pub endpoints: Vec<(Arc<str>, Address)>,
+    /// The security protocol of the first.
+    pub(super) protocol: String,
+    pub(super) has_authorizer: bool,
+    pub(super) has_token_key: bool,
+    /// `None` for an Apache controller.
+    pub(super) config: Option<Box<Config>>,
+}
+
+impl Target {
+    /// A Corelog controller.
+    ///
+    /// # Errors
+    /// The settings are another kind of node's.
+    pub fn corelog(config: Config) -> Result<Target, Refusal> {
+        if config.controller.as_ref().is_none_or(|own| own.has_broker) {
+            return Err(not_dedicated());
+        }
+        let Options { endpoints, controller, .. } = controller::options(&config, None);
+        Ok(Target {
+            node: config.node_id,
+            directory: absolute(&config.data_dirs[0])?,
+            endpoints,
+            protocol: PROTOCOLS[controller.security_protocols[0] as usize].to_owned(),
+            has_authorizer: config.security.authorizer.is_some(),
+            has_token_key: config.security.tokens.is_some(),
+            config: Some(Box::new(config)),
+        })
+    }
+
+    /// An Apache controller, by its `server.properties`, which may name any Java class.
+    ///
+    /// # Errors
+    /// The file is unreadable, incomplete, or another kind of node's.
+    pub fn apache(file: &Path) -> Result<Target, Refusal> {
+        let all = read_properties(file).map_err(|why| Refusal::new(why, "correct --config"))?;
+        let in_file =
+            |it: Refusal| Refusal { what: format!("{}: {}", file.display(), it.what), ..it };
+        Target::of_properties(&all).map_err(in_file)
+    }
+
+    pub(super) fn of_properties(all: &Properties) -> Result<Target, Refusal> {
+        let list = |name: &str| all.list(name);
+        let missing = |what: &str| Refusal::new(format!("{what} is missing or invalid"), "set it");
+        let named = |setting: &str, separator: &str, name: &str| {
+            let mut pairs = list(setting).into_iter().filter_map(|it| it.split_once(separator));
+            pairs.find(|(other, _)| other.trim().eq_ignore_ascii_case(name)).map(|it| it.1.trim())
+        };
+        if list("process.roles") != ["controller"] {
+            return Err(not_dedicated());
+        } else if !list("controller.quorum.voters").is_empty()
+            || list("controller.quorum.bootstrap.servers").is_empty()
+        {
+            // Empty static voters would elect each other, and begin an empty cluster.
+            return Err(Refusal::new(
+                "Apache's controllers return as a dynamic quorum",
+                "set controller.quorum.bootstrap.servers in place of controller.quorum.voters",
+            ));
+        }
+        let endpoint = |name: &str| {
+            let at =
+                ["advertised.listeners", "listeners"].iter().find_map(|s| named(s, "://", name));
+            let at = at.and_then(|at| parse_voter(&format!("0@{at}"))).map(|(_, at)| at);
+            let at = at.filter(|at| !["", "0.0.0.0", "::"].contains(&&*at.host));
+            let at =
+                at.ok_or_else(|| missing(&format!("{name}://HOST:PORT in advertised.listeners")));
+            Ok((Arc::<str>::from(name.to_uppercase()), at?))
+        };
+        let endpoints = list("controller.listener.names").into_iter().map(endpoint);
+        let endpoints = endpoints.collect::<Result<Vec<_>, Refusal>>()?;
+        let (first, _) = endpoints.first().ok_or_else(|| missing("controller.listener.names"))?;
+        let protocol = named("listener.security.protocol.map", ":", first);
+        let protocol = protocol.or(PROTOCOLS.into_iter().find(|name| *name == &**first));
+        let directory =
+            ["metadata.log.dir", "log.dirs", "log.dir"].into_iter().flat_map(list).next();
+        let node = all.get("node.id").and_then(|id| id.parse().ok()).filter(|id| *id >= 0);
+        Ok(Target {
+            node: node.ok_or_else(|| missing("node.id"))?,
+            directory: absolute(Path::new(directory.ok_or_else(|| missing("log.dirs"))?))?,
+            protocol: protocol.unwrap_or(PROTOCOLS[0]).to_uppercase(),
+            endpoints,
+            has_authorizer: !list("authorizer.class.name").is_empty(),
+            has_token_key: !list("delegation.token.secret.key").is_empty(),
+            config: None,
+        })
+    }
+
+    /// Whether it is Corelog's.
+    #[must_use]
+    pub fn is_corelog(&self) -> bool {
+        self.config.is_some()
+    }
+
+    fn has_stamp(&self, stamp: &str) -> bool {
+        fs::read(self.directory.join(STAMP)).is_ok_and(|found| found == stamp.as_bytes())
+    }
+
+    pub(super) fn is_written(&self, stamp: &str) -> bool {
+        self.has_stamp(stamp) && self.directory.join(META).exists()
+    }
+
+    /// Accepts the files of an earlier run only if that has read the same log.
+    pub(super) fn check_empty(&self, stamp: &str) -> Result<(), Refusal> {
+        if self.has_stamp(stamp) {
+            return Ok(());
+        }
+        let others = self.config.iter().flat_map(|config| &config.data_dirs[1..]);
+        for directory in [&self.directory].into_iter().chain(others) {
+            let mut names = match fs::read_dir(directory) {
+                Err(error) if error.kind() == ErrorKind::NotFound => continue,
+                entries => entries.map_err(unwritable(directory))?.flatten().map(|e| e.file_name()),
+            };
+            if names.any(|name| ![STAMP, PART, "lost+found"].iter().any(|own| name == *own)) {
+                let fact = match directory.join(STAMP).exists() {
+                    true => "is from a migration with another log or other settings",
+                    false => "is not empty",
+                };
+                return Err(Refusal::new(
+                    format!("{} {fact}", directory.display()),
+                    "give the new controller an empty directory",
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn begin(&self, stamp: &str) -> Result<(), Refusal> {
+        self.replace(&self.directory.join(STAMP), stamp.as_bytes())
+    }
+
+    /// Does nothing to a complete directory: its controller may have run.
+    pub(super) fn write(&self, cluster_id: &str, seed: Option<Seed>) -> Result<(), Vec<Refusal>> {
+        match &self.config {
+            _ if self.directory.join(META).exists() => Ok(()),
+            Some(config) => self.write_corelog(config, cluster_id, seed),
+            None => Ok(self.write_apache(cluster_id, seed)?),
+        }
+    }
+
+    fn write_corelog(
+        &self,
+        config: &Config,
+        cluster_id: &str,
+        seed: Option<Seed>,
+    ) -> Result<(), Vec<Refusal>> {
+        let (path, id) = (self.directory.join(QUORUM_DIRECTORY), random_id());
+        if !host::is_formatted(&path) {
+            let options = controller::options(config, None);
+            let options = Options { cluster_id: Some(cluster_id.into()), ..options };
+            let founding = if seed.is_some() { Founding::Alone } else { Founding::Never };
+            let format =
+                Format { directory: DirectoryId(id), founding, features: Vec::new(), seed };
+            host::format(&path, &options, format).map_err(Refusal::from)?;
+        }
+        let mut settings = run_settings::for_storage(config);
+        (settings.cluster_id, settings.directory_id) = (Some(cluster_id.to_owned()), Some(id));
+        corelog_drive::format(&settings).map(drop).map_err(|error| remedy::of_run(&error, true))
+    }
+
+    fn write_apache(&self, cluster_id: &str, seed: Option<Seed>) -> Result<(), Refusal> {
+        let (node, directory) = (self.node, random_id());
+        if let Some(Seed { metadata, .. }) = seed {
+            let id = VoterId { node: BrokerId(node), directory: DirectoryId(directory) };
+            let voters = Arc::from([Voter { id, endpoints: self.endpoints.clone() }]);
+            let log = self.directory.join(APACHE_LOG);
+            let path = log.join(metadata.id.name());
+            let file = QuorumSnapshot { metadata, voters }.encode().map_err(io::Error::other);
+            // The snapshot of an interrupted run names another directory id.
+            if log.exists() {
+                fs::remove_dir_all(&log).map_err(unwritable(&log))?;
+            }
+            self.replace(&path, &file.map_err(unwritable(&path))?)?;
+        }
+        let id = TopicId(directory);
+        let meta =
+            format!("version=1\ncluster.id={cluster_id}\nnode.id={node}\ndirectory.id={id}\n");
+        self.replace(&self.directory.join(META), meta.as_bytes())
+    }
+
+    /// Writes a file and its missing parents, atomically and durably.
+    fn replace(&self, path: &Path, bytes: &[u8]) -> Result<(), Refusal> {
+        let write = || {
+            let (parents, part) = (path.ancestors().skip(1), self.directory.join(PART));
+            let created = parents.clone().take_while(|parent| !parent.exists()).count();
+            fs::create_dir_all(path.parent().expect("it is in the directory"))?;
+            let mut file = File::create(&part)?;
+            file.write_all(bytes)?;
+            file.sync_all()?;
+            fs::rename(part, path)?;
+            parents.take(created + 1).try_for_each(|parent| File::open(parent)?.sync_all())
+        };
+        write().map_err(unwritable(path))
+    }
+}
+
+fn absolute(path: &Path) -> Result<PathBuf, Refusal> {
+    path::absolute(path).map_err(unwritable(path))
+}
+
+fn not_dedicated() -> Refusal {
+    Refusal::new(
+        "the settings are not those of a dedicated controller",
+        "give the new controller's file, with process.roles=controller",
+    )
+}
