@@ -8,6 +8,7 @@ use std::time::Duration;
 use clap::Args;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::unregister_broker::UnregisterBrokerRequest;
+use corelog_wire::uuid::Uuid;
 use serde::Serialize;
 
 use super::drain::{set_drained, try_drain};
@@ -26,6 +27,8 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// After so many pauses a stopped broker counts as a silent observer.
 const PAUSES_TO_SILENCE: usize = 8;
 
+const RESTART: &str = " and start it with process.roles=controller";
+
 #[derive(Debug, Args)]
 pub(crate) struct DecommissionArguments {
     #[command(flatten)]
@@ -33,6 +36,9 @@ pub(crate) struct DecommissionArguments {
     /// Do not wait for the emptied node to be stopped; the next run then unregisters it
     #[arg(long)]
     no_wait: bool,
+    /// Remove only the broker of a combined node, which then restarts with process.roles=controller
+    #[arg(long)]
+    keep_controller: bool,
     #[command(flatten)]
     common: NodeArguments,
 }
@@ -53,6 +59,7 @@ struct Decommissioned {
     node: i32,
     state: State,
     was_voter: bool,
+    stays_voter: bool,
     #[serde(flatten)]
     outcome: Outcome,
 }
@@ -70,7 +77,9 @@ fn decommission(
 ) -> Result<Decommissioned, Failure> {
     let (mut survey, goal) = (cluster.retrying(Survey::complete)?, Goal::Evacuate(node));
     let was_voter = survey.control.voters().contains_key(&node);
-    let result = |state, outcome| Ok(Decommissioned { node, state, was_voter, outcome });
+    let stays_voter = was_voter && arguments.keep_controller;
+    let result =
+        |state, outcome| Ok(Decommissioned { node, state, was_voter, stays_voter, outcome });
     if !survey.has_node(node) {
         if arguments.moves.dry_run {
             return result(State::Unknown, Outcome::default());
@@ -82,7 +91,7 @@ fn decommission(
         }
         return result(state, Outcome::default());
     }
-    check_possible(&survey, node)?;
+    check_possible(&survey, node, stays_voter)?;
     settled_plan(cluster, &mut survey, goal)?.check_space(&survey)?;
     if arguments.moves.dry_run {
         return result(State::Planned, relocate(cluster, survey, goal, &arguments.moves)?);
@@ -90,7 +99,7 @@ fn decommission(
     try_drain(cluster, &survey, node)?;
     let address = survey.brokers.get(&node).map(|broker| broker.address.clone());
     let mut outcome = relocate(cluster, survey, goal, &arguments.moves)?;
-    if was_voter {
+    if was_voter && !stays_voter {
         voters::remove(&mut Route::new(cluster.candidates()), node)?;
     }
     // A new topic may get a replica on the node for as long as it is registered.
@@ -107,7 +116,7 @@ fn decommission(
         if arguments.no_wait {
             return result(State::AwaitingStop, outcome);
         }
-        await_stop(cluster, node, address.as_deref())?;
+        await_stop(cluster, node, address.as_deref(), stays_voter)?;
     }
     unregister(cluster, node, address.as_deref())?;
     cluster.await_brokers(|_, broker| {
@@ -119,13 +128,21 @@ fn decommission(
 }
 
 /// Refuses before anything has changed.
-fn check_possible(survey: &Survey, node: i32) -> Result<(), Failure> {
+fn check_possible(survey: &Survey, node: i32, stays_voter: bool) -> Result<(), Failure> {
     if survey.brokers.keys().eq([&node]) {
         return Err(Failure::Declined(format!(
             "node {node} is the only broker; add another first"
         )));
     }
-    if let Some(quorum) = survey.control.quorum.as_ref().filter(|one| one.voter(node).is_some()) {
+    if let Some(quorum) =
+        survey.control.quorum.as_ref().filter(|one| !stays_voter && one.voter(node).is_some())
+    {
+        if quorum.voters.iter().all(|voter| voter.directory_id == Uuid::ZERO) {
+            return Err(Failure::Declined(format!(
+                "node {node} is a voter of a static quorum, which cannot lose one; to remove only \
+                 its broker, add --keep-controller"
+            )));
+        }
         voters::check_removal(quorum, node)?;
     }
     Ok(())
@@ -137,10 +154,16 @@ fn is_running(cluster: &mut Cluster, node: i32, address: Option<&str>) -> Result
     Ok(is_unfenced || address.is_some_and(|address| nodes::is_listening(node, address)))
 }
 
-fn await_stop(cluster: &mut Cluster, node: i32, address: Option<&str>) -> Result<(), Failure> {
+fn await_stop(
+    cluster: &mut Cluster,
+    node: i32,
+    address: Option<&str>,
+    stays_voter: bool,
+) -> Result<(), Failure> {
+    let restart = if stays_voter { RESTART } else { "" };
     progress::note(format_args!(
-        "node {node} is empty: stop node {node} now, since a running broker would register again; \
-         or interrupt this, and run it again afterwards"
+        "node {node} is empty: stop node {node} now{restart}, since a running broker would \
+         register again; or interrupt this, and run it again afterwards"
     ));
     while is_running(cluster, node, address)? {
         progress::set(format_args!("waiting for node {node} to stop"));
@@ -182,8 +205,8 @@ fn unregister(cluster: &mut Cluster, node: i32, address: Option<&str>) -> Result
 
 impl fmt::Display for Decommissioned {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Decommissioned { node, state, was_voter, outcome } = self;
-        let vote = |text: &'static str| if *was_voter { text } else { "" };
+        let Decommissioned { node, state, was_voter, stays_voter, outcome } = self;
+        let vote = |text: &'static str| if *was_voter && !stays_voter { text } else { "" };
         match state {
             State::Unknown => write!(f, "node {node} is not part of the cluster"),
             State::Planned => write!(
@@ -191,6 +214,12 @@ impl fmt::Display for Decommissioned {
                 "{outcome}\nthen node {node} would {}be unregistered once it has stopped",
                 vote("leave the quorum, and ")
             ),
+            State::AwaitingStop if *stays_voter => {
+                write!(f, "{outcome}\nnode {node} is empty: stop it{RESTART}, and run this again")
+            }
+            State::Removed if *stays_voter => {
+                write!(f, "{outcome}\nnode {node} is a voter, and no longer a broker")
+            }
             State::AwaitingStop => write!(
                 f,
                 "{outcome}\nnode {node} is empty{}: stop it, and run this again to unregister it",
