@@ -24,6 +24,7 @@ use crate::progress;
 
 /// For elections, and for a new voter to catch up.
 const PATIENCE: Duration = Duration::from_secs(30);
+const FIRST_FETCH: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(100);
 const TIMEOUT_MS: i32 = 20_000;
 
@@ -192,15 +193,17 @@ impl Addition<'_> {
         }
         progress::set(format_args!("waiting for node {node} at {address} to catch up"));
         // Corelog's leader asks the node for its directory id. Apache's needs that of its observer.
-        let result = match (self.add(leader, &quorum, Uuid::ZERO), newcomer(&quorum, node)) {
-            (Err(failure), Some(observer)) if failure.has_code(ErrorCode::InvalidRequest) => {
-                self.add(leader, &quorum, observer.directory_id)
-            }
-            (Err(failure), None) if failure.has_code(ErrorCode::InvalidRequest) => {
+        let result = match self.add(leader, &quorum, Uuid::ZERO) {
+            Err(failure) if failure.has_code(ErrorCode::InvalidRequest) => {
                 let hint = format!("check that node {node} runs, and that this is its address");
-                Err(Failure::Declined(format!("{failure}; {hint}")))
+                let id = await_newcomer(leader, node)?;
+                self.add(
+                    leader,
+                    &quorum,
+                    id.ok_or(Failure::Declined(format!("{failure}; {hint}")))?,
+                )
             }
-            (result, _) => result,
+            result => result,
         };
         match result {
             // An earlier attempt has taken effect meanwhile.
@@ -220,6 +223,18 @@ impl Addition<'_> {
         })?;
         let what = || format!("node {} cannot become a voter", self.node);
         check(response.error_code, response.error_message, what)
+    }
+}
+
+/// The directory id of a node that may just have started, once it has found the leader.
+fn await_newcomer(leader: &mut Connection, node: i32) -> Result<Option<Uuid>, Failure> {
+    let deadline = Instant::now() + FIRST_FETCH;
+    loop {
+        let id = newcomer(&Quorum::describe(leader)?, node).map(|observer| observer.directory_id);
+        if id.is_some() || Instant::now() > deadline {
+            return Ok(id);
+        }
+        thread::sleep(PAUSE);
     }
 }
 
