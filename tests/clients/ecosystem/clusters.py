@@ -51,8 +51,8 @@ class Cluster:
 
 
 class Clusters:
-    def __init__(self, running, binary):
-        self.running, self.binary = running, binary
+    def __init__(self, running, binary, cli):
+        self.running, self.binary, self.cli = running, binary, cli
         shutil.rmtree(LOGS, ignore_errors=True)
         LOGS.mkdir()
         self.corelog = Cluster(running, "corelog", binary)

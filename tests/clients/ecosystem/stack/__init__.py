@@ -1,0 +1,1 @@
+"""The programs on top of Kafka, against a secured cluster that loses a node. See README.md."""

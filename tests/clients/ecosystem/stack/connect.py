@@ -1,0 +1,120 @@
+"""Kafka Connect with two workers: sources from PostgreSQL, and sinks into four stores."""
+
+import json
+
+from broker import free_port
+from cluster import CACHE
+from cluster.admin import TRANSACTION
+from programs import http
+from report import expect
+
+from . import manual, packages, topics
+from .deployment import HOST
+from .flow import STEP, Flow, order
+from .stores import MongoDb, OpenSearch, Postgres, SeaweedFs
+
+MAIN = "org.apache.kafka.connect.cli.ConnectDistributed"
+SCHEMA = {"type": "struct", "name": "Order", "fields": [
+    {"field": "id", "type": "int32"}, {"field": "customer", "type": "string"},
+    {"field": "amount", "type": "int32"}]}
+
+
+class Connector:
+    """The manual's connector `name`, on workers that have the jars of `package`."""
+
+    def __init__(self, deployment, name, package, **values):
+        self.deployment, self.name = deployment, name
+        plugins = deployment.directory / "plugins"
+        plugins.mkdir()
+        (plugins / package).symlink_to(packages.maven(package))
+        urls = [self.start_worker(f"worker-{number}", plugins) for number in (1, 2)]
+        deployment.until(lambda: all(http(f"{url}/health") for url in urls), "the workers")
+        self.url = f"{urls[0]}/connectors/{name}"
+        config = manual.settings(deployment.block(name, **values))
+        self.tasks = int(config.get("tasks.max", 1))
+        deployment.until(lambda: http(f"{self.url}/config", "PUT", config), "the connector")
+        self.await_running()
+
+    def start_worker(self, name, plugins):
+        url = f"http://{HOST}:{free_port()}"
+        settings = self.deployment.block("connect", url=url, plugin_dir=plugins)
+        properties = self.deployment.file(f"{name}.properties", settings)
+        self.deployment.java(name, "-cp", f"{CACHE}/jars/*", MAIN, properties)
+        return url
+
+    def is_running(self):
+        status = json.loads(http(f"{self.url}/status"))
+        parts = [status["connector"], *status["tasks"]]
+        for part in parts:
+            assert part["state"] != "FAILED", part.get("trace")
+        return [part["state"] for part in parts] == ["RUNNING"] * (1 + self.tasks)
+
+    def await_running(self):
+        self.deployment.until(self.is_running, f"the tasks of {self.name}")
+
+    def check_source(self, flow, may_repeat=False):
+        flow.lose_node(lambda: self.deployment.coordinator(f"connect-{self.name}-0", TRANSACTION))
+        flow.check(flow.finish(), may_repeat)
+        self.await_running()
+
+    def check_sink(self, read, encode=json.dumps, may_repeat=False):
+        group = f"connect-{self.name}"
+        flow = Flow(self.deployment, topics.writer(self.deployment.client(), encode), read)
+        flow.lose_node(lambda: self.deployment.coordinator(group))
+        orders = flow.finish()
+        topics.await_committed(self.deployment, group, orders)
+        flow.check(orders, may_repeat)
+        self.await_running()
+
+
+def debezium(deployment):
+    database, snapshot = Postgres(deployment), [order(number) for number in range(STEP)]
+    database.insert(snapshot)
+    connector = Connector(
+        deployment, "debezium", "debezium", database_host=HOST, database_port=database.port)
+
+    def row(message):
+        change = topics.value(message)
+        expect(change["op"], "r" if change["after"]["id"] < len(snapshot) else "c", "operation")
+        return change["after"]
+
+    read = topics.reader(deployment, "shop.public.orders", row)
+    connector.check_source(Flow(deployment, database.insert, read, snapshot))
+
+
+def jdbc_source(deployment):
+    database, first = Postgres(deployment), [order(0)]
+    database.sql("alter table orders add sent boolean default false")
+    database.insert(first)
+    connector = Connector(deployment, "jdbc-source", "camel-connector", jdbc_url=database.url)
+    read = topics.reader(deployment, "shop.orders")
+    connector.check_source(Flow(deployment, database.insert, read, first), may_repeat=True)
+
+
+def jdbc_sink(deployment):
+    database = Postgres(deployment)
+    connector = Connector(deployment, "jdbc-sink", "jdbc-sink", jdbc_url=database.url)
+    connector.check_sink(database.rows, lambda one: json.dumps({"schema": SCHEMA, "payload": one}))
+
+
+def mongodb_sink(deployment):
+    database = MongoDb(deployment)
+    connector = Connector(deployment, "mongodb-sink", "mongodb-sink", mongodb_url=database.url)
+    connector.check_sink(database.rows)
+
+
+def s3_sink(deployment):
+    catalog, store = Postgres(deployment), SeaweedFs(deployment)
+    deployment.create("connect-iceberg")
+    connector = Connector(deployment, "s3-sink", "iceberg-sink", jdbc_url=catalog.url,
+                          s3_url=store.url, s3_key=store.key, s3_secret=store.secret)
+    connector.check_sink(lambda: [
+        row for table in catalog.rows("iceberg_tables")
+        for row in store.iceberg_rows(table["metadata_location"])])
+
+
+def opensearch_sink(deployment):
+    store = OpenSearch(deployment)
+    connector = Connector(
+        deployment, "opensearch-sink", "camel-connector", opensearch_url=store.url)
+    connector.check_sink(store.rows, may_repeat=True)

@@ -1,0 +1,21 @@
+"""The named code blocks of docs/ecosystem.md, which are the configurations under test."""
+
+import re
+
+from cluster import CLIENTS
+
+PAGE = CLIENTS.parents[1] / "docs/ecosystem.md"
+BLOCKS = dict(re.findall(r"(?ms)^```\w+ (\S+)\n(.*?)^```", PAGE.read_text()))
+
+
+def block(name, **values):
+    """Its text, with the login spelled out and `values["name"]` for each $NAME."""
+    def login(prefix):
+        return "\n".join(prefix[1] + line for line in BLOCKS["login"].splitlines())
+
+    text = re.sub(r"(?m)^(.*)\$LOGIN$", login, BLOCKS[name])
+    return re.sub(r"\$([A-Z][A-Z0-9_]+)", lambda found: str(values[found[1].lower()]), text)
+
+
+def settings(properties):
+    return dict(line.split("=", 1) for line in properties.splitlines())
