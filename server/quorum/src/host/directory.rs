@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Write};
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -18,6 +18,9 @@ use crate::store::{self, SEGMENT_SECTORS};
 
 /// The files that stay open for overwrites: the state, and the segments at the log's end.
 const OPEN_FILES: usize = 3;
+
+/// The metadata hold SCRAM keys and passwords.
+const MODE: u32 = 0o640;
 
 /// A killed process may hold the lock for a moment longer.
 const LOCK_ATTEMPTS: u32 = 50;
@@ -163,7 +166,8 @@ impl Disk for Directory {
     fn create(&self, name: &str, contents: Bytes) -> Boxed<io::Result<()>> {
         self.run(name, move |locked, path| {
             locked.close(path);
-            let mut file = File::create(path)?;
+            let mut file =
+                File::options().write(true).create(true).truncate(true).mode(MODE).open(path)?;
             // Pages that are written singly stay small in the page cache, and so does the I/O of a
             // later overwrite.
             let step = if path.extension() == Some("segment".as_ref()) { 4096 } else { SYNC_BYTES };
