@@ -9,6 +9,10 @@ use corelog_quorum::host;
 use crate::refusal::Refusal;
 use crate::remedy;
 
+/// The first file that a migration writes, which names its log, and the last.
+pub(crate) const STAMP: &str = "migration.properties";
+pub(crate) const META: &str = "meta.properties";
+
 /// For an empty directory whose settings were written for a release that ignored controllers.
 pub(crate) const AS_SINGLE_NODE: &str = "if this is meant to be a single node, leave out \
     process.roles, controller.quorum.voters and controller.quorum.bootstrap.servers";
@@ -26,6 +30,7 @@ pub(crate) fn single_node(settings: &Settings) -> Option<Formatted> {
 /// Refuses a single node's directory in a cluster, and the reverse: each would misread the other's
 /// metadata log. Returns the formatted directories.
 pub(crate) fn check_roles(settings: &Settings) -> Result<Vec<Formatted>, Refusal> {
+    check_no_migration(settings)?;
     let all = formatted(settings);
     let is_in_cluster = settings.limits.cluster.is_some();
     let Some(other) = all.iter().find(|one| one.has_metadata && one.is_in_cluster != is_in_cluster)
@@ -49,6 +54,18 @@ pub(crate) fn check_roles(settings: &Settings) -> Result<Vec<Formatted>, Refusal
              --data-dir",
         ),
     })
+}
+
+/// A controller would begin without the metadata that an interrupted migration has yet to write.
+fn check_no_migration(settings: &Settings) -> Result<(), Refusal> {
+    let is_partial = |path: &&PathBuf| path.join(STAMP).exists() && !path.join(META).exists();
+    match settings.data_dirs.iter().find(is_partial) {
+        Some(path) => Err(Refusal::new(
+            format!("{} is from an interrupted migration", path.display()),
+            "run `corelog migrate controllers` again",
+        )),
+        None => Ok(()),
+    }
 }
 
 /// A single node's changes would be missing from a quorum that was seeded before them.

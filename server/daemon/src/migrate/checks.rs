@@ -53,6 +53,8 @@ pub(super) struct Facts<'a> {
     pub(super) target: &'a Target,
     pub(super) founder: i32,
     pub(super) directory: Result<(), Refusal>,
+    /// Whether an earlier run has completed, so that new controllers may run.
+    pub(super) is_written: bool,
     /// The unfenced brokers, or the reasons for their silence.
     pub(super) brokers: &'a BTreeMap<i32, Result<BrokerView, String>>,
     /// The listeners of the old voters.
@@ -75,7 +77,7 @@ impl Facts<'_> {
         let later = |name, condition, faults| Check { name, condition, needs_stop: true, faults };
         let directory = Vec::from_iter(self.directory.clone().err());
         let mut all = vec![
-            now("directory", "the new directory is empty", directory),
+            now("directory", "the new directory is empty, and both are writable", directory),
             now("features", "the new controller supports every feature", self.features()),
             now("roles", "no controller is also a broker", self.roles()),
             now("settings", "the listener and its security stay the same", self.settings()),
@@ -85,12 +87,20 @@ impl Facts<'_> {
         if self.is_founder() {
             all.push(later("majority", "the logs are those of a majority", self.majority()));
             all.push(later("current", "no broker is ahead of the logs", self.current()));
+        } else if self.is_late() {
+            // The founder has checked these in a newer log.
+            all.retain(|check| !["features", "roles"].contains(&check.name));
         }
         all
     }
 
     fn is_founder(&self) -> bool {
         self.target.node == self.founder
+    }
+
+    /// Whether this node joins a quorum that runs already.
+    fn is_late(&self) -> bool {
+        !self.is_founder() && has_new_quorum(&self.election, self.brokers)
     }
 
     fn image(&self) -> &Image {
@@ -188,6 +198,7 @@ impl Facts<'_> {
                 "correct --bootstrap or --from",
             )),
             _ if self.skipped.contains(id) => None,
+            Err(_) if self.is_late() => None,
             Err(why) => Some(Refusal::new(
                 format!("broker {id} cannot be asked: {why}"),
                 format!("check --bootstrap and the credentials; if it is down, add --skip {id}"),
@@ -198,7 +209,11 @@ impl Facts<'_> {
                 let listed = Vec::from_iter(controllers.iter().map(|(_, at)| &**at)).join(",");
                 (is_moved || (self.is_founder() && !is_listed)).then(|| {
                     Refusal::new(
-                        format!("broker {id} lists the controllers {listed}, and node {node} will be at {}", endpoints[0].1),
+                        format!(
+                            "broker {id} lists the controllers {listed}, and \
+                             node {node} will be at {}",
+                            endpoints[0].1
+                        ),
                         format!(
                             "keep the old controller's address, or restart the broker with the \
                              new one; if one of those names leads there, add --skip {id}"
@@ -212,12 +227,14 @@ impl Facts<'_> {
 
     /// A node that joins late finds new controllers at the addresses of the others.
     fn stopped(&self) -> Vec<Refusal> {
-        let is_late = !self.is_founder() && has_new_quorum(&self.election, self.brokers);
         let fault = |(id, address, port): &(i32, Address, Port)| match port {
-            _ if is_late && *id != self.target.node => None,
+            _ if self.is_late() && *id != self.target.node => None,
             Port::Open => Some(Refusal::new(
                 format!("controller {id} still answers at {address}"),
-                "stop it, and disable its service",
+                match self.is_written {
+                    true => "this node is migrated already; stop that one only if it is an old one",
+                    false => "stop it, and disable its service",
+                },
             )),
             Port::Unreachable(why) if !self.skipped.contains(id) => Some(Refusal::new(
                 format!("controller {id} at {address} may still run: {why}"),
@@ -232,8 +249,8 @@ impl Facts<'_> {
         let voters = Vec::from_iter(self.election.winner.voters.iter().map(|it| it.id.node.0));
         let present = Vec::from_iter(self.election.present.iter().map(|id| id.0));
         let fault = Refusal::new(
-            format!("of the voters {voters:?}, --from has the logs of {present:?}"),
-            "copy the directories of more stopped voters here, and add a --from for each",
+            format!("of the voters {voters:?}, only the logs of {present:?} are given"),
+            "run this for other voters, copy their old directories here, and add each with --copy",
         );
         Vec::from_iter((!self.election.has_majority()).then_some(fault))
     }
@@ -243,8 +260,8 @@ impl Facts<'_> {
         let views =
             self.brokers.iter().filter_map(|(id, it)| Some((it.as_ref().ok()?.applied, id)));
         let remedy = match has_new_quorum(&self.election, self.brokers) {
-            true => "these logs have been migrated; give the same --founder on every node",
-            false => "copy the directories again, after their controllers have stopped",
+            true => "these logs have been migrated already; join the running quorum instead",
+            false => "give the present logs of a majority of the voters",
         };
         Vec::from_iter(views.max().filter(|(applied, _)| *applied > end).map(|(applied, id)| {
             let fact = format!(

@@ -1,7 +1,8 @@
 //! Replaces Apache Kafka's controllers with Corelog's, or the reverse (docs/migration.md).
 //!
 //! It runs once for each new controller. The founder gets the metadata; the others join it empty.
-//! The old directories are fenced before the new one is written, and every step can be repeated.
+//! Each run fences one old directory for one founder, which needs the fenced logs of a majority. So
+//! neither the old quorum nor a second founder can have a majority. Every step can be repeated.
 
 mod checks;
 mod source;
@@ -16,9 +17,11 @@ use std::time::Duration;
 
 pub use checks::{BrokerView, Check};
 use checks::{Facts, Port};
+use corelog_config::parse_voter;
 use corelog_core::metadata::Image;
 use corelog_core::metadata::image::Address;
 use corelog_core::quorum::migration::Election;
+use rustix::fs::{Access, access};
 use source::Source;
 pub use target::Target;
 
@@ -34,26 +37,36 @@ pub struct Migration {
     pub target: Target,
     /// The node that gets the metadata.
     founder: i32,
+    /// This machine's old directory, and then the copies of others.
     sources: Vec<Source>,
 }
 
 impl Migration {
-    /// Reads the directories of old controllers, at least one, and changes nothing.
+    /// Reads an old controller's directory and the copies of others, and changes nothing.
     ///
     /// # Errors
-    /// One is unreadable, or they belong to several quorums.
-    pub fn read(target: Target, founder: i32, from: &[PathBuf]) -> Result<Migration, Refusal> {
+    /// One is unreadable, a fence is wrong, or they belong to several quorums.
+    pub fn read(
+        target: Target,
+        founder: i32,
+        from: &Path,
+        copies: &[PathBuf],
+    ) -> Result<Migration, Refusal> {
         let read = if target.is_corelog() { Source::of_apache } else { Source::of_corelog };
-        let sources = from.iter().map(|path| read(path)).collect::<Result<Vec<_>, _>>()?;
+        let paths = [from].into_iter().chain(copies.iter().map(PathBuf::as_path));
+        let sources = paths.map(read).collect::<Result<Vec<_>, _>>()?;
         if let Some(other) = sources.iter().find(|one| !one.has_quorum_of(&sources[0])) {
             let (first, other) = (sources[0].path.display(), other.path.display());
             let fact = format!("{first} and {other} belong to different clusters or quorums");
-            return Err(Refusal::new(fact, "correct --from"));
+            return Err(Refusal::new(fact, "correct --from or --copy"));
+        }
+        for (position, source) in sources.iter().enumerate() {
+            check_fence(source, founder, position > 0)?;
         }
         let migration = Migration { target, founder, sources };
         match migration.election().winner.voters.is_empty() {
             true => Err(Refusal::new(
-                "the directories of --from have no metadata, or name no voters",
+                format!("{} has no metadata, or names no voters", from.display()),
                 "give the whole directory of a voter that has run",
             )),
             false => Ok(migration),
@@ -82,7 +95,8 @@ impl Migration {
         let (term, index) = self.election().winner.last_entry;
         let listeners = Vec::from_iter(endpoints.iter().map(|(name, at)| format!("{name}://{at}")));
         format!(
-            "cluster.id={}\nnode.id={node}\nlisteners={}\nfounder={founder}\nlast.entry={term}/{index}\n",
+            "cluster.id={}\nnode.id={node}\nlisteners={}\nfounder={founder}\n\
+             last.entry={term}/{index}\n",
             self.cluster_id(),
             listeners.join(",")
         )
@@ -103,6 +117,11 @@ impl Migration {
     ) -> Vec<Check> {
         let voters = self.sources.iter().flat_map(|source| &source.log.voters);
         let addresses = voters.flat_map(|it| it.endpoints.iter().map(|(_, at)| (at, it.id.node.0)));
+        // A static voter is reached at the listed address, whichever it registers.
+        let listed = brokers.values().flatten().flat_map(|broker| &broker.controllers);
+        let listed =
+            Vec::from_iter(listed.filter_map(|(id, at)| parse_voter(&format!("{}@{at}", (*id)?))));
+        let addresses = addresses.chain(listed.iter().map(|(node, at)| (at, node.0)));
         let ports = thread::scope(|scope| {
             let probe = |(at, node)| scope.spawn(move || (node, Address::clone(at), port(at)));
             let probes = Vec::from_iter(BTreeMap::from_iter(addresses).into_iter().map(probe));
@@ -113,7 +132,11 @@ impl Migration {
             election: self.election(),
             target: &self.target,
             founder: self.founder,
-            directory: self.target.check_empty(&self.stamp()),
+            directory: self
+                .target
+                .check_empty(&self.stamp())
+                .and(check_writable(&self.sources[0].fenced_path())),
+            is_written: self.target.is_written(&self.stamp()),
             brokers,
             ports,
             skipped,
@@ -121,7 +144,7 @@ impl Migration {
         facts.check()
     }
 
-    /// Fences the old directories and writes the new one. All checks have passed.
+    /// Fences the old directory and writes the new one. All checks have passed.
     ///
     /// # Errors
     /// A directory cannot be written.
@@ -129,9 +152,30 @@ impl Migration {
         let is_founder = self.target.node == self.founder;
         let seed = is_founder.then(|| self.election().seed(controller::now()));
         self.target.begin(&self.stamp())?;
-        self.sources.iter().try_for_each(Source::fence)?;
+        self.sources[0].fence(self.founder)?;
         self.target.write(self.cluster_id(), seed)
     }
+}
+
+fn check_fence(source: &Source, founder: i32, is_copy: bool) -> Result<(), Refusal> {
+    let path = source.path.display();
+    match source.fenced_for {
+        Some(other) if other != founder => Err(Refusal::new(
+            format!("{path} is fenced for the founder {other}, not {founder}"),
+            "give the same --founder on every node, or undo that migration (docs/migration.md)",
+        )),
+        None if is_copy => Err(Refusal::new(
+            format!("{path} is a copy of a directory that was not fenced"),
+            "run this command on that controller's machine first, and then copy it again",
+        )),
+        _ => Ok(()),
+    }
+}
+
+/// Checks a path, or the directory in which it would be created.
+fn check_writable(path: &Path) -> Result<(), Refusal> {
+    let path = path.ancestors().find(|path| path.exists()).unwrap_or(path);
+    access(path, Access::WRITE_OK).map_err(|errno| unwritable(path)(errno.into()))
 }
 
 /// Only connects, so it also finds a controller that is paused or would refuse a login.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::fs::{self, File};
-use std::io::{self, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use corelog_client::read_properties;
@@ -17,22 +17,25 @@ use corelog_drive::Formatted;
 use corelog_quorum::host::Survivor;
 
 use super::unwritable;
+use crate::ownership::META;
 use crate::probe::is_storable;
 use crate::refusal::Refusal;
 
-pub(super) const META: &str = "meta.properties";
 pub(super) const APACHE_LOG: &str = "__cluster_metadata-0";
 
-/// Kafka neither starts with nor formats a directory whose `meta.properties` ends in this line.
-const APACHE_FENCE: &str = "version=migrated-to-corelog\n";
+/// A `version` in `meta.properties` with which Kafka neither starts nor formats the directory.
+/// Both fences end in the founder's id.
+const APACHE_FENCE: &str = "migrated-to-corelog-";
 /// The name of a fenced quorum directory. A node without its quorum directory is no voter.
-const FENCED_QUORUM: &str = "quorum.migrated";
+const FENCED_QUORUM: &str = "quorum.migrated-to-";
 
 #[derive(Debug)]
 pub(super) struct Source {
     pub(super) path: PathBuf,
     pub(super) cluster_id: String,
     pub(super) log: VoterLog,
+    /// The founder for which it was fenced before this run.
+    pub(super) fenced_for: Option<i32>,
     /// Corelog's quorum directory, locked.
     quorum: Option<(PathBuf, Survivor)>,
 }
@@ -65,23 +68,33 @@ impl Source {
                 "run every voter with Kafka 4.3 and its metadata.version first",
             )
         })?;
-        Ok(Source { path: path.to_owned(), cluster_id, log, quorum: None })
+        let fenced_for =
+            meta.get("version").and_then(|it| it.strip_prefix(APACHE_FENCE)?.parse().ok());
+        Ok(Source { path: path.to_owned(), cluster_id, log, fenced_for, quorum: None })
     }
 
     pub(super) fn of_corelog(path: &Path) -> Result<Source, Refusal> {
-        let [live, fenced] = [QUORUM_DIRECTORY, FENCED_QUORUM].map(|name| path.join(name));
-        let Some(meta) = Formatted::read(path).filter(|_| live.exists() || fenced.exists()) else {
+        let live = path.join(QUORUM_DIRECTORY);
+        let fenced = fs::read_dir(path).into_iter().flatten().flatten().find_map(|entry| {
+            let founder = entry.file_name().to_str()?.strip_prefix(FENCED_QUORUM)?.parse().ok()?;
+            Some((entry.path(), founder))
+        });
+        let Some(meta) = Formatted::read(path).filter(|_| live.exists() || fenced.is_some()) else {
             return Err(Refusal::new(
                 format!("{} is not the data directory of a Corelog controller", path.display()),
                 "give the directory with meta.properties and quorum",
             ));
         };
         // A start after the fencing leaves an empty quorum directory.
-        let read = match Survivor::read(&live) {
-            Err(_) if fenced.exists() => Survivor::read(&fenced).map(|voter| (fenced, voter)),
-            read => read.map(|voter| (live, voter)),
+        let (read, quorum, fenced_for) = match (Survivor::read(&live), fenced) {
+            (Err(_), Some((fenced, founder))) => (Survivor::read(&fenced), fenced, Some(founder)),
+            (Ok(_), Some((fenced, _))) => Err(Refusal::new(
+                format!("{} is from an abandoned migration", fenced.display()),
+                "remove it: this node has joined its quorum again",
+            ))?,
+            (read, None) => (read, live, None),
         };
-        let (quorum, voter) = read.map_err(|error| {
+        let voter = read.map_err(|error| {
             let fact = format!("{}: {}", path.display(), error.fault);
             Refusal::new(fact, "stop that controller, or give the directories of other voters")
         })?;
@@ -99,7 +112,7 @@ impl Source {
             image: voter.image.clone(),
         };
         let (path, quorum) = (path.to_owned(), Some((quorum, voter)));
-        Ok(Source { path, cluster_id: meta.cluster_id, log, quorum })
+        Ok(Source { path, cluster_id: meta.cluster_id, log, fenced_for, quorum })
     }
 
     pub(super) fn has_quorum_of(&self, other: &Source) -> bool {
@@ -107,25 +120,32 @@ impl Source {
         self.cluster_id == other.cluster_id && quorum(self) == quorum(other)
     }
 
-    /// Keeps the old controller from voting again, durably.
-    pub(super) fn fence(&self) -> Result<(), Refusal> {
-        let meta = self.path.join(META);
-        match &self.quorum {
-            None => fence_apache(&meta).map_err(unwritable(&meta)),
-            Some((quorum, _)) => fs::rename(quorum, self.path.join(FENCED_QUORUM))
-                .and_then(|()| File::open(&self.path)?.sync_all())
-                .map_err(unwritable(&self.path)),
-        }
+    /// The file or directory that [`fence`](Self::fence) writes.
+    pub(super) fn fenced_path(&self) -> PathBuf {
+        if self.quorum.is_some() { self.path.clone() } else { self.path.join(META) }
     }
-}
 
-/// Appends, so that the file keeps its owner.
-fn fence_apache(meta: &Path) -> io::Result<()> {
-    let mut file = File::options().append(true).open(meta)?;
-    if !fs::read(meta)?.ends_with(APACHE_FENCE.as_bytes()) {
-        file.write_all(format!("\n{APACHE_FENCE}").as_bytes())?;
+    /// Keeps the old controller from voting again, durably.
+    pub(super) fn fence(&self, founder: i32) -> Result<(), Refusal> {
+        let path = self.fenced_path();
+        let written = match &self.quorum {
+            _ if self.fenced_for == Some(founder) => Ok(()),
+            Some((quorum, _)) => fs::rename(quorum, path.join(format!("{FENCED_QUORUM}{founder}"))),
+            // It is appended, so that the file keeps its owner.
+            None => File::options().append(true).open(&path).and_then(|mut file| {
+                file.write_all(format!("\nversion={APACHE_FENCE}{founder}\n").as_bytes())
+            }),
+        };
+        written.and_then(|()| File::open(&path)?.sync_all()).map_err(unwritable(&path))?;
+        // Apache's directory is not locked, and its controller may have stopped only just now.
+        if self.quorum.is_none()
+            && Source::of_apache(&self.path)?.log.last_entry != self.log.last_entry
+        {
+            let fact = format!("the log in {} has changed since it was read", self.path.display());
+            return Err(Refusal::new(fact, "stop its controller, and run this again"));
+        }
+        Ok(())
     }
-    file.sync_all()
 }
 
 fn unreadable<E: Display>(path: &Path) -> impl Fn(E) -> Refusal {

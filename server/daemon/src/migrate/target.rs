@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{self, Path, PathBuf};
 use std::sync::Arc;
 
@@ -19,15 +20,16 @@ use corelog_quorum::host::{self, Format};
 use corelog_quorum::{Founding, Options};
 use corelog_security::properties::Properties;
 
-use super::source::{APACHE_LOG, META};
-use super::unwritable;
+use super::source::APACHE_LOG;
+use super::{check_writable, unwritable};
+use crate::ownership::{META, STAMP};
 use crate::refusal::Refusal;
 use crate::{controller, remedy, run_settings};
 
-/// The first file of a new directory: the log that it is made from. `meta.properties` is the last.
-const STAMP: &str = "migration.properties";
 /// A file before its rename.
 const PART: &str = "migration.part";
+/// Kafka's default. It must be formatted even if `metadata.log.dir` is another directory.
+const KAFKA_LOG_DIR: &str = "/tmp/kafka-logs";
 /// In the order of Kafka's numbers.
 pub(super) const PROTOCOLS: [&str; 4] = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
 
@@ -38,6 +40,8 @@ pub struct Target {
     pub node: i32,
     /// Its metadata directory.
     pub directory: PathBuf,
+    /// Its other directories.
+    pub(super) others: Vec<PathBuf>,
     /// Its advertised controller listeners. Not empty.
     pub endpoints: Vec<(Arc<str>, Address)>,
     /// The security protocol of the first.
@@ -61,6 +65,7 @@ impl Target {
         Ok(Target {
             node: config.node_id,
             directory: absolute(&config.data_dirs[0])?,
+            others: config.data_dirs[1..].to_vec(),
             endpoints,
             protocol: PROTOCOLS[controller.security_protocols[0] as usize].to_owned(),
             has_authorizer: config.security.authorizer.is_some(),
@@ -112,12 +117,17 @@ impl Target {
         let (first, _) = endpoints.first().ok_or_else(|| missing("controller.listener.names"))?;
         let protocol = named("listener.security.protocol.map", ":", first);
         let protocol = protocol.or(PROTOCOLS.into_iter().find(|name| *name == &**first));
-        let directory =
-            ["metadata.log.dir", "log.dirs", "log.dir"].into_iter().flat_map(list).next();
+        let logs = ["log.dirs", "log.dir"].into_iter().map(list).find(|all| !all.is_empty());
+        let directory = all.text("metadata.log.dir").or(logs.as_ref().map(|all| all[0]));
+        let directory = absolute(Path::new(directory.ok_or_else(|| missing("log.dirs"))?))?;
+        let others =
+            logs.unwrap_or(vec![KAFKA_LOG_DIR]).into_iter().map(|it| absolute(it.as_ref()));
+        let others = others.filter(|other| other.as_ref() != Ok(&directory));
         let node = all.get("node.id").and_then(|id| id.parse().ok()).filter(|id| *id >= 0);
         Ok(Target {
             node: node.ok_or_else(|| missing("node.id"))?,
-            directory: absolute(Path::new(directory.ok_or_else(|| missing("log.dirs"))?))?,
+            others: others.collect::<Result<_, _>>()?,
+            directory,
             protocol: protocol.unwrap_or(PROTOCOLS[0]).to_uppercase(),
             endpoints,
             has_authorizer: !list("authorizer.class.name").is_empty(),
@@ -145,8 +155,8 @@ impl Target {
         if self.has_stamp(stamp) {
             return Ok(());
         }
-        let others = self.config.iter().flat_map(|config| &config.data_dirs[1..]);
-        for directory in [&self.directory].into_iter().chain(others) {
+        for directory in [&self.directory].into_iter().chain(&self.others) {
+            check_writable(directory)?;
             let mut names = match fs::read_dir(directory) {
                 Err(error) if error.kind() == ErrorKind::NotFound => continue,
                 entries => entries.map_err(unwritable(directory))?.flatten().map(|e| e.file_name()),
@@ -166,7 +176,7 @@ impl Target {
     }
 
     pub(super) fn begin(&self, stamp: &str) -> Result<(), Refusal> {
-        self.replace(&self.directory.join(STAMP), stamp.as_bytes())
+        replace(&self.directory.join(STAMP), stamp.as_bytes())
     }
 
     /// Does nothing to a complete directory: its controller may have run.
@@ -210,28 +220,31 @@ impl Target {
             if log.exists() {
                 fs::remove_dir_all(&log).map_err(unwritable(&log))?;
             }
-            self.replace(&path, &file.map_err(unwritable(&path))?)?;
+            replace(&path, &file.map_err(unwritable(&path))?)?;
         }
-        let id = TopicId(directory);
-        let meta =
-            format!("version=1\ncluster.id={cluster_id}\nnode.id={node}\ndirectory.id={id}\n");
-        self.replace(&self.directory.join(META), meta.as_bytes())
+        let others = self.others.iter().map(|path| (path, random_id()));
+        others.chain([(&self.directory, directory)]).try_for_each(|(path, id)| {
+            let ids =
+                format!("cluster.id={cluster_id}\nnode.id={node}\ndirectory.id={}", TopicId(id));
+            replace(&path.join(META), format!("version=1\n{ids}\n").as_bytes())
+        })
     }
+}
 
-    /// Writes a file and its missing parents, atomically and durably.
-    fn replace(&self, path: &Path, bytes: &[u8]) -> Result<(), Refusal> {
-        let write = || {
-            let (parents, part) = (path.ancestors().skip(1), self.directory.join(PART));
-            let created = parents.clone().take_while(|parent| !parent.exists()).count();
-            fs::create_dir_all(path.parent().expect("it is in the directory"))?;
-            let mut file = File::create(&part)?;
-            file.write_all(bytes)?;
-            file.sync_all()?;
-            fs::rename(part, path)?;
-            parents.take(created + 1).try_for_each(|parent| File::open(parent)?.sync_all())
-        };
-        write().map_err(unwritable(path))
-    }
+/// Writes a file and its missing parents, atomically and durably.
+fn replace(path: &Path, bytes: &[u8]) -> Result<(), Refusal> {
+    let write = || {
+        let (parents, part) = (path.ancestors().skip(1), path.with_file_name(PART));
+        let created = parents.clone().take_while(|parent| !parent.exists()).count();
+        fs::create_dir_all(path.parent().expect("it is in the directory"))?;
+        let mut file =
+            File::options().write(true).create(true).truncate(true).mode(0o640).open(&part)?;
+        file.write_all(bytes)?;
+        file.sync_all()?;
+        fs::rename(part, path)?;
+        parents.take(created + 1).try_for_each(|parent| File::open(parent)?.sync_all())
+    };
+    write().map_err(unwritable(path))
 }
 
 fn absolute(path: &Path) -> Result<PathBuf, Refusal> {

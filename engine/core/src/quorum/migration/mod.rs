@@ -19,7 +19,8 @@ use crate::quorum::voters::{ANY_DIRECTORY, Voter, VoterId};
 
 /// Offsets between the old log and the new one. A broker may hold uncommitted records beyond the
 /// chosen log, and a Java broker reads the voters only from a snapshot that is beyond those.
-pub const OFFSET_LEAP: u64 = 1_000_000;
+/// NoOps take 15 years to cover it, so a broker's offset also tells which quorum it follows.
+pub const OFFSET_LEAP: u64 = 1_000_000_000;
 
 /// Epochs that brokers may have learnt from voters whose logs are not read.
 const EPOCH_LEAP: i32 = 1_000;

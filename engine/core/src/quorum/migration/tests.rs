@@ -1,3 +1,5 @@
+//! The choice of a log, its seed, and the replay of damaged segments.
+
 use super::*;
 use crate::id::Offset;
 use crate::metadata::Record;

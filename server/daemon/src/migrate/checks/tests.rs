@@ -1,3 +1,5 @@
+//! The preconditions, and the settings of an Apache controller.
+
 use corelog_core::id::LeaderEpoch;
 use corelog_core::metadata::Record;
 use corelog_core::quorum::migration::VoterLog;
@@ -16,7 +18,8 @@ fn target(settings: &str) -> Result<Target, Refusal> {
 #[test]
 fn an_apache_controllers_file_is_read_or_refused_by_its_cause() {
     for (settings, expected) in [
-        ("", "/a C://c1:9093 PLAINTEXT"),
+        ("", r#"/a C://c1:9093 PLAINTEXT ["/b"]"#),
+        ("metadata.log.dir=/m log.dirs=", "/tmp/kafka-logs"),
         ("metadata.log.dir=/m listener.security.protocol.map=c:ssl", "/m C://c1:9093 SSL"),
         ("listeners=C://:9093 advertised.listeners=C://[::1]:7", "/a C://[::1]:7 PLAINTEXT"),
         ("listeners=C://:9093", "advertised.listeners is missing"),
@@ -30,7 +33,7 @@ fn an_apache_controllers_file_is_read_or_refused_by_its_cause() {
             |refusal| refusal.what,
             |it| {
                 let (name, at) = &it.endpoints[0];
-                format!("{} {name}://{at} {}", it.directory.display(), it.protocol)
+                format!("{} {name}://{at} {} {:?}", it.directory.display(), it.protocol, it.others)
             },
         );
         assert!(found.contains(expected), "{settings}: {found}");
@@ -68,6 +71,7 @@ impl Case {
             target: &target,
             founder: self.founder,
             directory: Ok(()),
+            is_written: false,
             brokers: &BTreeMap::from([(7, self.broker)]),
             ports: vec![(2, target.endpoints[0].1.clone(), self.port)],
             skipped: self.skipped,
@@ -90,6 +94,7 @@ fn each_precondition_fails_alone() {
         (|it| (it.port, it.skipped) = (Port::Open, &[2]), "stopped"),
         (|it| (it.port, it.founder) = (Port::Open, 2), "stopped"),
         (|it| (it.port, it.founder, it.view().applied) = (Port::Open, 2, MIGRATED), ""),
+        (|it| (it.level, it.founder, it.view().applied) = (21, 2, MIGRATED), ""),
         (|it| it.port = SILENT, "stopped"),
         (|it| (it.port, it.skipped) = (SILENT, &[2]), ""),
         (|it| (it.view().applied, it.skipped) = (2, &[7]), "current"),
