@@ -46,6 +46,7 @@ mod host_names;
 mod images;
 mod kafka_environment;
 pub use kafka_environment::java_properties;
+pub use providers::BLANK;
 mod kafka_only;
 mod paths;
 mod properties;

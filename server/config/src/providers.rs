@@ -12,6 +12,9 @@ use super::security_names as names;
 use super::value::Raw;
 use super::{properties, table};
 
+/// Marks a value that the operator has yet to fill in. It is refused even as a password.
+pub const BLANK: &str = "${FILL:IN}";
+
 const LIST: &str = "config.providers";
 const PACKAGE: &str = "org.apache.kafka.common.config.provider.";
 
@@ -40,6 +43,11 @@ pub(super) fn resolve(
     others: &Declarations,
     environment: &[(String, String)],
 ) -> Resolved {
+    let blanks = entries.extract_if(.., |entry| entry.raw.to_string().trim() == BLANK);
+    let problems = Vec::from_iter(blanks.map(|Entry { name, origin, .. }| {
+        let (variable, why) = ("FILL:IN".to_owned(), "it marks a blank".to_owned());
+        (name, Problem { origin, wrong: Wrong::Unresolved { variable, why } })
+    }));
     let mut take = |name: &str| {
         let last = entries.extract_if(.., |entry| entry.name == name).last();
         let own = last.map(|entry| entry.raw.to_string().trim().to_owned());
@@ -50,7 +58,7 @@ pub(super) fn resolve(
     let listed: Vec<&str> = list.split(',').map(str::trim).collect();
     let classes = listed.iter().copied().filter_map(class).collect();
     let (providers, mut resolved) =
-        (Providers { listed, classes, environment }, Resolved::default());
+        (Providers { listed, classes, environment }, Resolved { filled: Vec::new(), problems });
     entries.retain_mut(|Entry { name, raw, origin }| {
         if table::find_key(name).is_none() {
             return true;

@@ -32,6 +32,17 @@ pub struct ListenerSecurity {
 }
 
 impl ListenerSecurity {
+    /// The checks of [`load`](Self::load) that need no file, no secret and no network.
+    ///
+    /// # Errors
+    /// The first setting that cannot be used.
+    pub fn check(settings: &EndpointSettings) -> Result<(), SettingError> {
+        if settings.protocol.uses_tls() {
+            TlsServer::check(&settings.properties)?;
+        }
+        if settings.protocol.uses_sasl() { SaslServer::check(&settings.properties) } else { Ok(()) }
+    }
+
     /// Reads the listener's keys, trusted certificates and login modules.
     ///
     /// # Errors

@@ -9,7 +9,7 @@ use super::settings::{self, Settings};
 use super::{AuthError, Credentials, Mechanism, ServerStep, kerberos, oauth, plain, quoted};
 use crate::endpoint::EndpointSettings;
 use crate::principal::Principal;
-use crate::properties::SettingError;
+use crate::properties::{Properties, SettingError};
 use crate::secret::Secret;
 
 const ENABLED: &str = "sasl.enabled.mechanisms";
@@ -23,6 +23,10 @@ pub struct SaslServer {
     token_key: Option<Secret>,
     validator: Option<oauth::Validator>,
     acceptor: Option<kerberos::Acceptor>,
+}
+
+fn enabled(properties: &Properties) -> Vec<&str> {
+    properties.get(ENABLED).map_or(vec!["GSSAPI"], |_| properties.list(ENABLED))
 }
 
 impl SaslServer {
@@ -41,7 +45,7 @@ impl SaslServer {
             acceptor: None,
         };
         let is_set = properties.get(ENABLED).is_some();
-        for name in if is_set { properties.list(ENABLED) } else { vec!["GSSAPI"] } {
+        for name in enabled(properties) {
             let mechanism = settings::mechanism(ENABLED, name)?;
             if !server.mechanisms.contains(&mechanism) {
                 server.enable(&Settings::load(endpoint, mechanism)?).map_err(|mut error| {
@@ -57,6 +61,17 @@ impl SaslServer {
             return Err(SettingError::new(ENABLED, "the list is empty", remedy));
         }
         Ok(server)
+    }
+
+    pub(crate) fn check(properties: &Properties) -> Result<(), SettingError> {
+        enabled(properties).into_iter().try_for_each(|name| {
+            let own = properties.with_prefix(&format!("{}.", name.to_ascii_lowercase()));
+            match settings::mechanism(ENABLED, name)? {
+                Mechanism::OauthBearer => oauth::required(&own).map(drop),
+                Mechanism::Gssapi => kerberos::Rules::new(&own, String::new()).map(drop),
+                _ => Ok(()),
+            }
+        })
     }
 
     fn enable(&mut self, settings: &Settings) -> Result<(), SettingError> {

@@ -16,7 +16,7 @@ use super::protocols::Protocols;
 use super::reload::{Commit, Expiry, Loaded, Reloadable, Slot};
 use super::source::Sources;
 use super::trust::{Peer, Trust};
-use super::{der, subject};
+use super::{der, store, subject};
 use crate::principal::Principal;
 use crate::properties::{Properties, SettingError};
 
@@ -51,6 +51,13 @@ impl TlsServer {
     /// The first setting that cannot be used.
     pub fn new(properties: &Properties) -> Result<TlsServer, SettingError> {
         Slot::new(properties, load).map(TlsServer)
+    }
+
+    pub(crate) fn check(properties: &Properties) -> Result<(), SettingError> {
+        store::check_type("ssl.keystore.type", properties)?;
+        store::check_type("ssl.truststore.type", properties)?;
+        Protocols::of_server(properties)?;
+        Mapping::new(properties).map(drop)
     }
 
     /// The configuration for a new connection.

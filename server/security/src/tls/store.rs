@@ -36,6 +36,17 @@ pub(super) struct Store {
     pub(super) trusted: Vec<CertificateDer<'static>>,
 }
 
+pub(super) fn check_type(setting: &str, properties: &Properties) -> Result<(), SettingError> {
+    let is_known =
+        |kind: &str| ["JKS", "PKCS12", "PEM"].iter().any(|known| known.eq_ignore_ascii_case(kind));
+    match properties.text(setting).filter(|kind| !is_known(kind)) {
+        Some(other) => {
+            Err(SettingError::new(setting, format!("{other:?} is not supported"), CONVERT))
+        }
+        None => Ok(()),
+    }
+}
+
 impl Store {
     pub(super) fn read(source: &Source, role: Role, p: &Properties) -> Result<Store, SettingError> {
         let (kind, password) = match role {
@@ -45,12 +56,7 @@ impl Store {
             }
             Role::Truststore => ("ssl.truststore.type", "ssl.truststore.password"),
         };
-        let is_known = |kind: &str| {
-            ["JKS", "PKCS12", "PEM"].iter().any(|known| known.eq_ignore_ascii_case(kind))
-        };
-        if let Some(other) = p.text(kind).filter(|kind| !is_known(kind)) {
-            return Err(SettingError::new(kind, format!("{other:?} is not supported"), CONVERT));
-        }
+        check_type(kind, p)?;
         let reader = Reader { source, role, properties: p, password };
         let bytes = &source.bytes[..];
         let store = match bytes {

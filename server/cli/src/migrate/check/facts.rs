@@ -94,15 +94,18 @@ impl Node {
         self.get(name).unwrap_or_default().split(',').map(str::trim).filter(|it| !it.is_empty())
     }
 
-    /// Its file as that of a node with only the broker role.
+    /// Its file as that of a node with only the broker role, and with its own dynamic configs.
     pub(super) fn broker_file(&self) -> Values {
         let is_for_brokers = |listener: &&str| {
             let name = listener.split("://").next().unwrap_or_default();
             !self.list("controller.listener.names").any(|one| one.eq_ignore_ascii_case(name))
         };
         let mut file = self.file.clone();
+        let lasting = self.dynamic.iter().filter(|(name, _)| !name.ends_with(".throttled.rate"));
+        file.extend(lasting.map(|(name, value)| (name.clone(), value.clone())));
         for name in ["listeners", "advertised.listeners"] {
-            match Vec::from_iter(self.list(name).filter(is_for_brokers)).join(",") {
+            let all = file.get(name).cloned().flatten().unwrap_or_default();
+            match Vec::from_iter(all.split(',').map(str::trim).filter(is_for_brokers)).join(",") {
                 kept if kept.is_empty() => file.remove(name),
                 kept => file.insert(name.to_owned(), Some(kept)),
             };

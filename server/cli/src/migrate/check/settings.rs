@@ -9,6 +9,8 @@ use corelog_config::problem::{Rejected, Wrong};
 use corelog_config::setting::Effect;
 use corelog_config::value::{Dialect, Raw};
 use corelog_config::{table, topic};
+use corelog_security::endpoint::{EndpointSettings, ListenerSecurity};
+use corelog_security::properties::SettingError;
 
 use super::facts::{Facts, Node, ROLES, SERVERS, VOTERS, Values};
 use super::properties::line;
@@ -30,7 +32,9 @@ const IDENTITY: [&str; 9] = [
 /// Stands in for them. The directory cannot exist.
 const STAND_IN: &str = "process.roles=broker\ncontroller.quorum.bootstrap.servers=controller:9093\n\
                         node.id=1\nlog.dirs=/dev/null/data\n";
-const PROVIDERS: &str = "config.providers";
+pub(super) const PROVIDERS: &str = "config.providers";
+pub(super) const TIMESTAMP_LIMIT: &str = "log.message.timestamp.after.max.ms";
+const OVERRIDES: &str = "max.connections.per.ip.overrides";
 const NOTHING: &str = "none, unless you rely on it; docs/settings.md has Corelog's settings";
 
 pub(super) fn is_identity(name: &str) -> bool {
@@ -40,6 +44,12 @@ pub(super) fn is_identity(name: &str) -> bool {
 pub(super) fn is_per_host(name: &str) -> bool {
     ["listeners", "advertised.listeners", "http.listener", "broker.rack"].contains(&name)
         || name.ends_with("store.location")
+}
+
+/// Kafka 4.0, whose first `metadata.version` is 22, has lowered that default (KIP-1030).
+pub(super) fn accepts_any_timestamp(node: &Node) -> bool {
+    let is_old = node.newest_level.is_some_and(|level| level < 22);
+    node.is_broker && is_old && !node.broker_file().contains_key(TIMESTAMP_LIMIT)
 }
 
 pub(super) fn judge(facts: &Facts) -> Vec<Finding> {
@@ -66,7 +76,12 @@ fn of_node(node: &Node) -> Vec<Finding> {
         file.retain(|name, _| table::find_key(name).is_none() || name.contains(".class"));
         let protocols = "PLAINTEXT:SSL,CONTROLLER:SSL".to_owned();
         file.insert("listener.security.protocol.map".to_owned(), Some(protocols));
-        file = file.into_iter().map(|(name, value)| (unprefixed(name), value)).collect();
+        for listener in node.list("controller.listener.names") {
+            let prefix = format!("listener.name.{}.", listener.to_lowercase());
+            let own = file.clone().into_iter().filter(|(name, _)| name.starts_with(&prefix));
+            file.extend(own.map(|(name, value)| (unprefixed(name), value)));
+        }
+        file.retain(|name, _| !name.starts_with("listener.name."));
     }
     let mut found = Vec::from_iter(review(&file).into_values());
     if !node.is_broker {
@@ -81,9 +96,14 @@ fn of_node(node: &Node) -> Vec<Finding> {
         let remedy = "copy it from the node's file, and run `corelog config check` on the new one";
         found.push(Differs.finding("hidden_setting", message, remedy));
     }
+    if accepts_any_timestamp(node) {
+        let message = "records with timestamps over an hour ahead would be refused, as in Kafka 4";
+        let remedy = format!("set {TIMESTAMP_LIMIT}={}, as --write-config does", i64::MAX);
+        found.push(Differs.finding("default", message, remedy));
+    }
     for name in node.dynamic.keys() {
         let message = format!("{name} is a dynamic config of one node id, which a new node lacks");
-        let remedy = "if it is needed, set it in the new node's file or with `corelog config set`";
+        let remedy = "if it is needed, set it in the new node's file, as --write-config does";
         found.push(Differs.finding("broker_config", message, remedy));
     }
     found
@@ -115,16 +135,22 @@ pub(super) fn review(file: &Values) -> BTreeMap<String, Finding> {
     }
     // Providers would make the loader read local files, and the overrides would resolve hosts.
     let is_loaded = |(name, value): &(&String, &Option<String>)| {
-        let does_io = name.starts_with(PROVIDERS) || *name == "max.connections.per.ip.overrides";
+        let does_io = name.starts_with(PROVIDERS);
         !does_io && !is_identity(name) && (value.is_some() || table::find_key(name).is_none())
     };
     let entries = file.iter().filter(is_loaded);
     let mut entries = Vec::from_iter(entries.map(|(name, value)| (&**name, value.as_deref())));
+    for (_, value) in entries.iter_mut().filter(|it| it.0 == OVERRIDES && it.1 != Some("")) {
+        *value = Some("127.0.0.1:1");
+    }
     // Conflicts show only once all single values are valid.
     loop {
         let lines = entries.iter().map(|(name, value)| line(name, value.unwrap_or("(hidden)")));
         let (problems, notices) = match load_text(String::from_iter(lines) + STAND_IN) {
-            Ok(loaded) => (Vec::new(), loaded.notices),
+            Ok(loaded) => {
+                found.extend(loaded.config.security.listeners.iter().filter_map(of_listener));
+                (Vec::new(), loaded.notices)
+            }
             Err(rejected) => (rejected.problems, rejected.notices),
         };
         let at = |origin: &Origin| match origin {
@@ -156,6 +182,12 @@ pub(super) fn review(file: &Values) -> BTreeMap<String, Finding> {
             return found;
         }
     }
+}
+
+fn of_listener(listener: &EndpointSettings) -> Option<(String, Finding)> {
+    let SettingError { setting, fault, remedy } = ListenerSecurity::check(listener).err()?;
+    let message = format!("listener {}: {setting}: {fault}", listener.listener);
+    Some((setting, StopsBrokers.finding("setting", message, remedy)))
 }
 
 fn refused(wrong: &Wrong, value: Option<&str>) -> Finding {

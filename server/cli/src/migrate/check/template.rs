@@ -3,19 +3,17 @@
 use std::collections::BTreeSet;
 
 use corelog_config::setting::Effect;
-use corelog_config::table;
+use corelog_config::{BLANK, table};
 
 use super::facts::{Facts, Node, ROLES, SERVERS, Values};
 use super::properties::{comment, line};
 use super::report::Impact;
-use super::settings::{is_identity, is_per_host, review, uneven};
+use super::settings::{
+    PROVIDERS, TIMESTAMP_LIMIT, accepts_any_timestamp, is_identity, is_per_host, review, uneven,
+};
 
-/// A variable of a provider without a class: a start refuses it, even as a password.
-pub(super) const BLANK: &str = "${FILL:IN}";
 const HEADER: &str = "\
 # A new Corelog broker. Fill in the marked values, and run `corelog config check` on this file.
-# The next line makes a start refuse a secret that is still marked.
-config.providers=FILL
 
 # Each further broker needs another unused node.id.
 ";
@@ -38,14 +36,24 @@ pub(super) fn broker(facts: &Facts) -> Result<String, &'static str> {
     text += &line(SERVERS, if servers.is_empty() { BLANK } else { &servers });
     let mut file = model.broker_file();
     file.retain(|name, _| !is_identity(name));
+    if accepts_any_timestamp(model) {
+        file.insert(TIMESTAMP_LIMIT.to_owned(), Some(i64::MAX.to_string()));
+    }
     file.entry("listeners".to_owned()).or_insert_with(|| Some("PLAINTEXT://:9092".to_owned()));
     Ok([text, blanks(model, &file), carried(facts, model, &file)].join("\n"))
+}
+
+/// Without its provider, a variable in a copied secret would count as the secret itself.
+fn is_provider(name: &str) -> bool {
+    name == PROVIDERS || (name.starts_with(PROVIDERS) && name.ends_with(".class"))
 }
 
 fn blanks(model: &Node, file: &Values) -> String {
     let blank = |name: &str, hint: &str| comment(&format!("FILL IN: {hint}")) + &line(name, BLANK);
     let mut text = blank("log.dirs", "empty directories; Corelog cannot use Kafka's");
-    for (name, value) in file.iter().filter(|(name, _)| table::find_key(name).is_some()) {
+    for (name, value) in
+        file.iter().filter(|(name, _)| table::find_key(name).is_some() || is_provider(name))
+    {
         text += &match value {
             None => blank(name, &format!("{} hides it; see its file", model.name())),
             Some(value) if is_per_host(name) => {
@@ -72,7 +80,7 @@ fn carried(facts: &Facts, model: &Node, file: &Values) -> String {
         let row = table::find_key(name).map(|(_, row)| row);
         let has_effect =
             row.is_some_and(|it| matches!(it.effect, Effect::Full | Effect::Partly(_)));
-        if stop.is_none() && !has_effect {
+        if stop.is_none() && !has_effect && !is_provider(name) {
             omitted += &comment(name);
         } else if let Some(value) = value.as_ref().filter(|_| !is_per_host(name)) {
             text.extend(stop.map(|it| comment(&format!("CHANGE: {}; {}", it.message, it.remedy))));

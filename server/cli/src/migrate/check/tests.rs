@@ -31,6 +31,11 @@ fn with(place: &str, text: &str) -> Facts {
     match place {
         "feature" => facts.features.extend(values(text).into_iter().map(level)),
         "broker" => facts.nodes[0].file.extend(values(text)),
+        "secured" => facts.nodes[0].file.extend(values(&format!(
+            "listeners=SASL_SSL://a:1 inter.broker.listener.name=SASL_SSL \
+             sasl.mechanism.inter.broker.protocol=PLAIN sasl.enabled.mechanisms=PLAIN{text}"
+        ))),
+        "release" => facts.nodes[0].newest_level = text.parse().ok(),
         "dynamic" => facts.nodes[0].dynamic = values(text),
         "controller" => facts.nodes[1].file = values(text),
         "defaults" => facts.defaults = values(text),
@@ -80,9 +85,17 @@ const CASES: &[(&str, &str, Expected)] = &[
     ("controller", "create.topic.policy.class.name=a.B", Some((StopsControllers, "plugin"))),
     (
         "controller",
-        "listener.name.c.principal.builder.class=a.B",
+        "controller.listener.names=C listener.name.c.principal.builder.class=a.B",
         Some((StopsControllers, "plugin")),
     ),
+    ("controller", "listener.name.other.principal.builder.class=a.B", None),
+    ("broker", "max.connections.per.ip=0 max.connections.per.ip.overrides=a.invalid:9", None),
+    ("release", "21", Some((Differs, "default"))),
+    ("secured", ",GSSAPI", None),
+    ("secured", ",OAUTHBEARER", Some((StopsBrokers, "setting"))),
+    ("secured", ",CUSTOM", Some((StopsBrokers, "setting"))),
+    ("secured", " ssl.keystore.type=BCFKS", Some((StopsBrokers, "setting"))),
+    ("secured", " ssl.principal.mapping.rules=RULE:(?=a)/b/", Some((StopsBrokers, "setting"))),
     ("dynamic", "max.connections=5", Some((Differs, "broker_config"))),
     ("defaults", "min.insync.replicas=2", None),
     ("defaults", "log.segment.bytes=100", Some((Differs, "setting"))),
@@ -115,7 +128,7 @@ fn the_file_loads_only_when_it_is_filled_in() {
     }
     for value in ["/dev/null/b", "SSL://b:1", "secret"] {
         assert!(settings::load_text(text.clone()).is_err(), "{text}");
-        text = text.replacen(template::BLANK, value, 1);
+        text = text.replacen(corelog_config::BLANK, value, 1);
     }
     settings::load_text(text).unwrap();
 }
@@ -124,6 +137,22 @@ fn the_file_loads_only_when_it_is_filled_in() {
 fn a_refused_class_stays_in_the_file() {
     let text = template::broker(&with("broker", "authorizer.class.name=a.B")).unwrap();
     assert!(text.contains("# CHANGE: ") && text.contains("\nauthorizer.class.name=a.B\n"));
+}
+
+#[test]
+fn the_file_keeps_providers_dynamic_security_and_old_defaults() {
+    for (place, facts, expected) in [
+        ("broker", "config.providers=env", "config.providers=env"),
+        ("broker", "config.providers", "config.providers=${FILL:IN}"),
+        ("broker", "config.providers.env.class", "config.providers.env.class=${FILL:IN}"),
+        ("dynamic", "ssl.client.auth=required", "ssl.client.auth=required"),
+        ("release", "21", "log.message.timestamp.after.max.ms=9223372036854775807"),
+    ] {
+        let text = template::broker(&with(place, facts)).unwrap();
+        assert!(text.lines().any(|line| line == expected), "{text}");
+        let loaded = settings::load_text(format!("log.dirs=/dev/null/a\n{expected}"));
+        assert_eq!(loaded.is_err(), expected.contains("FILL"), "{expected}");
+    }
 }
 
 #[test]

@@ -14,7 +14,7 @@ use serde_json::Value;
 use super::settings::Settings;
 use super::{AuthError, Mechanism, ServerStep, is_extension, quoted, split_gs2_header};
 use crate::principal::Principal;
-use crate::properties::SettingError;
+use crate::properties::{Properties, SettingError};
 use jwks::KeySet;
 pub(super) use token::{TokenSource, basic_header};
 
@@ -35,22 +35,27 @@ pub(super) struct Validator {
     scope_claim: String,
 }
 
+/// The URL of the JWKS, the issuer and the audiences.
+pub(super) fn required(properties: &Properties) -> Result<(&str, &str, Vec<&str>), SettingError> {
+    let required = |name: &str, value: &str| {
+        SettingError::new(name, "OAUTHBEARER requires it", format!("set it to {value}"))
+    };
+    let url = properties.text(jwks::URL);
+    let url = url.ok_or_else(|| required(jwks::URL, "the https: or file: URL of the JWKS"))?;
+    let name = "sasl.oauthbearer.expected.issuer";
+    let issuer = properties.text(name).ok_or_else(|| required(name, "the tokens' iss claim"))?;
+    let name = "sasl.oauthbearer.expected.audience";
+    let audiences = properties.list(name);
+    if audiences.is_empty() {
+        return Err(required(name, "the aud claim of the tokens for this cluster"));
+    }
+    Ok((url, issuer, audiences))
+}
+
 impl Validator {
     pub(super) fn new(settings: &Settings) -> Result<Validator, SettingError> {
         let properties = &settings.properties;
-        let required = |name: &str, value: &str| {
-            SettingError::new(name, "OAUTHBEARER requires it", format!("set it to {value}"))
-        };
-        let url = properties.text(jwks::URL);
-        let url = url.ok_or_else(|| required(jwks::URL, "the https: or file: URL of the JWKS"))?;
-        let name = "sasl.oauthbearer.expected.issuer";
-        let issuer =
-            properties.text(name).ok_or_else(|| required(name, "the tokens' iss claim"))?;
-        let name = "sasl.oauthbearer.expected.audience";
-        let audiences = properties.list(name);
-        if audiences.is_empty() {
-            return Err(required(name, "the aud claim of the tokens for this cluster"));
-        }
+        let (url, issuer, audiences) = required(properties)?;
         let mut validation = Validation { validate_exp: false, ..Validation::default() };
         validation.set_required_spec_claims(&["iss", "aud"]);
         validation.set_issuer(&[issuer]);
