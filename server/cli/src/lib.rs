@@ -37,6 +37,7 @@ mod group;
 mod log;
 mod manual;
 mod metadata;
+mod migrate;
 mod produce;
 mod status;
 mod top;
@@ -94,6 +95,9 @@ enum Command {
     /// Show a cluster's health; drain, balance and remove nodes; change the voters.
     #[command(subcommand)]
     Cluster(cluster::ClusterCommand),
+    /// Check a Kafka cluster for a migration; replace its controllers.
+    #[command(subcommand)]
+    Migrate(migrate::MigrateCommand),
     /// Create, list, describe, alter, grow and delete topics; delete their records.
     #[command(subcommand)]
     Topic(topic::TopicCommand),
@@ -182,6 +186,7 @@ pub fn run(commit: Option<&'static str>) -> ExitCode {
         Command::Generate(command) => generate::run(&command),
         Command::Config(command) => return config::run(command),
         Command::Cluster(command) => return cluster::run(command).unwrap_or_else(report),
+        Command::Migrate(command) => return migrate::run(&command).unwrap_or_else(report),
         Command::Topic(command) => topic::run(command),
         Command::Group(command) => group::run(command),
         Command::Transaction(command) => transaction::run(command),

@@ -24,14 +24,14 @@ pub(super) const TEMPORARY_THROTTLE: &str = "replication.throttle.temporary";
 pub(super) const MIN_ISR: &str = "min.insync.replicas";
 
 /// A broker reserves memory for all configs of each resource in a request.
-const RESOURCES_PER_REQUEST: usize = 200;
+pub(crate) const RESOURCES_PER_REQUEST: usize = 200;
 
 /// Kafka's number of the source of a broker's own dynamic config.
 const DYNAMIC_BROKER: i8 = 2;
 
 /// By Kafka's numbers. The broker without a name has the defaults of all brokers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     Topic = 2,
     Broker = 4,
 }

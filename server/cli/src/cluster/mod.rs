@@ -2,18 +2,18 @@
 //! state outside the cluster, so an interrupted one continues when it is run again.
 
 mod balance;
-mod configs;
+pub(super) mod configs;
 mod decommission;
 mod drain;
 #[cfg(test)]
 mod fixture;
 pub(super) mod moves;
-mod nodes;
+pub(super) mod nodes;
 mod offline;
-mod quorum;
+pub(super) mod quorum;
 mod reassignments;
 mod status;
-mod survey;
+pub(super) mod survey;
 mod voters;
 
 use std::fmt::Display;

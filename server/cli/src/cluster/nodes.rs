@@ -17,12 +17,12 @@ use crate::failure::{Failure, check};
 /// A node that takes longer for a small request counts as not responding.
 pub(super) const QUICK: Duration = Duration::from_secs(2);
 /// For requests that grow with the cluster, once the node has responded.
-pub(super) const BULK: Duration = Duration::from_secs(30);
+pub(crate) const BULK: Duration = Duration::from_secs(30);
 
 /// Kafka's endpoint type of controllers.
 const CONTROLLERS: i8 = 2;
 /// The API between Corelog's controllers.
-const CORELOG_QUORUM_KEY: i16 = 32_000;
+pub(crate) const CORELOG_QUORUM_KEY: i16 = 32_000;
 
 const ROLES: &str = "process.roles";
 const VOTERS: &str = "controller.quorum.voters";
@@ -30,7 +30,7 @@ const SERVERS: &str = "controller.quorum.bootstrap.servers";
 const CONTROLLER_LISTENERS: &str = "controller.listener.names";
 const LISTENERS: [&str; 2] = ["advertised.listeners", "listeners"];
 /// Only Corelog has this setting.
-const CORELOG_SETTING: &str = "memory.per.core";
+pub(crate) const CORELOG_SETTING: &str = "memory.per.core";
 
 /// The bytes of logs, by topic and partition.
 pub(super) type Sizes = BTreeMap<String, BTreeMap<i32, u64>>;
@@ -41,12 +41,12 @@ pub(super) fn open(address: &str) -> Result<Connection, ClientError> {
 }
 
 /// A controller's listener does not serve Metadata.
-pub(super) fn is_broker(node: &Connection) -> bool {
+pub(crate) fn is_broker(node: &Connection) -> bool {
     node.serves(ApiKey::Metadata as i16)
 }
 
 /// A failure of [`open`] or of a request, without advice that is meant for a single node.
-pub(super) fn symptom(failure: &Failure) -> String {
+pub(crate) fn symptom(failure: &Failure) -> String {
     match failure {
         Failure::Client(ClientError::Refused { address }) => {
             format!("{address} refuses connections")
@@ -69,7 +69,7 @@ pub(super) fn defaults(node: &mut Connection) -> Result<Configs, Failure> {
 
 /// A broker's account of itself.
 #[derive(Debug, Default)]
-pub(super) struct Report {
+pub(crate) struct Report {
     pub(super) configs: Configs,
     pub(super) defaults: Configs,
     pub(super) disks: Disks,
@@ -77,8 +77,8 @@ pub(super) struct Report {
 
 /// A broker's data directories.
 #[derive(Debug, Default)]
-pub(super) struct Disks {
-    pub(super) sizes: Sizes,
+pub(crate) struct Disks {
+    pub(crate) sizes: Sizes,
     pub(super) free_bytes: Option<u64>,
     pub(super) failed: Vec<String>,
     /// No directory takes new replicas (KIP-1066).
@@ -86,14 +86,14 @@ pub(super) struct Disks {
 }
 
 impl Report {
-    pub(super) fn take(id: i32, address: &str) -> Result<Report, Failure> {
+    pub(crate) fn take(id: i32, address: &str) -> Result<Report, Failure> {
         let mut broker = open(address)?;
         let (configs, defaults) = (settings(&mut broker, id)?, defaults(&mut broker)?);
         broker.set_timeout(BULK)?;
         Ok(Report { configs, defaults, disks: Disks::describe(&mut broker, None)? })
     }
 
-    pub(super) fn is_corelog(&self) -> bool {
+    pub(crate) fn is_corelog(&self) -> bool {
         self.configs.has(CORELOG_SETTING)
     }
 
@@ -102,7 +102,7 @@ impl Report {
     }
 
     /// The controllers that its settings name, each with its id if that is given.
-    pub(super) fn controllers(&self) -> Vec<(Option<i32>, String)> {
+    pub(crate) fn controllers(&self) -> Vec<(Option<i32>, String)> {
         let voters = self.configs.list(VOTERS).filter_map(|voter| voter.split_once('@'));
         let voters = voters.map(|(id, address)| (id.parse().ok(), address.to_owned()));
         voters.chain(self.configs.list(SERVERS).map(|server| (None, server.to_owned()))).collect()
@@ -145,7 +145,7 @@ fn settings(broker: &mut Connection, id: i32) -> Result<Configs, Failure> {
 
 impl Disks {
     /// With the sizes of these logs, or of all.
-    pub(super) fn describe(
+    pub(crate) fn describe(
         broker: &mut Connection,
         topics: Option<Vec<DescribableLogDirTopic>>,
     ) -> Result<Disks, Failure> {

@@ -20,12 +20,12 @@ const LAGGING_MS: i64 = 5_000;
 const PAUSE: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Debug, Default, Serialize)]
-pub(super) struct Quorum {
+pub(crate) struct Quorum {
     pub(super) leader: i32,
     pub(super) epoch: i32,
     pub(super) high_watermark: i64,
-    pub(super) voters: Vec<Replica>,
-    pub(super) observers: Vec<Replica>,
+    pub(crate) voters: Vec<Replica>,
+    pub(crate) observers: Vec<Replica>,
     /// The name of the leader's listener for other voters.
     #[serde(skip)]
     pub(super) listener: Option<String>,
@@ -36,11 +36,11 @@ pub(super) struct Quorum {
 
 /// A voter or an observer.
 #[derive(Clone, Debug, Default, Serialize)]
-pub(super) struct Replica {
-    pub(super) id: i32,
+pub(crate) struct Replica {
+    pub(crate) id: i32,
     #[serde(serialize_with = "as_text")]
     pub(super) directory_id: Uuid,
-    pub(super) address: Option<String>,
+    pub(crate) address: Option<String>,
     pub(super) state: State,
     /// Offsets behind the high watermark.
     pub(super) lag: Option<i64>,
@@ -70,7 +70,7 @@ impl Replica {
 
 impl Quorum {
     /// Asks the leader, or a broker that forwards to it.
-    pub(super) fn describe(node: &mut Connection) -> Result<Quorum, Failure> {
+    pub(crate) fn describe(node: &mut Connection) -> Result<Quorum, Failure> {
         let topics = vec![TopicRequest {
             topic_name: Str::from_static("__cluster_metadata"),
             partitions: vec![PartitionRequest { partition_index: 0 }],

@@ -68,7 +68,7 @@ fn joined<T>(thread: ScopedJoinHandle<'_, T>) -> T {
 }
 
 /// The results of a function for all items, each on a thread.
-fn in_parallel<I: Sync, T: Send>(items: &[I], ask: impl Fn(&I) -> T + Sync) -> Vec<T> {
+pub(crate) fn in_parallel<I: Sync, T: Send>(items: &[I], ask: impl Fn(&I) -> T + Sync) -> Vec<T> {
     let ask = &ask;
     thread::scope(|scope| {
         let threads: Vec<_> = items.iter().map(|item| scope.spawn(move || ask(item))).collect();
@@ -263,7 +263,7 @@ impl Survey {
 }
 
 /// The registered brokers, with the fenced ones if this broker can list them.
-pub(super) fn describe_brokers(
+pub(crate) fn describe_brokers(
     broker: &mut Connection,
 ) -> Result<DescribeClusterResponse, Failure> {
     let include_fenced_brokers = broker.version::<DescribeClusterRequest>()? >= FENCED_FROM;
