@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs what tests/clients needs into its cache, each part only when its pins changed.
-# Usage: client-tests.sh CACHE PART...     parts: jars java go python kcat ecosystem
+# Usage: client-tests.sh CACHE PART...     parts: jars java go python kcat ecosystem old-kafka
 set -euo pipefail
 
 clients=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../tests/clients" && pwd)
@@ -48,6 +48,8 @@ install_ecosystem() {
     fetch_jars old-jars "$clients/ecosystem/old"
     compile ecosystem-java "$clients/ecosystem/java"
 }
+
+install_old-kafka() { fetch_jars old-kafka "$clients/../cluster/migration/kafka-3.9"; }
 
 install_go() {
     need go

@@ -16,6 +16,7 @@ from pathlib import Path
 from report import Report, say
 
 from . import (
+    checking,
     faults,
     growing,
     joining,
@@ -29,8 +30,10 @@ from . import (
     scenarios,
     secured,
     selftest,
+    upgrading,
 )
 from .launch import ARRANGEMENTS, NO_REBALANCE, Arrangement, Cluster, install
+from .migration import drill
 from .nodes import CorelogNode, kill_all
 from .stage import Options, Stage
 
@@ -93,6 +96,8 @@ def parse_arguments() -> argparse.Namespace:
     cuts = test("power", "power cuts of three combined nodes at one instant", 3)
     cuts.add_argument("--rounds", type=int, default=QUICK_POWER_CUTS)
     test("quick", "a selection of all three", 1)
+    test("migration", "the drill: from Apache Kafka to Corelog alone, and back", 3)
+    test("upgrade", "rolling upgrades from earlier commits, which it builds", 3)
     return parser.parse_args()
 
 
@@ -166,6 +171,7 @@ def run_scenarios(report: Report, options: Options, chosen: argparse.Namespace) 
     joining.run_static(report, options)
     joining.run_refusals(report, options)
     joining.run_snapshot(report, options)
+    checking.run(report, options)
 
 
 def play(names: list[str], stage: Stage) -> None:
@@ -199,6 +205,10 @@ def main() -> int:
             up(chosen)
         return 0
     install()  # before the network is gone
+    if chosen.command == "migration":
+        drill.install(chosen.only)
+    elif chosen.command == "upgrade":
+        upgrading.install()
     machine.enter_private_namespaces()
     chosen.arrangement = chosen.arrangement or list(ARRANGEMENTS)
     options = Options(chosen.corelog, chosen.dir, chosen.seed, chosen.controllers,
@@ -208,7 +218,8 @@ def main() -> int:
     say(f"seed {options.seed}")
     selftest.run(report)
     run = {"faults": run_faults, "scenarios": run_scenarios, "power": run_power,
-           "quick": run_quick}[chosen.command]
+           "quick": run_quick, "migration": lambda *_: drill.run(report, options),
+           "upgrade": lambda *_: upgrading.run(report, options)}[chosen.command]
     try:
         run(report, options, chosen)
     except KeyboardInterrupt:

@@ -19,6 +19,7 @@ from .faults import hosts
 from .launch import ARRANGEMENTS
 from .machine import Link
 from .nodes import CorelogBroker, Node, scrape
+from .security import ADMIN
 from .stage import Options, Stage
 
 COMMAND_S = 150
@@ -30,7 +31,9 @@ def command(stage: Stage, words: str, *first: Node) -> list[str]:
     """The brokers of `first` lead the bootstrap list."""
     brokers = [*first, *(node for node in stage.cluster.brokers if node not in first)]
     bootstrap = ",".join(node.address for node in brokers)
-    return [str(stage.cluster.binary), *words.split(), "--bootstrap", bootstrap]
+    security = stage.cluster.security
+    login = ["--command-config", str(security.properties(ADMIN))] if security else []
+    return [str(stage.cluster.binary), *words.split(), "--bootstrap", bootstrap, *login]
 
 
 def corelog(stage: Stage, words: str, *first: Node, given: str = "") -> str:

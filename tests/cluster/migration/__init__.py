@@ -1,0 +1,1 @@
+"""The drill of docs/migration.md: from Apache Kafka to Corelog alone, and back."""
