@@ -69,6 +69,8 @@ pub(super) struct Reading {
     manifests: Vec<ManifestName>,
     rescues: Vec<(RescueFile, u64)>,
     states: Vec<ManifestState>,
+    /// The start that wrote the manifests in `states`.
+    manifest_start: u32,
     whole: Manifests,
     scan: Scan,
     rescued: Vec<FoundEntry>,
@@ -83,6 +85,7 @@ impl Reading {
             manifests: Vec::new(),
             rescues: Vec::new(),
             states: Vec::new(),
+            manifest_start: 0,
             whole: Manifests::Whole,
             scan: Scan::default(),
             rescued: Vec::new(),
@@ -205,7 +208,8 @@ impl Reading {
             return Err(BootRefusal::NoManifests { settled, found: read_until });
         }
         let newest = complete.or(read.iter().next_back()).map(|(start, _)| *start);
-        if let Some(states) = newest.and_then(|start| read.remove(&start)) {
+        if let Some((start, states)) = newest.and_then(|start| read.remove_entry(&start)) {
+            self.manifest_start = start;
             let whole = is_complete(&states) && states.iter().all(Option::is_some);
             self.whole = if whole { Manifests::Whole } else { Manifests::Lost };
             self.states = states.into_iter().flatten().collect();
@@ -260,7 +264,7 @@ impl Reading {
             entries.entry(entry.head.partition).or_default().push(entry);
         }
         if self.whole == Manifests::Lost {
-            let unclaimed = self.scan.unclaimed();
+            let unclaimed = self.scan.unclaimed(self.manifest_start);
             let unclaimed = unclaimed.map_err(|why| refusal(why, BootRefusal::UnclaimedJournal))?;
             for entry in unclaimed {
                 entries.entry(entry.head.partition).or_default().push(entry);

@@ -171,17 +171,22 @@ impl Scan {
     /// The entries of incarnations that no manifest has claimed, as far as they belong to the
     /// newest start among them: for a shard whose manifest is lost. Without that manifest nothing
     /// tells which commits are needed, so all count that are there: files are overwritten oldest
-    /// first, so there is no gap between the oldest and the last that was durable.
-    pub fn unclaimed(&mut self) -> Result<Vec<FoundEntry>, Unreplayable> {
+    /// first, so there is no gap between the oldest and the last that was durable. A start before
+    /// `manifest_start` may have gaps: it was replayed, and later starts have reused its files.
+    pub fn unclaimed(&mut self, manifest_start: u32) -> Result<Vec<FoundEntry>, Unreplayable> {
         let mut starts = Vec::new();
         for found in std::mem::take(&mut self.incarnations).into_values() {
             starts.push((found.start()?, found));
         }
         let newest = starts.iter().filter_map(|(start, _)| *start).max();
+        let is_replayed = newest.is_some_and(|start| start < manifest_start);
         let mut entries = Vec::new();
         for (_, mut found) in starts.into_iter().filter(|(start, _)| *start == newest) {
             if let Some(oldest) = found.commits.keys().next().copied() {
-                entries.extend(found.run(oldest)?);
+                match found.run(oldest) {
+                    Err(Unreplayable::Damaged(_)) if is_replayed => {}
+                    run => entries.extend(run?),
+                }
             }
         }
         Ok(entries)
@@ -340,7 +345,9 @@ pub(crate) mod tests {
             ("the last missing", vec![c(1, 0), c(3, 2)], Err(2)),
         ];
         for (name, file, verdict) in rows {
-            assert_eq!(seqs(scan(&[file]).unclaimed()), verdict, "{name}");
+            let after_restart = seqs(scan(std::slice::from_ref(&file)).unclaimed(u32::MAX));
+            assert_eq!(after_restart, Ok(verdict.clone().unwrap_or_default()), "{name}");
+            assert_eq!(seqs(scan(&[file]).unclaimed(0)), verdict, "{name}");
         }
     }
 
@@ -363,7 +370,7 @@ pub(crate) mod tests {
         for (name, needed, file, claimed, unclaimed) in rows {
             let judged = scan(std::slice::from_ref(&file)).judge(LIFE, Seq(needed), Seq(0));
             assert_eq!(judged == refused, claimed, "{name}: {judged:?}");
-            let judged = scan(&[file]).unclaimed();
+            let judged = scan(&[file]).unclaimed(0);
             assert_eq!(judged == refused, unclaimed, "{name}: {judged:?}");
         }
     }

@@ -80,6 +80,16 @@ fn no_flipped_bit_of_a_segment_holds_a_rescan() {
 }
 
 #[test]
+fn a_lost_manifest_is_rebuilt_after_a_restart_without_appends() {
+    let mut left = left("stopped");
+    left.directory = Broker::start(&mut left.directory, SHARDS).expect("it starts").stop();
+    let mut directory = left.directory.clone();
+    directory.files.retain(|name, _| !matches!(name, Name::Manifest(name) if name.shard.0 == 1));
+    let noticed = super::notice("restarted", &left, directory, super::any(&left));
+    assert_eq!(noticed, super::Noticed::Whole);
+}
+
+#[test]
 fn a_rescan_accepts_preallocated_zeros_and_no_other_bytes() {
     let mut left = left("stopped");
     left.directory = Broker::start(&mut left.directory, SHARDS).expect("it starts").stop();
