@@ -5,11 +5,12 @@ use corelog_core::metadata::registration::cluster_features;
 use corelog_core::quorum::admin::controller_features;
 use corelog_daemon::shell_word;
 
-use super::facts::{Cause, Facts, Gap, Group, ROLES, release};
+use super::facts::{Cause, Facts, Gap, Group, KAFKA_4, ROLES, release};
 use super::report::Finding;
 use super::report::Impact::{Differs, StopsBrokers, StopsControllers, Unknown};
 
 const BY_HAND: &str = "run `corelog config check` on each controller's file";
+const MIGRATES: &str = "zookeeper.metadata.migration.enable";
 
 pub(super) fn judge(facts: &Facts) -> Vec<Finding> {
     let mut found = Vec::from_iter(facts.gaps.iter().map(gap));
@@ -21,14 +22,19 @@ pub(super) fn judge(facts: &Facts) -> Vec<Finding> {
         let remedy = "start its brokers; `corelog cluster status` names them";
         found.push(StopsBrokers.finding("offline", message, remedy).of(format!("topic {topic}")));
     }
-    for node in facts.java_brokers().filter(|node| node.list(ROLES).any(|it| it == "controller")) {
+    for node in facts.java_brokers().filter(|node| node.is_controller()) {
         let message = "a broker is a controller too, and must stay one until the controllers' step";
         let remedy = "empty it with `corelog cluster decommission NODE --keep-controller`";
         found.push(Differs.finding("combined_node", message, remedy).of(node.name()));
     }
     for id in &facts.skipped {
         let message = "--skip-controllers has left a controller's settings unchecked";
-        found.push(Differs.finding("skipped", message, BY_HAND).of(format!("controller {id}")));
+        // Only the controllers' settings show the last phase of a migration from ZooKeeper.
+        let remedy = match facts.features.get(METADATA_VERSION) {
+            Some(..KAFKA_4) => &format!("{BY_HAND}; none may set {MIGRATES}=true"),
+            _ => BY_HAND,
+        };
+        found.push(Differs.finding("skipped", message, remedy).of(format!("controller {id}")));
     }
     found
 }
@@ -43,6 +49,9 @@ fn gap(gap: &Gap) -> Finding {
             "check again when all nodes run and are reachable from here; `corelog cluster status` \
              shows them"
         }
+        Cause::Fenced => {
+            "start it; if it is gone for good, remove it with `corelog cluster decommission NODE`"
+        }
         Cause::Controller => &format!("make it readable, or add --skip-controllers and {BY_HAND}"),
     };
     let message = format!("{} could not be read: {}", gap.what, gap.why);
@@ -51,7 +60,7 @@ fn gap(gap: &Gap) -> Finding {
 
 fn mode(facts: &Facts) -> Option<Finding> {
     let uses_zookeeper = facts.nodes.iter().any(|node| {
-        let migrates = node.get("zookeeper.metadata.migration.enable").unwrap_or_default();
+        let migrates = node.get(MIGRATES).unwrap_or_default();
         let has_no_role = node.list(ROLES).next().is_none();
         migrates.trim().eq_ignore_ascii_case("true")
             || (has_no_role && node.get("zookeeper.connect").is_some())

@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) const ROLES: &str = "process.roles";
 pub(super) const VOTERS: &str = "controller.quorum.voters";
 pub(super) const SERVERS: &str = "controller.quorum.bootstrap.servers";
+/// The first `metadata.version` of Kafka 4.0.
+pub(super) const KAFKA_4: i16 = 22;
 
 /// Settings by name. A value that the node hides is `None`.
 pub(super) type Values = BTreeMap<String, Option<String>>;
@@ -71,6 +73,7 @@ pub(super) enum Cause {
     Denied,
     OldApi,
     Unavailable,
+    Fenced,
     Controller,
 }
 
@@ -84,6 +87,10 @@ impl Facts {
 impl Node {
     pub(super) fn name(&self) -> String {
         format!("{} {}", if self.is_broker { "broker" } else { "controller" }, self.id)
+    }
+
+    pub(super) fn is_controller(&self) -> bool {
+        !self.is_broker || self.list(ROLES).any(|role| role == "controller")
     }
 
     pub(super) fn get(&self, name: &str) -> Option<&str> {

@@ -1,10 +1,11 @@
 //! `corelog migrate check`: lists what would stop a cluster's migration to Corelog, or differ.
 //!
-//! `read` gathers the `facts`. `cluster` and `settings` judge them, and `template` turns them into
-//! a new broker's file.
+//! `read` gathers the `facts`. `cluster`, `settings` and `listeners` judge them, and `template`
+//! turns them into a new broker's file.
 
 mod cluster;
 mod facts;
+mod listeners;
 mod properties;
 mod read;
 mod report;

@@ -39,9 +39,11 @@ pub(super) fn cluster(bootstrap: &str, skips_controllers: bool) -> Result<Facts,
     facts.has_zookeeper = !first.serves(ApiKey::DescribeQuorum as i16);
     facts.features = features(first)?;
     let brokers = facts.read_metadata(first)?;
+    let described = BTreeSet::from_iter(facts.topics.keys().cloned());
     facts.read_brokers(&brokers);
     let topics = facts.read_topics(cluster.any()?);
     facts.note("the topics' configs", "the cluster", topics);
+    facts.note_hidden_topics(cluster.any()?, &described)?;
     if !facts.has_zookeeper {
         facts.read_quorum(cluster.any()?);
         facts.read_controllers(skips_controllers);
@@ -82,7 +84,7 @@ impl Facts {
                 what: "a broker",
                 subject: format!("broker {id}"),
                 why: "it is fenced or not registered".to_owned(),
-                cause: Cause::Unavailable,
+                cause: Cause::Fenced,
             }
         }));
         self.used_ids.extend(listed.keys());
@@ -137,6 +139,28 @@ impl Facts {
                 }
             }
         }
+        Ok(())
+    }
+
+    /// Metadata omits a topic without DESCRIBE, and with it the partitions that have no leader.
+    fn note_hidden_topics(
+        &mut self,
+        first: &mut Connection,
+        described: &BTreeSet<String>,
+    ) -> Result<(), Failure> {
+        let mut hidden = Vec::from_iter(self.topics.keys().filter(|it| !described.contains(*it)));
+        if !hidden.is_empty() {
+            // A topic may have been created meanwhile.
+            let now = first.call(&MetadataRequest { topics: None, ..Default::default() })?.topics;
+            let now = BTreeSet::from_iter(now.iter().filter_map(|topic| topic.name.as_deref()));
+            hidden.retain(|name| !now.contains(name.as_str()));
+        }
+        self.gaps.extend(hidden.into_iter().map(|name| Gap {
+            what: "the partitions",
+            subject: format!("topic {name}"),
+            why: "Metadata omits the topic".to_owned(),
+            cause: Cause::Denied,
+        }));
         Ok(())
     }
 

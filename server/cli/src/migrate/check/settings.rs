@@ -9,10 +9,9 @@ use corelog_config::problem::{Rejected, Wrong};
 use corelog_config::setting::Effect;
 use corelog_config::value::{Dialect, Raw};
 use corelog_config::{table, topic};
-use corelog_security::endpoint::{EndpointSettings, ListenerSecurity};
-use corelog_security::properties::SettingError;
 
-use super::facts::{Facts, Node, ROLES, SERVERS, VOTERS, Values};
+use super::facts::{Facts, KAFKA_4, Node, ROLES, SERVERS, VOTERS, Values};
+use super::listeners::{self, stand_in};
 use super::properties::line;
 use super::report::Finding;
 use super::report::Impact::{Differs, StopsBrokers, StopsControllers};
@@ -33,7 +32,6 @@ const IDENTITY: [&str; 9] = [
 const STAND_IN: &str = "process.roles=broker\ncontroller.quorum.bootstrap.servers=controller:9093\n\
                         node.id=1\nlog.dirs=/dev/null/data\n";
 pub(super) const PROVIDERS: &str = "config.providers";
-pub(super) const TIMESTAMP_LIMIT: &str = "log.message.timestamp.after.max.ms";
 const OVERRIDES: &str = "max.connections.per.ip.overrides";
 const NOTHING: &str = "none, unless you rely on it; docs/settings.md has Corelog's settings";
 
@@ -46,16 +44,27 @@ pub(super) fn is_per_host(name: &str) -> bool {
         || name.ends_with("store.location")
 }
 
-/// Kafka 4.0, whose first `metadata.version` is 22, has lowered that default (KIP-1030).
-pub(super) fn accepts_any_timestamp(node: &Node) -> bool {
-    let is_old = node.newest_level.is_some_and(|level| level < 22);
-    node.is_broker && is_old && !node.broker_file().contains_key(TIMESTAMP_LIMIT)
+/// The timestamp limits that a broker before Kafka 4.0 implies, and Corelog must be given. That
+/// release has lowered one default (KIP-1030), and removed the setting for both directions.
+pub(super) fn implied_timestamp_limits(node: &Node) -> Values {
+    if !node.is_broker || node.newest_level.is_none_or(|level| level >= KAFKA_4) {
+        return Values::new();
+    }
+    let file = node.broker_file();
+    let both = file.get("log.message.timestamp.difference.max.ms").cloned().flatten();
+    let limits = [
+        ("log.message.timestamp.after.max.ms", both.clone().or(Some(i64::MAX.to_string()))),
+        ("log.message.timestamp.before.max.ms", both),
+    ];
+    let limits = limits.into_iter().filter(|(name, it)| it.is_some() && !file.contains_key(*name));
+    limits.map(|(name, limit)| (name.to_owned(), limit)).collect()
 }
 
 pub(super) fn judge(facts: &Facts) -> Vec<Finding> {
     let mut found = Vec::new();
     for node in facts.nodes.iter().filter(|node| !node.is_corelog) {
-        found.extend(of_node(node).into_iter().map(|finding| finding.of(node.name())));
+        let own = of_node(node, &facts.defaults);
+        found.extend(own.into_iter().map(|finding| finding.of(node.name())));
     }
     found.extend(defaults(&facts.defaults).into_iter().map(|it| it.of("the cluster's defaults")));
     for name in uneven(facts) {
@@ -69,7 +78,7 @@ pub(super) fn judge(facts: &Facts) -> Vec<Finding> {
     found
 }
 
-fn of_node(node: &Node) -> Vec<Finding> {
+fn of_node(node: &Node, defaults: &Values) -> Vec<Finding> {
     let mut file = node.broker_file();
     if !node.is_broker {
         // Without a broker's listeners, only the classes and the ignored names can be judged.
@@ -96,14 +105,34 @@ fn of_node(node: &Node) -> Vec<Finding> {
         let remedy = "copy it from the node's file, and run `corelog config check` on the new one";
         found.push(Differs.finding("hidden_setting", message, remedy));
     }
-    if accepts_any_timestamp(node) {
-        let message = "records with timestamps over an hour ahead would be refused, as in Kafka 4";
-        let remedy = format!("set {TIMESTAMP_LIMIT}={}, as --write-config does", i64::MAX);
+    found.extend(listeners::judge_controller_listeners(node));
+    found.extend(not_carried(node, defaults));
+    found
+}
+
+/// The behaviour that a copy of the node's file would not keep.
+fn not_carried(node: &Node, defaults: &Values) -> Vec<Finding> {
+    let mut found = Vec::new();
+    for (name, limit) in implied_timestamp_limits(node) {
+        let message = format!("{name} would get the default of Kafka 4");
+        let remedy = format!("set it to {}, as --write-config does", limit.unwrap_or_default());
         found.push(Differs.finding("default", message, remedy));
+    }
+    if listeners::lacks_truststore(&node.broker_file()) {
+        let message = "client certificates are checked against the JVM's truststore; without it \
+                       Corelog would accept those of any public authority";
+        let remedy = "set ssl.truststore.location, which --write-config marks";
+        found.push(Differs.finding("truststore", message, remedy));
     }
     for name in node.dynamic.keys() {
         let message = format!("{name} is a dynamic config of one node id, which a new node lacks");
-        let remedy = "if it is needed, set it in the new node's file, as --write-config does";
+        let remedy = match defaults.contains_key(name) {
+            true => {
+                "the cluster's dynamic default overrides a file: before the new node gets \
+                 replicas, set it with `corelog config set broker NODE`"
+            }
+            false => "if it is needed, set it in the new node's file, as --write-config does",
+        };
         found.push(Differs.finding("broker_config", message, remedy));
     }
     found
@@ -134,12 +163,12 @@ pub(super) fn review(file: &Values) -> BTreeMap<String, Finding> {
         found.insert(PROVIDERS.to_owned(), Differs.finding("plugin", message, remedy));
     }
     // Providers would make the loader read local files, and the overrides would resolve hosts.
-    let is_loaded = |(name, value): &(&String, &Option<String>)| {
+    let is_loaded = |(name, value): &(&str, Option<&str>)| {
         let does_io = name.starts_with(PROVIDERS);
         !does_io && !is_identity(name) && (value.is_some() || table::find_key(name).is_none())
     };
-    let entries = file.iter().filter(is_loaded);
-    let mut entries = Vec::from_iter(entries.map(|(name, value)| (&**name, value.as_deref())));
+    let entries = file.iter().map(|(name, it)| (&**name, it.as_deref().or(stand_in(name))));
+    let mut entries = Vec::from_iter(entries.filter(is_loaded));
     for (_, value) in entries.iter_mut().filter(|it| it.0 == OVERRIDES && it.1 != Some("")) {
         *value = Some("127.0.0.1:1");
     }
@@ -148,7 +177,8 @@ pub(super) fn review(file: &Values) -> BTreeMap<String, Finding> {
         let lines = entries.iter().map(|(name, value)| line(name, value.unwrap_or("(hidden)")));
         let (problems, notices) = match load_text(String::from_iter(lines) + STAND_IN) {
             Ok(loaded) => {
-                found.extend(loaded.config.security.listeners.iter().filter_map(of_listener));
+                let all = loaded.config.security.listeners.iter();
+                found.extend(all.filter_map(|one| listeners::judge(one, StopsBrokers)));
                 (Vec::new(), loaded.notices)
             }
             Err(rejected) => (rejected.problems, rejected.notices),
@@ -182,12 +212,6 @@ pub(super) fn review(file: &Values) -> BTreeMap<String, Finding> {
             return found;
         }
     }
-}
-
-fn of_listener(listener: &EndpointSettings) -> Option<(String, Finding)> {
-    let SettingError { setting, fault, remedy } = ListenerSecurity::check(listener).err()?;
-    let message = format!("listener {}: {setting}: {fault}", listener.listener);
-    Some((setting, StopsBrokers.finding("setting", message, remedy)))
 }
 
 fn refused(wrong: &Wrong, value: Option<&str>) -> Finding {

@@ -6,10 +6,11 @@ use corelog_config::setting::Effect;
 use corelog_config::{BLANK, table};
 
 use super::facts::{Facts, Node, ROLES, SERVERS, Values};
+use super::listeners::lacks_truststore;
 use super::properties::{comment, line};
 use super::report::Impact;
 use super::settings::{
-    PROVIDERS, TIMESTAMP_LIMIT, accepts_any_timestamp, is_identity, is_per_host, review, uneven,
+    PROVIDERS, implied_timestamp_limits, is_identity, is_per_host, review, uneven,
 };
 
 const HEADER: &str = "\
@@ -36,9 +37,7 @@ pub(super) fn broker(facts: &Facts) -> Result<String, &'static str> {
     text += &line(SERVERS, if servers.is_empty() { BLANK } else { &servers });
     let mut file = model.broker_file();
     file.retain(|name, _| !is_identity(name));
-    if accepts_any_timestamp(model) {
-        file.insert(TIMESTAMP_LIMIT.to_owned(), Some(i64::MAX.to_string()));
-    }
+    file.extend(implied_timestamp_limits(model));
     file.entry("listeners".to_owned()).or_insert_with(|| Some("PLAINTEXT://:9092".to_owned()));
     Ok([text, blanks(model, &file), carried(facts, model, &file)].join("\n"))
 }
@@ -61,6 +60,9 @@ fn blanks(model: &Node, file: &Values) -> String {
             }
             Some(_) => continue,
         };
+    }
+    if lacks_truststore(file) {
+        text += &blank("ssl.truststore.location", "the authorities of the clients' certificates");
     }
     let is_sasl = |name| model.get(name).is_some_and(|it| it.to_uppercase().contains("SASL_"));
     if ["listeners", "listener.security.protocol.map"].into_iter().any(is_sasl) {

@@ -33,9 +33,14 @@ fn with(place: &str, text: &str) -> Facts {
         "broker" => facts.nodes[0].file.extend(values(text)),
         "secured" => facts.nodes[0].file.extend(values(&format!(
             "listeners=SASL_SSL://a:1 inter.broker.listener.name=SASL_SSL \
+             controller.listener.names=C listener.security.protocol.map=SASL_SSL:SASL_SSL,C:SSL \
              sasl.mechanism.inter.broker.protocol=PLAIN sasl.enabled.mechanisms=PLAIN{text}"
         ))),
         "release" => facts.nodes[0].newest_level = text.parse().ok(),
+        "old" => {
+            facts.nodes[0].newest_level = Some(21);
+            facts.nodes[0].file.extend(values(text));
+        }
         "dynamic" => facts.nodes[0].dynamic = values(text),
         "controller" => facts.nodes[1].file = values(text),
         "defaults" => facts.defaults = values(text),
@@ -96,6 +101,26 @@ const CASES: &[(&str, &str, Expected)] = &[
     ("secured", ",CUSTOM", Some((StopsBrokers, "setting"))),
     ("secured", " ssl.keystore.type=BCFKS", Some((StopsBrokers, "setting"))),
     ("secured", " ssl.principal.mapping.rules=RULE:(?=a)/b/", Some((StopsBrokers, "setting"))),
+    ("secured", " listener.name.c.ssl.keystore.type=BCFKS", Some((StopsBrokers, "setting"))),
+    ("secured", " ssl.client.auth=required", Some((Differs, "truststore"))),
+    ("secured", " ssl.client.auth=required ssl.truststore.location=/a", None),
+    (
+        "secured",
+        " listener.name.sasl_ssl.ssl.client.auth=required listener.name.c.ssl.truststore.location=/a",
+        Some((Differs, "truststore")),
+    ),
+    (
+        "secured",
+        ",OAUTHBEARER sasl.oauthbearer.expected.issuer=a sasl.oauthbearer.expected.audience=b \
+         listener.name.sasl_ssl.oauthbearer.sasl.oauthbearer.jwks.endpoint.url",
+        Some((Differs, "hidden_setting")),
+    ),
+    (
+        "controller",
+        "controller.listener.names=C listener.security.protocol.map=C:SASL_SSL \
+         sasl.enabled.mechanisms=OAUTHBEARER",
+        Some((StopsControllers, "setting")),
+    ),
     ("dynamic", "max.connections=5", Some((Differs, "broker_config"))),
     ("defaults", "min.insync.replicas=2", None),
     ("defaults", "log.segment.bytes=100", Some((Differs, "setting"))),
@@ -146,6 +171,12 @@ fn the_file_keeps_providers_dynamic_security_and_old_defaults() {
         ("broker", "config.providers", "config.providers=${FILL:IN}"),
         ("broker", "config.providers.env.class", "config.providers.env.class=${FILL:IN}"),
         ("dynamic", "ssl.client.auth=required", "ssl.client.auth=required"),
+        ("secured", " ssl.client.auth=required", "ssl.truststore.location=${FILL:IN}"),
+        (
+            "old",
+            "log.message.timestamp.difference.max.ms=7",
+            "log.message.timestamp.after.max.ms=7",
+        ),
         ("release", "21", "log.message.timestamp.after.max.ms=9223372036854775807"),
     ] {
         let text = template::broker(&with(place, facts)).unwrap();
