@@ -62,12 +62,13 @@ pub(super) struct Facts<'a> {
     pub(super) skipped: &'a [i32],
 }
 
-/// Whether a broker has the snapshot of a founder.
+/// Whether a broker has the snapshot of a founder. The founder's log may have been shorter than
+/// this node's, which can end in uncommitted records.
 pub(super) fn has_new_quorum(
     election: &Election<'_>,
     brokers: &BTreeMap<i32, Result<BrokerView, String>>,
 ) -> bool {
-    let first = election.winner.image.version() + OFFSET_LEAP;
+    let first = election.winner.image.version() + OFFSET_LEAP / 2;
     brokers.values().flatten().any(|broker| broker.applied >= first)
 }
 
@@ -86,7 +87,9 @@ impl Facts<'_> {
         ];
         if self.is_founder() {
             all.push(later("majority", "the logs are those of a majority", self.majority()));
-            all.push(later("current", "no broker is ahead of the logs", self.current()));
+            if self.brokers.values().any(Result::is_ok) {
+                all.push(later("current", "no broker is ahead of the logs", self.current()));
+            }
         } else if self.is_late() {
             // The founder has checked these in a newer log.
             all.retain(|check| !["features", "roles"].contains(&check.name));

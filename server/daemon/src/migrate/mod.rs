@@ -5,6 +5,7 @@
 //! neither the old quorum nor a second founder can have a majority. Every step can be repeated.
 
 mod checks;
+mod owner;
 mod source;
 mod target;
 
@@ -61,6 +62,7 @@ impl Migration {
             return Err(Refusal::new(fact, "correct --from or --copy"));
         }
         for (position, source) in sources.iter().enumerate() {
+            check_not_a_broker(source)?;
             check_fence(source, founder, position > 0)?;
         }
         let migration = Migration { target, founder, sources };
@@ -151,9 +153,23 @@ impl Migration {
     pub fn commit(&self) -> Result<(), Vec<Refusal>> {
         let is_founder = self.target.node == self.founder;
         let seed = is_founder.then(|| self.election().seed(controller::now()));
-        self.target.begin(&self.stamp())?;
+        let (target, stamp, cluster_id) = (&self.target, self.stamp(), self.cluster_id());
+        owner::run_as_owner(&target.directory, || target.begin(&stamp))??;
         self.sources[0].fence(self.founder)?;
-        self.target.write(self.cluster_id(), seed)
+        owner::run_as_owner(&target.directory, || target.write(cluster_id, seed))?
+    }
+}
+
+/// A Java broker's directory has the same files as a controller's.
+fn check_not_a_broker(Source { path, log, .. }: &Source) -> Result<(), Refusal> {
+    let node = log.id.node;
+    let is_voter = log.voters.iter().any(|voter| voter.id.node == node);
+    match !is_voter && log.image.broker(node).is_some() {
+        true => Err(Refusal::new(
+            format!("{} is the directory of broker {}, which is no voter", path.display(), node.0),
+            "give the old controller's directory",
+        )),
+        false => Ok(()),
     }
 }
 
@@ -172,9 +188,13 @@ fn check_fence(source: &Source, founder: i32, is_copy: bool) -> Result<(), Refus
     }
 }
 
-/// Checks a path, or the directory in which it would be created.
+/// A path, or the directory in which it would be created.
+fn existing(path: &Path) -> &Path {
+    path.ancestors().find(|path| path.exists()).unwrap_or(path)
+}
+
 fn check_writable(path: &Path) -> Result<(), Refusal> {
-    let path = path.ancestors().find(|path| path.exists()).unwrap_or(path);
+    let path = existing(path);
     access(path, Access::WRITE_OK).map_err(|errno| unwritable(path)(errno.into()))
 }
 

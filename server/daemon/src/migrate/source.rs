@@ -75,7 +75,7 @@ impl Source {
 
     pub(super) fn of_corelog(path: &Path) -> Result<Source, Refusal> {
         let live = path.join(QUORUM_DIRECTORY);
-        let fenced = fs::read_dir(path).into_iter().flatten().flatten().find_map(|entry| {
+        let fenced = fs::read_dir(path).map_err(unreadable(path))?.flatten().find_map(|entry| {
             let founder = entry.file_name().to_str()?.strip_prefix(FENCED_QUORUM)?.parse().ok()?;
             Some((entry.path(), founder))
         });
@@ -152,7 +152,8 @@ fn unreadable<E: Display>(path: &Path) -> impl Fn(E) -> Refusal {
     move |why| {
         Refusal::new(
             format!("{} cannot be read: {why}", path.display()),
-            "copy the whole directory again, or give the directories of other voters",
+            "check the path and its permissions, or copy the whole directory again; a voter whose \
+             directory is lost or damaged joins later (docs/migration.md#interruptions)",
         )
     }
 }

@@ -10,6 +10,7 @@ use corelog_client::read_properties;
 use corelog_config::broker::Config;
 use corelog_config::controller::QUORUM_DIRECTORY;
 use corelog_config::parse_voter;
+use corelog_core::file::SnapshotId;
 use corelog_core::id::TopicId;
 use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
@@ -181,10 +182,24 @@ impl Target {
 
     /// Does nothing to a complete directory: its controller may have run.
     pub(super) fn write(&self, cluster_id: &str, seed: Option<Seed>) -> Result<(), Vec<Refusal>> {
-        match &self.config {
-            _ if self.directory.join(META).exists() => Ok(()),
-            Some(config) => self.write_corelog(config, cluster_id, seed),
-            None => Ok(self.write_apache(cluster_id, seed)?),
+        match (&self.config, self.directory.join(META).exists()) {
+            (Some(_), true) => Ok(()),
+            (Some(config), false) => self.write_corelog(config, cluster_id, seed),
+            (None, true) => Ok(seed.map_or(Ok(()), |seed| self.check_seeded(&seed))?),
+            (None, false) => Ok(self.write_apache(cluster_id, seed)?),
+        }
+    }
+
+    /// `kafka-storage.sh` formats the directory of an interrupted run too, without the metadata.
+    fn check_seeded(&self, seed: &Seed) -> Result<(), Refusal> {
+        let entries = fs::read_dir(self.directory.join(APACHE_LOG)).into_iter().flatten().flatten();
+        let mut snapshots = entries.filter_map(|it| SnapshotId::parse(it.file_name().to_str()?));
+        match snapshots.any(|id| id.end >= seed.metadata.id.end) {
+            true => Ok(()),
+            false => Err(Refusal::new(
+                format!("{} is formatted, but lacks the metadata", self.directory.display()),
+                "do not start its controller: empty the directory, and run this again",
+            )),
         }
     }
 

@@ -94,6 +94,7 @@ fn each_precondition_fails_alone() {
         (|it| (it.port, it.skipped) = (Port::Open, &[2]), "stopped"),
         (|it| (it.port, it.founder) = (Port::Open, 2), "stopped"),
         (|it| (it.port, it.founder, it.view().applied) = (Port::Open, 2, MIGRATED), ""),
+        (|it| (it.port, it.founder, it.view().applied) = (Port::Open, 2, MIGRATED - 9), ""),
         (|it| (it.level, it.founder, it.view().applied) = (21, 2, MIGRATED), ""),
         (|it| it.port = SILENT, "stopped"),
         (|it| (it.port, it.skipped) = (SILENT, &[2]), ""),
