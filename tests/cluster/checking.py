@@ -11,7 +11,8 @@ from report import Report
 
 from .admin import GROUP, ask, connect, require, until
 from .joining import FEATURES
-from .launch import CORELOG
+from .launch import CORELOG, Cluster
+from .nodes import Node
 from .scenarios import expect_numbers, send_all
 from .security import ADMIN, STRANGER
 from .stage import Options, Stage
@@ -19,6 +20,7 @@ from .stage import Options, Stage
 UNHEALTHY = 10
 BROKER = 4
 SHARE_GROUP_HEARTBEAT = 76
+TOPIC_AUTHORIZATION_FAILED = 29
 BLANK = "${FILL:IN}"
 SETTINGS = {
     "queued.max.requests": 77,
@@ -66,6 +68,15 @@ def expect(stage: Stage, *expected: tuple[str, str, str], user: str = ADMIN) -> 
     return findings
 
 
+def expect_denied(cluster: Cluster, node: Node, topic: str) -> None:
+    """The broker enforces the ACLs against a user who has none that allows anything."""
+    assert cluster.security
+    with connect(node, tls=cluster.security.context(STRANGER)) as link:
+        found, = ask(node, "Metadata", 9, over=link, topics=[{"name": topic}],
+                     allow_auto_topic_creation=False).topics
+    assert found.error_code == TOPIC_AUTHORIZATION_FAILED, f"{node} tells a stranger of {found}"
+
+
 def compact(text: str) -> bytes:
     return bytes([len(text) + 1]) + text.encode()
 
@@ -104,6 +115,7 @@ def start_from(stage: Stage, text: str) -> None:
     broker.start()
     stage.admin.reassign("planted", [(broker.id, 1)])
     expect_numbers(stage, "planted", list(range(3)))
+    expect_denied(stage.cluster, broker, "planted")
 
 
 def planted(stage: Stage) -> None:

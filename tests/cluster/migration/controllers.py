@@ -70,6 +70,8 @@ class Handover:
         founder = self.new[0]
         metadata = founder.data / ("quorum" if self.to == "corelog" else "__cluster_metadata-0")
         shutil.rmtree(metadata)
+        if self.to == "kafka":
+            self.expect_error(self.words(0), "lacks the metadata")
         for _ in range(2):
             (founder.data / "meta.properties").unlink()
             if isinstance(founder, CorelogNode):
@@ -102,6 +104,9 @@ class Handover:
         founder, dry_run = self.new[0], f"{self.words(0)} --dry-run"
         assert self.operator.run(dry_run)["state"] == "checked"
         self.expect_failed(self.words(0), "stopped")
+        if self.to == "corelog" and self.old[0].id != 1:
+            retired = self.site.directory / "broker-1/disk/data"
+            self.expect_error(dry_run.replace(str(self.old[0].data), str(retired)), "is no voter")
         settings = founder.settings
         for name, wrong in [
                 ("settings", {"authorizer.class.name": ""}),

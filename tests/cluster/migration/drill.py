@@ -8,6 +8,7 @@ from report import Report, say
 from ..launch import COMBINED
 from ..nodes import CorelogNode
 from ..stage import Options, Stage
+from . import zookeeper
 from .controllers import Handover
 from .site import Site, install_old_kafka
 from .steps import Operator
@@ -21,6 +22,7 @@ ROUNDS: dict[str, tuple[dict[str, Any], bool]] = {
     "faults-combined": ({"controller_kind": COMBINED}, True),
     "kafka-3.9": ({"is_static": True, "is_old": True}, False),
 }
+ZOOKEEPER = "migration/kafka-3.9/zookeeper"
 
 
 def drill(has_faults: bool, stage: Stage) -> None:
@@ -32,7 +34,9 @@ def drill(has_faults: bool, stage: Stage) -> None:
         Handover(operator, "kafka").run()
     operator.replace_brokers("java")
     assert not any(isinstance(node, CorelogNode) for node in operator.site.nodes)
-    assert not operator.faults, f"{operator.faults} did not happen"
+    assert not operator.faults and not operator.missed, "a fault did not happen"
+    if not operator.site.is_old:
+        operator.restore_features()
     say(operator.applications.finish())
 
 
@@ -48,11 +52,12 @@ def from_corelog(stage: Stage) -> None:
 
 
 def install(only: str) -> None:
-    if only in "migration/kafka-3.9/drill":
+    if only in "migration/kafka-3.9/drill" or only in ZOOKEEPER:
         install_old_kafka()
 
 
 def run(report: Report, options: Options) -> None:
+    report.test(ZOOKEEPER, functools.partial(zookeeper.check, options))
     staged = functools.partial(Stage, report, options, make=Site, is_loaded=False,
                                is_isolated=False, settings={}, controllers=3)
     for name, (arguments, has_faults) in ROUNDS.items():

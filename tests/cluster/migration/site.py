@@ -29,6 +29,7 @@ UNSET = [*TIMEOUTS, "replica.lag.time.max.ms", "replica.socket.timeout.ms",
          "controller.quorum.auto.join.enable", "connections.max.reauth.ms"]
 SETTINGS: Settings = {
     "min.insync.replicas": 2, "log.cleaner.backoff.ms": 2000,
+    "delegation.token.secret.key": "of-the-drill",
     # Both kinds of controllers then leave a snapshot and a log behind it.
     "metadata.log.max.record.bytes.between.snapshots": 20_000}
 

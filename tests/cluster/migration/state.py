@@ -4,10 +4,11 @@ import re
 
 from ..admin import GROUP, Admin, ask, require, until
 from ..client import INDEXES, LEDGER
-from ..security import CLIENT, STRANGER
+from ..security import ADMIN, CLIENT, STRANGER
 from .site import MECHANISM, Site
 
 CONFIGS, ACLS = "kafka.admin.ConfigCommand", "org.apache.kafka.tools.AclCommand"
+TOKENS = "org.apache.kafka.tools.DelegationTokenCommand"
 IDLE_GROUP = "idle"
 
 
@@ -25,6 +26,7 @@ def plant(site: Site) -> None:
         tool(site, CONFIGS, f"--alter {entity} --add-config {config}")
     tool(site, ACLS, f"--add --deny-principal User:{STRANGER} --operation Read --topic led "
                      "--resource-pattern-type prefixed")
+    tool(site, TOKENS, "--create --max-life-time-period -1")
 
 
 def commit_idle_group(admin: Admin) -> None:
@@ -44,11 +46,13 @@ def describe(site: Site, admin: Admin) -> set[str]:
     entities = ["--entity-type topics", "--entity-type users", "--entity-type clients",
                 "--broker-defaults"]
     printed = [tool(site, CONFIGS, f"--describe {entity}") for entity in entities]
-    for line in filter(str.strip, "\n".join([*printed, tool(site, ACLS, "--list")]).splitlines()):
+    printed += [tool(site, ACLS, "--list"),
+                tool(site, TOKENS, f"--describe --owner-principal User:{ADMIN}")]
+    for line in filter(str.strip, "\n".join(printed).splitlines()):
         heading = heading if line[0].isspace() else line
         facts.add(heading + re.sub(" synonyms=.*", "", line.removeprefix(heading)))
-    # A decommission under Corelog's controllers leaves this list empty.
-    facts = {fact for fact in facts if "drained.nodes" not in fact}
+    # A decommission under Corelog's controllers leaves this list empty, and Java brokers hide it.
+    facts = {fact for fact in facts if not re.search(r"drained\.nodes=(null)? ", fact)}
     metadata = ask(broker, "Metadata", 12, topics=None)
     facts |= {f"{one.name} {one.topic_id} {[len(part.replica_nodes) for part in one.partitions]}"
               for one in metadata.topics}
@@ -57,6 +61,6 @@ def describe(site: Site, admin: Admin) -> set[str]:
     facts |= {f"{one.name}={one.max_version_level}" for one in versions.finalized_features
               if one.name != "kraft.version"}
     for sample in ("cleanup.policy=compact", "iterations=8192", "producer_byte_rate", "DENY",
-                   "consumer_byte_rate", "log.retention.ms", "metadata.version"):
+                   "consumer_byte_rate", "log.retention.ms", "metadata.version", "tokens : 1"):
         require(any(sample in fact for fact in facts), f"{sample} is not among {facts}")
     return facts | {metadata.cluster_id, f"offsets {admin.committed(IDLE_GROUP, LEDGER, INDEXES)}"}

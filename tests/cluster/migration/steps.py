@@ -1,6 +1,7 @@
 """The operator's commands, the faults that interrupt them, and the replacement of brokers."""
 
 import json
+import signal
 import subprocess
 import time
 from collections.abc import Callable
@@ -9,6 +10,9 @@ from typing import Any
 from report import say
 
 from ..admin import require, until
+from ..checking import expect_denied
+from ..client import LEDGER
+from ..joining import FEATURES
 from ..nodes import LAUNCHED, Node
 from ..stage import Stage
 from . import state
@@ -33,6 +37,8 @@ class Operator:
         self.faults = {
             step: victim for steps in (BROKER_STEPS, CONTROLLER_STEPS) if has_faults
             for step, victim in zip(self.chance.sample(steps, 2), ("command", "node"), strict=True)}
+        # The commands that have ended before their kill. A later step gets it.
+        self.missed = 0
         self.killed: list[Node] = []
         state.plant(self.site)
         self.applications = Applications(self.site, self.admin)
@@ -59,19 +65,23 @@ class Operator:
                   has_begun: Callable[[], bool] = lambda: True) -> None:
         """Runs a command with the step's fault, if it has one. The caller then runs it again."""
         if (victim := self.faults.pop(step, None)) is None:
-            return
+            if not self.missed:
+                return
+            victim, self.missed, delay_s = "command", self.missed - 1, delay_s / 4
         command = self.launch(words)
         while command.poll() is None and not has_begun():
             time.sleep(0.0002)
         time.sleep(self.chance.uniform(0, delay_s))
-        moment = "during" if command.poll() is None else "after"
         if victim == "command":
             command.kill()
+            if command.wait() != -signal.SIGKILL:
+                self.missed += 1
+                return
         else:
             node = self.chance.choice([node for node in self.site.nodes if node.is_running])
             node.kill()
             victim, self.killed = str(node), [node]
-        say(f"killed {victim} {moment} {step}")
+        say(f"killed {victim} in the step {step}")
         self.stage.note(f"killed {victim}")
         # A broker cannot start without controllers.
         if any(node.is_running or node in self.killed for node in self.site.controllers):
@@ -83,17 +93,37 @@ class Operator:
         self.killed = []
 
     def prepare(self) -> None:
-        if not (self.site.is_old or self.site.has_own_controllers):
+        if self.site.is_old:
+            found = {(one["impact"], one["kind"]) for one in self.run(CHECK, UNHEALTHY)["findings"]}
+            stops = {one for one in found if one[0] != "differs"}
+            assert stops == {("stops_controllers", "metadata_version")}, found
+            assert ("differs", "default") in found, found
+        elif not self.site.has_own_controllers:
             assert "share.version" in json.dumps(self.run(CHECK, UNHEALTHY))
-            state.tool(self.site, "org.apache.kafka.tools.FeatureCommand",
+            state.tool(self.site, FEATURES,
                        "disable --feature share.version --feature streams.version")
             self.applications.await_progress()
             self.run(CHECK)
+
+    def restore_features(self) -> None:
+        state.tool(self.site, FEATURES,
+                   "upgrade --feature share.version=1 --feature streams.version=1")
+        self.applications.await_progress()
+
+    def await_health(self) -> None:
+        def attempt() -> None:
+            command = self.launch("cluster status")
+            output, errors = command.communicate(timeout=COMMAND_S)
+            require(command.returncode == 0, f"corelog cluster status: {(errors + output)!r}")
+
+        until(attempt)
 
     def check(self) -> None:
         self.stage.check()
         self.applications.await_progress()
         self.applications.check()
+        for node in self.site.brokers:
+            expect_denied(self.site, node, LEDGER)
 
         def attempt() -> None:
             found = state.describe(self.site, self.admin)
@@ -117,5 +147,6 @@ class Operator:
                 site.configure(old)
                 old.start()
             assert self.run(words)["state"] == "removed"
+            self.await_health()
             self.applications.await_progress()
         self.check()
