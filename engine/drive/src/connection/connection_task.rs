@@ -313,7 +313,8 @@ impl RequestReader<'_> {
         Poll::Ready(())
     }
 
-    /// Receives what has arrived, if anything: the rest of a large frame in place.
+    /// Receives what has arrived, if anything: the rest of a large frame in place. TLS copies its
+    /// plaintext anyway, so the same system call takes the start of the next frame too.
     fn receive_once(&mut self, sender: &ResponseSender) -> Result<Option<Arrival>, ConnectionEnd> {
         if self.emptied {
             return Ok(None);
@@ -321,13 +322,14 @@ impl RequestReader<'_> {
         let receive_buffer = &mut *self.receive_buffer.borrow_mut();
         let mut taken = Ok(());
         let (room, received) = match self.frames.direct(MIN_DIRECT_BYTES) {
-            Some((bytes, room)) => {
+            Some((bytes, room)) if !sender.transport.is_encrypted() => {
                 let room = room.min(MAX_RECEIVE_BYTES);
                 let received = sender.transport.receive_append(bytes, room);
                 self.frames.received();
                 (room, received)
             }
-            None => {
+            direct => {
+                let rest = direct.map_or(0, |(_, room)| room.min(MAX_RECEIVE_BYTES - BUFFER_BYTES));
                 let room = if self.frames.budget().is_short() {
                     SHORT_RECEIVE_BYTES
                 } else {
@@ -338,7 +340,8 @@ impl RequestReader<'_> {
                         taken = self.frames.push(bytes);
                     }
                 };
-                (room, sender.transport.receive_with(&mut receive_buffer[..room], &mut push))
+                let buffer = &mut receive_buffer[..room];
+                (rest + room, sender.transport.receive_with(buffer, rest, &mut push))
             }
         };
         let count = match received {

@@ -53,11 +53,16 @@ pub(crate) fn open_or_make(
 /// What [`failure`](fn@crate::storage::failure::failure) calls missing or short, or what the kernel
 /// says.
 pub(crate) fn reaches(file: impl AsFd, at: u64) -> io::Result<()> {
+    size_from(file, at).map(drop)
+}
+
+/// The size of a file that [`reaches`] `at`.
+pub(crate) fn size_from(file: impl AsFd, at: u64) -> io::Result<u64> {
     let status = file::status(file)?;
     match status.is_linked {
         false => Err(missing()),
         true if status.size < at => Err(short()),
-        true => Ok(()),
+        true => Ok(status.size),
     }
 }
 

@@ -108,17 +108,21 @@ impl Transport {
     }
 
     /// Delivers at most as many bytes as a buffer holds; 0 when the peer sends no more. TLS
-    /// delivers each record's plaintext without a copy to the buffer.
+    /// delivers each record's plaintext without a copy to the buffer, and up to `more` further
+    /// bytes.
     pub(crate) fn receive_with(
         &self,
         buffer: &mut [u8],
+        more: usize,
         deliver: &mut dyn FnMut(&[u8]),
     ) -> io::Result<usize> {
         match self {
             Transport::Plain(socket) => {
                 net::recv_into(socket, buffer).inspect(|count| deliver(&buffer[..*count]))
             }
-            Transport::Tls(socket, stream) => lock(stream).receive(socket, buffer.len(), deliver),
+            Transport::Tls(socket, stream) => {
+                lock(stream).receive(socket, buffer.len() + more, deliver)
+            }
         }
     }
 

@@ -3,7 +3,6 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
-use std::os::fd::OwnedFd;
 use std::sync::Arc;
 
 use corelog_core::file::SegmentId;
@@ -104,8 +103,9 @@ impl SegmentWrites {
 
     pub(super) fn start(&mut self, write: WriteSegment, ring: &mut Ring<BulkOp>) {
         let WriteSegment { id, segment, at, bytes, durability, reach } = write;
-        match self.open(segment, reach, durability) {
-            Ok(file) => {
+        let opened = self.open(segment, reach, durability);
+        match opened.and_then(|file| Ok((segment_file::size_from(&file, reach)?, file))) {
+            Ok((size, file)) => {
                 self.in_flight.push((id, segment));
                 self.started = self.clock.instant();
                 let end = at + bytes.iter().map(|piece| piece.len() as u64).sum::<u64>();
@@ -113,7 +113,7 @@ impl SegmentWrites {
                 let then = match durability {
                     Durability::AtBarrier => Then::Report,
                     Durability::Durable => match self.syncing.entry(segment) {
-                        Entry::Vacant(free) if segment_file::reaches(&file, end).is_ok() => {
+                        Entry::Vacant(free) if end <= size => {
                             free.insert(VecDeque::new());
                             Then::Durable
                         }
@@ -137,12 +137,10 @@ impl SegmentWrites {
         result: io::Result<u32>,
         ring: &mut Ring<BulkOp>,
     ) {
-        // After a failed sync the kernel may have dropped any dirty page.
-        let lost = Outcome::Failed(Failure::Lost);
         let outcome = match (write.then, result) {
             (Then::Synced, Ok(_)) => Outcome::Done,
-            (Then::Synced, Err(_)) => lost,
-            (Then::Durable, Err(error)) if !is_refusal(&error) => lost,
+            (Then::Synced, Err(error)) => self.lost(write.segment, &error),
+            (Then::Durable, Err(error)) if !is_refusal(&error) => self.lost(write.segment, &error),
             (_, Err(error)) => Outcome::Failed(failure(&error)),
             (then, Ok(count)) => match write.advance(count as usize) {
                 Ok(()) if !write.pieces.is_empty() => return submit(write, ring),
@@ -159,6 +157,13 @@ impl SegmentWrites {
         if matches!(write.then, Then::Synced | Then::Durable) {
             self.sync_next(write.segment, ring);
         }
+    }
+
+    /// After a failed sync the kernel may have dropped any dirty page. The outcome has no errno.
+    fn lost(&self, segment: SegmentId, error: &io::Error) -> Outcome {
+        let path = self.layout.segment(segment);
+        tracing::error!(%error, path = %path.display(), "cannot write and sync a segment");
+        Outcome::Failed(Failure::Lost)
     }
 
     /// Syncs the file of a write that is whole, once no other sync of it is under way.
@@ -191,8 +196,8 @@ impl SegmentWrites {
         self.mailbox.push(MailboxMessage::EffectDone(id, outcome));
     }
 
-    /// Opens a segment that has so many bytes, or makes it when it need not have any. What is
-    /// durable at once has its file already.
+    /// Opens a segment, or makes it when it need not have any bytes. What is durable at once has
+    /// its file already.
     fn open(
         &mut self,
         segment: SegmentId,
@@ -200,15 +205,11 @@ impl SegmentWrites {
         durability: Durability,
     ) -> io::Result<SharedFd> {
         if let Some(file) = self.files.get(segment) {
-            return segment_file::reaches(&file, reach).map(|()| file);
+            return Ok(file);
         }
         let (file, names) = match durability {
             Durability::AtBarrier => segment_file::open(&self.layout, segment, reach),
-            Durability::Durable => {
-                let file = segment_file::open_present(&self.layout, segment);
-                let reaches = |file: OwnedFd| segment_file::reaches(&file, reach).map(|()| file);
-                (file.and_then(reaches), Names::Same)
-            }
+            Durability::Durable => (segment_file::open_present(&self.layout, segment), Names::Same),
         };
         if names == Names::Changed {
             self.unsynced.add_names();
