@@ -201,6 +201,13 @@ impl Commits {
         self.seal_at
     }
 
+    /// Whether another commit may be in flight. Several runs keep the disk busy, so only a commit
+    /// that may be full overlaps theirs: smaller ones would each cost a flush and wake-ups.
+    fn may_submit(&self) -> bool {
+        let gathers = self.in_flight.any_has_several_runs() && self.queue.len() < DIRECT_RUNS;
+        self.in_flight.len() < self.max_in_flight && !gathers
+    }
+
     fn buffer(&mut self, payload: u64) -> SlabWriter {
         let size = buffer_for(payload as usize).max(JOURNAL_BUFFER);
         let size = size.min(self.file_bytes as usize);
@@ -229,7 +236,7 @@ impl Storage {
         if self.commits.in_flight.any_lacks() {
             return;
         }
-        while self.commits.in_flight.len() < self.commits.max_in_flight && self.build_commit(cx) {}
+        while self.commits.may_submit() && self.build_commit(cx) {}
     }
 
     fn build_commit(&mut self, cx: &mut Context<'_>) -> bool {
@@ -328,9 +335,20 @@ impl Storage {
         let (file, all) = (spot.slot, buffer.slice(0..buffer.len()));
         cx.fx.journal.push(WriteJournal { id: effect, slot: file.0, at: spot.at, bytes: all });
         let (state, submitted) = (WriteState::Writing(self.cleaner.beside()), cx.now.instant);
-        let lacking = Vec::new();
-        let commit =
-            InFlight { effect, seq, logs, buffer, bytes, submitted, state, file, awaited, lacking };
+        let (runs, lacking) = (awaited.len(), Vec::new());
+        let commit = InFlight {
+            effect,
+            seq,
+            logs,
+            buffer,
+            bytes,
+            runs,
+            submitted,
+            state,
+            file,
+            awaited,
+            lacking,
+        };
         self.commits.in_flight.push(commit);
         Some(effect)
     }

@@ -22,6 +22,8 @@ pub(super) struct InFlight {
     pub(super) logs: Vec<(LogSlot, Boundary)>,
     pub(super) buffer: SlabWriter,
     pub(super) bytes: CommitBytes,
+    /// The number of runs that it refers to.
+    pub(super) runs: usize,
     pub(super) submitted: Instant,
     pub(super) state: WriteState,
     pub(super) file: FileSlot,
@@ -68,6 +70,11 @@ impl CommitsInFlight {
 
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    /// Whether one of them refers to several runs.
+    pub(super) fn any_has_several_runs(&self) -> bool {
+        self.0.iter().any(|commit| commit.runs > 1)
     }
 
     pub(super) fn push(&mut self, commit: InFlight) {

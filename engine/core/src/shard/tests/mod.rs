@@ -3,6 +3,7 @@
 
 mod cancelling;
 mod cleaning;
+mod commits;
 mod coordinators;
 mod deletion;
 mod disk;
