@@ -87,6 +87,8 @@ fn a_secured_quorum_forms_fails_over_and_loads_its_metadata() {
     let leader = cluster.active();
     cluster.call(leader, register(7)).unwrap();
     assert!(metadata(&cluster, leader).image.broker(BrokerId(7)).is_some());
+    // A follower at which the leader has yet to log in would wait for the lease.
+    (0..3).for_each(|node| cluster.expect(node, 7));
     cluster.nodes[leader] = None;
     cluster.call(cluster.active(), register(8)).unwrap();
     cluster.start(leader);
@@ -94,11 +96,16 @@ fn a_secured_quorum_forms_fails_over_and_loads_its_metadata() {
         eventually("its ACLs", || Some(metadata(&cluster, leader)).filter(|it| it.is_loaded));
     assert!(loaded.image.broker(BrokerId(8)).is_some(), "it has caught up by then");
 
+    // It may apply a record before it has written it. Now a commit waits for that.
+    let active = cluster.active();
+    cluster.nodes[3 - leader - active] = None;
+    cluster.call(active, register(9)).unwrap();
+
     // Alone it never loads, but knows the credentials of its whole log.
     cluster.nodes.fill_with(|| None);
     cluster.start(leader);
     let stored = metadata(&cluster, leader);
-    assert!(!stored.is_loaded && stored.image.broker(BrokerId(8)).is_some());
+    assert!(!stored.is_loaded && stored.image.broker(BrokerId(9)).is_some());
 }
 
 #[test]
