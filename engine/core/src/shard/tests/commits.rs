@@ -14,6 +14,7 @@ fn only_a_commit_that_may_be_full_overlaps_one_with_several_runs() {
     {
         let mut setup = setup(1, PARTITIONS);
         setup.limits.direct = DirectLimits { least: 8 << 10, room: 1 << 20, ..setup.limits.direct };
+        (setup.limits.dirty_bytes, setup.limits.tail_bytes) = (64 << 20, 64 << 20);
         let mut world = World::new(setup);
         // Only a preallocated segment takes runs.
         for index in 0..PARTITIONS {

@@ -33,7 +33,8 @@ fn with(place: &str, text: &str) -> Facts {
         "broker" => facts.nodes[0].file.extend(values(text)),
         "secured" => facts.nodes[0].file.extend(values(&format!(
             "listeners=SASL_SSL://a:1 inter.broker.listener.name=SASL_SSL \
-             controller.listener.names=C listener.security.protocol.map=SASL_SSL:SASL_SSL,C:SSL \
+             controller.listener.names=C \
+             listener.security.protocol.map=SASL_SSL:SASL_SSL,C:PLAINTEXT \
              sasl.mechanism.inter.broker.protocol=PLAIN sasl.enabled.mechanisms=PLAIN{text}"
         ))),
         "release" => facts.nodes[0].newest_level = text.parse().ok(),
@@ -101,12 +102,18 @@ const CASES: &[(&str, &str, Expected)] = &[
     ("secured", ",CUSTOM", Some((StopsBrokers, "setting"))),
     ("secured", " ssl.keystore.type=BCFKS", Some((StopsBrokers, "setting"))),
     ("secured", " ssl.principal.mapping.rules=RULE:(?=a)/b/", Some((StopsBrokers, "setting"))),
-    ("secured", " listener.name.c.ssl.keystore.type=BCFKS", Some((StopsBrokers, "setting"))),
+    (
+        "secured",
+        " listener.security.protocol.map=SASL_SSL:SASL_SSL,C:SSL \
+         listener.name.c.ssl.keystore.type=BCFKS",
+        Some((StopsBrokers, "setting")),
+    ),
     ("secured", " ssl.client.auth=required", Some((Differs, "truststore"))),
     ("secured", " ssl.client.auth=required ssl.truststore.location=/a", None),
     (
         "secured",
-        " listener.name.sasl_ssl.ssl.client.auth=required listener.name.c.ssl.truststore.location=/a",
+        " listener.name.sasl_ssl.ssl.client.auth=required \
+         listener.name.c.ssl.truststore.location=/a",
         Some((Differs, "truststore")),
     ),
     (
@@ -165,13 +172,18 @@ fn a_refused_class_stays_in_the_file() {
 }
 
 #[test]
+fn the_file_asks_for_the_authorities_of_client_certificates() {
+    let text = template::broker(&with("secured", " ssl.client.auth=required")).unwrap();
+    assert!(text.contains("\nssl.truststore.location=${FILL:IN}\n"), "{text}");
+}
+
+#[test]
 fn the_file_keeps_providers_dynamic_security_and_old_defaults() {
     for (place, facts, expected) in [
         ("broker", "config.providers=env", "config.providers=env"),
         ("broker", "config.providers", "config.providers=${FILL:IN}"),
         ("broker", "config.providers.env.class", "config.providers.env.class=${FILL:IN}"),
         ("dynamic", "ssl.client.auth=required", "ssl.client.auth=required"),
-        ("secured", " ssl.client.auth=required", "ssl.truststore.location=${FILL:IN}"),
         (
             "old",
             "log.message.timestamp.difference.max.ms=7",
