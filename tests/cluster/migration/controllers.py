@@ -96,7 +96,8 @@ class Handover:
         self.old[0].stop()
         self.expect_failed(f"{self.words(0)} --dry-run", "directory")
         self.old[0].start()
-        self.admin.await_voters()
+        # Apache's controller exits with a fault if it is stopped while it loads the log.
+        self.operator.check()
         for node in self.new[:2]:
             shutil.rmtree(node.data.parent)
 
