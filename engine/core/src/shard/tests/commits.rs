@@ -24,6 +24,8 @@ fn only_a_commit_that_may_be_full_overlaps_one_with_several_runs() {
         let tickets = [0..first, first..first + waiting].map(|indexes| {
             world.ask(Request::Produce(indexes.map(|index| append(index, bytes)).collect()))
         });
+        // A large request is appended in pieces.
+        world.pass(0);
         let commits = world.open.iter().filter(|(_, act)| matches!(act, Act::Journal)).count();
         assert_eq!(commits, expected, "{first} of {bytes} bytes, and then {waiting}");
         world.disk = Disk::Works;

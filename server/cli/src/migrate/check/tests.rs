@@ -108,11 +108,16 @@ const CASES: &[(&str, &str, Expected)] = &[
          listener.name.c.ssl.keystore.type=BCFKS",
         Some((StopsBrokers, "setting")),
     ),
-    ("secured", " ssl.client.auth=required", Some((Differs, "truststore"))),
-    ("secured", " ssl.client.auth=required ssl.truststore.location=/a", None),
+    ("secured", " listener.name.sasl_ssl.ssl.client.auth=required", Some((Differs, "truststore"))),
+    (
+        "secured",
+        " listener.name.sasl_ssl.ssl.client.auth=required ssl.truststore.location=/a",
+        None,
+    ),
     (
         "secured",
         " listener.name.sasl_ssl.ssl.client.auth=required \
+         listener.security.protocol.map=SASL_SSL:SASL_SSL,C:SSL \
          listener.name.c.ssl.truststore.location=/a",
         Some((Differs, "truststore")),
     ),
@@ -173,7 +178,9 @@ fn a_refused_class_stays_in_the_file() {
 
 #[test]
 fn the_file_asks_for_the_authorities_of_client_certificates() {
-    let text = template::broker(&with("secured", " ssl.client.auth=required")).unwrap();
+    let text =
+        template::broker(&with("secured", " listener.name.sasl_ssl.ssl.client.auth=required"))
+            .unwrap();
     assert!(text.contains("\nssl.truststore.location=${FILL:IN}\n"), "{text}");
 }
 

@@ -91,7 +91,9 @@ fn a_secured_quorum_forms_fails_over_and_loads_its_metadata() {
     (0..3).for_each(|node| cluster.expect(node, 7));
     cluster.nodes[leader] = None;
     cluster.call(cluster.active(), register(8)).unwrap();
-    cluster.start(leader);
+    // A request in flight may have an earlier commit index, but none of the next leader.
+    cluster.nodes.fill_with(|| None);
+    (0..3).for_each(|node| cluster.start(node));
     let loaded =
         eventually("its ACLs", || Some(metadata(&cluster, leader)).filter(|it| it.is_loaded));
     assert!(loaded.image.broker(BrokerId(8)).is_some(), "it has caught up by then");
