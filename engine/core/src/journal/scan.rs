@@ -184,7 +184,8 @@ impl Scan {
         for (_, mut found) in starts.into_iter().filter(|(start, _)| *start == newest) {
             if let Some(oldest) = found.commits.keys().next().copied() {
                 match found.run(oldest) {
-                    Err(Unreplayable::Damaged(_)) if is_replayed => {}
+                    // A log may have moved between shards, so the others' entries may end early.
+                    Err(Unreplayable::Damaged(_)) if is_replayed => return Ok(Vec::new()),
                     run => entries.extend(run?),
                 }
             }
@@ -349,6 +350,13 @@ pub(crate) mod tests {
             assert_eq!(after_restart, Ok(verdict.clone().unwrap_or_default()), "{name}");
             assert_eq!(seqs(scan(&[file]).unclaimed(0)), verdict, "{name}");
         }
+    }
+
+    #[test]
+    fn a_gap_in_a_replayed_start_voids_all_its_journals() {
+        let holed = vec![commit(LIFE, 1, 0), commit(LIFE, 3, 2)];
+        let files = [holed, vec![commit(OTHER, 1, 0)]];
+        assert_eq!(seqs(scan(&files).unclaimed(u32::MAX)), Ok(Vec::new()));
     }
 
     /// A commit of a later version is refused, unless it is stale or nobody's.
