@@ -134,16 +134,20 @@ impl Migration {
             election: self.election(),
             target: &self.target,
             founder: self.founder,
-            directory: self
-                .target
-                .check_empty(&self.stamp())
-                .and(check_writable(&self.sources[0].fenced_path())),
+            directory: self.check_directories(),
             is_written: self.target.is_written(&self.stamp()),
             brokers,
             ports,
             skipped,
         };
         facts.check()
+    }
+
+    /// Each as the user that will write it.
+    fn check_directories(&self) -> Result<(), Refusal> {
+        let (target, stamp) = (&self.target, self.stamp());
+        owner::run_as_owner(&target.directory, || target.check_empty(&stamp))??;
+        check_writable(&self.sources[0].fenced_path())
     }
 
     /// Fences the old directory and writes the new one. All checks have passed.

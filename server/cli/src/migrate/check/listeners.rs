@@ -60,5 +60,5 @@ pub(super) fn lacks_truststore(file: &Values) -> bool {
     let is_asking = |value: &str| ["required", "requested"].contains(&&*value.to_lowercase());
     let asking = file.iter().filter(|(_, value)| value.as_deref().is_some_and(is_asking));
     let mut prefixes = asking.filter_map(|(name, _)| name.strip_suffix("ssl.client.auth"));
-    prefixes.any(|own| !stores.iter().any(|store| own.starts_with(store) || own.is_empty()))
+    prefixes.any(|own| !stores.iter().any(|store| own.starts_with(store)))
 }

@@ -178,6 +178,8 @@ fn a_refused_class_stays_in_the_file() {
 
 #[test]
 fn the_file_asks_for_the_authorities_of_client_certificates() {
+    let of_another = values("ssl.client.auth=required listener.name.c.ssl.truststore.location=/a");
+    assert!(super::listeners::lacks_truststore(&of_another));
     let text =
         template::broker(&with("secured", " listener.name.sasl_ssl.ssl.client.auth=required"))
             .unwrap();
