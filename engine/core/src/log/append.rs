@@ -173,6 +173,7 @@ impl Log {
                 self.tail.push(now, position.plus(to as u64), &[&batch[to..]]);
             }
         }
+        self.checksums.add(position, stored, batch);
     }
 
     /// Whether a batch that keeps its offsets and leader epoch can follow what is here: the log

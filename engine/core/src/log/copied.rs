@@ -22,16 +22,8 @@ pub struct CopyBatch {
 pub struct CopiedBatch {
     batch: Bytes,
     from: usize,
-    slabs: Vec<FullSlab>,
+    slabs: Vec<SlabSlice>,
     crc_matches: Option<bool>,
-}
-
-/// A slab that nothing can be appended to.
-#[derive(Clone, Debug)]
-pub(super) struct FullSlab {
-    pub(super) bytes: SlabSlice,
-    /// CRC-32C of all of it.
-    pub(super) checksum: u32,
 }
 
 impl CopyBatch {
@@ -59,7 +51,7 @@ impl CopyBatch {
         let slabs = batch.get(from..).unwrap_or_default().chunks_exact(size).map(|bytes| {
             let mut slab = SlabWriter::new(size);
             slab.append(bytes);
-            FullSlab { bytes: slab.slice(0..size), checksum: crc32c::crc32c(bytes) }
+            slab.slice(0..size)
         });
         CopiedBatch { slabs: slabs.collect(), batch, from, crc_matches }
     }
@@ -77,10 +69,10 @@ impl CopiedBatch {
         &self,
         batch: &[u8],
         position: Position,
-    ) -> Option<(usize, usize, &[FullSlab])> {
+    ) -> Option<(usize, usize, &[SlabSlice])> {
         let is_same = std::ptr::eq(&raw const self.batch[..], &raw const *batch);
         let is_aligned = (position.at + self.from as u64).is_multiple_of(BLOCK as u64);
-        let bytes: usize = self.slabs.iter().map(|slab| slab.bytes.len()).sum();
+        let bytes: usize = self.slabs.iter().map(|slab| slab.len()).sum();
         (is_same && is_aligned && !self.slabs.is_empty()).then_some((
             self.from,
             self.from + bytes,
@@ -122,7 +114,7 @@ mod tests {
             let batch = PreparedAppend { bytes, header: *header, offsets: Offsets::Assigned };
             log.append_copied(Now::default(), &batch, copied);
         }
-        let checksum = log.tail.checksum(position(0), log.watermarks().end().position);
+        let checksum = log.checksum(position(0), log.watermarks().end().position);
         (log, checksum)
     }
 

@@ -73,7 +73,7 @@ impl Log {
         if !self.direct.has_room_to(until) {
             return None;
         }
-        let (bytes, checksum) = (self.tail.slices(from, until), self.tail.checksum(from, until));
+        let (bytes, checksum) = (self.tail.slices(from, until), self.checksum(from, until));
         let segment = self.segment_id(start.segment);
         let reference = Reference {
             at: length_of((from.at - start.at) as usize),
@@ -248,7 +248,7 @@ mod tests {
 
         /// Appends a batch that ends so many bytes behind the last.
         fn append(&mut self, bytes: usize) {
-            let value = vec![7; bytes - 71];
+            let value = Vec::from_iter((71..bytes).map(|at| (at % 251) as u8));
             let mut batch = BatchBuilder::new(Codec::None);
             batch.append(NewRecord { value: Some(&value), ..NewRecord::default() });
             let bytes = batch.build().expect("small");
@@ -343,6 +343,31 @@ mod tests {
         assert!(world.log.gathers(LIMITS));
         world.log.committed(first[0].2);
         assert!(!world.log.gathers(LIMITS));
+    }
+
+    #[test]
+    fn a_reference_has_the_checksum_of_its_blocks() {
+        // The first batch moves the others' headers and ends across block boundaries.
+        for first in (4020..4110).chain([200]) {
+            for run in [&[20_480][..], &[20_000, 200, 70_000], &[24_576, 24_576, 9_000]] {
+                for is_flushed in [false, true] {
+                    let mut world = World::new();
+                    world.append_durably(first);
+                    if is_flushed {
+                        world.flush();
+                    }
+                    for _ in 0..2 {
+                        run.iter().for_each(|bytes| world.append(*bytes));
+                        let entry = world.log.next_entry(1 << 20, LIMITS).expect("an entry");
+                        let slices = entry.write.expect("a large run").bytes;
+                        let bytes = Vec::from_iter(slices.iter().map(|slice| &slice[..])).concat();
+                        let blocks = entry.head.blocks().expect("a reference");
+                        assert!(blocks.are(&bytes), "{run:?} after {first}, {is_flushed}");
+                        world.journal();
+                    }
+                }
+            }
+        }
     }
 
     #[test]

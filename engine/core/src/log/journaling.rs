@@ -126,6 +126,7 @@ impl Log {
         self.check(last <= Some(seq), || format!("commit {seq:?} follows {last:?}"));
         self.watermarks.set_journaled(boundary.position);
         self.journal_from = boundary.position;
+        self.checksums.forget_before(boundary.position);
         self.entries.push_back(Entry { seq, end: boundary.position });
         self.commits += 1;
     }

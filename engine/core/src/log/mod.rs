@@ -13,6 +13,7 @@
 
 mod aborted;
 mod append;
+mod checksums;
 mod cleaning;
 mod config;
 mod copied;
@@ -50,6 +51,7 @@ use crate::limits;
 use crate::manifest::record::Committed;
 use crate::position::{Boundary, Layout, LogVersion, Position};
 use crate::producer::Producers;
+use checksums::Checksums;
 use cleaning::Cleaning;
 use direct::Direct;
 use high_watermark::HighWatermark;
@@ -178,6 +180,7 @@ pub struct Log {
     entries: VecDeque<Entry>,
     flushing: Flushing,
     direct: Direct,
+    checksums: Checksums,
     /// The last batch boundary at or before `flushed`.
     flushed_boundary: Boundary,
     /// The greatest timestamp of its segment before that boundary.
@@ -256,6 +259,7 @@ impl Log {
             entries: VecDeque::new(),
             flushing: Flushing::Idle,
             direct: Direct::default(),
+            checksums: Checksums::default(),
             flushed_boundary: image.end,
             flushed_max: newest,
             recorded,

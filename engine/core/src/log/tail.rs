@@ -2,6 +2,7 @@
 //! written from. A chain of aligned slabs; each belongs to one segment and starts on a block of it.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use bytes::Bytes;
 use corelog_mem::{BLOCK, SlabSlice, SlabWriter};
@@ -9,7 +10,6 @@ use corelog_mem::{BLOCK, SlabSlice, SlabWriter};
 use crate::file::PADDING;
 use crate::id::{Instant, Offset, Timestamp, TopicPartition};
 use crate::invariant;
-use crate::log::copied::FullSlab;
 use crate::log::gallop;
 use crate::position::Position;
 
@@ -53,8 +53,6 @@ struct Chunk {
     /// A whole block of the segment.
     start: Position,
     slab: SlabWriter,
-    /// CRC-32C of all of it, where somebody has computed it.
-    checksum: Option<u32>,
     opened: Instant,
     /// No more will be appended: its segment has been rolled.
     closed: bool,
@@ -149,36 +147,25 @@ impl Tail {
         let size = self.next_size(now, position, wanted);
         self.memory += size;
         let slab = SlabWriter::new(size);
-        let (start, checksum, closed) = (position, None, false);
-        self.chunks.push_back(Chunk { start, slab, checksum, opened: now, closed });
+        self.chunks.push_back(Chunk { start: position, slab, opened: now, closed: false });
     }
 
     /// Appends full slabs that belong at `position`, the end of what is here: a block's start.
-    pub(super) fn adopt(&mut self, now: Instant, mut position: Position, slabs: &[FullSlab]) {
+    pub(super) fn adopt(&mut self, now: Instant, mut position: Position, slabs: &[SlabSlice]) {
         self.check(position == position.block_start(), "a slab starts within a block");
-        for FullSlab { bytes, checksum } in slabs {
+        for bytes in slabs {
             let Some(slab) = SlabWriter::full(bytes.clone()) else { return };
-            let (start, checksum, closed) = (position, Some(*checksum), false);
+            let (start, closed) = (position, false);
             self.memory += slab.capacity();
             position = position.plus(slab.len() as u64);
-            self.chunks.push_back(Chunk { start, slab, checksum, opened: now, closed });
+            self.chunks.push_back(Chunk { start, slab, opened: now, closed });
         }
     }
 
-    /// CRC-32C of `from..to`, which is in memory and in one segment.
-    pub(crate) fn checksum(&self, from: Position, to: Position) -> u32 {
-        let first = self.chunks.partition_point(|chunk| chunk.end() <= from);
-        let chunks = self.chunks.iter().skip(first).take_while(|chunk| chunk.start < to);
-        chunks.fold(0, |sum, chunk| {
-            let (start, end) = (from.max(chunk.start), to.min(chunk.end()));
-            match chunk.checksum.filter(|_| start == chunk.start && end == chunk.end()) {
-                Some(checksum) => crc32c::crc32c_combine(sum, checksum, chunk.slab.len()),
-                None => {
-                    let [start, end] = [start, end].map(|at| (at.at - chunk.start.at) as usize);
-                    crc32c::crc32c_append(sum, &chunk.slab.bytes()[start..end])
-                }
-            }
-        })
+    /// Extends a CRC-32C by `from..to`, which is in memory and in one segment.
+    pub(super) fn append_checksum(&self, sum: u32, from: Position, to: Position) -> u32 {
+        let parts = self.parts(from, to);
+        parts.fold(sum, |sum, (slab, part)| crc32c::crc32c_append(sum, &slab.bytes()[part]))
     }
 
     /// Grows with the rate: twice the last one when that has filled fast, else little more than
@@ -206,16 +193,22 @@ impl Tail {
 
     /// The slices that hold `from..to`, which is in memory and in one segment.
     pub(crate) fn slices(&self, from: Position, to: Position) -> Vec<SlabSlice> {
+        self.parts(from, to).map(|(slab, part)| slab.slice(part)).collect()
+    }
+
+    fn parts(
+        &self,
+        from: Position,
+        to: Position,
+    ) -> impl Iterator<Item = (&SlabWriter, Range<usize>)> {
         self.check(from.segment == to.segment, "slices are asked for of two segments");
-        let first = self.chunks.partition_point(|chunk| chunk.end() <= from);
-        let chunks = self.chunks.iter().skip(first).take_while(|chunk| chunk.start < to);
-        chunks
-            .map(|chunk| {
-                let start = from.at.max(chunk.start.at) - chunk.start.at;
-                let end = to.min(chunk.end()).at - chunk.start.at;
-                chunk.slab.slice(start as usize..end as usize)
-            })
-            .collect()
+        let first = gallop::partition_point(&self.chunks, |chunk| chunk.end() <= from);
+        let chunks = self.chunks.range(first..).take_while(move |chunk| chunk.start < to);
+        chunks.map(move |chunk| {
+            let start = from.at.max(chunk.start.at) - chunk.start.at;
+            let end = to.min(chunk.end()).at - chunk.start.at;
+            (&chunk.slab, start as usize..end as usize)
+        })
     }
 
     /// The same as shared bytes.
@@ -252,7 +245,7 @@ impl Tail {
 
     /// The last batch start that is not behind `position`.
     pub(crate) fn last_start_to(&self, position: Position) -> Option<BatchStart> {
-        let behind = self.starts.partition_point(|start| start.position <= position);
+        let behind = gallop::partition_point(&self.starts, |start| start.position <= position);
         behind.checked_sub(1).map(|at| self.starts[at])
     }
 

@@ -5,10 +5,11 @@
 //! only for builds that read this repository's Cargo configuration, which `cargo install --git`
 //! does not. On x86-64 large buffers use carry-less multiplication too. All else is forwarded.
 
+mod algebra;
 #[cfg(target_arch = "x86_64")]
 mod x86;
 
-pub use crc32c::crc32c_combine;
+pub use algebra::{crc32c_combine, crc32c_of_part};
 
 /// The checksum of `bytes`.
 #[inline]
