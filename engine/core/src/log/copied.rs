@@ -50,7 +50,7 @@ impl CopyBatch {
         let crc_matches = checks_crc.then(is_intact);
         let slabs = batch.get(from..).unwrap_or_default().chunks_exact(size).map(|bytes| {
             let mut slab = SlabWriter::new(size);
-            slab.append(bytes);
+            slab.append_uncached(bytes);
             slab.slice(0..size)
         });
         CopiedBatch { slabs: slabs.collect(), batch, from, crc_matches }

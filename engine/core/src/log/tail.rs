@@ -22,6 +22,9 @@ const LARGEST: usize = 1 << 20;
 /// The same when memory is short.
 const LARGEST_WHEN_SHORT: usize = 64 << 10;
 
+/// A batch of this size is copied past the processor's caches: it usually takes the direct route.
+const UNCACHED_BYTES: usize = 64 << 10;
+
 /// A slab that fills within this time is followed by one of twice its size: so slabs hold about as
 /// much as comes in this time.
 const BUSY_MS: u64 = 1000;
@@ -129,12 +132,17 @@ impl Tail {
     pub(crate) fn push(&mut self, now: Instant, mut position: Position, parts: &[&[u8]]) {
         let mut left = parts.iter().map(|part| part.len()).sum();
         for mut bytes in parts.iter().copied() {
+            let is_large = bytes.len() >= UNCACHED_BYTES;
             while !bytes.is_empty() {
                 if !self.chunks.back().is_some_and(|c| c.end() == position && c.slab.room() > 0) {
                     self.open(now, position, left);
                 }
                 let Some(chunk) = self.chunks.back_mut() else { return };
-                let count = chunk.slab.append(bytes);
+                // The commit reads the last block.
+                let count = match is_large && bytes.len() > BLOCK {
+                    true => chunk.slab.append_uncached(&bytes[..bytes.len() - BLOCK]),
+                    false => chunk.slab.append(bytes),
+                };
                 position = position.plus(count as u64);
                 left -= count;
                 bytes = &bytes[count..];

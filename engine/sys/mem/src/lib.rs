@@ -6,6 +6,7 @@
 //! them, without a copy.
 
 mod pool;
+mod streaming;
 
 use std::alloc::{Layout, alloc, dealloc, handle_alloc_error};
 use std::fmt;
@@ -175,6 +176,15 @@ impl SlabWriter {
             let target = self.memory.start.as_ptr().add(self.len);
             target.copy_from_nonoverlapping(bytes.as_ptr(), count);
         }
+        self.len += count;
+        count
+    }
+
+    /// As [`append`](Self::append), but the copy bypasses the processor's caches.
+    pub fn append_uncached(&mut self, bytes: &[u8]) -> usize {
+        let count = bytes.len().min(self.room());
+        // SAFETY: as in `append`.
+        unsafe { streaming::copy(&bytes[..count], self.memory.start.as_ptr().add(self.len)) }
         self.len += count;
         count
     }
