@@ -172,22 +172,19 @@ impl Scan {
     /// newest start among them: for a shard whose manifest is lost. Without that manifest nothing
     /// tells which commits are needed, so all count that are there: files are overwritten oldest
     /// first, so there is no gap between the oldest and the last that was durable. A start before
-    /// `manifest_start` may have gaps: it was replayed, and later starts have reused its files.
+    /// `manifest_start` is ignored: it was replayed, and later starts have reused its files, so its
+    /// remaining entries may end before their logs do.
     pub fn unclaimed(&mut self, manifest_start: u32) -> Result<Vec<FoundEntry>, Unreplayable> {
         let mut starts = Vec::new();
         for found in std::mem::take(&mut self.incarnations).into_values() {
             starts.push((found.start()?, found));
         }
         let newest = starts.iter().filter_map(|(start, _)| *start).max();
-        let is_replayed = newest.is_some_and(|start| start < manifest_start);
+        starts.retain(|(start, _)| *start == newest && start.is_none_or(|at| at >= manifest_start));
         let mut entries = Vec::new();
-        for (_, mut found) in starts.into_iter().filter(|(start, _)| *start == newest) {
+        for (_, mut found) in starts {
             if let Some(oldest) = found.commits.keys().next().copied() {
-                match found.run(oldest) {
-                    // A log may have moved between shards, so the others' entries may end early.
-                    Err(Unreplayable::Damaged(_)) if is_replayed => return Ok(Vec::new()),
-                    run => entries.extend(run?),
-                }
+                entries.extend(found.run(oldest)?);
             }
         }
         Ok(entries)
@@ -347,16 +344,9 @@ pub(crate) mod tests {
         ];
         for (name, file, verdict) in rows {
             let after_restart = seqs(scan(std::slice::from_ref(&file)).unclaimed(u32::MAX));
-            assert_eq!(after_restart, Ok(verdict.clone().unwrap_or_default()), "{name}");
+            assert_eq!(after_restart, Ok(Vec::new()), "{name}");
             assert_eq!(seqs(scan(&[file]).unclaimed(0)), verdict, "{name}");
         }
-    }
-
-    #[test]
-    fn a_gap_in_a_replayed_start_voids_all_its_journals() {
-        let holed = vec![commit(LIFE, 1, 0), commit(LIFE, 3, 2)];
-        let files = [holed, vec![commit(OTHER, 1, 0)]];
-        assert_eq!(seqs(scan(&files).unclaimed(u32::MAX)), Ok(Vec::new()));
     }
 
     /// A commit of a later version is refused, unless it is stale or nobody's.

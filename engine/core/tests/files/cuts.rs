@@ -109,6 +109,31 @@ fn without_a_manifest_the_files_of_after_the_cut_count() {
     }
 }
 
+/// Shard 0 journals the truncated log, and after a restart overwrites some of those commits.
+#[test]
+fn a_truncated_log_that_changed_its_shard_is_rebuilt_whole() {
+    let of_shard =
+        |shard| (0..RESCUED).find(|index| owner(partition(*index), SHARDS) == ShardId(shard));
+    let [stays, moves] = [0, 1].map(|shard| of_shard(shard).expect("both have partitions"));
+    let left = left("stopped");
+    for (before, after) in (0..48).step_by(6).flat_map(|before| [(before, 12), (before, 30)]) {
+        let mut broker = Broker::start(&mut left.directory.clone(), 1).expect("it starts");
+        let next = left.acknowledged[&stays] + before;
+        assert!((next - before..next).all(|number| broker.append(stays, number)));
+        assert_eq!(broker.cut(moves, 1), Ok(Offset(1)));
+        assert!((1..after).all(|number| broker.append(moves, number)));
+        let mut broker = Broker::start(&mut broker.stop(), SHARDS).expect("it starts again");
+        for overwritten in 0..32 {
+            let mut directory = broker.directory.clone();
+            let is_lost = |name: &Name| matches!(name, Name::Manifest(name) if name.shard.0 == 1);
+            directory.files.retain(|name, _| !is_lost(name));
+            let mut rebuilt = Broker::start(&mut directory, SHARDS).expect("it is rebuilt");
+            assert_eq!(rebuilt.read(moves), Ok(after), "{before} before, {overwritten} since");
+            assert!(broker.append(stays, next + overwritten));
+        }
+    }
+}
+
 #[test]
 fn a_manifest_of_before_the_cut_is_noticed() {
     let mut directory = left("stopped").directory;
