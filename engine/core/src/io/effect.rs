@@ -22,6 +22,7 @@ use crate::io::notice::ClusterNotice;
 use crate::io::notice::observer::ObserverNotice;
 use crate::io::peer::SendToPeer;
 use crate::io::request::Reply;
+use crate::journal::commit::Seq;
 use crate::limits::Limit;
 use crate::log::{Allocation, Expired, Lack, Pages};
 use crate::metadata::Image;
@@ -79,8 +80,9 @@ pub enum Durability {
     /// After the next barrier.
     AtBarrier,
     /// When it is reported (fdatasync). Its file was allocated before, and nothing else is written
-    /// to the same blocks meanwhile; blocks before may still be missing.
-    Durable,
+    /// to the same blocks meanwhile; blocks before may still be missing. This commit refers to it,
+    /// and is complete only with all its other writes and those of earlier commits.
+    Durable(Seq),
 }
 
 /// Writes whole blocks of a segment with O_DIRECT, creating the file and its directories when they

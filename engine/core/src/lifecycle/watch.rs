@@ -52,7 +52,8 @@ impl Watch {
     pub(crate) fn end_of_turn(&mut self, storage: &Storage, cx: &mut Context<'_>) {
         let (now, seen) = (cx.now.instant, self.newest);
         let journal = cx.fx.journal.iter().map(|write| write.id);
-        let direct = cx.fx.segments.iter().filter(|write| write.durability == Durability::Durable);
+        let direct =
+            cx.fx.segments.iter().filter(|write| write.durability != Durability::AtBarrier);
         let barriers = cx.fx.files.iter().filter(|file| matches!(file.action, FileAction::Barrier));
         let ids = journal.chain(direct.map(|write| write.id)).chain(barriers.map(|file| file.id));
         for id in ids.filter(|id| *id > seen) {

@@ -262,7 +262,7 @@ impl Storage {
         if entries.logs.is_empty() {
             return false;
         }
-        let awaited = writes.into_iter().map(|write| self.begin_direct(write, cx)).collect();
+        let awaited = writes.into_iter().map(|write| self.begin_direct(write, seq, cx)).collect();
         self.submit(builder, durable, (entries, awaited), cx);
         true
     }

@@ -6,7 +6,7 @@ use crate::id::EffectId;
 use crate::io::context::Context;
 use crate::io::effect::{Durability, FileAction, Notice, WriteSegment};
 use crate::io::event::{Failure, FileName, Health, Outcome};
-use crate::journal::commit::largest_batch;
+use crate::journal::commit::{Seq, largest_batch};
 use crate::limits::DirectLimits;
 use crate::log::{Allocation, SegmentWrite};
 use crate::storage::route::{Route, Routes};
@@ -37,10 +37,15 @@ impl Storage {
     }
 
     /// Writes blocks that a commit refers to.
-    pub(super) fn begin_direct(&mut self, direct: DirectWrite, cx: &mut Context<'_>) -> EffectId {
+    pub(super) fn begin_direct(
+        &mut self,
+        direct: DirectWrite,
+        seq: Seq,
+        cx: &mut Context<'_>,
+    ) -> EffectId {
         let DirectWrite { slot, write: SegmentWrite { segment, at, bytes, reach } } = direct;
         let id = self.begin(Operation::Direct(slot, segment), cx);
-        let durability = Durability::Durable;
+        let durability = Durability::Durable(seq);
         cx.fx.segments.push(WriteSegment { id, segment, at, bytes, durability, reach });
         id
     }

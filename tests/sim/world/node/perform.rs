@@ -132,7 +132,7 @@ impl Node {
         let facts = [u64::from(shard.0), write.id.0, write.at, bytes.len() as u64, digest(&bytes)];
         let kind = match write.durability {
             Durability::AtBarrier => "segment",
-            Durability::Durable => "direct",
+            Durability::Durable(_) => "direct",
         };
         env.trace.note(env.now, kind, &facts, &write.segment);
         let pieces = write.bytes.iter().all(|piece| piece.is_aligned() && !piece.is_empty());
@@ -140,7 +140,7 @@ impl Node {
         let name = Name::Segment(write.segment);
         let len = self.disk(shard).len(name).unwrap_or(0);
         let end = write.at + bytes.len() as u64;
-        let is_durable = write.durability == Durability::Durable;
+        let is_durable = write.durability != Durability::AtBarrier;
         let writing = &mut self.host(shard).writing;
         let alone = writing.iter().filter(|other| other.segment == write.segment).all(|other| {
             (other.is_durable || is_durable) && (other.to <= write.at || end <= other.from)

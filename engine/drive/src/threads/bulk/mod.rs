@@ -230,21 +230,13 @@ impl BulkWorker {
             let now = self.clock.instant();
             self.transfers.set_writing(self.segments.is_busy(now));
             self.complete();
-            self.wake_shard();
+            self.segments.wake_shard();
             self.transfers.expire(now);
             self.transfers.advance(&mut self.ring);
             self.answer_forgets();
-            self.wake_shard();
             self.sleep()?;
         }
         Ok(())
-    }
-
-    /// Results of writes are only pushed to the mailbox, so that one wake-up covers them all.
-    fn wake_shard(&self) {
-        if !self.mailbox.is_empty() {
-            self.mailbox.wake();
-        }
     }
 
     fn perform(&mut self, command: BulkCommand) {

@@ -62,7 +62,9 @@ pub(super) struct SegmentWrites {
     mailbox: Arc<Mailbox>,
     unsynced: Arc<UnsyncedFiles>,
     files: FdCache<SegmentId>,
-    in_flight: Vec<(EffectId, SegmentId)>,
+    in_flight: Vec<(EffectId, SegmentId, Durability)>,
+    /// Whether the mailbox has a result that the shard can act on.
+    needs_wake: bool,
     /// Segments that are being synced, each with the writes that wait for a sync of their own. One
     /// at a time: of two syncs of a descriptor only one is told of a failure.
     syncing: BTreeMap<SegmentId, VecDeque<SegmentWrite>>,
@@ -80,8 +82,18 @@ impl SegmentWrites {
         open_files: usize,
     ) -> SegmentWrites {
         let (files, in_flight, syncing) = (FdCache::new(open_files), Vec::new(), BTreeMap::new());
-        let started = Instant(0);
-        SegmentWrites { layout, mailbox, unsynced, files, in_flight, syncing, started, clock }
+        let (started, needs_wake) = (Instant(0), false);
+        SegmentWrites {
+            layout,
+            mailbox,
+            unsynced,
+            files,
+            in_flight,
+            needs_wake,
+            syncing,
+            started,
+            clock,
+        }
     }
 
     /// Whether segments are being written, or were a moment ago.
@@ -94,7 +106,7 @@ impl SegmentWrites {
     }
 
     pub(super) fn is_writing(&self, removed: Removed) -> bool {
-        self.in_flight.iter().any(|(_, segment)| removed.covers(*segment))
+        self.in_flight.iter().any(|(_, segment, _)| removed.covers(*segment))
     }
 
     pub(super) fn forget(&mut self, removed: Removed) {
@@ -106,13 +118,13 @@ impl SegmentWrites {
         let opened = self.open(segment, reach, durability);
         match opened.and_then(|file| Ok((segment_file::size_from(&file, reach)?, file))) {
             Ok((size, file)) => {
-                self.in_flight.push((id, segment));
+                self.in_flight.push((id, segment, durability));
                 self.started = self.clock.instant();
                 let end = at + bytes.iter().map(|piece| piece.len() as u64).sum::<u64>();
                 let pieces = bytes.into();
                 let then = match durability {
                     Durability::AtBarrier => Then::Report,
-                    Durability::Durable => match self.syncing.entry(segment) {
+                    Durability::Durable(_) => match self.syncing.entry(segment) {
                         Entry::Vacant(free) if end <= size => {
                             free.insert(VecDeque::new());
                             Then::Durable
@@ -185,14 +197,31 @@ impl SegmentWrites {
     }
 
     fn end(&mut self, write: &SegmentWrite, outcome: Outcome) {
-        self.in_flight.retain(|(id, _)| *id != write.id);
+        let at = self.in_flight.iter().position(|(id, ..)| *id == write.id);
+        let (.., durability) = self.in_flight.swap_remove(at.expect("the write is in flight"));
+        self.needs_wake |= !self.is_commit_incomplete(durability);
         if matches!(outcome, Outcome::Failed(_)) {
             self.files.forget(|segment| segment == write.segment);
         }
         self.report(write.id, outcome);
     }
 
-    fn report(&self, id: EffectId, outcome: Outcome) {
+    /// Whether the commit of a write still waits for others. The last of those wakes the shard.
+    fn is_commit_incomplete(&self, durability: Durability) -> bool {
+        let Durability::Durable(commit) = durability else { return false };
+        let mut others = self.in_flight.iter();
+        others.any(|(.., other)| matches!(other, Durability::Durable(seq) if *seq <= commit))
+    }
+
+    /// Results are only pushed to the mailbox, so that one wake-up covers them all.
+    pub(super) fn wake_shard(&mut self) {
+        if std::mem::take(&mut self.needs_wake) {
+            self.mailbox.wake();
+        }
+    }
+
+    fn report(&mut self, id: EffectId, outcome: Outcome) {
+        self.needs_wake |= matches!(outcome, Outcome::Failed(_));
         self.mailbox.push(MailboxMessage::EffectDone(id, outcome));
     }
 
@@ -209,7 +238,9 @@ impl SegmentWrites {
         }
         let (file, names) = match durability {
             Durability::AtBarrier => segment_file::open(&self.layout, segment, reach),
-            Durability::Durable => (segment_file::open_present(&self.layout, segment), Names::Same),
+            Durability::Durable(_) => {
+                (segment_file::open_present(&self.layout, segment), Names::Same)
+            }
         };
         if names == Names::Changed {
             self.unsynced.add_names();
@@ -263,6 +294,7 @@ fn submit_sync(mut write: SegmentWrite, ring: &mut Ring<BulkOp>) {
 mod tests {
     use super::*;
     use corelog_core::id::{Offset, TopicPartition};
+    use corelog_core::journal::commit::Seq;
     use corelog_mem::SlabWriter;
     use corelog_os::event::EventFd;
 
@@ -341,7 +373,7 @@ mod tests {
         let mut ring = Ring::new(8).expect("a ring");
         for id in (0..3).map(EffectId) {
             let write = SegmentWrite { id, then: Then::Sync, ..write_of(&[1]) };
-            segments.in_flight.push((id, SEGMENT));
+            segments.in_flight.push((id, SEGMENT, Durability::Durable(Seq(1))));
             segments.complete(write, Ok(BLOCK as u32), &mut ring);
         }
         for left in (0..3).rev() {
@@ -381,7 +413,8 @@ mod tests {
             let (mut ring, mut kinds) = (Ring::new(8).expect("a ring"), Vec::new());
             for number in 0..writes {
                 let (id, at) = (EffectId(number), number * BLOCK as u64);
-                let (bytes, durability) = (write_of(&[1]).pieces.into(), Durability::Durable);
+                let (bytes, durability) =
+                    (write_of(&[1]).pieces.into(), Durability::Durable(Seq(1)));
                 let write = WriteSegment { id, segment: SEGMENT, at, bytes, durability, reach: 0 };
                 segments.start(write, &mut ring);
             }
@@ -408,6 +441,36 @@ mod tests {
             };
             assert_eq!((&*String::from_iter(kinds), failure), (expected, expected_failure));
             assert!(segments.syncing.is_empty());
+        }
+    }
+
+    #[test]
+    fn the_shard_is_woken_when_a_commit_can_be_complete_or_a_write_has_failed() {
+        // The commits of writes in the order of their ends (0 is none), a failing write, wake-ups.
+        let rows: [(&[u64], _, _); 5] = [
+            (&[1, 1, 1], None, "--w"),
+            (&[1, 2, 1, 2], None, "--ww"),
+            (&[2, 1], None, "-w"),
+            (&[0, 1, 0], None, "www"),
+            (&[1, 1, 1], Some(1), "-ww"),
+        ];
+        for (commits, failing, expected) in rows {
+            let dir = TestDir::new();
+            let (layout, mailbox) = (Layout::new(dir.path()), Mailbox::new().expect("eventfd"));
+            let mut segments =
+                SegmentWrites::new(layout, mailbox.into(), Arc::default(), Clock::start(), 1);
+            segments.in_flight.extend((0..).zip(commits).map(|(id, commit)| match commit {
+                0 => (EffectId(id), SEGMENT, Durability::AtBarrier),
+                _ => (EffectId(id), SEGMENT, Durability::Durable(Seq(*commit))),
+            }));
+            let wakes = (0..commits.len() as u64).map(|id| {
+                let outcome =
+                    if failing == Some(id) { Outcome::Failed(NOT_WHOLE) } else { Outcome::Done };
+                segments.end(&SegmentWrite { id: EffectId(id), ..write_of(&[1]) }, outcome);
+                assert!(segments.mailbox.pop().is_some(), "every result is reported");
+                if std::mem::take(&mut segments.needs_wake) { 'w' } else { '-' }
+            });
+            assert_eq!(String::from_iter(wakes), expected, "{commits:?}");
         }
     }
 
