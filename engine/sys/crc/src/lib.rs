@@ -3,7 +3,7 @@
 //! That one detects arm64's CRC instructions at run time, but compiles its main loop without the
 //! `crc` target feature, so every eight bytes cost a function call. A compiler flag would fix that
 //! only for builds that read this repository's Cargo configuration, which `cargo install --git`
-//! does not. On x86-64 large buffers use carry-less multiplication too. All else is forwarded.
+//! does not. On x86-64 large buffers use carry-less multiplication too. Others are forwarded.
 
 mod algebra;
 #[cfg(target_arch = "x86_64")]

@@ -1,4 +1,4 @@
-//! Copies to memory that is in no cache, and that only the disk is about to read.
+//! Copies to memory that is in no cache, and whose next reader is usually the disk.
 //!
 //! An ordinary store first reads its cache line from memory, and evicts another. A non-temporal one
 //! does neither. arm64 processors detect such streams by themselves.
