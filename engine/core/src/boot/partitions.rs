@@ -180,7 +180,7 @@ impl Partitions {
                 item.offline.get_or_insert(Offline::Unknown(why));
             }
             item.entries.retain(|entry| replay.judge(&entry.head) != Verdict::Skip);
-            if replay.has_files() {
+            if replay.has_files() || !item.entries.is_empty() {
                 wanted.push(BootEffect::ListSegments(item.partition));
                 self.asked.push(Asked::Lengths(at));
             }

@@ -1,7 +1,7 @@
 //! No wrong length holds a start, or the loading of groups, for ever.
 
 use corelog_core::file::SegmentId;
-use corelog_core::id::TopicPartition;
+use corelog_core::id::{Offset, TopicPartition};
 
 use super::broker::{Broker, index_of, partition};
 use super::directory::{Directory, Name};
@@ -87,6 +87,23 @@ fn a_lost_manifest_is_rebuilt_after_a_restart_without_appends() {
     directory.files.retain(|name, _| !matches!(name, Name::Manifest(name) if name.shard.0 == 1));
     let noticed = super::notice("restarted", &left, directory, super::any(&left));
     assert_eq!(noticed, super::Noticed::Whole);
+}
+
+#[test]
+fn a_torn_run_of_a_new_log_does_not_keep_it_offline_after_a_lost_manifest() {
+    let mut broker = Broker::start(&mut Directory::default(), SHARDS).expect("fresh");
+    broker.create(super::PARTITIONS as i32);
+    assert!((0..super::PARTITIONS).all(|index| broker.append(index, 0)));
+    let mut directory = broker.directory;
+    for index in 0..super::PARTITIONS {
+        let segment = SegmentId::new(partition(index), Offset::ZERO);
+        directory.files.insert(Name::Segment(segment), vec![0xaa; 16 << 10]);
+    }
+    let mut directory = Broker::start(&mut directory, SHARDS).expect("it starts").stop();
+    directory.files.retain(|name, _| !matches!(name, Name::Manifest(name) if name.shard.0 == 1));
+    let mut rebuilt = Broker::start(&mut directory, SHARDS).expect("it starts again");
+    assert!(rebuilt.report.rescanned > 0, "shard 1 has partitions");
+    (0..super::PARTITIONS).for_each(|index| assert_eq!(rebuilt.read(index), Ok(1)));
 }
 
 #[test]
