@@ -202,7 +202,8 @@ impl ServerExchange {
     ) -> Result<(State, ServerStep), AuthError> {
         let server = &*self.server;
         if let Some(hash) = self.mechanism.scram() {
-            let (exchange, challenge) = Challenged::new(hash, token, credentials, &random_nonce())?;
+            let (exchange, challenge) =
+                Challenged::new(hash, token, credentials, &random_nonce(), now_ms)?;
             return Ok((State::Scram(Box::new(exchange)), ServerStep::Challenge(challenge)));
         }
         match self.mechanism {

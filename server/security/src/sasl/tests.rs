@@ -186,7 +186,7 @@ fn rfc_client() -> (scram::client::Client, Vec<u8>) {
 fn rfc_server(nonce: &str) -> (Challenged, String) {
     let first = rfc_client().1;
     let (exchange, challenge) =
-        Challenged::new(ScramMechanism::Sha256, &first, &Stored, nonce).unwrap();
+        Challenged::new(ScramMechanism::Sha256, &first, &Stored, nonce, 0).unwrap();
     (exchange, String::from_utf8(challenge).unwrap())
 }
 
@@ -206,6 +206,47 @@ fn scram_has_the_messages_of_rfc_7677() {
     assert!(matches!(client.step(&token), Ok(ClientStep::Done)));
     // The same messages on another connection.
     assert!(rfc_server("fresh").0.finish(&last, &Stored, None, 0).is_err());
+}
+
+/// Every user has this password, with another salt than in `Stored`, or is deleted.
+struct Replaced(Option<&'static str>);
+
+impl Credentials for Replaced {
+    fn scram(&self, _: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
+        Some(ScramCredential::from_password(mechanism, self.0?, b"another salt", 4096))
+    }
+
+    fn token(&self, _: &str) -> Option<TokenOwner> {
+        None
+    }
+}
+
+#[test]
+fn a_login_survives_the_replacement_of_its_credential_but_not_for_long() {
+    // The credentials at the challenge and at the proof, the time between, and the error.
+    let rows: [(&dyn Credentials, &dyn Credentials, _, _); 8] = [
+        (&Stored, &Replaced(Some("pencil")), 1, None),
+        (&Stored, &Replaced(Some("pen")), 30_000, None),
+        (&Stored, &Replaced(Some("pen")), 30_001, Some("changed during the login")),
+        (&Stored, &Replaced(Some("pen")), -30_001, Some("changed during the login")),
+        (&Stored, &Stored, 30_001, None),
+        (&Stored, &Replaced(None), 1, Some("no credential")),
+        (&Replaced(None), &Stored, 1, Some("changed during the login")),
+        (&Replaced(Some("pen")), &Stored, 1, Some("wrong password")),
+    ];
+    for (row, (before, after, ms, expected)) in rows.into_iter().enumerate() {
+        let mut server = password_server().begin(Mechanism::ScramSha256).unwrap();
+        let (mut client, first) = rfc_client();
+        let Ok(ServerStep::Challenge(salt)) = server.step(&first, before, NOW_MS) else { panic!() };
+        let Ok(ClientStep::Send(last)) = client.step(&salt) else { panic!() };
+        match (server.step(&last, after, NOW_MS + ms), expected) {
+            (Ok(ServerStep::Done { token, .. }), None) => {
+                assert!(matches!(client.step(&token), Ok(ClientStep::Done)), "row {row}");
+            }
+            (Err(error), Some(cause)) => assert!(format!("{error:?}").contains(cause), "{error:?}"),
+            (result, _) => panic!("row {row}: {:?}", result.err()),
+        }
+    }
 }
 
 #[test]

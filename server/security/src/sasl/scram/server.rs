@@ -13,6 +13,10 @@ use crate::sasl::{AuthError, Credentials, ServerStep};
 use crate::sasl::{is_extension, quoted, split_gs2_header, token_hmac, unescape_name};
 use crate::secret::Secret;
 
+/// An exchange may end with a replaced credential for this long after its challenge. Without a
+/// bound, a client could keep a re-authentication open to outlast a change of the password.
+const REPLACED_CREDENTIAL_MS: u64 = 30_000;
+
 /// An exchange after the server's first message.
 pub(in crate::sasl) struct Challenged {
     mechanism: ScramMechanism,
@@ -27,6 +31,9 @@ pub(in crate::sasl) struct Challenged {
     /// The messages so far, as the proof covers them.
     transcript: String,
     salt: Vec<u8>,
+    /// The user's credential when the challenge was sent, and that time.
+    credential: Option<ScramCredential>,
+    challenged_ms: i64,
 }
 
 /// The client's first message.
@@ -77,6 +84,7 @@ impl Challenged {
         token: &[u8],
         credentials: &dyn Credentials,
         server_nonce: &str,
+        now_ms: i64,
     ) -> Result<(Challenged, Vec<u8>), AuthError> {
         let invalid = |cause: &str| AuthError::invalid(mechanism, cause);
         let text = message(token).map_err(invalid)?;
@@ -87,7 +95,7 @@ impl Challenged {
         }
         let decoy = decoy(mechanism, &user);
         let stored = if is_token { None } else { stored(mechanism, &user, credentials) };
-        let ScramCredential { salt, iterations, .. } = stored.unwrap_or(decoy);
+        let ScramCredential { salt, iterations, .. } = stored.clone().unwrap_or(decoy);
         let nonce = format!("{client_nonce}{server_nonce}");
         let challenge = format!("r={nonce},s={},i={iterations}", STANDARD.encode(&salt));
         let exchange = Challenged {
@@ -99,11 +107,21 @@ impl Challenged {
             nonce,
             transcript: format!("{bare},{challenge}"),
             salt,
+            credential: stored,
+            challenged_ms: now_ms,
         };
         Ok((exchange, challenge.into_bytes()))
     }
 
-    /// Checks the client's proof against the credential as it is now.
+    /// The credential for a user's proof, unless the user has been deleted. A proof depends on the
+    /// challenge's salt, and storing even the same password again changes the salt.
+    fn credential(&self, credentials: &dyn Credentials, now_ms: i64) -> Option<ScramCredential> {
+        let current = stored(self.mechanism, &self.user, credentials)?;
+        let is_recent = now_ms.abs_diff(self.challenged_ms) <= REPLACED_CREDENTIAL_MS;
+        Some(self.credential.clone().filter(|_| is_recent).unwrap_or(current))
+    }
+
+    /// Checks the client's proof.
     pub(in crate::sasl) fn finish(
         &self,
         token: &[u8],
@@ -139,13 +157,16 @@ impl Challenged {
             owner.principal.is_token_authenticated = true;
             (Some(derived), owner.principal, Some(owner.expiry_ms))
         } else {
-            (stored(mechanism, &self.user, credentials), Principal::user(&self.user), None)
+            (self.credential(credentials, now_ms), Principal::user(&self.user), None)
         };
         let stored_key = known.as_ref().map_or(&[0; 32][..], |known| &known.stored_key[..]);
         let transcript = format!("{},{}", self.transcript, last.without_proof);
         let signature = mechanism.hmac(stored_key, &transcript);
         let is_equal = mechanism.hash(&xor(&last.proof, &signature)).ct_eq(stored_key);
         let known = known.ok_or_else(|| invalid("no credential for this mechanism"))?;
+        if known.salt != self.salt {
+            return Err(invalid("the credential has changed during the login"));
+        }
         if !bool::from(is_equal) || last.proof.len() != signature.len() {
             return Err(invalid("wrong password"));
         }
