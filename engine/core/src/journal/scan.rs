@@ -349,6 +349,13 @@ pub(crate) mod tests {
         }
     }
 
+    #[test]
+    fn a_gap_in_a_replayed_start_voids_all_its_journals() {
+        let holed = vec![commit(LIFE, 1, 0), commit(LIFE, 3, 2)];
+        let files = [holed, vec![commit(OTHER, 1, 0)]];
+        assert_eq!(seqs(scan(&files).unclaimed(u32::MAX)), Ok(Vec::new()));
+    }
+
     /// A commit of a later version is refused, unless it is stale or nobody's.
     #[test]
     fn the_commit_table_later_versions() {

@@ -7,11 +7,12 @@ use std::ops::Range;
 use corelog_mem::BLOCK;
 
 use crate::log::Log;
+use crate::log::copied::first_block_after_header;
 use crate::position::Position;
 use crate::record::BatchHeader;
-use crate::record::batch::{HEADER_LEN, crc_of_part};
+use crate::record::batch::crc_of_part;
 
-/// Fewer bytes are as fast to read again.
+/// Deriving a checksum reads up to two blocks itself, so fewer bytes than this are read again.
 const MIN_BYTES: usize = 4 * BLOCK;
 
 #[derive(Debug)]
@@ -27,8 +28,7 @@ pub(super) struct Checksums(VecDeque<Interior>);
 
 /// The bytes of a batch that fill whole blocks after its header, if there are enough of them.
 fn interior(position: Position, batch_len: usize) -> Option<Range<usize>> {
-    let begun = (position.at % BLOCK as u64) as usize;
-    let from = (begun + HEADER_LEN).next_multiple_of(BLOCK) - begun;
+    let from = first_block_after_header(position);
     let len = batch_len.saturating_sub(from) / BLOCK * BLOCK;
     (len >= MIN_BYTES).then_some(from..from + len)
 }

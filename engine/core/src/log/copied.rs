@@ -26,14 +26,18 @@ pub struct CopiedBatch {
     crc_matches: Option<bool>,
 }
 
+/// Bytes from the start of a batch at `position` to the first block without a part of its header.
+pub(super) fn first_block_after_header(position: Position) -> usize {
+    let begun = (position.at % BLOCK as u64) as usize;
+    (begun + HEADER_LEN).next_multiple_of(BLOCK) - begun
+}
+
 impl CopyBatch {
     /// That of a batch that is expected there, into slabs of so many bytes, whole blocks. The
     /// header, which is yet to be stamped, is left out.
     #[must_use]
     pub fn new(batch: Bytes, expected: Position, slab: usize) -> CopyBatch {
-        let begun = (expected.at % BLOCK as u64) as usize;
-        let from = (begun + HEADER_LEN).next_multiple_of(BLOCK) - begun;
-        CopyBatch { batch, from, slab, checks_crc: false }
+        CopyBatch { batch, from: first_block_after_header(expected), slab, checks_crc: false }
     }
 
     /// The same, and the batch's CRC is checked too.
@@ -116,6 +120,22 @@ mod tests {
         }
         let checksum = log.checksum(position(0), log.watermarks().end().position);
         (log, checksum)
+    }
+
+    /// A flipped bit shows whether the checksum comes from the batch's CRC or from its bytes.
+    #[test]
+    fn a_large_batch_is_not_read_for_a_checksum_until_it_is_journaled() {
+        for (len, is_derived) in [(10_000, false), (50_000, true)] {
+            let intact = batch(len);
+            let mut flipped = intact.0.to_vec();
+            flipped[len / 2] ^= 1;
+            let expected = log(10, &intact, None).1;
+            let (mut log, checksum) = log(10, &(flipped.into(), intact.1), None);
+            assert_eq!(checksum == expected, is_derived, "{len}");
+            let end = log.watermarks().end();
+            log.journaled(crate::journal::commit::Seq(1), end);
+            assert_ne!(log.checksum(Position { at: 0, ..end.position }, end.position), expected);
+        }
     }
 
     #[test]

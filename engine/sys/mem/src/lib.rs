@@ -6,7 +6,7 @@
 //! them, without a copy.
 
 mod pool;
-mod streaming;
+mod uncached;
 
 use std::alloc::{Layout, alloc, dealloc, handle_alloc_error};
 use std::fmt;
@@ -184,7 +184,7 @@ impl SlabWriter {
     pub fn append_uncached(&mut self, bytes: &[u8]) -> usize {
         let count = bytes.len().min(self.room());
         // SAFETY: as in `append`.
-        unsafe { streaming::copy(&bytes[..count], self.memory.start.as_ptr().add(self.len)) }
+        unsafe { uncached::copy(&bytes[..count], self.memory.start.as_ptr().add(self.len)) }
         self.len += count;
         count
     }

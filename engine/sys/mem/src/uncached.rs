@@ -1,7 +1,7 @@
 //! Copies to memory that is in no cache, and whose next reader is usually the disk.
 //!
 //! An ordinary store first reads its cache line from memory, and evicts another. A non-temporal one
-//! does neither. arm64 processors detect such streams by themselves.
+//! does neither. Architectures other than x86-64 use an ordinary copy.
 
 /// Copies `bytes` to `target`.
 ///
