@@ -61,6 +61,7 @@ fn resource(text: &str) -> Result<(ResourceType, String), String> {
         (Ok(ResourceType::Cluster), _) | (_, "") => {
             Err("expected `cluster`, or TYPE:NAME such as topic:orders".to_owned())
         }
+        (Ok(ResourceType::User), name) => Ok((ResourceType::User, binding::principal(name)?)),
         (kind, name) => Ok((kind?, name.to_owned())),
     }
 }
@@ -232,6 +233,7 @@ mod tests {
         let acls = Acls::from_iter(added(&[
             "--principal a --topic t --prefixed --operation read",
             "--principal * --topic top --operation all --deny --host 10.0.0.1",
+            "--principal a --user-principal User:b --operation create-tokens",
         ]));
         let known = |allows| Settings {
             super_users: Some(["User:root".to_owned()].into()),
@@ -243,6 +245,8 @@ mod tests {
             ("a describe topic:tea", &closed, true, "PREFIXED  User:a     *     READ"),
             ("a read topic:top --host 10.0.0.1", &closed, false, "10.0.0.1  ALL        DENY"),
             ("a read topic:top", &hidden, true, "it is denied from 10.0.0.1"),
+            ("a create-tokens user:b", &closed, true, "on USER `User:b`"),
+            ("a create-tokens user:User:b", &closed, true, "on USER `User:b`"),
             ("a write topic:tea", &open, false, "none of them allows it"),
             ("a read group:g", &open, true, "no.acl.found is true"),
             ("a alter cluster", &closed, false, "no.acl.found is false"),

@@ -98,6 +98,11 @@ impl Selection {
                 && name.contains('*')
                 && (*name != WILDCARD || self.prefixed)
         };
+        // A broker authorizes a token's owner by its whole principal.
+        let lacks_type = |name: &&String| match self.prefixed {
+            true => !name.contains(':') && !"User".starts_with(name.as_str()),
+            false => !name.contains(':') && *name != WILDCARD,
+        };
         let why = if !self.is_complete() {
             "an ACL needs --principal, a resource such as --topic, and --operation, --producer or \
              --consumer"
@@ -106,6 +111,8 @@ impl Selection {
             format!("--host `{host}` would never match: brokers compare single IP addresses")
         } else if let Some((_, name)) = self.resources().iter().find(is_glob) {
             format!("no topic matches `{name}`: use `*` alone, or --prefixed and a prefix")
+        } else if let Some(name) = self.user_principal.iter().find(lacks_type) {
+            format!("--user-principal `{name}` would never match: write `User:{name}`")
         } else {
             return Ok(());
         };
@@ -215,6 +222,8 @@ pub(super) mod tests {
     fn roles_and_lists_expand_to_acls() {
         for (flags, expected) in [
             ("--producer --topic t", "t:CREATE t:DESCRIBE t:WRITE"),
+            ("--user-principal * --operation all", "*:ALL"),
+            ("--user-principal User:b --operation all", "User:b:ALL"),
             ("--consumer --topic t --group g", "t:DESCRIBE t:READ g:READ"),
             (
                 "--producer --consumer --topic t --group g --transactional-id x",
@@ -246,6 +255,8 @@ pub(super) mod tests {
             ("--topic t --operation read --host 10.0.0.0/8", "single IP addresses"),
             ("--topic t* --operation read", "--prefixed and a prefix"),
             ("--topic * --prefixed --operation read", "--prefixed and a prefix"),
+            ("--user-principal b --operation create-tokens", "write `User:b`"),
+            ("--user-principal b --prefixed --operation create-tokens", "write `User:b`"),
             ("--group g --operation write", "WRITE is no operation on a GROUP"),
             ("--producer --topic t --group g", "no operation on a GROUP"),
         ] {
