@@ -13,7 +13,7 @@ use serde::Serialize;
 use super::escape::Escaped;
 use super::failure::Failure;
 use super::output::{self, OutputFormat, print_error};
-use super::start;
+use super::{progress, start};
 
 #[derive(Debug, Args)]
 pub(super) struct FormatArguments {
@@ -135,6 +135,11 @@ pub(super) fn run(arguments: FormatArguments) -> Result<ExitCode, Failure> {
             return Ok(ExitCode::from(corelog_daemon::MISCONFIGURED));
         }
     };
+    if add_scram.iter().any(|credential| !credential.starts_with('@')) {
+        progress::note(format_args!(
+            "warning: arguments show in the process list; give --add-scram a file, as @FILE"
+        ));
+    }
     let is_new = corelog_daemon::begins_metadata(&config);
     let formatted = match corelog_daemon::format(
         &config,

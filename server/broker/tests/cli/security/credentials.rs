@@ -78,9 +78,11 @@ fn the_first_user_comes_from_format_and_only_once() {
         run(command, input.as_bytes())
     };
     refused(&format("SCRAM-SHA-256=[name=root]", ""), 2, &["needs password"]);
-    assert!(format("@-", FIRST_USER).status.success());
+    let first = format("@-", FIRST_USER);
+    assert!(first.status.success() && first.stderr.is_empty(), "{first:?}");
     let again = format("SCRAM-SHA-256=[name=late,password=sesame]", "");
-    assert!(String::from_utf8_lossy(&again.stderr).contains("has no effect"));
+    let warnings = String::from_utf8_lossy(&again.stderr);
+    assert!(warnings.contains("has no effect") && warnings.contains("process list"), "{warnings}");
 
     let secured = site.start(&[SaslPlaintext], &[]);
     let works = |user, password| login(&secured.broker, user, password).is_some();
