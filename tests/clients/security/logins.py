@@ -29,7 +29,8 @@ LACKS = {
     "kafkajs": {"GSSAPI"},
 }
 CLIENTS = (*LACKS, "java", "franz-go", "sarama", "kafka-python", "aiokafka")
-RENEWING = ("java", "librdkafka", "franz-go", "sarama", "kafkajs")
+# aiokafka does not re-authenticate.
+RENEWING = ("java", "librdkafka", "franz-go", "sarama", "kafka-python", "kafkajs")
 DELEGATING = ("java", "franz-go")
 KEYTAB_READERS = ("franz-go", "sarama")
 # The Java client refuses these tokens itself, and retries an unmapped user for a minute.
@@ -37,6 +38,9 @@ NOT_WITH_JAVA = ("expired-token", "unsigned-token", "unmapped-user")
 # Several TLS records.
 VALUE_BYTES = 100_000
 DENIED = re.compile(r"(?i)authoriz")
+REFUSED = re.compile(r"Authentication failed|invalid_token|unexpected data in oauth response")
+# With these mechanisms a client reports only a failed connection, not the cause.
+HIDES_REFUSAL = {"kafka-python": MECHANISMS, "aiokafka": MECHANISMS, "kafkajs": ("OAUTHBEARER",)}
 METRIC = r"^\w+_{}_total\S* (\d+)"
 
 
@@ -216,6 +220,8 @@ class Logins:
         before = self.login(client, right) if before is None else before
         why = self.refusal(client, wrong, is_refused=True)
         assert not DENIED.search(why.replace("authorization id", "")), f"it logged in: {why}"
+        if wrong.mechanism and wrong.mechanism not in HIDES_REFUSAL.get(client.name, ()):
+            assert REFUSED.search(why), f"not an authentication error: {why}"
         expect(self.login(client, right), before + 1, "the offset of the next record")
 
     def denied(self, client):
