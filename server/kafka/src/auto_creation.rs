@@ -60,7 +60,9 @@ pub(crate) async fn create(
     let request = CreateTopicsRequest { topics, ..CreateTopicsRequest::default() };
     let header = ResponseHeader { version: VERSION, correlation_id: 0 };
     let frame = forwarding::encode(header, client_id, &request).expect("the names are valid");
-    let sent = forwarding::send(broker, frame, client);
+    // The refusal is logged.
+    let Ok(envelope) = forwarding::envelope(broker, frame, client) else { return };
+    let sent = forwarding::send(broker, envelope);
     let reply = shard.until(shard.instant().plus_ms(WAIT_MS), sent).await;
     let decode = move || {
         let frame = reply.unwrap_or(Err(PeerFailure::TimedOut))?;

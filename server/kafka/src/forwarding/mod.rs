@@ -14,6 +14,7 @@ use corelog_core::log::Piece;
 use corelog_drive::{Answer, Close, Response};
 use corelog_security::principal::Principal;
 use corelog_wire::api::{ApiKey, Request};
+use corelog_wire::error_code::ErrorCode;
 use corelog_wire::header::{decode_response, encode_request};
 use corelog_wire::messages::alter_user_scram_credentials::AlterUserScramCredentialsRequest;
 use corelog_wire::messages::create_topics::CreateTopicsRequest;
@@ -28,6 +29,7 @@ use crate::broker::Broker;
 use crate::call::Call;
 use crate::client::Client;
 use crate::cost::Cost;
+use crate::limits::Limit;
 use crate::response::ResponseHeader;
 use crate::translate::{self, ApiError};
 use principal::encode_principal;
@@ -35,6 +37,9 @@ use refusals::Refuse;
 
 /// Memory of a decoded response, for each of its encoded bytes.
 const DECODED: u64 = 6;
+
+/// Bytes of an envelope apart from the request and the principal, at most.
+const ENVELOPE_BYTES: usize = 64;
 
 /// The client of a forwarded request.
 pub(crate) struct Origin {
@@ -144,8 +149,10 @@ async fn forward<R: Request>(
     let (header, client_id) = (call.header, call.client_id.clone());
     let (call, (frame, request)) =
         call.offload(move || (encode(header, &client_id, &request), request)).await;
-    let response = send(&call.broker, frame?, Origin::of(&call.client)).await;
-    let response = outcome(&call.broker, R::API, response)?;
+    let response = match envelope(&call.broker, frame?, Origin::of(&call.client)) {
+        Ok(envelope) => outcome(&call.broker, R::API, send(&call.broker, envelope).await)?,
+        Err(error) => Err(error),
+    };
     Ok((call, request, response))
 }
 
@@ -183,13 +190,29 @@ pub(crate) fn decode<R: Request>(frame: Bytes, version: i16) -> Result<R::Respon
     decoded.map_err(|error| PeerFailure::Incompatible(error.to_string().into()))
 }
 
-/// Sends an encoded request to the controller, on behalf of a client.
-pub(crate) async fn send(
+/// Wraps a client's encoded request. An envelope above the controller's limit would close the
+/// connection at every retry, and so hold up all other forwarded requests.
+pub(crate) fn envelope(
     broker: &Broker,
     request: Bytes,
     Origin { principal, address }: Origin,
-) -> Result<Bytes, PeerFailure> {
-    let envelope = Envelope { request, principal, client: address.to_canonical() };
+) -> Result<Envelope, ApiError> {
+    let bytes = request.len() + principal.len() + ENVELOPE_BYTES;
+    let max = broker.config.connections.request_max_bytes;
+    if bytes > max as usize {
+        let why = format!(
+            "The request has {bytes} bytes with its envelope, and socket.request.max.bytes is \
+             {max}; split it."
+        );
+        let logged = format_args!("a client at {address}: {why}");
+        broker.limits.log(broker.shard.instant(), Limit::ForwardedSize, None, logged);
+        return Err(ApiError::new(ErrorCode::PolicyViolation, why));
+    }
+    Ok(Envelope { request, principal, client: address.to_canonical() })
+}
+
+/// Sends an envelope to the controller.
+pub(crate) async fn send(broker: &Broker, envelope: Envelope) -> Result<Bytes, PeerFailure> {
     match broker.shard.submit(EngineRequest::Forward(Box::new(envelope))).await {
         Reply::Forward(result) => result,
         other => unreachable!("a forwarded request has the reply {other:?}"),

@@ -10,7 +10,7 @@ use corelog_wire::error_code::ErrorCode;
 
 use crate::broker::Broker;
 use crate::client::Client;
-use crate::forwarding::{Origin, framed, outcome, send};
+use crate::forwarding::{Origin, envelope, framed, outcome, send};
 
 /// The APIs, with Kafka 4.3's versions.
 pub(crate) const APIS: [(ApiKey, RangeInclusive<i16>); 2] =
@@ -30,10 +30,11 @@ pub(crate) fn forward(
 ) -> Response {
     let client = Origin::of(client);
     Box::pin(async move {
-        let response = match outcome(&broker, api, send(&broker, frame, client).await)? {
-            Ok(response) => response,
-            Err(error) => voter_refusal(correlation_id, error.code),
+        let response = match envelope(&broker, frame, client) {
+            Ok(envelope) => outcome(&broker, api, send(&broker, envelope).await)?,
+            Err(error) => Err(error),
         };
+        let response = response.unwrap_or_else(|error| voter_refusal(correlation_id, error.code));
         Ok(Answer::from(framed(response)))
     })
 }
