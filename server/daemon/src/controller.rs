@@ -111,8 +111,9 @@ impl Controller {
         let service = |handle| service(config.clone(), own, handle, survey);
         let running = corelog_quorum::start(&path, options, listeners, service, on_failure);
         let running = running.map_err(Refusal::from)?;
-        let handle = running.handle();
+        let (handle, watched) = (running.handle(), running.handle());
         monitor.set_controller(Arc::new(move || Box::pin(status(handle.clone()))));
+        monitor.set_has_caught_up(Box::new(move || watched.metadata().is_loaded));
         let handle = running.handle();
         thread::spawn(move || {
             thread::sleep(QUIET);

@@ -4,17 +4,18 @@
 //! a network file system, which inotify does not.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 use std::time::Duration;
 
 use corelog_config::broker::Config;
 use corelog_core::io::dynamic::DynamicConfigs;
+use corelog_core::metadata::Image;
 use corelog_core::metadata::record::BrokerId;
-use corelog_kafka::TlsListener;
+use corelog_kafka::{RestoreCertificates, TlsListener};
 use corelog_metrics::monitor::{Certificates, Monitor};
 use corelog_security::endpoint::NodeSecurity;
-use corelog_security::tls::{Fingerprint, fingerprint};
+use corelog_security::tls::{Fingerprint, Reload, fingerprint};
 use tokio::runtime;
 use tokio::sync::Notify;
 use tokio::time::timeout;
@@ -38,7 +39,7 @@ pub(crate) fn start(
     config: &Arc<Config>,
     security: &Arc<NodeSecurity>,
     monitor: &Arc<Monitor>,
-) -> Result<Option<Trigger>, Refusal> {
+) -> Result<Option<(Trigger, RestoreCertificates)>, Refusal> {
     if TlsListener::all(security, config).is_empty() {
         return Ok(None);
     }
@@ -47,21 +48,52 @@ pub(crate) fn start(
         security: security.clone(),
         monitor: monitor.clone(),
         dynamic: None,
+        has_started: false,
         watches: BTreeMap::new(),
         failures: 0,
     };
     reloader.publish();
     let trigger = Trigger::default();
-    let notified = trigger.clone();
+    let reloader = Arc::new(Mutex::new(reloader));
+    let (watched, notified) = (reloader.clone(), trigger.clone());
     let started =
         runtime::Builder::new_current_thread().enable_time().build().and_then(|runtime| {
-            let run = move || runtime.block_on(reloader.run(notified));
+            let run = move || runtime.block_on(run(&watched, &notified));
             thread::Builder::new().name("corelog-tls".to_owned()).spawn(run)
         });
-    started.map(|_| Some(trigger)).map_err(|error| {
+    let restore: RestoreCertificates = Arc::new(move |image| {
+        let mut reloader = lock(&reloader);
+        if !reloader.has_started {
+            reloader.follow(image, false);
+        }
+    });
+    started.map(|_| Some((trigger, restore))).map_err(|error| {
         let remedy = "see what limits this process, such as its container";
         Refusal::new(format!("the thread that reloads certificates cannot start: {error}"), remedy)
     })
+}
+
+fn lock(reloader: &Mutex<Reloader>) -> MutexGuard<'_, Reloader> {
+    reloader.lock().expect("a panic ends the process")
+}
+
+async fn run(reloader: &Mutex<Reloader>, trigger: &Trigger) {
+    let monitor = lock(reloader).monitor.clone();
+    let mut waited = Duration::ZERO;
+    loop {
+        let pause = if lock(reloader).dynamic.is_some() { POLL } else { POLL_AT_START };
+        let is_signalled = timeout(pause, trigger.notified()).await.is_ok();
+        let is_provisional = !monitor.has_started();
+        let image = monitor.image().await;
+        let mut reloader = lock(reloader);
+        let has_polled = image.is_some_and(|image| reloader.follow(&image, is_provisional));
+        waited = if has_polled { Duration::ZERO } else { waited + pause };
+        if is_signalled || waited >= POLL {
+            waited = Duration::ZERO;
+            let config = reloader.config.clone();
+            reloader.poll(&config, Reload::Change, is_signalled);
+        }
+    }
 }
 
 /// Decides when one listener's files are loaded.
@@ -106,51 +138,46 @@ struct Reloader {
     monitor: Arc<Monitor>,
     /// `None` until the metadata are loaded.
     dynamic: Option<DynamicConfigs>,
+    /// Whether the dynamic configs of the start are applied.
+    has_started: bool,
     watches: BTreeMap<String, Watch<Vec<Fingerprint>>>,
     failures: u64,
 }
 
 impl Reloader {
-    async fn run(mut self, trigger: Trigger) {
-        let mut waited = Duration::ZERO;
-        loop {
-            let pause = if self.dynamic.is_some() { POLL } else { POLL_AT_START };
-            let is_signalled = timeout(pause, trigger.notified()).await.is_ok();
-            let before = self.config.clone();
-            let is_reconfigured = self.follow_dynamic_configs().await;
-            waited += pause;
-            if is_signalled || is_reconfigured || waited >= POLL {
-                waited = Duration::ZERO;
-                self.poll(&before, is_signalled);
-            }
-        }
-    }
-
-    /// Returns whether they have changed.
-    async fn follow_dynamic_configs(&mut self) -> bool {
-        let Some(image) = self.monitor.image().await else { return false };
-        let dynamic = DynamicConfigs::of(&image, BrokerId(self.config.node_id));
-        if self.dynamic.as_ref() == Some(&dynamic) {
-            return false;
-        }
-        self.config = Arc::new(self.config.restore_dynamic(&dynamic.cluster, &dynamic.own).0);
+    /// Applies the dynamic configs of an image, and returns whether it has polled. The image of a
+    /// node that has not started may be outdated, so its stores get all checks of a change.
+    fn follow(&mut self, image: &Image, is_provisional: bool) -> bool {
+        let dynamic = DynamicConfigs::of(image, BrokerId(self.config.node_id));
+        let is_changed = self.dynamic.as_ref() != Some(&dynamic);
+        let reload = match (self.has_started, is_provisional) {
+            (false, false) => Reload::Start,
+            (false, true) | (true, false) if is_changed => Reload::Change,
+            _ => return false,
+        };
+        self.has_started |= !is_provisional;
+        let restored = self.config.restore_dynamic(&dynamic.cluster, &dynamic.own).0;
+        let before = std::mem::replace(&mut self.config, Arc::new(restored));
         self.dynamic = Some(dynamic);
+        self.poll(&before, reload, false);
         true
     }
 
-    fn poll(&mut self, before: &Config, is_signalled: bool) {
+    fn poll(&mut self, before: &Config, reload: Reload, is_signalled: bool) {
         let before = TlsListener::all(&self.security, before);
         let mut is_attempted = false;
         for (name, listener) in TlsListener::all(&self.security, &self.config) {
             let files = listener.0.iter().map(|(settings, _)| fingerprint(&settings.properties));
-            let is_forced = is_signalled || before[name].0[0].0 != listener.0[0].0;
             let watch = self.watches.entry(name.to_owned()).or_default();
+            let is_forced = is_signalled
+                || before[name].0[0].0 != listener.0[0].0
+                || (reload == Reload::Start && watch.refused_for.is_some());
             let action = watch.poll(files.collect(), is_forced);
             if action == Action::Wait {
                 continue;
             }
             is_attempted = true;
-            let prepared = listener.prepare(&self.config);
+            let prepared = listener.prepare(&self.config, reload);
             watch.refused_for = prepared.is_err().then_some(0);
             match prepared {
                 Ok(commits) if !commits.is_empty() => {

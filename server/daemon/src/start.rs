@@ -23,6 +23,7 @@ use corelog_config::load::Loaded;
 use corelog_config::notice::Notice;
 use corelog_config::origin::Origin;
 use corelog_config::table;
+use corelog_kafka::RestoreCertificates;
 use corelog_metrics::monitor::Monitor;
 use corelog_metrics::version;
 use corelog_security::endpoint::NodeSecurity;
@@ -53,13 +54,16 @@ pub fn start(mut loaded: Loaded, dev: Option<DevSecurity>) -> ExitCode {
     settings.roles.take_if(|_| is_kept_single);
     let stop = Stop::new();
     let (config, monitor) = (Arc::new(config), Monitor::new(stop.clone()));
-    let reload = reload::start(&config, &security, &monitor);
-    let received = match reload.and_then(|reload| signals::watch(stop.clone(), reload)) {
+    let (reload, restore) = match reload::start(&config, &security, &monitor) {
+        Ok(started) => started.unzip(),
+        Err(refusal) => return refuse(&[refusal], FAILED),
+    };
+    let received = match signals::watch(stop.clone(), reload) {
         Ok(received) => received,
         Err(refusal) => return refuse(&[refusal], FAILED),
     };
     let systemd = Systemd::start(monitor.clone(), stop.clone());
-    let node = Node { config, security, dev, monitor, stop, systemd };
+    let node = Node { config, security, restore, dev, monitor, stop, systemd };
     match node.run(settings) {
         Err(refusals) => refuse(&refusals, FAILED),
         Ok(()) if received.at_once() => ExitCode::from(signals::NOT_GRACEFUL),
@@ -73,6 +77,8 @@ pub fn start(mut loaded: Loaded, dev: Option<DevSecurity>) -> ExitCode {
 struct Node {
     config: Arc<Config>,
     security: Arc<NodeSecurity>,
+    /// Present if the node uses TLS.
+    restore: Option<RestoreCertificates>,
     /// Present under `--dev --secure`.
     dev: Option<DevSecurity>,
     monitor: Arc<Monitor>,
@@ -144,6 +150,7 @@ impl Node {
             monitor.clone(),
             super::notice::log,
             self.security.clone(),
+            self.restore.clone(),
         );
         let ended = run(settings, stop.clone(), monitor, systemd, self.dev.as_ref(), service);
         ended.map_err(|error| remedy::of_run(&error, config.cluster.is_some()))
@@ -354,6 +361,7 @@ mod tests {
             monitor.clone(),
             crate::notice::log,
             Arc::new(NodeSecurity { listeners, ..NodeSecurity::default() }),
+            None,
         );
         let broken = move |shard: ShardHandle| {
             drop(shard.submit(Request::Produce(vec![backwards()])));

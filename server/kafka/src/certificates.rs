@@ -5,11 +5,16 @@ use std::sync::Arc;
 
 use corelog_config::broker::Config;
 use corelog_config::problem::Problem;
+use corelog_core::metadata::Image;
 use corelog_security::endpoint::{EndpointSettings, NodeSecurity};
-use corelog_security::tls::{Commit, Reloadable};
+use corelog_security::tls::{Commit, Reload, Reloadable};
 
 use crate::call::Call;
 use crate::translate::{ApiError, invalid_request};
+
+/// Loads the stores that the dynamic configs of an image name. It blocks. Every shard calls it
+/// before it accepts connections, so that no client meets a replaced key or authority.
+pub type RestoreCertificates = Arc<dyn Fn(&Image) + Send + Sync>;
 
 /// The users of one listener's `ssl.*` settings: its server, and this node as a client of others.
 /// They are reloaded together or not at all.
@@ -40,10 +45,14 @@ impl<'a> TlsListener<'a> {
     ///
     /// # Errors
     /// The first setting that cannot be used, under its name in `config`.
-    pub fn prepare(&self, config: &Config) -> Result<Vec<Commit<'a>>, Box<Problem>> {
+    pub fn prepare(
+        &self,
+        config: &Config,
+        reload: Reload,
+    ) -> Result<Vec<Commit<'a>>, Box<Problem>> {
         let mut commits = Vec::new();
         for &(settings, tls) in &self.0 {
-            let prepared = tls.prepare(&settings.properties);
+            let prepared = tls.prepare(&settings.properties, reload);
             commits.extend(prepared.map_err(|error| config.security_problem(settings, error))?);
         }
         Ok(commits)
@@ -64,7 +73,7 @@ pub(crate) async fn validate(
             let prefix = format!("listener.name.{}.ssl.", name.to_lowercase());
             let is_changed = before.get(name).is_none_or(|old| old.0[0].0 != listener.0[0].0);
             if is_changed || names.iter().any(|name| name.starts_with(&prefix)) {
-                listener.prepare(&next).map_err(|problem| problem.to_string())?;
+                listener.prepare(&next, Reload::Request).map_err(|problem| problem.to_string())?;
             }
         }
         Ok::<(), String>(())

@@ -68,19 +68,21 @@ use crate::session::Shared;
 use corelog_config::broker::Config;
 use corelog_metrics::monitor::Monitor;
 
-pub use certificates::TlsListener;
+pub use certificates::{RestoreCertificates, TlsListener};
 pub use credentials::ImageCredentials;
 pub use groups::OFFSETS_TOPIC;
 pub use session::{BrokerService, LogNotice};
 
-/// Makes the broker of each shard. Notices of the core are logged by `log`.
+/// Makes the broker of each shard. Notices of the core are logged by `log`. A node with TLS has
+/// `restore`.
 pub fn service(
     config: Arc<Config>,
     monitor: Arc<Monitor>,
     log: LogNotice,
     security: Arc<NodeSecurity>,
+    restore: Option<RestoreCertificates>,
 ) -> impl Fn(ShardHandle) -> BrokerService + Clone + Send + 'static {
     assert_eq!(security.listeners.len(), config.listeners.len(), "each listener has its security");
-    let shared = Shared::new(security);
+    let shared = Shared::new(security, restore);
     move |shard| BrokerService::new(config.clone(), shared.clone(), shard, monitor.clone(), log)
 }

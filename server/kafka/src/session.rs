@@ -28,6 +28,7 @@ use crate::api::{Dispatch, add_partitions_to_txn, api_versions};
 use crate::authentication::{self, Authentication, Receiver};
 use crate::authorization::is_broker;
 use crate::broker::Broker;
+use crate::certificates::RestoreCertificates;
 use crate::client::{Client, FetchSessionKey, MovedClient};
 use crate::creations::Creations;
 use crate::fetch_context::{follower_session_limits, session_limits};
@@ -56,6 +57,7 @@ pub type LogNotice = fn(&ShardHandle, &Notice);
 #[derive(Clone, Default)]
 pub(crate) struct Shared {
     security: Arc<NodeSecurity>,
+    restore: Option<RestoreCertificates>,
     buckets: Arc<Buckets>,
     creations: Arc<Creations>,
     controller_versions: Arc<ControllerVersions>,
@@ -64,8 +66,8 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    pub(crate) fn new(security: Arc<NodeSecurity>) -> Shared {
-        Shared { security, ..Shared::default() }
+    pub(crate) fn new(security: Arc<NodeSecurity>, restore: Option<RestoreCertificates>) -> Shared {
+        Shared { security, restore, ..Shared::default() }
     }
 }
 
@@ -85,6 +87,7 @@ pub struct BrokerService {
     counters: Rc<ShardCounters>,
     monitor: Arc<Monitor>,
     log: LogNotice,
+    restore: Option<RestoreCertificates>,
 }
 
 impl BrokerService {
@@ -127,7 +130,8 @@ impl BrokerService {
             transactions: view(Payer::Transactions),
             followers: view(Payer::Followers),
         };
-        BrokerService { broker, for_peers, buckets: shared.buckets, counters, monitor, log }
+        let Shared { buckets, restore, .. } = shared;
+        BrokerService { broker, for_peers, buckets, counters, monitor, log, restore }
     }
 
     fn client(
@@ -157,6 +161,13 @@ impl BrokerService {
 
 impl Service for BrokerService {
     type Session = ClientConnection;
+
+    async fn before_accepting(&self) {
+        if let Some(restore) = self.restore.clone() {
+            let image = self.broker.shard.image();
+            self.broker.shard.offload(move || restore(&image)).await;
+        }
+    }
 
     fn tls(&self, listener: &Listener) -> Option<TlsSettings<ServerConfig>> {
         let config = self.broker.security.listeners[listener.index].tls.as_ref()?.config();

@@ -117,6 +117,7 @@ pub struct Monitor {
     registered: Mutex<BTreeMap<ShardId, mpsc::Sender<Question>>>,
     shards: OnceLock<Shards>,
     pub(super) controller: OnceLock<ControllerSource>,
+    has_caught_up: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
     is_controller_only: AtomicBool,
     certificates: Mutex<Arc<Certificates>>,
 }
@@ -129,6 +130,7 @@ impl Monitor {
             registered: Mutex::default(),
             shards: OnceLock::new(),
             controller: OnceLock::new(),
+            has_caught_up: OnceLock::new(),
             is_controller_only: AtomicBool::new(false),
             certificates: Mutex::default(),
         })
@@ -151,6 +153,22 @@ impl Monitor {
         }
         let status = timeout(PATIENCE, self.controller.get()?()).await.ok()??;
         status.image.metadata_version().is_some().then_some(status.image)
+    }
+
+    /// Whether [`image`](Self::image) is current from now on. A restarted controller has only its
+    /// snapshot until it has caught up with a leader.
+    pub fn has_current_image(&self) -> bool {
+        self.shards.get().is_some() || self.has_caught_up.get().is_some_and(|check| check())
+    }
+
+    /// Whether the node has started: its broker, or else its controller has caught up.
+    pub fn has_started(&self) -> bool {
+        self.shards.get().is_some() || (self.is_controller_only() && self.has_current_image())
+    }
+
+    /// `check` tells whether the controller of this process has caught up with a leader.
+    pub fn set_has_caught_up(&self, check: Box<dyn Fn() -> bool + Send + Sync>) {
+        assert!(self.has_caught_up.set(check).is_ok(), "a process has one controller");
     }
 
     /// The controller of this process has started.

@@ -171,6 +171,7 @@ impl<S: Service> Acceptor<S> {
     }
 
     async fn accept_all(self: Rc<Self>, ListeningSocket { listener, socket }: ListeningSocket) {
+        self.service.before_accepting().await;
         while !self.connections.is_draining() {
             match net::accept(&socket) {
                 Ok((connected, peer)) => {

@@ -24,6 +24,11 @@ pub trait Service: 'static {
     /// Its connections.
     type Session: Session;
 
+    /// Awaited for each listener once the shard has its metadata. Connections queue up meanwhile.
+    fn before_accepting(&self) -> impl Future<Output = ()> {
+        async {}
+    }
+
     /// The TLS of a new connection, if its listener has TLS. Its session must not be
     /// [authenticated](Session::is_authenticated) before [`Session::tls_established`].
     fn tls(&self, _listener: &Listener) -> Option<TlsSettings<ServerConfig>> {

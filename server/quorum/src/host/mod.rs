@@ -259,7 +259,8 @@ pub fn start(
         quorum: quorum.runtime.clone(),
         controller: controller.runtime.clone(),
         connector: connector.clone(),
-        metadata: (has_sasl || security.has_authorizer).then(|| metadata.clone()),
+        metadata: metadata.clone(),
+        shares_image: has_sasl || security.has_authorizer,
         on_failure: Mutex::new(Some(Box::new(on_failure))),
     });
     let stored = metadata.clone();
@@ -341,7 +342,7 @@ impl Handle {
         self.0.cluster_id()
     }
 
-    /// The metadata for logins and ACLs; empty without a SASL listener or an authorizer.
+    /// The metadata for logins and ACLs. Without SASL and an authorizer the image is empty.
     #[must_use]
     pub fn metadata(&self) -> Metadata {
         lock(&self.1).clone()

@@ -30,8 +30,9 @@ pub(super) struct System {
     pub(super) quorum: Handle,
     pub(super) controller: Handle,
     pub(super) connector: Arc<Connector>,
-    /// `None` if nothing reads it: a shared image makes each commit copy the parts it changes.
-    pub(super) metadata: Option<Arc<Mutex<Metadata>>>,
+    pub(super) metadata: Arc<Mutex<Metadata>>,
+    /// Not if nothing reads it: a shared image makes each commit copy the parts it changes.
+    pub(super) shares_image: bool,
     pub(super) on_failure: Mutex<Option<OnFailure>>,
 }
 
@@ -75,10 +76,12 @@ impl Platform for System {
     }
 
     fn publish(&self, image: &Arc<Image>) {
-        if let Some(metadata) = &self.metadata {
+        if self.shares_image {
             let new = Metadata { image: image.clone(), is_loaded: true };
             // A large image is freed without the lock.
-            let _old = std::mem::replace(&mut *lock(metadata), new);
+            let _old = std::mem::replace(&mut *lock(&self.metadata), new);
+        } else {
+            lock(&self.metadata).is_loaded = true;
         }
     }
 

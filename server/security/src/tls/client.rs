@@ -10,11 +10,13 @@ use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, Signa
 
 use super::identity::Identity;
 use super::protocols::Protocols;
-use super::reload::{Commit, Expiry, Loaded, Reloadable, Slot};
+use super::reload::{Commit, Expiry, Loaded, Reload, Reloadable, Slot};
 use super::source::Sources;
 use super::trust::{Peer, Trust};
 use crate::properties::{Properties, SettingError};
 
+const CHANGE_IN_STEPS: &str = "add the new authority to the truststores of all nodes, then replace \
+                               the keystores, then remove the old authority";
 const IDENTIFICATION: &str = "ssl.endpoint.identification.algorithm";
 
 /// A client's trust, and its key if it has one.
@@ -41,7 +43,7 @@ impl TlsClient {
     /// # Errors
     /// As for [`Reloadable::prepare`]. The old configuration stays.
     pub fn reload(&self, properties: &Properties) -> Result<bool, SettingError> {
-        Ok(self.prepare(properties)?.map(|commit| commit()).is_some())
+        Ok(self.prepare(properties, Reload::Change)?.map(|commit| commit()).is_some())
     }
 
     /// For a node: checks that other nodes can verify a certificate of this form.
@@ -50,7 +52,8 @@ impl TlsClient {
     /// The own certificate is from a trusted authority, and is refused nevertheless.
     pub fn check_own_certificate(&self) -> Result<(), SettingError> {
         use CertificateError as E;
-        match self.0.get().verify_own(Peer::Server) {
+        let own = self.0.get();
+        match own.verify_by(&own, Peer::Server) {
             // Peers may have another truststore, and use the certificate only as a client's.
             Ok(()) | Err((E::UnknownIssuer, _)) => Ok(()),
             Err((E::InvalidPurpose | E::InvalidPurposeContext { .. }, _)) => Ok(()),
@@ -61,12 +64,29 @@ impl TlsClient {
 }
 
 impl Reloadable for TlsClient {
-    /// Nodes share a truststore. One that no longer accepts itself would leave its cluster.
-    fn prepare(&self, properties: &Properties) -> Result<Option<Commit<'_>>, SettingError> {
-        self.0.prepare(properties, |old, new| {
+    /// Nodes share a truststore. One that no longer accepts itself would leave its cluster, and so
+    /// would one that changes alone to stores that do not fit the old ones, which the others keep.
+    fn prepare(
+        &self,
+        properties: &Properties,
+        reload: Reload,
+    ) -> Result<Option<Commit<'_>>, SettingError> {
+        self.0.prepare(properties, reload, |old, new| {
             for peer in [Peer::Server, Peer::Client] {
-                if old.verify_own(peer).is_ok() {
-                    new.verify_own(peer).map_err(|(_, error)| *error)?;
+                if old.verify_by(old, peer).is_err() {
+                    continue;
+                }
+                new.verify_by(new, peer).map_err(|(_, error)| *error)?;
+                if reload == Reload::Request {
+                    let both = new.verify_by(old, peer).and_then(|()| old.verify_by(new, peer));
+                    both.map_err(|(_, error)| SettingError {
+                        fault: format!(
+                            "nodes with the old stores would be cut off: {}",
+                            error.fault
+                        ),
+                        remedy: CHANGE_IN_STEPS.into(),
+                        ..*error
+                    })?;
                 }
             }
             Ok(())

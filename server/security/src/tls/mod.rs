@@ -23,7 +23,7 @@ mod trust;
 
 pub use client::{TlsClient, server_name};
 pub use explain::explain;
-pub use reload::{Commit, Expiry, Reloadable};
+pub use reload::{Commit, Expiry, Reload, Reloadable};
 pub use rustls;
 pub use server::{ClientAuth, TlsServer};
 pub use source::{DEFAULT_TRUST, Fingerprint, fingerprint};

@@ -16,13 +16,29 @@ use crate::properties::{Properties, SettingError};
 /// Puts a checked configuration into use.
 pub type Commit<'a> = Box<dyn FnOnce() + 'a>;
 
+/// The occasion of a reload, which decides its checks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reload {
+    /// A starting node applies its stored dynamic configs. The stores that they replace have not
+    /// been in use, so nothing is compared with them.
+    Start,
+    /// Files or dynamic configs of a running node have changed, perhaps on all nodes at once.
+    Change,
+    /// An admin asks for a change of this node alone.
+    Request,
+}
+
 /// A server or a client. Its methods read files and decrypt keys: never call them on a shard.
 pub trait Reloadable: Send + Sync {
     /// Loads and checks new settings and files without using them. `None` if nothing has changed.
     ///
     /// # Errors
     /// They cannot be used, or would break connections that the old ones allow.
-    fn prepare(&self, properties: &Properties) -> Result<Option<Commit<'_>>, SettingError>;
+    fn prepare(
+        &self,
+        properties: &Properties,
+        reload: Reload,
+    ) -> Result<Option<Commit<'_>>, SettingError>;
 
     /// The certificates in use.
     fn expiries(&self) -> Vec<Expiry>;
@@ -68,9 +84,7 @@ impl<T> Slot<T> {
     ) -> Result<Slot<T>, SettingError> {
         let sources = Sources::read(properties)?;
         let loaded = load(&sources)?;
-        if let Some(Err(error)) = loaded.identity.as_ref().map(check_period) {
-            warn(error);
-        }
+        loaded.warn_of_period();
         Ok(Slot { current: RwLock::new((sources.fingerprint(), Arc::new(loaded))), load })
     }
 
@@ -82,7 +96,8 @@ impl<T> Slot<T> {
     pub(super) fn prepare(
         &self,
         properties: &Properties,
-        check: fn(&Loaded<T>, &Loaded<T>) -> Result<(), SettingError>,
+        reload: Reload,
+        check: impl FnOnce(&Loaded<T>, &Loaded<T>) -> Result<(), SettingError>,
     ) -> Result<Option<Commit<'_>>, SettingError> {
         let sources = Sources::read(properties)?;
         let fingerprint = sources.fingerprint();
@@ -91,8 +106,12 @@ impl<T> Slot<T> {
             return Ok(None);
         }
         let new = (self.load)(&sources)?;
-        check_successor(old.identity.as_ref(), new.identity.as_ref(), properties)?;
-        check(&old, &new)?;
+        if reload == Reload::Start {
+            new.warn_of_period();
+        } else {
+            check_successor(old.identity.as_ref(), new.identity.as_ref(), properties)?;
+            check(&old, &new)?;
+        }
         Ok(Some(Box::new(move || {
             let mut current = self.current.write().unwrap_or_else(PoisonError::into_inner);
             *current = (fingerprint, Arc::new(new));
@@ -101,12 +120,19 @@ impl<T> Slot<T> {
 }
 
 impl<T> Loaded<T> {
-    /// Verifies the own certificate as a peer with the same truststore would.
-    pub(super) fn verify_own(
+    fn warn_of_period(&self) {
+        if let Some(Err(error)) = self.identity.as_ref().map(check_period) {
+            warn(error);
+        }
+    }
+
+    /// Verifies the own certificate as a node with the truststore of `other` would.
+    pub(super) fn verify_by(
         &self,
+        other: &Loaded<T>,
         peer: Peer,
     ) -> Result<(), (CertificateError, Box<SettingError>)> {
-        let (Some(identity), Some(trust)) = (&self.identity, &self.trust) else { return Ok(()) };
+        let (Some(identity), Some(trust)) = (&self.identity, &other.trust) else { return Ok(()) };
         let (leaf, rest) = identity.key.cert.split_first().expect("a chain has a certificate");
         match trust.verify(peer, leaf, rest, UnixTime::now()) {
             Err(Error::InvalidCertificate(error)) => {

@@ -13,7 +13,7 @@ use super::explain::warn;
 use super::identity::Identity;
 use super::mapping::Mapping;
 use super::protocols::Protocols;
-use super::reload::{Commit, Expiry, Loaded, Reloadable, Slot};
+use super::reload::{Commit, Expiry, Loaded, Reload, Reloadable, Slot};
 use super::source::Sources;
 use super::trust::{Peer, Trust};
 use super::{der, store, subject};
@@ -97,13 +97,17 @@ impl TlsServer {
     /// # Errors
     /// As for [`Reloadable::prepare`]. The old configuration stays.
     pub fn reload(&self, properties: &Properties) -> Result<bool, SettingError> {
-        Ok(self.prepare(properties)?.map(|commit| commit()).is_some())
+        Ok(self.prepare(properties, Reload::Change)?.map(|commit| commit()).is_some())
     }
 }
 
 impl Reloadable for TlsServer {
-    fn prepare(&self, properties: &Properties) -> Result<Option<Commit<'_>>, SettingError> {
-        self.0.prepare(properties, |_, _| Ok(()))
+    fn prepare(
+        &self,
+        properties: &Properties,
+        reload: Reload,
+    ) -> Result<Option<Commit<'_>>, SettingError> {
+        self.0.prepare(properties, reload, |_, _| Ok(()))
     }
 
     fn expiries(&self) -> Vec<Expiry> {

@@ -362,6 +362,34 @@ fn a_reload_takes_a_renewal_and_keeps_the_old_certificate_otherwise() {
 }
 
 #[test]
+fn a_node_is_asked_to_change_its_authority_only_in_steps() {
+    let authorities = [Authority::new("old"), Authority::new("new")];
+    let stores = |(issuer, trusted): (usize, &[usize])| {
+        let issuer = &authorities[issuer];
+        let mut properties = inline(&issuer.issue("node", &["localhost"]), issuer);
+        let trusted = trusted.iter().map(|one| authorities[*one].certificate());
+        properties.set("ssl.truststore.certificates", String::from_iter(trusted));
+        properties
+    };
+    // The issuer and the trusted authorities, before and after.
+    for (before, after, reload, is_accepted) in [
+        ((0, &[0][..]), (0, &[0, 1][..]), Reload::Request, true),
+        ((0, &[0, 1]), (1, &[0, 1]), Reload::Request, true),
+        ((1, &[0, 1]), (1, &[1]), Reload::Request, true),
+        ((0, &[0]), (1, &[0, 1]), Reload::Request, false),
+        ((0, &[0, 1]), (1, &[1]), Reload::Request, false),
+        ((0, &[0]), (1, &[1]), Reload::Request, false),
+        ((0, &[0]), (1, &[1]), Reload::Change, true),
+        ((0, &[0]), (1, &[0]), Reload::Change, false),
+        ((0, &[0]), (1, &[0]), Reload::Start, true),
+    ] {
+        let client = TlsClient::new(&stores(before)).expect("valid");
+        let error = client.prepare(&stores(after), reload).err();
+        assert_eq!(error.is_none(), is_accepted, "{before:?} {after:?} {reload:?}: {error:?}");
+    }
+}
+
+#[test]
 fn a_node_checks_the_form_of_its_own_certificate() {
     for (file, is_accepted) in [("v1.pem", true), ("v1-indirect.pem", false), ("sha1.pem", false)] {
         let client = TlsClient::new(&settings(&format!("key={file} trust=ca.pem"))).expect("valid");

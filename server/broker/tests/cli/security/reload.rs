@@ -25,6 +25,7 @@ use super::{ADMIN, HOST, Secured, Site, TIMEOUT};
 use crate::printed;
 
 const KEYSTORE: &str = "listener.name.ssl.ssl.keystore.location";
+const TRUSTSTORE: &str = "listener.name.ssl.ssl.truststore.location";
 
 fn renewal(site: &Site) -> Issued {
     site.authority.issue("broker", &[HOST, "localhost"])
@@ -41,14 +42,21 @@ fn wait_until(mut holds: impl FnMut() -> bool) {
 
 /// Whether a new connection gets this certificate.
 fn serves(secured: &Secured, issued: &Issued) -> bool {
+    presents(secured.stream(ADMIN), issued)
+}
+
+fn presents(mut stream: Stream, issued: &Issued) -> bool {
     let expected = CertificateDer::from_pem_slice(issued.certificate.as_bytes()).expect("PEM");
-    let mut stream = secured.stream(ADMIN);
     stream.socket().tls().and_then(|tls| tls.peer_certificates()).expect("TLS")[0] == expected
 }
 
 fn set_keystore(secured: &Secured, path: &str) -> (ErrorCode, String) {
+    set_config(secured, KEYSTORE, path)
+}
+
+fn set_config(secured: &Secured, name: &str, path: &str) -> (ErrorCode, String) {
     let value = Some(path.to_owned().into());
-    let configs = vec![AlterableConfig { name: KEYSTORE.into(), config_operation: 0, value }];
+    let configs = vec![AlterableConfig { name: name.into(), config_operation: 0, value }];
     let resource = AlterConfigsResource { resource_type: 4, resource_name: "1".into(), configs };
     let request =
         IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
@@ -117,7 +125,33 @@ fn certificates_are_swapped_under_load_and_bad_ones_are_refused() {
     let (status, _, site) = secured.stop();
     assert!(status.success());
     let restarted = site.start(&[Ssl], &["node.id=1"]);
-    wait_until(|| serves(&restarted, &last));
+    assert!(serves(&restarted, &last));
+}
+
+#[test]
+fn the_first_connection_after_a_restart_meets_the_stores_of_the_dynamic_configs() {
+    let secured = Site::new().start(&[Ssl], &["node.id=1"]);
+    let (site, authority) = (&secured.site, Authority::new("new CA"));
+    let (old, mut new) = (site.client(Ssl, "alice"), site.client(Ssl, "bob"));
+    new.set(
+        "ssl.keystore.location",
+        site.write("new.pem", &authority.issue("bob", &[]).keystore()),
+    );
+    let both = site.authority.certificate() + &authority.certificate();
+    for (name, path) in [
+        (KEYSTORE, site.write("moved.pem", &renewal(site).keystore())),
+        (TRUSTSTORE, site.write("trust.pem", &both)),
+    ] {
+        assert_eq!(set_config(&secured, name, &path), (ErrorCode::None, String::new()));
+    }
+    let (_, _, site) = secured.stop();
+    // A running node would refuse another subject, and advise a restart.
+    let renamed = site.authority.issue("renamed", &[HOST]);
+    site.write("moved.pem", &renamed.keystore());
+    site.write("trust.pem", &authority.certificate());
+    let restarted = site.start(&[Ssl], &["node.id=1"]);
+    assert!(restarted.try_connect(Ssl, old).is_err(), "the removed authority is trusted");
+    assert!(presents(restarted.try_stream(Ssl, new).expect("a connection"), &renamed));
 }
 
 fn swap_files(secured: &Secured) {
