@@ -8,7 +8,7 @@ use super::remedy::listen_remedy;
 use corelog_config::broker::Config;
 use corelog_config::origin::Origin;
 use corelog_http::Access;
-use corelog_kafka::{ImageCredentials, OFFSETS_TOPIC};
+use corelog_kafka::{ImageCredentials, OFFSETS_TOPIC, audit_http_denial};
 use corelog_metrics::collect::Collector;
 use corelog_metrics::monitor::Monitor;
 use corelog_security::endpoint::NodeSecurity;
@@ -29,6 +29,7 @@ pub(super) fn start(
         policy: config.security.authorizer.clone(),
         monitor: monitor.clone(),
         credentials: |image| Box::new(ImageCredentials(image)),
+        audit_denial: audit_http_denial,
         handshake_timeout: Duration::from_millis(config.security.authentication_timeout_ms),
         failure_delay: Duration::from_millis(config.security.failed_authentication_delay_ms),
     };

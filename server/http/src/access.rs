@@ -1,13 +1,13 @@
 //! Authenticates and authorizes a request, with the users and ACLs of the Kafka listeners.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use axum::http::header::WWW_AUTHENTICATE;
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
-use corelog_core::acl::{CLUSTER, Operation, Policy, ResourceType, Subject, host_text};
+use corelog_core::acl::{CLUSTER, Decision, Operation, Policy, ResourceType, Subject, host_text};
 use corelog_core::metadata::Image;
 use corelog_metrics::monitor::Monitor;
 use corelog_security::endpoint::ListenerSecurity;
@@ -33,6 +33,8 @@ pub struct Access {
     pub monitor: Arc<Monitor>,
     /// Reads the credentials in the metadata.
     pub credentials: fn(Arc<Image>) -> Box<dyn Credentials>,
+    /// Writes the authorizer's denial of a principal at an address to the audit log.
+    pub audit_denial: fn(&str, IpAddr, &Decision<'_>),
     /// The deadline of a TLS handshake.
     pub handshake_timeout: Duration,
     /// The delay of the response to wrong credentials.
@@ -48,29 +50,40 @@ pub(crate) struct Peer {
 }
 
 impl Access {
+    /// Whether the listener asks clients who they are.
+    pub(crate) fn authenticates(&self) -> bool {
+        self.security.sasl.is_some() || self.client_auth() != ClientAuth::None
+    }
+
+    fn client_auth(&self) -> ClientAuth {
+        self.security.tls.as_ref().map_or(ClientAuth::None, |tls| tls.client_auth())
+    }
+
     /// The response that refuses a request, or `None` if it is allowed.
     pub(crate) async fn refusal(
         &self,
         peer: &Peer,
         header: Option<HeaderValue>,
     ) -> Option<Response> {
-        let client_auth = self.security.tls.as_ref().map_or(ClientAuth::None, |t| t.client_auth());
-        if client_auth == ClientAuth::Required && peer.certificate.is_none() {
+        if !self.authenticates() {
+            return None;
+        }
+        if self.client_auth() == ClientAuth::Required && peer.certificate.is_none() {
             return Some(forbid(peer, "a client certificate is required; send one"));
         }
+        let has_acls = self.monitor.has_current_image();
         let (principal, image) = match (&self.security.sasl, &peer.certificate) {
             (Some(sasl), _) => match self.login(sasl, peer, header).await {
                 Some(found) => found,
                 None => return Some(challenge(sasl)),
             },
-            (None, _) if client_auth == ClientAuth::None => return None,
             (None, Some(Err(why))) => return Some(forbid(peer, why)),
             (None, Some(Ok(principal))) => (principal.clone(), self.monitor.image().await),
             (None, None) => (Principal::anonymous(), self.monitor.image().await),
         };
         let policy =
             self.policy.as_ref().filter(|p| !p.super_users.contains(principal.as_str()))?;
-        let Some(image) = image else {
+        let Some(image) = image.filter(|_| has_acls) else {
             let text = "the ACLs are not loaded yet; wait, or ask as a super user\n";
             return Some((StatusCode::SERVICE_UNAVAILABLE, text).into_response());
         };
@@ -80,6 +93,7 @@ impl Access {
         let decision = image.acls().authorize(policy, subject, operation, resource, CLUSTER);
         (!decision.is_allowed()).then(|| {
             let name = principal.as_str();
+            (self.audit_denial)(name, peer.address.ip(), &decision);
             forbid(peer, &format!("{name:?} lacks DESCRIBE on the cluster; see `corelog acl add`"))
         })
     }

@@ -22,11 +22,12 @@ pub(super) const OPEN: [&str; 2] = ["/healthz", "/readyz"];
 
 type Shared = State<Arc<Collector>>;
 
-pub(super) fn router(collector: Collector) -> Router {
+/// If the listener `authenticates`, the open paths name no partition and no directory.
+pub(super) fn router(collector: Collector, authenticates: bool) -> Router {
     Router::new()
         .route("/metrics", get(metrics))
         .route("/healthz", get(alive))
-        .route("/readyz", get(ready))
+        .route("/readyz", get(move |state, query| ready(state, query, authenticates)))
         .route("/version", get(version))
         .route("/status", get(status))
         .route("/traffic", get(traffic))
@@ -49,13 +50,32 @@ async fn alive(State(collector): Shared) -> Response {
     verdict(stuck.into_iter().collect())
 }
 
-async fn ready(State(collector): Shared, RawQuery(query): RawQuery) -> Result<Response, Unhealthy> {
+async fn ready(
+    State(collector): Shared,
+    RawQuery(query): RawQuery,
+    hides_names: bool,
+) -> Result<Response, Unhealthy> {
     let mut problems = collector.problems().await?;
     let query = query.unwrap_or_default();
     for excluded in query.split('&').filter_map(|pair| pair.strip_prefix("exclude=")) {
         problems.retain(|problem| problem.check.name() != excluded);
     }
+    if hides_names {
+        problems.iter_mut().for_each(hide_names);
+    }
     Ok(verdict(problems))
+}
+
+fn hide_names(problem: &mut Problem) {
+    let fault = match problem.check {
+        Check::Directories => "a data directory is offline",
+        Check::Disk => "a disk is full, and producers are refused",
+        Check::Partitions => "a partition is offline",
+        Check::Running | Check::Shards | Check::Controller | Check::Quorum | Check::Unfenced => {
+            return;
+        }
+    };
+    problem.reason = format!("{fault}; `corelog status` names it");
 }
 
 async fn version() -> Response {
@@ -111,7 +131,7 @@ mod tests {
         let state = State(Arc::new(Collector::new(Monitor::new(Stop::new()), "groups", 1)));
         let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
         assert_eq!(runtime.block_on(alive(state.clone())).status(), StatusCode::OK);
-        let problem = runtime.block_on(ready(state, RawQuery(None))).expect_err("not ready");
+        let problem = runtime.block_on(ready(state, RawQuery(None), false)).expect_err("not ready");
         assert_eq!(problem.0.check, Check::Running);
     }
 }

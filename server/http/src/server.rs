@@ -59,7 +59,8 @@ pub fn serve(address: SocketAddr, collector: Collector, access: Access) -> io::R
         runtime::Builder::new_current_thread().enable_all().thread_name(THREAD).build()?;
     let listener = runtime.block_on(async { listen(address) })?;
     let address = listener.local_addr()?;
-    let run = move || runtime.block_on(accept(listener, router(collector), Arc::new(access)));
+    let router = router(collector, access.authenticates());
+    let run = move || runtime.block_on(accept(listener, router, Arc::new(access)));
     thread::Builder::new().name(THREAD.to_owned()).spawn(run)?;
     Ok(address)
 }

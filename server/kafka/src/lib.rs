@@ -68,6 +68,7 @@ use crate::session::Shared;
 use corelog_config::broker::Config;
 use corelog_metrics::monitor::Monitor;
 
+pub use authorization::audit_http_denial;
 pub use certificates::{RestoreCertificates, TlsListener};
 pub use credentials::ImageCredentials;
 pub use groups::OFFSETS_TOPIC;

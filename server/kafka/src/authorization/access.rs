@@ -172,7 +172,8 @@ impl Access {
     }
 
     fn source(&self) -> audit::Source<'_> {
-        audit::Source { principal: self.principal.as_str(), address: self.address, api: self.api }
+        let (principal, api) = (self.principal.as_str(), self.api.name());
+        audit::Source { principal, address: self.address, api }
     }
 
     /// Writes an admin change to the audit log, unless the node neither knows nor restricts the

@@ -10,9 +10,8 @@ use std::sync::atomic::Ordering;
 use std::sync::{LazyLock, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use corelog_core::acl::Decision;
+use corelog_core::acl::{CLUSTER, Decision, Operation, ResourceType};
 use corelog_metrics::audit::{DENIALS, SUPPRESSED};
-use corelog_wire::api::ApiKey;
 
 use super::table::Right;
 
@@ -71,7 +70,7 @@ impl RateLimit {
 pub(super) struct Source<'a> {
     pub(super) principal: &'a str,
     pub(super) address: IpAddr,
-    pub(super) api: ApiKey,
+    pub(super) api: &'static str,
 }
 
 /// Counts and logs a denial.
@@ -92,6 +91,12 @@ pub(super) fn denied(source: &Source, (operation, kind): Right, name: &str, why:
         suppressed,
         "audit: denied"
     );
+}
+
+/// Counts and logs the denial of Describe on the cluster to a client of the HTTP listener.
+pub fn audit_http_denial(principal: &str, address: IpAddr, why: &Decision<'_>) {
+    let source = Source { principal, address: address.to_canonical(), api: "HTTP" };
+    denied(&source, (Operation::Describe, ResourceType::Cluster), CLUSTER, why);
 }
 
 /// Logs an admin change.

@@ -2,6 +2,7 @@
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
+use std::path::PathBuf;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -11,13 +12,14 @@ use corelog_security::tls::rustls::{ClientConnection, StreamOwned};
 use corelog_security::tls::{TlsClient, server_name};
 
 use super::{ADMIN, HOST, Secured, Site, TIMEOUT, password};
+use crate::broker::Directory;
 use crate::printed;
 
 pub(super) const LISTENER: &str = "http.listener=127.0.0.1:0";
 const GUARDED: [&str; 5] = ["/metrics", "/status", "/traffic", "/version", "/healthz/../metrics"];
 
 /// The listener's address.
-pub(super) struct Http(String);
+pub(super) struct Http(pub(super) String);
 
 impl Http {
     pub(super) fn of(secured: &Secured) -> Http {
@@ -38,7 +40,8 @@ impl Http {
                 .and_then(|()| socket.read_to_end(&mut response)),
             Some(tls) => {
                 let config = TlsClient::new(tls).expect("valid").config();
-                let session = ClientConnection::new(config, server_name(HOST).expect("a name"));
+                let host = self.0.rsplit_once(':').expect("a port").0;
+                let session = ClientConnection::new(config, server_name(host).expect("a name"));
                 let mut stream = StreamOwned::new(session.expect("a session"), socket);
                 stream
                     .write_all(request.as_bytes())
@@ -88,9 +91,36 @@ fn users_need_their_password_and_a_right_but_health_checks_are_open() {
     assert!(metrics.contains(series), "{metrics}");
     let left = metrics.lines().find_map(|line| line.strip_prefix("corelog_tls_expiry_seconds "));
     assert_eq!(left.expect("a series").parse::<i64>().expect("a number") / 86_400 / 10, 36);
+    let denial = secured.logged("audit: denied");
+    assert!(
+        denial.contains(r#""User:alice" host=127.0.0.1 api=HTTP operation=Describe"#),
+        "{denial}"
+    );
+    let denials = format!("\ncorelog_authorization_denials_total {}\n", GUARDED.len());
+    assert!(metrics.contains(&denials), "{metrics}");
     assert_eq!(http.get("/healthz", None, "").0, 0);
     secured.logged("the peer does not speak TLS");
     assert!(!secured.stop().1.contains("-secret"));
+}
+
+#[test]
+fn the_open_health_check_names_no_partition_and_no_directory() {
+    let (mut site, second) = (Site::new(), Directory::new());
+    let first = std::mem::replace(&mut site.data, Directory(PathBuf::new()));
+    site.data.0 = format!("{},{}", first.0.display(), second.0.display()).into();
+    let settings = [LISTENER, "http.security.protocol=SASL_PLAINTEXT"];
+    let secured = site.start(&[SaslSsl], &settings);
+    printed(secured.ask(ADMIN, &["topic", "create", "payroll", "--partitions", "2"]));
+    let (site, path) = (secured.stop().2, second.0.display().to_string());
+    drop(second);
+    let secured = site.start(&[SaslSsl], &settings);
+    let http = Http::of(&secured);
+    let (status, open) = http.get("/readyz", None, "");
+    assert!(status == 503 && open.contains(r#""check":"partitions""#), "{open}");
+    let (_, guarded) = http.get("/status", None, &basic(ADMIN, &password(ADMIN)));
+    for name in ["payroll", &path] {
+        assert!(!open.contains(name) && guarded.contains(name), "{open}\n{guarded}");
+    }
 }
 
 #[test]
