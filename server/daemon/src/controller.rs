@@ -245,10 +245,15 @@ struct KafkaFront {
 }
 
 impl Front for KafkaFront {
-    fn respond(self: Arc<Self>, peer: Peer, frame: Bytes) -> Boxed<Result<Bytes, String>> {
+    fn respond(
+        self: Arc<Self>,
+        peer: Peer,
+        frame: Bytes,
+        closed: Boxed<()>,
+    ) -> Boxed<Result<Bytes, String>> {
         let Peer { connection, address, listener, principal } = peer;
         Box::pin(async move {
-            self.service.respond(connection, (address, principal), listener, frame).await
+            self.service.respond(connection, (address, principal), listener, frame, closed).await
         })
     }
 
@@ -280,6 +285,10 @@ impl Quorum for LocalQuorum {
             };
             handle.call(connection, Request::AdminWithFeatures(command, reports)).await
         })
+    }
+
+    fn disconnected(&self, connection: ConnectionId) {
+        self.handle.disconnected(connection);
     }
 
     fn cluster_id(&self) -> Option<Arc<str>> {

@@ -102,6 +102,7 @@ impl Call {
 
     /// Sends a command to the controller, and logs a refusal by one of its limits.
     pub(crate) async fn change_metadata(&self, command: Command) -> Reply {
+        self.begin_change();
         let reply = self.broker.shard.submit(Request::Metadata(command)).await;
         if let Some((limit, why)) = Limit::of_metadata(&reply) {
             self.log_limit(limit, why);

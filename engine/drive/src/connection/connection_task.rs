@@ -1,7 +1,7 @@
 //! The task of a connection. One half reads requests, gives them to the session and queues the
 //! responses; the other half sends responses from the front of the queue. When either ends, the
-//! connection ends, with everything in flight. The task also ends when the connection moves to
-//! another shard.
+//! connection ends, with everything in flight but a request that must finish. The task also ends
+//! when the connection moves to another shard.
 
 use std::cell::RefCell;
 use std::future::{Future, poll_fn};
@@ -88,8 +88,12 @@ impl<S: Session> ConnectionTask<S> {
             receive_buffer,
             responses: &responses,
         };
-        let halves =
-            future::or(reader.run(session, &sender, unread), send_responses(&responses, &sender));
+        let halves = async {
+            let sending = send_responses(&responses, &sender);
+            let served = future::or(reader.run(session, &sender, unread), sending).await;
+            responses.finish().await;
+            served
+        };
         future::or(async { Err(ended().await) }, halves).await
     }
 }

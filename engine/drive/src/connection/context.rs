@@ -42,6 +42,14 @@ impl Liveness {
     pub fn is_abandoned(&self) -> bool {
         self.0.upgrade().is_none_or(|state| state.is_abandoned())
     }
+
+    /// Lets the serial request in progress run to its end even if the client hangs up. The
+    /// connection keeps its slot and its memory until then.
+    pub fn finish_request(&self) {
+        if let Some(state) = self.0.upgrade() {
+            state.set_must_finish();
+        }
+    }
 }
 
 impl fmt::Display for ConnectionContext {

@@ -11,7 +11,7 @@ use corelog_core::log::Piece;
 
 use crate::connection::close::Close;
 use crate::connection::service::{Answer, Execution, Response};
-use crate::connection::state::ConnectionState;
+use crate::connection::state::{ConnectionState, Receiving};
 use crate::memory::budget::Charge;
 use crate::runtime::notify::Notify;
 
@@ -137,10 +137,19 @@ impl ResponseQueue {
             return Poll::Pending;
         };
         let polled = first.as_mut().poll(cx);
-        if polled.is_pending() {
-            self.responses.borrow_mut().push_front((execution, first));
+        match polled {
+            Poll::Pending => self.responses.borrow_mut().push_front((execution, first)),
+            Poll::Ready(_) => self.state.finished()?,
         }
         polled
+    }
+
+    /// After the peer has left, runs a request that must finish, and drops its response.
+    pub(crate) async fn finish(&self) {
+        if self.state.must_finish() {
+            self.state.set_receiving(Receiving::Paused);
+            drop(self.first().await);
+        }
     }
 
     async fn first(&self) -> Result<Answer, Close> {

@@ -130,6 +130,8 @@ pub(crate) struct ConnectionState {
     sent_flow: Flow,
     /// Whether it was found abandoned. A later response does not reach the peer.
     was_abandoned: Cell<bool>,
+    /// Whether the request in progress runs to its end even if the peer hangs up.
+    must_finish: Cell<bool>,
     /// Bytes sent by the bulk thread, and their number at the last check.
     transferred: TransferProgress,
     transferred_before: Cell<u64>,
@@ -149,6 +151,7 @@ impl ConnectionState {
             received_flow: Flow::new(now),
             sent_flow: Flow::new(now),
             was_abandoned: Cell::new(false),
+            must_finish: Cell::new(false),
             transferred: TransferProgress::default(),
             transferred_before: Cell::new(0),
             lifecycle: RefCell::new(Lifecycle::Open),
@@ -190,6 +193,21 @@ impl ConnectionState {
 
     pub(crate) fn set_in_flight(&self, requests: usize) {
         self.in_flight.set(requests);
+    }
+
+    pub(crate) fn set_must_finish(&self) {
+        self.must_finish.set(true);
+    }
+
+    /// A request has ended. If it has outlasted a hang-up, the requests behind it are stale, and
+    /// the connection is closed before they begin.
+    pub(crate) fn finished(&self) -> Result<(), Close> {
+        let close = self.must_finish.take().then(|| self.hung_up_long_ago(self.clock.instant()));
+        close.flatten().map_or(Ok(()), Err)
+    }
+
+    pub(crate) fn must_finish(&self) -> bool {
+        self.must_finish.get()
     }
 
     /// Asks the connection to end once nothing is in flight.
@@ -253,6 +271,12 @@ impl ConnectionState {
         }
     }
 
+    /// The reason to close, if the peer has hung up and its requests have had their time.
+    fn hung_up_long_ago(&self, now: Instant) -> Option<Close> {
+        let is_over = now.ms_since(self.received_flow.moved_at.get()) > HUNG_UP_MS;
+        (self.receiving.get() == Receiving::HungUp && is_over).then(|| Close::because("it hung up"))
+    }
+
     /// Why the connection is to be closed, if its peer has been silent for too long.
     pub(crate) fn timed_out(
         &self,
@@ -275,7 +299,7 @@ impl ConnectionState {
             Receiving::AmidFrame if self.received_flow.is_stalled(now, idle_ms, memory.frames) => {
                 Some(Close::because("the rest of a frame does not come"))
             }
-            Receiving::HungUp if received_ms > HUNG_UP_MS => Some(Close::because("it hung up")),
+            Receiving::HungUp if !self.must_finish() => self.hung_up_long_ago(now),
             Receiving::Nothing
                 if self.in_flight.get() == 0
                     && self.sending.get() == Sending::Nothing
@@ -341,6 +365,16 @@ mod tests {
             let never = never.is_none() || receiving == Receiving::HungUp;
             assert!(never, "{name}: it may be idle for ever");
         }
+    }
+
+    #[test]
+    fn only_a_request_that_must_finish_outlasts_a_hang_up() {
+        let (state, start) = state(Receiving::HungUp, Sending::Nothing, 2);
+        state.set_must_finish();
+        assert!(state.timed_out(start.plus_ms(HUNG_UP_MS + 1), u64::MAX, AMPLE).is_none());
+        std::thread::sleep(std::time::Duration::from_millis(HUNG_UP_MS + 2));
+        assert!(state.finished().is_err(), "the requests behind it are stale");
+        assert!(!state.must_finish());
     }
 
     #[test]

@@ -37,6 +37,7 @@ impl Handler for AlterReplicaLogDirsRequest {
     });
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
+        call.begin_change();
         let (access, broker, charge) = (call.access(), call.broker.clone(), call.charge);
         let (directories, image) = (broker.directories().await, broker.image());
         let decide = move || {

@@ -21,6 +21,7 @@ impl Handler for DeleteGroupsRequest {
         let (broker, access) = (&call.broker, call.access());
         let names = distinct(broker, self.groups_names).await;
         let mut results = Vec::with_capacity(names.len());
+        call.begin_change();
         // A thousand at a time, which bounds the number of open requests.
         for names in names.chunks(AT_ONCE) {
             let question = |name: &Str| Request::Delete((**name).into());

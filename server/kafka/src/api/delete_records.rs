@@ -52,6 +52,7 @@ impl Handler for DeleteRecordsRequest {
         };
         let timeout = self.timeout_ms.max(least_ms) as u64;
         let deadline = broker.shard.now().instant.plus_ms(timeout);
+        call.begin_change();
         let results = broker.delete(deletions, deadline).await;
         if results.iter().any(Option::is_none) {
             let why =
@@ -122,14 +123,17 @@ impl DeleteRecordsDraft {
             broker.shard.yield_if_needed().await;
             let DeleteRecordsTopicResult { name, partitions } = &mut self.response.topics[*topic];
             let answer = &mut partitions[*partition];
+            let index = answer.partition_index;
             match result {
                 Some(Ok(Offset(start))) => {
                     answer.low_watermark = start;
-                    let index = answer.partition_index;
                     access.audit_change(format_args!("deleted {name}-{index} before {start}"));
                 }
                 Some(Err(error)) => answer.error_code = translate::read(error),
-                None => answer.error_code = ErrorCode::RequestTimedOut,
+                None => {
+                    answer.error_code = ErrorCode::RequestTimedOut;
+                    access.audit_change(format_args!("began to delete records of {name}-{index}"));
+                }
             }
         }
     }

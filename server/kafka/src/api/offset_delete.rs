@@ -40,6 +40,7 @@ impl Handler for OffsetDeleteRequest {
             topics.push((Arc::from(&*requested.name), indexes));
             allowed.push(is_allowed);
         }
+        call.begin_change();
         let deleted = delete(broker, &self.group_id, &topics).await;
         broker.shard.free(topics).await;
         let results = match deleted {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use corelog_core::io::request::{Reply, Request};
+use corelog_core::io::request::Reply;
 use corelog_core::metadata::command::{FeatureUpdate, Mode};
 use corelog_core::metadata::{Command, Outcome};
 use corelog_drive::{Answer, Close};
@@ -67,7 +67,7 @@ async fn update(call: &Call, request: &UpdateFeaturesRequest) -> Result<(), ApiE
     }
     let mode = if request.validate_only { Mode::ValidateOnly } else { Mode::Apply };
     let command = Command::UpdateFeatures(updates.into_values().collect(), mode);
-    match shard.submit(Request::Metadata(command)).await {
+    match call.change_metadata(command).await {
         Reply::Metadata(Ok(Outcome::Features(result))) => {
             result.map_err(|refusal| translate::feature(&refusal))
         }

@@ -15,10 +15,11 @@ use corelog_wire::messages::write_txn_markers::{
 };
 
 use crate::api::Handler;
-use crate::authorization::Denial;
+use crate::authorization::{Access, Denial, is_broker};
 use crate::broker::Broker;
 use crate::call::Call;
 use crate::cost::Cost;
+use crate::peers::MARKER_SENDER;
 use crate::{topics, translate};
 
 /// From this transaction version on an end has a later epoch than the records (KIP-890).
@@ -42,11 +43,12 @@ impl Handler for WriteTxnMarkersRequest {
         let deadline = timeout_ms.map(|ms| broker.shard.instant().plus_ms(ms));
         let mut markers: Vec<WritableTxnMarkerResult> = Vec::new();
         let mut by_producer = BTreeMap::new();
+        let admin = (!is_from_coordinator(&call)).then(|| call.access());
         for some in self.markers.chunks(TOGETHER) {
             let mut submitted = Vec::with_capacity(some.len());
             for marker in some {
                 broker.shard.yield_if_needed().await;
-                submitted.push(submit(broker, marker, deadline).await);
+                submitted.push(submit(broker, marker, deadline, admin.as_ref()).await);
             }
             for one in submitted {
                 let result = one.result(broker, deadline).await;
@@ -60,6 +62,14 @@ impl Handler for WriteTxnMarkersRequest {
         }
         call.respond(WriteTxnMarkersResponse { markers }).await
     }
+}
+
+/// Whether a transaction coordinator has sent the request, and not an admin. Only the client id
+/// tells them apart, and a principal with ClusterAction is trusted with it.
+fn is_from_coordinator(call: &Call) -> bool {
+    call.broker.is_clustered()
+        && call.client_id.ends_with(MARKER_SENDER)
+        && is_broker(&call.broker, &call.client)
 }
 
 fn refuse(request: WriteTxnMarkersRequest, error_code: ErrorCode) -> WriteTxnMarkersResponse {
@@ -85,10 +95,12 @@ struct Submitted {
     pending: PendingReply,
 }
 
+/// An admin's markers go to the audit log first: they take effect even if the response is late.
 async fn submit(
     broker: &Broker,
     marker: &WritableTxnMarker,
     deadline: Option<Instant>,
+    admin: Option<&Access>,
 ) -> Submitted {
     let (image, mut appends, mut places) = (broker.image(), Vec::new(), Vec::new());
     let mut topics = Vec::with_capacity(marker.topics.len());
@@ -98,6 +110,13 @@ async fn submit(
             broker.shard.yield_if_needed().await;
             let error_code = match prepare(broker, &image, marker, &topic.name, *index) {
                 Ok(append) => {
+                    if let Some(admin) = admin {
+                        let verb = if marker.transaction_result { "commits" } else { "aborts" };
+                        let (producer, name) = (marker.producer_id, &topic.name);
+                        admin.audit_change(format_args!(
+                            "{verb} the transaction of producer {producer} in {name}-{index}"
+                        ));
+                    }
                     appends.push(append);
                     places.push((topics.len(), partitions.len()));
                     // Until the engine replies.

@@ -176,10 +176,14 @@ impl Access {
         audit::Source { principal, address: self.address, api }
     }
 
-    /// Writes an admin change to the audit log, unless the node neither knows nor restricts the
-    /// client.
+    /// Whether the client's changes are logged: not if the node neither knows nor restricts it.
+    pub(crate) fn is_audited(&self) -> bool {
+        self.is_enforced() || !self.principal.is_anonymous()
+    }
+
+    /// Writes an admin change to the audit log.
     pub(crate) fn audit_change(&self, change: impl Display) {
-        if self.is_enforced() || !self.principal.is_anonymous() {
+        if self.is_audited() {
             audit::changed(&self.source(), &change);
         }
     }

@@ -47,6 +47,14 @@ impl Call {
         Access::of(&self.broker, &self.client, self.meter.api())
     }
 
+    /// To be called before an admin change is submitted. The change takes effect even if the client
+    /// hangs up, so the handler must then still reach its line of the audit log.
+    pub(crate) fn begin_change(&self) {
+        if self.access().is_audited() {
+            self.client.liveness.finish_request();
+        }
+    }
+
     /// Whether the broker has an authorizer.
     pub(crate) fn has_authorizer(&self) -> bool {
         self.broker.config.security.authorizer.is_some()

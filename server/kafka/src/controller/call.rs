@@ -4,6 +4,7 @@ use std::fmt::Display;
 use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use corelog_config::broker::Config;
 use corelog_core::id::{Instant, Timestamp};
@@ -31,6 +32,9 @@ pub trait Quorum: Send + Sync {
     /// Sends it a request.
     fn call(&self, connection: ConnectionId, request: Request) -> Pending;
 
+    /// Drops the requests of a connection that it has not begun to decide.
+    fn disconnected(&self, connection: ConnectionId);
+
     /// The cluster's id, once it is known.
     fn cluster_id(&self) -> Option<Arc<str>>;
 
@@ -48,6 +52,15 @@ pub trait Quorum: Send + Sync {
 
     /// Completes after so many milliseconds.
     fn sleep(&self, ms: u64) -> Pin<Box<dyn Future<Output = ()> + Send>>;
+}
+
+/// How a request meets the end of its connection.
+#[derive(Default)]
+pub(super) struct HangUp {
+    /// The handler has submitted a change, and runs to its end.
+    pub(super) must_finish: AtomicBool,
+    /// The peer has closed the connection, so the handler may submit nothing more.
+    pub(super) is_closed: AtomicBool,
 }
 
 /// Everything about a request but its body.
@@ -70,6 +83,7 @@ pub(super) struct ControllerCall {
     /// Whether the request came in an envelope, so that a broker has checked it.
     pub(super) is_forwarded: bool,
     pub(super) limits: Arc<ControllerLimits>,
+    pub(super) hang_up: Arc<HangUp>,
 }
 
 impl LogLimit for ControllerCall {
@@ -98,8 +112,20 @@ impl ControllerCall {
         self.access().check_controller_request()
     }
 
-    /// Asks the controller.
+    /// Asks the controller. An admin change takes effect even if the peer closes the connection, so
+    /// the handler must then still reach its line of the audit log.
     pub(super) async fn ask(&self, request: Request) -> Result<Response, ApiError> {
+        use Request::{Admin, ChangeVoters, ElectLeaders, Reassign, Unregister};
+        if self.hang_up.is_closed.load(Ordering::Relaxed) {
+            return Err(ErrorCode::RequestTimedOut.into());
+        }
+        if matches!(
+            request,
+            Admin(_) | ElectLeaders(..) | Reassign(_) | Unregister(_) | ChangeVoters(..)
+        ) && self.access().is_audited()
+        {
+            self.hang_up.must_finish.store(true, Ordering::Relaxed);
+        }
         let response = self.quorum.call(self.connection, request).await;
         response.map_err(|refused| translate::controller::refused(&refused))
     }

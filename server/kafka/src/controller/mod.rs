@@ -22,6 +22,7 @@ mod voters;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use corelog_config::broker::Config;
@@ -30,11 +31,12 @@ use corelog_security::principal::Principal;
 use corelog_wire::api::ApiKey;
 use corelog_wire::header::{HeaderError, RequestHeader};
 use corelog_wire::reader::Reader;
+use futures_lite::future;
 
 pub use access::Committed;
-use call::ControllerCall;
+use call::{ControllerCall, HangUp};
 pub use call::{Pending, Quorum};
-use dispatch::{Exchange, dispatch, encode};
+use dispatch::{Exchange, Failure, dispatch, encode};
 use refusal_log::RefusalLog;
 
 use crate::quotas::controller::ControllerLimits;
@@ -76,6 +78,8 @@ impl ControllerService {
     }
 
     /// The response to a request on the listener at this position. Neither frame has its length.
+    /// When `closed` completes, the request is cancelled, unless it has begun a change that the
+    /// audit log must report.
     ///
     /// # Errors
     /// Why the connection must be closed.
@@ -85,12 +89,14 @@ impl ControllerService {
         (peer, principal): (SocketAddr, Principal),
         listener: usize,
         frame: Bytes,
+        closed: impl Future<Output = ()>,
     ) -> Result<Bytes, String> {
         let mut body = Reader::new(frame);
         let header = match RequestHeader::decode_for_controller(&mut body) {
             Ok(header) => header,
             Err(error) => return refuse_header(error),
         };
+        let hang_up = Arc::new(HangUp::default());
         let call = ControllerCall {
             config: self.config.clone(),
             quorum: self.quorum.clone(),
@@ -104,10 +110,20 @@ impl ControllerService {
             address: peer.ip(),
             is_forwarded: false,
             limits: self.limits.clone(),
+            hang_up: hang_up.clone(),
         };
         let correlation_id = header.correlation_id;
         let exchange = Exchange { call, correlation_id, log: &self.log };
-        let answer = dispatch(header.api, body, exchange).await;
+        let cancelled = async {
+            closed.await;
+            if hang_up.must_finish.load(Ordering::Relaxed) {
+                hang_up.is_closed.store(true, Ordering::Relaxed);
+                self.quorum.disconnected(connection);
+                future::pending::<()>().await;
+            }
+            Err(Failure::Request("the peer has closed the connection".to_owned()))
+        };
+        let answer = future::or(cancelled, dispatch(header.api, body, exchange)).await;
         answer.map(|answer| answer.frame).map_err(|failure| failure.to_string())
     }
 }

@@ -118,6 +118,9 @@ impl Link for ShardLink<'_> {
     }
 }
 
+/// The end of the client id under which a coordinator sends its markers.
+pub(crate) const MARKER_SENDER: &str = "-txn-marker-sender";
+
 /// The client id that a Java broker uses for the same purpose. Each lane is a fetcher.
 fn client_id(channel: Channel, broker: i32, shard: ShardId) -> String {
     match channel {
@@ -129,7 +132,7 @@ fn client_id(channel: Channel, broker: i32, shard: ShardId) -> String {
             let fetcher = FETCHERS_PER_SHARD * u32::from(shard.0) + class as u32;
             format!("broker-{broker}-fetcher-{fetcher}")
         }
-        Channel::Markers(_) => format!("broker-{broker}-txn-marker-sender"),
+        Channel::Markers(_) => format!("broker-{broker}{MARKER_SENDER}"),
         Channel::Verification(_) => "AddPartitionsManager".to_owned(),
     }
 }

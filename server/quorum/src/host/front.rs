@@ -14,7 +14,15 @@ use crate::platform::Boxed;
 pub trait Front: Send + Sync {
     /// Answers a Kafka request; neither frame has its length. An error closes the connection, and
     /// says why. The future runs on the controller's thread.
-    fn respond(self: Arc<Self>, peer: Peer, frame: Bytes) -> Boxed<Result<Bytes, String>>;
+    ///
+    /// `closed` completes when the peer has closed the connection. The future must then end as soon
+    /// as it can, with any result: the listener reports the close only afterwards.
+    fn respond(
+        self: Arc<Self>,
+        peer: Peer,
+        frame: Bytes,
+        closed: Boxed<()>,
+    ) -> Boxed<Result<Bytes, String>>;
 
     /// Checks that a peer may send the quorum's own requests. It runs on the quorum's thread.
     ///

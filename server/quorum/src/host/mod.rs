@@ -335,6 +335,11 @@ impl Handle {
         self.0.call(connection, request)
     }
 
+    /// Drops the requests of a connection that the controller has not begun to decide.
+    pub fn disconnected(&self, connection: ConnectionId) {
+        self.0.disconnected(connection);
+    }
+
     /// The cluster's id, once this node is formatted, belongs to a quorum or has heard from its
     /// members.
     #[must_use]

@@ -50,13 +50,18 @@ impl Drop for Abandoned {
 struct Echo(mpsc::Sender<()>);
 
 impl Front for Echo {
-    fn respond(self: Arc<Self>, peer: Peer, frame: Bytes) -> Boxed<Result<Bytes, String>> {
+    fn respond(
+        self: Arc<Self>,
+        peer: Peer,
+        frame: Bytes,
+        closed: Boxed<()>,
+    ) -> Boxed<Result<Bytes, String>> {
         Box::pin(async move {
             assert_eq!(std::thread::current().name(), Some("controller"));
             if frame == "wait" {
                 self.0.send(()).unwrap();
                 let _abandoned = Abandoned(self.0.clone());
-                std::future::pending::<()>().await;
+                closed.await;
             }
             match &frame[..] {
                 b"fail" => Err("it is malformed".to_owned()),

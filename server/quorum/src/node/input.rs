@@ -57,6 +57,11 @@ impl Client {
         Box::pin(async { response.await.unwrap_or_else(|_| Err(PeerError::NotController.into())) })
     }
 
+    /// Tells the controller that a connection has ended, so that it drops its waiting requests.
+    pub fn disconnected(&self, connection: ConnectionId) {
+        self.send(Input::Event(Event::Disconnected(connection)));
+    }
+
     /// The cluster's id, once the settings, the directory or a member of the quorum has given it.
     #[must_use]
     pub fn cluster_id(&self) -> Option<Arc<str>> {

@@ -24,11 +24,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::BrokerId;
-use corelog_core::quorum::io::{ConnectionId, Event};
+use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::voters::VoterId;
 use driver::Driver;
 pub use input::Client;
-use input::Input;
 use openraft::AsyncRuntime;
 use shared::{Shared, millis};
 use tokio::sync::mpsc;
@@ -136,7 +135,7 @@ impl<P: Platform> Node<P> {
         if volatile.leader_connections.remove(&connection) {
             self.0.suspicion.notify_one();
         }
-        self.0.client.send(Input::Event(Event::Disconnected(connection)));
+        self.0.client.disconnected(connection);
     }
 
     /// Hands the leadership over and stops, within three election timeouts.

@@ -82,7 +82,7 @@ fn call<R: Request>(stream: &mut Stream, version: i16, request: &R) -> R::Respon
     stream.call(version, request).expect("a response")
 }
 
-fn creation(name: &str, num_partitions: i32) -> CreateTopicsRequest {
+pub(super) fn creation(name: &str, num_partitions: i32) -> CreateTopicsRequest {
     let topic = CreatableTopic {
         name: name.into(),
         num_partitions,

@@ -83,24 +83,30 @@ async fn alter(
         yield_now().await;
         let is_twice = counts[&(resource.resource_type, resource.resource_name.clone())] > 1;
         let allowed = authorize(call, &access, resource);
-        results.push(match allowed.and_then(|()| broker_id(resource)) {
+        let result = match allowed.and_then(|()| broker_id(resource)) {
             Ok(id) => {
                 let id = id.map_or(call.config.node_id, |id| id.0);
                 config_changes::local_result(call, id, resource, is_twice, mode)
             }
             Err(error) => Some(Err(error)),
-        });
+        };
+        audit(&access, resource, mode, &result);
+        results.push(result);
     }
     while results.contains(&None) {
         attempt(call, &resources, mode, &mut results).await?;
     }
     let respond = |(one, result): (ResourceChanges, Result<(), ApiError>)| {
-        if result.is_ok() && mode == Mode::Apply {
-            access.audit_change(&one);
-        }
         response(one.resource_type, one.resource_name, result.err())
     };
     Ok(resources.into_iter().zip(results.into_iter().flatten()).map(respond).collect())
+}
+
+/// A change is logged at once, since a later step can fail the whole request.
+fn audit(access: &Access, resource: &ResourceChanges, mode: Mode, result: &Decided) {
+    if *result == Some(Ok(())) && mode == Mode::Apply {
+        access.audit_change(resource);
+    }
 }
 
 /// As in Kafka, the loggers of a controller need CLUSTER_ACTION.
@@ -155,8 +161,10 @@ async fn attempt(
         Outcome::Altered(altered) => altered,
         other => unreachable!("AlterConfigs has the outcome {other:?}"),
     };
+    let access = call.access();
     for (place, altered) in places.into_iter().zip(altered) {
         results[place] = config_changes::result_of(altered);
+        audit(&access, &resources[place], mode, &results[place]);
     }
     Ok(())
 }

@@ -114,3 +114,27 @@ fn an_envelope_needs_cluster_action_and_has_only_the_rights_of_its_client() {
         assert_eq!(response_data.map(inner).ok_or(error_code), expected, "row {row}");
     }
 }
+
+#[test]
+fn only_an_audited_change_outlasts_its_connection() {
+    let (change, heartbeat) = (
+        frame(0, 7, &UnregisterBrokerRequest::default()),
+        frame(1, 7, &BrokerHeartbeatRequest::default()),
+    );
+    let open = || Front::giving(Err(PeerError::BrokerIdNotRegistered.into()));
+    for (front, request, finishes) in [
+        (front("root", true), change.clone(), true),
+        (front("root", true), heartbeat, false),
+        (open(), change, false),
+    ] {
+        let is_submitted = || !front.quorum.requests.lock().unwrap().is_empty();
+        let closed =
+            std::future::poll_fn(|_| if is_submitted() { Poll::Ready(()) } else { Poll::Pending });
+        let peer = (([127, 0, 0, 1], 1).into(), front.principal.clone());
+        let responding = front.service.respond(ConnectionId(1), peer, 0, request, closed);
+        let response = futures_lite::future::block_on(responding);
+        // The controller then drops the change if it is still waiting.
+        let told = front.quorum.disconnected.lock().unwrap().len();
+        assert_eq!((response.is_ok(), told), (finishes, usize::from(finishes)));
+    }
+}

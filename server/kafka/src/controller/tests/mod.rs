@@ -40,6 +40,7 @@ struct FakeQuorum {
     /// It knows no leader until then.
     election_end: Mutex<Instant>,
     committed: Mutex<Committed>,
+    disconnected: Mutex<Vec<ConnectionId>>,
 }
 
 impl Quorum for FakeQuorum {
@@ -51,7 +52,14 @@ impl Quorum for FakeQuorum {
         }
         let response = (self.decide)(&request);
         self.requests.lock().unwrap().push(request);
-        Box::pin(ready(response))
+        Box::pin(async {
+            futures_lite::future::yield_now().await;
+            response
+        })
+    }
+
+    fn disconnected(&self, connection: ConnectionId) {
+        self.disconnected.lock().unwrap().push(connection);
     }
 
     fn cluster_id(&self) -> Option<Arc<str>> {
@@ -143,6 +151,7 @@ impl Front {
             now: Mutex::default(),
             election_end: Mutex::default(),
             committed: Mutex::default(),
+            disconnected: Mutex::default(),
         });
         let listeners = vec!["CONTROLLER".into(), "OTHER".into(), "THIRD".into()];
         let service = ControllerService::new(config, listeners, quorum.clone());
@@ -166,7 +175,9 @@ impl Front {
 
     pub(crate) fn respond(&self, frame: Bytes) -> Result<Bytes, String> {
         let peer = (([127, 0, 0, 1], 1).into(), self.principal.clone());
-        let mut response = pin!(self.service.respond(ConnectionId(1), peer, self.listener, frame));
+        let (connection, closed) = (ConnectionId(1), std::future::pending());
+        let mut response =
+            pin!(self.service.respond(connection, peer, self.listener, frame, closed));
         // The stand-in never waits, but handlers yield.
         loop {
             if let Poll::Ready(result) =

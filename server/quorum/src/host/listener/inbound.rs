@@ -5,7 +5,7 @@ use corelog_security::endpoint::ListenerSecurity;
 use corelog_security::session::{Authenticator, Route};
 use tokio::io::{AsyncReadExt, Interest};
 use tokio::net::TcpStream;
-use tokio::sync::OwnedSemaphorePermit;
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use tokio::time::{sleep, timeout};
 
 use super::{
@@ -241,13 +241,16 @@ impl Inbound<'_> {
 
     async fn call_service(&mut self, frame: Bytes) -> Result<Option<Bytes>, End> {
         let (service, peer) = (self.server.service.clone(), self.peer.clone());
-        let mut task = self.server.controller.spawn(async { service.respond(peer, frame).await });
+        let (open, closed) = oneshot::channel::<()>();
+        let closed = Box::pin(async { closed.await.unwrap_or(()) });
+        let responding = async { service.respond(peer, frame, closed).await };
+        let mut task = self.server.controller.spawn(responding);
         let response = tokio::select! {
             biased;
             response = &mut task => response.ok(),
             () = self.closed() => {
                 // The machine must get no request of this connection after its end.
-                task.abort();
+                drop(open);
                 drop(task.await);
                 None
             }

@@ -112,6 +112,10 @@ impl Quorum for FakeQuorum {
         Box::pin(std::future::ready(self.0.lock().unwrap().respond(request)))
     }
 
+    fn disconnected(&self, _: ConnectionId) {
+        unreachable!("no connection ends")
+    }
+
     fn cluster_id(&self) -> Option<Arc<str>> {
         None
     }
@@ -162,6 +166,7 @@ impl Cluster {
             address: [127, 0, 0, 1].into(),
             is_forwarded: true,
             limits: Arc::default(),
+            hang_up: Arc::default(),
         };
         let cluster = Cluster { quorum, call };
         cluster.state().commit(admin::enable_elr);
