@@ -6,7 +6,7 @@ use std::process::{Child, Output, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use corelog_client::{Connection, Options};
+use corelog_client::{Connection, Options, Stream};
 use corelog_core::acl::{Operation, PatternType, Permission, ResourceType};
 use corelog_core::id::Timestamp;
 use corelog_core::record::NewRecord;
@@ -25,10 +25,13 @@ use corelog_wire::messages::end_txn::EndTxnRequest;
 use corelog_wire::messages::fetch::FetchRequest;
 use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
 use corelog_wire::messages::init_producer_id::InitProducerIdRequest;
-use corelog_wire::messages::metadata::MetadataRequest;
+use corelog_wire::messages::metadata::{MetadataRequest, MetadataRequestTopic};
 use corelog_wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use rustix::process::{Pid, Signal, kill_process};
 
+use super::audit::{CLIENTS, hang_up};
+use super::http::Http;
+use super::rights::creation;
 use super::{ADMIN, Site, TIMEOUT, load};
 use crate::broker::{corelog, run};
 use crate::printed;
@@ -141,6 +144,23 @@ impl Nodes {
     ) -> Option<R::Response> {
         let options = Options::new("test", TIMEOUT).secured(&load(client.clone()));
         Connection::open(&self.address(offset), options).ok()?.call(request).ok()
+    }
+
+    fn stream(&self, user: &str, offset: u16) -> Stream {
+        let address = self.address(offset).parse().expect("valid");
+        let mut stream = Stream::connect(address, TIMEOUT).expect("it listens");
+        stream.secure(&self.cluster.host, &load(self.site.client(Ssl, user))).expect("TLS");
+        stream
+    }
+
+    /// Starts the controller 1 and the broker 2, and waits until that serves.
+    fn launch_pair(&self, more: &str) -> [Node; 2] {
+        let settings = format!("{}\n{AUTHORIZER}\n{more}", self.cluster.voters(1));
+        self.configure(1, "controller", &settings);
+        self.configure(2, "broker", &settings);
+        let pair = [1, 2].map(|node| self.launch(node));
+        eventually(|| self.ask(ADMIN, 2, "topic list", ""));
+        pair
     }
 
     /// Repeats a request on the three brokers until a response is accepted.
@@ -313,6 +333,7 @@ fn mutual_tls_and_acls_cover_replication_forwarding_transactions_and_failover() 
     let logs = String::from_iter(running.iter().map(Node::log));
     let is_audited = |line: &str| line.contains("created topic a") && line.contains("User:alice");
     assert!(logs.lines().any(is_audited), "{logs}");
+    assert!(!logs.contains("api=WriteTxnMarkers"), "a coordinator's markers are no admin changes");
     // Every controller has probed every broker by now.
     assert!(!logs.contains("handshake") && !logs.contains("authenticat"), "{logs}");
 
@@ -320,6 +341,93 @@ fn mutual_tls_and_acls_cover_replication_forwarding_transactions_and_failover() 
     running.remove(usize::from(dead) - 1);
     nodes.writes(dead % 3 + 1, "after the failover");
     eventually(|| nodes.ask("alice", dead % 3 + 1, "topic alter a --config retention.ms=1d", ""));
+}
+
+#[test]
+fn a_controller_logs_a_change_even_if_its_client_hangs_up() {
+    let nodes = Nodes::new();
+    let [controller, _broker] = nodes.launch_pair("");
+    for client in 0..CLIENTS {
+        let stream = nodes.stream(ADMIN, CONTROLLER + 1);
+        hang_up(stream, client, 7, &creation(&format!("t{client}t"), 1));
+    }
+    printed(nodes.ask(ADMIN, 2, "topic create last", ""));
+    let topics = printed(nodes.ask(ADMIN, 2, "topic list", ""));
+    let names = (0..CLIENTS).map(|client| format!("t{client}t"));
+    let created = Vec::from_iter(names.filter(|name| topics.contains(name)));
+    assert!(!created.is_empty());
+    created.iter().for_each(|name| controller.logs(&format!("created topic {name}")));
+}
+
+#[test]
+fn a_request_whose_envelope_would_be_too_large_is_refused_and_holds_up_no_other() {
+    const MAX: usize = 2 << 20;
+    let nodes = Nodes::new();
+    let [_controller, broker] = nodes.launch_pair(&format!("socket.request.max.bytes={MAX}"));
+    let mut alice = nodes.stream("alice", 2);
+    // A frame of AddRaftVoter with zeros after its header, which only the controller decodes.
+    let mut frame = [&(MAX as u32).to_be_bytes()[..], b"\0\x50\0\0\0\0\0\x07"].concat();
+    frame.resize(4 + MAX, 0);
+    alice.send_bytes(&frame).expect("a reader");
+    let response = alice.receive_frame().expect("a response");
+    assert_eq!(response[9..11], ErrorCode::PolicyViolation.code().to_be_bytes());
+    // A topic takes 12 bytes besides its name, and the rest of the frame 18.
+    alice.set_client_id("");
+    let long = |bytes: usize| creation(&"x".repeat(bytes - 12), 1).topics.remove(0);
+    let mut topics = vec![long(32_000); MAX / 32_000];
+    topics.push(long(MAX % 32_000 - 18));
+    let request = CreateTopicsRequest { topics, ..Default::default() };
+    let refused = alice.call(7, &request).expect("a response").topics.remove(0);
+    assert_eq!(refused.error_code, ErrorCode::PolicyViolation, "{:?}", refused.error_message);
+    broker.logs("forwarded-size");
+    printed(nodes.ask(ADMIN, 2, "topic create t", ""));
+}
+
+#[test]
+fn a_starting_broker_allows_nothing_before_it_has_the_acls() {
+    let nodes = Nodes::new();
+    let open = "allow.everyone.if.no.acl.found=true";
+    let _pair = nodes.launch_pair(open);
+    printed(nodes.ask(ADMIN, 2, "topic create t", ""));
+    printed(nodes.ask(ADMIN, 2, "acl add --principal alice --deny --topic t --operation all", ""));
+    nodes.configure(3, "broker", &format!("{}\n{AUTHORIZER}\n{open}", nodes.cluster.voters(1)));
+    let topics = Some(vec![MetadataRequestTopic { name: Some("t".into()), ..Default::default() }]);
+    let request = MetadataRequest { topics, ..Default::default() };
+    let (alice, deadline) = (nodes.site.client(Ssl, "alice"), Instant::now() + TIMEOUT);
+    let _broker = nodes.launch(3);
+    let first = loop {
+        assert!(Instant::now() < deadline, "the broker does not answer");
+        if let Some(response) = nodes.call(&alice, 3, &request) {
+            break response;
+        }
+    };
+    assert_eq!(first.topics[0].error_code, ErrorCode::TopicAuthorizationFailed);
+}
+
+#[test]
+fn a_controllers_http_listener_takes_no_acls_from_an_old_snapshot() {
+    let nodes = Nodes::new();
+    for node in 1..=2 {
+        let settings = format!(
+            "{}\n{AUTHORIZER}\nallow.everyone.if.no.acl.found=true\nhttp.listener={}\n\
+             http.security.protocol=SSL\nlistener.name.http.ssl.client.auth=required\n\
+             metadata.log.max.record.bytes.between.snapshots=1",
+            nodes.cluster.voters(2),
+            nodes.address(SECOND + node)
+        );
+        nodes.configure(node, "controller", &settings);
+    }
+    let http = Http(nodes.address(SECOND + 1));
+    let status = |user| http.get("/version", Some(&nodes.site.client(Ssl, user)), "").0;
+    let mut running = [1, 2].map(|node| nodes.launch(node));
+    nodes.quorum((Ssl, CONTROLLER), have_caught_up);
+    until("the ACLs", || (status("alice") == 200).then_some(()));
+    running.iter_mut().for_each(Node::stop);
+    let alone = nodes.launch(1);
+    alone.logs("waiting for a leader of the quorum, without");
+    assert_eq!(["alice", ADMIN].map(status), [503, 200]);
+    let _other = nodes.launch(2);
+    until("the ACLs", || (status("alice") == 200).then_some(()));
 }
 
 #[test]
