@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-use super::core_settings::CoreKey;
 use super::origin::Origin;
+use super::rows::core_settings::CoreKey;
 
 /// The most shards of a broker.
 pub(super) const MAX_SHARDS: usize = 1024;

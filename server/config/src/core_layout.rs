@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-use super::core_settings::CoreEntry;
 use super::machine::CoreLimit;
+use super::rows::core_settings::CoreEntry;
 
 /// The cores that a broker runs on.
 #[derive(Clone, Debug, Default, PartialEq)]

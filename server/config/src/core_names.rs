@@ -1,7 +1,7 @@
 //! Parses the names of per-core settings, such as `core.8-15.memory`.
 
-use super::core_settings::CoreKey;
 use super::form;
+use super::rows::core_settings::CoreKey;
 
 /// Splits `core.8-15.memory` into `8-15` and `memory`; `None` for a name of another form.
 pub(super) fn split(name: &str) -> Option<(&str, &str)> {

@@ -15,19 +15,11 @@
 
 pub mod setting;
 
-mod broker_settings;
-pub use broker_settings::DEFAULT_HTTP_LISTENER;
-mod cluster_settings;
-mod core_settings;
+mod rows;
+pub use rows::broker_settings::DEFAULT_HTTP_LISTENER;
 mod fixed;
-mod group_settings;
-mod metadata_settings;
-mod network_settings;
 mod security_names;
-mod security_settings;
 pub mod table;
-mod thread_settings;
-mod topic_settings;
 
 mod form;
 pub mod units;

@@ -9,7 +9,6 @@ use std::collections::BTreeMap;
 
 use super::broker::Config;
 use super::core_fault::CoreFault;
-use super::core_settings::CoreEntry;
 use super::entry::Entry;
 pub use super::file::ConfigFile;
 use super::file::FileFormat;
@@ -22,6 +21,7 @@ use super::origin::Origin;
 use super::origin::Source;
 use super::problem::{Problem, Rejected, Wrong};
 use super::roles::{ROLES, is_controller, is_in_cluster};
+use super::rows::core_settings::CoreEntry;
 use super::security_names::redact;
 use super::setting::{Effect, Kind, Setting};
 use super::settings::{Assigned, Settings};

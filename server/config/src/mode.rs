@@ -7,13 +7,13 @@ use std::net::{SocketAddr, ToSocketAddrs, UdpSocket};
 use std::path::{Path, PathBuf};
 
 use super::cluster;
-use super::cluster_settings::{CLUSTER, CLUSTER_DEFAULTS, CONTROLLER};
 use super::controller::QUORUM_DIRECTORY;
 use super::form;
 use super::listener;
 use super::notice::{Detail, Notice};
 use super::origin::Origin;
 use super::roles::{self, CLUSTER_WIDE, ROLES, SERVERS, VOTERS};
+use super::rows::cluster_settings::{CLUSTER, CLUSTER_DEFAULTS, CONTROLLER};
 use super::settings::Settings;
 
 /// Whether the operator has asked for a voter, with `corelog format` or `corelog cluster grow`.

@@ -2,7 +2,7 @@
 
 use corelog_core::quorum::settings::DRAINED_NODES;
 
-use super::cluster_settings::CONTROLLER;
+use super::rows::cluster_settings::CONTROLLER;
 use super::settings::Settings;
 
 pub(super) const ROLES: &str = "process.roles";

@@ -14,9 +14,9 @@ use super::controller::ControllerConfig;
 use super::listener::{self, Listener};
 use super::origin::Origin;
 use super::problem::{Problem, Rejected, Wrong};
+pub use super::rows::security_settings::STANDARD_AUTHORIZER;
 use super::security_names as names;
 pub use super::security_names::{is_secret, is_static};
-pub use super::security_settings::STANDARD_AUTHORIZER;
 use super::settings::Settings;
 use super::{cluster, properties, roles};
 

@@ -1,6 +1,6 @@
 //! The names of security settings, with and without the prefix of a listener.
 
-use crate::security_settings::{ACCESS, SASL, TLS};
+use crate::rows::security_settings::{ACCESS, SASL, TLS};
 use crate::setting::{Setting, UpdateMode};
 
 const PREFIX: &str = "listener.name.";

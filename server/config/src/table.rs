@@ -2,13 +2,13 @@
 
 use std::borrow::Cow;
 
-use super::broker_settings::BROKER;
-use super::core_settings::CORE;
-use super::group_settings::GROUP;
 use super::kafka_only;
+use super::rows::broker_settings::BROKER;
+use super::rows::core_settings::CORE;
+use super::rows::group_settings::GROUP;
+use super::rows::topic_settings::TOPIC;
 use super::security_names as names;
 use super::setting::{self, Effect, Setting, UpdateMode};
-use super::topic_settings::TOPIC;
 
 /// The broker's settings, in the groups of the documentation.
 #[must_use]

@@ -3,12 +3,12 @@
 use super::{Loader, Names, core_plan};
 use crate::core_fault::CoreFault;
 use crate::core_names;
-use crate::core_settings::{CoreEntry, CoreKey};
 use crate::entry::Entry;
 use crate::form;
 use crate::machine::Machine;
 use crate::notice::Notice;
 use crate::problem::{Problem, Wrong};
+use crate::rows::core_settings::{CoreEntry, CoreKey};
 
 impl Loader {
     /// Takes the per-core entries out of `entries`. They override those of earlier sources, core by

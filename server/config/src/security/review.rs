@@ -9,7 +9,7 @@ use super::{BROKER_MECHANISM, CLIENT_AUTH, CONTROLLER_MECHANISM, HTTP, JAAS, fir
 use crate::notice::{Detail, Notice};
 use crate::origin::Origin;
 use crate::problem::{Problem, Wrong};
-use crate::security_settings::ACCESS;
+use crate::rows::security_settings::ACCESS;
 use crate::setting::Effect;
 use crate::settings::Settings;
 use crate::{listener, roles};

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use super::super::broker::Config;
-use super::super::cluster_settings::CONTROLLER;
 use super::super::config_type::ConfigType;
 use super::super::describe::{
     ConfigEntry, ONLY_WHEN_SET, describe_broker, describe_cluster, describe_topic,
 };
 use super::super::fixed::FIXED;
 use super::super::origin::Source;
+use super::super::rows::cluster_settings::CONTROLLER;
 use super::super::table;
 use super::{map, properties, toml};
 

@@ -1,8 +1,8 @@
 //! The rows for the nodes of a cluster. A single node ignores them.
 
-use super::setting::{Form, INT_MAX, Kind, LONG_MAX, Setting, Unit, int, long, row, short};
+use crate::setting::{Form, INT_MAX, Kind, LONG_MAX, Setting, Unit, int, long, row, short};
 
-pub(super) const CLUSTER: &[Setting] = &[
+pub(crate) const CLUSTER: &[Setting] = &[
     row("process.roles", Kind::List(Form::Any)).default("broker,controller").doc(
         "One or both of `broker` and `controller`. A node with both and no other controller is a \
          single node, which ignores the settings of this section and the next \
@@ -102,7 +102,7 @@ pub(super) const CLUSTER: &[Setting] = &[
 ];
 
 /// The rows that only a node with the controller role has.
-pub(super) const CONTROLLER: &[Setting] = &[
+pub(crate) const CONTROLLER: &[Setting] = &[
     millis("controller.quorum.election.timeout.ms").default("500").doc(
         "A voter that has not heard from a leader campaigns after this time, or up to twice as \
          long. Kafka's default is 1 s.",
@@ -124,7 +124,7 @@ pub(super) const CONTROLLER: &[Setting] = &[
 ];
 
 /// Kafka's defaults of the rows whose table default is a single node's.
-pub(super) const CLUSTER_DEFAULTS: [(&str, u64); 3] = [
+pub(crate) const CLUSTER_DEFAULTS: [(&str, u64); 3] = [
     ("offsets.topic.replication.factor", 3),
     ("transaction.state.log.replication.factor", 3),
     ("transaction.state.log.min.isr", 2),

@@ -1,6 +1,6 @@
 //! The rows for TLS, SASL and authorization.
 
-use super::setting::{
+use crate::setting::{
     Effect, Form, INT_MAX, Kind, LONG_MAX, Setting, Unit, UpdateMode, int, long, row, short,
 };
 
@@ -18,7 +18,7 @@ const NO_ASSERTION: Effect = Effect::Never("nodes get tokens with a client id an
 const NO_BACKOFF: Effect = Effect::Never("a failed request is repeated when it is next needed");
 
 /// The rows that apply to the whole node.
-pub(super) const ACCESS: &[Setting] = &[
+pub(crate) const ACCESS: &[Setting] = &[
     class("authorizer.class.name", &[STANDARD_AUTHORIZER])
         .default("")
         .doc("Turns ACLs on. Without it, every client that gets in may do everything."),
@@ -80,7 +80,7 @@ pub(super) const ACCESS: &[Setting] = &[
 ];
 
 /// A listener may override these.
-pub(super) const TLS: &[Setting] = &[
+pub(crate) const TLS: &[Setting] = &[
     reloaded(text("ssl.keystore.type")).default("JKS").doc("One of `PEM`, `PKCS12` and `JKS`."),
     reloaded(file("ssl.keystore.location")).doc("The file with the key and its certificates."),
     reloaded(secret("ssl.keystore.password")).doc("The password of a PKCS12 or JKS keystore."),
@@ -122,7 +122,7 @@ pub(super) const TLS: &[Setting] = &[
 ];
 
 /// A listener may override these, also for one mechanism.
-pub(super) const SASL: &[Setting] = &[
+pub(crate) const SASL: &[Setting] = &[
     list("sasl.enabled.mechanisms")
         .default("GSSAPI")
         .doc("Any of `PLAIN`, `SCRAM-SHA-256`, `SCRAM-SHA-512`, `OAUTHBEARER` and `GSSAPI`."),

@@ -1,8 +1,8 @@
 //! The rows for those of Kafka's pools of threads that its tools resize while it runs.
 
-use super::setting::{Effect, INT_MAX, Setting, Unit, int, row};
+use crate::setting::{Effect, INT_MAX, Setting, Unit, int, row};
 
-pub(super) const THREADS: &[Setting] = &[
+pub(crate) const THREADS: &[Setting] = &[
     pool("num.network.threads", 1).default("3").doc("Threads for the sockets of a listener."),
     pool("num.io.threads", 1).default("8").doc("Threads that work on requests."),
     pool("num.replica.fetchers", 1).default("1").doc("Threads that copy from another broker."),

@@ -6,12 +6,12 @@ use super::core_settings::{MEMORY_PER_CORE, SHARDS};
 use super::metadata_settings::METADATA;
 use super::network_settings::NETWORK;
 use super::security_settings::{ACCESS, SASL, TLS};
-use super::setting::{
+use super::thread_settings::THREADS;
+use super::topic_settings::TOPIC;
+use crate::setting::{
     Effect, Form, GIB, INT_MAX, KIB, Kind, LONG_MAX, MIB, Scope, Setting, SettingGroup, Unit,
     UpdateMode, int, long, row,
 };
-use super::thread_settings::THREADS;
-use super::topic_settings::TOPIC;
 
 const LEVEL_30: Effect = Effect::Later("it is always 30");
 
@@ -19,7 +19,7 @@ const LEVEL_30: Effect = Effect::Later("it is always 30");
 pub const DEFAULT_HTTP_LISTENER: &str = "127.0.0.1:9404";
 
 /// Everything that the broker may set.
-pub(super) const BROKER: &[SettingGroup] = &[
+pub(crate) const BROKER: &[SettingGroup] = &[
     SettingGroup { title: "Identity and network", rows: NETWORK },
     SettingGroup { title: "Authentication and authorization", rows: ACCESS },
     SettingGroup { title: "TLS", rows: TLS },

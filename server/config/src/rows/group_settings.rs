@@ -2,10 +2,10 @@
 
 use corelog_core::group::settings::{ASSIGNMENT_INTERVAL_CONFIG, HEARTBEAT_CONFIG, SESSION_CONFIG};
 
-use super::setting::{INT_MAX, Setting, Unit, group_row, int, same};
+use crate::setting::{INT_MAX, Setting, Unit, group_row, int, same};
 
 /// Everything that a group may set.
-pub(super) const GROUP: &[Setting] = &[
+pub(crate) const GROUP: &[Setting] = &[
     group_row(
         ASSIGNMENT_INTERVAL_CONFIG,
         int(0, INT_MAX).of(Unit::Millis),

@@ -1,8 +1,8 @@
 //! The rows for the metadata log and its snapshots.
 
-use super::setting::{INT_MAX, LONG_MAX, MIB, Setting, Unit, int, long, row};
+use crate::setting::{INT_MAX, LONG_MAX, MIB, Setting, Unit, int, long, row};
 
-pub(super) const METADATA: &[Setting] = &[
+pub(crate) const METADATA: &[Setting] = &[
     row("metadata.log.max.record.bytes.between.snapshots", long(1, LONG_MAX).of(Unit::Bytes))
         .default("20MiB")
         .doc("A snapshot is written when the log has grown by this much; a start reads that part."),

@@ -1,7 +1,7 @@
 //! The rows for topics: every topic setting of Kafka 4.3 with its type, bounds and default, and
 //! ours. The broker-wide defaults in `broker_settings` take type, bounds and text from here.
 
-use super::setting::{
+use crate::setting::{
     Effect, Form, INT_MAX, Kind, LONG_MAX, MIB, Setting, Unit, hours, int, long, minutes, same,
     topic_row,
 };
@@ -11,7 +11,7 @@ const ALWAYS_FLUSHED: Effect =
     Effect::Never("every batch goes to the disk at once, whether the producer waits for it or not");
 
 /// Everything that a topic may set.
-pub(super) const TOPIC: &[Setting] = &[
+pub(crate) const TOPIC: &[Setting] = &[
     topic_row(
         "cleanup.policy",
         Kind::List(Form::OneOf(&["compact", "delete"])),

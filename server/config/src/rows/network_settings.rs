@@ -1,8 +1,8 @@
 //! The rows for the broker's identity, its listeners and its connections.
 
-use super::setting::{Form, INT_MAX, Kind, LONG_MAX, Setting, Unit, int, long, row};
+use crate::setting::{Form, INT_MAX, Kind, LONG_MAX, Setting, Unit, int, long, row};
 
-pub(super) const NETWORK: &[Setting] = &[
+pub(crate) const NETWORK: &[Setting] = &[
     row("node.id", int(0, INT_MAX).of(Unit::Count))
         .aliases(&["broker.id"])
         .default("1")

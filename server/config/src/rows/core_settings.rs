@@ -2,19 +2,19 @@
 
 use corelog_host::core_list;
 
-use super::origin::Origin;
-use super::setting::{Form, GIB, Kind, MIB, Scope, Setting, Synonym, Unit, int, long, row, same};
-use super::value::Value;
+use crate::origin::Origin;
+use crate::setting::{Form, GIB, Kind, MIB, Scope, Setting, Synonym, Unit, int, long, row, same};
+use crate::value::Value;
 
 /// The start of a row's name. `N` stands for the cores.
 const PREFIX: &str = "core.N.";
 
-pub(super) const MEMORY_PER_CORE: Kind = long(64 * MIB, 1024 * GIB).of(Unit::Bytes);
+pub(crate) const MEMORY_PER_CORE: Kind = long(64 * MIB, 1024 * GIB).of(Unit::Bytes);
 const HELPER_CORES: Kind = Kind::Text(Form::Cores);
 const POLL_US: Kind = int(0, 1_000_000).of(Unit::Count);
 
 /// The broker's settings for all shards.
-pub(super) const SHARDS: &[Setting] = &[
+pub(crate) const SHARDS: &[Setting] = &[
     row("helper.cores", HELPER_CORES).doc(
         "The cores on which the shards' helper threads and io_uring workers run. They need not be \
          in `cores`. Unset, a shard's helpers run on those of `cores` that are on its NUMA node.",
@@ -30,7 +30,7 @@ pub(super) const SHARDS: &[Setting] = &[
 ];
 
 /// In the order of [`CoreKey::ALL`].
-pub(super) const CORE: &[Setting] = &[
+pub(crate) const CORE: &[Setting] = &[
     core_row("core.N.memory", MEMORY_PER_CORE, &[same("memory.per.core")])
         .doc("The memory of each of these cores. The smallest core limits requests and batches."),
     core_row("core.N.data.dir", Kind::Text(Form::Directories), &[same("data.dir")])
@@ -53,7 +53,7 @@ const fn core_row(name: &'static str, kind: Kind, synonyms: &'static [Synonym]) 
 
 /// One of the settings of a core.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum CoreKey {
+pub(crate) enum CoreKey {
     Memory,
     DataDir,
     Listeners,
@@ -62,7 +62,7 @@ pub(super) enum CoreKey {
 }
 
 impl CoreKey {
-    pub(super) const ALL: [CoreKey; 5] = [
+    pub(crate) const ALL: [CoreKey; 5] = [
         CoreKey::Memory,
         CoreKey::DataDir,
         CoreKey::Listeners,
@@ -71,36 +71,36 @@ impl CoreKey {
     ];
 
     /// The key of this name or alias, written without `core.N.`.
-    pub(super) fn named(key: &str) -> Option<CoreKey> {
+    pub(crate) fn named(key: &str) -> Option<CoreKey> {
         CoreKey::ALL.into_iter().find(|one| {
             let mut names = one.row().aliases.iter().chain([&one.row().name]);
             names.any(|name| name.strip_prefix(PREFIX) == Some(key))
         })
     }
 
-    pub(super) fn row(self) -> &'static Setting {
+    pub(crate) fn row(self) -> &'static Setting {
         &CORE[self as usize]
     }
 
     /// Its name without `core.N.`.
-    pub(super) fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         &self.row().name[PREFIX.len()..]
     }
 }
 
 /// A setting of some cores.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct CoreEntry {
-    pub(super) key: CoreKey,
+pub(crate) struct CoreEntry {
+    pub(crate) key: CoreKey,
     /// Ascending.
-    pub(super) cores: Vec<u16>,
-    pub(super) value: Value,
-    pub(super) origin: Origin,
+    pub(crate) cores: Vec<u16>,
+    pub(crate) value: Value,
+    pub(crate) origin: Origin,
 }
 
 impl CoreEntry {
     /// Such as `core.8-15.memory`.
-    pub(super) fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         format!("core.{}.{}", core_list::format(&self.cores), self.key.name())
     }
 }

@@ -1,0 +1,11 @@
+//! The rows of the settings table, by subject.
+
+pub(crate) mod broker_settings;
+pub(crate) mod cluster_settings;
+pub(crate) mod core_settings;
+pub(crate) mod group_settings;
+pub(crate) mod metadata_settings;
+pub(crate) mod network_settings;
+pub(crate) mod security_settings;
+pub(crate) mod thread_settings;
+pub(crate) mod topic_settings;
