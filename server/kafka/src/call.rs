@@ -15,7 +15,7 @@ use corelog_wire::text::Str;
 use crate::broker::Broker;
 use crate::client::Client;
 use crate::cluster_view::ClusterView;
-use crate::follower_session::Connection;
+use crate::fetch::follower_session::Connection;
 use crate::limits::{Limit, LogLimit};
 use crate::response::ResponseHeader;
 use crate::translate::ApiError;

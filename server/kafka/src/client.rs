@@ -11,10 +11,10 @@ use corelog_drive::{ConnectionContext, Liveness, ShardHandle};
 use corelog_security::principal::Principal;
 use corelog_security::protocol::SecurityProtocol;
 
-use crate::follower_session::FollowerSession;
+use crate::fetch::follower_session::FollowerSession;
 use crate::grants::Grants;
 use crate::late_requests::CoordinatorEpoch;
-use crate::pipelined_refusals::PipelinedRefusals;
+use crate::produce::pipelined_refusals::PipelinedRefusals;
 use crate::quotas::throttle::Throttle;
 use corelog_config::broker::Config;
 use corelog_config::listener::Listener;

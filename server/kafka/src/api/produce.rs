@@ -23,14 +23,14 @@ use crate::admission::UndecodedRequest;
 use crate::api::Dispatch;
 use crate::broker::AT_ONCE;
 use crate::call::Call;
-use crate::check::{Checked, check, is_other, recompress};
 use crate::cluster_view::LeaderHints;
 use crate::cost::Cost;
 use crate::limits::Limit;
-use crate::oversized;
-use crate::replicated_appends::ReplicatedAppends;
+use crate::produce::check::{Checked, check, is_other, recompress};
+use crate::produce::oversized;
+use crate::produce::replicated_appends::ReplicatedAppends;
+use crate::produce::transactional_appends::{self, may_write_transaction};
 use crate::topics::KnownTopic;
-use crate::transactional_appends::{self, may_write_transaction};
 use crate::translate::{self, ApiError};
 use corelog_metrics::shard::Batch;
 
