@@ -109,7 +109,13 @@ impl Controller {
         let survey =
             VoterSurvey::new(options.endpoints[0].0.clone(), security.to_controllers.clone());
         let service = |handle| service(config.clone(), own, handle, survey);
-        let running = corelog_quorum::start(&path, options, listeners, service, on_failure);
+        let running = corelog_quorum::start(
+            &path,
+            options,
+            listeners,
+            Box::new(service),
+            Box::new(on_failure),
+        );
         let running = running.map_err(Refusal::from)?;
         let (handle, watched) = (running.handle(), running.handle());
         monitor.set_controller(Arc::new(move || Box::pin(status(handle.clone()))));

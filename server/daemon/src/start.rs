@@ -181,13 +181,13 @@ impl Node {
     }
 }
 
-fn run<S: corelog_drive::Service>(
+fn run(
     settings: Settings,
     stop: Stop,
     monitor: &Monitor,
     systemd: &Systemd,
     dev: Option<&DevSecurity>,
-    service: impl Fn(corelog_drive::ShardHandle) -> S + Clone + Send + 'static,
+    service: corelog_kafka::ServiceFactory,
 ) -> Result<(), RunError> {
     let (seen, stopping) = (settings.clone(), stop.clone());
     let ready = |ready: &Ready| {
@@ -205,7 +205,7 @@ fn run<S: corelog_drive::Service>(
             let _ = dev.announce(address, &mut io::stdout().lock());
         }
     };
-    corelog_drive::run(settings, stop, ready, service)
+    corelog_kafka::run(settings, stop, &ready, service)
 }
 
 fn log_listeners(config: &Config) {
@@ -368,7 +368,7 @@ mod tests {
             service(shard)
         };
         let systemd = Systemd::start(monitor.clone(), Stop::new());
-        run(settings, Stop::new(), &monitor, &systemd, None, broken).expect("it goes on");
+        run(settings, Stop::new(), &monitor, &systemd, None, Arc::new(broken)).expect("it goes on");
     }
 
     fn backwards() -> Append {

@@ -54,7 +54,7 @@ mod translate;
 
 use std::sync::Arc;
 
-use corelog_drive::ShardHandle;
+use corelog_drive::{Ready, RunError, Settings, ShardHandle, Stop};
 use corelog_security::endpoint::NodeSecurity;
 
 use crate::session::Shared;
@@ -67,6 +67,23 @@ pub use credentials::ImageCredentials;
 pub use groups::OFFSETS_TOPIC;
 pub use session::{BrokerService, LogNotice};
 
+/// Makes the broker of one shard, on that shard's thread.
+pub type ServiceFactory = Arc<dyn Fn(ShardHandle) -> BrokerService + Send + Sync>;
+
+/// Runs the broker until it is stopped. Not generic, so that the driver and the handlers are
+/// compiled in this crate and not in the caller's.
+///
+/// # Errors
+/// Those of [`corelog_drive::run`].
+pub fn run(
+    settings: Settings,
+    stop: Stop,
+    ready: &dyn Fn(&Ready),
+    service: ServiceFactory,
+) -> Result<(), RunError> {
+    corelog_drive::run(settings, stop, ready, move |shard| service(shard))
+}
+
 /// Makes the broker of each shard. Notices of the core are logged by `log`. A node with TLS has
 /// `restore`.
 pub fn service(
@@ -75,8 +92,10 @@ pub fn service(
     log: LogNotice,
     security: Arc<NodeSecurity>,
     restore: Option<RestoreCertificates>,
-) -> impl Fn(ShardHandle) -> BrokerService + Clone + Send + 'static {
+) -> ServiceFactory {
     assert_eq!(security.listeners.len(), config.listeners.len(), "each listener has its security");
     let shared = Shared::new(security, restore);
-    move |shard| BrokerService::new(config.clone(), shared.clone(), shard, monitor.clone(), log)
+    Arc::new(move |shard| {
+        BrokerService::new(config.clone(), shared.clone(), shard, monitor.clone(), log)
+    })
 }

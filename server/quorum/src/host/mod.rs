@@ -234,8 +234,8 @@ pub fn start(
     path: &Path,
     options: Options,
     listeners: Listeners,
-    service: impl FnOnce(Handle) -> Service,
-    on_failure: impl FnOnce(QuorumError) + Send + 'static,
+    service: Box<dyn FnOnce(Handle) -> Service + '_>,
+    on_failure: Box<dyn FnOnce(QuorumError) + Send>,
 ) -> Result<Running, QuorumError> {
     let controller = Worker::start("controller", "controller-work", Duration::ZERO)?;
     let quorum = Worker::quorum()?;
@@ -261,7 +261,7 @@ pub fn start(
         connector: connector.clone(),
         metadata: metadata.clone(),
         shares_image: has_sasl || security.has_authorizer,
-        on_failure: Mutex::new(Some(Box::new(on_failure))),
+        on_failure: Mutex::new(Some(on_failure)),
     });
     let stored = metadata.clone();
     let (node, sockets) = quorum.run(async move {

@@ -135,7 +135,13 @@ impl Cluster {
         let service: Service = Arc::new(Echo(self.waits.0.clone()));
         let (addresses, security) = (vec![self.addresses[node]], self.security.clone());
         let listeners = Listeners { addresses, max_frame_bytes: MAX_FRAME_BYTES, security };
-        start(&self.path(node), options, listeners, |_| service, |error| panic!("{error}"))
+        start(
+            &self.path(node),
+            options,
+            listeners,
+            Box::new(|_| service),
+            Box::new(|error| panic!("{error}")),
+        )
     }
 
     fn start(&mut self, node: usize) {
