@@ -64,10 +64,16 @@ def rustfmt(files: list[str]) -> str:
 
 
 def clippy(files: list[str]) -> str:
-    packages = ["--workspace"]
+    findings = clippy_of(["--workspace"], files)
     # That package needs two hundred crates of its own.
-    if not any(path.startswith("bench/streams/") for path in files):
-        packages += ["--exclude", "corelog-bench-streams"]
+    if any(path.startswith("bench/streams/") for path in files):
+        own = [path.removeprefix("bench/streams/") for path in files]
+        manifest = "--manifest-path=bench/streams/Cargo.toml"
+        findings += clippy_of([manifest, "--target-dir=target"], own)
+    return findings
+
+
+def clippy_of(packages: list[str], files: list[str]) -> str:
     # Lints are capped so that a denied lint in an exempt file does not stop the run.
     flags = ["--quiet", "--all-targets", "--message-format=json", "--", "--cap-lints=warn"]
     done = run("cargo", "clippy", *packages, *flags)
