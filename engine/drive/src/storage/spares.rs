@@ -12,7 +12,6 @@ use std::sync::Arc;
 use corelog_core::file::SegmentId;
 use corelog_core::id::{Instant, TopicPartition};
 use corelog_core::io::setup::ShardLimits;
-use corelog_os::file::free_bytes;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 
 use crate::storage::layout::Layout;
@@ -57,8 +56,6 @@ pub(crate) struct Spares {
 #[derive(Default)]
 struct BusyLog {
     asked: Instant,
-    /// The segment that was last preallocated, and up to which position.
-    preallocated: Option<(SegmentId, u64)>,
     /// Oldest first.
     spares: VecDeque<Spare>,
 }
@@ -112,42 +109,6 @@ impl Spares {
             is_earlier && renameat_with(CWD, &*path, CWD, &to, RenameFlags::NOREPLACE).is_ok()
         });
         taken.is_some()
-    }
-
-    /// A segment of a busy log has been preallocated up to a position.
-    pub(crate) fn note_preallocated(&mut self, segment: SegmentId, until: u64) {
-        if let Some(log) = self.logs.get_mut(&segment.partition) {
-            log.preallocated = Some((segment, until));
-        }
-    }
-
-    /// Gives a segment without a file one that `zero` has filled to the size of the log's previous
-    /// segment; whether it has got one. Zeroing a file with its name could destroy a write to it.
-    pub(crate) fn create_zeroed(
-        &self,
-        segment: SegmentId,
-        zero: impl FnOnce(&fs::File, u64) -> io::Result<bool>,
-    ) -> bool {
-        let previous = self.logs.get(&segment.partition).and_then(|log| log.preallocated);
-        let is_worthwhile =
-            |(was, len): &(SegmentId, u64)| was.base < segment.base && *len >= LEAST_BYTES;
-        let Some((_, len)) = previous.filter(|last| self.has_room && is_worthwhile(last)) else {
-            return false;
-        };
-        let path = self.sweeper.unused_path();
-        let create = || {
-            let file = fs::File::create_new(&path)?;
-            let fits = free_bytes(&file)?.saturating_sub(len) >= self.limits.free;
-            let to = self.layout.segment(segment);
-            let rename = || renameat_with(CWD, &path, CWD, &to, RenameFlags::NOREPLACE).is_ok();
-            io::Result::Ok(fits && zero(&file, len)? && rename())
-        };
-        // Preallocation follows in any case, and reports a disk that fails.
-        let is_created = create().unwrap_or(false);
-        if !is_created {
-            let _ = fs::remove_file(&path);
-        }
-        is_created
     }
 
     /// Frees those of a log that is gone.
@@ -239,62 +200,6 @@ mod tests {
             };
             assert!((0..1_000).any(is_free), "{name}: a spare is left");
         }
-    }
-
-    #[test]
-    fn only_a_new_segment_after_a_large_one_starts_zeroed() {
-        type Zero = fn(&fs::File, u64) -> io::Result<bool>;
-        let offered: Zero = |file, len| file.set_len(len).map(|()| true);
-        let (lacking, failing): (Zero, Zero) = (|_, _| Ok(false), |_, _| Err(io::Error::other("")));
-        // The previous preallocation, the free bytes to keep, and an existing file's length.
-        let rows = [
-            ("offered", (OLD, LEAST_BYTES), 100, None, offered, Some(LEAST_BYTES)),
-            ("not offered", (OLD, LEAST_BYTES), 100, None, lacking, None),
-            ("a failing disk", (OLD, LEAST_BYTES), 100, None, failing, None),
-            ("a small segment", (OLD, 4096), 100, None, offered, None),
-            ("the same segment", (NEW, LEAST_BYTES), 100, None, offered, None),
-            ("a nearly full disk", (OLD, LEAST_BYTES), u64::MAX / 2, None, offered, None),
-            ("a written file", (OLD, LEAST_BYTES), 100, Some(1), offered, Some(1)),
-        ];
-        for (name, (previous, until), free, existing, zero, expected) in rows {
-            let dir = TestDir::new();
-            let layout = Layout::new(dir.path());
-            let needed = [layout.removed(), layout.partition(LOG)];
-            needed.iter().try_for_each(fs::create_dir_all).expect("made");
-            let sweeper = Arc::new(Sweeper::start(&layout, 1, 0).expect("started"));
-            let mut spares = Spares::new(layout, sweeper, SpareLimits { age_ms: 1_000, free });
-            spares.expire(at(0), free);
-            spares.note_busy(LOG, at(0));
-            spares.note_preallocated(previous, until);
-            existing.into_iter().for_each(|len| make(&spares, NEW, len));
-            assert_eq!(spares.create_zeroed(NEW, zero), name == "offered", "{name}");
-            let len = fs::metadata(spares.layout.segment(NEW)).map(|facts| facts.len());
-            assert_eq!(len.ok(), expected, "{name}");
-            assert_eq!(fs::read_dir(spares.layout.removed()).expect("read").count(), 0, "{name}");
-        }
-    }
-
-    #[test]
-    fn a_zeroed_file_never_has_a_name_that_an_earlier_start_may_have_left() {
-        let dir = TestDir::new();
-        let layout = Layout::new(dir.path());
-        fs::create_dir_all(layout.removed()).expect("made");
-        let [first, second] = [1, 2].map(|start| {
-            let sweeper = Arc::new(Sweeper::start(&layout, start, 0).expect("started"));
-            let limits = SpareLimits { age_ms: 1_000, free: 0 };
-            let (mut spares, mut names) =
-                (Spares::new(layout.clone(), sweeper, limits), Vec::new());
-            spares.expire(at(0), 0);
-            spares.note_busy(LOG, at(0));
-            spares.note_preallocated(OLD, LEAST_BYTES);
-            spares.create_zeroed(NEW, |_, _| {
-                names = corelog_os::file::names(&layout.removed())?;
-                Ok(false)
-            });
-            names
-        });
-        assert_eq!((first.len(), second.len()), (1, 1));
-        assert_ne!(first, second);
     }
 
     #[test]

@@ -263,10 +263,7 @@ impl FilesWorker {
         let Allocation { segment, until, reach, is_named } = allocation;
         let layout = &self.setup.layout;
         self.setup.spares.note_busy(segment.partition, self.setup.clock.instant());
-        let (spares, is_new) = (&mut self.setup.spares, reach == 0 && !is_named);
-        let zero = |file: &fs::File, len| file::allocate_zeroed(file, len);
-        let is_recycled = is_new && (spares.reuse(segment) || spares.create_zeroed(segment, zero));
-        spares.note_preallocated(segment, until);
+        let is_recycled = reach == 0 && !is_named && self.setup.spares.reuse(segment);
         let (file, names) = segment_file::open(layout, segment, reach);
         if names == Names::Changed || is_recycled {
             // Until all of this is done.

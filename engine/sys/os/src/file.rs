@@ -129,9 +129,6 @@ const ZEROS: usize = 1 << 20;
 /// # Errors
 /// What the kernel says.
 pub fn zero_fill(file: impl AsFd, len: u64, pause: Duration) -> io::Result<()> {
-    if allocate_zeroed(&file, len)? {
-        return sync_all(file);
-    }
     let zeros = AlignedBuf::zeroed(ZEROS);
     let mut at = 0;
     while at < len {
@@ -242,22 +239,6 @@ pub fn allocate(file: impl AsFd, end: u64) -> io::Result<()> {
 /// Those of `fallocate`.
 pub fn allocate_extending(file: impl AsFd, from: u64, end: u64) -> io::Result<()> {
     Ok(rustix::fs::fallocate(file, FallocateFlags::empty(), from, end - from)?)
-}
-
-/// `FALLOC_FL_WRITE_ZEROES`, since Linux 6.17.
-const WRITE_ZEROES: FallocateFlags = FallocateFlags::from_bits_retain(0x80);
-
-/// Has the device zero the first `len` bytes of a file, so that writes to them change no metadata.
-/// Returns false, and does nothing, unless the device can do that without writing them.
-///
-/// # Errors
-/// Those of `fallocate`.
-pub fn allocate_zeroed(file: impl AsFd, len: u64) -> io::Result<bool> {
-    match rustix::fs::fallocate(file, WRITE_ZEROES, 0, len) {
-        Ok(()) => Ok(true),
-        Err(Errno::OPNOTSUPP | Errno::INVAL) => Ok(false),
-        Err(error) => Err(error.into()),
-    }
 }
 
 /// The size of a file in bytes.
