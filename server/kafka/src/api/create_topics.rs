@@ -101,7 +101,7 @@ async fn create(
             let error = translate::metadata(&error);
             names.into_iter().map(|name| Err((name, error.clone()))).collect()
         }
-        _ => Vec::new(),
+        other => unreachable!("a command for topics has the reply {other:?}"),
     };
     for created in results.iter().flatten().filter(|one| mode == Mode::Apply && one.result.is_ok())
     {

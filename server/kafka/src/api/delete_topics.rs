@@ -110,7 +110,7 @@ async fn delete(call: &Call, topics: Vec<TopicRef>) -> Vec<DeletableTopicResult>
             let error = translate::metadata(&error);
             shard.map(topics, |topic| failed(&topic, &error)).await
         }
-        _ => Vec::new(),
+        other => unreachable!("a command for topics has the reply {other:?}"),
     }
 }
 
