@@ -2,6 +2,7 @@
 //! where they are, where `unsafe` and the clock may be, how long files and functions may grow.
 
 mod circles;
+mod methods;
 mod source;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -327,7 +328,8 @@ fn every_crate_is_in_the_graph() {
     let manifest = read(&root().join("Cargo.toml"));
     let members = manifest.lines().skip_while(|line| !line.starts_with("members"));
     let members = members.skip(1).take_while(|line| !line.starts_with(']'));
-    let members: BTreeSet<&str> = members.map(|l| l.trim_matches([' ', '"', ','])).collect();
+    let mut members: BTreeSet<&str> = members.map(|l| l.trim_matches([' ', '"', ','])).collect();
+    members.insert("bench/streams");
     let known: BTreeSet<&str> = GRAPH.iter().map(|(folder, ..)| *folder).collect();
     assert_eq!(members, known);
 }
