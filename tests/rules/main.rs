@@ -237,6 +237,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "queue",
             "answers",
             "big_endian",
+            "finding",
             "position",
             "file",
             "little_endian",

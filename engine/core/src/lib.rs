@@ -10,6 +10,7 @@ pub mod cleaner;
 mod controller;
 mod coordinate;
 pub mod file;
+pub mod finding;
 pub mod group;
 mod home;
 pub mod id;

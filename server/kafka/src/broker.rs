@@ -24,6 +24,7 @@ use crate::live_config::LiveConfig;
 use crate::peer_versions::ControllerVersions;
 use crate::topics::{KnownTopic, TopicCache};
 use corelog_config::broker::Config;
+use corelog_metrics::monitor::Monitor;
 use corelog_metrics::telemetry::Telemetry;
 
 /// Partitions or offsets of one engine request, which takes less than a millisecond.
@@ -55,6 +56,7 @@ pub(crate) struct Broker {
     pub(crate) fetch_sessions: RefCell<SessionCache>,
     /// What clients have pushed of their metrics, on all shards.
     pub(crate) telemetry: Arc<Telemetry>,
+    pub(crate) monitor: Arc<Monitor>,
     pub(crate) limits: LimitLog,
     /// The active controller's API versions, on all shards.
     pub(crate) controller_versions: Arc<ControllerVersions>,

@@ -25,6 +25,7 @@ mod cost;
 mod creations;
 mod credentials;
 mod fetch;
+mod findings;
 mod forwarding;
 mod grants;
 mod groups;

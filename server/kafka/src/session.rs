@@ -116,6 +116,7 @@ impl BrokerService {
                 producer_ids: ProducerIdBlock::new(ProducerId(0), ProducerId(0)).into(),
                 fetch_sessions: sessions.into(),
                 telemetry: monitor.telemetry.clone(),
+                monitor: monitor.clone(),
                 limits: LimitLog::default(),
                 controller_versions: shared.controller_versions.clone(),
                 serves_followers,

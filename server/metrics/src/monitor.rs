@@ -1,6 +1,7 @@
 //! How the control thread asks shards: a queue of questions to each, and a task there that answers.
 
 mod certificates;
+mod findings;
 mod ping;
 
 use std::collections::BTreeMap;
@@ -25,6 +26,7 @@ use super::report::{Check, Problem};
 use super::telemetry::Telemetry;
 use super::traffic::Counts;
 pub use certificates::Certificates;
+pub use findings::FindingSource;
 pub use ping::Pings;
 
 /// Questions that wait for one shard.
@@ -119,6 +121,7 @@ pub struct Monitor {
     pub(super) controller: OnceLock<ControllerSource>,
     has_caught_up: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
     is_controller_only: AtomicBool,
+    finding_sources: Mutex<Vec<FindingSource>>,
     certificates: Mutex<Arc<Certificates>>,
 }
 
@@ -132,6 +135,7 @@ impl Monitor {
             controller: OnceLock::new(),
             has_caught_up: OnceLock::new(),
             is_controller_only: AtomicBool::new(false),
+            finding_sources: Mutex::default(),
             certificates: Mutex::default(),
         })
     }

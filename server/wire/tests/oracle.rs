@@ -37,11 +37,13 @@ const WITH_OURS: &[&str] = &[
     "DescribeGroupsResponse",
     "DescribeLogDirsRequest",
     "DescribeLogDirsResponse",
+    "DescribeQuorumResponse",
 ];
 const OURS: &[&str] = &[
     "include_history",
     "include_retention",
     "include_cores",
+    "include_findings",
     "core",
     "oldest_offset",
     "oldest_bytes",

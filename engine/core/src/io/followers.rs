@@ -1,11 +1,14 @@
 //! Facts about the followers of a shard, for metrics.
 
+use crate::finding::Findings;
 use crate::id::Offset;
 use crate::metadata::image::Address;
 
 /// The part of one shard in a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterFacts {
+    /// The findings of the shard, also on a single node.
+    pub findings: Findings,
     /// Its followers.
     pub followers: FollowerFacts,
     /// The active controller, if it is known. Only shard 0 of a cluster's broker knows it.

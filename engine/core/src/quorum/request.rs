@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use crate::finding::Findings;
 use crate::id::{BrokerEpoch, LeaderEpoch, Offset, ProducerId, Timestamp, TopicPartition};
 use crate::io::peer::{
     CommittedIsr, Heartbeat, HeartbeatReply, IsrChange, MetadataFetch, MetadataFetched, PeerError,
@@ -208,6 +209,8 @@ pub struct QuorumDescription {
     pub voters: Vec<(Voter, ReplicaProgress)>,
     /// Brokers that are no voters, and controllers that wait to become one.
     pub observers: Vec<ReplicaProgress>,
+    /// The findings of the active controller.
+    pub findings: Findings,
 }
 
 /// The result of [`Request::Status`].

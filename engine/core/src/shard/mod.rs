@@ -9,6 +9,7 @@
 mod apply;
 mod changes;
 mod disk_reports;
+mod findings;
 mod handover;
 pub mod holdings;
 pub mod label;

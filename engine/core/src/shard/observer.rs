@@ -37,6 +37,7 @@ impl Shard {
     pub(super) fn report_facts(&self, ticket: Ticket, cx: &mut Context<'_>) {
         let observer = self.observer_status();
         let facts = ClusterFacts {
+            findings: self.findings(cx),
             followers: self.followers(),
             metadata_offset: observer.as_ref().map(|status| status.offset),
             controller: observer.and_then(|status| status.controller),

@@ -115,6 +115,7 @@ fn about_the_broker(asker: &mut Asker) {
                 topics,
                 include_retention,
                 include_cores: include_retention,
+                include_findings: include_retention,
             });
         }
     }

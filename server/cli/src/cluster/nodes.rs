@@ -9,6 +9,7 @@ use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::describe_cluster::DescribeClusterRequest;
 use corelog_wire::messages::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsRequest};
+use corelog_wire::messages::shared::NodeFinding;
 
 use super::configs::{self, Configs, Kind, TEMPORARY_THROTTLE, THROTTLED_RATES};
 use crate::client::{Connection, address, open_within};
@@ -81,6 +82,8 @@ pub(crate) struct Disks {
     pub(crate) sizes: Sizes,
     pub(super) free_bytes: Option<u64>,
     pub(super) failed: Vec<String>,
+    /// Empty unless all logs are described.
+    pub(super) findings: Vec<NodeFinding>,
     /// No directory takes new replicas (KIP-1066).
     pub(super) is_cordoned: bool,
 }
@@ -149,9 +152,15 @@ impl Disks {
         broker: &mut Connection,
         topics: Option<Vec<DescribableLogDirTopic>>,
     ) -> Result<Disks, Failure> {
-        let response = broker.call(&DescribeLogDirsRequest { topics, ..Default::default() })?;
+        let include_findings = topics.is_none();
+        let request = DescribeLogDirsRequest { topics, include_findings, ..Default::default() };
+        let response = broker.call(&request)?;
         check(response.error_code, None, || format!("the directories of {}", broker.address()))?;
-        let mut disks = Disks { is_cordoned: !response.results.is_empty(), ..Disks::default() };
+        let mut disks = Disks {
+            is_cordoned: !response.results.is_empty(),
+            findings: response.findings,
+            ..Disks::default()
+        };
         for directory in response.results {
             if directory.error_code != ErrorCode::None {
                 disks.failed.push(directory.log_dir.into());

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use corelog_wire::messages::describe_quorum::{
     DescribeQuorumRequest, DescribeQuorumResponse, PartitionRequest, ReplicaState, TopicRequest,
 };
+use corelog_wire::messages::shared::NodeFinding;
 use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 use serde::{Serialize, Serializer};
@@ -32,6 +33,8 @@ pub(crate) struct Quorum {
     /// The leader's clock.
     #[serde(skip)]
     pub(super) now: i64,
+    #[serde(skip)]
+    pub(super) findings: Vec<NodeFinding>,
 }
 
 /// A voter or an observer.
@@ -146,6 +149,7 @@ impl Quorum {
             observers: log.observers.iter().map(|one| replica(one, false)).collect(),
             listener: listener(log.leader_id).map(|listener| listener.name.to_string()),
             now,
+            findings: response.findings,
         })
     }
 

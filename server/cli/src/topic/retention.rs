@@ -74,7 +74,7 @@ fn request(topic: &Topic, partitions: Vec<i32>) -> DescribeLogDirsRequest {
     DescribeLogDirsRequest {
         topics: Some(vec![topic]),
         include_retention: true,
-        include_cores: false,
+        ..Default::default()
     }
 }
 

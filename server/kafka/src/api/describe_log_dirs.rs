@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
+use corelog_core::finding::Findings;
 use corelog_core::id::{DirectoryIndex, TopicPartition};
 use corelog_core::io::request::{Described, FutureLog};
 use corelog_core::log::ReadError;
@@ -25,7 +26,7 @@ use crate::authorization::Denial;
 use crate::broker::Directory;
 use crate::call::Call;
 use crate::cost::{Cost, ExtraMemory};
-use crate::topics;
+use crate::{findings, topics};
 
 /// Memory for a partition: in the response, twice if it moves, and to the engine and back.
 const PARTITION: u64 = 896;
@@ -62,6 +63,12 @@ impl Handler for DescribeLogDirsRequest {
         let call = Call { charge, ..call };
         let logs = broker.describe(&chosen.partitions).await;
         let directories = broker.directories().await;
+        let mut found = Findings::default();
+        if self.include_findings {
+            let monitor = broker.monitor.clone();
+            found = monitor.shard_findings().await;
+            found.merge(broker.shard.offload(move || monitor.file_findings()).await);
+        }
         call.respond_offloaded(move || {
             let mut topics = by_directory(chosen, logs, self.include_retention, self.include_cores);
             let result = |Directory { path, online, is_cordoned }| match online {
@@ -72,7 +79,8 @@ impl Handler for DescribeLogDirsRequest {
                 None => offline(&path),
             };
             let results = directories.into_iter().map(result).collect();
-            DescribeLogDirsResponse { results, ..DescribeLogDirsResponse::default() }
+            let findings = findings::rows(&found);
+            DescribeLogDirsResponse { results, findings, ..DescribeLogDirsResponse::default() }
         })
         .await
     }

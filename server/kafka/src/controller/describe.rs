@@ -17,6 +17,7 @@ use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
 use crate::controller::call::{ControllerCall, ControllerHandler};
+use crate::findings;
 use crate::translate::ApiError;
 
 /// Kafka's `EndpointType`.
@@ -81,7 +82,8 @@ fn described(quorum: &QuorumDescription) -> DescribeQuorumResponse {
         observers: quorum.observers.iter().map(replica).collect(),
         ..Default::default()
     };
-    of_metadata(part, quorum.voters.iter().map(|(voter, _)| voter))
+    let response = of_metadata(part, quorum.voters.iter().map(|(voter, _)| voter));
+    DescribeQuorumResponse { findings: findings::rows(&quorum.findings), ..response }
 }
 
 /// Unlike Kafka's, it names the leader, if this node knows one.

@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use corelog_client::ClientSecurity;
+use corelog_core::finding::Findings;
 use tokio::sync::Mutex;
+use tokio::time::timeout;
 
 use super::ages::Ages;
 use super::averages::Averages;
@@ -39,6 +41,7 @@ pub struct NodeScrape {
 /// All that a scrape has found.
 pub struct Scrape {
     pub problems: Vec<Problem>,
+    pub(crate) findings: Findings,
     pub summary: Summary,
     pub shards: Vec<Snapshot>,
     pub traffic: Traffic,
@@ -195,6 +198,7 @@ impl Collector {
         previous.averages = averages.clone();
         previous.request_times.advance(traffic.seconds, snapshots.iter().map(|one| &one.totals));
         Ok(Scrape {
+            findings: self.findings().await,
             averages,
             request_times: previous.request_times.clone(),
             problems,
@@ -206,6 +210,14 @@ impl Collector {
             pushed,
             idle,
         })
+    }
+
+    /// Without those of shards or disks that do not respond.
+    async fn findings(&self) -> Findings {
+        let monitor = self.monitor.clone();
+        let mut findings = timeout(PATIENCE, monitor.shard_findings()).await.unwrap_or_default();
+        findings.merge(disk::call(move || Some(monitor.file_findings())).await.unwrap_or_default());
+        findings
     }
 
     async fn lag(

@@ -131,6 +131,9 @@ pub(super) const FAMILIES: &[Family] = &[
     counter("corelog_damaged_batches_total", &[])
         .help("Times that a stored batch was found not to match its checksum.")
         .of(|s, out| out.sum(s, |shard| shard.totals.damaged_batches)),
+    gauge("corelog_findings", &["kind", "severity"])
+        .help("Conditions that this broker reports to `corelog cluster status`: fault or note.")
+        .of(findings),
     counter("corelog_late_transactions_total", &[])
         .help("Times that a transaction was found open for longer than any may be.")
         .of(|s, out| out.sum(s, |shard| shard.totals.late_transactions)),
@@ -263,6 +266,13 @@ fn memory(scrape: &Scrape, out: &mut Samples<'_>, value: fn(&MemoryUsage) -> u64
         for usage in &shard.usage.memory {
             out.add(&[&number, &usage.class], value(usage));
         }
+    }
+}
+
+fn findings(scrape: &Scrape, out: &mut Samples<'_>) {
+    for (examples, count) in scrape.findings.kinds() {
+        let severity = if examples[0].is_fault { "fault" } else { "note" };
+        out.add(&[&examples[0].kind, &severity], count);
     }
 }
 

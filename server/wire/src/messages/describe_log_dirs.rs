@@ -1,6 +1,7 @@
 //! DescribeLogDirs: how large logs are, and where.
 
 use crate::error_code::ErrorCode;
+use crate::messages::shared::NodeFinding;
 use crate::text::Str;
 
 messages! {
@@ -10,6 +11,7 @@ messages! {
         // Ours; other brokers pass it over.
         10_000 => include_retention: bool [2..],
         10_001 => include_cores: bool [2..],
+        10_002 => include_findings: bool [2..],
     }
 
     /// The partitions of one topic.
@@ -23,6 +25,8 @@ messages! {
         throttle_time_ms: i32,
         error_code: ErrorCode [3..],
         results: Vec<DescribeLogDirsResult>,
+        // Corelog's own.
+        10_002 => findings: Vec<NodeFinding> [2..],
     }
 
     /// A directory, and the logs in it.

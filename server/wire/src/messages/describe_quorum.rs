@@ -1,6 +1,7 @@
 //! DescribeQuorum: who keeps the metadata, and how far each is (KIP-595, KIP-836, KIP-853).
 
 use crate::error_code::ErrorCode;
+use crate::messages::shared::NodeFinding;
 use crate::text::Str;
 use crate::uuid::Uuid;
 
@@ -27,6 +28,8 @@ messages! {
         error_message: Option<Str> [2..],
         topics: Vec<TopicResponse>,
         nodes: Vec<Node> [2..],
+        // Corelog's own.
+        10_000 => findings: Vec<NodeFinding> [2..],
     }
 
     /// One topic's partitions.

@@ -163,6 +163,7 @@ impl Observers {
             high_watermark,
             voters: voters.collect(),
             observers,
+            findings: Default::default(),
         }
     }
 }

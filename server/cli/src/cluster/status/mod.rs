@@ -4,6 +4,7 @@ mod brokers;
 mod controllers;
 mod page;
 mod partitions;
+mod reported;
 #[cfg(test)]
 mod tests;
 
@@ -35,7 +36,7 @@ pub(crate) struct StatusArguments {
 #[derive(Debug, Serialize)]
 struct Finding {
     /// A stable name, for programs.
-    kind: &'static str,
+    kind: String,
     /// Whether it makes the cluster unhealthy.
     is_fault: bool,
     problem: String,
@@ -44,7 +45,7 @@ struct Finding {
 
 impl Finding {
     fn fault(kind: &'static str, problem: String, remedy: impl Into<String>) -> Finding {
-        Finding { kind, is_fault: true, problem, remedy: remedy.into() }
+        Finding { kind: kind.to_owned(), is_fault: true, problem, remedy: remedy.into() }
     }
 
     fn note(kind: &'static str, problem: String, remedy: impl Into<String>) -> Finding {
@@ -63,6 +64,7 @@ pub(super) fn run(arguments: &StatusArguments) -> Result<ExitCode, Failure> {
 fn findings(survey: &Survey) -> Vec<Finding> {
     let mut findings = controllers::findings(survey);
     findings.extend(brokers::findings(survey));
+    findings.extend(reported::findings(survey));
     findings.extend(partitions::findings(survey));
     findings.sort_by_key(|finding| !finding.is_fault);
     findings

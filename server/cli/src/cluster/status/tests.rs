@@ -18,7 +18,7 @@ fn check(cases: &[Case], is_fault: bool) {
         let mut survey = Survey::healthy();
         change(&mut survey);
         let found = findings(&survey);
-        let kinds: Vec<_> = found.iter().map(|one| (one.kind, one.is_fault)).collect();
+        let kinds: Vec<_> = found.iter().map(|one| (&*one.kind, one.is_fault)).collect();
         assert_eq!(kinds, [(*kind, is_fault)], "{found:?}");
         let page = Page::new(&survey, found);
         assert!(page.to_string().contains(words), "{words}: {page}");

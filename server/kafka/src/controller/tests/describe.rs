@@ -32,6 +32,7 @@ fn the_leader_describes_its_quorum_in_every_version() {
         high_watermark: Offset(20),
         voters: vec![(voter(1), progress(1)), (voter(2), progress(2))],
         observers: vec![progress(3)],
+        findings: Default::default(),
     }))));
     for version in 0..=2 {
         let state = |node: u8| ReplicaState {

@@ -1,0 +1,19 @@
+//! Collects the findings of a shard's machines.
+
+use crate::finding::{Finding, Findings};
+use crate::io::context::Context;
+use crate::shard::Shard;
+
+impl Shard {
+    pub(super) fn findings(&self, cx: &Context<'_>) -> Findings {
+        let mut findings = Findings::default();
+        if self.partitions.storage().is_offline() {
+            findings.add(Finding::fault(
+                "shard_offline",
+                format!("shard {} is offline after an I/O error", cx.shard.0),
+                "see the broker's log and `dmesg`, repair the disk, and restart the broker",
+            ));
+        }
+        findings
+    }
+}

@@ -1,0 +1,33 @@
+//! Findings that the nodes report themselves.
+
+use std::collections::BTreeMap;
+
+use corelog_wire::messages::shared::NodeFinding;
+
+use super::Finding;
+use crate::cluster::survey::Survey;
+
+pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
+    let names = BTreeMap::from_iter(survey.topics.iter().map(|one| (one.id, &one.name)));
+    let finding = |role: &str, id: i32, found: &NodeFinding| {
+        let partition = match names.get(&found.topic_id) {
+            _ if found.partition < 0 => String::new(),
+            Some(name) => format!(", {name}-{}", found.partition),
+            None => format!(", {}-{}", found.topic_id, found.partition),
+        };
+        Finding {
+            kind: found.kind.to_string(),
+            is_fault: found.is_fault,
+            problem: format!("{role} {id}{partition}: {}", found.problem),
+            remedy: found.remedy.to_string(),
+        }
+    };
+    let mut all = Vec::new();
+    if let Some(quorum) = &survey.control.quorum {
+        all.extend(quorum.findings.iter().map(|one| finding("controller", quorum.leader, one)));
+    }
+    for (id, _, report) in survey.reports() {
+        all.extend(report.disks.findings.iter().map(|one| finding("broker", id, one)));
+    }
+    all
+}
