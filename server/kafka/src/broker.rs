@@ -18,7 +18,7 @@ use corelog_security::endpoint::NodeSecurity;
 use corelog_wire::text::Str;
 
 use crate::creations::Creations;
-use crate::fetch::fetch_sessions::SessionCache;
+use crate::fetch_sessions::SessionCache;
 use crate::limits::LimitLog;
 use crate::live_config::LiveConfig;
 use crate::peer_versions::ControllerVersions;

@@ -14,7 +14,7 @@ use corelog_security::protocol::SecurityProtocol;
 use crate::fetch::follower_session::FollowerSession;
 use crate::grants::Grants;
 use crate::late_requests::CoordinatorEpoch;
-use crate::produce::pipelined_refusals::PipelinedRefusals;
+use crate::pipelined_refusals::PipelinedRefusals;
 use crate::quotas::throttle::Throttle;
 use corelog_config::broker::Config;
 use corelog_config::listener::Listener;

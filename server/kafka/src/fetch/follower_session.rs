@@ -18,7 +18,7 @@ use corelog_drive::{PendingReply, ShardHandle};
 
 use crate::broker::{AT_ONCE, Broker};
 use crate::fetch::fetch_portions::part;
-use crate::fetch::fetch_sessions::{FetchSession, Idle, Place, SharedSession};
+use crate::fetch_sessions::{FetchSession, Idle, Place, SharedSession};
 
 /// Partitions of a group, at least and at most.
 const GROUP: (usize, usize) = (16, 256);

@@ -1,6 +1,4 @@
-//! The parts of the Fetch handler: sessions, and the division of large requests.
+//! Divides a Fetch among engine requests: in portions, and in standing fetches for a follower.
 
-pub(crate) mod fetch_context;
 pub(crate) mod fetch_portions;
-pub(crate) mod fetch_sessions;
 pub(crate) mod follower_session;

@@ -2,6 +2,5 @@
 
 pub(crate) mod check;
 pub(crate) mod oversized;
-pub(crate) mod pipelined_refusals;
 pub(crate) mod replicated_appends;
 pub(crate) mod transactional_appends;

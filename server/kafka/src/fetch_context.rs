@@ -13,8 +13,8 @@ use corelog_wire::messages::fetch::{
 
 use crate::broker::{AT_ONCE, Broker};
 use crate::call::Call;
-use crate::fetch::fetch_sessions::{SessionLimits, SharedSession, TooLarge, TopicNaming};
 use crate::fetch::follower_session;
+use crate::fetch_sessions::{SessionLimits, SharedSession, TooLarge, TopicNaming};
 use crate::limits::Limit;
 use corelog_config::broker::Config;
 
