@@ -218,6 +218,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "controller",
             "publisher",
             "coordinate",
+            "scrub",
             "partition",
             "storage",
             "replica",

@@ -35,6 +35,7 @@ mod queue;
 pub mod quorum;
 pub mod record;
 pub mod replica;
+pub mod scrub;
 pub mod shard;
 mod sorted;
 mod storage;

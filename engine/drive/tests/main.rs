@@ -4,6 +4,7 @@ mod common;
 
 mod append_and_read;
 mod cores;
+mod damage;
 mod directory;
 mod frames;
 mod handoff;

@@ -8,20 +8,25 @@ use std::path::PathBuf;
 use std::thread;
 use std::time::Duration;
 
-use crate::common::client::{Client, file_body, flushed_body, partition};
+use crate::common::client::{Client, batch, file_body, flushed_body, partition};
 use crate::common::dir::TestDir;
+use crate::common::service::FILE_BATCH;
 use crate::common::{Broker, eventually, settings};
-use corelog_core::id::{TopicId, TopicPartition};
+use corelog_core::id::{LeaderEpoch, Offset, TopicId, TopicPartition};
+use corelog_core::record::batch::stamp;
 use corelog_os::file::{self, Access, Existence};
 use corelog_os::pagecache;
 
-const LEN: usize = 24 << 20;
+const LEN: usize = 240 * FILE_BATCH as usize;
 
 /// A segment that no core knows of; a file is a file.
 fn make_file(dir: &TestDir) -> (TopicPartition, Vec<u8>) {
     let topic = TopicId([9; 16]);
-    let bytes: Vec<u8> =
-        (0..LEN as u64).map(|i| (i.wrapping_mul(2_654_435_761) >> 13) as u8).collect();
+    let len = FILE_BATCH as usize;
+    let mut bytes = batch(0, 2 * len - batch(0, len).len()).repeat(LEN / len);
+    for (offset, batch) in (0..).zip(bytes.chunks_mut(len)) {
+        stamp(batch, Offset(offset), LeaderEpoch(0));
+    }
     let partition = partition(topic, 0);
     let path = segment(dir, partition);
     fs::create_dir_all(path.parent().expect("a directory's file")).expect("a directory");
@@ -92,7 +97,7 @@ fn ranges_are_sent_whole_from_any_position() {
 #[test]
 fn only_what_is_read_again_goes_through_the_page_cache() {
     // Odd sizes: ranges begin and end anywhere in the chunks that are read.
-    const PIECE: u64 = 1_000_003;
+    const PIECE: u64 = 10 * FILE_BATCH;
     let dir = TestDir::new();
     let broker = Broker::start(settings(dir.path(), 1));
     let (partition, bytes) = make_cold_file(&dir);
@@ -101,8 +106,7 @@ fn only_what_is_read_again_goes_through_the_page_cache() {
     let cached =
         || (0..LEN as u64).step_by(PIECE as usize).filter(|at| pagecache::holds(&file, *at, 1));
     let mut client = Client::connect(broker.address());
-    // What is still in chunks of memory, 8 MiB of the 24, is not read again.
-    for all in [0..=1, 15..=30, 15..=30] {
+    for all in [0..=1, 22..=24, 22..=24] {
         for at in (0..LEN as u64).step_by(PIECE as usize) {
             let len = PIECE.min(LEN as u64 - at);
             let body = flushed_body(partition, 0, [at, len, LEN as u64]);
@@ -112,6 +116,20 @@ fn only_what_is_read_again_goes_through_the_page_cache() {
         // The last chunk of a file that does not end with one is never read past the page cache.
         assert!(all.contains(&cached().count()), "{} cached, {all:?}", cached().count());
     }
+}
+
+#[test]
+fn a_range_that_is_evicted_before_it_is_sent_is_verified_again() {
+    let dir = TestDir::new();
+    let broker = Broker::start(settings(dir.path(), 1));
+    let (partition, bytes) = make_file(&dir);
+    let file = fs::File::options().write(true).open(segment(&dir, partition)).expect("a file");
+    file::write_all_at(&file, b"wrong", 5 * FILE_BATCH + 100).expect("written");
+    file.sync_all().and_then(|()| pagecache::evict(&file)).expect("evicted");
+    let mut client = Client::connect(broker.address());
+    assert!(client.ask(&file_body(partition, 0, 0, 300_000)).expect("sent") == bytes[..300_000]);
+    client.send(&file_body(partition, 0, 5 * FILE_BATCH, FILE_BATCH));
+    assert!(client.try_receive().is_err());
 }
 
 #[test]

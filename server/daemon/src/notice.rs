@@ -9,6 +9,7 @@ use corelog_core::io::disk::{DiskFull, Evidence, Shortage};
 use corelog_core::io::effect::{LateTransaction, Notice, SnapshotFault};
 use corelog_core::io::event::{Failure, FileName};
 use corelog_core::io::handover::{Delay, PinNotice};
+use corelog_core::io::verify::DamageNotice;
 use corelog_core::log::{Expired, Lack};
 use corelog_core::metadata::Image;
 use corelog_drive::{LogDirectory, ShardHandle};
@@ -78,7 +79,7 @@ fn words(names: &Names<'_>, notice: &Notice) -> (Severity, Refusal) {
         Notice::IndexRebuilt(segment, Lack::Damaged) => {
             (Severity::Warn, names.index_rebuilt(*segment))
         }
-        Notice::Damaged(segment, at) => (Severity::Error, names.damaged(*segment, *at)),
+        Notice::Damaged(notice) => (Severity::Error, names.damaged(notice)),
         Notice::Expired(expired) => (Severity::Info, names.expired(expired)),
         Notice::MoreExpired { deletions, bytes } => {
             (Severity::Info, names.more_expired(*deletions, *bytes))
@@ -263,17 +264,10 @@ impl Names<'_> {
         )
     }
 
-    fn damaged(&self, segment: SegmentId, at: u64) -> Refusal {
-        let (partition, segment) = (self.partition(segment.partition), segment.name());
-        Refusal::new(
-            format!(
-                "a stored batch of {partition} does not match its checksum, at byte {at} of \
-                 segment {segment} in {}",
-                self.here()
-            ),
-            "consumers get CORRUPT_MESSAGE there; the disk has changed what was written: see \
-             `dmesg` and `smartctl`, and copy the topic from a replica or mirror",
-        )
+    fn damaged(&self, notice: &DamageNotice) -> Refusal {
+        let partition = self.partition(notice.damage.segment.partition);
+        let problem = format!("{partition} in {}: {}", self.here(), notice.problem());
+        Refusal::new(problem, notice.remedy(self.image))
     }
 
     fn expired(&self, expired: &Expired) -> Refusal {
@@ -387,6 +381,13 @@ mod tests {
         SegmentId::new(partition, Offset(42))
     }
 
+    fn damaged() -> Notice {
+        use corelog_core::log::{Cause, Damage};
+        let (from, until, cause) = (Offset(50), Offset(60), Cause::Checksum);
+        let damage = Damage { segment: segment(), at: 4096, end: 5000, from, until, cause };
+        Notice::Damaged(Box::new(DamageNotice { damage, is_replicated: false }))
+    }
+
     fn disk_full(evidence: Evidence) -> Notice {
         let shortage = Shortage { free: 300 << 20, kept_back: 336 << 20, evidence };
         let largest = vec![(TopicId([0; 16]), 20 << 30), (TopicId([9; 16]), 1000)];
@@ -446,7 +447,7 @@ mod tests {
                 "was not complete",
                 "nothing to do",
             ),
-            (Notice::Damaged(segment(), 4096), Severity::Error, "at byte 4096", "CORRUPT_MESSAGE"),
+            (damaged(), Severity::Error, "in /b: offsets 50 to 59 are damaged", "smartctl"),
         ] {
             check(&notice, severity, what, remedy);
         }

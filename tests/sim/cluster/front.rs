@@ -15,7 +15,8 @@ use corelog_core::io::request::{
     Append, AppendError, Fetch, FetchPart, Fetched, Lookup, LookupReader, Reader, Reply, Request,
     Target, TransactionCall,
 };
-use corelog_core::log::{Isolation, ReadError};
+use corelog_core::io::verify::Verify;
+use corelog_core::log::{BatchCheck, Isolation, ReadError};
 use corelog_core::metadata::Image;
 use corelog_core::metadata::name::TRANSACTION_STATE;
 use corelog_core::metadata::record::BrokerId;
@@ -67,6 +68,7 @@ pub(super) struct Read {
 pub(super) struct Front {
     serving: BTreeMap<CallId, Serving>,
     sessions: Sessions,
+    verifications: u64,
 }
 
 #[derive(Debug)]
@@ -174,16 +176,30 @@ impl Cluster {
         Ok(())
     }
 
-    /// `None` if a file cannot be read, which ends the connection.
+    /// Reads and verifies the records of one partition, and has any damage located.
+    fn read_records(&mut self, id: BrokerId, mut fetched: Fetched) -> Result<Read, ReadError> {
+        let pieces = std::mem::take(&mut fetched.pieces);
+        let records = self.broker(id).read(&pieces).unwrap_or_default();
+        if let Some(mut check) = BatchCheck::of(&pieces)
+            && !check.passes(&records)
+        {
+            self.verify_log(id, Verify::after(&check));
+            return Err(ReadError::Offline);
+        }
+        Ok(Read { fetched, records })
+    }
+
+    /// Has a broker verify part of a log. The reply is dropped.
+    pub(super) fn verify_log(&mut self, id: BrokerId, verify: Verify) {
+        let front = &mut self.broker(id).front;
+        front.verifications += 1;
+        let ticket = Ticket(1 << 60 | front.verifications);
+        self.deliver(id, ShardId(0), Event::Request(ticket, Request::Verify(verify)));
+    }
+
     fn response(&mut self, id: BrokerId, serving: Serving) -> Option<Response> {
-        let (broker, mut replies) = (self.broker(id), serving.replies.into_iter().flatten());
-        let read = |result: Result<Fetched, ReadError>| match result {
-            Ok(mut fetched) => {
-                let records = broker.read(&std::mem::take(&mut fetched.pieces))?;
-                Some(Ok(Read { fetched, records }))
-            }
-            Err(error) => Some(Err(error)),
-        };
+        let mut replies = serving.replies.into_iter().flatten();
+        let mut read = |result: Result<Fetched, ReadError>| self.read_records(id, result?);
         let response = match serving.ask {
             Ask::Peer(PeerRequest::WriteMarkers(_)) => {
                 Ok(PeerResponse::WriteMarkers(replies.map(marker_results).collect()))
@@ -193,16 +209,16 @@ impl Cluster {
             }
             ask => match (ask, replies.next()?, serving.session) {
                 (_, Reply::Fetch(results), Some((session, parts))) => {
-                    let reads = results.into_iter().map(read).collect::<Option<Vec<_>>>()?;
+                    let reads = Vec::from_iter(results.into_iter().map(read));
                     let results =
                         reads.into_iter().map(|one| one.map(replica_fetched).map_err(read_error));
                     let all = parts.iter().map(|part| part.partition).zip(results).collect();
-                    let news = broker.front.sessions.finish(session, all);
+                    let news = self.broker(id).front.sessions.finish(session, all);
                     news.map(|news| PeerResponse::Fetch(session.id, news))
                         .map_err(PeerFailure::Refused)
                 }
                 (_, Reply::Fetch(mut results), None) => {
-                    return read(results.remove(0)).map(Response::Fetch);
+                    return Some(Response::Fetch(read(results.remove(0))));
                 }
                 (Ask::Peer(_), Reply::Lookup(results), _) => {
                     let offsets = results.into_iter().map(|result| {

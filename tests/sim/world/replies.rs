@@ -5,7 +5,7 @@ use bytes::{Bytes, BytesMut};
 use corelog_core::file::SegmentId;
 use corelog_core::id::{DirectoryIndex, Offset, ProducerId, ShardId, Ticket};
 use corelog_core::io::request::{Fetched, Reply};
-use corelog_core::log::{EpochEnd, FileLease, Piece, ReadError};
+use corelog_core::log::{BatchCheck, EpochEnd, FileLease, Piece, ReadError};
 
 use super::{Due, Step, World, broken, check};
 use crate::sim::disk::{Inode, Name};
@@ -27,6 +27,7 @@ struct Planned {
     aborted: Vec<(ProducerId, Offset)>,
     diverging: Option<EpochEnd>,
     pieces: Vec<Held>,
+    check: Option<BatchCheck>,
 }
 
 #[derive(Debug)]
@@ -54,6 +55,7 @@ impl World {
             | Reply::Survey(..)
             | Reply::ClusterFacts(_)
             | Reply::Producers(_)
+            | Reply::Verify(_)
             | Reply::Forward(_)
             | Reply::Directories(_) => {
                 return broken("nobody has asked for a description");
@@ -96,10 +98,19 @@ impl World {
                 Ok(Held::File { directory, segment, inode, at, len, _lease: lease })
             }
         };
+        let check = BatchCheck::of(&fetched.pieces);
         let pieces = fetched.pieces.into_iter().map(hold).collect::<Result<_, _>>()?;
         let (high, start) = (fetched.high_watermark.0, fetched.log_start.0);
         let (last_stable, aborted) = (fetched.last_stable.0, fetched.aborted);
-        Ok(Planned { high, start, last_stable, aborted, diverging: fetched.diverging, pieces })
+        Ok(Planned {
+            high,
+            start,
+            last_stable,
+            aborted,
+            diverging: fetched.diverging,
+            pieces,
+            check,
+        })
     }
 
     pub(super) fn deliver(&mut self, ticket: Ticket, delivery: Delivery) -> Step<()> {
@@ -135,6 +146,9 @@ impl World {
                     bytes.extend_from_slice(&read);
                 }
             }
+        }
+        if planned.check.clone().is_some_and(|mut check| !check.passes(&bytes)) {
+            return Err(ReadError::Damaged);
         }
         let Planned { high, start, last_stable, diverging, .. } = *planned;
         let aborted = planned.aborted.clone();

@@ -13,11 +13,11 @@ use crate::io::effect::{Notice, ReadFile};
 use crate::io::event::Outcome;
 use crate::io::message::{Answer, Call, Message};
 use crate::io::request::FetchPart;
-use crate::log::{FileLease, Isolation, Piece};
+use crate::log::{BatchCheck, FileLease, Isolation, Piece};
 use crate::partition::Partitions;
 use crate::record::compress::MAX_DECOMPRESSED;
 use crate::record::{BatchHeader, Marker, Records, batch};
-use crate::storage::LogSlot;
+use crate::storage::{LogSlot, suspect};
 
 /// Bytes that are read at a time, and taken in by one step: some thousands of records. (Kafka's
 /// `offsets.load.buffer.size` is 5 MiB, on a thread of its own.)
@@ -44,6 +44,8 @@ pub(super) struct Loading {
     asked: u32,
     lease: Option<FileLease>,
     bytes: BytesMut,
+    /// Until the bytes of the present read have passed it.
+    check: Option<BatchCheck>,
 }
 
 /// What a step of loading leads to.
@@ -182,6 +184,7 @@ impl<C: Coordinator> Coordinators<C> {
                 self.not_loaded(slot, "it ends too early", cx);
             }
             Some(Ok(fetched)) => {
+                loading.check = BatchCheck::of(&fetched.pieces);
                 loading.pieces = fetched.pieces.into();
                 self.load(slot, partitions, cx);
             }
@@ -206,17 +209,22 @@ impl<C: Coordinator> Coordinators<C> {
     ) {
         let Some(Pending::Load(slot)) = self.pending.remove(&id) else { return };
         let Some(loading) = self.loading(slot) else { return };
-        match outcome {
+        let mut check = loading.check.take().expect("a file's piece has a check");
+        let why = match outcome {
             Outcome::Read(bytes) if bytes.len() == loading.asked as usize => {
                 loading.bytes.extend_from_slice(&bytes);
-                self.load(slot, partitions, cx);
+                let rest = loading.pieces.iter().filter_map(Piece::memory);
+                let fed = [&bytes].into_iter().chain(rest).try_for_each(|bytes| check.feed(bytes));
+                match fed {
+                    Ok(()) => return self.load(slot, partitions, cx),
+                    Err(cause) => format!("offset {}: {cause}", check.sound().offset),
+                }
             }
-            // To look again would find the same.
-            Outcome::Read(_) => self.not_loaded(slot, "its file is too short", cx),
-            Outcome::Done | Outcome::Failed(_) => {
-                self.not_loaded(slot, "its file cannot be read", cx);
-            }
-        }
+            Outcome::Read(_) => "its file is too short".to_owned(),
+            Outcome::Done | Outcome::Failed(_) => "its file cannot be read".to_owned(),
+        };
+        suspect(partitions.storage_mut(), slot, check.sound().offset);
+        self.not_loaded(slot, &why, cx);
     }
 
     fn replay(&mut self, now: Now, slot: LogSlot) -> Result<(), String> {

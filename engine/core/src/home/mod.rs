@@ -33,6 +33,7 @@ enum Join {
     Describe(Answers<Result<Described, ReadError>>),
     Move(Answers<Result<(), ReadError>>),
     Producers,
+    Verify,
     Delete(DeleteJoin),
     Fetch(FetchJoin),
     /// The controller's answer to this call.
@@ -86,6 +87,11 @@ impl Home {
             Request::Survey(from) => cx.reply(ticket, partitions.survey(from, cx)),
             Request::ClusterFacts => unreachable!("the shard reports its facts"),
             Request::Producers(partition) => self.list_producers(ticket, partition, cx),
+            Request::Verify(verify) => {
+                let id = self.calls.open(ticket, Vec::new(), cx);
+                self.joins.insert(ticket, Join::Verify);
+                cx.send(cx.route(verify.partition), Message::Call(id, Call::Verify(verify)));
+            }
             Request::Delete(delete) => self.delete(ticket, &delete, cx),
             Request::Metadata(command) => self.command(ticket, command, cx),
             Request::Forward(envelope) => {
@@ -240,6 +246,7 @@ impl Home {
                 | Answer::Group(_)
                 | Answer::Transaction(_)
                 | Answer::Delete(_)
+                | Answer::Verify(_)
         ) || (self.is_in_cluster && matches!(answer, Answer::Append(_)));
         if from != cx.shard && !free {
             self.calls.return_credit(from, cx);
@@ -249,6 +256,7 @@ impl Home {
                 self.join_parts(id, answer, cx)
             }
             Answer::Producers(result) => self.join_one(id, Reply::Producers(result), cx),
+            Answer::Verify(result) => self.join_one(id, Reply::Verify(result), cx),
             Answer::Read(results) => self.join_fetch(id, results, cx),
             Answer::Delete(results) => self.join_delete(id, results, cx),
             Answer::Metadata(result) => self.join_one(id, Reply::Metadata(result), cx),
@@ -305,6 +313,7 @@ impl Home {
             Some(Join::Coordinator(to, id)) => self.calls.cancel(to, id, cx),
             Some(Join::Delete(delete)) => self.end_delete(ticket, &delete, cx),
             Some(Join::WholeProduce(..) | Join::Describe(_) | Join::Move(_) | Join::Producers)
+            | Some(Join::Verify)
             | None => {}
         }
     }

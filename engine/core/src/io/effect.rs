@@ -22,6 +22,7 @@ use crate::io::notice::ClusterNotice;
 use crate::io::notice::observer::ObserverNotice;
 use crate::io::peer::SendToPeer;
 use crate::io::request::Reply;
+use crate::io::verify::DamageNotice;
 use crate::journal::commit::Seq;
 use crate::limits::Limit;
 use crate::log::{Allocation, Expired, Lack, Pages};
@@ -221,8 +222,8 @@ pub enum Notice {
     },
     /// A segment's index file lacked pages that it should have; they have been made anew.
     IndexRebuilt(SegmentId, Lack),
-    /// A stored batch does not match its checksum; readers of its partition get an error there.
-    Damaged(SegmentId, u64),
+    /// Stored batches are damaged; readers of their offsets get an error.
+    Damaged(Box<DamageNotice>),
     /// Retention deletes records.
     Expired(Box<Expired>),
     /// Retention has made more deletions than are reported one by one.

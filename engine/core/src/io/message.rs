@@ -20,6 +20,7 @@ use crate::io::request::{
     Append, AppendError, Appended, Deletion, Described, FetchPart, Fetched, FoundOffset, GroupCall,
     Lookup, MetadataError, Move, Reader, TransactionCall,
 };
+use crate::io::verify::{Verified, Verify};
 use crate::log::{Isolation, ReadError};
 use crate::metadata;
 use crate::producer::ActiveProducer;
@@ -132,6 +133,8 @@ pub enum Call {
     Move(Vec<Move>),
     /// List the producers of a partition.
     Producers(TopicPartition),
+    /// Verify stored batches. It takes no credit, since it may wait long for the device.
+    Verify(Verify),
 }
 
 /// What an owner answers, part by part.
@@ -151,6 +154,8 @@ pub enum Answer {
     Move(Vec<Result<(), ReadError>>),
     /// To `Producers`.
     Producers(Result<Vec<ActiveProducer>, ReadError>),
+    /// To `Verify`.
+    Verify(Result<Verified, ReadError>),
     /// To a `Command`.
     Metadata(Result<metadata::Outcome, MetadataError>),
     /// To a `Forward`.

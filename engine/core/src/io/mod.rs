@@ -22,3 +22,4 @@ pub mod role;
 pub mod setup;
 pub(crate) mod throttle;
 pub mod traffic;
+pub mod verify;

@@ -16,6 +16,7 @@ use crate::io::followers::ClusterFacts;
 use crate::io::peer::{Envelope, PeerFailure};
 use crate::io::role::{ReplicaCounts, Role};
 use crate::io::traffic::LogTraffic;
+use crate::io::verify::{Verified, Verify};
 use crate::log::{EpochEnd, Isolation, LogDescription, Offsets, Piece, ReadError};
 use crate::metadata;
 use crate::metadata::record::BrokerId;
@@ -49,6 +50,8 @@ pub enum Request {
     Directories,
     /// Who has written to a partition? Answered [`Reply::Producers`].
     Producers(TopicPartition),
+    /// Verify stored batches; answered [`Reply::Verify`].
+    Verify(Verify),
     /// Change or allocate metadata; answered [`Reply::Metadata`] when it is durable and every shard
     /// knows of it.
     Metadata(metadata::Command),
@@ -106,6 +109,8 @@ pub enum Reply {
     Directories(Vec<Health>),
     /// To [`Request::Producers`].
     Producers(Result<Vec<ActiveProducer>, ReadError>),
+    /// To [`Request::Verify`].
+    Verify(Result<Verified, ReadError>),
     /// To [`Request::Metadata`].
     Metadata(Result<metadata::Outcome, MetadataError>),
     /// To [`Request::Forward`]: the controller's response, with its header.
@@ -314,7 +319,7 @@ pub struct FetchPart {
 }
 
 /// What a read of one partition found.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Fetched {
     /// The offset behind the last record that may be read.
     pub high_watermark: Offset,

@@ -55,14 +55,14 @@ impl Log {
     /// It is not missed any more where the segment was closed while it was read.
     #[must_use]
     pub fn restore_tail(&mut self, now: Now, bytes: &[u8]) -> bool {
-        let (start, len) = self.missing_tail();
+        let (_, len) = self.missing_tail();
         if !self.needs_tail() {
             return true;
         }
         let end = self.watermarks.end().position;
         let same = bytes.len() == len as usize && self.tail.is_last_block(end, bytes);
         if same {
-            self.tail.push(now.instant, start, &[bytes]);
+            self.tail.restore(now.instant, end, bytes);
         }
         same
     }

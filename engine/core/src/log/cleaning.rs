@@ -78,7 +78,8 @@ impl Log {
         let config = self.config.compaction;
         let (dirt, is_overdue) = config.compacts.then(|| self.cleanable(now))??;
         let is_due = is_overdue || dirt.share > config.min_dirty;
-        (dirt.share > 0 && is_due).then_some(dirt)
+        let is_sound = || self.segments.iter().all(|segment| segment.damage.is_empty());
+        (dirt.share > 0 && is_due && is_sound()).then_some(dirt)
     }
 
     /// Of a million bytes that could be cleaned, so many have not been.
@@ -164,6 +165,7 @@ impl Log {
             appended: old.iter().map(|segment| segment.appended).max()?,
             index: Index::in_file(cleaned.bytes).spaced(cleaned.spacing),
             lease: FileLease::default(),
+            damage: Vec::new(),
         };
         self.segments.splice(at..at + sources.len(), [segment]);
         self.layout = self.layout.next();

@@ -162,7 +162,8 @@ impl CutSearch {
                 let kept = batches.iter().take_while(behind).count();
                 ending.take(&batches[..kept]);
                 let segment_end = log.end_of_segment(window.position);
-                if kept < batches.len() || ending.at.position >= segment_end {
+                let is_there = kept < batches.len() || ending.at.offset >= self.to;
+                if is_there || ending.at.position >= segment_end {
                     self.stage = Stage::Back(Box::new(Back::new(log, *ending)));
                     return Ok(());
                 }
@@ -221,14 +222,14 @@ impl Back {
     }
 
     fn take(&mut self, batches: Vec<BatchHeader>) -> Result<(), ReadError> {
-        let part = &mut self.part;
+        let (part, is_empty) = (&mut self.part, batches.is_empty());
         for batch in batches {
             if part.to < self.from.position {
                 part.to = part.to.plus(batch.total_len() as u64);
                 part.batches.push(batch);
             }
         }
-        if part.batches.is_empty() || part.to > self.from.position {
+        if is_empty || part.to > self.from.position {
             return Err(ReadError::Damaged);
         }
         if part.to == self.from.position {
@@ -338,6 +339,7 @@ impl Log {
             last.end = Some(SegmentEnd { next_offset: offset, bytes: at });
             last.max_timestamp = ending.newest;
             last.index = Index::in_file(at);
+            last.damage.retain(|damage| damage.end <= at);
         }
         let mut epochs = self.epochs.clone();
         epochs.end_at(offset);

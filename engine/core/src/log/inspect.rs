@@ -16,6 +16,8 @@ impl Log {
         let segments = self.segments.iter().filter(|segment| segment.base >= from.segment);
         let starts = segments.map(|segment| from.max(Position::start_of(segment.base)));
         let end = |start| self.closed_end(start).unwrap_or(self.watermarks.end()).position;
-        starts.flat_map(|start| self.pieces(start, end(start))).collect()
+        starts
+            .flat_map(|start| self.pieces(start, end(start), self.watermarks.end().offset))
+            .collect()
     }
 }

@@ -9,15 +9,18 @@
 //! - `start`: records that are deleted; `retention`: which are for their age or number
 //! - `cleaning`: segments that are compacted
 //! - `cut`: a log that ends earlier than it did
+//! - `check`, `window_check`, `scan`: verification of stored batches; `damage`: what has failed it
 //! - `moving`: what goes to another directory; `handover`: to another shard
 
 mod aborted;
 mod append;
+mod check;
 mod checksums;
 mod cleaning;
 mod config;
 mod copied;
 mod cut;
+mod damage;
 mod describe;
 mod direct;
 mod epochs;
@@ -35,10 +38,12 @@ mod plan;
 mod points;
 mod read;
 mod retention;
+mod scan;
 mod segment;
 mod start;
 mod tail;
 mod watermarks;
+mod window_check;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -60,10 +65,12 @@ use tail::Tail;
 
 pub use aborted::{Aborted, Isolation};
 pub use append::{Offsets, PreparedAppend};
+pub use check::{BatchCheck, Expected};
 pub use cleaning::{CleanedSegment, Dirt, Source};
 pub use config::{Acknowledge, Compaction, LogConfig, ProducerMemory, Retention};
 pub use copied::{CopiedBatch, CopyBatch};
 pub use cut::{CutSearch, CutStep, Life, Remains};
+pub use damage::{Cause, Damage};
 pub use describe::{LogDescription, OldestSegment};
 pub use direct::Allocation;
 pub use epochs::{EpochEnd, Epochs};
@@ -81,9 +88,11 @@ pub use plan::{Found, Oversize, Plan, Want, Window};
 pub use points::{POINT_SPACING, Points};
 pub use read::{FileLease, Piece, ReadError};
 pub use retention::Expired;
+pub(crate) use scan::{Scan, Scanned};
 pub use segment::{Segment, SegmentWrite};
 pub use tail::Growth;
 pub use watermarks::Watermarks;
+pub(crate) use window_check::WindowCheck;
 
 /// A log as recovery or a manifest knows it: everything before `synced` is in its segments,
 /// durably.

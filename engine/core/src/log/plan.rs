@@ -3,10 +3,13 @@
 //! of stored bytes, which the caller fetches.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use crate::file::SegmentId;
 use crate::id::{LeaderEpoch, Offset, ProducerId, Timestamp};
-use crate::log::{EpochEnd, Index, Isolation, Log, NotLoaded, Piece, Points, ReadError, Segment};
+use crate::log::{
+    Damage, EpochEnd, Expected, Index, Isolation, Log, NotLoaded, Piece, Points, ReadError, Segment,
+};
 use crate::position::{Boundary, Layout, Position};
 use crate::record::BatchHeader;
 use crate::record::batch::HEADER_LEN;
@@ -93,10 +96,17 @@ impl Log {
             return Ok(self.answer(batch.position, want, None));
         }
         let segment = self.segment_of(want.offset);
+        let damage = segment.damage.iter().rfind(|damage| damage.from <= want.offset);
+        if damage.is_some_and(|damage| want.offset < damage.until) {
+            return Err(Damage::error(self));
+        }
         let Ok(point) = segment.index.find(|points| points.by_offset(want.offset)) else {
             return Ok(Plan::NeedIndex(self.segment_id(segment.base)));
         };
         let start = Position { segment: segment.base, at: point.map_or(0, |point| point.at) };
+        if let Some(damage) = damage.filter(|damage| damage.end > start.at) {
+            return Ok(self.look(Position { at: damage.end, ..start }));
+        }
         if point.is_some_and(|point| point.offset == want.offset) || want.offset == segment.base {
             return Ok(self.answer(start, want, None));
         }
@@ -145,9 +155,12 @@ impl Log {
         Plan::Look(self.window(position, WINDOW))
     }
 
-    /// A window of `len` bytes. Behind what is flushed, the file holds padding or nothing.
+    /// A window of `len` bytes, or up to a damaged range. Behind what is flushed, the file holds
+    /// padding or nothing.
     #[must_use]
     pub fn window(&self, position: Position, len: u32) -> Window {
+        let sound = Damage::stop(self, position).map_or(u64::MAX, |stop| stop.at - position.at);
+        let len = sound.min(u64::from(len)) as u32;
         let flushed = self.watermarks.flushed();
         let stored = match flushed.segment == position.segment {
             true => flushed.at.saturating_sub(position.at).min(u64::from(len)) as u32,
@@ -201,17 +214,22 @@ impl Log {
         if end <= start {
             return Plan::Ready(Found::default());
         }
+        match Damage::stop(self, start) {
+            // The look fails with the right error.
+            Some(stop) if stop == start => return self.look(start),
+            stop => end = stop.unwrap_or(end),
+        }
         // Otherwise only the batches' headers tell where the bound is.
         if start < bound.position {
             end = end.min(bound.position);
             if let Some(cut) = if end <= limit { Some(end) } else { self.known_cut(start, limit) } {
-                return self.found(start, cut, want);
+                return self.found(start, cut, bound.offset, want);
             }
         }
         let mut gathered = Vec::new();
         let seen = seen.or_else(|| {
             let len = u64::from(WINDOW).min(end.at - start.at);
-            self.tail.holds(start).then(|| {
+            self.tail.serves(start).then(|| {
                 gathered = self.tail.bytes(start, start.plus(len)).concat();
                 &gathered[..]
             })
@@ -239,26 +257,26 @@ impl Log {
 
     /// Cuts behind the last batch that fits, told by the headers in `bytes`.
     fn walk(&self, start: Position, end: Boundary, want: Want, bytes: &[u8]) -> Plan {
-        let mut len = 0;
+        let (mut len, mut until) = (0, end.offset);
         while let Ok(Some(header)) = header_at(bytes, len)
             && header.next_offset() <= end.offset
         {
             let next = len + header.total_len();
             if next > want.max_bytes as usize {
                 match want.oversize {
-                    Oversize::Whole if len == 0 => len = next,
+                    Oversize::Whole if len == 0 => (len, until) = (next, header.next_offset()),
                     Oversize::Nothing if len == 0 => return Plan::TooLarge,
                     _ => {}
                 }
                 break;
             }
-            len = next;
+            (len, until) = (next, header.next_offset());
         }
-        self.found(start, start.plus(len as u64).min(end.position), want)
+        self.found(start, start.plus(len as u64).min(end.position), until, want)
     }
 
-    /// The answer `from..to`.
-    fn found(&self, from: Position, to: Position, want: Want) -> Plan {
+    /// The answer `from..to`, whose offsets are below `until`.
+    fn found(&self, from: Position, to: Position, until: Offset, want: Want) -> Plan {
         if to <= from {
             return Plan::Ready(Found::default());
         }
@@ -266,7 +284,7 @@ impl Log {
             Isolation::ReadUncommitted | Isolation::LogEnd => Vec::new(),
             Isolation::ReadCommitted => self.aborted(want.offset, self.offset_behind(to)),
         };
-        Plan::Ready(Found { pieces: self.pieces(from, to), aborted })
+        Plan::Ready(Found { pieces: self.pieces(from, to, until), aborted })
     }
 
     /// The offset of the batch at `to`, or of one that is not far behind it.
@@ -281,18 +299,22 @@ impl Log {
     }
 
     /// The pieces of `from..to`: the file before memory starts, memory behind.
-    pub(super) fn pieces(&self, from: Position, to: Position) -> Vec<Piece> {
-        let memory = self.tail.start().map_or(to, |start| start.max(from).min(to));
+    pub(super) fn pieces(&self, from: Position, to: Position, until: Offset) -> Vec<Piece> {
+        let memory = self.tail.verified_start().map_or(to, |start| start.max(from).min(to));
         let mut pieces = Vec::new();
         if from < memory {
             let segment = self.segment_id(from.segment);
-            let readable = self.readable_end(from);
-            let flushed = self.tail.start().map_or(readable, |start| start.min(readable)).at;
+            let readable = Damage::stop(self, from).unwrap_or(self.readable_end(from)).max(to);
+            let flushed =
+                self.tail.verified_start().map_or(readable, |start| start.min(readable)).at;
             let len = memory.at - from.at;
             let lease = self.segment(from.segment).map(|segment| segment.lease.clone());
             let lease = lease.unwrap_or_default();
             let directory = self.directory;
-            pieces.push(Piece::File { directory, segment, at: from.at, len, flushed, lease });
+            let mut expected = Expected::of(self, from, to.at);
+            expected.offsets.end = expected.offsets.end.min(until);
+            let (at, expected) = (from.at, Arc::new(expected));
+            pieces.push(Piece::File { directory, segment, at, len, flushed, lease, expected });
         }
         if memory < to {
             pieces.extend(self.tail.bytes(memory, to).into_iter().map(Piece::Memory));
@@ -305,7 +327,7 @@ impl Log {
     pub fn in_memory(&self, position: Position, len: u32) -> Option<Vec<u8>> {
         let end = self.readable_end(position).at.min(position.at + u64::from(len));
         let to = Position { at: end.max(position.at), ..position };
-        self.tail.holds(position).then(|| self.tail.bytes(position, to).concat())
+        self.tail.serves(position).then(|| self.tail.bytes(position, to).concat())
     }
 
     /// Where a search for the first record at or after `timestamp` and `from` starts: a batch

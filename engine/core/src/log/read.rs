@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use crate::file::SegmentId;
 use crate::id::{DirectoryIndex, Offset};
+use crate::log::Expected;
 
 /// Consecutive stored bytes: an owned plan, which borrows no partition.
 #[derive(Clone, Debug)]
@@ -26,6 +27,9 @@ pub enum Piece {
         flushed: u64,
         /// Keeps the file.
         lease: FileLease,
+        /// For the [`BatchCheck`](crate::log::BatchCheck) that these bytes must pass before
+        /// use. Their last batch may end in the following pieces.
+        expected: Arc<Expected>,
     },
 }
 
@@ -57,6 +61,15 @@ impl Piece {
         match self {
             Piece::Memory(_) => None,
             Piece::File { lease, .. } => Some(lease.clone()),
+        }
+    }
+
+    /// Its bytes, if they are in memory.
+    #[must_use]
+    pub fn memory(&self) -> Option<&Bytes> {
+        match self {
+            Piece::Memory(bytes) => Some(bytes),
+            Piece::File { .. } => None,
         }
     }
 
@@ -102,6 +115,6 @@ pub enum ReadError {
     UnknownEpoch,
     /// The partition is offline, or its bytes could not be read.
     Offline,
-    /// Stored bytes do not match their checksum.
+    /// The stored batches are damaged, and no other replica has them.
     Damaged,
 }

@@ -78,6 +78,8 @@ pub(crate) struct Tail {
     /// Capacity of all slabs, in bytes.
     memory: usize,
     last_block: Option<LastBlock>,
+    /// The end of a last block that was read back without a known checksum, as after a start.
+    unverified_end: Position,
 }
 
 /// The unfinished last block when memory let it go: the disk must give the same back.
@@ -93,7 +95,15 @@ impl Tail {
     pub(crate) fn new(partition: TopicPartition) -> Tail {
         let (chunks, starts) = (VecDeque::new(), VecDeque::new());
         let growth = Growth::Free;
-        Tail { partition, growth, chunks, starts, memory: 0, last_block: None }
+        Tail {
+            partition,
+            growth,
+            chunks,
+            starts,
+            memory: 0,
+            last_block: None,
+            unverified_end: Position::default(),
+        }
     }
 
     /// Ends the process unless `holds`.
@@ -120,6 +130,24 @@ impl Tail {
     /// Whether the block that starts at `position` is in memory.
     pub(crate) fn holds(&self, position: Position) -> bool {
         self.start().is_some_and(|start| start <= position)
+    }
+
+    /// From where readers may use memory without a check.
+    pub(crate) fn verified_start(&self) -> Option<Position> {
+        self.start().map(|start| start.max(self.unverified_end))
+    }
+
+    /// Whether they may at `position`.
+    pub(crate) fn serves(&self, position: Position) -> bool {
+        self.verified_start().is_some_and(|start| start <= position)
+    }
+
+    /// Takes back the unfinished last block, which ends at `end`.
+    pub(crate) fn restore(&mut self, now: Instant, end: Position, bytes: &[u8]) {
+        if self.last_block.is_none_or(|last| last.end != end) {
+            self.unverified_end = end;
+        }
+        self.push(now, end.block_start(), &[bytes]);
     }
 
     /// Notes that a batch starts at the end of what has been pushed.

@@ -5,7 +5,6 @@ use bytes::Bytes;
 
 use crate::id::Offset;
 use crate::io::context::Context;
-use crate::io::event::Failure;
 use crate::io::message::CallPart;
 use crate::io::request::DeletedRange;
 use crate::log::{CutSearch, CutStep, LogImage, ReadError, Window};
@@ -74,7 +73,7 @@ impl Partitions {
             CutStep::NeedIndex(segment) => {
                 self.await_index(slot, segment, Interrupted::Cut(part), cx);
             }
-            CutStep::Look(window) => self.look(slot, window, Purpose::Cut { window }, cx),
+            CutStep::Look(window) => self.look(slot, window, Purpose::Cut, cx),
             CutStep::Found(image, producers) => self.begin_anew(slot, *image, producers, cx),
         }
     }
@@ -101,14 +100,13 @@ impl Partitions {
         &mut self,
         slot: LogSlot,
         window: Window,
-        bytes: Result<Bytes, Failure>,
+        bytes: Result<Bytes, ReadError>,
         cx: &mut Context<'_>,
     ) {
         let Some(cut) = self.all.get_mut(&slot).and_then(|one| one.cuts.front_mut()) else {
             return;
         };
         let (Some(search), Ok(log)) = (&mut cut.search, self.storage.log(slot)) else { return };
-        let bytes = bytes.map_err(|_| ReadError::Offline);
         match bytes.and_then(|bytes| search.take(log, window, &bytes)) {
             Ok(()) => self.go_on_cutting(slot, cx),
             Err(error) => self.fail_cut(slot, error, cx),

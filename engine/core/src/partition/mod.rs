@@ -17,6 +17,7 @@ mod describe;
 mod follow;
 mod holdings;
 mod isr;
+mod look;
 mod lookup;
 mod moving;
 mod pieces;
@@ -34,13 +35,12 @@ use crate::file::SegmentId;
 use crate::group::coordinator::BatchNumber;
 use crate::id::{EffectId, Instant, Offset, ProducerId, ShardId, Ticket, TopicPartition};
 use crate::io::context::Context;
-use crate::io::effect::ReadFile;
 use crate::io::event::{Adopted, Outcome};
 use crate::io::job::Match;
 use crate::io::message::{Call, CallPart, OwnerCall};
 use crate::io::request::{Append, AppendError, Appended, FoundOffset};
 use crate::io::setup::ShardSetup;
-use crate::log::{CopiedBatch, LogConfig, ReadError, Window};
+use crate::log::{CopiedBatch, LogConfig, ReadError};
 use crate::map::Map;
 use crate::placement::Placement;
 use crate::position::Position;
@@ -49,6 +49,7 @@ use crate::replica::Replica;
 use crate::storage::{LogSlot, Readable, Storage, StorageNews};
 use cut::Cut;
 use delete::{DeleteCall, Deleting};
+use look::{Look, Purpose};
 use pieces::Pieces;
 use read::{Limits, ReadCall, Reader};
 use roles::Replication;
@@ -56,24 +57,6 @@ use search::Searches;
 
 pub(crate) use follow::FollowerLog;
 pub(crate) use search::Search;
-
-/// Stored bytes that are on their way, and what for.
-#[derive(Debug)]
-struct Look {
-    slot: LogSlot,
-    purpose: Purpose,
-}
-
-/// What a look at stored bytes is for.
-#[derive(Debug)]
-enum Purpose {
-    /// A window for a read.
-    Read { reader: Reader, window: Window },
-    /// Batches for a search by time.
-    Search { search: Search, window: Window },
-    /// Batches for what a log was before it is cut.
-    Cut { window: Window },
-}
 
 /// What waits for an index.
 #[derive(Debug)]
@@ -91,17 +74,6 @@ impl Interrupted {
             Interrupted::Search(search) => search.key(),
             Interrupted::Cut(part) => *part,
         }
-    }
-}
-
-impl Look {
-    fn label(&self) -> (&'static str, Option<LogSlot>) {
-        let what = match self.purpose {
-            Purpose::Read { .. } => "stored bytes for a fetch",
-            Purpose::Search { .. } => "stored bytes for a search by time",
-            Purpose::Cut { .. } => "stored bytes before a cut",
-        };
-        (what, Some(self.slot))
     }
 }
 
@@ -304,6 +276,7 @@ impl Partitions {
             Call::Describe(parts) => self.describe_call(call, &parts, cx),
             Call::Move(parts) => self.move_call(call, &parts, cx),
             Call::Producers(partition) => self.producers_call(call, partition, cx),
+            Call::Verify(_) => unreachable!("the scrubber verifies"),
         }
     }
 
@@ -431,27 +404,6 @@ impl Partitions {
         let part = then.part();
         self.interrupted.insert(part, then);
         self.storage.load_index(slot, segment, part, cx);
-    }
-
-    /// Reads stored bytes.
-    fn look(&mut self, slot: LogSlot, window: Window, purpose: Purpose, cx: &mut Context<'_>) {
-        let Ok(log) = self.storage.log(slot) else { return };
-        let (id, segment) = (cx.next_effect(), log.segment_id(window.position.segment));
-        self.looks.insert(id, Look { slot, purpose });
-        cx.fx.reads.push(ReadFile { id, segment, at: window.position.at, len: window.stored });
-    }
-
-    /// Stored bytes have come, or not.
-    fn on_look(&mut self, look: Look, outcome: Outcome, cx: &mut Context<'_>) {
-        let Look { slot, purpose } = look;
-        let bytes = self.storage.bytes_of(slot, outcome);
-        match purpose {
-            Purpose::Read { reader, window } => self.on_window(slot, reader, window, bytes, cx),
-            Purpose::Search { search, window } => {
-                self.on_search(search, window, bytes, cx);
-            }
-            Purpose::Cut { window } => self.on_cut_window(slot, window, bytes, cx),
-        }
     }
 
     /// Nobody waits for a call any more: what of it waited for indexes.

@@ -41,7 +41,7 @@ impl Partitions {
     }
 
     /// Why a partition is not among this shard's.
-    pub(super) fn why_missing(&self, partition: TopicPartition) -> ReadError {
+    pub(crate) fn why_missing(&self, partition: TopicPartition) -> ReadError {
         let placement = &self.placement;
         // Then its log is on its way from another shard.
         let is_awaited =

@@ -6,10 +6,8 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 
 use crate::answers::Answers;
-use crate::id::{LeaderEpoch, TopicPartition};
+use crate::id::{LeaderEpoch, Offset, TopicPartition};
 use crate::io::context::Context;
-use crate::io::effect::Notice;
-use crate::io::event::Failure;
 use crate::io::message::{Answer, CallPart, Message, OwnerCall};
 use crate::io::request::{self, FetchPart, Fetched, is_urgent};
 use crate::limits::WAKES;
@@ -56,6 +54,10 @@ pub(crate) struct Reader {
 impl Reader {
     pub(super) fn key(self) -> CallPart {
         (self.call, self.part)
+    }
+
+    pub(super) fn offset(self) -> Offset {
+        self.want.offset
     }
 
     /// Bytes of a partition that has something, before it is known how much.
@@ -176,7 +178,7 @@ impl Partitions {
                 0
             }
             Plan::Look(window) => {
-                self.look(slot, window, Purpose::Read { reader, window }, cx);
+                self.look(slot, window, Purpose::Read(reader), cx);
                 reader.may_take()
             }
             Plan::NeedIndex(segment) => {
@@ -191,13 +193,13 @@ impl Partitions {
         slot: LogSlot,
         reader: Reader,
         window: Window,
-        bytes: Result<Bytes, Failure>,
+        bytes: Result<Bytes, ReadError>,
         cx: &mut Context<'_>,
     ) {
         if !self.is_open(reader) {
             return;
         }
-        let planned = plan_window(slot, reader.want, window, bytes, &self.storage, cx);
+        let planned = plan_window(slot, reader.want, window, bytes, &self.storage);
         match planned {
             Ok(plan) => {
                 self.carry_out(slot, reader, plan, cx);
@@ -391,23 +393,15 @@ fn plan_window(
     slot: LogSlot,
     want: Want,
     window: Window,
-    bytes: Result<Bytes, Failure>,
+    bytes: Result<Bytes, ReadError>,
     storage: &Storage,
-    cx: &mut Context<'_>,
 ) -> Result<Plan, ReadError> {
     let log = storage.log(slot)?;
     // Records may have been deleted meanwhile.
     log.check_range(want.offset)?;
-    let Ok(bytes) = bytes else {
+    match bytes {
         // A file may have been replaced and removed while it was read.
-        return match window.layout == log.layout() {
-            true => Err(ReadError::Offline),
-            false => log.plan(want),
-        };
-    };
-    let plan = log.plan_in(want, window, &bytes);
-    if plan.as_ref().is_err_and(|error| *error == ReadError::Damaged) {
-        cx.notice(Notice::Damaged(log.segment_id(window.position.segment), window.position.at));
+        Err(_) if window.layout != log.layout() => log.plan(want),
+        bytes => log.plan_in(want, window, &bytes?),
     }
-    plan
 }

@@ -9,7 +9,6 @@ use bytes::Bytes;
 use crate::file::SegmentId;
 use crate::id::{Instant, LeaderEpoch, Now, Offset, Timestamp};
 use crate::io::context::Context;
-use crate::io::event::Failure;
 use crate::io::job::{Find, Goal, Job, Match, RunJob};
 use crate::io::message::{CallPart, OwnerCall};
 use crate::io::request::FoundOffset;
@@ -302,7 +301,7 @@ impl Partitions {
             }
             let Some(bytes) = log.in_memory(position, len) else {
                 let window = log.window(position, len);
-                return self.look(search.slot, window, Purpose::Search { search, window }, cx);
+                return self.look(search.slot, window, Purpose::Search(search), cx);
             };
             windows.0 = windows.0.saturating_sub(1);
             let step = search.goal.step(position, &bytes.into());
@@ -376,7 +375,7 @@ impl Partitions {
         &mut self,
         search: Search,
         window: Window,
-        bytes: Result<Bytes, Failure>,
+        bytes: Result<Bytes, ReadError>,
         cx: &mut Context<'_>,
     ) {
         if !self.is_wanted(cx.now, search) {
@@ -386,18 +385,11 @@ impl Partitions {
         if log.is_ok_and(|log| !search.knows(log, window.position)) {
             return self.searches.wait(cx.now, search, Next::Begin);
         }
-        let (Ok(log), Ok(bytes)) = (log, bytes) else {
-            return self.search_done(search, Err(log.err().unwrap_or(ReadError::Offline)), cx);
-        };
         let Window { position, len, .. } = window;
-        let Some(whole) = log.complete(window, &bytes) else {
-            return self.search_from(search, position, len, &mut Windows(1), cx);
+        let step = match bytes {
+            Ok(bytes) => search.goal.step(position, &bytes),
+            Err(error) => return self.search_done(search, Err(error), cx),
         };
-        let whole = match whole {
-            std::borrow::Cow::Borrowed(part) => bytes.slice_ref(part),
-            std::borrow::Cow::Owned(whole) => whole.into(),
-        };
-        let step = search.goal.step(position, &whole);
         let Some((next, more)) = self.take_step(search, step, cx) else { return };
         if next > position || more > len {
             self.search_from(search, next, more, &mut Windows(1), cx);

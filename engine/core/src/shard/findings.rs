@@ -14,6 +14,7 @@ impl Shard {
                 "see the broker's log and `dmesg`, repair the disk, and restart the broker",
             ));
         }
+        self.scrubber.report(self.partitions.storage(), &mut findings, cx);
         findings
     }
 }

@@ -62,6 +62,9 @@ impl Shard {
         if self.observer.as_ref().is_some_and(|observer| observer.awaits_effect(id)) {
             return Label::of("fetched metadata");
         }
+        if self.scrubber.awaits(id) {
+            return Label::of("stored bytes to verify");
+        }
         let coordinators = || self.groups.label(id).or_else(|| self.transactions.label(id));
         let coordinators = || coordinators().map(|(kind, slot)| (kind, Some(slot)));
         let (kind, slot) =
@@ -96,6 +99,7 @@ impl Request {
             }
             Request::Describe(parts) => Label::at("a description", parts.first().copied()),
             Request::Producers(partition) => Label::at("a list of producers", Some(*partition)),
+            Request::Verify(verify) => Label::at("a verification", Some(verify.partition)),
             Request::Move(_) => Label::of("a request to move partitions"),
             Request::Survey(_) | Request::ClusterFacts => Label::of("a survey of logs"),
             Request::Directories => Label::of("a list of directories"),
@@ -128,21 +132,12 @@ impl Message {
             Message::Call(_, Call::Producers(partition)) => {
                 Label::at("a list of producers", Some(*partition))
             }
+            Message::Call(_, Call::Verify(one)) => Label::at("a verification", Some(one.partition)),
             Message::Call(_, Call::Move(_)) => Label::of("a request to move partitions"),
             Message::Move(partition, _) => Label::at("a step of a move", Some(*partition)),
             Message::MoveDone(_) => Label::of("a step of a move"),
             Message::Handover(_) => Label::of("a step of a handover"),
-            Message::Answer(_, answer) => Label::of(match answer {
-                Answer::Append(_) => "an append's answer",
-                Answer::Read(_) => "a read's answer",
-                Answer::Lookup(_) => "a lookup's answer",
-                Answer::Delete(_) => "a deletion's answer",
-                Answer::Describe(_) => "a description's answer",
-                Answer::Move(_) => "a move's answer",
-                Answer::Producers(_) => "the producers of a partition",
-                Answer::Metadata(_) | Answer::Forward(_) => "a command's answer",
-                Answer::Group(_) | Answer::Transaction(_) => "a coordinator's answer",
-            }),
+            Message::Answer(_, answer) => Label::of(answer.kind()),
             Message::ToLender(_) | Message::FromLender(_) => Label::of("a loan of the key buffer"),
             Message::LeaderThrottle(_) => Label::of("the leaders' throttle"),
             Message::Wake(_) => Label::of("a fetch that is woken"),
@@ -163,6 +158,23 @@ impl Message {
             Message::Lifecycle(_) => Label::of("the broker's membership"),
             Message::Group(_, call) => Label::at(call.request.kind(), Some(call.partition)),
             Message::Transaction(_, call) => Label::at(call.request.kind(), Some(call.partition)),
+        }
+    }
+}
+
+impl Answer {
+    fn kind(&self) -> &'static str {
+        match self {
+            Answer::Append(_) => "an append's answer",
+            Answer::Read(_) => "a read's answer",
+            Answer::Lookup(_) => "a lookup's answer",
+            Answer::Delete(_) => "a deletion's answer",
+            Answer::Describe(_) => "a description's answer",
+            Answer::Move(_) => "a move's answer",
+            Answer::Producers(_) => "the producers of a partition",
+            Answer::Metadata(_) | Answer::Forward(_) => "a command's answer",
+            Answer::Group(_) | Answer::Transaction(_) => "a coordinator's answer",
+            Answer::Verify(_) => "a verification's answer",
         }
     }
 }

@@ -2,13 +2,16 @@
 
 use crate::id::{CallId, ShardId};
 use crate::io::context::Context;
-use crate::io::message::{Answer, Message, OwnerCall};
+use crate::io::message::{Answer, Call, Message, OwnerCall};
 use crate::shard::{Shard, disk_reports};
 
 impl Shard {
     pub(super) fn on_message(&mut self, from: ShardId, message: Message, cx: &mut Context<'_>) {
         let storage = self.partitions.storage_mut();
         match message {
+            Message::Call(id, Call::Verify(verify)) => {
+                self.scrubber.on_call(OwnerCall { from, id }, verify, &self.partitions, cx);
+            }
             Message::Call(id, call) => self.on_call(OwnerCall { from, id }, call, cx),
             Message::Answer(id, answer) => self.on_answer(from, id, answer, cx),
             Message::Wake(id) => self.home.on_wake(id, cx),

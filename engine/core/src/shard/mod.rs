@@ -39,7 +39,7 @@ use crate::io::context::{Context, Names};
 use crate::io::effect::Effects;
 use crate::io::event::Event;
 use crate::io::handover::Detours;
-use crate::io::message::{Message, Pressure};
+use crate::io::message::Message;
 use crate::io::request::Request;
 use crate::io::setup::ShardSetup;
 use crate::lanes::Lanes;
@@ -47,6 +47,7 @@ use crate::lifecycle::{Lifecycle, Watch};
 use crate::observer::Observer;
 use crate::partition::Partitions;
 use crate::publisher::Publisher;
+use crate::scrub::Scrubber;
 use crate::shard::apply::Applying;
 use crate::shard::disk_reports::DiskReports;
 use crate::shard::handover::Handovers;
@@ -65,6 +66,7 @@ pub struct Shard {
     groups: Coordinators<GroupCoordinator>,
     transactions: Coordinators<TransactionCoordinator>,
     verifier: Verifier,
+    scrubber: Scrubber,
     /// On shard 0.
     controller: Option<ActiveController>,
     /// On shard 0.
@@ -113,6 +115,7 @@ impl Shard {
                 &setup.image,
             ),
             verifier: Verifier::new(cluster),
+            scrubber: Scrubber::default(),
             controller,
             publisher,
             lanes,
@@ -187,6 +190,7 @@ impl Shard {
         }
         self.within(now, effects, |shard, cx| {
             shard.partitions.end_of_turn(cx);
+            shard.scrubber.end_of_turn(shard.partitions.storage_mut(), cx);
             shard.full_shards.end_of_turn(shard.partitions.storage(), cx);
             shard.disk_reports.end_of_turn(shard.partitions.storage(), cx);
         });
@@ -251,6 +255,7 @@ impl Shard {
             self.groups.next_deadline(),
             self.transactions.next_deadline(),
             self.verifier.next_deadline(),
+            self.scrubber.next_deadline(),
             self.partitions.next_deadline(),
             self.applying.next_deadline(),
             self.handovers.next_deadline(),
@@ -282,19 +287,5 @@ impl Shard {
             controller.snapshot_if_due(&mut self.partitions, cx);
         }
         self.disk_reports.tell_operator(self.partitions.storage(), cx);
-    }
-
-    /// Whether requests that bring bytes are welcome, whichever shard they are for.
-    #[must_use]
-    pub fn pressure(&self) -> Pressure {
-        self.full_shards.pressure(self.partitions.storage())
-    }
-
-    /// Whether it should hear soon of free disk and memory, although nothing else happens.
-    #[must_use]
-    pub fn wants_measures(&self) -> bool {
-        // With several directories, placement must know that an idle one has become full.
-        self.partitions.storage().wants_measures()
-            || self.partitions.placement().directories().len() > 1
     }
 }

@@ -54,6 +54,9 @@ impl Shard {
 
     pub(super) fn on_done(&mut self, id: EffectId, outcome: Outcome, cx: &mut Context<'_>) {
         if let Some(outcome) = self.partitions.on_done(id, outcome, cx) {
+            if self.scrubber.awaits(id) {
+                return self.scrubber.on_done(id, outcome, self.partitions.storage_mut(), cx);
+            }
             if let Some(snapshots) = self.controller.as_mut().and_then(|one| one.snapshots(id)) {
                 return snapshots.on_written(&outcome, &mut self.partitions, cx);
             }

@@ -7,6 +7,7 @@ use std::mem;
 use crate::id::ShardId;
 use crate::io::context::Context;
 use crate::io::message::{Message, Pressure};
+use crate::shard::Shard;
 use crate::storage::Storage;
 
 /// Which shards are full.
@@ -48,6 +49,22 @@ impl FullShards {
 
 fn own(storage: &Storage) -> Pressure {
     if storage.is_pressed() { Pressure::Full } else { Pressure::Open }
+}
+
+impl Shard {
+    /// Whether requests that bring bytes are welcome, whichever shard they are for.
+    #[must_use]
+    pub fn pressure(&self) -> Pressure {
+        self.full_shards.pressure(self.partitions.storage())
+    }
+
+    /// Whether it should hear soon of free disk and memory, although nothing else happens.
+    #[must_use]
+    pub fn wants_measures(&self) -> bool {
+        // With several directories, placement must know that an idle one has become full.
+        self.partitions.storage().wants_measures()
+            || self.partitions.placement().directories().len() > 1
+    }
 }
 
 #[cfg(test)]

@@ -313,12 +313,28 @@ impl Storage {
     pub(super) fn on_last_block(&mut self, slot: LogSlot, outcome: Outcome, cx: &mut Context<'_>) {
         self.preparing.remove(&slot);
         let Some(stored) = self.logs.get_mut(&slot) else { return };
-        let bytes = match outcome {
-            Outcome::Read(bytes) if stored.health == Health::Online => bytes,
+        let before = stored.log.tail_memory();
+        // Bytes that a barrier has covered were damaged later: no write was lost.
+        let is_isolated =
+            !stored.log.is_unsynced() && stored.log.partition() != TopicPartition::METADATA;
+        let is_restored = match (outcome, stored.health) {
+            (Outcome::Read(bytes), Health::Online) => stored.log.restore_tail(cx.now, &bytes),
+            (Outcome::Failed(failure), Health::Online)
+                if is_isolated && failure.as_damage().is_some() =>
+            {
+                !stored.log.needs_tail()
+            }
             _ => return self.news.push_back(StorageNews::Prepared(slot, Err(Failure::Offline))),
         };
-        let before = stored.log.tail_memory();
-        if !stored.log.restore_tail(cx.now, &bytes) {
+        if !is_restored && is_isolated {
+            // Appends continue in a new segment.
+            self.suspects.insert((slot, stored.log.missing_tail().0.segment));
+            if stored.is_open() {
+                self.close_segment(slot, cx.now);
+            }
+            return self.news.push_back(StorageNews::Prepared(slot, Ok(None)));
+        }
+        if !is_restored {
             // What else the disk has lost, nobody knows. The journal keeps what it has of it.
             let segment = stored.log.segment_id(stored.log.missing_tail().0.segment);
             cx.notice(Notice::DirectoryOffline(FileName::Segment(segment), Failure::Lost));

@@ -155,6 +155,7 @@ impl Cleaning {
     ) -> Step {
         self.under_way -= 1;
         self.goes_on(view)?;
+        self.reading.verify(self.slot, &outcome, view)?;
         match outcome {
             Outcome::Read(bytes) => self.take_piece(bytes, view, cx),
             Outcome::Done => self.written(self.lacks(), view, cx),
@@ -171,7 +172,7 @@ impl Cleaning {
         cx: &mut Context<'_>,
     ) -> Step {
         self.under_way -= 1;
-        match worked? {
+        match worked.inspect_err(|_| self.reading.suspect(self.slot, view))? {
             Worked::Freed => unreachable!("keys are freed after the end of a compaction"),
             Worked::Gathered(gathered) => self.take_keys(gathered, view),
             Worked::Filtered(filtered) => self.take_filtered(filtered, view, cx),

@@ -10,7 +10,7 @@ use crate::storage::index::Indexes;
 use crate::storage::memory::Memory;
 use crate::storage::merge::Merge;
 use crate::storage::steady_time::SteadyTime;
-use crate::storage::{LogSlot, Pending, Stored};
+use crate::storage::{LogSlot, Pending, Stored, Suspects};
 
 /// The parts of the storage that the cleaner borrows for one step.
 pub(super) struct CleanerView<'a> {
@@ -20,6 +20,7 @@ pub(super) struct CleanerView<'a> {
     pub(super) starts: &'a mut BTreeSet<LogSlot>,
     pub(super) memory: &'a mut Memory,
     pub(super) indexes: &'a mut Indexes,
+    pub(super) suspects: &'a mut Suspects,
     pub(super) time: &'a mut SteadyTime,
     pub(super) disk: &'a DiskRoom,
     pub(super) is_offline: bool,

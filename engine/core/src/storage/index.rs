@@ -11,14 +11,12 @@ use crate::io::context::Context;
 use crate::io::effect::{FileAction, Notice, ReadFile, ReadIndex};
 use crate::io::event::{Failure, Outcome};
 use crate::io::message::{CallPart, OwnerCall};
-use crate::log::{Decoded, Lack, Points, ReadError};
+use crate::log::{Damage, Decoded, Lack, Log, Points, ReadError, Scan, Scanned, Window};
 use crate::position::Position;
-use crate::record::BatchHeader;
-use crate::record::batch::HEADER_LEN;
 use crate::storage::{LogSlot, Operation, Storage, StorageNews};
 
 /// Bytes that a rebuild looks at in one go.
-const REBUILD_WINDOW: u32 = 1 << 20;
+const REBUILD_WINDOW: u64 = 1 << 20;
 
 /// Index files that are read or made anew at once: each is memory that no class has.
 const AT_ONCE: usize = 4;
@@ -37,8 +35,11 @@ pub(crate) struct Rebuild {
     lack: Lack,
     /// Bytes between two points.
     spacing: u64,
-    /// Up to here batches have been noted.
-    at: u64,
+    scan: Scan,
+    /// The read in flight.
+    window: Option<Window>,
+    /// The first damaged offset. An index that lacks batches is not written.
+    damaged: Option<Offset>,
     max_timestamp: Timestamp,
     points: Points,
 }
@@ -112,33 +113,44 @@ impl Indexes {
 
 impl Rebuild {
     /// Goes on where what is known ends.
-    fn new(segment: SegmentId, lack: Lack, known: Decoded, spacing: u64) -> Rebuild {
+    fn new(segment: SegmentId, lack: Lack, known: Decoded, log: &Log) -> Rebuild {
         let points = known.points;
         let last = points.all().last().copied();
+        let from = Position { segment: segment.base, at: last.map_or(0, |point| point.at) };
         Rebuild {
             segment,
             lack,
-            spacing,
-            at: last.map_or(0, |point| point.at),
+            spacing: log.config().index_spacing,
+            scan: Scan::new(log, from),
+            window: None,
+            damaged: None,
             max_timestamp: last.map_or(Timestamp::NONE, |point| point.max_before),
             points,
         }
     }
 
-    /// Takes in a window of the segment that starts at `self.at`; `None` when it holds no batch.
-    fn take(&mut self, bytes: &[u8], end: u64) -> Option<()> {
-        let mut at = 0;
-        while self.at < end {
-            let Some(rest) = bytes.get(at..).filter(|rest| rest.len() >= HEADER_LEN) else { break };
-            let header = BatchHeader::parse(rest).ok()?;
-            let offset = header.base_offset;
-            self.points.offer(offset, self.at, self.max_timestamp, self.spacing);
-            self.max_timestamp = self.max_timestamp.max(header.max_timestamp);
-            self.at += header.total_len() as u64;
-            at += header.total_len();
+    /// Notes the sound batches of a read.
+    fn take(&mut self, log: &Log, bytes: Result<Bytes, Failure>) -> Result<(), ReadError> {
+        let read = match &bytes {
+            Ok(bytes) => Ok(&bytes[..]),
+            Err(failure) => Err(failure.as_damage().ok_or(ReadError::Offline)?),
+        };
+        for found in self.scan.take(log, self.window.expect("a read was in flight"), read) {
+            match found {
+                Scanned::Batch(Position { at, .. }, header) => {
+                    self.points.offer(header.base_offset, at, self.max_timestamp, self.spacing);
+                    self.max_timestamp = self.max_timestamp.max(header.max_timestamp);
+                }
+                Scanned::Damage(damage) => self.damaged = self.damaged.or(Some(damage.from)),
+            }
         }
-        (at > 0).then_some(())
+        Ok(())
     }
+}
+
+/// Whether a reader still waits for the index that it has asked for.
+pub(crate) fn awaits_index(storage: &Storage, reader: CallPart) -> bool {
+    storage.indexes.waits.contains_key(&reader)
 }
 
 impl Storage {
@@ -218,8 +230,8 @@ impl Storage {
                 true => Lack::Damaged,
                 false => partition.log.lack_of_index(segment.base, &file, &decoded),
             };
-            let spacing = partition.log.config().index_spacing;
-            return self.rebuild(slot, Rebuild::new(segment, lack, decoded, spacing), cx);
+            let rebuild = Box::new(Rebuild::new(segment, lack, decoded, &partition.log));
+            return self.rebuild(slot, rebuild, cx);
         }
         self.take_index(slot, segment, decoded, cx);
     }
@@ -242,44 +254,58 @@ impl Storage {
         self.index_done(slot, segment, Ok(()), cx);
     }
 
-    fn rebuild(&mut self, slot: LogSlot, rebuild: Rebuild, cx: &mut Context<'_>) {
-        let position = Position { segment: rebuild.segment.base, at: rebuild.at };
-        let segment = rebuild.segment;
-        let id = self.begin(Operation::Rebuild(slot, rebuild), cx);
-        cx.fx.reads.push(ReadFile { id, segment, at: position.at, len: REBUILD_WINDOW });
+    /// Reads the next window of a segment whose index is rebuilt, or ends the rebuild.
+    fn rebuild(&mut self, slot: LogSlot, mut rebuild: Box<Rebuild>, cx: &mut Context<'_>) {
+        let (segment, log) = (rebuild.segment, &self.logs[&slot].log);
+        let end = self.indexed(slot, segment).expect("the log has the segment");
+        let reached = rebuild.scan.reported().position;
+        if reached.at < end {
+            if rebuild.scan.next(log, REBUILD_WINDOW).is_none() {
+                // The segment has grown.
+                rebuild.scan = Scan::new(log, reached);
+            }
+            let window = rebuild.scan.next(log, REBUILD_WINDOW).expect("indexed bytes exist");
+            rebuild.window = Some(window);
+            let id = self.begin(Operation::Rebuild(slot, rebuild), cx);
+            let (at, len) = (window.position.at, window.stored);
+            return cx.fx.reads.push(ReadFile { id, segment, at, len });
+        }
+        let decoded = Decoded { points: rebuild.points.take_before(end), until: end };
+        self.take_index(slot, segment, decoded, cx);
+        let log = &self.logs[&slot].log;
+        if let Some(from) = rebuild.damaged {
+            // The scan loads this index too, and must not ask for another scan.
+            if Damage::in_segment(log, segment.base).is_empty()
+                && from >= log.watermarks().log_start()
+            {
+                self.suspects.insert((slot, from));
+            }
+        } else if let Some(pages) = log.all_pages(segment.base) {
+            let id = self.begin(Operation::Nothing, cx);
+            cx.file(id, FileAction::WriteIndex(segment, pages));
+            cx.notice(Notice::IndexRebuilt(segment, rebuild.lack));
+        }
     }
 
     /// One more window of a segment whose index is made anew.
     pub(super) fn on_rebuild(
         &mut self,
         slot: LogSlot,
-        mut rebuild: Rebuild,
+        mut rebuild: Box<Rebuild>,
         outcome: Outcome,
         cx: &mut Context<'_>,
     ) {
-        let bytes = self.bytes_of(slot, outcome);
-        let (segment, lack) = (rebuild.segment, rebuild.lack);
-        let Some(end) = self.indexed(slot, segment) else {
+        let (segment, bytes) = (rebuild.segment, self.bytes_of(slot, outcome));
+        if self.indexed(slot, segment).is_none() {
             return self.index_done(slot, segment, Ok(()), cx);
-        };
-        let Ok(bytes) = bytes else {
-            return self.index_done(slot, segment, Err(ReadError::Offline), cx);
-        };
-        // The segment may have been cut before what is known.
-        if rebuild.at < end && rebuild.take(&bytes, end).is_none() {
-            cx.notice(Notice::Damaged(segment, rebuild.at));
-            return self.index_done(slot, segment, Err(ReadError::Damaged), cx);
         }
-        if rebuild.at < end {
-            return self.rebuild(slot, rebuild, cx);
+        let log = &self.logs[&slot].log;
+        if !rebuild.scan.is_current(log) {
+            return self.read_index(slot, segment, cx);
         }
-        let decoded = Decoded { points: rebuild.points.take_before(end), until: end };
-        self.take_index(slot, segment, decoded, cx);
-        let pages = self.logs.get(&slot).and_then(|p| p.log.all_pages(segment.base));
-        if let Some(pages) = pages {
-            let id = self.begin(Operation::Nothing, cx);
-            cx.file(id, FileAction::WriteIndex(segment, pages));
-            cx.notice(Notice::IndexRebuilt(segment, lack));
+        match rebuild.take(log, bytes) {
+            Ok(()) => self.rebuild(slot, rebuild, cx),
+            Err(error) => self.index_done(slot, segment, Err(error), cx),
         }
     }
 

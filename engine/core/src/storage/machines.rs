@@ -28,6 +28,7 @@ impl Storage {
             starts: &mut self.flusher.starts,
             memory: &mut self.memory,
             indexes: &mut self.indexes,
+            suspects: &mut self.suspects,
             time: &mut self.expiry.time,
             disk: &self.disk,
         };
@@ -46,6 +47,7 @@ impl Storage {
             pending: &mut self.pending,
             flusher: &mut self.flusher,
             news: &mut self.news,
+            suspects: &mut self.suspects,
             directory: self.directory,
             directories: &self.directories,
         };

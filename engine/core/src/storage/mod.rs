@@ -31,6 +31,7 @@ mod direct;
 pub(crate) mod disk;
 mod flusher;
 mod handover;
+mod holdings;
 mod in_flight;
 mod index;
 mod invariants;
@@ -41,6 +42,7 @@ mod logs;
 mod machines;
 mod memory;
 mod merge;
+mod move_check;
 mod move_in;
 mod move_out;
 mod offline;
@@ -54,6 +56,7 @@ mod retention;
 mod retention_report;
 mod route;
 mod steady_time;
+mod suspects;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -69,7 +72,7 @@ use crate::io::setup::{ShardLimits, ShardSetup};
 use crate::io::traffic::LogTraffic;
 use crate::journal::commit::Seq;
 use crate::journal::ring::FileSlot;
-use crate::log::{Allocation, CopiedBatch, Difference, Log, LogConfig, ReadError};
+use crate::log::{Allocation, CopiedBatch, Damage, Difference, Log, LogConfig, ReadError};
 use crate::map::Map;
 use crate::position::LogVersion;
 use cleaner::Cleaner;
@@ -86,9 +89,12 @@ use move_in::Arrivals;
 use move_out::Departures;
 use removal::Departed;
 use retention::Expiry;
+use suspects::Suspects;
 
 pub(crate) use append::{Appending, Source};
+pub(crate) use index::awaits_index;
 pub(crate) use memory::Share;
+pub(crate) use suspects::{next_suspect, suspect};
 
 /// A log's number within its shard. Numbers of deleted ones are not used again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -121,7 +127,7 @@ enum Operation {
         until: u64,
     },
     /// A segment, to make its index anew.
-    Rebuild(LogSlot, Rebuild),
+    Rebuild(LogSlot, Box<Rebuild>),
     /// Something of a cleaning.
     Cleaning,
     /// What the copy of a log lacks is read.
@@ -248,6 +254,7 @@ pub(crate) struct Storage {
     /// Logs whose rescue files the disk had no room for.
     unrescued: BTreeSet<LogSlot>,
     indexes: Indexes,
+    suspects: Suspects,
     deleted_files: DeletedFiles,
     expiry: Expiry,
     cleaner: Cleaner,
@@ -287,6 +294,7 @@ impl Storage {
             preparing: BTreeSet::new(),
             unrescued: BTreeSet::new(),
             indexes: Indexes::default(),
+            suspects: Suspects::new(),
             deleted_files: DeletedFiles::default(),
             expiry: Expiry::new(
                 setup.limits.retention_check_ms,
@@ -318,6 +326,7 @@ impl Storage {
         if health == Health::Online && log.next_sync().is_some() {
             self.flusher.wants_sync(slot);
         }
+        self.suspects.extend(Damage::of(&log).map(|damage| (slot, damage.from)));
         let stored = Stored {
             log,
             health,
@@ -465,32 +474,4 @@ impl Storage {
     pub(crate) fn waiting(&self) -> u64 {
         self.memory.waiting()
     }
-
-    /// What it holds for others now.
-    pub(crate) fn held(&self) -> Held {
-        // A commit may only say that the one before it was durable; what it holds is unflushed.
-        let matters = |of: &&Operation| {
-            !matches!(
-                of,
-                Operation::Nothing | Operation::Commit | Operation::Cleaning | Operation::Room(..)
-            )
-        };
-        let slabs: usize = self.logs().map(Log::tail_memory).sum();
-        Held {
-            effects: self.pending.values().filter(matters).count(),
-            unflushed: self.memory.unflushed(),
-            lost_slabs: self.memory.slabs().abs_diff(slabs),
-        }
-    }
-}
-
-/// What the storage holds for others, counted.
-#[derive(Debug)]
-pub(crate) struct Held {
-    /// Effects under way on which something depends.
-    pub(crate) effects: usize,
-    /// Bytes in no segment, appended or about to be.
-    pub(crate) unflushed: u64,
-    /// Bytes of slabs that are counted and that no log has.
-    pub(crate) lost_slabs: usize,
 }

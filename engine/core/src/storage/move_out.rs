@@ -20,7 +20,9 @@ use crate::log::{Copies, Difference, Log, ReadError};
 use crate::metadata::Command;
 use crate::storage::cut::Cutting;
 use crate::storage::flusher::Flusher;
+use crate::storage::move_check::MoveCheck;
 use crate::storage::rate_share::RateShare;
+use crate::storage::suspects::Suspects;
 use crate::storage::{LogSlot, Operation, Pending, StorageNews, Stored};
 
 /// The parts of the storage that departures borrow for one step.
@@ -29,6 +31,7 @@ pub(super) struct DepartureView<'a> {
     pub(super) pending: &'a mut Pending,
     pub(super) flusher: &'a mut Flusher,
     pub(super) news: &'a mut VecDeque<StorageNews>,
+    pub(super) suspects: &'a mut Suspects,
     pub(super) directory: DirectoryIndex,
     pub(super) directories: &'a [Health],
     pub(super) is_offline: bool,
@@ -72,6 +75,7 @@ struct Departure {
     partition: TopicPartition,
     to: DirectoryIndex,
     copies: Copies,
+    check: MoveCheck,
     stage: Stage,
     /// Whether a read, the next owner or the controller is waited for.
     is_waiting: bool,
@@ -214,8 +218,8 @@ impl Departures {
     fn begin_move(&mut self, view: &DepartureView<'_>, cx: &mut Context<'_>) {
         let Some((&slot, &to)) = self.wanted.first_key_value() else { return };
         let Some(partition) = view.logs.get(&slot).map(|one| one.log.partition()) else { return };
-        let (copies, stage) = (Copies::default(), Stage::Copying);
-        let first = Departure { slot, partition, to, copies, stage, is_waiting: false };
+        let (copies, check, stage) = (Copies::default(), MoveCheck::default(), Stage::Copying);
+        let first = Departure { slot, partition, to, copies, check, stage, is_waiting: false };
         self.current.insert(first).ask(MoveStep::Begin, cx);
     }
 
@@ -317,16 +321,20 @@ impl Departures {
         let Some(mut current) = self.current.take() else { return };
         match (lacked, read) {
             (Difference::Bytes(file, at, len), Outcome::Read(bytes))
-                if bytes.len() == len as usize =>
+                if bytes.len() == len as usize
+                    && view
+                        .log(current.slot)
+                        .is_none_or(|log| current.check.passes(log, file, at, &bytes)) =>
             {
                 current.ask(MoveStep::Write(file, at, bytes), cx);
             }
             (Difference::Bytes(file, at, len), _) => {
                 let end = at + u64::from(len);
                 if view.log(current.slot).is_some_and(|log| log.has_bytes(file, end)) {
+                    view.suspects.insert((current.slot, file.base));
                     return self.fail_move(
                         current,
-                        format!("byte {at} of {file} cannot be read"),
+                        format!("byte {at} of {file} cannot be read, or damage follows"),
                         view,
                         cx,
                     );

@@ -3,9 +3,13 @@
 
 use std::collections::VecDeque;
 
-use crate::cleaner::Taken;
+use crate::cleaner::{Taken, Uncleanable};
 use crate::file::SegmentId;
-use crate::log::Source;
+use crate::io::event::Outcome;
+use crate::log::{BatchCheck, Expected, Source};
+use crate::position::Position;
+use crate::storage::LogSlot;
+use crate::storage::cleaning_step::{CleanerView, Stopped};
 
 /// Segments being read, the first one from a batch on.
 #[derive(Debug, Default)]
@@ -15,6 +19,9 @@ pub(super) struct Reading {
     /// Bytes that are asked for, and at least wanted for the next batch.
     asked: u32,
     wanted: u32,
+    is_in_flight: bool,
+    /// Of the first segment's headers. The jobs compare the CRCs, off the shard.
+    check: Option<BatchCheck>,
 }
 
 impl Reading {
@@ -32,7 +39,40 @@ impl Reading {
         let source = self.sources.front()?;
         let left = u32::try_from(source.end.bytes - self.at).unwrap_or(u32::MAX);
         self.asked = piece.max(self.wanted).min(left);
+        self.is_in_flight = true;
         Some((source.segment, self.at, self.asked))
+    }
+
+    /// Verifies the outcome of an effect, if that effect was the read of a piece.
+    pub(super) fn verify(
+        &mut self,
+        slot: LogSlot,
+        outcome: &Outcome,
+        view: &mut CleanerView<'_>,
+    ) -> Result<(), Stopped> {
+        if !std::mem::take(&mut self.is_in_flight) {
+            return Ok(());
+        }
+        let (log, base) = (&view.logs[&slot].log, self.sources[0].segment.base);
+        if !log.has_segment(base) {
+            return Err(Stopped::Changed);
+        }
+        let start = || BatchCheck::new(Expected::rest(log, Position::start_of(base))).without_crc();
+        let check = self.check.get_or_insert_with(start);
+        let Outcome::Read(bytes) = outcome else {
+            self.suspect(slot, view);
+            return Ok(());
+        };
+        if bytes.len() != self.asked as usize || check.feed_from(self.at, bytes).is_err() {
+            self.suspect(slot, view);
+            return Err(Uncleanable::Damaged(0).into());
+        }
+        Ok(())
+    }
+
+    /// Has the present segment scanned for damage.
+    pub(super) fn suspect(&self, slot: LogSlot, view: &mut CleanerView<'_>) {
+        view.suspects.extend(self.sources.front().map(|source| (slot, source.segment.base)));
     }
 
     /// A piece was taken in so far; `None` if it is not what a segment has.
@@ -42,7 +82,7 @@ impl Reading {
         self.wanted = taken.next.unwrap_or(0);
         if self.at == end {
             self.sources.pop_front();
-            (self.at, self.wanted) = (0, 0);
+            (self.at, self.wanted, self.check) = (0, 0, None);
             return Some(());
         }
         let goes_on = taken.bytes > 0 || self.wanted > self.asked;

@@ -21,8 +21,9 @@ use corelog_core::io::request::{
     Lookup, Reply, Request, Target,
 };
 use corelog_core::io::setup::{MetadataLimits, ShardLimits};
+use corelog_core::io::verify::Verify;
 use corelog_core::journal::commit::Incarnation;
-use corelog_core::log::{LogConfig, Offsets, Piece, ReadError};
+use corelog_core::log::{BatchCheck, LogConfig, Offsets, Piece, ReadError};
 use corelog_core::metadata::command::{Clamp, CreateTopics, Defaults, Limits, Mode, NewTopic};
 use corelog_core::metadata::record::Broker as Identity;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
@@ -66,6 +67,8 @@ pub(crate) struct Broker {
     now: Now,
     /// Partitions whose segments fail.
     pub(crate) failing: BTreeSet<TopicPartition>,
+    /// The start of a block that cannot be read.
+    pub(crate) bad_block: Option<(SegmentId, u64)>,
     /// How often a manifest was replaced since the boot.
     pub(crate) replaced_manifests: u32,
     /// If appends to manifests wait for the test: those that do, with their shards.
@@ -155,6 +158,7 @@ impl Broker {
                         tickets: 0,
                         now: Now::default(),
                         failing: BTreeSet::new(),
+                        bad_block: None,
                         replaced_manifests: 0,
                         held_appends: None,
                         segment_bytes_written: 0,
@@ -376,7 +380,14 @@ impl Broker {
         };
         let read = |part: Result<Fetched, ReadError>| {
             let fetched = part.map_err(|error| format!("{error:?}"))?;
-            Ok((self.bytes(&fetched.pieces)?, fetched.high_watermark.0))
+            let bytes = self.bytes(&fetched.pieces);
+            if let Some(mut check) = BatchCheck::of(&fetched.pieces)
+                && !check.passes(bytes.as_deref().unwrap_or_default())
+            {
+                self.ask(Request::Verify(Verify::after(&check)));
+                return Err("the check fails".to_owned());
+            }
+            Ok((bytes?, fetched.high_watermark.0))
         };
         parts.into_iter().map(read).collect()
     }
@@ -409,9 +420,12 @@ impl Broker {
             match piece {
                 Piece::Memory(bytes) => all.extend_from_slice(bytes),
                 Piece::File { segment, at, len, .. } => {
-                    let bytes = self.directory.read(Name::Segment(*segment), *at, *len);
-                    let whole = bytes.filter(|bytes| bytes.len() as u64 == *len);
-                    all.extend_from_slice(&whole.ok_or("the file is too short")?);
+                    match self.read_segment(*segment, *at, *len) {
+                        Outcome::Read(bytes) if bytes.len() as u64 == *len => {
+                            all.extend_from_slice(&bytes)
+                        }
+                        _ => return Err("the file is too short".to_owned()),
+                    }
                 }
             }
         }
@@ -478,7 +492,7 @@ impl Broker {
             }
         }
         for read in reads {
-            let outcome = self.found(Name::Segment(read.segment), read.at, u64::from(read.len));
+            let outcome = self.read_segment(read.segment, read.at, u64::from(read.len));
             events.push((at, Event::Done(read.id, outcome)));
         }
         for read in indexes {
@@ -516,6 +530,15 @@ impl Broker {
         }
         let outcome = failure.map_or(Outcome::Done, Outcome::Failed);
         self.settle([(at, Event::Done(id, outcome))].into());
+    }
+
+    fn read_segment(&self, segment: SegmentId, at: u64, len: u64) -> Outcome {
+        match self.bad_block {
+            Some((bad, block)) if bad == segment && at < block + 4096 && block < at + len => {
+                Outcome::Failed(Failure::Io(5))
+            }
+            _ => self.found(Name::Segment(segment), at, len),
+        }
     }
 
     fn found(&self, name: Name, at: u64, len: u64) -> Outcome {
@@ -582,7 +605,7 @@ impl Broker {
 }
 
 /// A batch of one record of 1,000 bytes, which says which one it is.
-fn numbered(number: i64) -> Bytes {
+pub(crate) fn numbered(number: i64) -> Bytes {
     let value: Vec<u8> = (0..1000).map(|at| (at ^ number) as u8).collect();
     let mut builder = BatchBuilder::new(Codec::None);
     let timestamp = Timestamp(1_000 + number);

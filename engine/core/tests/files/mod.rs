@@ -9,6 +9,7 @@ mod broker;
 mod compacted;
 mod compaction;
 mod cuts;
+mod damage;
 mod directory;
 mod earlier;
 mod epochs;

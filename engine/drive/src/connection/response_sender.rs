@@ -1,5 +1,5 @@
-//! Sending responses: memory by vectored sends, long file ranges by splice, short ones read first.
-//! With TLS the bulk thread reads a long range from its pipe and encrypts it in pieces.
+//! Sending responses: memory by vectored sends, file ranges by splice. With TLS the bulk thread
+//! reads a range from its pipe and encrypts it in pieces. File ranges must have been verified.
 //!
 //! All files of a response are opened before its first byte is sent. An error after that closes the
 //! connection, as the announced size cannot be kept.
@@ -20,14 +20,13 @@ use corelog_os::ring::Readiness;
 use crate::connection::close::Close;
 use crate::connection::state::{ConnectionState, Sending};
 use crate::memory::budget::Budget;
-use crate::memory::response_memory::{MAX_READ_BYTES, MIN_SPLICE_BYTES};
 use crate::ring::ShardRing;
 use crate::ring::reads::FileKind;
 use crate::runtime::oneshot::{Receiver, channel};
 use crate::runtime::tasks::Tasks;
 use crate::storage::layout::SegmentFile;
 use crate::threads::bulk::BulkThread;
-use crate::threads::bulk::chunk_cache::FileRange;
+use crate::threads::bulk::loads::FileRange;
 use crate::threads::bulk::transfers::{Transfer, TransferError, TransferPart};
 use crate::transport::{Transport, tls};
 
@@ -55,13 +54,6 @@ impl From<Close> for ConnectionEnd {
     }
 }
 
-/// A part of a response, its file open.
-enum OpenPiece {
-    Memory(Bytes),
-    Read { file: SharedFd, at: u64, len: u64 },
-    Splice { file: SharedFd, range: FileRange },
-}
-
 /// A connection's sending half.
 pub(crate) struct ResponseSender {
     pub(crate) transport: Transport,
@@ -77,26 +69,20 @@ impl ResponseSender {
     /// Sends pieces in order.
     pub(crate) async fn send(&self, pieces: Vec<Piece>) -> Result<(), ConnectionEnd> {
         let _leases: Vec<FileLease> = pieces.iter().filter_map(Piece::lease).collect();
-        let parts = self.open(pieces).await?;
-        let mut ready = VecDeque::with_capacity(parts.len());
-        let mut read_bytes = 0;
-        for part in parts {
-            let part = match part {
-                OpenPiece::Memory(bytes) => TransferPart::Memory(bytes),
-                OpenPiece::Splice { file, range } => TransferPart::File { file, range },
-                OpenPiece::Read { file, at, len } => {
-                    if read_bytes + len > MAX_READ_BYTES {
-                        self.send_parts(mem::take(&mut ready)).await?;
-                        read_bytes = 0;
+        let mut parts = VecDeque::with_capacity(pieces.len());
+        for piece in pieces {
+            parts.push_back(match piece {
+                Piece::Memory(bytes) => TransferPart::Memory(bytes),
+                Piece::File { .. } => {
+                    let range = FileRange::of(&piece).expect("it is in a file");
+                    TransferPart::File {
+                        file: self.file(range.segment, FileKind::Buffered).await?,
+                        range,
                     }
-                    read_bytes += len;
-                    crate::threads::tail_growth::count_file_read();
-                    TransferPart::Memory(self.read(file, at, len).await?)
                 }
-            };
-            ready.push_back(part);
+            });
         }
-        self.send_parts(ready).await
+        self.send_parts(parts).await
     }
 
     /// Memory is sent from here; with file ranges among it, all is sent by the bulk thread.
@@ -129,47 +115,12 @@ impl ResponseSender {
         Ok(())
     }
 
-    async fn open(&self, pieces: Vec<Piece>) -> Result<Vec<OpenPiece>, ConnectionEnd> {
-        let mut parts = Vec::with_capacity(pieces.len());
-        for piece in pieces {
-            parts.push(match piece {
-                Piece::Memory(bytes) => OpenPiece::Memory(bytes),
-                Piece::File { directory, segment, at, len, flushed, .. }
-                    if len >= MIN_SPLICE_BYTES =>
-                {
-                    let range =
-                        FileRange { segment: (directory, segment), at, end: at + len, flushed };
-                    OpenPiece::Splice {
-                        file: self.file((directory, segment), FileKind::Buffered).await?,
-                        range,
-                    }
-                }
-                Piece::File { directory, segment, at, len, .. } => OpenPiece::Read {
-                    file: self.file((directory, segment), FileKind::Direct).await?,
-                    at,
-                    len,
-                },
-            });
-        }
-        Ok(parts)
-    }
-
     async fn file(&self, segment: SegmentFile, kind: FileKind) -> Result<SharedFd, ConnectionEnd> {
         let opening = self.ring.borrow_mut().open(segment, kind);
         match opening.await {
             Ok(Ok(file)) => Ok(file),
             Ok(Err(error)) => Err(unreadable(&format!("cannot open {segment:?}: {:?}", error.0))),
             Err(gone) => Err(unreadable(&format!("cannot open {segment:?}: {gone:?}"))),
-        }
-    }
-
-    async fn read(&self, file: SharedFd, at: u64, len: u64) -> Result<Bytes, ConnectionEnd> {
-        let reading = self.ring.borrow_mut().read(file, at, len as usize);
-        match reading.await {
-            Ok(Ok(bytes)) if bytes.len() as u64 == len => Ok(bytes),
-            Ok(Ok(bytes)) => Err(unreadable(&format!("a file has {} of {len} bytes", bytes.len()))),
-            Ok(Err(error)) => Err(unreadable(&format!("cannot read a file: {:?}", error.0))),
-            Err(gone) => Err(unreadable(&format!("cannot read a file: {gone:?}"))),
         }
     }
 

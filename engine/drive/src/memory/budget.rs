@@ -198,6 +198,12 @@ impl Charge {
         true
     }
 
+    /// Charges `more` bytes that the holder can do without, if half of the budget stays free.
+    pub(crate) fn grow_if_plenty(&mut self, more: u64) -> bool {
+        let (used, limit) = self.budget.usage();
+        !self.exempt && used + more <= limit / 2 && self.grow_within(more)
+    }
+
     /// Bytes that are counted.
     #[must_use]
     pub fn bytes(&self) -> u64 {

@@ -1,6 +1,6 @@
 //! How a shard's memory for fetches is divided.
 
-/// Bytes that are read at a time past the page cache, and their alignment.
+/// Bytes that are read at a time for a response.
 pub(crate) const CHUNK_BYTES: usize = 512 << 10;
 
 /// Chunks, at least and at most: the least allows read-ahead for one consumer.
@@ -15,7 +15,7 @@ pub(crate) struct FetchMemory {
     pub(crate) records: u64,
     /// Bytes of read buffers in flight.
     pub(crate) reads: usize,
-    /// Chunks of files that are read past the page cache.
+    /// Chunks of read-ahead.
     pub(crate) chunks: usize,
 }
 

@@ -12,7 +12,6 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use corelog_core::id::EffectId;
 use corelog_core::io::effect::{ReadFile, WriteJournal};
 use corelog_core::io::event::{Event, Outcome};
@@ -113,19 +112,6 @@ impl ShardRing {
         let ReadFile { id, segment, at, len } = read;
         let ops = self.reads.start_for_core(segment, at, len as usize, id);
         self.submit_all(ops);
-    }
-
-    /// Reads part of a [`FileKind::Direct`] file for a task; shorter only at the end of the file.
-    pub(crate) fn read(
-        &mut self,
-        file: SharedFd,
-        at: u64,
-        len: usize,
-    ) -> Receiver<Result<Bytes, ReadError>> {
-        let (sender, receiver) = channel();
-        let ops = self.reads.start(file, at, len, sender);
-        self.submit_all(ops);
-        receiver
     }
 
     /// Opens a segment for reading, unless it is open.

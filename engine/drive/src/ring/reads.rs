@@ -41,17 +41,11 @@ pub(crate) struct ReadError(pub(crate) Failure);
 
 type Key = (SegmentFile, FileKind);
 
-/// Who has asked for a read.
-enum Requester {
-    Core(EffectId),
-    Task(Sender<Result<Bytes, ReadError>>),
-}
-
 /// A read, queued or in flight.
 pub(super) struct SegmentRead {
     at: u64,
     len: usize,
-    requester: Requester,
+    id: EffectId,
     /// Blocks that have been read, if the kernel has stopped early.
     received: Vec<u8>,
 }
@@ -91,20 +85,6 @@ impl SegmentReads {
         opening.for_each(|(_, waiting)| waiting.removed = true);
     }
 
-    /// A read for a task.
-    pub(super) fn start(
-        &mut self,
-        file: SharedFd,
-        at: u64,
-        len: usize,
-        sender: Sender<Result<Bytes, ReadError>>,
-    ) -> Vec<(Op, RingOp)> {
-        let read =
-            SegmentRead { at, len, requester: Requester::Task(sender), received: Vec::new() };
-        self.queue.push_back((read, file));
-        self.start_queued()
-    }
-
     /// A read for the core.
     pub(super) fn start_for_core(
         &mut self,
@@ -113,9 +93,9 @@ impl SegmentReads {
         len: usize,
         id: EffectId,
     ) -> Vec<(Op, RingOp)> {
-        let read = SegmentRead { at, len, requester: Requester::Core(id), received: Vec::new() };
+        let read = SegmentRead { at, len, id, received: Vec::new() };
         let key = ((self.layouts.own, segment), FileKind::Direct);
-        if let Some(file) = self.files.get(key) {
+        if let Some(file) = self.files.get_linked(key) {
             self.queue.push_back((read, file));
             return self.start_queued();
         }
@@ -129,7 +109,7 @@ impl SegmentReads {
         sender: Sender<Result<SharedFd, ReadError>>,
     ) -> Vec<(Op, RingOp)> {
         let key = (segment, kind);
-        if let Some(file) = self.files.get(key) {
+        if let Some(file) = self.files.get_linked(key) {
             sender.send(Ok(file));
             return Vec::new();
         }
@@ -177,7 +157,7 @@ impl SegmentReads {
             }
             Err(failure) => {
                 tasks.into_iter().for_each(|task| task.send(Err(ReadError(failure))));
-                reads.into_iter().for_each(|read| answer(read.requester, Err(failure), events));
+                reads.into_iter().for_each(|read| answer(read.id, Err(failure), events));
                 Vec::new()
             }
         }
@@ -194,7 +174,7 @@ impl SegmentReads {
         let Op::Read { file, into, len, .. } = op else { return Vec::new() };
         self.in_flight -= into.len();
         match result {
-            Err(error) => answer(read.requester, Err(failure(&error)), events),
+            Err(error) => answer(read.id, Err(failure(&error)), events),
             Ok(count) => {
                 let count = count as usize;
                 let at_end = count == 0 || !count.is_multiple_of(BLOCK);
@@ -204,7 +184,7 @@ impl SegmentReads {
                     self.queue.push_front((read, file));
                 } else {
                     let bytes = read.bytes(into, count);
-                    answer(read.requester, Ok(bytes), events);
+                    answer(read.id, Ok(bytes), events);
                 }
             }
         }
@@ -249,17 +229,8 @@ impl SegmentRead {
     }
 }
 
-fn answer(requester: Requester, result: Result<Bytes, Failure>, events: &mut Vec<Event>) {
-    match requester {
-        Requester::Core(id) => events.push(Event::Done(
-            id,
-            match result {
-                Ok(bytes) => Outcome::Read(bytes),
-                Err(failure) => Outcome::Failed(failure),
-            },
-        )),
-        Requester::Task(sender) => sender.send(result.map_err(ReadError)),
-    }
+fn answer(id: EffectId, result: Result<Bytes, Failure>, events: &mut Vec<Event>) {
+    events.push(Event::Done(id, result.map_or_else(Outcome::Failed, Outcome::Read)));
 }
 
 /// # Panics

@@ -25,6 +25,7 @@ use crate::shard::state::ShardState;
 use crate::shard::usage::{MemoryUsage, Usage};
 use crate::storage::identity::{Identity, random};
 use crate::threads::authentication::AuthQueue;
+use crate::threads::bulk::BulkThread;
 
 /// Submits requests to a shard's core. Cheap to clone; stays on the shard's thread.
 #[derive(Clone)]
@@ -39,6 +40,10 @@ impl ShardHandle {
     #[must_use]
     pub fn paid_by(&self, payer: Payer) -> ShardHandle {
         ShardHandle(self.0.clone(), payer)
+    }
+
+    pub(super) fn bulk(&self) -> &BulkThread {
+        &self.0.bulk
     }
 
     fn work_budget(&self) -> &Arc<Budget> {
@@ -232,12 +237,14 @@ impl ShardHandle {
         self.work_budget().released()
     }
 
-    /// Charges the memory that an answer takes on its way to the shard's budget for records, that
-    /// of short file ranges included, which are read when they are sent. `None` when there is no
-    /// room: drop the answer, so that it holds nothing, wait for
+    /// Charges the memory that an answer takes on its way to the shard's budget for records.
+    /// `None` when there is no room: drop the answer, so that it holds nothing, wait for
     /// [`records_released`](Self::records_released), and ask again.
     #[must_use]
-    pub fn charge_answer<'a>(&self, pieces: impl IntoIterator<Item = &'a Piece>) -> Option<Charge> {
+    pub(super) fn charge_answer<'a>(
+        &self,
+        pieces: impl IntoIterator<Item = &'a Piece>,
+    ) -> Option<Charge> {
         let bytes = response_memory(pieces);
         if self.1 == Payer::Followers {
             // Replication may need more than the reserve, and takes what consumers leave.
@@ -251,7 +258,7 @@ impl ShardHandle {
     }
 
     /// Resolves when memory of class *records* has been released since the last refusal.
-    pub fn records_released(&self) -> impl Future<Output = ()> + use<> {
+    pub(super) fn records_released(&self) -> impl Future<Output = ()> + use<> {
         self.records_budget().released()
     }
 

@@ -5,6 +5,7 @@ pub(crate) mod event_loop;
 pub(crate) mod handle;
 pub(crate) mod loads;
 pub(crate) mod outbox;
+mod records;
 pub(crate) mod replies;
 pub(crate) mod shutdown;
 pub(crate) mod start;

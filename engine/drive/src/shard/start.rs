@@ -284,6 +284,7 @@ fn shard_state(
         placement: setup.placement().with(context.image.clone()),
         loads: Loads::new(context.loads.clone(), setup.id),
         budgets: budgets.clone(),
+        bulk: helpers.bulk.clone(),
         work: helpers.work.clone(),
         tasks: tasks.clone(),
         timers: timers.clone(),

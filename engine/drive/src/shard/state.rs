@@ -24,6 +24,7 @@ use crate::shard::loads::Loads;
 use crate::shard::replies::Replies;
 use crate::storage::identity::Identity;
 use crate::threads::authentication::AuthThreads;
+use crate::threads::bulk::BulkThread;
 use crate::threads::work::WorkThread;
 
 /// State that the event loop shares with the tasks.
@@ -46,6 +47,7 @@ pub(crate) struct ShardState {
     pub(super) polled_us: Cell<u64>,
     pub(super) budgets: Budgets,
     pub(super) work: WorkThread,
+    pub(super) bulk: BulkThread,
     pub(super) auth: Rc<AuthThreads>,
     pub(super) tasks: Rc<Tasks>,
     pub(super) timers: Rc<Timers>,
@@ -63,6 +65,7 @@ pub(crate) struct ShardStateSetup {
     pub(crate) loads: Loads,
     pub(crate) budgets: Budgets,
     pub(crate) work: WorkThread,
+    pub(crate) bulk: BulkThread,
     pub(crate) tasks: Rc<Tasks>,
     pub(crate) timers: Rc<Timers>,
 }
@@ -86,6 +89,7 @@ impl ShardState {
             shards,
             directory: setup.directory,
             timers: setup.timers,
+            bulk: setup.bulk,
             identity,
             clock,
             mailbox,

@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 use std::hash::Hash;
 
-use corelog_os::SharedFd;
+use corelog_os::{SharedFd, file};
 
 #[derive(Debug)]
 struct CachedFd {
@@ -31,6 +31,15 @@ impl<K: Copy + Eq + Hash> FdCache<K> {
         let kept = self.files.get_mut(&key)?;
         kept.used = self.uses;
         Some(kept.fd.clone())
+    }
+
+    /// The same, unless another program has removed or replaced the file.
+    pub(crate) fn get_linked(&mut self, key: K) -> Option<SharedFd> {
+        let fd = self.get(key).filter(|fd| file::status(fd).is_ok_and(|status| status.is_linked));
+        if fd.is_none() {
+            self.files.remove(&key);
+        }
+        fd
     }
 
     pub(crate) fn insert(&mut self, key: K, fd: SharedFd) {

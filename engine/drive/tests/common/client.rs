@@ -129,15 +129,17 @@ impl Client {
     }
 }
 
-/// A range of a file of which no more is known to be flushed.
+/// A range of a file that counts as verified.
 pub(crate) fn file_body(partition: TopicPartition, base: i64, at: u64, len: u64) -> Vec<u8> {
-    flushed_body(partition, base, [at, len, at + len])
+    let mut body = flushed_body(partition, base, [at, len, at + len]);
+    *body.last_mut().expect("a flag") = 1;
+    body
 }
 
-/// A range of a file by where it starts, its length, and how far the file is flushed.
+/// Batches to verify and send: their start, their length, and how far the file is flushed.
 pub(crate) fn flushed_body(partition: TopicPartition, base: i64, range: [u64; 3]) -> Vec<u8> {
     let range = range.map(u64::to_le_bytes).concat();
-    [&[FILE][..], &name(partition), &base.to_le_bytes(), &range].concat()
+    [&[FILE][..], &name(partition), &base.to_le_bytes(), &range, &[0]].concat()
 }
 
 pub(crate) fn append_body(partition: TopicPartition, batch: &[u8]) -> Vec<u8> {

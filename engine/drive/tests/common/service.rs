@@ -11,8 +11,10 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use corelog_core::file::SegmentId;
 use corelog_core::id::{Offset, PartitionIndex, ShardId, TopicId, TopicPartition};
 use corelog_core::io::effect::Notice;
-use corelog_core::io::request::{Append, Fetch, FetchPart, Lookup, Reply, Request, Target};
-use corelog_core::log::{FileLease, Piece};
+use corelog_core::io::request::{
+    Append, Fetch, FetchPart, Fetched, Lookup, Reply, Request, Target,
+};
+use corelog_core::log::{Expected, FileLease, Piece};
 use corelog_core::metadata::command::{
     Clamp, Command, CreateTopics, Defaults, Limits, Mode, NewTopic, Outcome, TopicRef,
 };
@@ -21,6 +23,9 @@ use corelog_drive::{
     Answer, Close, ConnectionContext, Execution, PendingReply, Response, Service, Session,
     ShardHandle,
 };
+
+/// Bytes of each batch in the files that tests make. Odd, so batches end anywhere in a block.
+pub(crate) const FILE_BATCH: u64 = 100_001;
 
 pub(crate) const CREATE: u8 = 1;
 pub(crate) const APPEND: u8 = 2;
@@ -116,7 +121,7 @@ impl Session for TinySession {
                 let partition = partition(&mut frame);
                 Box::pin(answer_appended(append(handle, partition, frame)?))
             }
-            FETCH => Box::pin(answer_fetched(fetch(handle, frame))),
+            FETCH => Box::pin(answer_fetched(handle.clone(), frame.clone(), fetch(handle, frame))),
             LATEST => {
                 let lookup = Lookup {
                     partition: partition(&mut frame),
@@ -132,13 +137,8 @@ impl Session for TinySession {
             SILENT => return Ok(None),
             NEVER => Box::pin(std::future::pending()),
             FILE => {
-                let partition = partition(&mut frame);
-                let segment = SegmentId::new(partition, Offset(frame.get_i64_le()));
-                let (at, len) = (frame.get_u64_le(), frame.get_u64_le());
-                let (flushed, lease) = (frame.get_u64_le(), FileLease::default());
-                let piece =
-                    Piece::File { directory: Default::default(), segment, at, len, flushed, lease };
-                Box::pin(async move { Ok(answer(0, &[], vec![piece])) })
+                let (piece, is_verified) = (file_piece(&mut frame), frame.get_u8() == 1);
+                Box::pin(answer_file(handle.clone(), piece, is_verified))
             }
             TOPICS => {
                 let count = handle.image().topics().count() as u64;
@@ -220,14 +220,44 @@ async fn answer_appended(reply: PendingReply) -> Result<Vec<Piece>, Close> {
     })
 }
 
-async fn answer_fetched(reply: PendingReply) -> Result<Vec<Piece>, Close> {
-    Ok(match reply.await {
-        Reply::Fetch(parts) => match parts.into_iter().next().expect("one part") {
-            Ok(fetched) => answer(0, &fetched.high_watermark.0.to_le_bytes(), fetched.pieces),
-            Err(error) => failed(&error),
-        },
-        other => failed(&other),
+async fn answer_fetched(
+    handle: ShardHandle,
+    frame: Bytes,
+    first: PendingReply,
+) -> Result<Vec<Piece>, Close> {
+    let first = Cell::new(Some(first));
+    let plan = async || match first.take().unwrap_or_else(|| fetch(&handle, frame.clone())).await {
+        Reply::Fetch(parts) => parts,
+        other => panic!("{other:?}"),
+    };
+    Ok(match handle.read_records(plan).await.0.remove(0) {
+        Ok(fetched) => answer(0, &fetched.high_watermark.0.to_le_bytes(), fetched.pieces),
+        Err(error) => failed(&error),
     })
+}
+
+/// A range of a file whose batches have [`FILE_BATCH`] bytes each.
+fn file_piece(frame: &mut Bytes) -> Piece {
+    let segment = SegmentId::new(partition(frame), Offset(frame.get_i64_le()));
+    let (at, len, flushed) = (frame.get_u64_le(), frame.get_u64_le(), frame.get_u64_le());
+    let bytes = at - at % FILE_BATCH..(at + len).next_multiple_of(FILE_BATCH);
+    let (flushed, offsets) = (flushed.max(bytes.end), Offset::ZERO..Offset(i64::MAX));
+    let expected = Arc::new(Expected { segment, bytes, offsets, points: vec![], epochs: vec![] });
+    let (directory, lease) = (Default::default(), FileLease::default());
+    Piece::File { directory, segment, at, len, flushed, lease, expected }
+}
+
+async fn answer_file(
+    handle: ShardHandle,
+    piece: Piece,
+    is_verified: bool,
+) -> Result<Vec<Piece>, Close> {
+    if is_verified {
+        return Ok(answer(0, &[], vec![piece]));
+    }
+    let plan = async || vec![Ok(Fetched { pieces: vec![piece.clone()], ..Fetched::default() })];
+    let result = handle.read_records(plan).await.0.remove(0);
+    Ok(result.map_or_else(|error| failed(&error), |fetched| answer(0, &[], fetched.pieces)))
 }
 
 async fn answer_found(reply: PendingReply) -> Result<Vec<Piece>, Close> {

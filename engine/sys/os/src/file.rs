@@ -256,6 +256,8 @@ pub struct Status {
     pub size: u64,
     /// Whether a name leads to it: else it is gone when it is closed.
     pub is_linked: bool,
+    /// Bytes of the device that it takes.
+    pub allocated: u64,
 }
 
 /// What an open file is now, in one call. Its times are not asked for: since Linux 6.13 the next
@@ -264,9 +266,32 @@ pub struct Status {
 /// # Errors
 /// What the kernel says.
 pub fn status(file: impl AsFd) -> io::Result<Status> {
-    let wanted = StatxFlags::SIZE | StatxFlags::NLINK;
+    let wanted = StatxFlags::SIZE | StatxFlags::NLINK | StatxFlags::BLOCKS;
     let facts = rustix::fs::statx(file, c"", AtFlags::EMPTY_PATH, wanted)?;
-    Ok(Status { size: facts.stx_size, is_linked: facts.stx_nlink > 0 })
+    Ok(Status {
+        size: facts.stx_size,
+        is_linked: facts.stx_nlink > 0,
+        allocated: facts.stx_blocks * 512,
+    })
+}
+
+/// Differs after any change of a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Revision {
+    inode: u64,
+    size: u64,
+    links: u32,
+    changed: (i64, u32),
+}
+
+/// The revision of an open file. This makes its next write more expensive: see [`status`].
+///
+/// # Errors
+/// What the kernel says.
+pub fn revision(file: impl AsFd) -> io::Result<Revision> {
+    let facts = rustix::fs::statx(file, c"", AtFlags::EMPTY_PATH, StatxFlags::BASIC_STATS)?;
+    let changed = (facts.stx_ctime.tv_sec, facts.stx_ctime.tv_nsec);
+    Ok(Revision { inode: facts.stx_ino, size: facts.stx_size, links: facts.stx_nlink, changed })
 }
 
 /// Has the kernel read of a file what is asked for, and nothing ahead.
@@ -430,11 +455,11 @@ mod tests {
         assert_eq!(size(&file).expect("size"), 5000);
         sync_data(&file).and_then(|()| sync_filesystem(&file)).expect("sync");
         sync_directory(dir.path()).expect("sync directory");
-        assert_eq!(status(&file).expect("status"), Status { size: 5000, is_linked: true });
+        assert!(matches!(status(&file), Ok(Status { size: 5000, is_linked: true, .. })));
         assert!(free_bytes(&file).expect("free") > 0);
         fs::remove_file(dir.file("a")).expect("remove");
         assert!(names(dir.path()).expect("names").is_empty());
-        assert_eq!(status(&file).expect("status"), Status { size: 5000, is_linked: false });
+        assert!(matches!(status(&file), Ok(Status { size: 5000, is_linked: false, .. })));
     }
 
     #[test]

@@ -9,7 +9,7 @@ use corelog_core::id::{Instant, TopicPartition};
 use corelog_core::io::request::{Fetch, FetchPart, Fetched, Reader};
 use corelog_core::log::{EpochEnd, Isolation, Piece, ReadError};
 use corelog_core::metadata::{Image, Topic};
-use corelog_drive::{Answer, Charge, Close, ShardHandle};
+use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::fetch::{
     AbortedTransaction, EpochEndOffset, FetchRequest, FetchResponse, FetchTopic,
@@ -74,7 +74,8 @@ impl Handler for FetchRequest {
             let request = |parts: &_| draft.engine_request(&call, &self, deadline, allowed, parts);
             let fetch = FetchPortions::new(shard, parts, request).await;
             context.take(shard, mem::take(&mut self.topics)).await;
-            match unless_woken(call.connection(), read(shard, &fetch)).await {
+            let read = shard.read_records(async || fetch.read(shard).await);
+            match unless_woken(call.connection(), read).await {
                 Some(read) => break (draft, fetch, read),
                 None => self.topics = Box::pin(context.after_wake(&mut call)).await,
             }
@@ -118,23 +119,6 @@ async fn unread(
     let response =
         FetchResponse { throttle_time_ms: call.throttle_time_ms().max(least_ms), ..response };
     call.header.encode(&response).map(Answer::from)
-}
-
-/// Reads until there is memory for the records.
-async fn read(
-    shard: &ShardHandle,
-    fetch: &FetchPortions,
-) -> (Vec<Result<Fetched, ReadError>>, Charge) {
-    loop {
-        let results = fetch.read(shard).await;
-        let pieces = results.iter().flatten().flat_map(|fetched| &fetched.pieces);
-        if let Some(charge) = shard.charge_answer(pieces) {
-            return (results, charge);
-        }
-        let released = shard.records_released();
-        shard.free(results).await;
-        released.await;
-    }
 }
 
 /// The current leader of a partition, for a client that has asked another broker or has an old

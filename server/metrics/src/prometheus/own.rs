@@ -129,7 +129,7 @@ pub(super) const FAMILIES: &[Family] = &[
         .help("Partitions whose last compaction has failed.")
         .of(|s, out| out.add(&[], s.logs.uncleanable)),
     counter("corelog_damaged_batches_total", &[])
-        .help("Times that a stored batch was found not to match its checksum.")
+        .help("Ranges of stored batches that were found damaged, unreadable or missing.")
         .of(|s, out| out.sum(s, |shard| shard.totals.damaged_batches)),
     gauge("corelog_findings", &["kind", "severity"])
         .help("Conditions that this broker reports to `corelog cluster status`: fault or note.")

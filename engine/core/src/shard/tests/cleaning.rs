@@ -45,7 +45,8 @@ fn a_damaged_base_offset_makes_a_log_uncleanable() {
     run_cleaner(&mut world);
     let is_damaged = |why: &str| why.contains("damaged");
     let notices = &world.notices[..];
-    assert!(matches!(notices, [Notice::Uncleanable(_, why)] if is_damaged(why)), "{notices:?}");
+    assert!(matches!(notices, [Notice::Uncleanable(_, why), ..] if is_damaged(why)), "{notices:?}");
+    assert!(matches!(notices.last(), Some(Notice::Damaged(one)) if one.damage.from == Offset(7)));
 }
 
 #[test]

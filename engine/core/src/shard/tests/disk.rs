@@ -204,6 +204,7 @@ fn a_last_block_that_the_disk_has_lost_is_not_taken_for_what_was_written() {
     assert_eq!(world.produce(append(0, 100)), Some(Ok(())));
     world.pass(10_000);
     assert_eq!(world.produce(append(0, 100)), Some(Ok(())), "it is read back");
+    world.disk = Disk::Unsynced;
     world.pass(10_000);
     world.stored.values_mut().for_each(|file| file.fill(0));
     assert_eq!(world.produce(append(0, 100)), Some(Err(AppendError::Offline)));
@@ -215,6 +216,19 @@ fn a_last_block_that_the_disk_has_lost_is_not_taken_for_what_was_written() {
         Some(Err(AppendError::Offline)),
         "what else is lost?"
     );
+}
+
+#[test]
+fn a_last_block_that_is_damaged_after_its_sync_costs_only_its_batches() {
+    let mut plan = setup(1, 1);
+    plan.limits.tail_bytes = 0;
+    let mut world = World::new(plan);
+    assert_eq!(world.produce(append(0, 100)), Some(Ok(())));
+    world.pass(10_000);
+    world.stored.values_mut().for_each(|file| file.fill(0));
+    assert_eq!(world.produce(append(0, 100)), Some(Ok(())));
+    let [Notice::Damaged(notice)] = &world.notices[..] else { panic!("{:?}", world.notices) };
+    assert_eq!((notice.damage.from, notice.damage.until), (Offset(0), Offset(1)));
 }
 
 /// Busy says that nothing was stored, and a client may then send the records in another batch.

@@ -71,6 +71,8 @@ enum Disk {
     Hangs,
     /// No segment write ends.
     Stuck,
+    /// No barrier ends, nor any other action on files.
+    Unsynced,
     /// Has no room for one more journal file.
     Small,
 }
@@ -208,7 +210,9 @@ impl World {
         let mut ended = Vec::new();
         for (id, act) in std::mem::take(&mut self.open) {
             let stuck = self.disk == Disk::Stuck && matches!(act, Act::Segment(..));
-            let hangs = self.disk == Disk::Hangs || stuck;
+            let hangs = self.disk == Disk::Hangs
+                || stuck
+                || (self.disk == Disk::Unsynced && matches!(act, Act::File));
             match (act, self.disk) {
                 (act, _) if hangs => self.open.push((id, act)),
                 (Act::Segment(..), Disk::Refuses(failure)) => {

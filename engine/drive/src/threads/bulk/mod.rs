@@ -1,12 +1,15 @@
-//! The bulk thread of a shard: writes segments, sends responses with long file ranges, reads index
+//! The bulk thread of a shard: writes segments, verifies and sends file ranges, reads index
 //! files. It has its own ring, so that a busy inode or a slow disk delays no journal write, and it
 //! may block, to open files and make directories.
 
-pub(crate) mod chunk_cache;
+mod chunk_reads;
+pub(crate) mod loads;
 pub(crate) mod pipes;
 pub(crate) mod progress;
+mod read_ahead;
 mod segment_writes;
 pub(crate) mod transfers;
+mod verified;
 
 use std::fs;
 use std::io;
@@ -29,15 +32,18 @@ use crate::error::{IoContext, RunError};
 use crate::removed::{Removals, Removed};
 use crate::ring::workers::WorkerWarning;
 use crate::runtime::mailbox::{Mailbox, MailboxMessage};
+use crate::runtime::oneshot::{Receiver, Sender, channel};
 use crate::runtime::thread_waker::ThreadWaker;
 use crate::storage::failure::failure;
 use crate::storage::layout::{Layout, Layouts};
 use crate::storage::unsynced::UnsyncedFiles;
 use crate::threads::abort::AbortOnPanic;
-use chunk_cache::{Chunk, ChunkCache};
+use chunk_reads::ReadId;
+use loads::{FileRange, Load, LoadResult, Loads, Requester};
 use pipes::Pipes;
 use segment_writes::{SegmentWrite, SegmentWrites};
 use transfers::{Transfer, Transfers};
+use verified::VerifiedRanges;
 
 /// Entries of the ring's submission queue; more may be in flight.
 const RING_ENTRIES: u32 = 64;
@@ -70,6 +76,7 @@ pub(crate) struct BulkSetup {
 enum BulkCommand {
     Write(WriteSegment),
     Transfer(Transfer),
+    Load(Load, Sender<LoadResult>),
     ReadIndex(ReadIndex),
     /// Close removed files. Answered once no write to them is in flight.
     Forget(Removed, SyncSender<()>),
@@ -81,6 +88,7 @@ enum BulkCommand {
 struct BulkQueue {
     queue: SegQueue<BulkCommand>,
     waker: ThreadWaker,
+    verified: Arc<VerifiedRanges>,
 }
 
 /// Gives a shard's bulk thread its commands, from any thread.
@@ -92,7 +100,11 @@ impl BulkThread {
     pub(crate) fn start(setup: BulkSetup) -> Result<(BulkThread, JoinHandle<()>), RunError> {
         let path = setup.layouts.own().root().to_path_buf();
         let waker = ThreadWaker::new().context("making an eventfd for", &path)?;
-        let bulk = BulkThread(Arc::new(BulkQueue { queue: SegQueue::new(), waker }));
+        let bulk = BulkThread(Arc::new(BulkQueue {
+            queue: SegQueue::new(),
+            waker,
+            verified: Arc::default(),
+        }));
         let (started, outcome) = mpsc::channel();
         let (commands, name) = (bulk.clone(), format!("corelog-bulk-{}", setup.shard.0));
         let mailbox = setup.mailbox.clone();
@@ -133,8 +145,19 @@ impl BulkThread {
         self.0.waker.wake();
     }
 
+    /// Whether a range may be sent without a [`load`](Self::load).
+    pub(crate) fn is_verified(&self, range: &FileRange, now: Instant) -> bool {
+        self.0.verified.has(range, now)
+    }
+
+    /// Reads and verifies a range.
+    pub(crate) fn load(&self, load: Load) -> Receiver<LoadResult> {
+        let (sender, result) = channel();
+        self.send(BulkCommand::Load(load, sender));
+        result
+    }
+
     pub(crate) fn transfer(&self, transfer: Transfer) {
-        super::tail_growth::count_file_read();
         self.send(BulkCommand::Transfer(transfer));
     }
 
@@ -167,8 +190,8 @@ enum BulkOp {
     Write(SegmentWrite),
     /// The next step of a transfer, by its number.
     Transfer(usize),
-    /// A chunk is read for transfers.
-    Chunk(Chunk),
+    /// A read for loads.
+    Read(ReadId),
 }
 
 struct BulkWorker {
@@ -176,6 +199,7 @@ struct BulkWorker {
     ring: Ring<BulkOp>,
     segments: SegmentWrites,
     transfers: Transfers,
+    loads: Loads,
     clock: Clock,
     layout: Layout,
     mailbox: Arc<Mailbox>,
@@ -194,6 +218,7 @@ impl BulkWorker {
         ring.place_workers(&setup.cores)?;
         ring.watch(commands.0.waker.descriptor());
         Ok(BulkWorker {
+            loads: Loads::new(setup.layouts.clone(), setup.chunks, commands.0.verified.clone()),
             commands,
             ring,
             segments: SegmentWrites::new(
@@ -203,11 +228,7 @@ impl BulkWorker {
                 setup.clock,
                 setup.open_files,
             ),
-            transfers: Transfers::new(
-                setup.pipes,
-                ChunkCache::new(setup.layouts.clone(), setup.chunks),
-                setup.clock,
-            ),
+            transfers: Transfers::new(setup.pipes, setup.clock),
             clock: setup.clock,
             layout: setup.layouts.own().clone(),
             mailbox: setup.mailbox,
@@ -228,11 +249,11 @@ impl BulkWorker {
                 self.perform(command);
             }
             let now = self.clock.instant();
-            self.transfers.set_writing(self.segments.is_busy(now));
             self.complete();
             self.segments.wake_shard();
             self.transfers.expire(now);
-            self.transfers.advance(&mut self.ring);
+            self.transfers.advance(&mut self.loads, &mut self.ring);
+            self.loads.submit(self.segments.is_busy(now), &mut self.ring);
             self.answer_forgets();
             self.sleep()?;
         }
@@ -243,6 +264,9 @@ impl BulkWorker {
         match command {
             BulkCommand::Write(write) => self.segments.start(write, &mut self.ring),
             BulkCommand::Transfer(transfer) => self.transfers.start(transfer),
+            BulkCommand::Load(load, task) => {
+                self.loads.start(load, Requester::Task(task), self.clock.instant());
+            }
             BulkCommand::ReadIndex(ReadIndex { id, segment }) => {
                 let outcome = match fs::read(self.layout.index(segment)) {
                     Ok(bytes) => Outcome::Read(Bytes::from(bytes)),
@@ -252,13 +276,13 @@ impl BulkWorker {
             }
             BulkCommand::Forget(removed, done) => {
                 self.segments.forget(removed);
-                self.transfers.forget(removed);
+                self.loads.forget(removed);
                 self.forgetting.push((removed, done));
             }
             BulkCommand::Close(all) => {
                 for removed in all.0.iter() {
                     self.segments.forget(*removed);
-                    self.transfers.forget(*removed);
+                    self.loads.forget(*removed);
                 }
             }
             BulkCommand::Stop => self.ending = true,
@@ -280,8 +304,8 @@ impl BulkWorker {
                     drop(op);
                     self.transfers.complete(number, result);
                 }
-                BulkOp::Chunk(chunk) => {
-                    self.transfers.chunk_read(chunk, op, result, &mut self.ring);
+                BulkOp::Read(id) => {
+                    self.loads.complete(id, op, result, self.clock.instant());
                 }
             }
         }
@@ -365,7 +389,7 @@ mod tests {
                 unsynced: Arc::default(),
                 pipes: Arc::new(Pipes::new(1)),
                 open_files: 1,
-                chunks: 1 << 20,
+                chunks: 4,
             })
             .expect("a thread")
         };

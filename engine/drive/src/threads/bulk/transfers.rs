@@ -1,7 +1,7 @@
 //! Sends responses with long file ranges: memory by `send`, file ranges by `splice` through a pipe.
 //!
-//! What is in the page cache is spliced at once, on this thread. What is not is read into a chunk,
-//! past the page cache ([`super::chunk_cache`]), or else into the pipe by the kernel's workers. A
+//! What is in the page cache is spliced at once, on this thread. A range was verified there, so
+//! it is loaded again ([`super::loads`]) if its pages have been evicted since. A
 //! pipe is filled only for a socket that is writable. If the socket then takes nothing for a while,
 //! the pipe is closed for others to have one, and its bytes are spliced again later.
 
@@ -17,11 +17,10 @@ use corelog_os::splice::{self, Progress};
 use corelog_os::{SharedFd, pagecache};
 
 use super::BulkOp;
-use super::chunk_cache::{Cached, Chunk, ChunkCache, ChunkRead, FileRange};
+use super::loads::{FileRange, Load, Loads, Requester};
 use super::pipes::{LARGE_BYTES, Pipe, Pipes};
 use super::progress::TransferProgress;
 use crate::clock::Clock;
-use crate::removed::Removed;
 use crate::runtime::oneshot::Sender;
 use crate::transport::Transport;
 
@@ -33,6 +32,10 @@ const READ_BYTES: usize = 512 << 10;
 
 /// Milliseconds that a pipe may wait for a socket that takes nothing.
 const PIPE_TIMEOUT_MS: u64 = 20;
+
+/// Milliseconds for which a range counts as cached after it was loaded again. Some file systems do
+/// not tell which pages they have.
+const RELOADED_MS: u64 = 1_000;
 
 /// Part of a response.
 pub(crate) enum TransferPart {
@@ -73,7 +76,7 @@ enum TransferStep {
     Polling,
     /// Waiting for a free pipe.
     Queueing,
-    /// The kernel reads the file into the pipe or a chunk.
+    /// The kernel reads the file into the pipe or the page cache.
     Filling,
 }
 
@@ -85,6 +88,7 @@ struct ActiveTransfer {
     step: TransferStep,
     /// The number of its last poll.
     poll: u64,
+    reloaded_until: Instant,
 }
 
 impl ActiveTransfer {
@@ -104,6 +108,7 @@ impl ActiveTransfer {
             None => false,
         };
         if over {
+            self.reloaded_until = Instant(0);
             self.request.parts.pop_front();
         }
     }
@@ -130,7 +135,6 @@ pub(super) struct Transfers {
     pipes: usize,
     /// Those that wait for a pipe.
     queue: VecDeque<usize>,
-    chunks: ChunkCache,
     polls: u64,
     /// When a transfer that waits for its socket must give up its pipe, and the number of its poll.
     pipe_deadlines: VecDeque<(Instant, usize, u64)>,
@@ -138,7 +142,7 @@ pub(super) struct Transfers {
 }
 
 impl Transfers {
-    pub(super) fn new(pool: Arc<Pipes>, chunks: ChunkCache, clock: Clock) -> Transfers {
+    pub(super) fn new(pool: Arc<Pipes>, clock: Clock) -> Transfers {
         Transfers {
             active: Vec::new(),
             free: Vec::new(),
@@ -146,7 +150,6 @@ impl Transfers {
             pipes: pool.per_shard(),
             pool,
             queue: VecDeque::new(),
-            chunks,
             polls: 0,
             pipe_deadlines: VecDeque::new(),
             clock,
@@ -154,8 +157,14 @@ impl Transfers {
     }
 
     pub(super) fn start(&mut self, request: Transfer) {
-        let transfer =
-            ActiveTransfer { request, pipe: None, in_pipe: 0, step: TransferStep::Ready, poll: 0 };
+        let transfer = ActiveTransfer {
+            request,
+            pipe: None,
+            in_pipe: 0,
+            step: TransferStep::Ready,
+            poll: 0,
+            reloaded_until: Instant(0),
+        };
         let number = self.free.pop().unwrap_or_else(|| {
             self.active.push(None);
             self.active.len() - 1
@@ -170,17 +179,20 @@ impl Transfers {
     }
 
     /// Takes one step with each that is ready. Free pipes go to those that have waited longest.
-    pub(super) fn advance(&mut self, ring: &mut Ring<BulkOp>) {
+    pub(super) fn advance(&mut self, loads: &mut Loads, ring: &mut Ring<BulkOp>) {
         let free = self.pipes.min(self.queue.len());
         for number in self.queue.drain(..free).collect::<Vec<_>>() {
             self.set_ready(number);
         }
         for number in std::mem::take(&mut self.ready) {
-            self.advance_one(number, ring);
+            self.advance_one(number, loads, ring);
+        }
+        while let Some((number, has_passed)) = loads.next_reloaded() {
+            self.on_reloaded(number, has_passed);
         }
     }
 
-    fn advance_one(&mut self, number: usize, ring: &mut Ring<BulkOp>) {
+    fn advance_one(&mut self, number: usize, loads: &mut Loads, ring: &mut Ring<BulkOp>) {
         let Some(transfer) =
             self.active[number].as_mut().filter(|transfer| transfer.step == TransferStep::Ready)
         else {
@@ -192,7 +204,7 @@ impl Transfers {
             Some(TransferPart::Memory(_)) => self.send(number, ring),
             // A pipe is not filled only to wait.
             Some(TransferPart::File { .. }) if transfer.request.transport.is_writable() => {
-                self.fill(number, ring);
+                self.fill(number, loads, ring);
             }
             Some(TransferPart::File { .. }) => self.poll(number, ring),
         }
@@ -229,42 +241,15 @@ impl Transfers {
         }
     }
 
-    /// A read of a chunk has completed.
-    pub(super) fn chunk_read(
-        &mut self,
-        chunk: Chunk,
-        op: Op,
-        result: io::Result<u32>,
-        ring: &mut Ring<BulkOp>,
-    ) {
-        let ChunkRead { waiters, result } = self.chunks.complete(chunk, op, result, ring);
-        for number in waiters {
-            match &result {
-                Ok(()) => {
-                    if let Some(transfer) = &self.active[number] {
-                        transfer.request.progress.excuse();
-                    }
-                    self.set_ready(number);
-                }
-                Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
-                    self.end(number, Err(TransferError::FileEnded));
-                }
-                Err(error) => {
-                    let error = io::Error::new(error.kind(), error.to_string());
-                    self.end(number, Err(TransferError::File(error)));
-                }
-            }
+    /// The evicted range of a transfer has been verified again.
+    fn on_reloaded(&mut self, number: usize, has_passed: bool) {
+        if !has_passed {
+            return self.end(number, Err(TransferError::File(io::ErrorKind::InvalidData.into())));
         }
-    }
-
-    /// Says whether segments are being written.
-    pub(super) fn set_writing(&mut self, writing: bool) {
-        self.chunks.set_writing(writing);
-    }
-
-    /// Forgets files that are removed.
-    pub(super) fn forget(&mut self, removed: Removed) {
-        self.chunks.forget(removed);
+        let transfer = self.active[number].as_mut().expect("it waits for its load");
+        transfer.reloaded_until = self.clock.instant().plus_ms(RELOADED_MS);
+        transfer.request.progress.excuse();
+        self.set_ready(number);
     }
 
     /// Closes the pipes of sockets that have taken nothing for too long.
@@ -325,24 +310,26 @@ impl Transfers {
         }
     }
 
-    /// Sends from a loaded chunk, or has the file read into a chunk or a pipe.
-    fn fill(&mut self, number: usize, ring: &mut Ring<BulkOp>) {
+    /// Splices from the page cache. Pages that were evicted are read and verified again first.
+    fn fill(&mut self, number: usize, loads: &mut Loads, ring: &mut Ring<BulkOp>) {
         let Some(transfer) = &mut self.active[number] else { return };
         let Some(TransferPart::File { file, range }) = transfer.request.parts.front() else {
             return;
         };
-        match self.chunks.find(range, number, ring) {
-            Some(Cached::Loaded(bytes)) => {
-                let rest = transfer.rest(bytes.len() as u64);
-                let sent = transfer.request.transport.send(bytes, rest);
-                self.sent(number, sent, ring);
-            }
-            Some(Cached::Reading) => transfer.step = TransferStep::Filling,
-            None => match cached(file, range) {
-                0 if self.chunks.read(range, number, ring) => transfer.step = TransferStep::Filling,
-                cached => self.fill_pipe(number, cached, ring),
-            },
+        let (cached, now) = (cached(file, range), self.clock.instant());
+        if cached > 0 || now < transfer.reloaded_until {
+            return self.fill_pipe(number, cached, ring);
         }
+        let rest = transfer.request.parts.iter().skip(1).map_while(|part| match part {
+            TransferPart::Memory(bytes) => Some(bytes.clone()),
+            TransferPart::File { .. } => None,
+        });
+        let batches = &range.expected.bytes;
+        let range =
+            FileRange { at: batches.start, end: batches.end.min(range.flushed), ..range.clone() };
+        let load = Load { range, rest: rest.collect(), has_memory: false };
+        transfer.step = TransferStep::Filling;
+        loads.start(load, Requester::Transfer(number), now);
     }
 
     /// Fills a pipe, when one is free: at once if the page cache holds `cached` bytes.

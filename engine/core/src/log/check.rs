@@ -1,0 +1,277 @@
+//! Verifies stored batches as their bytes arrive, in parts of any size.
+//!
+//! The CRC covers neither the base offset, the length, the leader epoch nor the magic. A wrong
+//! length fails the CRC, and the epoch table gives the epoch. A wrong base offset makes a batch
+//! overlap a neighbour or an index point, so a batch is sound only once the next header fits too.
+//! A batch that has moved within a gap of a compacted log overlaps nothing, and passes.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use crate::file::SegmentId;
+use crate::id::{LeaderEpoch, Offset};
+use crate::log::{Cause, Log, Piece};
+use crate::position::{Boundary, Point, Position};
+use crate::record::BatchHeader;
+use crate::record::batch::{ATTRIBUTES_AT, HEADER_LEN};
+
+/// What a log knows about some whole batches of a segment without reading them.
+#[derive(Clone, Debug)]
+pub struct Expected {
+    /// Their file.
+    pub segment: SegmentId,
+    /// Their bytes in that file.
+    pub bytes: Range<u64>,
+    /// Bounds of their offsets.
+    pub offsets: Range<Offset>,
+    /// Index points among them.
+    pub points: Vec<Point>,
+    /// The starts of their leader epochs.
+    pub epochs: Vec<(LeaderEpoch, Offset)>,
+}
+
+impl Expected {
+    /// The batches between two boundaries of a segment that the log has.
+    #[must_use]
+    pub fn of(log: &Log, from: Position, end: u64) -> Expected {
+        let segment = log.segment(from.segment).expect("the log has the segment");
+        let (index, damage) = (&segment.index, &segment.damage);
+        let lower = [
+            index.find(|points| points.by_position(from.at)).ok().flatten().map(|one| one.offset),
+            log.tail.last_start_to(from).map(|batch| batch.offset),
+            damage.iter().rfind(|damage| damage.end <= from.at).map(|damage| damage.until),
+        ];
+        let upper = [
+            index.first_from(end).map(|point| point.offset),
+            log.tail.first_start_from(Position { at: end, ..from }).map(|batch| batch.offset),
+            damage.iter().find(|damage| damage.at >= end).map(|damage| damage.from),
+        ];
+        let lower = lower.into_iter().flatten().fold(segment.base, Offset::max);
+        let upper =
+            upper.into_iter().flatten().fold(log.segment_boundary(from).offset, Offset::min);
+        let points = index.loaded().into_iter().chain([index.recent()]);
+        let epochs = log.epochs.all();
+        let first = epochs.partition_point(|(_, start)| *start <= lower).saturating_sub(1);
+        Expected {
+            segment: segment.id(log.partition),
+            bytes: from.at..end,
+            offsets: lower..upper,
+            points: points.flat_map(|points| points.between(from.at, end)).copied().collect(),
+            epochs: epochs[first..].iter().take_while(|one| one.1 < upper).copied().collect(),
+        }
+    }
+
+    /// The batches from a boundary to the present end of its segment.
+    #[must_use]
+    pub fn rest(log: &Log, from: Position) -> Expected {
+        Expected::of(log, from, log.end_of_segment(from).at)
+    }
+
+    /// The first known boundary after `at`, and the bound of the offsets before that boundary.
+    pub(super) fn limit_after(&self, at: u64) -> (u64, Offset) {
+        let next = self.points.get(self.points.partition_point(|point| point.at <= at));
+        next.map_or((self.bytes.end, self.offsets.end), |point| (point.at, point.offset))
+    }
+
+    /// Checks everything about a header that does not depend on the batch before it.
+    pub(super) fn admit(&self, header: &BatchHeader, at: u64) -> Result<(), Cause> {
+        let ((limit, upper), end) = (self.limit_after(at), at + header.total_len() as u64);
+        if end != limit && end + HEADER_LEN as u64 > limit {
+            return Err(Cause::Frame);
+        }
+        let point = self.points[..self.points.partition_point(|point| point.at <= at)].last();
+        let fits_point = point.is_none_or(|point| match point.at == at {
+            true => point.offset == header.base_offset,
+            false => point.offset < header.base_offset,
+        });
+        if !fits_point || header.last_offset_delta < 0 || header.next_offset() > upper {
+            return Err(Cause::Offset);
+        }
+        // The table starts at the log start offset, which may be inside a batch.
+        let started = self.epochs.partition_point(|(_, start)| *start <= header.last_offset());
+        match self.epochs[..started].last() {
+            Some((epoch, _)) if *epoch != header.leader_epoch => Err(Cause::Epoch),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// The verification of consecutive batches. It must not be fed again after an error.
+#[derive(Clone, Debug)]
+pub struct BatchCheck {
+    expected: Arc<Expected>,
+    /// The next byte.
+    at: u64,
+    /// The end of the sound batches.
+    sound: Boundary,
+    /// The batch at `sound`, if only the next header is missing to confirm it.
+    unconfirmed: Option<BatchHeader>,
+    /// The start of the batch that is arriving, and its header once that is admitted.
+    batch_at: u64,
+    current: Option<BatchHeader>,
+    header: [u8; HEADER_LEN],
+    crc: u32,
+    checks_crc: bool,
+}
+
+impl BatchCheck {
+    /// Starts at the first expected byte.
+    pub fn new(expected: impl Into<Arc<Expected>>) -> BatchCheck {
+        let expected: Arc<Expected> = expected.into();
+        let position = Position { segment: expected.segment.base, at: expected.bytes.start };
+        BatchCheck {
+            at: position.at,
+            sound: Boundary { offset: expected.offsets.start, position },
+            unconfirmed: None,
+            batch_at: position.at,
+            current: None,
+            header: [0; HEADER_LEN],
+            crc: 0,
+            checks_crc: true,
+            expected,
+        }
+    }
+
+    /// The check for all bytes of one partition's read; `None` if they are all in memory.
+    #[must_use]
+    pub fn of(pieces: &[Piece]) -> Option<BatchCheck> {
+        match pieces.first()? {
+            Piece::File { expected, .. } => Some(BatchCheck::new(expected.clone())),
+            Piece::Memory(_) => None,
+        }
+    }
+
+    /// For a reader that compares the CRCs itself.
+    pub(crate) fn without_crc(self) -> BatchCheck {
+        BatchCheck { checks_crc: false, ..self }
+    }
+
+    /// What it compares with.
+    #[must_use]
+    pub fn expected(&self) -> &Expected {
+        &self.expected
+    }
+
+    /// The next byte that it needs.
+    #[must_use]
+    pub fn position(&self) -> Position {
+        Position { at: self.at, ..self.sound.position }
+    }
+
+    /// The end of the batches that have passed.
+    #[must_use]
+    pub fn sound(&self) -> Boundary {
+        self.sound
+    }
+
+    /// Whether all expected batches have passed.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        self.sound.position.at >= self.expected.bytes.end
+    }
+
+    /// Takes the next bytes, and ignores those after the expected end.
+    pub fn feed(&mut self, bytes: &[u8]) -> Result<(), Cause> {
+        self.feed_each(bytes, &mut |_, _| {})
+    }
+
+    /// The same for bytes that start at `at`, of which it may have had the first already.
+    pub fn feed_from(&mut self, at: u64, bytes: &[u8]) -> Result<(), Cause> {
+        self.feed(bytes.get((self.at - at) as usize..).unwrap_or_default())
+    }
+
+    /// Takes all remaining bytes. Returns whether they are complete and sound.
+    pub fn passes(&mut self, bytes: &[u8]) -> bool {
+        self.feed(bytes).is_ok() && self.is_complete()
+    }
+
+    /// Takes the next bytes, and calls `passed` for each sound batch.
+    pub(super) fn feed_each(
+        &mut self,
+        mut bytes: &[u8],
+        passed: &mut impl FnMut(Position, BatchHeader),
+    ) -> Result<(), Cause> {
+        while !bytes.is_empty() && !self.is_complete() {
+            let have = (self.at - self.batch_at) as usize;
+            let need = self.current.map_or(HEADER_LEN, |header| header.total_len());
+            if self.batch_at + need as u64 > self.expected.bytes.end {
+                return Err(Cause::Frame);
+            }
+            let part;
+            (part, bytes) = bytes.split_at(bytes.len().min(need - have));
+            self.at += part.len() as u64;
+            if self.current.is_none() {
+                self.header[have..have + part.len()].copy_from_slice(part);
+                if have + part.len() == HEADER_LEN {
+                    self.begin_batch(passed)?;
+                }
+            } else if self.checks_crc {
+                self.crc = crc32c::crc32c_append(self.crc, part);
+            }
+            if let Some(header) = self.current.filter(|one| one.total_len() == have + part.len()) {
+                self.end_batch(header, passed)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn begin_batch(&mut self, passed: &mut impl FnMut(Position, BatchHeader)) -> Result<(), Cause> {
+        let header = BatchHeader::parse(&self.header).map_err(|_| Cause::Frame)?;
+        self.expected.admit(&header, self.batch_at)?;
+        if header.base_offset <= self.sound.offset && self.unconfirmed.is_some() {
+            return Err(Cause::Offset);
+        }
+        if header.base_offset < self.unconfirmed.map_or(self.sound.offset, |one| one.next_offset())
+        {
+            // If the batch before follows a gap, either of the two may have moved.
+            self.unconfirmed.take_if(|before| before.base_offset > self.sound.offset);
+            return Err(Cause::Offset);
+        }
+        self.confirm(passed);
+        (self.current, self.crc) = (Some(header), crc32c::crc32c(&self.header[ATTRIBUTES_AT..]));
+        Ok(())
+    }
+
+    fn end_batch(
+        &mut self,
+        header: BatchHeader,
+        passed: &mut impl FnMut(Position, BatchHeader),
+    ) -> Result<(), Cause> {
+        if self.checks_crc && self.crc != header.crc {
+            return Err(Cause::Checksum);
+        }
+        (self.current, self.unconfirmed) = (None, Some(header));
+        if self.expected.limit_after(self.batch_at).0 == self.at {
+            self.confirm(passed);
+        }
+        self.batch_at = self.at;
+        Ok(())
+    }
+
+    /// Accepts the last whole batch. After an error, that is one which the error does not concern.
+    pub(super) fn confirm(&mut self, passed: &mut impl FnMut(Position, BatchHeader)) {
+        if let Some(header) = self.unconfirmed.take() {
+            passed(self.sound.position, header);
+            let position = self.sound.position.plus(header.total_len() as u64);
+            self.sound = Boundary { offset: header.next_offset(), position };
+        }
+    }
+
+    /// The admitted header of the batch that is arriving.
+    pub(super) fn current(&self) -> Option<BatchHeader> {
+        self.current
+    }
+
+    /// After an error: where the failed batch starts, and where its header says that it ends.
+    pub(super) fn failed_batch(&self) -> (u64, Option<u64>) {
+        let header = BatchHeader::parse(&self.header).ok();
+        let end = header.map(|header| self.batch_at + header.total_len() as u64);
+        (self.batch_at, end.filter(|end| *end <= self.expected.limit_after(self.batch_at).0))
+    }
+
+    /// Continues with a batch at `at`, after an error.
+    pub(super) fn restart(&mut self, at: u64) {
+        (self.at, self.batch_at, self.sound.position.at) = (at, at, at);
+        (self.current, self.unconfirmed) = (None, None);
+    }
+}

@@ -1,0 +1,79 @@
+//! Verifies a window before a fetch, a search or a truncation believes its headers. The last batch
+//! usually ends after the window, and its rest is read only for its CRC.
+
+use bytes::Bytes;
+
+use crate::id::Offset;
+use crate::log::{BatchCheck, Cause, Damage, Expected, Log, Window};
+use crate::record::batch::HEADER_LEN;
+
+/// The most bytes of one further read.
+const READ_BYTES: u64 = 512 << 10;
+
+/// The verification of one window.
+#[derive(Debug)]
+pub(crate) struct WindowCheck {
+    check: BatchCheck,
+    bytes: Bytes,
+    /// The offset that a fetch looks for.
+    wanted: Option<Offset>,
+    has_failed: bool,
+}
+
+impl WindowCheck {
+    /// Starts with the readable bytes of a window.
+    pub(crate) fn new(log: &Log, window: Window, bytes: Bytes, wanted: Option<Offset>) -> Self {
+        let from = window.position;
+        let index = &log.segment(from.segment).expect("the window is current").index;
+        let point = index.first_from(from.at + u64::from(window.len));
+        let end = Damage::stop(log, from).unwrap_or(log.end_of_segment(from)).at;
+        let end = point.map_or(end, |point| point.at.min(end)).max(from.at);
+        let bytes = bytes.slice(..bytes.len().min((end - from.at) as usize));
+        let mut check = BatchCheck::new(Expected::of(log, from, end));
+        let has_failed = check.feed(&bytes).is_err();
+        WindowCheck { check, bytes, wanted, has_failed }
+    }
+
+    /// The next read, until every header of the window is verified.
+    pub(crate) fn next(&self, log: &Log) -> Option<Window> {
+        let (sound, position) = (self.sound_len(), self.check.position());
+        let has_all = sound > 0 && sound + HEADER_LEN > self.bytes.len();
+        if self.has_failed || has_all || self.check.is_complete() || self.is_enough_for_fetch() {
+            return None;
+        }
+        let batch = self.check.current().map_or(0, |header| header.total_len());
+        let end = position.at.max(self.check.sound().position.at + batch as u64);
+        let end = self.check.expected().bytes.end.min(end + HEADER_LEN as u64);
+        Some(Window::unmixed(log, position, READ_BYTES.min(end - position.at)))
+    }
+
+    /// Takes the result of that read.
+    pub(crate) fn take(&mut self, log: &Log, window: Window, read: &[u8]) {
+        let fed: Result<(), Cause> =
+            window.bytes(log, Ok(read)).and_then(|bytes| self.check.feed(&bytes));
+        self.has_failed = fed.is_err();
+    }
+
+    /// The bytes that may be used, and after a failure the offset from which damage is suspected.
+    pub(crate) fn finish(mut self) -> (Bytes, Option<Offset>) {
+        if self.has_failed {
+            self.check.confirm(&mut |_, _| {});
+            self.bytes.truncate(self.sound_len());
+        }
+        (self.bytes, self.has_failed.then_some(self.check.sound().offset))
+    }
+
+    fn sound_len(&self) -> usize {
+        (self.check.sound().position.at - self.check.expected().bytes.start) as usize
+    }
+
+    /// A fetch does not skip the last batch, whose CRC is thus compared before it is sent. Only
+    /// its base offset must be certain.
+    fn is_enough_for_fetch(&self) -> bool {
+        let (Some(wanted), Some(last)) = (self.wanted, self.check.current()) else { return false };
+        let sound = self.check.sound();
+        let (limit, _) = self.check.expected().limit_after(sound.position.at);
+        let ends_at_limit = sound.position.at + last.total_len() as u64 == limit;
+        last.next_offset() > wanted && (last.base_offset == sound.offset || ends_at_limit)
+    }
+}

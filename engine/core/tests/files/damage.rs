@@ -1,0 +1,197 @@
+//! Segments that are damaged under a running broker: no reader gets a wrong byte, and only the
+//! damaged batches are lost.
+
+use std::ops::Range;
+
+use corelog_core::file::SegmentId;
+use corelog_core::id::{Offset, Timestamp};
+use corelog_core::io::effect::Notice;
+use corelog_core::io::request::{DeletedRange, Lookup, Reply, Request, Target};
+use corelog_core::io::verify::{Verified, Verify};
+use corelog_core::log::{Cause, Damage, ReadError};
+
+use super::broker::{Broker, numbered, partition};
+use super::directory::{Directory, Name};
+
+/// Two segments of 22 batches, and the active one.
+const BATCHES: i64 = 50;
+const SECOND: i64 = 22;
+
+fn segment() -> SegmentId {
+    SegmentId::new(partition(0), Offset(SECOND))
+}
+
+/// Where a batch of the second segment starts.
+fn at(offset: i64) -> usize {
+    (offset - SECOND) as usize * numbered(0).len()
+}
+
+fn written(configs: &[(&str, &str)]) -> Directory {
+    let mut broker = Broker::start(&mut Directory::default(), 1).expect("fresh");
+    broker.create_with(1, configs);
+    assert!((0..BATCHES).all(|number| broker.append(0, number)));
+    broker.stop()
+}
+
+fn start(directory: &Directory) -> Broker {
+    Broker::start(&mut directory.clone(), 1).expect("it starts")
+}
+
+fn file(broker: &mut Broker) -> &mut Vec<u8> {
+    broker.directory.files.get_mut(&Name::Segment(segment())).expect("the second segment")
+}
+
+/// Verifies some offsets in as many requests as it takes.
+fn verify(broker: &mut Broker, offsets: Range<i64>, max_bytes: u64) -> Verified {
+    let mut all = Verified { next: Offset(offsets.start), ..Verified::default() };
+    while !all.is_complete {
+        let (from, until) = (all.next, Offset(offsets.end));
+        let request = Request::Verify(Verify { partition: partition(0), from, until, max_bytes });
+        let Some(Reply::Verify(Ok(part))) = broker.ask(request) else { panic!("no reply") };
+        assert!(from < part.next && part.next <= until, "{part:?}");
+        all.damage.extend(part.damage);
+        all = Verified { digest: all.digest.wrapping_add(part.digest), damage: all.damage, ..part };
+    }
+    all
+}
+
+fn recorded(broker: &Broker) -> Vec<(Range<i64>, Cause)> {
+    let log = broker.shards[0].log(partition(0)).expect("online");
+    Damage::of(log).map(|one| (one.from.0..one.until.0, one.cause)).collect()
+}
+
+/// The offsets of the second segment that fail. All others must return their original bytes.
+fn lost(broker: &mut Broker, original: &[u8], offsets: Range<i64>, max_bytes: u32) -> Vec<i64> {
+    let is_lost = |offset: &i64| {
+        let first = broker.fetch(0, *offset, max_bytes);
+        match first.or_else(|_| broker.fetch(0, *offset, max_bytes)) {
+            Ok((bytes, _)) => {
+                assert!(!bytes.is_empty() && original[at(*offset)..].starts_with(&bytes));
+                false
+            }
+            Err(error) => {
+                assert_eq!(error, "Damaged", "at {offset}");
+                true
+            }
+        }
+    };
+    offsets.filter(is_lost).collect()
+}
+
+#[test]
+fn any_bit_of_a_header_costs_its_batch_and_at_most_the_next() {
+    let mut broker = start(&written(&[]));
+    let original = file(&mut broker).clone();
+    for offset in [SECOND, 28, 43] {
+        for bit in (0..17 * 8).chain((17 * 8..70 * 8).step_by(7)) {
+            file(&mut broker)[at(offset) + bit / 8] ^= 1 << (bit % 8);
+            let near = (offset - 1).max(SECOND)..(offset + 3).min(44);
+            let lost = lost(&mut broker, &original, near, [1, 3_000, 1 << 20][bit % 3]);
+            let has_moved = bit / 8 == 7 && lost == [offset, offset + 1];
+            assert!(lost == [offset] || has_moved, "bit {bit} of {offset}: {lost:?}");
+            file(&mut broker).clone_from(&original);
+            broker.leap(1_000);
+            assert_eq!(recorded(&broker), [], "a restored file is served again");
+        }
+    }
+}
+
+#[test]
+fn readers_and_verification_find_the_same_ranges_with_or_without_an_index() {
+    type Row = (fn(&mut Broker), Vec<(Range<i64>, Cause)>);
+    let rows: [Row; 7] = [
+        (|b| file(b)[at(30) + 500] ^= 1, vec![(30..31, Cause::Checksum)]),
+        (|b| file(b)[at(30)..at(33) + 9].fill(0), vec![(30..34, Cause::Frame)]),
+        (|b| file(b).copy_within(at(24)..at(25), at(30)), vec![(30..31, Cause::Offset)]),
+        (|b| file(b).truncate(at(40) + 5), vec![(40..44, Cause::Truncated)]),
+        (
+            |b| drop(b.directory.files.remove(&Name::Segment(segment()))),
+            vec![(22..44, Cause::Missing)],
+        ),
+        (|b| b.bad_block = Some((segment(), 8192)), vec![(29..34, Cause::Unreadable)]),
+        (
+            |b| [at(30) + 15, at(32) + 99].into_iter().for_each(|at| file(b)[at] ^= 4),
+            vec![(30..31, Cause::Epoch), (32..33, Cause::Checksum)],
+        ),
+    ];
+    let directory = written(&[]);
+    for (damage, expected) in rows {
+        for (has_index, is_verified) in [(true, true), (true, false), (false, true), (false, false)]
+        {
+            let mut broker = start(&directory);
+            let original = file(&mut broker).clone();
+            damage(&mut broker);
+            broker.directory.files.retain(|name, _| has_index || *name != Name::Index(segment()));
+            if is_verified {
+                assert_eq!(verify(&mut broker, 0..BATCHES, 1).damage.len(), expected.len());
+            }
+            let offsets = Vec::from_iter(expected.iter().flat_map(|(range, _)| range.clone()));
+            assert_eq!(lost(&mut broker, &original, SECOND..44, 1 << 20), offsets);
+            broker.pass(4_000);
+            assert_eq!(recorded(&broker), expected);
+            let notices = broker.notices.iter().filter(|one| matches!(one, Notice::Damaged(_)));
+            assert_eq!(notices.count(), expected.len(), "each range is reported once");
+            assert!(broker.append(0, BATCHES) && broker.fetch(0, 44, 1).is_ok());
+            assert_eq!(broker.cut(0, offsets[0]), Ok(Offset(offsets[0])), "{expected:?}");
+            assert_eq!((recorded(&broker), broker.read(0)), (vec![], Ok(offsets[0])));
+        }
+    }
+}
+
+#[test]
+fn searches_truncations_coordinators_and_the_cleaner_report_damage() {
+    let readers: [fn(&mut Broker); 4] = [
+        |broker| {
+            let (target, isolation, reader) =
+                (Target::At(Timestamp(1_030)), Default::default(), Default::default());
+            let lookup = Lookup { partition: partition(0), epoch: None, target, isolation, reader };
+            let reply = broker.ask(Request::Lookup(vec![lookup]));
+            assert!(matches!(&reply, Some(Reply::Lookup(all)) if all[0].is_err()), "{reply:?}");
+        },
+        |broker| assert_eq!(broker.cut(0, 35), Err(ReadError::Damaged)),
+        |broker| {
+            broker.delete(0, DeletedRange::Before(Some(Offset(SECOND)))).expect("deleted");
+            assert!(!broker.load_groups(0));
+        },
+        |broker| (0..60).for_each(|_| broker.leap(2_000)),
+    ];
+    let directory =
+        written(&[("cleanup.policy", "compact,delete"), ("min.compaction.lag.ms", "60000")]);
+    for (row, read) in readers.into_iter().enumerate() {
+        for (byte, cause) in [(3, Cause::Offset), (15, Cause::Epoch), (500, Cause::Checksum)] {
+            let mut broker = start(&directory);
+            file(&mut broker)[at(30) + byte] ^= 2;
+            read(&mut broker);
+            assert_eq!(recorded(&broker), [(30..31, cause)], "row {row}");
+        }
+    }
+}
+
+#[test]
+fn digests_add_up_whatever_the_segments_and_requests() {
+    let mut stored = start(&written(&[]));
+    let mut unflushed = Broker::start(&mut Directory::default(), 1).expect("fresh");
+    unflushed.create_with(1, &[("segment.bytes", "1048576")]);
+    assert!((0..BATCHES).all(|number| unflushed.append(0, number)));
+    let whole = verify(&mut stored, 0..i64::MAX, u64::MAX).digest;
+    for (split, max_bytes) in [(1, 1), (SECOND, 10_000), (49, u64::MAX)] {
+        let first = verify(&mut stored, 0..split, max_bytes).digest;
+        let second = verify(&mut unflushed, split..BATCHES, max_bytes).digest;
+        assert!(first != whole && first.wrapping_add(second) == whole, "{split}");
+    }
+}
+
+#[test]
+fn a_damaged_last_block_is_not_served_from_memory_and_stops_no_append() {
+    let (directory, active) = (written(&[]), SegmentId::new(partition(0), Offset(44)));
+    for is_readable in [true, false] {
+        let mut broker = start(&directory);
+        let file = broker.directory.files.get_mut(&Name::Segment(active)).expect("a file");
+        file[at(SECOND + 5) + 500] ^= 1;
+        broker.bad_block = (!is_readable).then_some((active, 4096));
+        assert!(broker.append(0, BATCHES));
+        assert!(broker.fetch(0, 49, 1 << 20).is_err());
+        assert_eq!(broker.fetch(0, 49, 1 << 20), Err("Damaged".to_owned()));
+        assert_eq!(broker.fetch(0, BATCHES, 1).expect("sound").0[21..], numbered(BATCHES)[21..]);
+    }
+}

@@ -1,0 +1,103 @@
+//! The bulk thread's reads for responses: few at a time, because journal writes wait for each, and
+//! into reused buffers, because faulting in a new one costs more than its CRC.
+
+use std::collections::VecDeque;
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use corelog_os::SharedFd;
+use corelog_os::aligned::AlignedBuf;
+use corelog_os::ring::{Op, Ring};
+use crossbeam_queue::ArrayQueue;
+
+use super::BulkOp;
+use crate::memory::fetch_memory::CHUNK_BYTES;
+
+/// Long reads from the device in flight: enough to keep the disk busy.
+const MAX_READING: usize = 3;
+/// The same while segments are written.
+const MAX_READING_BESIDE_WRITES: usize = 1;
+/// Short or cached reads in flight. They do not queue behind long ones.
+const MAX_QUICK: usize = 8;
+
+/// The name of a read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct ReadId {
+    number: u64,
+    is_quick: bool,
+}
+
+#[derive(Default)]
+struct Lane {
+    waiting: VecDeque<(ReadId, SharedFd, Range<u64>)>,
+    in_flight: usize,
+}
+
+/// A buffer that returns to its pool when the last response has sent it.
+struct Pooled(Option<AlignedBuf>, Arc<ArrayQueue<AlignedBuf>>);
+
+impl AsRef<[u8]> for Pooled {
+    fn as_ref(&self) -> &[u8] {
+        self.0.as_deref().unwrap_or_default()
+    }
+}
+
+impl Drop for Pooled {
+    fn drop(&mut self) {
+        if let Some(buffer) = self.0.take().filter(|buffer| buffer.len() == CHUNK_BYTES) {
+            // A full pool hands the buffer back, to be freed.
+            drop(self.1.push(buffer));
+        }
+    }
+}
+
+/// Queued and running reads.
+pub(super) struct ChunkReads {
+    /// Long reads, then quick ones.
+    lanes: [Lane; 2],
+    free: Arc<ArrayQueue<AlignedBuf>>,
+    count: u64,
+}
+
+impl ChunkReads {
+    /// Keeps so many unused buffers.
+    pub(super) fn new(buffers: usize) -> ChunkReads {
+        ChunkReads { lanes: Default::default(), free: Arc::new(ArrayQueue::new(buffers)), count: 0 }
+    }
+
+    /// Queues a read of whole blocks, at most a chunk.
+    pub(super) fn queue(&mut self, file: &SharedFd, blocks: Range<u64>, is_quick: bool) -> ReadId {
+        self.count += 1;
+        let id = ReadId { number: self.count, is_quick };
+        self.lanes[usize::from(is_quick)].waiting.push_back((id, file.clone(), blocks));
+        id
+    }
+
+    /// Submits as many reads as may run.
+    pub(super) fn submit(&mut self, is_writing: bool, ring: &mut Ring<BulkOp>) {
+        let long = if is_writing { MAX_READING_BESIDE_WRITES } else { MAX_READING };
+        for (lane, limit) in self.lanes.iter_mut().zip([long, MAX_QUICK]) {
+            while lane.in_flight < limit
+                && let Some((id, file, blocks)) = lane.waiting.pop_front()
+            {
+                let len = (blocks.end - blocks.start) as usize;
+                let into = match len > CHUNK_BYTES / 2 {
+                    true => self.free.pop().unwrap_or_else(|| AlignedBuf::zeroed(CHUNK_BYTES)),
+                    false => AlignedBuf::zeroed(len),
+                };
+                lane.in_flight += 1;
+                ring.submit(Op::Read { file, at: blocks.start, into, len }, BulkOp::Read(id));
+            }
+        }
+    }
+
+    /// The position and the bytes of a completed read. A failed read has no bytes.
+    pub(super) fn complete(&mut self, id: ReadId, op: Op, result: io::Result<u32>) -> (u64, Bytes) {
+        self.lanes[usize::from(id.is_quick)].in_flight -= 1;
+        let Op::Read { at, into, .. } = op else { unreachable!("a read was submitted") };
+        let buffer = Bytes::from_owner(Pooled(Some(into), self.free.clone()));
+        (at, buffer.slice(..result.unwrap_or(0) as usize))
+    }
+}

@@ -1,0 +1,264 @@
+//! Reads and verifies the file ranges of a response before its size is announced.
+//!
+//! A range that is read for the first time goes past the page cache, and is sent from the buffers
+//! in which it was verified. A range that is cached or was read recently, or for which the response
+//! has no memory, is verified in the page cache and then spliced. Both ways read the device once.
+
+use std::io;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use corelog_core::id::Instant;
+use corelog_core::io::verify::Verify;
+use corelog_core::log::{BatchCheck, Expected, Piece};
+use corelog_os::file::{self, Access, Existence};
+use corelog_os::ring::{Op, Ring};
+use corelog_os::{SharedFd, pagecache};
+
+use super::BulkOp;
+use super::chunk_reads::{ChunkReads, ReadId};
+use super::read_ahead::ReadAhead;
+use super::verified::VerifiedRanges;
+use crate::memory::fetch_memory::CHUNK_BYTES;
+use crate::removed::Removed;
+use crate::runtime::oneshot::Sender;
+use crate::storage::aligned::{aligned_len, block_start};
+use crate::storage::fd_cache::FdCache;
+use crate::storage::layout::{Layouts, SegmentFile};
+
+/// Shorter file ranges are read into memory: measured, that costs less than a splice.
+const MIN_SPLICE_BYTES: u64 = 64 << 10;
+
+/// Descriptors kept open for the next range.
+const OPEN_FILES: usize = 16;
+
+/// Part of a segment's file.
+#[derive(Clone, Debug)]
+pub(crate) struct FileRange {
+    pub(crate) segment: SegmentFile,
+    /// From the start of the file.
+    pub(crate) at: u64,
+    /// Position after the last byte.
+    pub(crate) end: u64,
+    /// Up to here the file never changes again.
+    pub(crate) flushed: u64,
+    /// The batches that the range is part of.
+    pub(crate) expected: Arc<Expected>,
+}
+
+impl FileRange {
+    /// The range of a piece that is not in memory.
+    pub(crate) fn of(piece: &Piece) -> Option<FileRange> {
+        let Piece::File { directory, segment, at, len, flushed, ref expected, .. } = *piece else {
+            return None;
+        };
+        let (segment, expected) = ((directory, segment), expected.clone());
+        Some(FileRange { segment, at, end: at + len, flushed, expected })
+    }
+
+    pub(crate) fn len(&self) -> u64 {
+        self.end - self.at
+    }
+}
+
+/// Where a verified range is.
+pub(crate) enum Loaded {
+    Memory(Vec<Bytes>),
+    PageCache,
+}
+
+/// A verified range, or the request that locates its damage.
+pub(crate) type LoadResult = Result<Loaded, Verify>;
+
+/// Who waits for a range.
+pub(super) enum Requester {
+    Task(Sender<LoadResult>),
+    /// A transfer whose pages were evicted, by its number.
+    Transfer(usize),
+}
+
+/// A range to verify. It starts with its first expected batch.
+pub(crate) struct Load {
+    pub(crate) range: FileRange,
+    /// The bytes that follow it in memory, where its last batch may end.
+    pub(crate) rest: Vec<Bytes>,
+    /// Whether memory for the range has been charged.
+    pub(crate) has_memory: bool,
+}
+
+struct ActiveLoad {
+    load: Load,
+    requester: Requester,
+    file: SharedFd,
+    check: BatchCheck,
+    loaded: Loaded,
+    /// Off after a failed read, which may have failed beyond this range.
+    reads_ahead: bool,
+    since: Instant,
+}
+
+/// All loads of a shard.
+pub(super) struct Loads {
+    layouts: Layouts,
+    /// By segment and whether the file is open for direct reads.
+    files: FdCache<(SegmentFile, bool)>,
+    reads: ChunkReads,
+    ahead: ReadAhead,
+    verified: Arc<VerifiedRanges>,
+    waiting: Vec<(ReadId, ActiveLoad)>,
+    /// Transfers whose loads have ended, and whether those have passed.
+    reloaded: Vec<(usize, bool)>,
+}
+
+impl Loads {
+    /// Keeps so many chunks for read-ahead, and as many unused buffers.
+    pub(super) fn new(layouts: Layouts, chunks: usize, verified: Arc<VerifiedRanges>) -> Loads {
+        let (reads, ahead) = (ChunkReads::new(chunks), ReadAhead::new(chunks));
+        let files = FdCache::new(OPEN_FILES);
+        Loads { layouts, files, reads, ahead, verified, waiting: Vec::new(), reloaded: Vec::new() }
+    }
+
+    pub(super) fn start(&mut self, load: Load, requester: Requester, now: Instant) {
+        let (range, check) = (&load.range, BatchCheck::new(load.range.expected.clone()));
+        let is_direct = load.has_memory && self.is_for_memory(range);
+        let Ok(file) = self.open(range.segment, is_direct) else {
+            return self.answer(requester, Err(Verify::after(&check)));
+        };
+        if !is_direct {
+            self.verified.prepare(range, &file, now);
+            if self.verified.has(range, now) {
+                return self.answer(requester, Ok(Loaded::PageCache));
+            }
+        }
+        let loaded = if is_direct { Loaded::Memory(Vec::new()) } else { Loaded::PageCache };
+        let reads_ahead = is_direct && range.len() >= MIN_SPLICE_BYTES;
+        self.advance(
+            ActiveLoad { load, requester, file, check, loaded, reads_ahead, since: now },
+            now,
+        );
+    }
+
+    fn is_for_memory(&mut self, range: &FileRange) -> bool {
+        let FileRange { segment, at, flushed, .. } = *range;
+        if range.len() < MIN_SPLICE_BYTES || self.ahead.find(segment, at).is_some() {
+            return true;
+        }
+        // Nobody goes past a file's unfinished last chunk, so it would never count as recent.
+        let is_last = (at + 1).next_multiple_of(CHUNK_BYTES as u64) > flushed;
+        let is_cached = |file| pagecache::holds(file, at, MIN_SPLICE_BYTES as u32);
+        !(is_last
+            || self.ahead.is_recent(segment, at)
+            || self.open(segment, false).is_ok_and(is_cached))
+    }
+
+    fn open(&mut self, segment: SegmentFile, is_direct: bool) -> io::Result<SharedFd> {
+        if let Some(file) = self.files.get_linked((segment, is_direct)) {
+            return Ok(file);
+        }
+        let access = if is_direct { Access::ReadDirect } else { Access::Read };
+        let file =
+            Arc::new(file::open(&self.layouts.segment(segment), access, Existence::Present)?);
+        // If this fails, the kernel only reads more than it should.
+        let _ = file::read_nothing_ahead(&file);
+        self.files.insert((segment, is_direct), file.clone());
+        Ok(file)
+    }
+
+    /// Ends a load, or gets its next bytes.
+    fn advance(&mut self, mut active: ActiveLoad, now: Instant) {
+        let (range, at) = (&active.load.range, active.check.position().at);
+        if matches!(&active.requester, Requester::Task(task) if !task.is_wanted()) {
+            return;
+        }
+        if active.reads_ahead {
+            self.ahead.extend((range, &active.file), at, &mut self.reads, now);
+        }
+        if at >= range.end {
+            let fed = active.load.rest.iter().try_for_each(|bytes| active.check.feed(bytes));
+            return self.finish(active, fed.is_ok());
+        }
+        let read = match self.ahead.find(range.segment, at).filter(|_| active.reads_ahead) {
+            Some(chunk) => match chunk.bytes.clone() {
+                Some(bytes) => return self.take(active, chunk.blocks.start, &bytes, now),
+                None => chunk.read,
+            },
+            None => {
+                let len = aligned_len(at, (range.end - at) as usize).min(CHUNK_BYTES) as u64;
+                let is_buffered = matches!(active.loaded, Loaded::PageCache);
+                let is_quick = len <= MIN_SPLICE_BYTES
+                    || (is_buffered && pagecache::holds(&active.file, block_start(at), len as u32));
+                self.reads.queue(&active.file, block_start(at)..block_start(at) + len, is_quick)
+            }
+        };
+        self.waiting.push((read, active));
+    }
+
+    /// Verifies a load's part of the bytes that were read at `start`.
+    fn take(&mut self, mut active: ActiveLoad, start: u64, bytes: &Bytes, now: Instant) {
+        let (range, at) = (&active.load.range, active.check.position().at);
+        let end = range.end.min(start + bytes.len() as u64);
+        if end <= at {
+            return match std::mem::take(&mut active.reads_ahead) {
+                true => self.advance(active, now),
+                false => self.finish(active, false),
+            };
+        }
+        let part = bytes.slice((at - start) as usize..(end - start) as usize);
+        if active.check.feed(&part).is_err() {
+            return self.finish(active, false);
+        }
+        if let Loaded::Memory(parts) = &mut active.loaded {
+            self.ahead.taken(range.segment, at..end);
+            // A part is charged by its length, so a short one must not keep a whole buffer.
+            let is_short = part.len() < bytes.len() / 4;
+            parts.push(if is_short { Bytes::copy_from_slice(&part) } else { part });
+        }
+        self.advance(active, now);
+    }
+
+    fn finish(&mut self, active: ActiveLoad, has_passed: bool) {
+        if !(has_passed && active.check.is_complete()) {
+            // The device may have the right bytes, so the next try must find no cached ones.
+            self.forget(Removed::Segment(active.load.range.segment.1));
+            let _ = pagecache::evict(&active.file);
+            return self.answer(active.requester, Err(Verify::after(&active.check)));
+        }
+        if matches!(active.loaded, Loaded::PageCache) {
+            self.verified.add(&active.load.range, active.since);
+        }
+        self.answer(active.requester, Ok(active.loaded));
+    }
+
+    fn answer(&mut self, requester: Requester, result: LoadResult) {
+        match requester {
+            Requester::Task(task) => task.send(result),
+            Requester::Transfer(number) => self.reloaded.push((number, result.is_ok())),
+        }
+    }
+
+    /// A read has completed.
+    pub(super) fn complete(&mut self, id: ReadId, op: Op, result: io::Result<u32>, now: Instant) {
+        let (start, bytes) = self.reads.complete(id, op, result);
+        self.ahead.on_read(id, &bytes);
+        for (_, active) in Vec::from_iter(self.waiting.extract_if(.., |(read, _)| *read == id)) {
+            self.take(active, start, &bytes, now);
+        }
+    }
+
+    /// Submits the reads that may run.
+    pub(super) fn submit(&mut self, is_writing: bool, ring: &mut Ring<BulkOp>) {
+        self.reads.submit(is_writing, ring);
+    }
+
+    /// A transfer whose load has ended, and whether the load has passed.
+    pub(super) fn next_reloaded(&mut self) -> Option<(usize, bool)> {
+        self.reloaded.pop()
+    }
+
+    /// Drops all that is kept of some files.
+    pub(super) fn forget(&mut self, removed: Removed) {
+        self.files.forget(|((_, segment), _)| removed.covers(segment));
+        self.ahead.forget(removed);
+        self.verified.forget(removed);
+    }
+}

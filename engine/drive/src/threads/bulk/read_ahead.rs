@@ -1,0 +1,115 @@
+//! A short read-ahead past the page cache, and the memory of which chunks were read recently.
+//!
+//! A consumer that catches up reads everything once. Through the page cache it would push out what
+//! others need, and the kernel's read-ahead would delay journal writes.
+
+use std::collections::{HashSet, VecDeque};
+use std::ops::Range;
+
+use bytes::Bytes;
+use corelog_core::id::Instant;
+use corelog_os::SharedFd;
+
+use super::chunk_reads::{ChunkReads, ReadId};
+use super::loads::FileRange;
+use crate::memory::fetch_memory::CHUNK_BYTES;
+use crate::removed::Removed;
+use crate::storage::aligned::block_start;
+use crate::storage::layout::SegmentFile;
+
+const CHUNK: u64 = CHUNK_BYTES as u64;
+/// Chunks for one reader, including the one that it is at.
+const READ_AHEAD: usize = 5;
+/// Milliseconds after which a chunk that nobody has taken gives up its place.
+const ABANDONED_MS: u64 = 1_000;
+/// Chunks that count as read recently: 2 GiB.
+const MAX_RECENT: usize = 4096;
+
+/// Blocks that a reader is expected to want. They are not verified yet.
+pub(super) struct Chunk {
+    segment: SegmentFile,
+    pub(super) blocks: Range<u64>,
+    pub(super) read: ReadId,
+    /// Once the read has completed.
+    pub(super) bytes: Option<Bytes>,
+    since: Instant,
+}
+
+/// The read-ahead of a shard.
+pub(super) struct ReadAhead {
+    chunks: Vec<Chunk>,
+    max_chunks: usize,
+    recent: HashSet<(SegmentFile, u64)>,
+    order: VecDeque<(SegmentFile, u64)>,
+}
+
+impl ReadAhead {
+    pub(super) fn new(max_chunks: usize) -> ReadAhead {
+        ReadAhead { chunks: Vec::new(), max_chunks, recent: HashSet::new(), order: VecDeque::new() }
+    }
+
+    /// The chunk that has this byte.
+    pub(super) fn find(&self, segment: SegmentFile, at: u64) -> Option<&Chunk> {
+        self.chunks.iter().find(|chunk| chunk.segment == segment && chunk.blocks.contains(&at))
+    }
+
+    /// Whether a reader has recently gone past this byte.
+    pub(super) fn is_recent(&self, segment: SegmentFile, at: u64) -> bool {
+        self.recent.contains(&(segment, at / CHUNK))
+    }
+
+    /// Reads on from `at` as far as there is room, if the bytes before were read recently.
+    pub(super) fn extend(
+        &mut self,
+        (range, file): (&FileRange, &SharedFd),
+        mut at: u64,
+        reads: &mut ChunkReads,
+        now: Instant,
+    ) {
+        let (segment, end) = (range.segment, block_start(range.flushed));
+        if at < CHUNK || !self.is_recent(segment, at - CHUNK) {
+            return;
+        }
+        for _ in 0..READ_AHEAD {
+            if let Some(chunk) = self.find(segment, at) {
+                at = chunk.blocks.end;
+                continue;
+            }
+            if self.chunks.len() >= self.max_chunks {
+                self.chunks
+                    .retain(|one| one.bytes.is_none() || now < one.since.plus_ms(ABANDONED_MS));
+            }
+            if at >= end || self.chunks.len() >= self.max_chunks {
+                return;
+            }
+            let blocks = block_start(at)..end.min(block_start(at) + CHUNK);
+            let read = reads.queue(file, blocks.clone(), false);
+            at = blocks.end;
+            self.chunks.push(Chunk { segment, blocks, read, bytes: None, since: now });
+        }
+    }
+
+    /// A read has completed, whether or not it is of a chunk.
+    pub(super) fn on_read(&mut self, read: ReadId, bytes: &Bytes) {
+        if let Some(chunk) = self.chunks.iter_mut().find(|chunk| chunk.read == read) {
+            chunk.bytes = Some(bytes.clone());
+        }
+    }
+
+    /// A reader has taken these bytes. A chunk that ends among them is dropped.
+    pub(super) fn taken(&mut self, segment: SegmentFile, bytes: Range<u64>) {
+        self.chunks.retain(|one| one.segment != segment || !bytes.contains(&(one.blocks.end - 1)));
+        for number in bytes.start / CHUNK..bytes.end / CHUNK {
+            if self.recent.insert((segment, number)) {
+                self.order.push_back((segment, number));
+            }
+            if self.order.len() > MAX_RECENT {
+                self.recent.remove(&self.order.pop_front().expect("there are chunks"));
+            }
+        }
+    }
+
+    pub(super) fn forget(&mut self, removed: Removed) {
+        self.chunks.retain(|chunk| !removed.covers(chunk.segment.1));
+    }
+}
