@@ -3,8 +3,6 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::thread;
-use std::time::Duration;
 
 use crate::common::client::{Client, batch, partition};
 use crate::common::dir::TestDir;
@@ -27,13 +25,6 @@ fn segments(root: &Path, topic: TopicId, index: u32) -> Vec<PathBuf> {
 
 fn size(path: &Path) -> u64 {
     fs::metadata(path).map_or(0, |facts| facts.len())
-}
-
-fn is_at_rest(path: &Path) -> bool {
-    let state = || (size(path), fs::metadata(path).and_then(|facts| facts.modified()).ok());
-    let before = state();
-    thread::sleep(Duration::from_millis(500));
-    state() == before
 }
 
 #[test]
@@ -64,8 +55,6 @@ fn a_segment_that_vanishes_takes_its_partition_offline_and_no_other() {
             written = segments(dir.path(), topic, 0);
             written.first().is_some_and(|path| size(path) > 1 << 20)
         });
-        // A write that has checked the size already would extend the truncated file again.
-        eventually("its writes have ended", || is_at_rest(&written[0]));
         vanish(&written[0]);
         let mut number = ENOUGH;
         eventually("its partition is offline", || {

@@ -4,10 +4,13 @@
 
 use std::fs;
 use std::io::{self, ErrorKind, Read};
+use std::ops::Range;
 use std::os::fd::{AsFd, OwnedFd};
 
 use corelog_core::file::SegmentId;
-use corelog_os::file::{self, Access, Existence};
+use corelog_os::file::{self, Access, Existence, Status};
+use rustix::fs::{SeekFrom, seek};
+use rustix::io::Errno;
 
 use crate::storage::failure::{missing, short};
 use crate::storage::layout::Layout;
@@ -53,17 +56,44 @@ pub(crate) fn open_or_make(
 /// What [`failure`](fn@crate::storage::failure::failure) calls missing or short, or what the kernel
 /// says.
 pub(crate) fn reaches(file: impl AsFd, at: u64) -> io::Result<()> {
-    size_from(file, at).map(drop)
+    status_from(file, at).map(drop)
 }
 
-/// The size of a file that [`reaches`] `at`.
-pub(crate) fn size_from(file: impl AsFd, at: u64) -> io::Result<u64> {
+/// The status of a file that [`reaches`] `at`.
+pub(crate) fn status_from(file: impl AsFd, at: u64) -> io::Result<Status> {
     let status = file::status(file)?;
     match status.is_linked {
         false => Err(missing()),
         true if status.size < at => Err(short()),
-        true => Ok(status.size),
+        true => Ok(status),
     }
+}
+
+/// The first byte from `at` on that is in no hole; `u64::MAX` if there is none.
+fn next_data(file: impl AsFd, at: u64) -> u64 {
+    seek(file, SeekFrom::Data(at))
+        .unwrap_or_else(|error| if error == Errno::NXIO { u64::MAX } else { at })
+}
+
+/// Whether the byte before `reach` is in a hole.
+pub(crate) fn has_hole_before(file: impl AsFd, reach: u64) -> bool {
+    reach > 0 && next_data(file, reach - 1) >= reach
+}
+
+/// Fails if another program has truncated a file without holes just before a write or an allocation
+/// extended it again, which leaves a hole before the `added` bytes. The extension is undone, so
+/// that the next start notices the loss too.
+pub(crate) fn check_extension(file: impl AsFd, added: Range<u64>) -> io::Result<()> {
+    if !has_hole_before(&file, added.start) {
+        return Ok(());
+    }
+    if let Ok(hole) = seek(&file, SeekFrom::Hole(0))
+        && next_data(&file, hole) >= added.start
+        && next_data(&file, added.end) == u64::MAX
+    {
+        file::truncate(&file, hole)?;
+    }
+    Err(short())
 }
 
 /// Whether a segment has only zeros, as after its preallocation.

@@ -274,7 +274,11 @@ impl FilesWorker {
             file::sync_directory(&layout.removed())?;
         }
         let file = file?;
+        let is_sparse = segment_file::has_hole_before(&file, reach);
         file::allocate_extending(&file, reach, until)?;
+        if !is_sparse {
+            segment_file::check_extension(&file, reach..reach)?;
+        }
         file::sync_all(&file)?;
         if is_named {
             return Ok(());

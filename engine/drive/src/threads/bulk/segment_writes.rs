@@ -11,12 +11,14 @@ use corelog_core::io::effect::{Durability, WriteSegment};
 use corelog_core::io::event::{Failure, Outcome};
 use corelog_mem::{BLOCK, SlabSlice};
 use corelog_os::SharedFd;
+use corelog_os::file::{self, Status};
 use corelog_os::ring::{Op, Ring};
 
 use super::BulkOp;
 use crate::clock::Clock;
 use crate::removed::Removed;
 use crate::runtime::mailbox::{Mailbox, MailboxMessage};
+use crate::storage::aligned::block_start;
 use crate::storage::failure::{NOT_WHOLE, failure};
 use crate::storage::fd_cache::FdCache;
 use crate::storage::layout::Layout;
@@ -40,6 +42,8 @@ pub(super) struct SegmentWrite {
     submitted: usize,
     /// What there is to do once all pieces are written.
     then: Then,
+    /// Bytes that the file had before, if it had no holes; else 0.
+    dense: u64,
 }
 
 /// What follows the last piece of a write.
@@ -116,8 +120,8 @@ impl SegmentWrites {
     pub(super) fn start(&mut self, write: WriteSegment, ring: &mut Ring<BulkOp>) {
         let WriteSegment { id, segment, at, bytes, durability, reach } = write;
         let opened = self.open(segment, reach, durability);
-        match opened.and_then(|file| Ok((segment_file::size_from(&file, reach)?, file))) {
-            Ok((size, file)) => {
+        match opened.and_then(|file| Ok((segment_file::status_from(&file, reach)?, file))) {
+            Ok((Status { size, allocated, .. }, file)) => {
                 self.in_flight.push((id, segment, durability));
                 self.started = self.clock.instant();
                 let end = at + bytes.iter().map(|piece| piece.len() as u64).sum::<u64>();
@@ -132,7 +136,9 @@ impl SegmentWrites {
                         _ => Then::Sync,
                     },
                 };
-                let write = SegmentWrite { id, segment, file, at, pieces, submitted: 0, then };
+                let dense = if allocated >= reach { reach } else { 0 };
+                let write =
+                    SegmentWrite { id, segment, file, at, pieces, submitted: 0, then, dense };
                 submit(write, ring);
             }
             Err(error) => {
@@ -154,16 +160,18 @@ impl SegmentWrites {
             (Then::Synced, Err(error)) => self.lost(write.segment, &error),
             (Then::Durable, Err(error)) if !is_refusal(&error) => self.lost(write.segment, &error),
             (_, Err(error)) => Outcome::Failed(failure(&error)),
-            (then, Ok(count)) => match write.advance(count as usize) {
-                Ok(()) if !write.pieces.is_empty() => return submit(write, ring),
-                Ok(()) if then == Then::Sync => return self.sync(write, ring),
-                Ok(()) if then == Then::Durable => Outcome::Done,
-                Ok(()) => {
-                    self.unsynced.add(write.segment, write.file.clone());
-                    Outcome::Done
+            (then, Ok(count)) => {
+                match write.advance(count as usize).and_then(|()| write.check(count)) {
+                    Ok(()) if !write.pieces.is_empty() => return submit(write, ring),
+                    Ok(()) if then == Then::Sync => return self.sync(write, ring),
+                    Ok(()) if then == Then::Durable => Outcome::Done,
+                    Ok(()) => {
+                        self.unsynced.add(write.segment, write.file.clone());
+                        Outcome::Done
+                    }
+                    Err(failure) => Outcome::Failed(failure),
                 }
-                Err(failure) => Outcome::Failed(failure),
-            },
+            }
         };
         self.end(&write, outcome);
         if matches!(write.then, Then::Synced | Then::Durable) {
@@ -252,6 +260,18 @@ impl SegmentWrites {
 }
 
 impl SegmentWrite {
+    /// Fails if the file was truncated between the size check and the write of `count` bytes.
+    fn check(&self, count: u32) -> Result<(), Failure> {
+        // The search for a hole takes the inode's lock, so the count of blocks comes first.
+        let is_whole =
+            |status: Status| status.allocated >= block_start(self.dense) + u64::from(count);
+        if self.dense == 0 || file::status(&self.file).is_ok_and(is_whole) {
+            return Ok(());
+        }
+        let added = block_start(self.dense)..self.at;
+        segment_file::check_extension(&self.file, added).map_err(|error| failure(&error))
+    }
+
     /// Removes what the kernel has written. The rest must start at a block boundary.
     fn advance(&mut self, count: usize) -> Result<(), Failure> {
         let aligned = count.is_multiple_of(BLOCK);
@@ -316,6 +336,7 @@ mod tests {
             pieces: pieces.collect(),
             submitted: blocks.iter().sum::<usize>() * BLOCK,
             then: Then::Report,
+            dense: 0,
         }
     }
 
@@ -355,11 +376,49 @@ mod tests {
             },
             ring,
         );
+        finish(segments, ring);
+    }
+
+    fn finish(segments: &mut SegmentWrites, ring: &mut Ring<BulkOp>) {
         while segments.in_flight() > 0 {
             ring.wait(None).expect("wait");
             for done in ring.completions().collect::<Vec<_>>() {
                 let BulkOp::Write(write) = done.payload else { panic!("only writes were ordered") };
                 segments.complete(write, done.result, ring);
+            }
+        }
+    }
+
+    #[test]
+    fn a_truncation_between_the_size_check_and_the_write_fails_the_write() {
+        const REACH: u64 = 8 * BLOCK as u64;
+        let rows = [(REACH, REACH + 4096), (4096, 4096), (0, 0)];
+        for durability in [Durability::AtBarrier, Durability::Durable(Seq(1))] {
+            for (left, size) in rows {
+                let dir = TestDir::new();
+                let (layout, mailbox) = (Layout::new(dir.path()), Mailbox::new().expect("eventfd"));
+                let file = segment_file::open(&layout, SEGMENT, 0).0.expect("a file");
+                std::fs::write(layout.segment(SEGMENT), [7; REACH as usize]).expect("written");
+                let mut segments =
+                    SegmentWrites::new(layout, mailbox.into(), Arc::default(), Clock::start(), 1);
+                let (mut ring, bytes) =
+                    (Ring::new(8).expect("a ring"), write_of(&[1]).pieces.into());
+                let (id, segment) = (EffectId(1), SEGMENT);
+                segments.start(
+                    WriteSegment { id, segment, at: REACH, bytes, durability, reach: REACH },
+                    &mut ring,
+                );
+                // The kernel gets the write only with the first wait.
+                file::truncate(&file, left).expect("truncated");
+                finish(&mut segments, &mut ring);
+                let has_failed = matches!(
+                    segments.mailbox.pop(),
+                    Some(MailboxMessage::EffectDone(_, Outcome::Failed(Failure::Short)))
+                );
+                assert_eq!(
+                    (has_failed, file::status(&file).expect("open").size),
+                    (left < REACH, size)
+                );
             }
         }
     }
@@ -407,7 +466,7 @@ mod tests {
             let dir = TestDir::new();
             let (layout, mailbox) = (Layout::new(dir.path()), Mailbox::new().expect("eventfd"));
             let file = segment_file::open(&layout, SEGMENT, 0).0.expect("a file");
-            corelog_os::file::truncate(&file, blocks * BLOCK as u64).expect("extended");
+            file::truncate(&file, blocks * BLOCK as u64).expect("extended");
             let mut segments =
                 SegmentWrites::new(layout, mailbox.into(), Arc::default(), Clock::start(), 1);
             let (mut ring, mut kinds) = (Ring::new(8).expect("a ring"), Vec::new());
