@@ -161,6 +161,8 @@ pub struct Topics {
     pub delete: bool,
     /// Milliseconds between two looks for segments to drop.
     pub retention_check_ms: u64,
+    /// Milliseconds within which all stored batches are verified; 0 for never.
+    pub scrub_period_ms: u64,
     /// How logs are compacted.
     pub cleaner: Cleaner,
 }
@@ -465,6 +467,7 @@ fn topics(settings: &Settings) -> Topics {
         auto_create: settings.bool("auto.create.topics.enable"),
         delete: settings.bool("delete.topic.enable"),
         retention_check_ms: settings.count("log.retention.check.interval.ms"),
+        scrub_period_ms: settings.count("log.scrub.period.ms"),
         cleaner: cleaner(settings),
     }
 }

@@ -55,4 +55,5 @@ mod limit_log;
 mod notice;
 mod refusal;
 mod remedy;
+mod scrub;
 mod severity;

@@ -145,6 +145,7 @@ impl Node {
             Some(_) => "recovering the data, then registering with the controllers",
             None => "recovering the data",
         });
+        super::scrub::start(config.topics.scrub_period_ms, monitor.clone())?;
         let service = corelog_kafka::service(
             config.clone(),
             monitor.clone(),

@@ -1,6 +1,7 @@
 //! How the control thread asks shards: a queue of questions to each, and a task there that answers.
 
 mod certificates;
+mod engine;
 mod findings;
 mod ping;
 

@@ -10,6 +10,7 @@ mod config_commands;
 mod config_files;
 mod configs;
 mod daemon;
+mod damage;
 mod doc_examples;
 mod doctor;
 mod escaping;

@@ -155,6 +155,10 @@ const TOPICS: &[Setting] = &[
     row("log.retention.check.interval.ms", long(1, LONG_MAX).of(Unit::Millis))
         .default("5m")
         .doc("How often to look for segments that are too old or too many."),
+    row("log.scrub.period.ms", long(0, LONG_MAX).of(Unit::Millis)).default("7d").doc(
+        "The period in which the broker reads and verifies all its stored records, at an even \
+         pace. 0 turns this scrub off; records are still verified before they are used.",
+    ),
     row("log.cleaner.enable", Kind::Bool).default("true").doc(
         "Compact the logs of topics with the policy `compact`. Without it they keep every record, \
          those of groups' offsets too.",
