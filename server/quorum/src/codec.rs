@@ -236,7 +236,7 @@ fields!(VoterId: node, directory);
 fields!(SnapshotId: end, epoch);
 fields!(Entry: log_id, payload);
 fields!(SnapshotMeta: last_log_id, last_membership);
-variants!(EntryPayload<Batch, NodeId, Endpoints>: 0 => Blank, 1 => Normal(a), 2 => Membership(a));
+variants!(EntryPayload<Batch, Membership>: 0 => Blank, 1 => Normal(a), 2 => Membership(a));
 
 fn take_term(input: &mut Bytes) -> Decoded<u64> {
     let term = take(input)?;

@@ -14,7 +14,7 @@ use corelog_core::quorum::voters::{Voter, address_on};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{Backoff, RPCOption};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{RaftNetworkFactory, RaftNetworkV2};
@@ -232,19 +232,22 @@ impl<P: Platform> RaftNetworkV2<Config<P>> for Client<P> {
         &mut self,
         request: AppendEntriesRequest<Config<P>>,
         _: RPCOption,
-    ) -> Result<AppendEntriesResponse<Config<P>>, RPCError<Config<P>>> {
+    ) -> Result<AppendResult<Config<P>>, RPCError<Config<P>>> {
         let AppendEntriesRequest { vote, prev_log_id: previous, entries, leader_commit } = request;
         let bytes = entries.iter().filter_map(batch_of).map(bytes::Bytes::len).sum();
+        let last = entries.last().map(|entry| entry.log_id).or(previous);
         let append = Append { previous, committed: leader_commit, entries };
         let rpc = if self.is_heartbeat {
             Rpc::Heartbeat(vote, append)
         } else {
             Rpc::Append(vote, append)
         };
-        match self.call(rpc, bytes).await? {
-            Reply::Accepted => Ok(AppendEntriesResponse::Success),
-            Reply::Conflict if previous.is_some() => Ok(AppendEntriesResponse::Conflict),
-            Reply::HigherVote(higher) => Ok(AppendEntriesResponse::HigherVote(higher)),
+        match (self.call(rpc, bytes).await?, previous) {
+            (Reply::Accepted, _) => Ok(Ok(last)),
+            (Reply::Conflict, Some(log_id)) => {
+                Ok(Err(AppendError::Conflict { log_id, hint: None }))
+            }
+            (Reply::HigherVote(higher), _) => Ok(Err(AppendError::HigherVote(higher))),
             _ => Err(Unreachable::from_string(UNEXPECTED).into()),
         }
     }
@@ -254,10 +257,10 @@ impl<P: Platform> RaftNetworkV2<Config<P>> for Client<P> {
         request: VoteRequest<Config<P>>,
         _: RPCOption,
     ) -> Result<VoteResponse<Config<P>>, RPCError<Config<P>>> {
+        let is_transfer = request.leadership_transfer_from.is_some();
         let ballot = Arc::new(());
         lock(&self.peers.ballots).insert(self.envelope.to, Arc::downgrade(&ballot));
-        self.ask_vote(Rpc::Vote(request.vote, request.last_log_id, request.leadership_transfer))
-            .await
+        self.ask_vote(Rpc::Vote(request.vote, request.last_log_id, is_transfer)).await
     }
 
     async fn pre_vote(

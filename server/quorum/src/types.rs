@@ -22,12 +22,12 @@ type LeaderId = leader_id_std::LeaderId<u64, NodeId>;
 pub(crate) type Endpoints = Vec<(Arc<str>, Address)>;
 pub(crate) type LogId = openraft::LogId<Term>;
 pub(crate) type Vote = openraft::Vote<LeaderId>;
-pub(crate) type Payload = EntryPayload<Batch, NodeId, Endpoints>;
+pub(crate) type Payload = EntryPayload<Batch, Membership>;
 pub(crate) type Entry = openraft::Entry<Term, Payload>;
 pub(crate) type Membership = openraft::Membership<NodeId, Endpoints>;
-pub(crate) type StoredMembership = openraft::StoredMembership<Term, NodeId, Endpoints>;
-pub(crate) type SnapshotMeta = openraft::SnapshotMeta<Term, NodeId, Endpoints>;
-pub(crate) type Snapshot = openraft::Snapshot<Term, NodeId, Endpoints, SnapshotFile>;
+pub(crate) type StoredMembership = openraft::StoredMembership<Term, Membership>;
+pub(crate) type SnapshotMeta = openraft::SnapshotMeta<Term, Membership>;
+pub(crate) type Snapshot = openraft::Snapshot<Term, Membership, SnapshotFile>;
 
 /// A voter's identity, with a text form.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -83,6 +83,8 @@ impl<R: AsyncRuntime> RaftTypeConfig for Types<R> {
     type Term = u64;
     type LeaderId = LeaderId;
     type Vote = Vote;
+    type Membership = Membership;
+    type MembershipEdit = openraft::ChangeMembers<NodeId, Endpoints>;
     type Payload = Payload;
     type Entry = Entry;
     type AsyncRuntime = R;

@@ -44,7 +44,7 @@ async fn committed<P: Platform>(shared: &Shared<P>) -> Result<Membership, Refuse
     is_committed.then(|| state.effective().membership().clone()).ok_or_else(in_progress)
 }
 
-/// Commits a change, through a joint membership if it affects the voters. A removed voter stays as
+/// Commits a change, through a joint membership if it replaces a voter. A removed voter stays as
 /// a learner.
 async fn commit<P: Platform>(shared: &Shared<P>, change: Change) -> Result<(), Refused> {
     match leading(shared)?.change_membership(change, true).await {
@@ -60,7 +60,7 @@ pub(super) fn next_repair<P: Platform>(shared: &Shared<P>, of: &Membership) -> O
     if of.get_joint_config().len() > 1 {
         return Some(Change::AddVoterIds(BTreeSet::new()));
     }
-    let learners: BTreeSet<NodeId> = of.learner_ids().collect();
+    let learners: BTreeSet<NodeId> = of.non_write_voter_ids().collect();
     if !learners.is_empty() {
         return Some(Change::RemoveNodes(learners));
     }

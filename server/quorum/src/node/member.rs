@@ -1,5 +1,6 @@
 //! Makes a node a member of a quorum, and starts openraft for it.
 
+use std::fmt::Display;
 use std::io;
 use std::sync::Arc;
 
@@ -73,9 +74,9 @@ pub(super) async fn start<P: Platform>(shared: &Arc<Shared<P>>) -> Result<(), Qu
     let (store, client) = (shared.store.clone(), shared.client.clone());
     let machine = StateMachine::new(store.clone(), move |it| client.send(Input::Applied(it)));
     let config = Arc::new(config(shared.timing));
-    let failed = |fatal| QuorumError::bug(format!("cannot start the consensus: {fatal}"));
-    let raft =
-        Raft::<P>::new(own, config, network, RaftLog(store), machine).await.map_err(failed)?;
+    let failed = |why: &dyn Display| QuorumError::bug(format!("cannot start the consensus: {why}"));
+    let raft = Raft::<P>::new(own, config, network, RaftLog(store), machine).await;
+    let raft = raft.map_err(|error| failed(&error))?;
     let (halted, halting) = (shared.halted(), raft.clone());
     let shutdown = async move {
         halted.await;
@@ -83,7 +84,7 @@ pub(super) async fn start<P: Platform>(shared: &Arc<Shared<P>>) -> Result<(), Qu
     };
     shared.platform.spawn(Thread::Quorum, Box::pin(shutdown));
     // After its first request openraft has published its state.
-    raft.is_initialized().await.map_err(failed)?;
+    raft.is_initialized().await.map_err(|error| failed(&error))?;
     shared.volatile().campaign = (shared.store.vote().map_or(0, |vote| vote.leader_id.term), None);
     assert!(shared.raft.set(raft.clone()).is_ok(), "a node joins one quorum");
     shared.spawn(watch::leadership(shared.clone(), raft.clone()));

@@ -9,7 +9,7 @@ use corelog_core::quorum::forming::QuorumId;
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::voters::Voter;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 use tokio::sync::oneshot;
 
@@ -123,8 +123,12 @@ async fn dispatch<P: Platform>(
     let voted =
         |it: VoteResponse<Config<P>>| Reply::Voted(it.vote, it.last_log_id, it.vote_granted);
     match rpc {
-        Rpc::Vote(vote, last_log_id, leadership_transfer) => {
-            let request = VoteRequest { vote, last_log_id, leadership_transfer };
+        Rpc::Vote(vote, last_log_id, is_transfer) => {
+            // Only the leader of the previous term can have asked the candidate to campaign.
+            let is_previous = |own: &Vote| own.leader_id.term + 1 == vote.leader_id.term;
+            let leadership_transfer_from =
+                shared.store.vote().filter(|own| is_transfer && is_previous(own));
+            let request = VoteRequest { vote, last_log_id, leadership_transfer_from };
             raft.vote(request).await.map(voted).map_err(stopped)
         }
         Rpc::PreVote(vote, last) => {
@@ -192,10 +196,9 @@ async fn append<P: Platform>(raft: &Raft<P>, vote: Vote, request: Append) -> Out
     let Append { previous: prev_log_id, committed: leader_commit, entries } = request;
     let request = AppendEntriesRequest { vote, prev_log_id, entries, leader_commit };
     Ok(match raft.append_entries(request).await.map_err(stopped)? {
-        AppendEntriesResponse::Success => Reply::Accepted,
-        AppendEntriesResponse::Conflict => Reply::Conflict,
-        AppendEntriesResponse::HigherVote(higher) => Reply::HigherVote(higher),
-        AppendEntriesResponse::PartialSuccess(_) => unreachable!("a follower takes all entries"),
+        Ok(_) => Reply::Accepted,
+        Err(AppendError::Conflict { .. }) => Reply::Conflict,
+        Err(AppendError::HigherVote(higher)) => Reply::HigherVote(higher),
     })
 }
 

@@ -43,7 +43,7 @@ fn members(membership: &Membership) -> Members {
     let sets = membership.get_joint_config().iter();
     Members {
         voters: sets.map(|set| set.iter().map(|id| id.0).collect()).collect(),
-        learners: membership.learner_ids().map(|id| id.0).collect(),
+        learners: membership.non_write_voter_ids().map(|id| id.0).collect(),
     }
 }
 
