@@ -79,7 +79,7 @@ def wipe(stage: Stage, node: Node) -> None:
 
 
 def damage(stage: Stage, node: Node) -> None:
-    """The node must notice, and ask to be added. Only an unfinished file is merely removed."""
+    """The node must notice, and rejoin. Only an unfinished file is merely removed."""
     stage.loss, former = checks.MINORITY_DAMAGE_LOSS, stage.admin.identities()[node.id]
     stage.chance.choice((node.kill, node.stop))()
     path, position = voters.damage_byte(node, stage.chance)

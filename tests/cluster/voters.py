@@ -3,19 +3,16 @@
 import contextlib
 import random
 import re
-import shlex
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
 from . import checks
-from .admin import PATIENCE_S, require, until
+from .admin import require, until
 from .metadata import MetadataLog
 from .nodes import CorelogNode, Node, scrape
-from .security import ADMIN
 from .stage import Stage
 
-ADD_VOTER = re.compile("`corelog (cluster add-voter [^`]*)`")
+NEW_IDENTITY = re.compile("starts with a new identity")
 UNCLEAN_METRIC = "kafka_controller_controllerstats_uncleanleaderelections_total"
 # The error of a node that finds its quorum directory damaged.
 DAMAGE = "quorum directory .* is damaged"
@@ -28,23 +25,12 @@ def standby(stage: Stage) -> Node:
 
 
 def rejoin(stage: Stage, node: Node, former: object) -> None:
-    """Runs the command that the node's log prints, which must replace its `former` identity."""
-    def printed() -> str:
+    """The node must replace its `former` identity by itself."""
+    def attempt() -> None:
         node.check_running()
-        commands = ADD_VOTER.findall(node.output())
-        require(commands, f"{node} prints no command")
-        return str(commands[-1])
+        require(stage.admin.identities()[node.id] != former, f"{node} is no voter again")
 
-    assert isinstance(node, CorelogNode)
-    command = until(printed)
-    assert stage.admin.identities()[node.id] == former, f"{node} has made itself a voter"
-    if security := stage.cluster.security:
-        command += f" --command-config {shlex.quote(str(security.properties(ADMIN)))}"
-    stage.note(f"corelog {command}")
-    done = subprocess.run([node.binary, *shlex.split(command)], text=True, capture_output=True,
-                          check=False, timeout=PATIENCE_S)
-    assert done.returncode == 0, f"corelog {command}: {done.stderr}"
-    assert stage.admin.identities()[node.id] != former, f"{node} votes as its former self"
+    until(attempt)
 
 
 def damage_byte(node: Node, chance: random.Random) -> tuple[Path, int]:
@@ -60,10 +46,10 @@ def damage_byte(node: Node, chance: random.Random) -> tuple[Path, int]:
 
 
 def is_replaced(stage: Stage, node: Node) -> bool:
-    """Waits until a node that has just started asks to be added, or has caught up as a voter."""
+    """Waits until a node that has just started has a new identity, or has caught up."""
     def attempt() -> bool:
         node.check_running()
-        if ADD_VOTER.search(node.output()):
+        if NEW_IDENTITY.search(node.output()):
             return True
         ends = {one.replica_id: one.log_end_offset for one in stage.admin.quorum().current_voters}
         require(ends[node.id] > committed, f"{node} has log end offset {ends[node.id]}")
@@ -87,7 +73,7 @@ def recovering_cleanly(stage: Stage) -> Iterator[None]:
     counted = counted_unclean_elections(stage)
     yield
     for node in stage.cluster.controllers:
-        assert not ADD_VOTER.search(node.output()), f"{node} has lost its quorum directory"
+        assert not NEW_IDENTITY.search(node.output()), f"{node} has lost its quorum directory"
     stage.admin.await_voters()
     assert stage.admin.identities() == identities, "the voters have changed"
     stage.admin.settle()

@@ -62,6 +62,12 @@ paths! {
     Wipe,
     /// That has happened before the first commit.
     WipeWhileForming,
+    /// A disk has forgotten entries.
+    LogRolledBack,
+    /// A disk has forgotten a vote.
+    VoteRolledBack,
+    /// A voter has taken the place of its former identity.
+    VoterReplaced,
     /// A voter was added.
     VoterAdded,
     /// A voter was removed.

@@ -22,7 +22,7 @@ use crate::world::{World, world};
 
 const SECTOR: usize = 512;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct File {
     cached: Bytes,
     durable: Bytes,
@@ -41,7 +41,7 @@ fn patched(file: &Bytes, source: &Bytes, sectors: impl IntoIterator<Item = usize
     file.freeze()
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Directory {
     files: BTreeMap<String, File>,
     /// Files whose removal is not durable.
@@ -147,6 +147,19 @@ impl Directory {
             self.files.insert(name.clone(), file);
         }
         name
+    }
+
+    /// Puts files of an earlier copy back, after a power cut: in place of all files, over them, or
+    /// only some, as when a disk has dropped confirmed writes.
+    pub(crate) fn restore(&mut self, mut copy: Directory, rng: &mut Rng) {
+        copy.cut_power(rng);
+        match rng.below(3) {
+            0 => self.files.clear(),
+            1 => copy.files.retain(|_, _| rng.one_in(2)),
+            _ => {}
+        }
+        self.files.extend(copy.files);
+        self.summary = None;
     }
 
     fn write(&mut self, write: &Write, length: usize) {

@@ -166,6 +166,8 @@ impl World {
             voters: self.addresses(self.plan.founders().filter(|_| is_static)),
             bootstrap: others.map(|other| self.address(other)).collect(),
             election_timeout_ms: self.plan.unit / 1_000,
+            restart_wait_ms: self.plan.restart_wait_ms(),
+            auto_join: self.plan.auto_join,
             controller: self.plan.settings.clone(),
         }
     }

@@ -19,6 +19,7 @@ mod nemesis;
 mod network;
 mod operator;
 mod plan;
+mod rollback;
 mod run;
 mod runtime;
 mod world;

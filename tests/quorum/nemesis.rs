@@ -33,6 +33,8 @@ pub(crate) enum Fault {
     FalseDeath,
     Wipe,
     Damage,
+    /// The disk returns to an earlier state in a power cut.
+    RollBack(Crash),
     /// The leader is paused in the middle of a proposal, and nobody can replace it.
     Lapse,
     /// The hosts are split in two.
@@ -60,11 +62,13 @@ impl Fault {
         Fault::FalseDeath,
         Fault::Wipe,
         Fault::Damage,
+        Fault::RollBack(Crash::PowerCut),
     ];
 
     /// The most telling ones are listed again.
     pub(crate) const OF_THE_CLUSTER: &[Fault] = &[
         Fault::Crash(Crash::Blackout),
+        Fault::RollBack(Crash::Blackout),
         Fault::Lapse,
         Fault::Partition,
         Fault::ChangeVoters,
@@ -181,6 +185,13 @@ impl World {
             }
             (Fault::Damage, _) if self.may_lose(host) => self.damage(host),
             (Fault::Wipe | Fault::Damage, _) => {}
+            (Fault::RollBack(crash), _) => {
+                // Entries that another voter misses are left with a single copy.
+                if self.plan.style == Style::Storm {
+                    self.cut_node(host % self.plan.nodes + 1, until);
+                }
+                self.plan_rollback(host, crash, us);
+            }
             (Fault::ChangeVoters, _) => {
                 let voters = &mut self.intent.voters;
                 if voters.len() == 1 || !voters.remove(&host) {
@@ -243,7 +254,7 @@ impl World {
 
     /// Whether every membership that may yet take effect keeps a majority without this directory.
     /// If so, the loss is counted.
-    fn may_lose(&mut self, host: Host) -> bool {
+    pub(crate) fn may_lose(&mut self, host: Host) -> bool {
         let (Some(id), Some(history)) = (self.identity(host), self.audit.history()) else {
             return false;
         };
@@ -254,7 +265,10 @@ impl World {
                 sets.push([&members.voters[0][..], &members.learners].concat());
             }
         }
-        let is_lost = |voter: &&VoterId| **voter == id || !self.is_intact(**voter);
+        let rolled_back = self.rolled_back();
+        let is_lost = |voter: &&VoterId| {
+            **voter == id || rolled_back.contains(voter) || !self.is_intact(**voter)
+        };
         let is_safe = sets.iter().all(|set| {
             let lost = set.iter().filter(is_lost).count();
             let kept = set.iter().filter(|it| !is_lost(it) && !self.intent.removed.contains(it));

@@ -1,4 +1,5 @@
-//! An operator who replaces lost voters, and changes the voters and the drained node.
+//! An operator who changes the voters and the drained node, and replaces lost voters if they are
+//! told not to rejoin by themselves.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,6 +13,7 @@ use corelog_core::quorum::voters::{Voter, VoterId};
 
 use crate::client::{ADMIN_HOST, Session};
 use crate::machine::node_id;
+use crate::nemesis::Fault;
 use crate::plan::{Plan, Start};
 use crate::runtime::{sleep, spawn};
 use crate::world::{Host, World, world};
@@ -40,6 +42,7 @@ pub(crate) enum Task {
     Wipe(Host),
     Add(Host),
     Remove(VoterId),
+    AwaitReturn(VoterId),
     Drain(Option<Host>),
 }
 
@@ -91,7 +94,11 @@ impl World {
         let is_unwanted = |id: &VoterId| !self.intent.voters.contains(&host_of(*id));
         let drained = history.image().broker_configs(None).get(DRAINED_NODES).cloned();
         let is_drained = drained == self.intent.drained.map(|host| host.to_string());
-        (voters().find(|id| !self.is_intact(*id)).map(Task::Remove))
+        // A node that is no voter may know only former addresses.
+        let is_manual =
+            self.plan.auto_join == Some(false) || self.plan.faults.contains(&Fault::Move);
+        let replace = if is_manual { Task::Remove } else { Task::AwaitReturn };
+        (voters().find(|id| !self.is_intact(*id)).map(replace))
             .or(self.intent.voters.iter().find(is_missing).copied().map(Task::Add))
             .or(voters().find(is_unwanted).map(Task::Remove))
             .or((!is_drained).then_some(Task::Drain(self.intent.drained)))
@@ -118,6 +125,10 @@ impl World {
             Task::Remove(id) => {
                 self.intent.removed.insert(id);
                 VoterChange::Remove(id)
+            }
+            Task::AwaitReturn(id) => {
+                self.intent.removed.insert(id);
+                return None;
             }
             Task::Drain(host) => return self.drain(host),
         };

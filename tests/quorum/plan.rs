@@ -85,6 +85,7 @@ pub(crate) struct Plan {
     pub(crate) duration: u64,
     /// Odds of another fault just after a vote, a hand-over, a snapshot or a change of the voters.
     pub(crate) ambush: u64,
+    pub(crate) auto_join: Option<bool>,
 }
 
 impl Plan {
@@ -126,7 +127,14 @@ impl Plan {
             fault_gap: rng.pick(&[1, 2, 5]) * unit,
             duration: rng.within(8 * unit..=24 * unit),
             ambush: if style == Style::Storm { rng.pick(&[0, 8, 3]) } else { 0 },
+            auto_join: rng.pick(&[None, None, Some(true), Some(false)]),
         }
+    }
+
+    /// A rollback is survived if the other voters return within this wait.
+    pub(crate) fn restart_wait_ms(&self) -> u64 {
+        let rolls_back = self.faults.iter().any(|fault| matches!(fault, Fault::RollBack(_)));
+        self.unit / 1_000 * if rolls_back { 1_000 } else { 3 }
     }
 
     pub(crate) fn hosts(&self) -> RangeInclusive<Host> {

@@ -150,6 +150,9 @@ impl World {
             require(is_current, || {
                 format!("node {host} has not applied offset {end} and its voters")
             })?;
+            let node = self.machines[&host].node.as_ref();
+            let is_ready = node.is_some_and(|node| !node.client().awaits_vote());
+            require(is_ready, || format!("node {host} is not ready"))?;
             let is_at_address = voter.endpoints[0].1 == self.address(host);
             require(is_at_address, || format!("the voters have node {host}'s former address"))?;
             let stored = self.stored(host).ok_or("a voter has no directory")?;

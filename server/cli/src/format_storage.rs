@@ -140,7 +140,7 @@ pub(super) fn run(arguments: FormatArguments) -> Result<ExitCode, Failure> {
             "warning: arguments show in the process list; give --add-scram a file, as @FILE"
         ));
     }
-    let is_new = corelog_daemon::begins_metadata(&config);
+    let is_new = corelog_daemon::takes_credentials(&config);
     let formatted = match corelog_daemon::format(
         &config,
         &cluster_id,

@@ -15,6 +15,7 @@ pub const QUORUM_DIRECTORY: &str = "quorum";
 
 const NAMES: &str = "controller.listener.names";
 const ADVERTISED: &str = "advertised.listeners";
+const AUTO_JOIN: &str = "controller.quorum.auto.join.enable";
 const SESSION: &str = "broker.session.timeout.ms";
 
 /// The settings of a cluster's controller.
@@ -28,6 +29,10 @@ pub struct ControllerConfig {
     pub bootstrap: Vec<Address>,
     /// `controller.quorum.election.timeout.ms`
     pub election_timeout_ms: u64,
+    /// `controller.quorum.restart.wait.ms`
+    pub restart_wait_ms: u64,
+    /// `controller.quorum.auto.join.enable`, if it is set.
+    pub auto_join: Option<bool>,
     /// The settings of its decisions.
     pub settings: ControllerSettings,
 }
@@ -86,6 +91,9 @@ pub(super) fn parse(
         listeners,
         bootstrap: cluster::bootstrap_servers(settings),
         election_timeout_ms: settings.count("controller.quorum.election.timeout.ms"),
+        restart_wait_ms: settings.count("controller.quorum.restart.wait.ms"),
+        auto_join: (settings.origin(AUTO_JOIN) != Origin::Default)
+            .then(|| settings.bool(AUTO_JOIN)),
         settings: decisions(settings),
     })
 }
@@ -100,7 +108,7 @@ fn advertise_as_listed(
     let Some((_, listed)) = voters.iter().find(|(id, _)| id.0 == node) else {
         let why = format!(
             "does not list node {node}, which therefore forms no quorum and becomes a voter only \
-             through `corelog cluster add-voter`"
+             through `corelog cluster add-voter` or {AUTO_JOIN}"
         );
         return (!voters.is_empty()).then(|| Notice::new(settings.origin(VOTERS), VOTERS, why));
     };

@@ -36,7 +36,7 @@ pub(super) const IGNORED: &[Ignored] = &[
     Ignored {
         why: "it is for Kafka's controllers",
         names: "controller.quorum.election.backoff.max.ms controller.quorum.append.linger.ms \
-                controller.quorum.request.timeout.ms controller.quorum.auto.join.enable \
+                controller.quorum.request.timeout.ms \
                 controller.quorum.fetch.snapshot.max.bytes controller.quorum.fetch.max.bytes \
                 controller.socket.timeout.ms controller.performance.sample.period.ms \
                 controller.performance.always.log.threshold.ms server.max.startup.time.ms \

@@ -11,6 +11,7 @@ use corelog_config::broker::Config;
 use corelog_config::controller::ControllerConfig;
 use corelog_core::id::{self, Timestamp};
 use corelog_core::metadata::command::Command;
+use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::request::{ControllerStatus, Request, Response};
@@ -58,6 +59,8 @@ pub(crate) fn options(config: &Config, meta: Option<&Formatted>) -> Options {
         voters: cluster.voters.clone(),
         bootstrap: own.bootstrap.clone(),
         election_timeout_ms: own.election_timeout_ms,
+        restart_wait_ms: own.restart_wait_ms,
+        auto_join: own.auto_join,
         controller: ControllerSettings { security_protocols, ..own.settings.clone() },
     }
 }
@@ -120,7 +123,9 @@ impl Controller {
         let (handle, watched) = (running.handle(), running.handle());
         monitor.set_controller(Arc::new(move || Box::pin(status(handle.clone()))));
         monitor.set_has_caught_up(Box::new(move || watched.metadata().is_loaded));
-        let handle = running.handle();
+        let (handle, watched) = (running.handle(), running.handle());
+        monitor.set_awaits_vote(Box::new(move || watched.awaits_vote()));
+        explain_scram(security, running.handle());
         thread::spawn(move || {
             thread::sleep(QUIET);
             if block_on(status(handle)).is_some_and(|status| status.leader.voter.is_none()) {
@@ -197,6 +202,33 @@ impl Controller {
     pub(crate) fn stop(self) {
         self.running.stop();
     }
+}
+
+/// Without the metadata, a controller checks the other voters' SCRAM logins against the users of
+/// `corelog format`. A replaced disk has none, and an old one may have a former password.
+fn explain_scram(security: &NodeSecurity, handle: Handle) {
+    let mechanism = security.to_controllers.sasl.as_ref().map(|sasl| sasl.mechanism());
+    let Some(name) = mechanism.filter(|it| it.scram().is_some()).map(|it| it.name()) else {
+        return;
+    };
+    let (delay, fact) = match handle.metadata().image.scram_credential_count() {
+        0 => (Duration::ZERO, "this controller has no SCRAM user, so no voter can log in to it"),
+        _ => (5 * QUIET, "this controller has no metadata yet; its SCRAM users may be outdated"),
+    };
+    thread::spawn(move || {
+        thread::sleep(delay);
+        let is_empty = block_on(status(handle.clone())).is_some_and(|it| it.voters.is_empty());
+        if is_empty && handle.awaits_vote() {
+            let id = handle.cluster_id().unwrap_or_else(|| "ID".into());
+            let remedy = format!(
+                "stop this node, write {name}=[name=USER,password=PASSWORD] with the controllers' \
+                 user to a file USERS, run `corelog format --config FILE --cluster-id {id} \
+                 --ignore-formatted --no-initial-controllers --add-scram @USERS`, and start the \
+                 node again. The cluster id is in meta.properties of the other nodes"
+            );
+            tracing::warn!("{}", Refusal::new(fact, remedy));
+        }
+    });
 }
 
 fn security_of(config: &Config, loaded: &NodeSecurity) -> Security {
@@ -299,6 +331,10 @@ impl Quorum for LocalQuorum {
 
     fn cluster_id(&self) -> Option<Arc<str>> {
         self.handle.cluster_id()
+    }
+
+    fn initial_voters(&self) -> &[(BrokerId, Address)] {
+        self.handle.initial_voters()
     }
 
     fn committed(&self) -> Committed {

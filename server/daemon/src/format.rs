@@ -44,7 +44,7 @@ pub fn format(
         Err(Refusal::new(fact, remedy))?;
     }
     // First, so that no formatted directory lacks them.
-    if begins_metadata(config) {
+    if begins_metadata(config) || (!credentials.is_empty() && awaits_metadata(config)) {
         bootstrap::write(config, credentials)?;
     }
     if config.controller.is_some() {
@@ -65,10 +65,20 @@ pub fn format(
     corelog_drive::format(&settings).map_err(|error| remedy::of_run(&error, is_in_cluster))
 }
 
-/// Whether this is a single node or a controller that has not been formatted. Only then do the
-/// credentials of a format take effect.
+/// Whether the credentials of a format take effect.
 #[must_use]
-pub fn begins_metadata(config: &Config) -> bool {
+pub fn takes_credentials(config: &Config) -> bool {
+    begins_metadata(config) || awaits_metadata(config)
+}
+
+/// Whether this is a controller whose quorum directory has no usable metadata.
+fn awaits_metadata(config: &Config) -> bool {
+    let mut paths = config.data_dirs.iter().map(|path| path.join(QUORUM_DIRECTORY));
+    config.controller.is_some() && paths.any(|path| host::lacks_metadata(&path))
+}
+
+/// Whether this is a single node or a controller that has not been formatted.
+fn begins_metadata(config: &Config) -> bool {
     let is_empty = |path: &PathBuf| {
         Formatted::read(path).is_none() && !host::is_formatted(&path.join(QUORUM_DIRECTORY))
     };

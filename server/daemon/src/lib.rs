@@ -22,7 +22,7 @@ mod start;
 pub use cores::machine;
 pub use dev_cluster::{start_dev_cluster, stop_with_parent};
 pub use dev_security::DevSecurity;
-pub use format::{QuorumFlag, VoterFlags, begins_metadata, format, scram_credentials};
+pub use format::{QuorumFlag, VoterFlags, format, scram_credentials, takes_credentials};
 pub use grow::{Grown, grow};
 pub use preflight::{Preflight, Requirement, preflight, preflight_directory};
 pub use recover::{OldVoter, Recovery, VoterState};

@@ -3,6 +3,7 @@
 use std::io;
 use std::process::ExitCode;
 use std::sync::Arc;
+use std::time::Instant;
 
 use corelog_drive::{Ready, RunError, Settings, Stop};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -10,6 +11,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use super::controller::Controller;
 use super::dev_security::DevSecurity;
 use super::ownership::{self, Home};
+use super::probe::retry_pause;
 use super::ready::ReadyLine;
 use super::refusal::{FAILED, MISCONFIGURED, Refusal, refuse};
 use super::systemd::Systemd;
@@ -167,7 +169,9 @@ impl Node {
         if home.meta.is_none() {
             corelog_drive::format(settings).map_err(|error| remedy::of_run(&error, true))?;
         }
-        if controller.wait_for_leader(&self.stop)? {
+        if wait_for_vote(&self.monitor, &self.stop, &self.systemd)
+            && controller.wait_for_leader(&self.stop)?
+        {
             let (commit, node) = (version::commit(), settings.node_id);
             tracing::info!(version = version::VERSION, commit, node, "ready");
             let line = ReadyLine {
@@ -195,6 +199,9 @@ fn run(
         monitor.set_ready(ready);
         log_recovery(ready);
         directories::log(ready, &seen);
+        if !wait_for_vote(monitor, &stopping, systemd) {
+            return;
+        }
         let cores: Vec<usize> = seen.per_core.keys().copied().collect();
         let dev = dev.map(|dev| (dev, [dev.address(ready.addresses[0].port())]));
         if let Some((dev, addresses)) = &dev {
@@ -207,6 +214,19 @@ fn run(
         }
     };
     corelog_kafka::run(settings, stop, &ready, service)
+}
+
+/// Whoever waits for a node to be ready may stop the next voter then. Returns `false` if a stop is
+/// requested first.
+fn wait_for_vote(monitor: &Monitor, stop: &Stop, systemd: &Systemd) -> bool {
+    let started = Instant::now();
+    if monitor.awaits_vote() {
+        systemd.starting("waiting to become a voter of the quorum");
+    }
+    while monitor.awaits_vote() && !stop.is_requested() {
+        std::thread::park_timeout(retry_pause(started.elapsed()));
+    }
+    !monitor.awaits_vote()
 }
 
 fn log_listeners(config: &Config) {

@@ -121,6 +121,7 @@ pub struct Monitor {
     shards: OnceLock<Shards>,
     pub(super) controller: OnceLock<ControllerSource>,
     has_caught_up: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
+    awaits_vote: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
     is_controller_only: AtomicBool,
     finding_sources: Mutex<Vec<FindingSource>>,
     certificates: Mutex<Arc<Certificates>>,
@@ -135,6 +136,7 @@ impl Monitor {
             shards: OnceLock::new(),
             controller: OnceLock::new(),
             has_caught_up: OnceLock::new(),
+            awaits_vote: OnceLock::new(),
             is_controller_only: AtomicBool::new(false),
             finding_sources: Mutex::default(),
             certificates: Mutex::default(),
@@ -174,6 +176,16 @@ impl Monitor {
     /// `check` tells whether the controller of this process has caught up with a leader.
     pub fn set_has_caught_up(&self, check: Box<dyn Fn() -> bool + Send + Sync>) {
         assert!(self.has_caught_up.set(check).is_ok(), "a process has one controller");
+    }
+
+    /// `check` tells whether the controller of this process is still on its way to voting.
+    pub fn set_awaits_vote(&self, check: Box<dyn Fn() -> bool + Send + Sync>) {
+        assert!(self.awaits_vote.set(check).is_ok(), "a process has one controller");
+    }
+
+    /// Whether readiness waits for the controller of this process to vote.
+    pub fn awaits_vote(&self) -> bool {
+        self.awaits_vote.get().is_some_and(|check| check())
     }
 
     /// The controller of this process has started.

@@ -98,6 +98,7 @@ impl fmt::Debug for Shown<'_> {
             return write!(f, "{kind:?} in term {term}");
         }
         match (Message::of_frame(self.0.clone()).1, reply(self.0)) {
+            (Ok(Message::Join(..)), _) => f.write_str("Join"),
             (Ok(_), _) => f.write_str("Status"),
             (_, Ok(Reply::Status(status))) => match status.member() {
                 None => status.stage.fmt(f),

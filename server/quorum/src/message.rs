@@ -41,8 +41,12 @@ pub(crate) enum Message {
     Challenge(Challenge),
     /// Returns the nonce of a challenge, on a connection that the challenged node has opened.
     Proof(Nonce),
+    /// Asks the leader to put the sender in place of the voter with its node id; with `true`, also
+    /// to add it if there is none.
+    Join(Voter, bool),
 }
-variants!(Message: 0 => Status(a), 1 => Raft(a, b), 2 => Challenge(a), 3 => Proof(a));
+variants!(Message: 0 => Status(a), 1 => Raft(a, b), 2 => Challenge(a), 3 => Proof(a),
+    4 => Join(a, b));
 
 pub(crate) type Nonce = [u8; 16];
 
@@ -165,6 +169,14 @@ impl Challenge {
 }
 
 impl Envelope {
+    /// Whether a refusal comes from another node than the addressee, and not merely from another
+    /// directory of that node. All releases word these refusals alike.
+    pub(crate) fn is_misdelivered(&self, refusal: &str) -> bool {
+        let node = refusal.strip_prefix("it is node ").and_then(|rest| rest.split(' ').next());
+        node.is_some_and(|node| node.parse() != Ok(self.to.0.node.0))
+            || refusal.starts_with("it belongs to cluster ")
+    }
+
     /// The envelope in the first bytes of a request.
     pub(crate) fn peek(mut prefix: Bytes) -> Option<Envelope> {
         take_header(&mut prefix).ok()?;

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use corelog_core::id::Timestamp;
 use corelog_core::metadata::image::Address;
+use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::forming::{NodeStatus, QuorumId};
 use corelog_core::quorum::voters::{Voter, address_on};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
@@ -70,24 +71,51 @@ impl Link {
         let reply = Reply::of_frame(response, self.correlation)
             .map_err(|fault| NetworkError::Other(format!("its response is malformed: {fault}")))?;
         self.open = Some((address.clone(), connection));
-        match reply {
-            Reply::Refused(reason) => Err(NetworkError::Other(reason.to_string())),
-            reply => Ok(reply),
+        let Reply::Refused(reason) = reply else { return Ok(reply) };
+        if matches!(message, Message::Raft(envelope, _) if envelope.is_misdelivered(&reason)) {
+            self.close();
+        }
+        Err(NetworkError::Other(reason.to_string()))
+    }
+
+    fn close(&mut self) {
+        if let Some((_, connection)) = self.open.take() {
+            connection.close();
         }
     }
 }
 
 const UNEXPECTED: &str = "its response does not fit the request";
 
-/// The status of the controller at an address.
+/// The status of the controller at an address. Only a connection to `expected` may be reused.
 pub(crate) async fn ask_status<P: Platform>(
     platform: &P,
     address: &Address,
+    expected: Option<BrokerId>,
     asker: Option<(Voter, Option<QuorumId>)>,
     limit: Duration,
 ) -> Result<NodeStatus, NetworkError> {
-    match Link::default().call(platform, address, &Message::Status(asker), limit).await? {
-        Reply::Status(status) => Ok(status),
+    let mut link = Link::default();
+    let reply = link.call(platform, address, &Message::Status(asker), limit).await?;
+    let Reply::Status(status) = reply else {
+        return Err(NetworkError::Other(UNEXPECTED.to_owned()));
+    };
+    if expected.is_some_and(|node| node != status.voter.id.node) {
+        link.close();
+    }
+    Ok(status)
+}
+
+/// Asks the leader to make this node a voter. The change goes on after the time limit.
+pub(crate) async fn ask_to_join<P: Platform>(
+    platform: &P,
+    leader: &Address,
+    own: Voter,
+    may_add: bool,
+    limit: Duration,
+) -> Result<(), NetworkError> {
+    match Link::default().call(platform, leader, &Message::Join(own, may_add), limit).await? {
+        Reply::Accepted => Ok(()),
         _ => Err(NetworkError::Other(UNEXPECTED.to_owned())),
     }
 }
@@ -138,7 +166,7 @@ pub(crate) struct Network<P> {
     pub(crate) own: NodeId,
     /// The listener on which it connects.
     pub(crate) listener: Arc<str>,
-    /// The time limit of a request without a payload, unless openraft sets a shorter one.
+    /// The election timeout.
     pub(crate) timeout: Duration,
 }
 
@@ -188,7 +216,12 @@ impl<P: Platform> Client<P> {
         let to = self.envelope.to;
         let moved = self.peers.moved(to);
         let address = address_on(moved.as_ref().unwrap_or(&self.endpoints), &self.listener).clone();
-        let limit = self.timeout + Duration::from_millis((bytes / BYTES_PER_MS) as u64);
+        // openraft cancels no request. A late heartbeat keeps its connection; a late vote must not
+        // count, since the voter may have restarted and forgotten it.
+        let limit = match rpc {
+            Rpc::Vote(..) | Rpc::PreVote(..) | Rpc::Transfer(..) => self.timeout,
+            _ => 4 * self.timeout + Duration::from_millis((bytes / BYTES_PER_MS) as u64),
+        };
         let message = Message::Raft(self.envelope.clone(), rpc);
         let reply = self.link.call(&*self.platform, &address, &message, limit).await;
         self.peers.report(self.platform.wall(), to, &address, reply.as_ref().err());

@@ -25,6 +25,11 @@ pub struct Options {
     /// `controller.quorum.election.timeout.ms`: a follower campaigns after at least this time
     /// without a leader, and at most about twice that. A leader's lease is 1.6 times this.
     pub election_timeout_ms: u64,
+    /// `controller.quorum.restart.wait.ms`: the longest time for which a restarted voter keeps a
+    /// majority waiting for the remaining voters.
+    pub restart_wait_ms: u64,
+    /// `controller.quorum.auto.join.enable`. Unset, the node only replaces its former identity.
+    pub auto_join: Option<bool>,
     /// The settings of the machine.
     pub controller: ControllerSettings,
 }

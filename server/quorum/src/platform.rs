@@ -73,6 +73,9 @@ pub trait Connection: Send + Sync {
     /// Sends a frame and receives its response; neither has its length. The connection is dropped
     /// after an exchange that fails or is cancelled.
     fn exchange(&mut self, frame: Bytes) -> Exchange<'_>;
+
+    /// Closes a connection to the wrong node at once, so that the next resolves the name again.
+    fn close(self: Box<Self>) {}
 }
 
 /// Why a peer has not responded.

@@ -33,6 +33,7 @@ const NOT_IN_ORACLE: &[(ApiKey, i16)] = &[
 
 /// Messages with tagged fields that the oracle does not have, and these fields.
 const WITH_OURS: &[&str] = &[
+    "DescribeClusterResponse",
     "DescribeGroupsRequest",
     "DescribeGroupsResponse",
     "DescribeLogDirsRequest",

@@ -123,11 +123,12 @@ impl World {
     }
 
     /// The voters that have committed a batch are the applied ones, or those of a later entry. A
-    /// directory that is lost may have had the batch.
+    /// directory that is lost or rolled back may have had the batch.
     fn check_durable(&mut self, offset: Offset, bytes: &Bytes, applied: &VoterSet) {
         let mut sets = vec![Vec::from_iter(applied.iter().map(|voter| voter.id))];
         let mut lacking =
             BTreeSet::from_iter(self.plan.hosts().flat_map(|host| self.identity(host)));
+        self.rolled_back().iter().for_each(|id| _ = lacking.remove(id));
         let is_majority = |set: &Vec<VoterId>, lacking: &BTreeSet<VoterId>| {
             set.iter().filter(|id| lacking.contains(id)).count() * 2 < set.len()
         };
@@ -189,6 +190,9 @@ impl World {
             old if old.is_empty() || old == new => {}
             old if old.len() < new.len() => self.count(Path::VoterAdded),
             old if old.len() > new.len() => self.count(Path::VoterRemoved),
+            old if old.iter().zip(&*new).any(|(a, b)| a.id != b.id) => {
+                self.count(Path::VoterReplaced)
+            }
             _ => self.count(Path::VoterMoved),
         }
     }

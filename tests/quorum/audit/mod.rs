@@ -20,6 +20,7 @@ use corelog_quorum::store::Summary;
 pub(crate) use history::History;
 
 use crate::counters::Path;
+use crate::rollback::Forgotten;
 use crate::runtime::ProcessId;
 use crate::world::{Host, World};
 
@@ -33,6 +34,7 @@ pub(crate) struct Audit {
     pub(crate) may_have_strays: bool,
     /// Whether the leader has no reason to lose its leadership.
     pub(crate) forbids_elections: bool,
+    pub(crate) forgotten: Vec<Forgotten>,
     histories: BTreeMap<QuorumId, History>,
     controllers: BTreeMap<ProcessId, Controller>,
     /// The node that has sent entries or heartbeats in each term.

@@ -107,6 +107,14 @@ pub(crate) const CONTROLLER: &[Setting] = &[
         "A voter that has not heard from a leader campaigns after this time, or up to twice as \
          long. Kafka's default is 1 s.",
     ),
+    millis("controller.quorum.restart.wait.ms").default("10000").doc(
+        "A restarted voter first compares its log with all other voters, in case its disk was \
+         rolled back. If only a majority runs, it waits this long for the rest.",
+    ),
+    row("controller.quorum.auto.join.enable", Kind::Bool).doc(
+        "Unset, a voter that has lost its disk becomes a voter again by itself. With `true` a \
+         new controller does too; with `false` both wait for `corelog cluster add-voter`.",
+    ),
     row("auto.leader.rebalance.enable", Kind::Bool)
         .default("true")
         .doc("Give each partition's leadership back to its first replica once that is in sync."),

@@ -10,6 +10,7 @@ use corelog_config::broker::Config;
 use corelog_core::id::{Instant, Timestamp};
 use corelog_core::metadata::Image;
 use corelog_core::metadata::image::Address;
+use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::request::{ControllerStatus, Refused, Request, Response};
 use corelog_core::quorum::voters::Voter;
@@ -37,6 +38,11 @@ pub trait Quorum: Send + Sync {
 
     /// The cluster's id, once it is known.
     fn cluster_id(&self) -> Option<Arc<str>>;
+
+    /// The nodes with which it was to form a quorum, if it has started without one.
+    fn initial_voters(&self) -> &[(BrokerId, Address)] {
+        &[]
+    }
 
     /// The metadata with the ACLs.
     fn committed(&self) -> Committed;

@@ -142,11 +142,22 @@ async fn status_after_election(call: &ControllerCall) -> Result<Box<ControllerSt
     }
 }
 
+fn initial_voters(call: &ControllerCall) -> Vec<DescribeClusterBroker> {
+    let voters = call.quorum.initial_voters().iter().map(|(id, address)| DescribeClusterBroker {
+        broker_id: id.0,
+        host: Str::from(&*address.host),
+        port: address.port.into(),
+        ..Default::default()
+    });
+    voters.collect()
+}
+
 impl ControllerHandler for DescribeClusterRequest {
     async fn answer(&self, call: &ControllerCall) -> Result<DescribeClusterResponse, ApiError> {
         let Some(cluster_id) = call.quorum.cluster_id() else {
             let why = "This controller has not joined a quorum yet; start the other voters.";
-            return Err(ApiError::new(ErrorCode::UnsupportedVersion, why));
+            let refusal = self.clone().refusal(ApiError::new(ErrorCode::UnsupportedVersion, why));
+            return Ok(DescribeClusterResponse { initial_voters: initial_voters(call), ..refusal });
         };
         if self.endpoint_type != CONTROLLERS {
             let code = match (call.version, self.endpoint_type) {
@@ -160,6 +171,7 @@ impl ControllerHandler for DescribeClusterRequest {
         let status = status_after_election(call).await?;
         // A node that is no voter may know only the leader.
         let leader = status.leader.voter.as_ref();
+        let is_unformed = status.voters.is_empty() && leader.is_none();
         let is_listed = |leader: &Voter| status.voters.iter().any(|v| v.id.node == leader.id.node);
         let voters = status.voters.iter().chain(leader.filter(|leader| !is_listed(leader)));
         let nodes = voters.filter_map(|voter| {
@@ -175,6 +187,7 @@ impl ControllerHandler for DescribeClusterRequest {
             cluster_id: Str::from(&*cluster_id),
             controller_id: leader.map_or(-1, |voter| voter.id.node.0),
             brokers: nodes.collect(),
+            initial_voters: if is_unformed { initial_voters(call) } else { Vec::new() },
             cluster_authorized_operations: call
                 .access()
                 .cluster_operations(self.include_cluster_authorized_operations),

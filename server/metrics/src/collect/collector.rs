@@ -113,13 +113,20 @@ impl Collector {
     /// The checks that fail.
     pub async fn problems(&self) -> Result<Vec<Problem>, Problem> {
         if self.monitor.is_controller_only() {
-            return Ok(controller::problems(&controller::status(&self.monitor, PATIENCE).await?));
+            let status = controller::status(&self.monitor, PATIENCE).await?;
+            return Ok(controller::problems(&self.monitor, &status));
         }
         let shards = self.monitor.shards()?;
         let snapshots = shards.snapshots().await?;
         let logs = logs::survey(shards, &snapshots[0].image, self.is_clustered, 0).await?;
         let directories = health::directories(shards).await?;
-        Ok(health::problems(shards.identity.node_id, &snapshots, &directories, &logs))
+        Ok(health::problems(
+            &self.monitor,
+            shards.identity.node_id,
+            &snapshots,
+            &directories,
+            &logs,
+        ))
     }
 
     /// The counters of shards, partitions, topics and clients.
@@ -149,7 +156,7 @@ impl Collector {
         let has_controller = self.monitor.controller.get().is_some();
         let status = controller::status(&self.monitor, CONTROLLER_WAIT).await;
         let (broker, problems) = match (self.monitor.is_controller_only(), &status) {
-            (true, Ok(status)) => (None, controller::problems(status)),
+            (true, Ok(status)) => (None, controller::problems(&self.monitor, status)),
             (true, Err(problem)) => (None, vec![problem.clone()]),
             (false, _) => match self.scrape().await {
                 Ok(scrape) => (Some(scrape), Vec::new()),
@@ -178,7 +185,13 @@ impl Collector {
                 directory.space = disk::space(directory.path.clone().into()).await;
             }
         }
-        let problems = health::problems(shards.identity.node_id, &snapshots, &directories, &logs);
+        let problems = health::problems(
+            &self.monitor,
+            shards.identity.node_id,
+            &snapshots,
+            &directories,
+            &logs,
+        );
         let summary = Summary {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             cluster_id: shards.identity.cluster_id.clone(),

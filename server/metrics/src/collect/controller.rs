@@ -73,10 +73,24 @@ pub(super) async fn status(monitor: &Monitor, wait: Duration) -> Result<Controll
 }
 
 /// The failing checks of a controller that responds.
-pub(super) fn problems(status: &ControllerStatus) -> Vec<Problem> {
+pub(super) fn problems(monitor: &Monitor, status: &ControllerStatus) -> Vec<Problem> {
     let reason = "the controller knows no leader of the quorum";
     let remedy = "start a majority of the voters and check the network between them; see \
                   `corelog cluster status`";
     let problem = || Problem::new(Check::Quorum, reason, remedy);
-    status.leader.voter.is_none().then(problem).into_iter().collect()
+    status
+        .leader
+        .voter
+        .is_none()
+        .then(problem)
+        .or_else(|| missing_vote(monitor))
+        .into_iter()
+        .collect()
+}
+
+/// A node is starting until its controller votes, also if its broker serves already.
+pub(super) fn missing_vote(monitor: &Monitor) -> Option<Problem> {
+    let reason = "the controller is starting, and does not vote yet";
+    let remedy = "wait, and stop no other voter; if this lasts, the node's log has the reason";
+    monitor.awaits_vote().then(|| Problem::new(Check::Running, reason, remedy))
 }

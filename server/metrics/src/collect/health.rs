@@ -4,8 +4,9 @@ use corelog_core::io::disk::Health;
 use corelog_core::io::request::{Reply, Request};
 use corelog_core::metadata::record::BrokerId;
 
+use super::controller::missing_vote;
 use super::logs::Logs;
-use crate::monitor::{Shards, Snapshot};
+use crate::monitor::{Monitor, Shards, Snapshot};
 use crate::report::{Check, Directory, Problem};
 
 const REPAIR: &str = "see the broker's log and `dmesg`, repair the disk, and restart the broker";
@@ -28,12 +29,13 @@ pub(super) async fn directories(shards: &Shards) -> Result<Vec<Directory>, Probl
 
 /// The checks that fail.
 pub(super) fn problems(
+    monitor: &Monitor,
     node_id: i32,
     shards: &[Snapshot],
     directories: &[Directory],
     logs: &Logs,
 ) -> Vec<Problem> {
-    let mut problems = Vec::new();
+    let mut problems = Vec::from_iter(missing_vote(monitor));
     if shards[0].image.broker(BrokerId(node_id)).is_none_or(|own| own.is_fenced) {
         let reason = "the broker is fenced, and leads no partition";
         let remedy = "the broker's log has the reason: check its disks and its network path to \

@@ -24,7 +24,8 @@ use std::time::Duration;
 use challenge::Challenger;
 use corelog_core::id::{LeaderEpoch, Timestamp};
 use corelog_core::metadata::Image;
-use corelog_core::metadata::record::DirectoryId;
+use corelog_core::metadata::image::Address;
+use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_core::quorum::forming::QuorumId;
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::request::{Refused, Request, Response};
@@ -59,6 +60,15 @@ pub fn sleep(duration: Duration) -> Boxed<()> {
 #[must_use]
 pub fn is_formatted(path: &Path) -> bool {
     path.is_dir()
+}
+
+/// Whether `path` is the quorum directory of a stopped node that has yet to get any metadata.
+#[must_use]
+pub fn lacks_metadata(path: &Path) -> bool {
+    let path = path.to_owned();
+    let read = async move { store::load(&Directory::lock(&path).await.ok()?).await.ok() };
+    let contents = Worker::quorum().ok().and_then(|worker| worker.run(read));
+    contents.is_some_and(|contents| !store::has_metadata(&contents))
 }
 
 /// Creates the quorum directory `path` durably, all or nothing. `options` has a cluster id.
@@ -186,7 +196,7 @@ async fn open(path: &Path, options: &Options) -> Result<(Directory, Contents), Q
                 let set_aside = sibling(path, &format!(".damaged-{}", system::wall().0));
                 tracing::error!(
                     "the quorum directory {} is damaged: {why}. It is moved to {}, and this node \
-                     starts with a new identity, which is not a voter",
+                     starts with a new identity, which is not a voter yet",
                     path.display(),
                     set_aside.display()
                 );
@@ -345,6 +355,18 @@ impl Handle {
     #[must_use]
     pub fn cluster_id(&self) -> Option<Arc<str>> {
         self.0.cluster_id()
+    }
+
+    /// See [`Client::initial_voters`].
+    #[must_use]
+    pub fn initial_voters(&self) -> &[(BrokerId, Address)] {
+        self.0.initial_voters()
+    }
+
+    /// See [`Client::awaits_vote`].
+    #[must_use]
+    pub fn awaits_vote(&self) -> bool {
+        self.0.awaits_vote()
     }
 
     /// The metadata for logins and ACLs. Without SASL and an authorizer the image is empty.

@@ -317,6 +317,10 @@ impl Connection for Outbound {
             response.map_err(|error| self.target.explain(&error))
         })
     }
+
+    fn close(mut self: Box<Self>) {
+        self.session = None;
+    }
 }
 
 impl Drop for Outbound {

@@ -21,6 +21,9 @@ const POLL_MS: u64 = 5;
 /// The longest time that a change may take.
 const MAX_CHANGE_MS: u64 = 86_400_000;
 
+/// The election timeouts for which a node that has asked to join may hold up other changes.
+const JOIN_TIMEOUTS: u64 = 40;
+
 type Change = ChangeMembers<NodeId, Endpoints>;
 
 fn refused(error: PeerError, message: impl Into<String>) -> Refused {
@@ -68,7 +71,7 @@ pub(super) fn next_repair<P: Platform>(shared: &Shared<P>, of: &Membership) -> O
         Some((*id, shared.peers.moved(*id).filter(|endpoints| endpoints != known)?))
     });
     let mut moved: BTreeMap<NodeId, Endpoints> = moved.collect();
-    moved.retain(|id, _| shared.replication().iter().any(|it| it.id == *id && it.is_live));
+    moved.retain(|id, _| is_live(shared, *id));
     (!moved.is_empty()).then_some(Change::SetNodes(moved))
 }
 
@@ -154,10 +157,11 @@ fn check_majority<P: Platform>(
     shared: &Shared<P>,
     voters: &BTreeSet<NodeId>,
 ) -> Result<(), Refused> {
-    let members = shared.replication();
-    let is_live = |id: &&NodeId| members.iter().any(|it| it.id == **id && it.is_live);
-    let silent: Vec<String> =
-        voters.iter().filter(|id| !is_live(id)).map(|id| id.0.node.0.to_string()).collect();
+    let silent: Vec<String> = voters
+        .iter()
+        .filter(|id| !is_live(shared, **id))
+        .map(|id| id.0.node.0.to_string())
+        .collect();
     if silent.len() * 2 < voters.len() {
         return Ok(());
     }
@@ -184,6 +188,83 @@ async fn add<P: Platform>(
         let message = format!("The quorum already has {existing} as a voter.");
         return Err(Refused::new(ControllerError::DuplicateVoter, message));
     }
+    catch_up(shared, id, endpoints).await?;
+    voters.insert(id);
+    check_majority(shared, &voters)?;
+    commit(shared, Change::AddVoterIds(BTreeSet::from([id]))).await
+}
+
+/// Makes a node a voter at its own request: in place of its former identity, or else if `may_add`.
+pub(super) async fn join<P: Platform>(
+    shared: &Shared<P>,
+    asked: Voter,
+    may_add: bool,
+) -> Result<(), String> {
+    let joined = async {
+        let _alone = shared.changing.try_lock().map_err(|_| in_progress())?;
+        let mut voters = repair(shared).await?;
+        let Voter { id, endpoints } = identify(shared, &asked).await?;
+        let (id, former) = (NodeId(id), voters.iter().copied().find(|it| it.0.node == id.node));
+        match former {
+            Some(former) if former == id => return Ok(()),
+            Some(former) => check_gone(shared, former).await?,
+            None if may_add => {}
+            None => return Err(refused(PeerError::InvalidRequest, "The voter was removed.")),
+        }
+        tokio::select! {
+            biased;
+            caught_up = catch_up(shared, id, endpoints) => caught_up?,
+            () = silence(shared, id) => {
+                return Err(refused(PeerError::RequestTimedOut, "The new voter does not respond."));
+            }
+        }
+        voters.retain(|voter| Some(*voter) != former);
+        voters.insert(id);
+        check_majority(shared, &voters)?;
+        commit(shared, Change::ReplaceAllVoters(voters)).await?;
+        let place = former.map(|former| format!(" in place of {former}")).unwrap_or_default();
+        tracing::info!("{id} has caught up, and is a voter{place}");
+        Ok(())
+    };
+    let limit = millis(JOIN_TIMEOUTS * shared.timing.election_ms);
+    let joined = within::<P::Runtime, _>(limit, joined).await.ok_or("this node is catching up")?;
+    joined.map_err(|it: Refused| match it.message.trim_end_matches('.') {
+        "" => "it does not lead".to_owned(),
+        message => message.to_owned(),
+    })
+}
+
+fn is_live<P: Platform>(shared: &Shared<P>, id: NodeId) -> bool {
+    shared.replication().iter().any(|it| it.id == id && it.is_live)
+}
+
+/// Completes when a member has not responded for a lease.
+async fn silence<P: Platform>(shared: &Shared<P>, id: NodeId) {
+    loop {
+        P::Runtime::sleep(millis(4 * shared.timing.election_ms)).await;
+        if !is_live(shared, id) {
+            return;
+        }
+    }
+}
+
+/// A second node with the id of a running voter does not take its place.
+async fn check_gone<P: Platform>(shared: &Shared<P>, former: NodeId) -> Result<(), Refused> {
+    let address = shared.address_of(former).ok_or(PeerError::NotController)?;
+    let is_running = match shared.ask(&address).await {
+        Ok(status) if status.voter.id.node == former.0.node => status.voter.id == former.0,
+        _ => is_live(shared, former),
+    };
+    let message = format!("The voter {former} runs at {address}. Give each node its own node.id.");
+    if is_running { Err(Refused::new(ControllerError::DuplicateVoter, message)) } else { Ok(()) }
+}
+
+/// Adds a learner, and waits until it has the log.
+async fn catch_up<P: Platform>(
+    shared: &Shared<P>,
+    id: NodeId,
+    endpoints: Endpoints,
+) -> Result<(), Refused> {
     shared.peers.set_moved(id, endpoints.clone());
     commit(shared, Change::AddNodes(BTreeMap::from([(id, endpoints)]))).await?;
     // A busy log is always ahead, so the learner must reach the entry that was last a moment ago.
@@ -193,15 +274,12 @@ async fn add<P: Platform>(
         leading(shared)?;
         if shared.replication().iter().any(|it| it.id == id && it.is_live && it.matched >= goal) {
             if shared.instant().ms_since(goal_set) <= shared.timing.lease_ms {
-                break;
+                return Ok(());
             }
             (goal, goal_set) = (last(), shared.instant());
         }
         P::Runtime::sleep(millis(POLL_MS)).await;
     }
-    voters.insert(id);
-    check_majority(shared, &voters)?;
-    commit(shared, Change::AddVoterIds(BTreeSet::from([id]))).await
 }
 
 async fn remove<P: Platform>(

@@ -1,8 +1,11 @@
 //! The queue of a controller's driver, and the way to send it requests.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use corelog_core::io::peer::PeerError;
+use corelog_core::metadata::image::Address;
+use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::io::{ConnectionId, Event};
 use corelog_core::quorum::request::{Refused, Request, Response};
 use tokio::sync::{mpsc, oneshot};
@@ -33,12 +36,15 @@ pub(super) enum Input {
 pub struct Client {
     inputs: mpsc::UnboundedSender<Input>,
     cluster_id: Arc<OnceLock<Arc<str>>>,
+    initial_voters: Arc<OnceLock<Vec<(BrokerId, Address)>>>,
+    is_ready: Arc<AtomicBool>,
 }
 
 impl Client {
     pub(super) fn new() -> (Client, mpsc::UnboundedReceiver<Input>) {
         let (inputs, receiver) = mpsc::unbounded_channel();
-        (Client { inputs, cluster_id: Arc::default() }, receiver)
+        let (cluster_id, initial_voters, is_ready) = Default::default();
+        (Client { inputs, cluster_id, initial_voters, is_ready }, receiver)
     }
 
     /// Drops the input if the controller has stopped.
@@ -66,6 +72,26 @@ impl Client {
     #[must_use]
     pub fn cluster_id(&self) -> Option<Arc<str>> {
         self.cluster_id.get().cloned()
+    }
+
+    /// The nodes with which this one was to form a quorum, if it has started without one.
+    #[must_use]
+    pub fn initial_voters(&self) -> &[(BrokerId, Address)] {
+        self.initial_voters.get().map_or(&[], Vec::as_slice)
+    }
+
+    pub(super) fn set_initial_voters(&self, voters: Vec<(BrokerId, Address)>) {
+        self.initial_voters.set(voters).expect("a node starts once");
+    }
+
+    /// Whether the running controller is on its way to voting, for the first time in this run.
+    #[must_use]
+    pub fn awaits_vote(&self) -> bool {
+        !self.is_ready.load(Ordering::Relaxed) && !self.inputs.is_closed()
+    }
+
+    pub(super) fn set_ready(&self) {
+        self.is_ready.store(true, Ordering::Relaxed);
     }
 
     /// The first id stays.

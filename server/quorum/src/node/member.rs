@@ -13,7 +13,7 @@ use openraft::SnapshotPolicy;
 
 use super::input::Input;
 use super::shared::{Raft, Shared, Timing, millis};
-use super::watch;
+use super::{restart, watch};
 use crate::error::QuorumError;
 use crate::network::Network;
 use crate::platform::{Platform, Thread, random_id};
@@ -32,7 +32,10 @@ fn config(timing: Timing) -> openraft::Config {
         quorum_loss_probe_interval: Some(2 * timing.lease_ms),
         // A restarted leader has lost the entries that it had sent but not synced.
         enable_leader_restore: Some(false),
-        // A follower whose disk has dropped a write gets the entries again.
+        // Until the restart check has passed.
+        enable_elect: false,
+        // A follower whose disk was rolled back gets the entries again; without this it would stay
+        // behind until the next election. The restart check keeps its votes safe meanwhile.
         allow_log_reversion: Some(true),
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
@@ -67,8 +70,13 @@ pub(super) async fn start<P: Platform>(shared: &Arc<Shared<P>>) -> Result<(), Qu
         let snapshot = decoded(shared, stored).await.map_err(failed)?;
         shared.client.send(Input::Applied(Applied::Snapshot(snapshot)));
     }
+    // The disk may have dropped a vote, and kept the entries that followed it.
+    let logged = shared.store.last().map_or(0, |last| last.leader_id.term);
+    if let Some(vote) = restart::abstention(shared, logged) {
+        shared.store.save_vote(vote).await.map_err(QuorumError::io)?;
+    }
     let (platform, peers, own) = (shared.platform.clone(), shared.peers.clone(), shared.id());
-    let timeout = millis(4 * shared.timing.election_ms);
+    let timeout = millis(shared.timing.election_ms);
     let listener = shared.listener().clone();
     let network = Network { platform, peers, cluster_id, quorum, own, listener, timeout };
     let (store, client) = (shared.store.clone(), shared.client.clone());

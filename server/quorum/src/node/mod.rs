@@ -2,6 +2,7 @@
 //!
 //! - `input`, `shared`: the driver's queue; the state of all tasks
 //! - `moves`, `changes`, `watch`: members' addresses; voter changes; the leadership
+//! - `restart`, `rejoin`: the return of a voter whose disk may be rolled back, or is lost
 //! - `member`, `survey`, `receive`: joining and founding; the search for a leader; peers' requests
 //! - `proposer`, `tasks`, `progress`, `driver`: the core's controller and its effects
 
@@ -13,6 +14,8 @@ mod moves;
 mod progress;
 mod proposer;
 mod receive;
+mod rejoin;
+mod restart;
 mod shared;
 mod survey;
 mod tasks;
@@ -24,6 +27,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::BrokerId;
+use corelog_core::quorum::forming::Stage;
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::voters::VoterId;
 use driver::Driver;
@@ -74,12 +78,19 @@ impl<P: Platform> Node<P> {
             shared.halt();
             return Err(error);
         }
+        if let Stage::Unformed { voters, .. } = shared.status().stage {
+            shared.client.set_initial_voters(voters);
+        }
+        restart::begin(&shared, survey::configured(&shared.options));
         let (proposals, queue) = mpsc::unbounded_channel();
         shared.spawn_on(Thread::Controller, Driver::new(shared.clone(), proposals).run(inputs));
         shared.spawn(proposer::run(shared.clone(), queue));
         shared.spawn(survey::run(shared.clone()));
         shared.spawn(survey::report_rivals(shared.clone()));
         shared.spawn(moves::report(shared.clone()));
+        shared.spawn(survey::resolve_new_voters(shared.clone()));
+        shared.spawn(restart::refuse_clone(shared.clone()));
+        shared.spawn(rejoin::report_readiness(shared.clone()));
         Ok(Node(shared))
     }
 

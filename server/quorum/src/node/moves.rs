@@ -11,7 +11,6 @@ use corelog_core::quorum::voters::{Voter, position_of};
 use openraft::AsyncRuntime;
 
 use super::shared::{Shared, millis};
-use crate::network::ask_status;
 use crate::platform::Platform;
 use crate::types::{Endpoints, NodeId};
 
@@ -56,9 +55,7 @@ pub(super) async fn report<P: Platform>(shared: Arc<Shared<P>>) {
         if leader == Some(shared.id()) {
             consider(&shared, shared.own.clone());
         } else if let Some(address) = leader.and_then(|leader| shared.address_of(leader)) {
-            let asker = Some((shared.own.clone(), shared.store.standing().quorum));
-            let limit = millis(shared.timing.election_ms);
-            drop(ask_status(&*shared.platform, &address, asker, limit).await);
+            drop(shared.introduce(&address).await);
         }
     }
 }

@@ -14,7 +14,7 @@ use openraft::raft::{
 use tokio::sync::oneshot;
 
 use super::shared::{Config, Contact, Raft, Shared};
-use super::{member, moves};
+use super::{changes, member, moves, restart};
 use crate::error::QuorumError;
 use crate::message::{Append, Envelope, Message, Piece, Reply, Rpc};
 use crate::platform::Platform;
@@ -42,6 +42,11 @@ pub(super) async fn respond<P: Platform>(
         Err(fault) => Err(format!("it cannot read the request: {fault}")),
         Ok(Message::Status(asker)) => Ok(status(shared, asker)),
         Ok(Message::Raft(envelope, rpc)) => dispatch(shared, connection, envelope, rpc).await,
+        Ok(Message::Join(voter, may_add)) => {
+            let task = shared.clone();
+            let joined = shared.detach(async move { changes::join(&task, voter, may_add).await });
+            joined.await.unwrap_or_else(|| Err(stopped(()))).map(|()| Reply::Accepted)
+        }
         Ok(Message::Challenge(_) | Message::Proof(_)) => {
             Err("its platform does not authenticate connections".to_owned())
         }
@@ -57,6 +62,7 @@ fn status<P: Platform>(shared: &Arc<Shared<P>>, asker: Option<(Voter, Option<Quo
             note_asker(shared, asker);
         }
     }
+    shared.volatile().statuses += 1;
     Reply::Status(shared.status())
 }
 
@@ -116,6 +122,7 @@ async fn dispatch<P: Platform>(
         check(shared, &envelope)?;
     }
     let raft = shared.raft.get().ok_or_else(|| stopped(()))?;
+    restart::admit(shared, &rpc).await?;
     if matches!(rpc, Rpc::Append(..) | Rpc::Heartbeat(..) | Rpc::Piece(..)) {
         note_contact(shared, connection, rpc.vote());
         note_commit(shared, &rpc);

@@ -19,6 +19,8 @@ use openraft::{AsyncRuntime, Instant as _, RaftMetrics, ServerState};
 use tokio::sync::{Notify, Semaphore, oneshot};
 
 use super::input::Client;
+use super::rejoin::Rejoin;
+use super::restart::Restart;
 use crate::error::QuorumError;
 use crate::message::Piece;
 use crate::network::{Peers, ask_status};
@@ -36,7 +38,7 @@ type RuntimeInstant<P> = <<P as Platform>::Runtime as AsyncRuntime>::Instant;
 pub(super) struct Timing {
     /// The setting, and the time limit of a vote or a status request.
     pub(super) election_ms: u64,
-    /// The time between two heartbeats, and the time limit of each.
+    /// The time between two heartbeats.
     pub(super) heartbeat_ms: u64,
     /// The time for which a heartbeat makes a leader live, on both sides.
     pub(super) lease_ms: u64,
@@ -71,6 +73,8 @@ pub(super) struct Contact {
 /// The state that a restart loses.
 #[derive(Default)]
 pub(super) struct Volatile {
+    pub(super) restart: Restart,
+    pub(super) rejoin: Rejoin,
     pub(super) contact: Option<Contact>,
     /// The first commit index that a leader has sent. The ACLs are loaded once it is applied.
     pub(super) first_commit: Option<u64>,
@@ -89,6 +93,8 @@ pub(super) struct Volatile {
     pub(super) is_disk_stalled: bool,
     /// Whether another controller has asked for the status since the survey's last step.
     pub(super) was_asked: bool,
+    /// The requests for its status that this process has responded to.
+    pub(super) statuses: u64,
     /// The controllers that have asked lately, without being members.
     pub(super) waiting: BTreeMap<BrokerId, (VoterId, Instant)>,
     /// When each member last had all committed entries.
@@ -256,7 +262,33 @@ impl<P: Platform> Shared<P> {
 
     /// Asks for a status without naming this node, which has no effect on the peer.
     pub(super) async fn ask(&self, address: &Address) -> Result<NodeStatus, NetworkError> {
-        ask_status(&*self.platform, address, None, millis(self.timing.election_ms)).await
+        self.ask_as(address, None).await
+    }
+
+    /// Asks for a status, and tells the peer of this node's listeners.
+    pub(super) async fn introduce(&self, address: &Address) -> Result<NodeStatus, NetworkError> {
+        self.ask_as(address, Some((self.own.clone(), self.store.standing().quorum))).await
+    }
+
+    async fn ask_as(
+        &self,
+        address: &Address,
+        asker: Option<(Voter, Option<QuorumId>)>,
+    ) -> Result<NodeStatus, NetworkError> {
+        let limit = millis(self.timing.election_ms);
+        ask_status(&*self.platform, address, self.node_at(address), asker, limit).await
+    }
+
+    /// The node that the settings, or else the membership, have at an address.
+    pub(super) fn node_at(&self, address: &Address) -> Option<BrokerId> {
+        let listed = self.options.voters.iter().find(|(_, at)| at == address);
+        listed.map(|(node, _)| *node).or_else(|| {
+            self.metrics(|metrics| {
+                let mut members = metrics.membership_config.membership().nodes();
+                let found = members.find(|(_, at)| address_on(at, self.listener()) == address);
+                found.map(|(id, _)| id.0.node)
+            })?
+        })
     }
 
     /// Reads openraft's state, unless this node has no quorum. `read` must be brief.
@@ -362,6 +394,9 @@ impl<P: Platform> Shared<P> {
             (voters.collect::<Vec<_>>(), metrics.state == ServerState::Leader)
         });
         let ((voters, is_leader), view) = (known.unwrap_or_default(), self.view());
+        // A restarted peer relies on this epoch, and openraft's metrics lag behind its vote.
+        let voted = self.store.vote().map_or(0, |vote| vote.leader_id.term);
+        let view = if voted > view.term { View { term: voted, leader: None } } else { view };
         let is_stalled = self.volatile().is_disk_stalled;
         let is_able = !self.volatile().is_stopping && !is_stalled && !self.store.is_exhausted();
         Member {

@@ -11,11 +11,11 @@ use openraft::AsyncRuntime;
 
 use super::input::Input;
 use super::shared::{Shared, log, millis};
-use super::{member, moves};
+use super::{changes, member, moves, rejoin, restart};
 use crate::error::QuorumError;
-use crate::network::ask_status;
 use crate::options::Options;
 use crate::platform::Platform;
+use crate::types::NodeId;
 
 /// The time between two attempts to seed a quorum on a full disk.
 const FULL_DISK_MS: u64 = 5_000;
@@ -29,6 +29,8 @@ pub(super) async fn run<P: Platform>(shared: Arc<Shared<P>>) {
             return shared.fail(error);
         }
         set_hint(&shared, None);
+        rejoin::on_leader(&shared);
+        shared.volatile().restart.reset_wait();
         while shared.view().leader.is_some() {
             shared.survey.notified().await;
         }
@@ -36,7 +38,7 @@ pub(super) async fn run<P: Platform>(shared: Arc<Shared<P>>) {
 }
 
 /// The other controllers of the settings.
-fn configured(options: &Options) -> Vec<Address> {
+pub(super) fn configured(options: &Options) -> Vec<Address> {
     let others = options.voters.iter().filter(|(id, _)| *id != options.node);
     others.map(|(_, address)| address).chain(&options.bootstrap).cloned().collect()
 }
@@ -56,6 +58,23 @@ pub(super) async fn report_rivals<P: Platform>(shared: Arc<Shared<P>>) {
     }
 }
 
+/// Contacts each voter that the settings omit once, so that a follower has resolved the other
+/// followers' names before an election needs them. The name server may be down by then.
+pub(super) async fn resolve_new_voters<P: Platform>(shared: Arc<Shared<P>>) {
+    let mut known = configured(&shared.options);
+    loop {
+        P::Runtime::sleep(millis(shared.timing.lease_ms)).await;
+        let others = changes::voter_ids(&shared).into_iter().filter(|id| *id != shared.own.id);
+        let current = Vec::from_iter(others.filter_map(|id| shared.address_of(NodeId(id))));
+        for address in &current {
+            if !known.contains(address) {
+                drop(shared.ask(address).await);
+            }
+        }
+        known = current;
+    }
+}
+
 fn set_hint<P: Platform>(shared: &Shared<P>, hint: Option<Leader>) {
     if std::mem::replace(&mut shared.volatile().hint, hint.clone()) != hint {
         shared.client.send(Input::Wake);
@@ -66,20 +85,22 @@ async fn ask<P: Platform>(
     shared: &Arc<Shared<P>>,
     at: Address,
 ) -> (Address, Result<NodeStatus, String>) {
-    let asker = Some((shared.own.clone(), shared.store.standing().quorum));
-    let timeout = millis(shared.timing.election_ms);
-    let status = ask_status(&*shared.platform, &at, asker.clone(), timeout).await;
+    let status = shared.introduce(&at).await;
     if status.is_err()
         && let Some(moved) = moves::successor(shared, &at)
     {
-        // Only the request counts: it tells a leader the address of this node, which may be new.
-        drop(ask_status(&*shared.platform, &moved, asker, timeout).await);
+        // The request tells a leader the address of this node, which may be new.
+        restart::responded(shared, &moved, shared.introduce(&moved).await.as_ref().ok());
     }
     if let Ok(status) = &status
         && status.voter.id != shared.own.id
     {
-        moves::consider(shared, status.voter_at(shared.listener(), &at));
+        // Another node's name that leads here may be stale, and is no address to record.
+        let is_own = shared.node_at(&at).is_none_or(|node| node == status.voter.id.node);
+        let reached = status.voter_at(shared.listener(), &at);
+        moves::consider(shared, if is_own { reached } else { status.voter.clone() });
     }
+    restart::responded(shared, &at, status.as_ref().ok());
     (at, status.map_err(|error| error.to_string()))
 }
 
@@ -91,11 +112,13 @@ async fn survey<P: Platform>(shared: &Arc<Shared<P>>) -> Result<(), QuorumError>
         if std::mem::take(&mut shared.volatile().was_asked) {
             forming.retry_failed(shared.instant());
         }
-        let Step { ask: addresses, verdict, deadline } =
+        let Step { ask: addresses, mut verdict, deadline } =
             forming.step(shared.instant(), &shared.status());
         for address in addresses {
             requests.push(ask(shared, address));
         }
+        rejoin::consider(shared, &mut verdict);
+        restart::advance(shared).await;
         verdict.notices.iter().for_each(|notice| log(notice.severity(), notice));
         if let Some(cluster_id) = verdict.cluster_id {
             shared.client.learn_cluster_id(cluster_id);
@@ -127,6 +150,7 @@ async fn perform<P: Platform>(shared: &Arc<Shared<P>>, action: Action) -> Result
                 P::Runtime::sleep(millis(FULL_DISK_MS)).await;
             }
         }
+        Action::Campaign if !shared.volatile().restart.may_campaign() => {}
         Action::Campaign => {
             let raft = shared.raft.get().expect("a node with voters runs openraft");
             // The watcher reports why openraft has stopped.

@@ -10,7 +10,7 @@ use openraft::raft::TransferLeaderRequest;
 
 use super::input::Input;
 use super::shared::{Contact, Raft, Shared, millis};
-use super::{changes, moves};
+use super::{changes, moves, restart};
 use crate::error::QuorumError;
 use crate::platform::{NetworkError, Platform, within};
 
@@ -28,6 +28,7 @@ pub(super) async fn leadership<P: Platform>(shared: Arc<Shared<P>>, raft: Raft<P
         if let Some(Err(fatal)) = shared.metrics(|metrics| metrics.running_state.clone()) {
             return shared.fail(QuorumError::bug(format!("the consensus has stopped: {fatal}")));
         }
+        restart::finish_if_caught_up(&shared);
         // Dates a campaign that has just begun.
         shared.is_campaigning();
         let view = shared.view();

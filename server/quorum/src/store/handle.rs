@@ -10,7 +10,7 @@ use corelog_core::quorum::forming::QuorumId;
 use corelog_core::quorum::seed::{QuorumSnapshot, Seed};
 use corelog_core::quorum::voters::VoterSet;
 use futures_util::future::join;
-use openraft::AsyncRuntime;
+use openraft::{AsyncRuntime, EntryPayload};
 use tokio::sync::{mpsc, oneshot};
 
 use super::files::{Identity, Mark, MarkId, Record, STATE, Standing, State};
@@ -145,6 +145,17 @@ impl Store {
         lock(&self.memory).snapshot.clone()
     }
 
+    /// Whether the snapshot or any entry has this directory as a voter.
+    pub(crate) fn was_voter(&self) -> bool {
+        let memory = lock(&self.memory);
+        let logged = memory.entries.iter().rev().filter_map(|entry| match &entry.payload {
+            EntryPayload::Membership(membership) => Some(membership),
+            _ => None,
+        });
+        let first = memory.snapshot.iter().map(|it| it.meta.last_membership.membership());
+        first.chain(logged).any(|it| it.voter_ids().any(|id| id.0 == self.identity.id))
+    }
+
     /// The file of a single node's seed, until there is a quorum.
     pub(crate) fn seed(&self) -> Option<Bytes> {
         lock(&self.memory).seed.clone()
@@ -249,7 +260,7 @@ impl Store {
     }
 
     /// That the candidate has won is not stored, which saves a sync on each node in an election.
-    pub(super) async fn save_vote(&self, vote: Vote) -> io::Result<()> {
+    pub(crate) async fn save_vote(&self, vote: Vote) -> io::Result<()> {
         let earlier = lock(&self.memory).vote.replace(vote);
         if earlier.is_some_and(|earlier| earlier.leader_id == vote.leader_id) {
             return Ok(());

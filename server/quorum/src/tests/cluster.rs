@@ -166,7 +166,8 @@ impl Cluster {
 
     /// An empty disk gets a new identity.
     pub(super) async fn start_with(&self, options: Options) {
-        let (node, address) = (options.node.0, options.endpoints[0].1.clone());
+        let address = options.endpoints[0].1.clone();
+        let node = address.host[1..].parse().unwrap();
         let disk = self.disk(node);
         if disk.state().files.is_empty() {
             disk.state().latency_ms = 2;

@@ -29,7 +29,7 @@ fn a_quorum_forms_at_once_when_its_last_voter_starts() {
 }
 
 #[test]
-fn a_restarted_majority_elects_at_once_and_a_standby_catches_up_at_once() {
+fn a_restarted_majority_elects_after_its_wait_and_a_standby_catches_up_at_once() {
     simulate(async |cluster| {
         let (leader, _) = cluster.formed().await;
         cluster.write(leader, 0..60).await;
@@ -38,7 +38,8 @@ fn a_restarted_majority_elects_at_once_and_a_standby_catches_up_at_once() {
         cluster.start(3).await;
         sleep(3_000).await;
         cluster.start(2).await;
-        let leader = cluster.active_within(100).await;
+        sleep(options(2).restart_wait_ms).await;
+        let leader = cluster.active_within(600).await;
         cluster.expect(leader, 0..60).await;
         sleep(3_000).await;
         cluster.start(1).await;
@@ -99,6 +100,7 @@ fn a_leader_resumes_when_its_followers_return() {
         assert!(cluster.call(leader, super::register(0)).await.is_err());
         sleep(300).await;
         cluster.start(followers[0]).await;
+        cluster.start(followers[1]).await;
         let next = cluster.active_within(200).await;
         cluster.write(next, 1..3).await;
     });

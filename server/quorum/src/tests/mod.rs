@@ -5,6 +5,7 @@ pub(crate) mod disk;
 mod elections;
 mod faults;
 mod messages;
+mod restarts;
 mod voters;
 
 use corelog_core::metadata::image::Address;
@@ -44,6 +45,8 @@ pub(crate) fn options(node: i32) -> Options {
         voters: (1..=3).map(|node| (BrokerId(node), address(node))).collect(),
         bootstrap: Vec::new(),
         election_timeout_ms: 500,
+        restart_wait_ms: 10_000,
+        auto_join: None,
         controller: ControllerSettings { snapshot_bytes: 2_000, ..ControllerSettings::default() },
     }
 }

@@ -41,7 +41,7 @@ fn a_wiped_voter_waits_and_redirects_until_it_is_replaced() {
         cluster.kill(wiped);
         sleep(100).await;
         cluster.disk(wiped).state().files.clear();
-        cluster.start(wiped).await;
+        cluster.start_with(crate::Options { auto_join: Some(false), ..options(wiped) }).await;
         sleep(1_000).await;
         let status = cluster.status(wiped).await;
         assert_eq!((status.voters.len(), status.leader.voter.unwrap().id.node.0), (0, leader));

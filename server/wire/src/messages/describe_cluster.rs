@@ -22,6 +22,8 @@ messages! {
         controller_id: i32 = -1,
         brokers: Vec<DescribeClusterBroker>,
         cluster_authorized_operations: i32 = i32::MIN,
+        // Corelog's own: the nodes that a controller without a quorum forms one with.
+        32_050 => initial_voters: Vec<DescribeClusterBroker> [1..],
     }
 
     /// A broker.

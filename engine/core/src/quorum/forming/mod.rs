@@ -2,10 +2,12 @@
 //! status until it has one: to form a new quorum, to find an existing one, and to start an election
 //! as soon as a majority is reachable.
 //!
-//! Only forming bears on safety. A quorum is seeded when every listed voter has none, and each node
-//! joins at most one, so at most one gets a majority of them. A campaign is only a pre-vote.
+//! Only forming and the [`RestartCheck`] bear on safety. A quorum is seeded when every listed voter
+//! has none, and each node joins at most one, so at most one gets a majority of them. A campaign is
+//! only a pre-vote.
 
 mod notice;
+mod restart;
 mod status;
 #[cfg(test)]
 mod tests;
@@ -14,9 +16,10 @@ mod verdict;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use notice::{Asked, FormingNotice};
+pub use restart::{Checked, Floor, RestartCheck};
 pub use status::{Member, NodeStatus, QuorumId, Stage};
 use verdict::Responses;
-pub use verdict::{Action, Verdict, rivalry};
+pub use verdict::{Action, Vacancy, Verdict, rivalry};
 
 use crate::id::Instant;
 use crate::metadata::image::Address;

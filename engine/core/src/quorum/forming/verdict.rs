@@ -23,8 +23,19 @@ pub struct Verdict {
     pub cluster_id: Option<Arc<str>>,
     /// A leader to which observers can be redirected.
     pub leader: Option<Leader>,
+    /// Set if this node is not among that leader's voters.
+    pub vacancy: Option<Vacancy>,
     /// Lines for the log.
     pub notices: Vec<FormingNotice>,
+}
+
+/// The way in which a node could become a voter.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Vacancy {
+    /// In place of the voter with its node id and another directory.
+    Replacement,
+    /// As a further voter.
+    Addition,
 }
 
 /// An action of a controller without a leader.
@@ -124,6 +135,8 @@ fn has_voter(member: &Member, status: &NodeStatus) -> bool {
 fn follow(own: &NodeStatus, (member, leader): (&Member, &Voter), verdict: &mut Verdict) {
     verdict.leader = Some(Leader { epoch: member.epoch, voter: Some(leader.clone()) });
     if !has_voter(member, own) {
+        let has_former = member.voters.iter().any(|voter| voter.id.node == own.voter.id.node);
+        verdict.vacancy = Some(if has_former { Vacancy::Replacement } else { Vacancy::Addition });
         let asked = (own.voter.id.node, own.voter.endpoints[0].1.clone());
         let leader = leader.address_on(own.listener()).clone();
         verdict.notices.push(FormingNotice::NotVoter(asked, leader));

@@ -7,7 +7,7 @@ use std::process::Stdio;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::nodes::{Cluster, ID, add_as_logged, create, has, stop};
+use super::nodes::{Cluster, ID, NO_AUTO_JOIN, add_as_logged, create, has, stop};
 use crate::broker::{corelog, run};
 use crate::{printed, refused};
 
@@ -84,9 +84,9 @@ fn a_standalone_voter_gains_a_new_node_and_a_former_broker() {
 }
 
 #[test]
-fn a_wiped_voter_returns_as_a_broker_and_one_command_makes_it_a_voter() {
+fn without_auto_join_one_command_makes_a_wiped_node_a_voter() {
     let cluster = Cluster::new();
-    cluster.configure_three(&cluster.voters(3));
+    cluster.configure_three(&format!("{}\n{NO_AUTO_JOIN}", cluster.voters(3)));
     let [first, second, third] = cluster.start([1, 2, 3]);
     create(&first, "t", 3);
     let (id, directory) = (cluster.meta(1, "cluster.id"), cluster.meta(1, "directory.id"));

@@ -12,3 +12,4 @@ pub(crate) mod nodes;
 mod operating;
 mod recover;
 mod systemd;
+mod voters;

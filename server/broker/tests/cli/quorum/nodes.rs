@@ -18,6 +18,8 @@ pub(crate) const PORTS: u16 = 21_090;
 pub(crate) const SMALL: [&str; 4] =
     ["memory.per.core=128MiB", "journal.file.bytes=4MiB", "journal.files=2", "http.listener=off"];
 
+pub(crate) const NO_AUTO_JOIN: &str = "controller.quorum.auto.join.enable=false";
+
 pub(crate) struct Cluster {
     pub(crate) root: Directory,
     /// Voters need fixed ports, so no other test has this address.

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
-use super::nodes::{Cluster, create, eventually, has};
+use super::nodes::{Cluster, NO_AUTO_JOIN, create, eventually, has};
 use crate::broker::{BrokerProcess, Directory, corelog, run};
 use crate::{printed, refused, text};
 
@@ -23,7 +23,7 @@ pub(super) fn result(broker: &BrokerProcess, line: &str) -> Value {
     crate::json(ask(broker, &format!("{line} -o json")))
 }
 
-fn ask_controller(cluster: &Cluster, node: u16, line: &str) -> Output {
+pub(super) fn ask_controller(cluster: &Cluster, node: u16, line: &str) -> Output {
     let mut command = corelog();
     command.args(line.split(' ')).args(["--controller", &cluster.controller(node)]);
     run(command, b"")
@@ -79,7 +79,7 @@ pub(super) fn leader(broker: &BrokerProcess) -> u16 {
     status["quorum"]["leader"].as_u64().expect("an id") as u16
 }
 
-fn signal(node: &BrokerProcess, signal: Signal) {
+pub(super) fn signal(node: &BrokerProcess, signal: Signal) {
     kill_process(Pid::from_raw(node.pid() as i32).expect("a pid"), signal).expect("it runs");
 }
 
@@ -197,7 +197,7 @@ fn only_a_former_identity_is_replaced() {
     assert_eq!(identities(finding(&one, "voter_silent")), before);
 
     fs::remove_dir_all(cluster.data(3)).expect("removable");
-    let [three] = cluster.start([3]);
+    let three = BrokerProcess::spawn(cluster.command(3, &["start", "--set", NO_AUTO_JOIN]));
     assert!(finding(&one, "voter_wiped").to_string().contains(&add));
     assert_eq!(result(&one, &add)["change"], "replaced");
     let after = identities(healthy(&one));

@@ -33,7 +33,7 @@ use super::audit::{CLIENTS, hang_up};
 use super::http::Http;
 use super::rights::creation;
 use super::{ADMIN, Site, TIMEOUT, load};
-use crate::broker::{corelog, run};
+use crate::broker::{BrokerProcess, corelog, run};
 use crate::printed;
 use crate::quorum::nodes::{Cluster, PORTS, eventually};
 use crate::transactions::numbered;
@@ -461,8 +461,25 @@ fn scram_from_the_format_forms_a_quorum_renews_its_sessions_and_survives_a_resta
     let logs = String::from_iter(running.iter().map(Node::log));
     assert!(!logs.contains("login") && !logs.contains("cannot use"), "{logs}");
     drop(running);
-    let _running = [1, 2, 3].map(|node| nodes.launch(node));
+    let [_first, _second, third] = [1, 2, 3].map(|node| nodes.launch(node));
     nodes.writes(1, "third");
+    drop(third);
+    replace_disk_as_logged(&nodes, 3);
+}
+
+/// Starts a voter on an empty disk, and follows the steps in its log.
+fn replace_disk_as_logged(nodes: &Nodes, node: u16) {
+    fs::remove_dir_all(nodes.cluster.data(node)).expect("it is ours");
+    let mut wiped = nodes.launch(node);
+    wiped.logs("@USERS`");
+    wiped.stop();
+    nodes.site.write("users", "SCRAM-SHA-256=[name=node,password=node-secret]");
+    let log = wiped.log().replace("USERS", &nodes.site.path("users"));
+    let (_, flags) = log.split_once("`corelog format --config FILE --cluster-id ").expect("steps");
+    let (flags, _) = flags.split_once('`').expect("the end of the command");
+    printed(nodes.cluster.format(node, &Vec::from_iter(flags.split(' ').skip(1))));
+    let _replaced = BrokerProcess::spawn(nodes.cluster.command(node, &["start"]));
+    nodes.replicates("fourth");
 }
 
 #[test]

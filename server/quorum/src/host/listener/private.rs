@@ -45,6 +45,10 @@ impl Server {
             Ok(Message::Status(Some(_))) if !self.may_name_addresses(peer) => {
                 Message::Status(None).frame(correlation)
             }
+            Ok(Message::Join(..)) if !self.may_name_addresses(peer) => {
+                let reply = Reply::refused("it takes no address from an anonymous peer");
+                return Some(reply.frame(correlation));
+            }
             _ => frame,
         };
         self.node.receive(peer.connection, frame).await
@@ -117,6 +121,9 @@ async fn send_proof(connector: &Connector, nonce: Nonce, address: &Address) -> R
     let response = outbound.exchange(Message::Proof(nonce).frame(0)).await;
     match Reply::of_frame(response.map_err(|why| failed(why.to_string()))?, 0) {
         Ok(Reply::Accepted) => Ok(()),
-        _ => Err(failed("the node there does not await this proof".to_owned())),
+        _ => {
+            Box::new(outbound).close();
+            Err(failed("the node there does not await this proof".to_owned()))
+        }
     }
 }

@@ -1,0 +1,178 @@
+//! Keeps a restarted voter from breaking promises that its disk has forgotten.
+//!
+//! A restored copy, or a disk that has dropped confirmed writes, passes every checksum. But each
+//! vote and each acknowledged entry has a witness: the candidate, or the leader. So a node first
+//! asks all other voters. It then takes no part in an epoch before their highest, casts no new vote
+//! in that one, and elects nobody whose log is shorter than their longest.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::status::{Member, NodeStatus, Stage};
+use crate::id::{Instant, LeaderEpoch};
+use crate::metadata::image::Address;
+use crate::metadata::record::BrokerId;
+use crate::quorum::voters::VoterId;
+
+/// An upper bound of the votes and the acknowledgements of this node's earlier runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Floor {
+    /// The highest epoch.
+    pub epoch: LeaderEpoch,
+    /// The term and the index of the last entry.
+    pub last_entry: (u64, u64),
+}
+
+impl Floor {
+    fn of(status: &NodeStatus) -> Floor {
+        let of_member = |it: &Member| Floor { epoch: it.epoch, last_entry: it.last_entry };
+        status.member().map(of_member).unwrap_or_default()
+    }
+}
+
+/// The responses of one other controller since this node's start.
+#[derive(Debug)]
+struct Witness {
+    latest: NodeStatus,
+    at: Instant,
+    /// `None` after a request there has failed.
+    address: Option<Address>,
+    /// Every response is a valid bound, and the lowest is reached first.
+    lowest: Floor,
+}
+
+/// The result of [`RestartCheck::step`].
+#[derive(Debug, PartialEq, Eq)]
+pub enum Checked {
+    /// The node must not respond to leaders and candidates before these voters have responded.
+    Waiting(Vec<BrokerId>),
+    /// The node takes part, within this bound.
+    Passed(Floor),
+    /// The same, but the wait for these voters is over, and the bound leaves them out.
+    TimedOut(Floor, Vec<BrokerId>),
+}
+
+/// The comparison of one run's first state with the other voters.
+#[derive(Debug)]
+pub struct RestartCheck {
+    /// From this time on, no lease and no campaign rests on a response of an earlier run.
+    expiry: Instant,
+    wait_ms: u64,
+    /// The initial voters, if the node has started without a quorum.
+    listed: Vec<BrokerId>,
+    /// The addresses of the settings that have neither responded nor failed.
+    untried: Vec<Address>,
+    witnesses: BTreeMap<VoterId, Witness>,
+    /// Since when a majority could have gone on without this check.
+    blocks_since: Option<Instant>,
+    /// The last time that the check has held up a leader or a candidate.
+    needed: Option<Instant>,
+}
+
+impl RestartCheck {
+    /// Begins the check of a node that starts with the status `own`.
+    #[must_use]
+    pub fn new(own: &NodeStatus, configured: Vec<Address>, expiry: Instant, wait_ms: u64) -> Self {
+        let listed = match &own.stage {
+            Stage::Unformed { voters, .. } => voters.iter().map(|(id, _)| *id).collect(),
+            Stage::Joining | Stage::Lost | Stage::Member(_) => Vec::new(),
+        };
+        let (untried, (witnesses, blocks_since, needed)) = (configured, Default::default());
+        RestartCheck { expiry, wait_ms, listed, untried, witnesses, blocks_since, needed }
+    }
+
+    /// Takes the status at an address, or its absence.
+    pub fn responded(&mut self, now: Instant, at: &Address, status: Option<&NodeStatus>) {
+        self.untried.retain(|address| address != at);
+        for witness in self.witnesses.values_mut() {
+            witness.address.take_if(|address| address == at);
+        }
+        let Some(status) = status else { return };
+        let mut lowest = Floor::of(status);
+        if let Some(earlier) = self.witnesses.get(&status.voter.id) {
+            lowest.epoch = lowest.epoch.min(earlier.lowest.epoch);
+            lowest.last_entry = lowest.last_entry.min(earlier.lowest.last_entry);
+        }
+        let (latest, address) = (status.clone(), Some(at.clone()));
+        self.witnesses.insert(status.voter.id, Witness { latest, at: now, address, lowest });
+    }
+
+    /// The check has held up a request, perhaps from a node that this one cannot reach.
+    pub fn needed(&mut self, now: Instant) {
+        self.needed = Some(now);
+    }
+
+    /// The node has had a leader, so the next wait begins anew.
+    pub fn reset_wait(&mut self) {
+        (self.blocks_since, self.needed) = (None, None);
+    }
+
+    /// Decides for a node with this status.
+    pub fn step(&mut self, now: Instant, own: &NodeStatus) -> Checked {
+        let Some(member) = own.member() else { return Checked::Waiting(Vec::new()) };
+        self.witnesses.retain(|id, Witness { latest, .. }| {
+            let is_ours = latest.cluster_id.is_none() || latest.cluster_id == own.cluster_id;
+            id.node != own.voter.id.node && is_ours
+        });
+        let mut others = self.voters(member);
+        let is_known = !others.is_empty();
+        others.remove(&own.voter.id.node);
+        let is_up = |node: &BrokerId| self.of_node(*node).any(|it| it.address.is_some());
+        let down = Vec::from_iter(others.iter().copied().filter(|node| !is_up(node)));
+        let has_majority = is_known && down.len() * 2 <= others.len();
+        let is_needed = self.needed.is_some_and(|at| now.ms_since(at) <= self.wait_ms);
+        self.blocks_since = (has_majority || is_needed).then(|| self.blocks_since.unwrap_or(now));
+        let is_overdue = self.blocks_since.is_some_and(|at| now.ms_since(at) >= self.wait_ms);
+
+        let leader = self.independent_leader(own, member).map(|it| Floor::of(&it.latest));
+        let mut floor = leader.unwrap_or_default();
+        let peers = self.peers(member).map(|(witness, _)| witness);
+        for witness in peers.filter(|it| others.contains(&it.latest.voter.id.node)) {
+            floor.epoch = floor.epoch.max(witness.lowest.epoch);
+            if !is_overdue || witness.address.is_some() {
+                floor.last_entry = floor.last_entry.max(witness.lowest.last_entry);
+            }
+        }
+        let unheard = others.iter().copied().filter(|node| self.of_node(*node).next().is_none());
+        let unheard = Vec::from_iter(unheard);
+        // A sole voter may be a copy from before the others were added.
+        let is_complete =
+            if others.is_empty() { self.untried.is_empty() } else { unheard.is_empty() };
+        let has_passed = leader.is_some() || (is_known && is_complete);
+        match (has_passed, is_overdue) {
+            (false, false) => Checked::Waiting(unheard),
+            (_, true) if !down.is_empty() => Checked::TimedOut(floor, down),
+            _ => Checked::Passed(floor),
+        }
+    }
+
+    fn of_node(&self, node: BrokerId) -> impl Iterator<Item = &Witness> {
+        self.witnesses.values().filter(move |it| it.latest.voter.id.node == node)
+    }
+
+    /// The witnesses in this node's quorum.
+    fn peers(&self, own: &Member) -> impl Iterator<Item = (&Witness, &Member)> {
+        let members = self.witnesses.values().filter_map(|it| Some((it, it.latest.member()?)));
+        members.filter(|(_, member)| member.quorum == own.quorum)
+    }
+
+    /// The voters of this node's log, which may be old, and those of the longest log.
+    fn voters(&self, own: &Member) -> BTreeSet<BrokerId> {
+        let members = self.peers(own).map(|(_, member)| member).chain([own]);
+        match members.filter(|it| !it.voters.is_empty()).max_by_key(|it| it.last_entry) {
+            Some(longest) => {
+                own.voters.iter().chain(&longest.voters).map(|it| it.id.node).collect()
+            }
+            None => self.listed.iter().copied().collect(),
+        }
+    }
+
+    /// A leader that has a majority without this node, and so has every committed entry.
+    fn independent_leader(&self, own: &NodeStatus, member: &Member) -> Option<&Witness> {
+        let leaders = self.peers(member).filter(|(witness, it)| {
+            let leads = it.leader.as_ref().is_some_and(|it| it.id == witness.latest.voter.id);
+            let is_voter = it.voters.iter().any(|voter| voter.id == own.voter.id);
+            leads && witness.address.is_some() && (witness.at >= self.expiry || !is_voter)
+        });
+        leaders.max_by_key(|(_, it)| it.epoch).map(|(witness, _)| witness)
+    }
+}

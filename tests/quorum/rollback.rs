@@ -1,0 +1,57 @@
+//! A disk that returns to an earlier state, on one node at a time.
+
+use corelog_core::quorum::voters::VoterId;
+use corelog_quorum::store::Summary;
+
+use crate::counters::Path;
+use crate::disk::Directory;
+use crate::machine::Crash;
+use crate::runtime::{HARNESS, sleep, spawn};
+use crate::world::{Host, World, world};
+
+/// A voter that was rolled back, and the last entry that it had.
+pub(crate) type Forgotten = (VoterId, (u64, u64));
+
+fn last_entry(stored: &Summary) -> (u64, u64) {
+    let of_snapshot = stored.snapshot.map(|(id, index)| (id.epoch.0 as u64, index));
+    stored.entries.last().map(|(id, _)| *id).max(of_snapshot).unwrap_or_default()
+}
+
+impl World {
+    /// Copies a directory now, and restores it in a crash after so many microseconds.
+    pub(crate) fn plan_rollback(&mut self, host: Host, crash: Crash, us: u64) {
+        let Some((index, _)) = self.machine(host).directory else { return };
+        let copy = self.directories[index].clone();
+        spawn(HARNESS, async move {
+            sleep(us).await;
+            world(|w| w.roll_back(host, crash, index, copy));
+        });
+    }
+
+    fn roll_back(&mut self, host: Host, crash: Crash, index: usize, copy: Directory) {
+        let is_same = self.machine(host).directory.is_some_and(|(it, _)| it == index);
+        if self.is_healed || !is_same || !self.may_lose(host) {
+            return;
+        }
+        self.crash(host, crash);
+        let before = self.stored(host).expect("a directory that may be lost is intact");
+        self.note("roll back", &[host.into()], &last_entry(&before));
+        self.directories[index].restore(copy, &mut self.rng);
+        self.audit.forgotten.push((before.id, last_entry(&before)));
+        match self.directories[index].durable() {
+            Ok(after) if after.vote != before.vote => self.count(Path::VoteRolledBack),
+            Ok(after) if after != before => self.count(Path::LogRolledBack),
+            Ok(_) => {}
+            Err(_) => self.machine(host).is_damaged = true,
+        }
+    }
+
+    /// The voters that have yet to get their forgotten entries back.
+    pub(crate) fn rolled_back(&mut self) -> Vec<VoterId> {
+        let mut all = self.audit.forgotten.clone();
+        all.retain(|(id, last)| {
+            self.stored(id.node.0 as Host).is_none_or(|stored| last_entry(&stored) <= *last)
+        });
+        all.into_iter().map(|(id, _)| id).collect()
+    }
+}
