@@ -198,6 +198,8 @@ pub(super) struct View {
     pub(super) leader: Option<i32>,
     /// Their addresses. A Corelog controller that has not joined a quorum names its leader at most.
     pub(super) voters: BTreeMap<i32, String>,
+    /// The nodes with which it waits to form a quorum.
+    pub(super) initial_voters: BTreeMap<i32, String>,
     pub(super) defaults: Option<Configs>,
 }
 
@@ -213,9 +215,12 @@ impl View {
             controller.serves(CORELOG_QUORUM_KEY) || controller.supports(CORELOG_VERSION);
         let request = DescribeClusterRequest { endpoint_type: CONTROLLERS, ..Default::default() };
         let response = controller.call(&request)?;
+        let initial = response.initial_voters.iter();
+        let initial_voters =
+            initial.map(|one| (one.broker_id, address(&one.host, one.port))).collect();
         // A controller without metadata answers so.
         if response.error_code == ErrorCode::UnsupportedVersion {
-            return Ok(View { is_corelog, ..View::default() });
+            return Ok(View { is_corelog, initial_voters, ..View::default() });
         }
         let what = || format!("{} is no controller", controller.address());
         check(response.error_code, response.error_message, what)?;
@@ -225,6 +230,7 @@ impl View {
             cluster_id: Some(response.cluster_id.into()),
             leader: (response.controller_id >= 0).then_some(response.controller_id),
             voters: voters.map(|one| (one.broker_id, address(&one.host, one.port))).collect(),
+            initial_voters,
             defaults: None,
         })
     }

@@ -12,7 +12,7 @@ use corelog_wire::messages::describe_cluster::{DescribeClusterRequest, DescribeC
 
 use super::configs::{self, Configs, Kind, MIN_ISR, THROTTLED_REPLICAS};
 use super::nodes::{self, BULK, Report, View, symptom};
-use super::quorum::Quorum;
+use super::quorum::{Quorum, State};
 use super::reassignments::Open;
 use crate::client::{Cluster, Connection, Partition, Topic, address, topics_at};
 use crate::failure::{Failure, check};
@@ -112,7 +112,8 @@ impl Survey {
         progress::set(format_args!("asking the nodes of the cluster at {source}"));
         if !nodes::is_broker(&node) {
             let view = View::take(&mut node)?;
-            let known = view.voters.iter().map(|(id, address)| (Some(*id), address.clone()));
+            let known = view.voters.iter().chain(&view.initial_voters);
+            let known = known.map(|(id, address)| (Some(*id), address.clone()));
             let mut known: Vec<_> = known.collect();
             if known.is_empty() {
                 known.push((None, source.clone()));
@@ -305,16 +306,34 @@ impl Control {
         }
         let voters = control.voters().into_iter();
         control.ask(voters.filter_map(|(id, at)| Some((Some(id), at?))).collect(), cluster_id);
+        let mut describer = source.to_owned();
         if control.quorum.is_none() {
             // Only the active controller names itself.
             let is_leader = |(_, one): &(&String, &Controller)| {
                 one.view.as_ref().is_ok_and(|view| view.leader.is_some() && view.leader == one.id)
             };
             let mut leaders = control.controllers.iter().filter(is_leader);
-            let quorum = leaders.find_map(|(address, _)| describe(address).ok());
-            control.quorum = quorum;
+            let found = leaders.find_map(|(at, _)| Some((at.clone(), describe(at).ok()?)));
+            if let Some((address, quorum)) = found {
+                (describer, control.quorum) = (address, Some(quorum));
+            }
+        }
+        if control.has_doubtful_voter() {
+            let node = nodes::open(&describer).map_err(Failure::from);
+            let confirmed = node.and_then(|mut node| Quorum::confirmed(&mut node));
+            control.quorum = confirmed.or_else(|_| describe(&describer)).ok();
         }
         control
+    }
+
+    /// Whether the leader has lately heard a voter that does not respond here, or not with its log.
+    /// That voter has just stopped, or only this machine cannot reach it.
+    fn has_doubtful_voter(&self) -> bool {
+        let voters = self.quorum.iter().flat_map(|quorum| &quorum.voters);
+        voters.filter(|voter| voter.state != State::Silent).any(|voter| {
+            let view = self.view_of(voter.address.as_ref());
+            view.is_some_and(|view| view.as_ref().ok().is_none_or(|it| it.may_lack_log(voter.id)))
+        })
     }
 
     /// Asks those of these controllers that have not been asked.

@@ -40,6 +40,9 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
 fn no_leader(survey: &Survey) -> Finding {
     let control = &survey.control;
     let voters = control.voters();
+    if let Some(finding) = not_formed(survey) {
+        return finding;
+    }
     let (mut running, mut missing) = (0, Vec::new());
     for (id, address) in &voters {
         match control.view_of(address.as_ref()) {
@@ -69,7 +72,8 @@ fn no_leader(survey: &Survey) -> Finding {
         return Finding::fault(
             "no_controller",
             format!("a majority of the voters runs, but none is the active controller; {EFFECT}"),
-            "an election takes a second; if this lasts, check the network between the voters",
+            "an election takes a second, or controller.quorum.restart.wait.ms after a restart \
+             while a voter is down; if this lasts, check the network between the voters",
         );
     }
     let count = match voters.len() {
@@ -77,6 +81,26 @@ fn no_leader(survey: &Survey) -> Finding {
         all => format!("{running} of {} can vote", counted(all, "voter")),
     };
     no_majority(format!("{count} ({})", missing.join("; ")))
+}
+
+/// A new cluster: every controller that responds waits to form the quorum.
+fn not_formed(survey: &Survey) -> Option<Finding> {
+    let control = &survey.control;
+    let voters = &control.views().next()?.initial_voters;
+    if control.views().any(|view| view.initial_voters.is_empty()) {
+        return None;
+    }
+    let missing = Vec::from_iter(voters.iter().filter_map(|(id, address)| {
+        Some(format!("node {id} ({})", control.view_of(Some(address))?.as_ref().err()?))
+    }));
+    let (cause, remedy) = match missing.is_empty() {
+        true => ("although all voters run".to_owned(), "their logs have the reason"),
+        false => (
+            format!("and waits for {}", missing.join(" and ")),
+            "start the missing voters, since a new cluster needs all of them",
+        ),
+    };
+    Some(Finding::fault("no_majority", format!("the quorum has not formed, {cause}"), remedy))
 }
 
 fn no_majority(evidence: String) -> Finding {
@@ -111,7 +135,10 @@ fn of_voter(survey: &Survey, quorum: &Quorum, voter: &Replica) -> Option<Finding
             Finding::fault(
                 "voter_wiped",
                 format!("node {id} runs, but has lost the quorum's log and cannot vote"),
-                format!("run {add}"),
+                format!(
+                    "wait until it has caught up, or else read its log; with \
+                     controller.quorum.auto.join.enable=false, run {add}"
+                ),
             )
         }
         Some(Ok(_)) => Finding::fault(
