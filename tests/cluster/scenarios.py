@@ -1,5 +1,6 @@
 """Operations on a cluster under the workload, and the promises about each."""
 
+import contextlib
 import json
 import socket
 import time
@@ -79,8 +80,10 @@ def rolling_restart(stage: Stage) -> None:
 
 def all_killed(stage: Stage) -> None:
     """Once before and once after their sessions have expired."""
+    # Apache's controllers elect the last leader of killed brokers, and mark that as unclean.
+    is_clean = stage.cluster.has_own_controllers
     for down_s in (0, OUTAGE_S):
-        with recovering_cleanly(stage):
+        with recovering_cleanly(stage) if is_clean else contextlib.nullcontext():
             kill_together(stage.cluster.brokers)
             time.sleep(down_s)
             stage.cluster.start_all(stage.cluster.brokers)

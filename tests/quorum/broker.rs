@@ -95,6 +95,7 @@ fn registration(host: Host, incarnation: [u8; 16]) -> Request {
         features: features.map(|(name, levels)| (name.to_owned(), levels)).collect(),
         directories: vec![directory(host)],
         previous_epoch: world(|w| w.broker(host).epoch),
+        has_previous_ended: true,
     }))
 }
 
@@ -113,6 +114,7 @@ async fn send_heartbeats(host: Host) {
                     metadata_offset: Offset(world(|w| w.broker(host).image.version()) as i64 - 1),
                     wants_fence: false,
                     wants_shutdown: false,
+                    log_ends: Vec::new(),
                     offline_directories: Vec::new(),
                     cordoned_directories: None,
                 };

@@ -226,6 +226,7 @@ impl Driver {
             features: cluster_features().map(|(name, levels)| (name.to_owned(), levels)).collect(),
             directories: vec![DirectoryId([id.0 as u8; 16])],
             previous_epoch: None,
+            has_previous_ended: true,
         })));
         self.beat(id, false);
     }
@@ -236,6 +237,7 @@ impl Driver {
             metadata_offset: Offset(self.image().version().cast_signed() - 1),
             wants_fence,
             wants_shutdown: false,
+            log_ends: Vec::new(),
             offline_directories: Vec::new(),
             cordoned_directories: Some(Vec::new()),
         };

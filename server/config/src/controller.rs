@@ -130,6 +130,7 @@ fn decisions(s: &Settings) -> ControllerSettings {
         session_ms: s.count(SESSION),
         balance_interval_ms: s.bool("auto.leader.rebalance.enable").then_some(balance_ms),
         unclean_interval_ms: s.count("unclean.leader.election.interval.ms"),
+        comparison_timeout_ms: s.count("log.comparison.timeout.ms"),
         idle_interval_ms: positive("metadata.max.idle.interval.ms"),
         snapshot_bytes: s.count("metadata.log.max.record.bytes.between.snapshots"),
         snapshot_ms: positive("metadata.log.max.snapshot.interval.ms"),

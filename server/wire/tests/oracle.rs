@@ -34,6 +34,7 @@ const NOT_IN_ORACLE: &[(ApiKey, i16)] = &[
 /// Messages with tagged fields that the oracle does not have, and these fields.
 const WITH_OURS: &[&str] = &[
     "DescribeClusterResponse",
+    "BrokerRegistrationRequest",
     "DescribeGroupsRequest",
     "DescribeGroupsResponse",
     "DescribeLogDirsRequest",
@@ -53,6 +54,8 @@ const OURS: &[&str] = &[
     "dirty",
     "compacted_ms_ago",
     "uncompactable",
+    "has_previous_ended",
+    "activation",
     // Of versions that the oracle does not have.
     "transaction_version",
     "is_cordoned",

@@ -87,6 +87,7 @@ impl Plan {
             session_ms: 3 * session_ms,
             balance_interval_ms: Some(rng.pick(&[100, 500])),
             unclean_interval_ms: rng.pick(&[500, 300_000]),
+            comparison_timeout_ms: session_ms / 2,
             idle_interval_ms: Some(self.controller.idle_us / 1000),
             snapshot_bytes: rng.pick(&[1_500, 5_000, 1 << 20]),
             producer_id_block: self.controller.producer_id_block,

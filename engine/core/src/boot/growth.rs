@@ -32,7 +32,6 @@ impl Recovered {
     /// # Panics
     /// Unless this is a single node whose registration is planned.
     pub fn into_founder(mut self, plan: MembershipPlan) -> Result<Founder, String> {
-        // Without a host the broker registers as a new incarnation.
         self.plan_membership(MembershipPlan { stored: None, host: None, ..plan });
         let shard = self.shards.swap_remove(usize::from(METADATA_SHARD.0));
         assert!(!shard.registration.is_empty(), "the registration is not planned yet");

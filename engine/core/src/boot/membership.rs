@@ -1,10 +1,11 @@
-//! How a broker returns to its cluster after recovery: as its previous incarnation, as a new one
-//! after a clean shutdown, or as a new one that may have lost records.
+//! How a broker returns to its cluster after recovery: with the claim of a clean shutdown, or as
+//! one that may have lost records.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::boot::Recovered;
+use crate::io::cluster::has_corelog_controllers;
 use crate::io::lifecycle::MembershipSetup;
 use crate::io::message::METADATA_SHARD;
 use crate::log::Acknowledge;
@@ -69,9 +70,8 @@ impl Recovered {
         let (stored, successor) = match previous.filter(|one| self.is_intact(one, &fresh)) {
             None => (fresh, None),
             Some(StoredRegistration { incarnation, epoch, host, .. }) => {
-                let resumes = host.is_some() && host == plan.host;
-                let successor = (!resumes).then_some((plan.host, fresh.incarnation));
-                let host = host.filter(|_| resumes);
+                let successor = Some((plan.host, fresh.incarnation));
+                let host = host.filter(|_| host == plan.host);
                 (StoredRegistration { incarnation, epoch, host, ..fresh }, successor)
             }
         };
@@ -98,6 +98,8 @@ impl Recovered {
         let mut acknowledge = partitions.map(|partition| partition.config.acknowledge);
         let has_all_records = match previous.state {
             RunState::Stopped => true,
+            // The disk may have dropped confirmed writes, and Apache's controllers compare no logs.
+            RunState::Running if !has_corelog_controllers(&self.image) => false,
             RunState::Running => !acknowledge.any(|level| level == Acknowledge::Cached),
             RunState::Damaged => false,
         };
@@ -116,7 +118,9 @@ mod tests {
     use super::*;
     use crate::boot::BootReport;
     use crate::id::{BrokerEpoch, TopicPartition};
+    use crate::io::cluster::CORELOG_VERSION;
     use crate::io::setup::ShardSetup;
+    use crate::lifecycle::tests::controller::Controller;
 
     /// A directory that the previous run had besides the first.
     const SECOND: DirectoryId = DirectoryId([4; 16]);
@@ -129,7 +133,7 @@ mod tests {
 
     #[derive(Debug, PartialEq, Eq)]
     enum Return {
-        Resumed,
+        Locked,
         Clean,
         Unclean,
     }
@@ -144,7 +148,9 @@ mod tests {
             directories: [(shard.directories[0], 0)].into(),
             state: RunState::Running,
         };
-        let (image, report) = (shard.image.clone(), BootReport::default());
+        let mut controller = Controller::new();
+        controller.register_controller(CORELOG_VERSION);
+        let (image, report) = (controller.image, BootReport::default());
         let directories = vec![DirectoryFacts::default()];
         let plan = MembershipPlan { host: Some(1), directories, ..MembershipPlan::default() };
         Start { recovered: Recovered { shards: vec![shard], image, report }, previous, plan }
@@ -161,13 +167,16 @@ mod tests {
     }
 
     #[test]
-    fn only_an_intact_directory_claims_its_epoch_and_only_its_host_resumes() {
-        use Return::{Clean, Resumed, Unclean};
+    fn only_an_intact_directory_claims_its_epoch_and_only_its_host_proves_the_lock() {
+        use Return::{Clean, Locked, Unclean};
         type Change = fn(&mut Start);
         let offline: Change = |it| it.recovered.report.offline.push(Default::default());
+        let apache: Change = |it| it.recovered.image = Arc::default();
         let rows: &[(&str, &[Change], Return)] = &[
-            ("kill -9", &[], Resumed),
-            ("clean stop", &[|it| it.previous.state = RunState::Stopped], Resumed),
+            ("kill -9", &[], Locked),
+            ("clean stop", &[|it| it.previous.state = RunState::Stopped], Locked),
+            ("Apache's, crash", &[apache], Unclean),
+            ("Apache's, stop", &[apache, |it| it.previous.state = RunState::Stopped], Locked),
             ("reboot, or a cloned disk", &[|it| it.plan.host = Some(2)], Clean),
             ("unknown host", &[|it| (it.plan.host, it.previous.host) = (None, None)], Clean),
             ("copied directory", &[|it| it.plan.directories[0].fingerprint = 1], Unclean),
@@ -177,8 +186,8 @@ mod tests {
             ("lost manifest", &[|it| it.recovered.report.rescanned = 1], Unclean),
             ("offline partition", &[offline], Unclean),
             ("write.caching, crash", &[cache], Unclean),
-            ("write.caching, stop", &[cache, |it| it.previous.state = RunState::Stopped], Resumed),
-            ("missing directory", &[|it| lose_second(it, true)], Resumed),
+            ("write.caching, stop", &[cache, |it| it.previous.state = RunState::Stopped], Locked),
+            ("missing directory", &[|it| lose_second(it, true)], Locked),
             ("replaced directory", &[|it| lose_second(it, false)], Unclean),
             (
                 "directory that is given up",
@@ -196,7 +205,7 @@ mod tests {
             let MembershipSetup { stored, successor, .. } = &*setup;
             let is_previous = stored.incarnation == previous.incarnation;
             let found = match (is_previous, stored.epoch, successor, stored.host) {
-                (true, Some(BrokerEpoch(40)), None, Some(1)) => Resumed,
+                (true, Some(BrokerEpoch(40)), Some(_), Some(1)) => Locked,
                 (true, Some(BrokerEpoch(40)), Some(_), None) => Clean,
                 (false, None, None, Some(1)) => Unclean,
                 other => panic!("{name}: {other:?}"),

@@ -14,7 +14,7 @@
 //! - `strays`: topics and partitions that do not belong into the directory
 //! - `upgrade`: the commands that keep the records of a format without retention
 //! - `register`: the commands that follow recovery, which itself appends no metadata
-//! - `membership`: in a cluster, whether the broker resumes its registration
+//! - `membership`: in a cluster, whether the broker claims a clean shutdown
 //! - `growth`: the metadata with which a single node founds a cluster
 //!
 //! [`BootEffect`]: effect::BootEffect

@@ -3,12 +3,15 @@
 use std::sync::Arc;
 
 use crate::metadata::Image;
-use crate::metadata::image::Address;
+use crate::metadata::image::{Address, RegisteredBroker};
 use crate::metadata::record::BrokerId;
 
 /// The feature that Corelog's controllers register with, and the brokers under them. It is never
 /// finalized.
 pub const CORELOG_VERSION: &str = "corelog.version";
+
+/// The level of [`CORELOG_VERSION`] from which a broker reports its log ends.
+pub const LOG_ENDS_LEVEL: i16 = 2;
 
 /// The longest time between two heartbeats of a broker that registers with [`CORELOG_VERSION`].
 pub const SHORT_HEARTBEAT_MS: u64 = 500;
@@ -34,6 +37,13 @@ pub struct Pace {
 #[must_use]
 pub fn has_corelog_controllers(image: &Image) -> bool {
     image.controllers().flat_map(|one| &one.features).any(|(name, _)| **name == *CORELOG_VERSION)
+}
+
+/// Whether a broker reports the log ends of partitions without a leader.
+#[must_use]
+pub fn reports_log_ends(broker: &RegisteredBroker) -> bool {
+    let mut features = broker.features.iter();
+    features.any(|(name, levels)| **name == *CORELOG_VERSION && levels.contains(&LOG_ENDS_LEVEL))
 }
 
 /// How a broker finds its controllers and its peers, and how long it waits for them.

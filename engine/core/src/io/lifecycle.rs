@@ -3,10 +3,12 @@
 
 use std::fmt;
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 
-use crate::id::TopicPartition;
+use crate::id::{LeaderEpoch, TopicPartition};
 use crate::io::disk::Health;
 use crate::io::failure::Failure;
+use crate::io::log_end::LogEnd;
 use crate::io::notice::observer::ObserverFailure;
 use crate::io::peer::{PeerError, PeerFailure};
 use crate::metadata::image::Address;
@@ -41,6 +43,10 @@ pub enum LifecycleMessage {
     Report(DiskState),
     /// A partition of the sender has gone offline, or an offline one is removed (to shard 0).
     Partition(TopicPartition, Health),
+    /// Shard 0 asks for the `LogEnds` of partitions that have no leader in these epochs.
+    FindLogEnds(Arc<[(TopicPartition, LeaderEpoch)]>),
+    /// The requested logs that the sender has online (to shard 0).
+    LogEnds(Vec<LogEnd>),
     /// The controller has unfenced the broker for the first time: serve clients (from shard 0).
     Unfenced,
 }

@@ -13,6 +13,7 @@ pub mod handover;
 pub mod job;
 pub mod lifecycle;
 pub mod loan;
+pub mod log_end;
 pub mod message;
 pub mod moving;
 pub mod notice;

@@ -12,6 +12,7 @@ use crate::file::SnapshotId;
 use crate::id::{
     BrokerEpoch, EffectId, LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicPartition,
 };
+use crate::io::log_end::LogEnd;
 use crate::log::EpochEnd;
 use crate::metadata::image::Address;
 use crate::metadata::record::{BrokerId, DirectoryId, LeaderRecovery};
@@ -272,6 +273,8 @@ pub struct Register {
     pub directories: Vec<DirectoryId>,
     /// The previous epoch, if no record that the broker has reported since then is lost.
     pub previous_epoch: Option<BrokerEpoch>,
+    /// Whether the directory's lock proves that the process of that epoch has ended.
+    pub has_previous_ended: bool,
 }
 
 /// See [`PeerRequest::Heartbeat`].
@@ -285,6 +288,8 @@ pub struct Heartbeat {
     pub wants_fence: bool,
     /// Whether it asks for a controlled shutdown.
     pub wants_shutdown: bool,
+    /// Its replicas of partitions without a leader, each reported once to a controller.
+    pub log_ends: Vec<LogEnd>,
     /// Its failed directories.
     pub offline_directories: Vec<DirectoryId>,
     /// Its cordoned directories; `None` until it has caught up.
@@ -300,6 +305,8 @@ pub struct HeartbeatReply {
     pub is_fenced: bool,
     /// Whether its controlled shutdown is complete.
     pub should_shut_down: bool,
+    /// Identifies the controller's activation. A new one knows none of the reported log ends.
+    pub activation: Option<Offset>,
 }
 
 /// A leader's proposal for the ISR of a partition.

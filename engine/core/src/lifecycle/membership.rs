@@ -2,17 +2,20 @@
 //!
 //! Every start takes the same steps: store the incarnation id, catch up with the metadata,
 //! register, stay fenced until every shard has applied a record that shows the broker fenced in
-//! that epoch, and unfence. A start that resumes only differs in its incarnation id: the controller
-//! accepts a known one at any time, and keeps its epoch.
+//! that epoch, and unfence. Every start gets a new epoch, so that nothing which an earlier process
+//! has reported counts for files that may have changed since.
 
 mod session;
 
 use std::sync::Arc;
 
 use crate::id::{BrokerEpoch, Instant, Offset};
-use crate::io::cluster::{CORELOG_VERSION, ClusterSettings, Pace, has_corelog_controllers};
+use crate::io::cluster::{
+    CORELOG_VERSION, ClusterSettings, LOG_ENDS_LEVEL, Pace, has_corelog_controllers,
+};
 use crate::io::event::{Failure, Outcome};
 use crate::io::lifecycle::{ClusterFailure, MembershipSetup};
+use crate::io::log_end::LogEnd;
 use crate::io::notice::lifecycle::{LifecycleNotice, Return};
 use crate::io::peer::{Heartbeat, PeerError, PeerFailure, PeerRequest, PeerResponse, Register};
 use crate::lifecycle::leaving::Leaving;
@@ -44,6 +47,7 @@ pub(super) struct View<'a> {
     pub(super) is_unfit: bool,
     /// Whether the controller knows the directories of the replicas that the broker had at first.
     pub(super) is_placed: bool,
+    pub(super) log_ends: &'a [LogEnd],
     pub(super) failed: &'a [DirectoryId],
     pub(super) cordoned: &'a [DirectoryId],
 }
@@ -94,6 +98,8 @@ pub(super) struct Membership {
     link: Link,
     /// When the start fails, unless a registration has been accepted.
     deadline: Option<Instant>,
+    /// Whether the registered process has held the lock that this one holds.
+    has_previous_ended: bool,
     has_registered: bool,
     has_served: bool,
     /// Whether the operator was told that another incarnation has a session.
@@ -120,6 +126,7 @@ impl Membership {
             phase: Phase::CatchingUp,
             link: Link::default(),
             deadline: None,
+            has_previous_ended: false,
             has_registered: false,
             has_served: false,
             is_waiting_for_session: false,
@@ -282,6 +289,7 @@ impl Membership {
         match image.broker(self.broker) {
             Some(own) if own.incarnation == self.stored.incarnation => {
                 self.stored.epoch = Some(own.epoch);
+                self.has_previous_ended = self.stored.host.is_some();
             }
             // Another process has had the id since, with other directories.
             Some(other) => _ = self.stored.epoch.take_if(|epoch| *epoch < other.epoch),
@@ -326,13 +334,15 @@ impl Membership {
         }
         let Some(controller) = self.free_link(view, step) else { return };
         // It asks for a short session. Apache's controllers would warn of it.
-        let short = has_corelog_controllers(view.image).then_some((CORELOG_VERSION, 0..=1));
+        let short =
+            has_corelog_controllers(view.image).then_some((CORELOG_VERSION, 0..=LOG_ENDS_LEVEL));
         let register = Register {
             registration: self.setup.registration.clone(),
             incarnation: self.stored.incarnation,
             features: cluster_features().chain(short).collect(),
             directories: self.directories.to_vec(),
             previous_epoch: self.stored.epoch.filter(|_| self.stored.state != RunState::Damaged),
+            has_previous_ended: self.has_previous_ended,
         };
         self.link.in_flight = Some((controller.clone(), None));
         self.send(controller, PeerRequest::Register(Box::new(register)), step);

@@ -4,11 +4,13 @@
 //! - `admission`: the reasons not to join a cluster, or to leave it
 //! - `watch`: each shard's own disk; `health`: all shards, and whether to ask for fencing
 //! - `directories`: the directory of each replica; `survey`: one pass over all replicas
+//! - `log_ends`: the reports by which the controller elects where no replica has stayed in sync
 
 mod admission;
 mod directories;
 mod health;
 mod leaving;
+mod log_ends;
 mod membership;
 mod survey;
 #[cfg(test)]
@@ -19,10 +21,12 @@ use std::mem;
 use std::sync::Arc;
 
 use crate::id::{CallId, EffectId, Instant, ShardId, Ticket, TopicPartition};
+use crate::io::cluster::reports_log_ends;
 use crate::io::context::Context;
 use crate::io::effect::{FileAction, Notice};
 use crate::io::event::{Health, Outcome};
 use crate::io::lifecycle::{ClusterFailure, DiskState, LifecycleMessage};
+use crate::io::log_end::LogEnd;
 use crate::io::message::{Answer, METADATA_SHARD, Message};
 use crate::io::notice::ClusterNotice;
 use crate::io::notice::lifecycle::LifecycleNotice;
@@ -36,8 +40,10 @@ use crate::observer::Observer;
 use crate::partition::Partitions;
 use directories::Directories;
 use health::ShardHealth;
+use log_ends::LogEnds;
 use membership::{Membership, View};
 
+pub(crate) use log_ends::find_log_ends;
 pub(crate) use watch::Watch;
 
 /// An action that one of the machines requests.
@@ -95,6 +101,7 @@ pub(crate) struct Lifecycle {
     membership: Membership,
     health: ShardHealth,
     directories: Directories,
+    log_ends: LogEnds,
     request: Option<EffectId>,
     write: Option<EffectId>,
     call: Option<CallId>,
@@ -115,6 +122,7 @@ impl Lifecycle {
             membership: Membership::new(setup.broker, settings, membership, directories),
             health: ShardHealth::new(settings, setup.shards),
             directories: Directories::new(membership, lost, min_isr, recovered),
+            log_ends: LogEnds::default(),
             request: None,
             write: None,
             call: None,
@@ -146,6 +154,9 @@ impl Lifecycle {
 
     pub(crate) fn on_peer(&mut self, result: Result<PeerResponse, PeerFailure>, now: Instant) {
         (self.request, self.step.now) = (None, now);
+        if let Ok(PeerResponse::Heartbeat(reply)) = &result {
+            self.log_ends.on_reply(reply.activation);
+        }
         self.membership.on_response(result, &mut self.step);
     }
 
@@ -160,6 +171,11 @@ impl Lifecycle {
         let result = result.map(drop).map_err(|error| format!("{error:?}"));
         self.directories.on_assigned(result, &mut self.step);
         // The answer may come after this turn's step.
+        self.step.wake_at(now);
+    }
+
+    pub(crate) fn on_log_ends(&mut self, found: Vec<LogEnd>, now: Instant) {
+        self.log_ends.on_found(found, now);
         self.step.wake_at(now);
     }
 
@@ -229,6 +245,10 @@ impl Lifecycle {
         directories.note_health(states, health.full_shards(), &cx.placement);
         if membership.is_announced() {
             directories.advance(image, &cx.placement, step);
+            let (broker, shards) = (cx.placement.broker(), cx.placement.shards().len());
+            if image.broker(broker).is_some_and(reports_log_ends) {
+                self.log_ends.advance(image, broker, shards, step);
+            }
         }
         if !directories.failed().is_empty() {
             membership.note_damage();
@@ -252,6 +272,7 @@ impl Lifecycle {
             failure,
             is_unfit: health.advance(has_failed, is_dispensable, step).is_some(),
             is_placed: directories.is_placed(),
+            log_ends: self.log_ends.unsent(),
             failed: directories.failed(),
             cordoned: directories.cordoned(),
         };
@@ -259,6 +280,7 @@ impl Lifecycle {
         membership.advance(&view, step);
         if membership.is_announced() != was_announced {
             directories.start_over();
+            self.log_ends.start_over();
         }
     }
 
@@ -269,6 +291,9 @@ impl Lifecycle {
                 cx.file(id, FileAction::WriteRegistration(text.into()));
             }
             Action::Send(to, timeout_ms, request) => {
+                if let PeerRequest::Heartbeat(heartbeat) = &request {
+                    self.log_ends.on_sent(&heartbeat.log_ends);
+                }
                 self.request = Some(cx.send_to_peer(Channel::Heartbeat, to, timeout_ms, request));
             }
             Action::Suspect(controller) => observer.suspect(&controller),

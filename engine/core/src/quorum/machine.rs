@@ -8,10 +8,12 @@
 //! - `node`: the state of every voter, and the context of a step
 //! - `pipeline`: the batches in flight, and the responses that wait for them
 //! - `sessions`, `tasks`, `observers`: the leader's timers, and its view of brokers
+//! - `comparisons`: the reported logs of partitions without a leader
 //! - `registration`, `heartbeat`, `activation`: decisions about brokers
 //! - `leadership`: the leader's events and requests
 
 mod activation;
+mod comparisons;
 mod heartbeat;
 mod leadership;
 mod log;

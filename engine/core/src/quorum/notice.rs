@@ -179,7 +179,7 @@ impl fmt::Display for BrokerNotice {
             Self::Joined(epoch) => write!(f, "has registered with epoch {}", epoch.0),
             Self::Returned(epoch, Return::Resumed) => write!(f, "has resumed epoch {}", epoch.0),
             Self::Returned(epoch, Return::Clean) => {
-                write!(f, "has registered with epoch {}, and has lost no records", epoch.0)
+                write!(f, "has registered with epoch {}, and knows of no lost records", epoch.0)
             }
             Self::Returned(epoch, Return::Unclean) => write!(
                 f,

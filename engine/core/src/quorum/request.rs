@@ -144,6 +144,8 @@ pub struct BrokerRegistration {
     pub directories: Vec<DirectoryId>,
     /// The previous epoch, if the broker has lost no record since then.
     pub previous_epoch: Option<BrokerEpoch>,
+    /// Whether the directory's lock proves that the process of that epoch has ended.
+    pub has_previous_ended: bool,
 }
 
 /// The kind of an election that an operator asks for.
@@ -241,4 +243,6 @@ pub struct ControllerCounters {
     pub dead_brokers: u64,
     /// Unclean elections that it has decided.
     pub unclean_elections: u64,
+    /// Restarted replicas that it has elected without all the logs that it needed to compare.
+    pub unconfirmed_elections: u64,
 }

@@ -26,6 +26,8 @@ pub struct ControllerSettings {
     pub balance_interval_ms: Option<u64>,
     /// `unclean.leader.election.interval.ms`
     pub unclean_interval_ms: u64,
+    /// `log.comparison.timeout.ms`
+    pub comparison_timeout_ms: u64,
     /// `metadata.max.idle.interval.ms`; `None` writes no NoOp.
     pub idle_interval_ms: Option<u64>,
     /// `metadata.log.max.record.bytes.between.snapshots`
@@ -55,6 +57,7 @@ impl Default for ControllerSettings {
             session_ms: 9_000,
             balance_interval_ms: Some(10_000),
             unclean_interval_ms: 300_000,
+            comparison_timeout_ms: 30_000,
             idle_interval_ms: Some(500),
             snapshot_bytes: 20 << 20,
             snapshot_ms: Some(3_600_000),

@@ -3,8 +3,9 @@
 use crate::id::{ShardId, Ticket};
 use crate::io::context::Context;
 use crate::io::lifecycle::LifecycleMessage;
+use crate::io::message::Message;
 use crate::io::request::Reply;
-use crate::lifecycle::Lifecycle;
+use crate::lifecycle::{Lifecycle, find_log_ends};
 use crate::shard::Shard;
 
 impl Shard {
@@ -26,6 +27,11 @@ impl Shard {
             LifecycleMessage::Partition(partition, health) => {
                 self.lifecycle().on_partition(partition, health, now);
             }
+            LifecycleMessage::FindLogEnds(wanted) => {
+                let found = find_log_ends(&wanted, &self.partitions);
+                cx.send(from, Message::Lifecycle(LifecycleMessage::LogEnds(found)));
+            }
+            LifecycleMessage::LogEnds(found) => self.lifecycle().on_log_ends(found, now),
             LifecycleMessage::Unfenced => self.registering.serve(),
         }
     }

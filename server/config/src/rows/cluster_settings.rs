@@ -121,6 +121,10 @@ pub(crate) const CONTROLLER: &[Setting] = &[
     row("leader.imbalance.check.interval.seconds", long(1, LONG_MAX).of(Unit::Count))
         .default("10")
         .doc("The seconds from a change to the check for such partitions. Kafka's default is 300."),
+    row("log.comparison.timeout.ms", long(0, LONG_MAX).of(Unit::Millis)).default("30s").doc(
+        "How long a partition whose in-sync replicas have all restarted waits for a second log to \
+         compare, before it elects the one that is back.",
+    ),
     row("unclean.leader.election.interval.ms", long(1, LONG_MAX).of(Unit::Millis))
         .default("5m")
         .doc(

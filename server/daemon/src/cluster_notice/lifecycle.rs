@@ -74,8 +74,8 @@ fn session_taken(address: Option<&Address>) -> Refusal {
 
 fn returned(how: Return) -> &'static str {
     match how {
-        Return::Resumed => "it resumes the epoch of its previous run",
-        Return::Clean => "it has lost no record since its previous epoch",
+        Return::Resumed => "it keeps its epoch",
+        Return::Clean => "it has found no loss of records since its previous epoch",
         Return::Unclean => "as a new broker, or one that may have lost records",
     }
 }

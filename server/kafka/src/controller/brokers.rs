@@ -2,7 +2,8 @@
 
 use std::ops::RangeInclusive;
 
-use corelog_core::id::{BrokerEpoch, Offset};
+use corelog_core::id::{BrokerEpoch, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
+use corelog_core::io::log_end::{LogEnd, REPORTED_EPOCHS};
 use corelog_core::io::peer::Heartbeat;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_core::metadata::registration::Endpoint;
@@ -11,7 +12,9 @@ use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::allocate_producer_ids::{
     AllocateProducerIdsRequest, AllocateProducerIdsResponse,
 };
-use corelog_wire::messages::broker_heartbeat::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
+use corelog_wire::messages::broker_heartbeat::{
+    BrokerHeartbeatRequest, BrokerHeartbeatResponse, ReplicaLogEnd,
+};
 use corelog_wire::messages::broker_registration::{
     BrokerRegistrationRequest, BrokerRegistrationResponse,
 };
@@ -89,6 +92,20 @@ fn registration(request: &BrokerRegistrationRequest) -> BrokerRegistration {
         features: features.collect(),
         directories: directories(&request.log_dirs),
         previous_epoch: (previous_epoch >= 0).then_some(BrokerEpoch(previous_epoch)),
+        has_previous_ended: request.has_previous_ended,
+    }
+}
+
+fn log_end(log: &ReplicaLogEnd) -> LogEnd {
+    let index = PartitionIndex(log.partition_index.cast_unsigned());
+    let epochs = log.epochs.iter().skip(log.epochs.len().saturating_sub(REPORTED_EPOCHS));
+    LogEnd {
+        partition: TopicPartition { topic: TopicId(log.topic_id.0), index },
+        leader_epoch: LeaderEpoch(log.leader_epoch),
+        end: Offset(log.end_offset),
+        high_watermark: Offset(log.high_watermark),
+        epochs: epochs.map(|one| (LeaderEpoch(one.epoch), Offset(one.start_offset))).collect(),
+        has_stayed_up: log.has_stayed_up,
     }
 }
 
@@ -103,6 +120,7 @@ impl ControllerHandler for BrokerHeartbeatRequest {
             metadata_offset: Offset(self.current_metadata_offset),
             wants_fence: self.want_fence,
             wants_shutdown: self.want_shut_down,
+            log_ends: self.log_ends.iter().map(log_end).collect(),
             offline_directories: directories(&self.offline_log_dirs),
             cordoned_directories: self.cordoned_log_dirs.as_deref().map(directories),
         };
@@ -111,6 +129,7 @@ impl ControllerHandler for BrokerHeartbeatRequest {
                 is_caught_up: reply.is_caught_up,
                 is_fenced: reply.is_fenced,
                 should_shut_down: reply.should_shut_down,
+                activation: reply.activation.map_or(-1, |offset| offset.0),
                 ..Default::default()
             }),
             other => unreachable!("BrokerHeartbeat has the response {other:?}"),

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use bytes::Bytes;
-use corelog_core::id::{BrokerEpoch, LeaderEpoch, ProducerId, TopicPartition};
+use corelog_core::id::{BrokerEpoch, LeaderEpoch, Offset, ProducerId, TopicPartition};
+use corelog_core::io::log_end::LogEnd;
 use corelog_core::io::peer::{
     CommittedIsr, Envelope, Heartbeat, HeartbeatReply, IsrChange, PeerFailure, PeerResponse,
     Register,
@@ -15,7 +16,7 @@ use corelog_wire::messages::alter_partition::{self as alter, AlterPartitionReque
 use corelog_wire::messages::assign_replicas_to_dirs::{
     self as assign, AssignReplicasToDirsRequest,
 };
-use corelog_wire::messages::broker_heartbeat::BrokerHeartbeatRequest;
+use corelog_wire::messages::broker_heartbeat::{BrokerHeartbeatRequest, EpochStart, ReplicaLogEnd};
 use corelog_wire::messages::broker_registration::{BrokerRegistrationRequest, Feature, Listener};
 use corelog_wire::messages::envelope::EnvelopeRequest;
 use corelog_wire::text::Str;
@@ -65,6 +66,7 @@ impl PeerCall for Register {
             is_migrating_zk_broker: false,
             log_dirs: uuids(&self.directories),
             previous_broker_epoch: self.previous_epoch.unwrap_or(BrokerEpoch::NONE).0,
+            has_previous_ended: self.has_previous_ended,
         }
     }
 
@@ -74,6 +76,20 @@ impl PeerCall for Register {
             epoch @ 0.. => Ok(PeerResponse::Register(BrokerEpoch(epoch))),
             epoch => Err(malformed(format!("broker epoch {epoch}"))),
         }
+    }
+}
+
+fn log_end(log: &LogEnd) -> ReplicaLogEnd {
+    let epochs = log.epochs.iter();
+    let epochs = epochs.map(|(epoch, start)| EpochStart { epoch: epoch.0, start_offset: start.0 });
+    ReplicaLogEnd {
+        topic_id: Uuid(log.partition.topic.0),
+        partition_index: wire_index(log.partition),
+        leader_epoch: log.leader_epoch.0,
+        end_offset: log.end.0,
+        high_watermark: log.high_watermark.0,
+        epochs: epochs.collect(),
+        has_stayed_up: log.has_stayed_up,
     }
 }
 
@@ -87,6 +103,7 @@ impl PeerCall for Heartbeat {
             current_metadata_offset: self.metadata_offset.0,
             want_fence: self.wants_fence,
             want_shut_down: self.wants_shutdown,
+            log_ends: self.log_ends.iter().map(log_end).collect(),
             offline_log_dirs: uuids(&self.offline_directories),
             cordoned_log_dirs: self.cordoned_directories.as_deref().map(uuids),
         }
@@ -98,6 +115,7 @@ impl PeerCall for Heartbeat {
             is_caught_up: response.is_caught_up,
             is_fenced: response.is_fenced,
             should_shut_down: response.should_shut_down,
+            activation: (response.activation >= 0).then_some(Offset(response.activation)),
         }))
     }
 }

@@ -22,6 +22,9 @@ pub(super) const FAMILIES: &[Family] = &[
     counter("corelog_broker_fencings_total", &["cause"])
         .help("Brokers that this controller has fenced: session_expired or connection_refused.")
         .of_node(fencings),
+    counter("corelog_unconfirmed_elections_total", &[])
+        .help("Restarted replicas that this controller has elected without a full log comparison.")
+        .of_node(|n, out| out.status(n, |c| c.counters.unconfirmed_elections)),
     gauge("kafka_server_raftmetrics_current_leader", &[])
         .help("The node.id of the quorum's leader; -1 if this node knows none.")
         .of_node(|n, out| out.status(n, |c| c.leader.voter.as_ref().map_or(-1, |v| v.id.node.0))),

@@ -61,6 +61,7 @@ fn active() -> ControllerStatus {
             expired_sessions: 5,
             dead_brokers: 6,
             unclean_elections: 7,
+            unconfirmed_elections: 8,
         },
     }
 }
@@ -110,6 +111,7 @@ fn an_active_controller_reports_its_quorum_and_cluster() {
         "corelog_quorum_leader_changes_total 4",
         "{cause=\"session_expired\"} 5",
         "{cause=\"connection_refused\"} 6",
+        "_unconfirmed_elections_total 8",
         "_uncleanleaderelections_total 7",
         "_current_leader 1",
         "_current_epoch 9",

@@ -67,5 +67,6 @@ pub(crate) fn register(broker: i32) -> Request {
         features: controller_features().map(|(name, levels)| (name.to_owned(), levels)).collect(),
         directories: vec![DirectoryId((broker as u128 + 1_000).to_be_bytes())],
         previous_epoch: None,
+        has_previous_ended: true,
     }))
 }

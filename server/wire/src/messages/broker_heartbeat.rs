@@ -13,6 +13,24 @@ messages! {
         want_shut_down: bool,
         0 => offline_log_dirs: Vec<Uuid> [1..; strict],
         1 => cordoned_log_dirs: Option<Vec<Uuid>> [2..],
+        32_010 => log_ends: Vec<ReplicaLogEnd> [2..],
+    }
+
+    /// Corelog's own: a replica's log while its partition has no leader.
+    struct ReplicaLogEnd {
+        topic_id: Uuid,
+        partition_index: i32,
+        leader_epoch: i32,
+        end_offset: i64,
+        high_watermark: i64,
+        epochs: Vec<EpochStart>,
+        has_stayed_up: bool,
+    }
+
+    /// The first offset of a leader epoch.
+    struct EpochStart {
+        epoch: i32,
+        start_offset: i64,
     }
 
     /// The controller's view of the broker.
@@ -22,5 +40,7 @@ messages! {
         is_caught_up: bool,
         is_fenced: bool = true,
         should_shut_down: bool,
+        // Corelog's own: changes when the controller has lost the reported log ends.
+        32_010 => activation: i64 [2..] = -1,
     }
 }

@@ -17,6 +17,8 @@ messages! {
         log_dirs: Vec<Uuid> [2..],
         /// The epoch before a clean shutdown (KIP-966).
         previous_broker_epoch: i64 [3..] = -1,
+        // Corelog's own: the directory's lock proves that the process of that epoch has ended.
+        32_010 => has_previous_ended: bool [3..],
     }
 
     /// An advertised listener.

@@ -93,7 +93,7 @@ impl Controller {
         }
         self.update_directories(id, request);
         let is_fenced = self.state.brokers[&id].is_fenced;
-        Ok(HeartbeatReply { is_caught_up, is_fenced, should_shut_down })
+        Ok(HeartbeatReply { is_caught_up, is_fenced, should_shut_down, activation: None })
     }
 
     fn update_directories(&mut self, id: BrokerId, request: &Heartbeat) {

@@ -242,7 +242,7 @@ impl Quorum {
 }
 
 fn registration(id: BrokerId, request: Register) -> BrokerRegistration {
-    let Register { registration, incarnation, features, directories, previous_epoch } = request;
+    let Register { registration, incarnation, features, directories, previous_epoch, .. } = request;
     BrokerRegistration {
         id,
         incarnation,
@@ -251,6 +251,7 @@ fn registration(id: BrokerId, request: Register) -> BrokerRegistration {
         features: features.into_iter().map(|(name, levels)| (name.to_owned(), levels)).collect(),
         directories,
         previous_epoch,
+        has_previous_ended: request.has_previous_ended,
     }
 }
 

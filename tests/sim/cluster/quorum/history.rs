@@ -226,7 +226,14 @@ fn change_broker(state: &mut State, record: &AnyRecord, offset: Offset) -> Optio
             _ => old.epoch < epoch,
         });
         let (registration, features, directories, previous_epoch) = Default::default();
-        let request = Register { registration, incarnation, features, directories, previous_epoch };
+        let request = Register {
+            registration,
+            incarnation,
+            features,
+            directories,
+            previous_epoch,
+            has_previous_ended: false,
+        };
         let broker =
             Registration { request, epoch, offset, is_fenced: true, is_shutting_down: false };
         state.brokers.insert(id, is_next.then_some(broker)?);

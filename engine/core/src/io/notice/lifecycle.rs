@@ -40,7 +40,7 @@ pub enum LifecycleNotice {
 /// How a broker has returned to its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Return {
-    /// In its previous epoch.
+    /// In its previous epoch: a repeated registration, or the restart of an earlier release.
     Resumed,
     /// In a new epoch, with the claim that it has lost no record.
     Clean,

@@ -140,6 +140,7 @@ impl Session {
         let wants_fence = wants_fence || !self.is_announced || !view.is_placed;
         let cordoned = view.is_placed.then_some(view.cordoned);
         if let Some((sent, reply)) = &self.answered
+            && view.log_ends.is_empty()
             && sent.wants_fence == wants_fence
             && sent.offline_directories == view.failed
             && sent.cordoned_directories.as_deref() == cordoned
@@ -159,6 +160,7 @@ impl Session {
             metadata_offset: view.offset,
             wants_fence,
             wants_shutdown: false,
+            log_ends: view.log_ends.to_vec(),
             offline_directories: view.failed.to_vec(),
             cordoned_directories: cordoned.map(<[_]>::to_vec),
         })

@@ -260,6 +260,7 @@ impl Controller {
             is_caught_up,
             is_fenced,
             should_shut_down: false,
+            activation: None,
         }))
     }
 }

@@ -63,6 +63,7 @@ impl Run {
     /// The next process, with the file as `change` leaves it.
     fn restart(self, change: fn(&mut MembershipSetup)) -> Run {
         let mut setup = MembershipSetup { stored: self.file.expect("a file"), ..first_start() };
+        setup.successor = Some((Some(1), [8; 16]));
         change(&mut setup);
         Run { now: self.now, ..Run::new(self.controller, setup, settings()) }
     }
@@ -81,6 +82,7 @@ impl Run {
                 failure: None,
                 is_unfit: self.is_unfit,
                 is_placed: self.machine.is_announced(),
+                log_ends: &[],
                 failed: &self.failed,
                 cordoned: &[],
             };
@@ -150,34 +152,33 @@ fn a_first_start_registers_honest_features_and_heartbeats_at_its_interval() {
 }
 
 #[test]
-fn a_restart_resumes_at_once_or_waits_for_its_session_with_the_right_claim() {
+fn a_restart_gets_a_new_epoch_and_claims_only_what_it_can_prove() {
     type Change = fn(&mut MembershipSetup);
-    let rows: [(&str, Change, Return); 5] = [
-        ("kill -9", |_| {}, Return::Resumed),
-        ("crash before the epoch is stored", |it| it.stored.epoch = None, Return::Resumed),
-        ("reboot", |it| it.successor = Some((Some(2), [8; 16])), Return::Clean),
-        (
-            "power loss before the epoch is stored",
-            |it| (it.stored.epoch, it.successor) = (None, Some((Some(2), [8; 16]))),
-            Return::Clean,
-        ),
+    // The last column is whether the previous process has provably ended.
+    let rows: [(&str, Change, Return, bool); 5] = [
+        ("kill -9", |_| {}, Return::Clean, true),
+        ("crash before the epoch is stored", |it| it.stored.epoch = None, Return::Clean, true),
+        ("reboot, or a clone", |it| it.stored.host = None, Return::Clean, false),
+        ("a clone's second start", |it| it.stored.incarnation = [7; 16], Return::Clean, false),
         (
             "damage",
             |it| (it.stored.epoch, it.stored.incarnation) = (None, [8; 16]),
             Return::Unclean,
+            false,
         ),
     ];
-    for (name, change, how) in rows {
+    for (name, change, how, has_ended) in rows {
         let before = Run::serving(settings());
         let old = before.controller.own().epoch;
         let mut run = before.restart(change);
         run.pass(100);
-        assert_eq!(run.machine.has_served(), how == Return::Resumed, "{name}");
+        assert!(!run.machine.has_served(), "{name}");
         run.pass(SESSION_MS + 1_000);
         let new = run.controller.own().epoch;
-        assert!(run.machine.has_served() && (new == old) == (how == Return::Resumed), "{name}");
-        let claim = run.controller.registrations.last().unwrap().previous_epoch;
-        assert_eq!(claim, (how != Return::Unclean).then_some(old), "{name}");
+        assert!(run.machine.has_served() && new > old, "{name}");
+        let last = run.controller.registrations.last().unwrap();
+        let claim = (last.previous_epoch, last.has_previous_ended);
+        assert_eq!(claim, ((how == Return::Clean).then_some(old), has_ended), "{name}");
         assert_eq!(run.notices.last(), Some(&LifecycleNotice::Registered(new, how)), "{name}");
         assert_eq!((run.announced, run.file.unwrap().epoch), (vec![new], Some(new)), "{name}");
     }
@@ -194,7 +195,7 @@ fn a_broker_whose_id_another_process_has_had_meanwhile_claims_nothing() {
 }
 
 #[test]
-fn a_resumed_broker_stays_fenced_until_it_has_applied_its_fencing() {
+fn a_restarted_broker_stays_fenced_until_it_has_applied_its_registration() {
     let mut run = Run::serving(settings()).restart(|_| {});
     run.frozen = Some(run.controller.image.clone());
     run.pass(30_000);
@@ -424,7 +425,7 @@ fn the_kind_of_the_controllers_sets_the_pace() {
         let mut run = Run::new(controller, first_start(), settings);
         run.pass(100);
         let features = &run.controller.registrations[0].features;
-        let is_short = features.contains(&(CORELOG_VERSION, 0..=1));
+        let is_short = features.contains(&(CORELOG_VERSION, 0..=2));
         run.controller.heartbeats.clear();
         run.pass(10_000);
         let found = (is_short, run.controller.heartbeats.len());

@@ -3,4 +3,5 @@
 pub(crate) mod controller;
 mod directories;
 mod health;
+mod log_ends;
 mod membership;

@@ -1,5 +1,5 @@
-//! `registration.properties`: the state that a cluster's broker needs to resume its registration
-//! after a restart, or to claim a clean shutdown. Losing the file only makes a start unclean.
+//! `registration.properties`: the state that a cluster's broker needs to claim a clean shutdown
+//! after a restart. Losing the file only makes a start unclean.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ pub struct StoredRegistration {
     pub incarnation: [u8; 16],
     /// The latest broker epoch since which the directories have lost nothing.
     pub epoch: Option<BrokerEpoch>,
-    /// The fingerprint of the host on which the incarnation may be resumed.
+    /// The fingerprint of the host on which the incarnation has run.
     pub host: Option<u128>,
     /// The fingerprint of each directory.
     pub directories: BTreeMap<DirectoryId, u128>,

@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 
 use super::activation;
+use super::comparisons::Comparisons;
 use super::node::Context;
 use super::observers::Observers;
 use super::pipeline::Pipeline;
@@ -64,6 +65,7 @@ pub(super) struct Leadership {
     held: BTreeMap<BrokerId, Queued>,
     sessions: Sessions,
     tasks: Tasks,
+    comparisons: Comparisons,
     observers: Observers,
     voter_change: Option<Change>,
     quiet_until: BTreeMap<Condition, Instant>,
@@ -85,6 +87,7 @@ impl Leadership {
             held: BTreeMap::new(),
             sessions: Sessions::new(now),
             tasks: Tasks::default(),
+            comparisons: Comparisons::default(),
             observers: Observers::default(),
             voter_change: None,
             quiet_until: BTreeMap::new(),
@@ -251,6 +254,16 @@ impl Leadership {
         }
     }
 
+    fn compare_logs(&mut self, cx: &mut Context<'_>) {
+        let piece = self.comparisons.take_piece(cx.now.instant);
+        let all = piece.iter().map(|(id, comparison)| (*id, comparison));
+        let verdicts = self.write(cx, |draft| partitions::elect_by_logs(draft, all));
+        let (verdicts, image) = (verdicts.unwrap_or_default(), self.pipeline.image());
+        if let Some(next) = self.comparisons.on_decided(piece, verdicts, image, cx) {
+            self.tasks.schedule(Task::CompareLogs, next);
+        }
+    }
+
     fn run(&mut self, task: Task, cx: &mut Context<'_>) {
         let has_more = match task {
             Task::Drain => self.write(cx, |draft| partitions::balance_leaders(draft, false)),
@@ -260,6 +273,7 @@ impl Leadership {
                 let now = cx.now.wall;
                 self.write(cx, |draft| admin::remove_expired_tokens(draft, now))
             }
+            Task::CompareLogs => return self.compare_logs(cx),
             Task::HandOver => return self.hand_over(cx),
         };
         let ms = match task {

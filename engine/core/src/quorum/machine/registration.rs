@@ -13,7 +13,7 @@ use crate::quorum::notice::{BrokerNotice, ControllerNotice};
 use crate::quorum::partitions::{self, Departure};
 use crate::quorum::records;
 use crate::quorum::request::{BrokerRegistration, ControllerError, Refused};
-use crate::quorum::settings::KRAFT_LEVEL;
+use crate::quorum::settings::{CORELOG_VERSION, KRAFT_LEVEL};
 
 /// Registered brokers, fenced or not.
 const MAX_BROKERS: usize = if cfg!(test) { 5 } else { 10_000 };
@@ -50,6 +50,13 @@ pub(super) fn registered(
     Err(refused(PeerError::StaleBrokerEpoch, why))
 }
 
+/// Whether the request shows that the process of `old` has ended. A Java broker stores its epoch
+/// only when it stops, but a clone of a running Corelog broker's disk has the epoch too.
+pub(super) fn succeeds(request: &BrokerRegistration, old: &RegisteredBroker) -> bool {
+    let is_corelog = request.features.iter().any(|(name, _)| name == CORELOG_VERSION);
+    request.previous_epoch == Some(old.epoch) && (request.has_previous_ended || !is_corelog)
+}
+
 /// Registers a broker. Its record is the last of the draft, so a broker that has lost records
 /// leaves its partitions even if only the first batches are committed and it registers again.
 pub(super) fn register(
@@ -60,13 +67,13 @@ pub(super) fn register(
     let existing = draft.image().broker(request.id).cloned();
     let how = existing.as_ref().map(|existing| match existing {
         _ if existing.incarnation == request.incarnation => Return::Resumed,
-        // Only the holder of the broker's directories knows its epoch.
         _ if request.previous_epoch == Some(existing.epoch) => Return::Clean,
         // No other replica of its partitions exists.
         _ if is_single_node(existing) => Return::Clean,
         _ => Return::Unclean,
     });
-    if how == Some(Return::Unclean) && has_session {
+    let may_be_running = existing.as_ref().is_some_and(|old| !succeeds(request, old));
+    if has_session && may_be_running && how != Some(Return::Resumed) {
         let why = "another process has a live session with this node.id; if the broker has just \
                    restarted, it is accepted when that session has expired";
         return Err(refused(PeerError::DuplicateBrokerRegistration, why));

@@ -16,6 +16,8 @@ pub(super) struct Session {
     pub(super) expires: Option<Instant>,
     /// Whether the broker has shown this leader that it runs.
     pub(super) is_heard: bool,
+    /// Whether a new process with intact directories waits for the end of the session.
+    pub(super) is_claimed: bool,
     /// The connection of the last heartbeat.
     pub(super) connection: Option<ConnectionId>,
     /// The last record that the broker has applied.
@@ -56,6 +58,7 @@ impl Sessions {
         self.all.entry(broker.id).or_insert(Session {
             expires: None,
             is_heard: false,
+            is_claimed: false,
             connection: None,
             metadata_offset: Offset(-1),
             registered_at: Offset(broker.epoch.0),

@@ -18,6 +18,8 @@ pub(super) enum Task {
     Balance,
     /// Elects leaders uncleanly, where topics allow it.
     ElectUncleanly,
+    /// Elects leaders by the reported logs.
+    CompareLogs,
     /// Hands the quorum's leadership over, if this node is drained.
     HandOver,
     /// Removes expired delegation tokens.

@@ -32,6 +32,19 @@ pub enum PartitionNotice {
     },
     /// The decision has more unclean elections than are logged.
     MoreUncleanElections,
+    /// Restarted replicas were elected without the logs of other brokers.
+    Unconfirmed {
+        /// The number of partitions.
+        partitions: usize,
+        /// The first of them, as `topic-index`.
+        first: String,
+        /// Its leader.
+        leader: BrokerId,
+        /// A broker whose log of it was not compared.
+        missing: BrokerId,
+    },
+    /// A broker has returned without committed records of so many partitions. The first of them.
+    Stale(BrokerId, usize, String),
 }
 
 /// Why partitions were changed.
@@ -45,6 +58,8 @@ pub enum ChangeCause {
     FailedDirectories(BrokerId),
     /// Partitions had no leader.
     Offline,
+    /// Replicas of partitions without a leader have reported their logs.
+    Comparison,
     /// Leaders were drained, or were not the preferred replicas.
     Balance,
     /// An ElectLeaders request.
@@ -59,7 +74,9 @@ impl PartitionNotice {
     pub fn severity(&self) -> Severity {
         match self {
             PartitionNotice::Changed { offline: 0, .. } => Severity::Info,
-            PartitionNotice::Changed { .. } => Severity::Warning,
+            PartitionNotice::Changed { .. }
+            | PartitionNotice::Unconfirmed { .. }
+            | PartitionNotice::Stale(..) => Severity::Warning,
             PartitionNotice::UncleanElection { .. } | PartitionNotice::MoreUncleanElections => {
                 Severity::Error
             }
@@ -86,6 +103,20 @@ impl fmt::Display for PartitionNotice {
                  ELR, so acknowledged records may be lost",
                 leader.0, index.0
             ),
+            PartitionNotice::Unconfirmed { partitions, first, leader, missing } => write!(
+                f,
+                "unconfirmed election in {partitions} partition(s), such as {first}: broker {} has \
+                 restarted, and leads without a comparison with the log of broker {}; if the \
+                 leader's disk was restored or has dropped writes, acknowledged records are lost",
+                leader.0, missing.0
+            ),
+            PartitionNotice::Stale(broker, partitions, first) => write!(
+                f,
+                "broker {} has returned without committed records of {partitions} partition(s), \
+                 such as {first}, and will fetch them again; unless its directory was restored, \
+                 check whether its disk drops confirmed writes",
+                broker.0
+            ),
             PartitionNotice::MoreUncleanElections => write!(
                 f,
                 "further unclean elections of this decision are counted but not logged; \
@@ -104,6 +135,7 @@ impl fmt::Display for ChangeCause {
                 write!(f, "directories of broker {} have failed", broker.0)
             }
             ChangeCause::Offline => write!(f, "election for offline partitions"),
+            ChangeCause::Comparison => write!(f, "election by comparing logs"),
             ChangeCause::Balance => write!(f, "leader balance"),
             ChangeCause::Election => write!(f, "requested election"),
             ChangeCause::Reassignment => write!(f, "requested reassignment"),

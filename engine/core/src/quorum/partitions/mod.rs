@@ -7,10 +7,11 @@
 //! - `brokers`: each broker's fitness for replicas and leaderships
 //! - `planner`: the builder's inputs from the image, and the rules that Kafka does not have
 //! - `writer`: writes changes into the draft, and counts and logs them
-//! - `departure`, `elections`, `isr`, `reassignment`: the operations
+//! - `comparison`, `departure`, `elections`, `isr`, `reassignment`: the operations
 
 mod brokers;
 pub mod builder;
+mod comparison;
 mod departure;
 mod elections;
 mod isr;
@@ -22,6 +23,7 @@ mod writer;
 mod tests;
 
 pub use brokers::{default_directory, drained_nodes, is_cordoned};
+pub use comparison::{Comparison, Verdict, elect_by_logs};
 pub use departure::{
     Departure, has_leaderships, remove_broker, remove_brokers, remove_directories,
 };

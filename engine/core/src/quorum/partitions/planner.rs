@@ -1,7 +1,8 @@
-//! Plans the change of a partition: gives the builder its inputs from the image, and adds four
+//! Plans the change of a partition: gives the builder its inputs from the image, and adds five
 //! rules that Kafka does not have.
 //!
 //! - A drained node leads only if no other replica can be elected as cleanly.
+//! - Outside a live ISR, a broker that reports its log ends leads only after a `comparison`.
 //! - A sole replica can always be elected.
 //! - The ELR holds only replicas.
 //! - An election that gives the ISR its minimum empties the ELR.
@@ -10,8 +11,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::id::{PartitionIndex, TopicPartition};
+use crate::io::cluster::reports_log_ends;
 use crate::io::peer::PeerError;
-use crate::metadata::image::{Configs, PartitionState};
+use crate::metadata::image::{Configs, PartitionState, RegisteredBroker};
 use crate::metadata::record::BrokerId;
 use crate::metadata::{Image, Topic};
 use crate::placement::MIGRATING;
@@ -86,6 +88,8 @@ pub(super) struct Planner<'a> {
     settings: &'a ControllerSettings,
     cluster_defaults: Configs,
     has_elr: bool,
+    /// Whether the targets come from a comparison of the logs.
+    pub(super) has_compared: bool,
 }
 
 impl<'a> Planner<'a> {
@@ -97,6 +101,7 @@ impl<'a> Planner<'a> {
             settings: draft.settings(),
             cluster_defaults: image.broker_configs(None),
             has_elr: has_elr(image),
+            has_compared: false,
         }
     }
 
@@ -144,6 +149,7 @@ impl<'a> Planner<'a> {
         let is_acceptable = |id: BrokerId| {
             let broker =
                 self.image.broker(id).filter(|one| one.is_active() && !excluded.contains(&id));
+            let broker = broker.filter(|one| !self.needs_comparison(partition, &target, one));
             let replica = state.replicas.iter().position(|other| *other == id);
             broker.zip(replica).is_some_and(|(broker, at)| is_online(broker, directories[at]))
         };
@@ -181,6 +187,17 @@ impl<'a> Planner<'a> {
             }
             (election, _) => election,
         }
+    }
+
+    fn needs_comparison(
+        &self,
+        partition: &Partition<'_>,
+        target: &Target<'_>,
+        broker: &RegisteredBroker,
+    ) -> bool {
+        let is_in_sync = !partition.is_offline() && target.isr.contains(&broker.id);
+        let is_exempt = is_in_sync || self.has_compared || target.election == ElectionKind::Unclean;
+        !is_exempt && reports_log_ends(broker)
     }
 
     /// The minimum that the partition's leader applies. Kafka's controller caps it by the replicas

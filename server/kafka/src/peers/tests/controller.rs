@@ -33,6 +33,7 @@ fn registration() {
         features: vec![("metadata.version", 7..=30), ("kraft.version", 0..=1)],
         directories: vec![DirectoryId([2; 16])],
         previous_epoch: Some(BrokerEpoch(3)),
+        has_previous_ended: true,
     }));
     let feature = |name: &str, min_supported_version, max_supported_version| Feature {
         name: name.into(),
@@ -60,6 +61,7 @@ fn registration() {
             is_migrating_zk_broker: false,
             log_dirs: vec![Uuid([2; 16])],
             previous_broker_epoch: 3,
+            has_previous_ended: true,
         };
         assert_eq!(sent, wanted);
         assert_same(&outcome, &expected);
@@ -73,10 +75,16 @@ fn heartbeat() {
         metadata_offset: Offset(9),
         wants_fence: true,
         wants_shutdown: false,
+        log_ends: Vec::new(),
         offline_directories: vec![DirectoryId([2; 16])],
         cordoned_directories: Some(Vec::new()),
     });
-    let reply = HeartbeatReply { is_caught_up: false, is_fenced: true, should_shut_down: false };
+    let reply = HeartbeatReply {
+        is_caught_up: false,
+        is_fenced: true,
+        should_shut_down: false,
+        activation: None,
+    };
     for (version, cordoned_log_dirs, error_code, expected) in [
         (2, Some(Vec::new()), ErrorCode::None, Ok(PeerResponse::Heartbeat(reply))),
         (1, None, ErrorCode::NotController, NOT_CONTROLLER),
@@ -90,6 +98,7 @@ fn heartbeat() {
             current_metadata_offset: 9,
             want_fence: true,
             want_shut_down: false,
+            log_ends: Vec::new(),
             offline_log_dirs: vec![Uuid([2; 16])],
             cordoned_log_dirs,
         };

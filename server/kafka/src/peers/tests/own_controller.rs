@@ -2,6 +2,7 @@
 
 use corelog_core::file::SnapshotId;
 use corelog_core::id::{BrokerEpoch, LeaderEpoch, Offset, ProducerId};
+use corelog_core::io::log_end::LogEnd;
 use corelog_core::io::peer::{
     CommittedIsr, Heartbeat, HeartbeatReply, IsrChange, MetadataFetch, MetadataFetched, PeerError,
     QuorumLeader, Register, SnapshotFetch, SnapshotPiece,
@@ -136,6 +137,17 @@ fn pieces_of_a_snapshot() {
     assert_same(&outcome, &Err(PeerFailure::Refused(PeerError::InconsistentClusterId)));
 }
 
+fn log_end(has_stayed_up: bool) -> LogEnd {
+    LogEnd {
+        partition: corelog_core::id::TopicPartition::METADATA,
+        leader_epoch: LeaderEpoch(5),
+        end: Offset(8),
+        high_watermark: Offset(7),
+        epochs: vec![(LeaderEpoch(1), Offset(2)), (LeaderEpoch(3), Offset(6))],
+        has_stayed_up,
+    }
+}
+
 #[test]
 fn registration_heartbeat_and_producer_ids() {
     let endpoint = Endpoint { name: "IN".into(), host: "h".into(), port: 9092 };
@@ -149,6 +161,7 @@ fn registration_heartbeat_and_producer_ids() {
             features: vec![("kraft.version", 0..=1)],
             directories: vec![DIRECTORY],
             previous_epoch,
+            has_previous_ended: previous_epoch.is_some(),
         };
         let got = BrokerRegistration {
             id: BROKER,
@@ -158,6 +171,7 @@ fn registration_heartbeat_and_producer_ids() {
             features: vec![("kraft.version".into(), 0..=1)],
             directories: vec![DIRECTORY],
             previous_epoch,
+            has_previous_ended: previous_epoch.is_some(),
         };
         let (sent, got) = (PeerRequest::Register(Box::new(sent)), Request::Register(Box::new(got)));
         round_trip(sent, got, Response::Register(EPOCH), PeerResponse::Register(EPOCH));
@@ -168,10 +182,16 @@ fn registration_heartbeat_and_producer_ids() {
             metadata_offset: Offset(9),
             wants_fence: flag,
             wants_shutdown: !flag,
+            log_ends: vec![log_end(flag)],
             offline_directories: vec![DIRECTORY],
             cordoned_directories: flag.then(Vec::new),
         };
-        let reply = HeartbeatReply { is_caught_up: true, is_fenced: flag, should_shut_down: !flag };
+        let reply = HeartbeatReply {
+            is_caught_up: true,
+            is_fenced: flag,
+            should_shut_down: !flag,
+            activation: flag.then_some(Offset(4)),
+        };
         round_trip(
             PeerRequest::Heartbeat(heartbeat.clone()),
             Request::Heartbeat(BROKER, heartbeat),

@@ -10,6 +10,7 @@ use crate::quorum::machine::heartbeat::{self, State};
 use crate::quorum::machine::node::Context;
 use crate::quorum::machine::registration::{self, registered};
 use crate::quorum::machine::sessions::timeout_ms;
+use crate::quorum::machine::tasks::Task;
 use crate::quorum::notice::{BrokerNotice, ControllerNotice};
 use crate::quorum::request::{BrokerRegistration, Refused, Response};
 
@@ -50,6 +51,9 @@ impl Leadership {
                 cx.node.probes.clear(id);
             }
             Err(Refused { message, .. }) => {
+                if let Some(old) = self.pipeline.image().broker(id) {
+                    self.sessions.of(old).is_claimed = request.previous_epoch == Some(old.epoch);
+                }
                 let notice = ControllerNotice::Broker(id, BrokerNotice::Refused(message.clone()));
                 self.notice_rarely(Condition::Refused(id), notice, cx);
             }
@@ -92,6 +96,9 @@ impl Leadership {
             let lowest_active_offset = || all.lowest_active_offset(&image);
             Ok(heartbeat::decide(draft, broker, heartbeat, &session, lowest_active_offset))
         });
+        if self.comparisons.on_heartbeat(broker, &heartbeat.log_ends, self.pipeline.image()) {
+            self.tasks.schedule(Task::CompareLogs, cx.now.instant);
+        }
         let (end, session) = (self.pipeline.end(), self.sessions.of(broker));
         if end > before {
             session.decided_until = end;
@@ -107,6 +114,7 @@ impl Leadership {
                 is_caught_up: heartbeat.metadata_offset >= session.registered_at,
                 is_fenced: matches!(state, State::Fenced | State::ShutDown),
                 should_shut_down: state == State::ShutDown,
+                activation: Some(self.active_at),
             })
         });
         self.pipeline.respond_at(session.decided_until, call, response, cx);
@@ -114,7 +122,9 @@ impl Leadership {
 
     pub(super) fn expire_sessions(&mut self, cx: &mut Context<'_>) {
         let expired = self.sessions.take_expired(cx.now.instant, cx.settings);
-        let brokers = Vec::from_iter(expired.into_iter().filter_map(|id| self.unfenced(id)));
+        let mut brokers = Vec::from_iter(expired.into_iter().filter_map(|id| self.unfenced(id)));
+        // Without an ELR only the last stays eligible, and that should be one that is back.
+        brokers.sort_by_key(|broker| self.sessions.of(broker).is_claimed);
         for broker in &brokers {
             cx.node.counters.expired_sessions += 1;
             let notice = BrokerNotice::Expired(timeout_ms(broker, cx.settings));

@@ -64,7 +64,8 @@ impl Leadership {
             }
             Request::FetchSnapshot(fetch) => return Observers::fetch_snapshot(call, &fetch, cx),
             Request::DescribeQuorum => {
-                let description = Box::new(self.observers.describe(cx));
+                let mut description = Box::new(self.observers.describe(cx));
+                self.comparisons.add_findings(&mut description.findings, cx.now.instant);
                 return cx.respond(call, Ok(Response::DescribeQuorum(description)));
             }
             Request::ChangeVoters(change, timeout_ms) => {

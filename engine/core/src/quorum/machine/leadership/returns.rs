@@ -10,8 +10,9 @@ use crate::io::peer::PeerError;
 use crate::metadata::image::RegisteredBroker;
 use crate::quorum::io::ConnectionId;
 use crate::quorum::machine::node::Context;
-use crate::quorum::machine::registration::registered;
+use crate::quorum::machine::registration::{registered, succeeds};
 use crate::quorum::machine::sessions::timeout_ms;
+use crate::quorum::partitions::{Departure, has_elr, remove_brokers};
 use crate::quorum::request::Request;
 
 impl Leadership {
@@ -22,9 +23,9 @@ impl Leadership {
             Request::Heartbeat(id, heartbeat) if heartbeat.wants_fence => {
                 registered(image, *id, heartbeat.epoch).ok()?
             }
-            Request::Register(new) => image.broker(new.id).filter(|old| {
-                old.incarnation != new.incarnation && new.previous_epoch == Some(old.epoch)
-            })?,
+            Request::Register(new) => image
+                .broker(new.id)
+                .filter(|old| old.incarnation != new.incarnation && succeeds(new, old))?,
             _ => return None,
         };
         (!broker.is_fenced).then(|| broker.clone())
@@ -37,7 +38,7 @@ impl Leadership {
         if let Some(earlier) = self.held.remove(&broker.id) {
             cx.respond(earlier.call, Err(PeerError::RequestTimedOut.into()));
         }
-        if self.sessions.has_heard_all(self.pipeline.image()) {
+        if self.held.is_empty() && self.sessions.has_heard_all(self.pipeline.image()) {
             return Some(queued);
         }
         // Only while it waits: a registration that is refused must not keep the old one unfenced.
@@ -50,6 +51,12 @@ impl Leadership {
     /// Runs after every event.
     pub(in crate::quorum::machine) fn release_held(&mut self, cx: &mut Context<'_>) {
         if !self.held.is_empty() && self.sessions.has_heard_all(self.pipeline.image()) {
+            // Together, so that all stay eligible, and the logs of any two can be compared.
+            let brokers = self.held.values().filter_map(|queued| self.departing(&queued.request));
+            let ids = Vec::from_iter(brokers.map(|broker| broker.id));
+            if ids.len() > 1 && has_elr(self.pipeline.image()) {
+                self.write(cx, |draft| remove_brokers(draft, &ids, Departure::Clean));
+            }
             for queued in std::mem::take(&mut self.held).into_values() {
                 self.execute(queued, cx);
             }

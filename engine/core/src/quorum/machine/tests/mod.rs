@@ -1,6 +1,7 @@
 //! One controller whose test plays the driver.
 
 mod brokers;
+mod comparisons;
 mod leading;
 mod observers;
 mod power_loss;
@@ -91,6 +92,7 @@ fn registration(id: i32, incarnation: u8) -> BrokerRegistration {
         features: features.map(|(name, levels)| (name.to_owned(), levels)).collect(),
         directories: vec![directory(id)],
         previous_epoch: None,
+        has_previous_ended: true,
     }
 }
 
@@ -322,6 +324,7 @@ impl Rig {
             metadata_offset: self.end().plus(-1),
             wants_fence: false,
             wants_shutdown: false,
+            log_ends: Vec::new(),
             offline_directories: Vec::new(),
             cordoned_directories: None,
         };

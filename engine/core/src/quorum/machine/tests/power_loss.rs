@@ -34,7 +34,7 @@ fn intact_brokers_lead_without_one_that_stays_away_or_has_doubts() {
             rig.beat(id, |_| {});
         }
         let unclean = rig.status().counters.unclean_elections;
-        assert_eq!((rig.partition(), unclean), ((2, vec![2], vec![]), 0), "{resumes} {has_doubts}");
+        assert_eq!((rig.partition(), unclean), ((1, vec![1], vec![]), 0), "{resumes} {has_doubts}");
     }
 }
 
