@@ -120,6 +120,17 @@ def check_sequence(name: str, records: Sequence[Numbered]) -> None:
                 f"{name} has record {number} at offset {offset} in place of {expected}")
 
 
+def check_acknowledged(name: str, acknowledged: Iterable[Numbered]) -> None:
+    """No offset was acknowledged for two records. A negative offset is unknown."""
+    numbers: dict[int, int] = {}
+    for offset, number in acknowledged:
+        # `check_present` tells a false offset 0 from a loss.
+        if offset > 0 and numbers.setdefault(offset, number) != number:
+            raise Anomaly(LOST_MESSAGES, (
+                f"{name} has acknowledged offset {offset} twice, for the records "
+                f"{numbers[offset]} and {number}"))
+
+
 def check_present(
         name: str, records: Sequence[Numbered], seen: Iterable[Numbered], how: str) -> None:
     """The log has each record that a client has seen. A negative offset is unknown."""

@@ -122,6 +122,7 @@ class Ledger(Client):
         logs = {}
         for partition in admin.await_partitions(self.topic, lambda one: one.leader >= 0):
             name, records = str(partition), compare(admin, partition).committed()
+            checks.check_acknowledged(name, acknowledged[partition.index])
             checks.check_sequence(name, records)
             checks.check_present(name, records, acknowledged[partition.index], "acknowledged")
             logs[partition.index] = records

@@ -226,7 +226,9 @@ impl Cluster {
         let kernel_runs = matches!(ending, Ending::Stopped | Ending::Kill);
         // A life that ends before it has served may not have stored its registration.
         let was_starting = broker.is_running() && !broker.has_served;
-        if was_starting || broker.has_had_disk_faults || ending == Ending::Wipe {
+        // Under Kafka's controllers only a clean stop leads to a claim.
+        let is_unclaimed = self.plan.quorum.is_none() && ending != Ending::Stopped;
+        if was_starting || is_unclaimed || broker.has_had_disk_faults || ending == Ending::Wipe {
             self.audit.doubted.insert(id);
         }
         broker.has_power = kernel_runs;
@@ -339,6 +341,7 @@ impl Cluster {
             self.counters.count(Path::Exit);
             self.end(id, Ending::Kill);
         } else if broker.node.hosts.iter().all(|host| host.stopped) {
+            self.note_stopped(id);
             self.end(id, Ending::Stopped);
         }
         Ok(())

@@ -51,8 +51,12 @@ pub enum Path {
     QuorumTruncation,
     /// An observer had fetched batches that the quorum has lost.
     ObserverDiverged,
-    /// A restarted broker has kept its broker epoch.
-    Resume,
+    /// A broker's disks have lost confirmed writes.
+    Rollback,
+    /// A comparison has shown that an eligible replica lacks committed records.
+    StaleReplica,
+    /// A restarted replica was elected after the wait for other logs.
+    UnconfirmedElection,
     /// A new incarnation has claimed a clean shutdown.
     CleanClaim,
     /// A broker has assigned replicas to directories.
@@ -128,9 +132,6 @@ impl Counters {
         self.count(match notice {
             ClusterNotice::Observer(ObserverNotice::SnapshotInstalled(_)) => {
                 Path::SnapshotInstalled
-            }
-            ClusterNotice::Lifecycle(LifecycleNotice::Registered(_, Return::Resumed)) => {
-                Path::Resume
             }
             ClusterNotice::Lifecycle(LifecycleNotice::Registered(_, Return::Clean)) => {
                 Path::CleanClaim

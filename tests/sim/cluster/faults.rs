@@ -5,6 +5,7 @@ use corelog_core::metadata::record::BrokerId;
 use super::broker::{Ending, Freeze};
 use super::network::{CLIENTS, Weather};
 use super::quorum::QuorumFault;
+use super::rollback::Loss;
 use super::{Action, Cluster};
 use crate::sim::scenario::{Errors, Faults};
 use crate::sim::world::Step;
@@ -32,6 +33,8 @@ pub(super) enum Fault {
     Failover,
     /// Only under Corelog's controllers.
     Quorum(QuorumFault),
+    /// Only in runs without other faults that destroy files.
+    Rollback(Loss),
 }
 
 impl Fault {
@@ -92,6 +95,7 @@ impl Cluster {
                 let path = self.controller.fail_over(&mut self.env, lasts / 4);
                 path.into_iter().for_each(|path| self.counters.count(path));
             }
+            Fault::Rollback(loss) => self.begin_rollback(id, loss, lasts),
             Fault::Quorum(_) => {}
         }
         match (fault, self.controller.quorum()) {

@@ -2,7 +2,7 @@
 //! controllers, a network, clients and faults. After the faults everything is healed, and the
 //! cluster must come to rest. `docs/simulator.md` lists the checks.
 //!
-//! - `plan`: the choices of a seed; `faults`: their execution
+//! - `plan`: the choices of a seed; `faults`, `rollback`: their execution
 //! - `broker`: a process and its machine; `front`, `sessions`: its request handlers
 //! - `controllers`: either `quorum`, which runs Corelog's, or `controller`, a model of Kafka's
 //! - `network`, `clients`
@@ -19,6 +19,7 @@ mod front;
 mod network;
 mod plan;
 mod quorum;
+mod rollback;
 mod run;
 mod sessions;
 #[cfg(test)]
@@ -71,6 +72,7 @@ enum Action {
     /// The operator kills this start of a broker, which has not stopped in time.
     Kill(BrokerId, u32),
     Fault,
+    Rollback(rollback::Rollback),
     Repair(BrokerId),
     Cut(Vec<(BrokerId, BrokerId)>),
     Restore(Vec<(BrokerId, BrokerId)>),
@@ -100,6 +102,7 @@ impl Cluster {
     fn new(seed: u64, detail: Detail) -> Cluster {
         let mut setup = Rng::stream(seed, "cluster");
         let plan = Plan::draw(seed, &mut setup);
+        let plan = if seed % 4 == 3 { plan.with_rollbacks() } else { plan };
         Cluster {
             brokers: plan.brokers.iter().map(|id| Broker::new(*id, &plan, &mut setup)).collect(),
             controller: Controllers::new(&plan, Rng::stream(seed, "controller")),
@@ -161,6 +164,7 @@ impl Cluster {
             Action::Kill(id, start) if self.broker(id).node.start == start => {
                 self.kill_stuck(id)?
             }
+            Action::Rollback(rollback) => self.roll_back(rollback),
             Action::Fault => self.inject()?,
             Action::Repair(id) => self.repair(id),
             Action::Cut(links) if !self.is_healed => self.network.cut(&links),

@@ -9,14 +9,14 @@ use crate::sim::rng::Rng;
 const SECTOR: usize = 512;
 
 /// What is done to a file.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) enum Act {
     Write { at: usize, bytes: Bytes },
     Cut(usize),
 }
 
 /// A file's bytes.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct File {
     pub(super) stable: Vec<u8>,
     pub(super) view: Vec<u8>,

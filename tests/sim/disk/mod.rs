@@ -102,7 +102,7 @@ enum Stage {
     Reported(u64),
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Change<T> {
     op: Op,
     act: T,
@@ -110,7 +110,7 @@ struct Change<T> {
 }
 
 /// What a name leads to.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Entry {
     stable: Option<Inode>,
     view: Option<Inode>,
@@ -125,7 +125,7 @@ struct Targets {
 }
 
 /// The disk.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Disk {
     files: BTreeMap<Inode, File>,
     names: BTreeMap<Name, Entry>,

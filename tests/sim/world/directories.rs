@@ -10,7 +10,7 @@ use crate::sim::disk::Disk;
 use crate::sim::rng::Rng;
 
 /// A data directory.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Directory {
     pub(crate) id: DirectoryId,
     pub(crate) disk: Disk,

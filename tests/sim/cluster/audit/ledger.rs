@@ -23,6 +23,18 @@ struct Written {
     parent: Option<Rc<Batch>>,
 }
 
+/// Why an election may lose the records that a rolled-back disk has lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Excuse {
+    None,
+    /// Kafka's controllers elect the last leader when all replicas have crashed.
+    LastLeader,
+    /// They have no eligible leader replicas, or the topic allows unclean elections.
+    NoComparison,
+    /// No other replica had those records.
+    OnlyCopy,
+}
+
 /// The history of a partition.
 #[derive(Debug)]
 pub(crate) struct Ledger {
@@ -44,6 +56,11 @@ pub(crate) struct Ledger {
     pub(crate) unclean_epoch: Option<LeaderEpoch>,
     /// Candidates for leadership whose logs are gone.
     pub(crate) wiped: BTreeSet<BrokerId>,
+    /// The replica whose disk was rolled back, until it leads or is in sync again.
+    pub(crate) stale: Option<BrokerId>,
+    excuse: Excuse,
+    /// The checksum of the batch for which each offset was acknowledged with `acks=all`.
+    acknowledged: BTreeMap<Offset, u32>,
 }
 
 impl Ledger {
@@ -61,6 +78,9 @@ impl Ledger {
             sequences,
             unclean_epoch: None,
             wiped,
+            stale: None,
+            excuse: Excuse::None,
+            acknowledged: BTreeMap::new(),
         }
     }
 
@@ -91,7 +111,7 @@ impl Ledger {
         is_registered: impl Fn(&BrokerId) -> bool,
     ) {
         let is_empty = self.wiped.contains(&state.leader) && is_registered(&state.leader);
-        let is_unclean = state.source == Source::AnyReplica || is_empty;
+        let is_unclean = state.source == Source::AnyReplica || is_empty || self.is_excused(state);
         if state.leader != self.state.leader && is_unclean {
             (self.unclean_epoch, self.end) = (Some(state.leader_epoch), Offset::ZERO);
             self.committed.clear();
@@ -108,6 +128,50 @@ impl Ledger {
         }
         self.leaders.entry(state.leader_epoch).or_insert((state.leader, None));
         self.state = state.clone();
+        self.note_recovery();
+    }
+
+    pub(super) fn on_rollback(&mut self, broker: BrokerId, excuse: Excuse) {
+        self.replicas.remove(&broker);
+        let mut others = self.state.replicas.iter().filter_map(|id| self.replicas.get(id));
+        let has_copy = others.any(|other| {
+            other.view.durable >= self.end && other.last_below(self.end).is_none_or(|b| self.has(b))
+        });
+        self.stale = Some(broker);
+        self.excuse = match excuse {
+            _ if !has_copy && self.end > Offset::ZERO => Excuse::OnlyCopy,
+            _ if self.topic.allows_unclean_election() => Excuse::NoComparison,
+            excuse => excuse,
+        };
+        self.note_recovery();
+    }
+
+    fn is_excused(&self, new: &Partition) -> bool {
+        let elects_stale = self.stale == Some(new.leader);
+        match self.excuse {
+            Excuse::None => false,
+            Excuse::LastLeader => elects_stale && new.source == Source::LastLeader,
+            Excuse::NoComparison => elects_stale,
+            Excuse::OnlyCopy => self.stale.is_some() && new.leader != BrokerId::NONE,
+        }
+    }
+
+    /// A stale replica is checked like any other from when its new process acts in the ISR.
+    pub(super) fn note_recovery(&mut self) {
+        let Partition { replicas, isr, leader, .. } = &self.state;
+        self.stale.take_if(|id| {
+            let has_role = self.replicas.get(id).is_some_and(|one| one.view.role != Role::None);
+            (has_role && isr.contains(id) && *leader != BrokerId::NONE) || !replicas.contains(id)
+        });
+    }
+
+    /// K1: no offset is acknowledged for two batches.
+    pub(crate) fn acknowledge(&mut self, base: Offset, header: &BatchHeader) -> Step<()> {
+        for offset in (0..header.next_offset().0 - header.base_offset.0).map(|n| base.plus(n)) {
+            let first = *self.acknowledged.entry(offset).or_insert(header.crc);
+            ensure!(first == header.crc, "K1: offset {offset} is acknowledged twice: {header:?}");
+        }
+        Ok(())
     }
 
     /// K2: only one process ever leads an epoch.
@@ -250,7 +314,8 @@ impl Ledger {
     /// its disk.
     pub(super) fn check_candidates(&self) -> Step<()> {
         let Partition { isr, eligible, leader, .. } = &self.state;
-        for id in isr.iter().chain(eligible).filter(|id| !self.wiped.contains(id)) {
+        let candidates = isr.iter().chain(eligible).filter(|id| self.stale != Some(**id));
+        for id in candidates.filter(|id| !self.wiped.contains(id)) {
             let (check, replica) = (if id == leader { "K1" } else { "K6" }, self.replicas.get(id));
             let (durable, end) = (replica.map_or(Offset::ZERO, |one| one.view.durable), self.end);
             let state = &self.state;

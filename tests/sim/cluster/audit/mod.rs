@@ -17,6 +17,7 @@ use corelog_core::position::Position;
 use corelog_core::replica::Role;
 
 use self::batch::{Batch, resolve};
+use self::ledger::Excuse;
 pub(super) use self::ledger::Ledger;
 use self::replica::View;
 use self::transactions::Transactions;
@@ -24,7 +25,7 @@ use super::broker::Broker;
 use super::controller::{self, Partition, Source, State};
 use super::counters::{Counters, Path};
 use super::ensure;
-use super::plan::{CONSUMER_OFFSETS, EXPIRING, TopicPlan};
+use super::plan::{CONSUMER_OFFSETS, EXPIRING, Plan, TopicPlan};
 use crate::sim::world::env::Env;
 use crate::sim::world::{Halt, Step};
 
@@ -111,6 +112,16 @@ impl Audit {
             ledger.replicas.remove(&broker);
             ledger.wiped.insert(broker);
         }
+    }
+
+    pub(super) fn on_rollback(&mut self, broker: BrokerId, plan: &Plan) {
+        self.doubted.insert(broker);
+        let excuse = match (&plan.quorum, plan.controller.has_elr) {
+            (Some(_), _) => Excuse::None,
+            (None, true) => Excuse::LastLeader,
+            (None, false) => Excuse::NoComparison,
+        };
+        self.ledgers.values_mut().for_each(|ledger| ledger.on_rollback(broker, excuse));
     }
 
     pub(super) fn on_crash(&mut self, broker: BrokerId) {
@@ -268,6 +279,7 @@ fn update(
     if is_rewritten {
         ledger.replicas[&id].check_derived_state(log, is_whole(ledger))?;
     }
+    ledger.note_recovery();
     ledger.check_leader(view.role, id, broker.node.start)?;
     let applied = broker.images[usize::from(shard.0)].partition(partition);
     ledger.check_high_watermark(id, old, applied.map_or(-1, |state| state.epochs.partition))?;

@@ -104,8 +104,9 @@ pub(super) fn check_acknowledged(
     appended: &Appended,
     cx: &mut Context<'_>,
 ) -> Step<()> {
-    let ledger = cx.audit.ledgers.get(&append.partition);
+    let ledger = cx.audit.ledgers.get_mut(&append.partition);
     if let Some(ledger) = ledger.filter(|ledger| append.acks == Acks::All && ledger.is_clean()) {
+        ledger.acknowledge(appended.base, &append.header)?;
         let found = ledger.acknowledgeable(appended.base).map(|batch| batch.header);
         let (partition, is_same) =
             (append.partition, found.is_some_and(|h| h.crc == append.header.crc));

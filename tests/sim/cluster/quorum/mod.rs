@@ -18,7 +18,7 @@ use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_core::quorum::QuorumController;
 use corelog_core::quorum::io::{Effect, Event, Reachability};
-use corelog_core::quorum::notice::{BrokerNotice, ControllerNotice};
+use corelog_core::quorum::notice::{BrokerNotice, ControllerNotice, PartitionNotice};
 use corelog_core::quorum::partitions::ELR_VERSION;
 use corelog_core::quorum::request::Leader;
 use corelog_core::quorum::seed::{QuorumSnapshot, Seed};
@@ -347,6 +347,12 @@ impl Quorum {
                     }
                     ControllerNotice::Broker(_, BrokerNotice::Dead(_)) => {
                         Output::Reached(Path::FencedByEvidence)
+                    }
+                    ControllerNotice::Partitions(PartitionNotice::Stale(..)) => {
+                        Output::Reached(Path::StaleReplica)
+                    }
+                    ControllerNotice::Partitions(PartitionNotice::Unconfirmed { .. }) => {
+                        Output::Reached(Path::UnconfirmedElection)
                     }
                     _ => return,
                 });

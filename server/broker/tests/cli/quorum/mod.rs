@@ -11,5 +11,6 @@ mod moving;
 pub(crate) mod nodes;
 mod operating;
 mod recover;
+mod stale_disks;
 mod systemd;
 mod voters;

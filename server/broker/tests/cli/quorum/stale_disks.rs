@@ -1,0 +1,143 @@
+//! One node's disk is rolled back, loses confirmed writes, or is cloned.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::Read;
+use std::os::unix::fs::{FileExt, MetadataExt};
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::UNIX_EPOCH;
+
+use corelog_core::metadata::registration::StoredRegistration;
+use rustix::process::{Pid, Signal, kill_process};
+
+use super::nodes::{Cluster, create, eventually, has};
+use crate::broker::BrokerProcess;
+
+const TOPIC: &str = "ledger";
+
+/// A controller and the brokers 2 to 4, so that a test decides which broker registers first.
+fn cluster() -> (Cluster, [BrokerProcess; 4]) {
+    let cluster = Cluster::new();
+    let settings =
+        format!("{}\nmin.insync.replicas=2\nlog.comparison.timeout.ms=600000", cluster.voters(1));
+    cluster.configure(1, "controller", &settings);
+    (2..=4).for_each(|node| cluster.configure(node, "broker", &settings));
+    let nodes = cluster.start([1, 2, 3, 4]);
+    create(&nodes[1], TOPIC, 3);
+    eventually(|| nodes[1].ask(&["cluster", "status"]));
+    (cluster, nodes)
+}
+
+/// Overwrites the files of `to` in place, as a block device's snapshot keeps their inodes.
+fn copy(from: &Path, to: &Path) {
+    let status = Command::new("cp").arg("-aT").args([from, to]).status();
+    assert!(status.expect("cp runs").success());
+}
+
+fn signal(node: &BrokerProcess, signal: Signal) {
+    kill_process(Pid::from_raw(node.pid().cast_signed()).expect("a pid"), signal).expect("it runs");
+}
+
+fn snapshot(node: &BrokerProcess, from: &Path, to: &Path) {
+    signal(node, Signal::STOP);
+    copy(from, to);
+    signal(node, Signal::CONT);
+}
+
+/// Zeroes the journal from the block of the first record with this value on.
+fn zero_journal_tail(directory: &Path, value: &str) {
+    let value = regex::bytes::Regex::new(value).expect("a word");
+    let mut files = fs::read_dir(directory.join("journal")).expect("journals").flatten();
+    let found = files.find_map(|file| {
+        let bytes = fs::read(file.path()).expect("readable");
+        Some((file.path(), value.find(&bytes)?.start() & !4095, bytes.len()))
+    });
+    let (path, at, len) = found.expect("the record is in a journal");
+    let file = fs::OpenOptions::new().write(true).open(path).expect("writable");
+    file.write_all_at(&vec![0; len - at], at as u64).expect("written");
+}
+
+/// The value of every offset that has ever been committed.
+#[derive(Default)]
+struct Ledger(BTreeMap<String, String>);
+
+impl Ledger {
+    /// Writes with `acks=all`, and checks that every earlier record has kept its offset.
+    fn write(&mut self, broker: &BrokerProcess, value: &str) {
+        eventually(|| broker.feed(&["produce", TOPIC], value.as_bytes()));
+        let log = eventually(|| broker.ask(&["consume", TOPIC, "-f", "%o %v\\n"]));
+        for (offset, value) in log.lines().filter_map(|line| line.split_once(' ')) {
+            let first = self.0.entry(offset.to_owned()).or_insert_with(|| value.to_owned());
+            assert_eq!(first, value, "offset {offset} was acknowledged twice");
+        }
+        assert!(log.lines().count() == self.0.len() && log.contains(value), "{log}");
+    }
+}
+
+/// All nodes are killed, and broker 2 returns first, after `damage(its directory, a backup)`.
+fn survives(damage: fn(&Path, &Path)) {
+    let ((cluster, nodes), mut ledger) = (cluster(), Ledger::default());
+    let (data, backup) = (cluster.data(2), cluster.data(9));
+    snapshot(&nodes[1], &data, &backup);
+    ledger.write(&nodes[1], "before-the-crash");
+    drop(nodes);
+    damage(&data, &backup);
+    let [_controller, stale] = cluster.start([1, 2]);
+    let _others = cluster.start([3, 4]);
+    ledger.write(&stale, "after-the-crash");
+    eventually(|| stale.ask(&["cluster", "status"]));
+}
+
+#[test]
+fn a_restored_directory_that_returns_first_loses_nothing() {
+    survives(|data, backup| copy(backup, data));
+}
+
+#[test]
+fn a_journal_without_its_last_writes_loses_nothing() {
+    survives(|data, _| zero_journal_tail(data, "before-the-crash"));
+}
+
+/// Makes a copy of the files look like a copy of the block device, which has the same inodes.
+fn adopt_inodes(directory: &Path) {
+    let fingerprint = |path: &Path| {
+        let metadata = fs::metadata(path).expect("it exists");
+        let created = metadata.created().ok().and_then(|at| at.duration_since(UNIX_EPOCH).ok());
+        u128::from(metadata.ino()) << 64 ^ created.unwrap_or_default().as_nanos()
+    };
+    let path = directory.join(StoredRegistration::FILE);
+    let text = fs::read_to_string(&path).expect("registered");
+    let (text, _) = text.split_once("inode=").expect("the last line");
+    let mut stored = StoredRegistration::decode(text.as_bytes()).expect("intact");
+    stored.directories.values_mut().for_each(|one| *one = fingerprint(&directory.join("journal")));
+    let text = format!("{}inode={:x}\n", stored.encode(), fingerprint(&path));
+    fs::write(&path, text).expect("writable");
+}
+
+#[test]
+fn a_clone_is_refused_and_the_original_goes_on() {
+    let cluster = Cluster::new();
+    let settings = format!("{}\nbroker.session.timeout.ms=60000", cluster.voters(1));
+    cluster.configure(1, "controller", &settings);
+    cluster.configure(2, "broker", &settings);
+    let more = format!("{settings}\nnode.id=2\ninitial.broker.registration.timeout.ms=4000");
+    cluster.configure(3, "broker", &more);
+    let [_controller, original] = cluster.start([1, 2]);
+    create(&original, TOPIC, 1);
+    snapshot(&original, &cluster.data(2), &cluster.data(3));
+    adopt_inodes(&cluster.data(3));
+    // At its second start, the clone has the lock of its own previous process.
+    for _ in 0..2 {
+        let mut command = cluster.command(3, &["start"]);
+        let clone = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
+        let mut clone = clone.expect("the binary starts");
+        // Its output ends when it exits, or has the line that says that it is ready.
+        let is_ready = clone.stdout.as_mut().expect("piped").read_exact(&mut [0]).is_ok();
+        clone.kill().expect("it is a child");
+        let log = clone.wait_with_output().expect("it ends").stderr;
+        let log = String::from_utf8_lossy(&log);
+        assert!(!is_ready && log.contains("node id 2 is in use by a running broker"), "{log}");
+    }
+    has(&original, TOPIC);
+}
