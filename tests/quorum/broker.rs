@@ -115,6 +115,7 @@ async fn send_heartbeats(host: Host) {
                     wants_fence: false,
                     wants_shutdown: false,
                     log_ends: Vec::new(),
+                    fitness: Default::default(),
                     offline_directories: Vec::new(),
                     cordoned_directories: None,
                 };

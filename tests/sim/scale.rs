@@ -238,6 +238,7 @@ impl Driver {
             wants_fence,
             wants_shutdown: false,
             log_ends: Vec::new(),
+            fitness: Default::default(),
             offline_directories: Vec::new(),
             cordoned_directories: Some(Vec::new()),
         };

@@ -35,6 +35,7 @@ const NOT_IN_ORACLE: &[(ApiKey, i16)] = &[
 const WITH_OURS: &[&str] = &[
     "DescribeClusterResponse",
     "BrokerRegistrationRequest",
+    "BrokerHeartbeatRequest",
     "DescribeGroupsRequest",
     "DescribeGroupsResponse",
     "DescribeLogDirsRequest",
@@ -45,6 +46,10 @@ const OURS: &[&str] = &[
     "include_history",
     "include_retention",
     "include_cores",
+    "declined_topics",
+    "declines_all",
+    "unreachable_brokers",
+    "stalled_brokers",
     "include_findings",
     "core",
     "oldest_offset",

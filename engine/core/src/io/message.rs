@@ -23,6 +23,7 @@ use crate::io::request::{
 use crate::io::verify::{Verified, Verify};
 use crate::log::{Isolation, ReadError};
 use crate::metadata;
+use crate::metadata::record::BrokerId;
 use crate::producer::ActiveProducer;
 use crate::transaction::request as transaction;
 use crate::transaction::request::TransactionError;
@@ -97,6 +98,11 @@ pub enum Message {
     IsrAltered(Vec<(IsrChange, Result<CommittedIsr, PeerError>)>),
     /// The shard that says so has fetched so many bytes of throttled replicas.
     FollowerThrottle(Spent),
+    /// Whether this broker should leave the partition's leadership to another in-sync replica (to
+    /// shard 0). Only Corelog's controllers honour it. The replica stays in the ISR.
+    DeclineLeadership(TopicPartition, bool),
+    /// Whether a response of this leader to the sender's followers is overdue (to shard 0).
+    LeaderOverdue(BrokerId, bool),
     /// About the broker's membership in its cluster.
     Lifecycle(LifecycleMessage),
     /// Asks the coordinator of a partition; needs no credit, as it may be answered late.

@@ -8,6 +8,7 @@ pub mod dynamic;
 pub mod effect;
 pub mod event;
 mod failure;
+pub mod fitness;
 pub mod followers;
 pub mod handover;
 pub mod job;

@@ -12,6 +12,7 @@ use crate::file::SnapshotId;
 use crate::id::{
     BrokerEpoch, EffectId, LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicPartition,
 };
+use crate::io::fitness::Fitness;
 use crate::io::log_end::LogEnd;
 use crate::log::EpochEnd;
 use crate::metadata::image::Address;
@@ -50,6 +51,8 @@ pub enum Channel {
     Forwarding,
     /// Fetches from a leader.
     Lane(BrokerId, LaneClass),
+    /// Tests of the link to a broker that has left fetches without a response.
+    Probe(BrokerId),
     /// Transaction markers for a leader.
     Markers(BrokerId),
     /// Questions to a transaction coordinator.
@@ -290,6 +293,8 @@ pub struct Heartbeat {
     pub wants_shutdown: bool,
     /// Its replicas of partitions without a leader, each reported once to a controller.
     pub log_ends: Vec<LogEnd>,
+    /// The leaderships that it declines, and the brokers that it cannot reach.
+    pub fitness: Fitness,
     /// Its failed directories.
     pub offline_directories: Vec<DirectoryId>,
     /// Its cordoned directories; `None` until it has caught up.

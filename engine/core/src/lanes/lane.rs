@@ -53,6 +53,8 @@ pub(super) struct Lane {
     pub(super) not_before: Instant,
     /// Requests that have failed in a row.
     pub(super) failures: u32,
+    /// Since when its requests have had no response.
+    pub(super) waiting_since: Option<Instant>,
     /// Responses in a row that came early and brought nothing.
     pub(super) futile: u32,
     /// Since when it has no partitions.

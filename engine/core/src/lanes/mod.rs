@@ -6,13 +6,14 @@
 //! - `lane`, `roster`, `session`: the state of one lane
 //! - `requests`, `responses`: its traffic, in bounded pieces
 //! - `revival`: offline replicas that are fetched again
-//! - `notices`: for the operator
+//! - `notices`: for the operator; `overdue`: the leaders that do not respond
 
 mod batches;
 mod follower;
 mod lane;
 mod members;
 mod notices;
+mod overdue;
 mod requests;
 mod responses;
 mod revival;
@@ -33,6 +34,7 @@ use crate::io::notice::lane::LaneNotice;
 use crate::io::setup::ShardSetup;
 use crate::io::throttle::Throttle;
 use crate::map::Map;
+use crate::metadata::record::BrokerId;
 use crate::partition::Partitions;
 use lane::{Lane, LaneKey};
 use members::Member;
@@ -69,6 +71,8 @@ pub(crate) struct Lanes {
     revival: Revival,
     notices: Notices,
     facts: FollowerFacts,
+    /// The leaders that shard 0 knows to be overdue.
+    overdue: BTreeSet<BrokerId>,
     /// When a lane can continue.
     due: Option<Instant>,
     /// The lane that has read last in a tick.
@@ -99,6 +103,7 @@ impl Lanes {
             revival: Revival::new(setup, cluster.replication.socket_timeout_ms),
             notices: Notices::default(),
             facts: FollowerFacts::default(),
+            overdue: BTreeSet::new(),
             due: None,
             last_read: None,
             is_stopped: false,

@@ -38,6 +38,7 @@ impl Lanes {
             self.due = self.due.into_iter().chain(wait).min();
             next = self.lanes.range(key..).map(|(key, _)| *key).find(|other| *other != key);
         }
+        self.report_overdue(cx);
     }
 
     fn advance(

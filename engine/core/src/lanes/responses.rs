@@ -63,6 +63,7 @@ impl Lanes {
 
     fn succeeded(&mut self, key: LaneKey, cx: &mut Context<'_>) {
         self.lane(key).failures = 0;
+        self.lane(key).waiting_since = None;
         self.notices.reachable(key.leader, cx);
     }
 

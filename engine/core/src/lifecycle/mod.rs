@@ -3,6 +3,7 @@
 //! - `membership`: registration and heartbeats; `leaving`: the handover before a stop
 //! - `admission`: the reasons not to join a cluster, or to leave it
 //! - `watch`: each shard's own disk; `health`: all shards, and whether to ask for fencing
+//! - `links`: the brokers that this one cannot fetch from
 //! - `directories`: the directory of each replica; `survey`: one pass over all replicas
 //! - `log_ends`: the reports by which the controller elects where no replica has stayed in sync
 
@@ -10,6 +11,7 @@ mod admission;
 mod directories;
 mod health;
 mod leaving;
+mod links;
 mod log_ends;
 mod membership;
 mod survey;
@@ -17,6 +19,7 @@ mod survey;
 pub(crate) mod tests;
 mod watch;
 
+use std::collections::BTreeSet;
 use std::mem;
 use std::sync::Arc;
 
@@ -25,6 +28,7 @@ use crate::io::cluster::reports_log_ends;
 use crate::io::context::Context;
 use crate::io::effect::{FileAction, Notice};
 use crate::io::event::{Health, Outcome};
+use crate::io::fitness::Fitness;
 use crate::io::lifecycle::{ClusterFailure, DiskState, LifecycleMessage};
 use crate::io::log_end::LogEnd;
 use crate::io::message::{Answer, METADATA_SHARD, Message};
@@ -40,11 +44,15 @@ use crate::observer::Observer;
 use crate::partition::Partitions;
 use directories::Directories;
 use health::ShardHealth;
+use links::Links;
 use log_ends::LogEnds;
 use membership::{Membership, View};
 
 pub(crate) use log_ends::find_log_ends;
 pub(crate) use watch::Watch;
+
+/// Declined partitions that a heartbeat lists. A broker with more declines all leaderships.
+const MAX_DECLINED: usize = 1_000;
 
 /// An action that one of the machines requests.
 #[derive(Debug)]
@@ -100,6 +108,9 @@ impl Step {
 pub(crate) struct Lifecycle {
     membership: Membership,
     health: ShardHealth,
+    links: Links,
+    /// The partitions that another replica should lead.
+    declined: BTreeSet<TopicPartition>,
     directories: Directories,
     log_ends: LogEnds,
     request: Option<EffectId>,
@@ -121,6 +132,8 @@ impl Lifecycle {
         Some(Lifecycle {
             membership: Membership::new(setup.broker, settings, membership, directories),
             health: ShardHealth::new(settings, setup.shards),
+            links: Links::new(settings),
+            declined: BTreeSet::new(),
             directories: Directories::new(membership, lost, min_isr, recovered),
             log_ends: LogEnds::default(),
             request: None,
@@ -132,7 +145,38 @@ impl Lifecycle {
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
-        self.step.wake
+        let probe = self.links.next_deadline().filter(|_| !self.membership.has_left());
+        self.step.wake.into_iter().chain(probe).min()
+    }
+
+    pub(crate) fn links(&self) -> &Links {
+        &self.links
+    }
+
+    pub(crate) fn links_mut(&mut self) -> &mut Links {
+        &mut self.links
+    }
+
+    pub(crate) fn decline(&mut self, partition: TopicPartition, is_declined: bool) {
+        match is_declined {
+            true => self.declined.insert(partition),
+            false => self.declined.remove(&partition),
+        };
+    }
+
+    /// The report for the next heartbeat. Forgets declined replicas that have left the broker.
+    fn fitness(&mut self, cx: &Context<'_>) -> Fitness {
+        let (image, broker) = (cx.placement.image(), cx.placement.broker());
+        let checked = self.declined.iter().take(MAX_DECLINED + 1);
+        let (mut declined, gone): (BTreeSet<_>, BTreeSet<_>) = checked.partition(|one| {
+            image.partition(**one).is_some_and(|state| state.replicas.contains(&broker))
+        });
+        gone.into_iter().for_each(|partition| self.decline(partition, false));
+        let declines_all = declined.len() > MAX_DECLINED;
+        if declines_all {
+            declined.clear();
+        }
+        Fitness { declined, declines_all, ..self.links.report() }
     }
 
     /// Why the process must end, once the leaderships have been handed over.
@@ -215,6 +259,7 @@ impl Lifecycle {
         let mut step = Step { actions, ..Step::at(cx.now.instant) };
         if !self.membership.has_left() {
             self.decide(image, observer, partitions, cx, &mut step);
+            self.links.advance(cx);
         }
         if self.membership.has_left() {
             if !self.tickets.is_empty() && self.membership.store_before_stop(&mut step) {
@@ -290,8 +335,9 @@ impl Lifecycle {
                 let id = *self.write.insert(cx.next_effect());
                 cx.file(id, FileAction::WriteRegistration(text.into()));
             }
-            Action::Send(to, timeout_ms, request) => {
-                if let PeerRequest::Heartbeat(heartbeat) = &request {
+            Action::Send(to, timeout_ms, mut request) => {
+                if let PeerRequest::Heartbeat(heartbeat) = &mut request {
+                    heartbeat.fitness = self.fitness(cx);
                     self.log_ends.on_sent(&heartbeat.log_ends);
                 }
                 self.request = Some(cx.send_to_peer(Channel::Heartbeat, to, timeout_ms, request));

@@ -332,7 +332,10 @@ impl Partitions {
         let lost = lost_replicas(&self.placement, partition);
         let view = self.replication.view(log, &self.placement, cx);
         let Some(leader) = replica.leader_mut().filter(|_| before == role) else {
-            let leader = Leader::new(partition, (&state, &lost), log.epoch_start(), &view);
+            let mut leader = Leader::new(partition, (&state, &lost), log.epoch_start(), &view);
+            if let Role::Follower { leader: previous, .. } = before {
+                leader.succeed(previous, &view);
+            }
             *replica = Replica::Leader(Box::new(leader));
             return true;
         };

@@ -1,9 +1,12 @@
 //! The records of one decision, each replayed as it is written, so that later parts of the decision
 //! see the earlier ones.
 
+use std::sync::Arc;
+
 use crate::id::Offset;
 use crate::metadata::image::ReplayError;
 use crate::metadata::{Image, Record};
+use crate::quorum::fitness::Reports;
 use crate::quorum::notice::ControllerNotice;
 use crate::quorum::settings::ControllerSettings;
 
@@ -12,6 +15,7 @@ use crate::quorum::settings::ControllerSettings;
 pub struct Draft<'a> {
     settings: &'a ControllerSettings,
     image: Image,
+    fitness: Arc<Reports>,
     batches: Vec<Vec<Record>>,
     notices: Vec<ControllerNotice>,
     unclean_elections: u64,
@@ -36,7 +40,24 @@ impl<'a> Draft<'a> {
     #[must_use]
     pub fn new(settings: &'a ControllerSettings, image: Image) -> Draft<'a> {
         let (batches, notices) = (Vec::new(), Vec::new());
-        Draft { settings, image, batches, notices, unclean_elections: 0, contradiction: None }
+        Draft {
+            settings,
+            image,
+            fitness: Arc::default(),
+            batches,
+            notices,
+            unclean_elections: 0,
+            contradiction: None,
+        }
+    }
+
+    /// Makes its elections respect the brokers' reports.
+    pub(super) fn set_fitness(&mut self, reports: &Arc<Reports>) {
+        self.fitness = reports.clone();
+    }
+
+    pub(super) fn fitness(&self) -> &Reports {
+        &self.fitness
     }
 
     /// The controller's settings.

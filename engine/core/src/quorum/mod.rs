@@ -5,6 +5,7 @@
 //!
 //! - [`voters`], [`settings`], [`request`], [`notice`], [`io`]: the machine's inputs and outputs
 //! - [`forming`]: the search for a quorum and its leader
+//! - `fitness`: declined leaderships and broken links, as the brokers report them
 //! - [`draft`]: the records of one decision, and the image after them
 //! - [`partitions`]: leaders, ISRs and reassignments
 //! - [`admin`]: topics and their placement, configs, quotas and features
@@ -16,6 +17,7 @@
 pub mod admin;
 mod control;
 pub mod draft;
+mod fitness;
 pub mod forming;
 pub mod io;
 pub mod machine;

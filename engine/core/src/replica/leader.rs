@@ -68,6 +68,13 @@ impl Leader {
         leader
     }
 
+    /// Notes the previous leader, which the election may have removed from the ISR.
+    pub(crate) fn succeed(&mut self, previous: BrokerId, view: &View<'_>) {
+        if let Some(follower) = self.follower_mut(previous).filter(|one| !one.is_in_isr) {
+            follower.on_removed(view);
+        }
+    }
+
     pub(crate) fn epoch(&self) -> LeaderEpoch {
         self.epoch
     }
@@ -103,6 +110,13 @@ impl Leader {
         self.backoff_until = Instant::default();
         // The controller may still accept a proposal that names the current partition epoch.
         let decided = self.pending.take_if(|_| state.epochs.partition > self.partition_epoch);
+        let proposed = decided.as_ref().map(|pending| &pending.change.isr);
+        for follower in self.followers.iter_mut().filter(|one| one.is_in_isr) {
+            let is_wanted = proposed.is_none_or(|isr| isr.iter().any(|(id, _)| *id == follower.id));
+            if is_wanted && !state.isr.contains(&follower.id) {
+                follower.on_removed(view);
+            }
+        }
         self.commit(state.isr, state.epochs.partition, decided, view)
     }
 
@@ -225,7 +239,9 @@ impl Leader {
         }
         let awaited = self.followers.iter().filter(|follower| {
             self.is_in_maximal_isr(follower)
-                || follower.is_caught_up(view) && follower.is_eligible(view)
+                || follower.is_caught_up(view)
+                    && follower.is_eligible(view)
+                    && !follower.is_held(view)
         });
         let offsets = awaited.map(|follower| follower.offset().unwrap_or(view.high));
         offsets.fold(view.durable, Offset::min).max(view.high)
@@ -247,7 +263,10 @@ impl Leader {
         // The previous leader may have committed everything below the epoch's start (KAFKA-7128).
         let has_committed = follower.offset()? >= view.high.max(self.epoch_start);
         // A high watermark that stands still says nothing about lag (KAFKA-19996).
-        let keeps_up = !self.is_under_min_isr(view) || follower.is_caught_up(view);
+        let keeps_up = match self.is_under_min_isr(view) {
+            true => follower.is_caught_up(view),
+            false => !follower.is_held(view),
+        };
         // Below the log start offset no epoch can confirm a record, so the follower drops those.
         let fetch = follower.fetch()?;
         let is_confirmed = fetch.offset > view.start || fetch.log_start >= view.start;

@@ -31,6 +31,8 @@ pub(super) struct Progress {
     pub(super) is_lost: bool,
     /// The last time at which the leader had no record that the follower has not fetched since.
     pub(super) caught_up_at: Option<Instant>,
+    /// When it may join the ISR again, if the controller has removed it over a broken link.
+    held_until: Option<Instant>,
     last: Option<LastFetch>,
     /// The last high watermark and log start offset that it was sent without delay.
     pub(super) sent_high: Offset,
@@ -44,6 +46,7 @@ impl Progress {
             is_in_isr: false,
             is_lost: false,
             caught_up_at: None,
+            held_until: None,
             last: None,
             sent_high: Offset::ZERO,
             sent_start: Offset::ZERO,
@@ -78,13 +81,29 @@ impl Progress {
 
     /// When it has lagged for too long, unless it catches up; `None` if it has the whole log.
     pub(super) fn lags_at(&self, view: &View<'_>) -> Option<Instant> {
-        let deadline = |at: Instant| at.plus_ms(view.lag_ms.saturating_add(1));
+        let deadline = |at: Instant| {
+            // Its link may still be broken, and outside the ISR the controller cannot end the wait.
+            let is_doubted = self.held_until.is_some_and(|until| at < until.plus_ms(view.lag_ms));
+            let ms = if is_doubted && !self.is_in_isr { view.lag_ms / 30 } else { view.lag_ms };
+            at.plus_ms(ms.saturating_add(1))
+        };
         let is_behind = self.offset().is_none_or(|offset| offset < view.end);
         is_behind.then(|| self.caught_up_at.map_or(Instant::default(), deadline))
     }
 
     pub(super) fn is_caught_up(&self, view: &View<'_>) -> bool {
         self.lags_at(view).is_none_or(|at| view.now < at)
+    }
+
+    /// The controller has removed it from the ISR. If its broker is active, the cause is a broken
+    /// link, which a long poll that is still open or a small fetch does not disprove.
+    pub(super) fn on_removed(&mut self, view: &View<'_>) {
+        let is_active = view.brokers.get(self.id).is_some_and(|broker| broker.is_active());
+        self.held_until = (is_active && !self.is_lost).then(|| view.now.plus_ms(view.lag_ms / 10));
+    }
+
+    pub(super) fn is_held(&self, view: &View<'_>) -> bool {
+        self.held_until.is_some_and(|until| view.now < until)
     }
 
     /// Whether the controller would admit it to the ISR: its broker is active (KIP-841), and the

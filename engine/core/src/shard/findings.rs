@@ -7,6 +7,7 @@ use crate::shard::Shard;
 impl Shard {
     pub(super) fn findings(&self, cx: &Context<'_>) -> Findings {
         let mut findings = Findings::default();
+        self.lifecycle.iter().for_each(|one| one.links().add_findings(&mut findings));
         if self.partitions.storage().is_offline() {
             findings.add(Finding::fault(
                 "shard_offline",

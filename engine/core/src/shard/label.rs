@@ -155,6 +155,7 @@ impl Message {
             Message::Command(..) => Label::of("a command to the metadata"),
             Message::Forward(..) => Label::of("a forwarded request"),
             Message::AlterIsr(_) | Message::IsrAltered(_) => Label::of("ISR changes"),
+            Message::DeclineLeadership(..) | Message::LeaderOverdue(..) => Label::of("fitness"),
             Message::Lifecycle(_) => Label::of("the broker's membership"),
             Message::Group(_, call) => Label::at(call.request.kind(), Some(call.partition)),
             Message::Transaction(_, call) => Label::at(call.request.kind(), Some(call.partition)),

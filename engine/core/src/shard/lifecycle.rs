@@ -1,11 +1,12 @@
 //! Connects the broker's lifecycle in a cluster to the rest of a shard.
 
-use crate::id::{ShardId, Ticket};
+use crate::id::{ShardId, Ticket, TopicPartition};
 use crate::io::context::Context;
 use crate::io::lifecycle::LifecycleMessage;
 use crate::io::message::Message;
 use crate::io::request::Reply;
 use crate::lifecycle::{Lifecycle, find_log_ends};
+use crate::metadata::record::BrokerId;
 use crate::shard::Shard;
 
 impl Shard {
@@ -33,6 +34,19 @@ impl Shard {
             }
             LifecycleMessage::LogEnds(found) => self.lifecycle().on_log_ends(found, now),
             LifecycleMessage::Unfenced => self.registering.serve(),
+        }
+    }
+
+    /// A single node has no other replica that could lead.
+    pub(super) fn on_declined(&mut self, partition: TopicPartition, is_declined: bool) {
+        if let Some(lifecycle) = &mut self.lifecycle {
+            lifecycle.decline(partition, is_declined);
+        }
+    }
+
+    pub(super) fn on_overdue(&mut self, leader: BrokerId, shard: ShardId, is_overdue: bool) {
+        if let Some(lifecycle) = &mut self.lifecycle {
+            lifecycle.links_mut().set_overdue(leader, shard, is_overdue);
         }
     }
 

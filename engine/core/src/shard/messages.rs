@@ -54,6 +54,8 @@ impl Shard {
             }
             Message::IsrAltered(decided) => self.partitions.on_isr_altered(decided, cx),
             Message::FollowerThrottle(spent) => self.lanes.on_throttled(from, spent, cx),
+            Message::DeclineLeadership(partition, is_on) => self.on_declined(partition, is_on),
+            Message::LeaderOverdue(leader, is_on) => self.on_overdue(leader, from, is_on),
             Message::Lifecycle(message) => self.on_lifecycle_message(from, message, cx),
             Message::Group(id, call) => self.on_group_call(OwnerCall { from, id }, call, cx),
             Message::Transaction(id, call) => {

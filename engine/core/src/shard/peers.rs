@@ -25,6 +25,9 @@ impl Shard {
             self.on_controller_peer(id, result, cx);
         } else if let Some(lifecycle) = self.lifecycle.as_mut().filter(|one| one.awaits_peer(id)) {
             lifecycle.on_peer(result, cx.now.instant);
+        } else if let Some(lifecycle) = self.lifecycle.as_mut().filter(|one| one.links().awaits(id))
+        {
+            lifecycle.links_mut().on_probed(id, result, cx);
         } else {
             self.on_coordinator_peer(id, result, cx);
         }

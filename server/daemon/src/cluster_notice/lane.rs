@@ -1,7 +1,7 @@
 //! Log lines about followers.
 
 use corelog_core::id::TopicPartition;
-use corelog_core::io::notice::lane::{FollowerEvent, FollowerFault, LaneNotice};
+use corelog_core::io::notice::lane::{FollowerEvent, FollowerFault, LINK_REMEDY, LaneNotice};
 use corelog_core::io::peer::{PeerError, PeerFailure};
 use corelog_core::io::request::AppendError;
 use corelog_core::metadata::Image;
@@ -33,6 +33,11 @@ pub(super) fn words(image: &Image, notice: &LaneNotice) -> (Severity, Refusal) {
                 failure,
                 "they are retried. If it is up, check its advertised.listeners and the network",
             ),
+        ),
+        LaneNotice::LinkBroken(peer, address, failure) => (
+            Severity::Warn,
+            format!("cannot fetch from unfenced broker {} at {address}: {failure}", peer.0),
+            rights::remedy(failure, LINK_REMEDY),
         ),
         LaneNotice::NoAddress(leader, listener) => (
             Severity::Error,

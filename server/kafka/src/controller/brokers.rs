@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 
 use corelog_core::id::{BrokerEpoch, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
+use corelog_core::io::fitness::Fitness;
 use corelog_core::io::log_end::{LogEnd, REPORTED_EPOCHS};
 use corelog_core::io::peer::Heartbeat;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
@@ -22,6 +23,7 @@ use corelog_wire::uuid::Uuid;
 
 use crate::controller::call::{ControllerCall, ControllerHandler};
 use crate::controller::endpoints;
+use crate::controller::replicas::partition;
 use crate::translate::ApiError;
 
 /// Kafka's numbers of PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL.
@@ -109,6 +111,19 @@ fn log_end(log: &ReplicaLogEnd) -> LogEnd {
     }
 }
 
+fn fitness(request: &BrokerHeartbeatRequest) -> Fitness {
+    let declined = request
+        .declined_topics
+        .iter()
+        .flat_map(|topic| topic.partitions.iter().map(|index| partition(topic.topic_id, *index)));
+    Fitness {
+        declined: declined.collect(),
+        declines_all: request.declines_all,
+        unreachable: request.unreachable_brokers.iter().copied().map(BrokerId).collect(),
+        stalled: request.stalled_brokers.iter().copied().map(BrokerId).collect(),
+    }
+}
+
 fn directories(ids: &[Uuid]) -> Vec<DirectoryId> {
     ids.iter().map(|id| DirectoryId(id.0)).collect()
 }
@@ -121,6 +136,7 @@ impl ControllerHandler for BrokerHeartbeatRequest {
             wants_fence: self.want_fence,
             wants_shutdown: self.want_shut_down,
             log_ends: self.log_ends.iter().map(log_end).collect(),
+            fitness: fitness(self),
             offline_directories: directories(&self.offline_log_dirs),
             cordoned_directories: self.cordoned_log_dirs.as_deref().map(directories),
         };

@@ -21,7 +21,7 @@ use crate::translate::controller::peer_code;
 const ONE_EACH: &str = "the controller has a result for each partition";
 
 /// A negative index becomes one that no topic has.
-fn partition(topic: Uuid, index: i32) -> TopicPartition {
+pub(super) fn partition(topic: Uuid, index: i32) -> TopicPartition {
     TopicPartition { topic: TopicId(topic.0), index: PartitionIndex(index.cast_unsigned()) }
 }
 

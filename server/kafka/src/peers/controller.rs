@@ -16,7 +16,9 @@ use corelog_wire::messages::alter_partition::{self as alter, AlterPartitionReque
 use corelog_wire::messages::assign_replicas_to_dirs::{
     self as assign, AssignReplicasToDirsRequest,
 };
-use corelog_wire::messages::broker_heartbeat::{BrokerHeartbeatRequest, EpochStart, ReplicaLogEnd};
+use corelog_wire::messages::broker_heartbeat::{
+    BrokerHeartbeatRequest, DeclinedTopic, EpochStart, ReplicaLogEnd,
+};
 use corelog_wire::messages::broker_registration::{BrokerRegistrationRequest, Feature, Listener};
 use corelog_wire::messages::envelope::EnvelopeRequest;
 use corelog_wire::text::Str;
@@ -97,6 +99,9 @@ impl PeerCall for Heartbeat {
     type Request = BrokerHeartbeatRequest;
 
     fn request(&self, sender: &Sender, _: i16) -> Self::Request {
+        let fitness = &self.fitness;
+        let declined = fitness.declined.iter().map(|one| (Uuid(one.topic.0), wire_index(*one)));
+        let topic = |(topic_id, partitions)| DeclinedTopic { topic_id, partitions };
         BrokerHeartbeatRequest {
             broker_id: sender.id,
             broker_epoch: self.epoch.0,
@@ -104,6 +109,10 @@ impl PeerCall for Heartbeat {
             want_fence: self.wants_fence,
             want_shut_down: self.wants_shutdown,
             log_ends: self.log_ends.iter().map(log_end).collect(),
+            declined_topics: grouped(declined).map(topic).collect(),
+            declines_all: fitness.declines_all,
+            unreachable_brokers: fitness.unreachable.iter().map(|id| id.0).collect(),
+            stalled_brokers: fitness.stalled.iter().map(|id| id.0).collect(),
             offline_log_dirs: uuids(&self.offline_directories),
             cordoned_log_dirs: self.cordoned_directories.as_deref().map(uuids),
         }

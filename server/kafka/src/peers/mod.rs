@@ -132,6 +132,7 @@ fn client_id(channel: Channel, broker: i32, shard: ShardId) -> String {
             let fetcher = FETCHERS_PER_SHARD * u32::from(shard.0) + class as u32;
             format!("broker-{broker}-fetcher-{fetcher}")
         }
+        Channel::Probe(_) => format!("broker-{broker}-link-probe"),
         Channel::Markers(_) => format!("broker-{broker}{MARKER_SENDER}"),
         Channel::Verification(_) => "AddPartitionsManager".to_owned(),
     }

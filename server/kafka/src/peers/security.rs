@@ -35,9 +35,10 @@ impl PeerSecurity {
             | Channel::Controller
             | Channel::Directories
             | Channel::Forwarding => (node.to_controllers.clone(), AuthQueue::Controllers),
-            Channel::Lane(..) | Channel::Markers(_) | Channel::Verification(_) => {
-                (node.to_brokers.clone(), AuthQueue::Brokers)
-            }
+            Channel::Lane(..)
+            | Channel::Probe(_)
+            | Channel::Markers(_)
+            | Channel::Verification(_) => (node.to_brokers.clone(), AuthQueue::Brokers),
         };
         let login_at = client.sasl.as_ref().map(|_| Instant(0));
         PeerSecurity { shard: shard.clone(), client, queue, client_id: client_id.into(), login_at }

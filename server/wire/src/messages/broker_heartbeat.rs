@@ -14,6 +14,10 @@ messages! {
         0 => offline_log_dirs: Vec<Uuid> [1..; strict],
         1 => cordoned_log_dirs: Option<Vec<Uuid>> [2..],
         32_010 => log_ends: Vec<ReplicaLogEnd> [2..],
+        32_020 => declined_topics: Vec<DeclinedTopic> [0..],
+        32_021 => declines_all: bool [0..],
+        32_022 => unreachable_brokers: Vec<i32> [0..],
+        32_023 => stalled_brokers: Vec<i32> [0..],
     }
 
     /// Corelog's own: a replica's log while its partition has no leader.
@@ -31,6 +35,12 @@ messages! {
     struct EpochStart {
         epoch: i32,
         start_offset: i64,
+    }
+
+    /// Corelog's own: partitions that another replica should lead.
+    struct DeclinedTopic {
+        topic_id: Uuid,
+        partitions: Vec<i32>,
     }
 
     /// The controller's view of the broker.

@@ -8,6 +8,10 @@ use crate::metadata::image::Address;
 use crate::metadata::record::BrokerId;
 use crate::record::FrameError;
 
+/// What an operator should do about [`LaneNotice::LinkBroken`].
+pub const LINK_REMEDY: &str = "check the firewall, the routes and the MTU between the two brokers, \
+    and advertised.listeners; writes with acks=all fail where too few replicas reach any leader";
+
 /// A notice about followers. The core bounds their rate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LaneNotice {
@@ -17,6 +21,8 @@ pub enum LaneNotice {
     Replaced(TopicPartition),
     /// Requests to a leader fail.
     Unreachable(BrokerId, Address, PeerFailure),
+    /// An unfenced broker responds neither to fetches nor to probes.
+    LinkBroken(BrokerId, Address, PeerFailure),
     /// The metadata have no address of a leader for the inter-broker listener.
     NoAddress(BrokerId, String),
     /// A leader responds again.

@@ -161,6 +161,7 @@ impl Session {
             wants_fence,
             wants_shutdown: false,
             log_ends: view.log_ends.to_vec(),
+            fitness: Default::default(),
             offline_directories: view.failed.to_vec(),
             cordoned_directories: cordoned.map(<[_]>::to_vec),
         })

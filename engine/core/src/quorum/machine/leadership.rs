@@ -23,6 +23,7 @@ use crate::io::peer::PeerError;
 use crate::metadata::Image;
 use crate::metadata::record::BrokerId;
 use crate::quorum::draft::Draft;
+use crate::quorum::fitness::FitnessTracker;
 use crate::quorum::io::ConnectionId;
 use crate::quorum::notice::ControllerNotice;
 use crate::quorum::request::{ControllerError, Refused, ReplicaProgress, Request};
@@ -66,6 +67,7 @@ pub(super) struct Leadership {
     sessions: Sessions,
     tasks: Tasks,
     comparisons: Comparisons,
+    fitness: FitnessTracker,
     observers: Observers,
     voter_change: Option<Change>,
     quiet_until: BTreeMap<Condition, Instant>,
@@ -88,6 +90,7 @@ impl Leadership {
             sessions: Sessions::new(now),
             tasks: Tasks::default(),
             comparisons: Comparisons::default(),
+            fitness: FitnessTracker::default(),
             observers: Observers::default(),
             voter_change: None,
             quiet_until: BTreeMap::new(),
@@ -134,6 +137,7 @@ impl Leadership {
         decide: impl FnOnce(&mut Draft<'_>, &Sessions) -> Result<T, Refused>,
     ) -> Result<T, Refused> {
         let mut draft = Draft::new(cx.settings, Image::clone(self.pipeline.image()));
+        draft.set_fitness(self.fitness.reports());
         let value = decide(&mut draft, &self.sessions)?;
         let drafted = draft.finish().map_err(|error| {
             cx.notice(ControllerNotice::Contradiction(error.to_string()));
@@ -267,6 +271,7 @@ impl Leadership {
     fn run(&mut self, task: Task, cx: &mut Context<'_>) {
         let has_more = match task {
             Task::Drain => self.write(cx, |draft| partitions::balance_leaders(draft, false)),
+            Task::HandOverUnfit => self.write(cx, partitions::hand_over_unfit),
             Task::Balance => self.write(cx, |draft| partitions::balance_leaders(draft, true)),
             Task::ElectUncleanly => self.write(cx, partitions::elect_uncleanly),
             Task::RemoveTokens => {

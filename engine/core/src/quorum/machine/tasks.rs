@@ -14,6 +14,8 @@ use crate::quorum::settings::{ControllerSettings, UNCLEAN_ELECTION};
 pub(super) enum Task {
     /// Moves leaderships off drained nodes.
     Drain,
+    /// Acts on declined leaderships and broken links.
+    HandOverUnfit,
     /// Moves leaderships to the preferred replicas.
     Balance,
     /// Elects leaders uncleanly, where topics allow it.
@@ -31,6 +33,8 @@ pub(super) enum Task {
 pub(super) struct Tasks {
     due: BTreeMap<Task, Instant>,
     drained: BTreeSet<BrokerId>,
+    /// Whether any broker declines a leadership, or any link is cut.
+    has_unfit: bool,
 }
 
 /// Milliseconds between two runs of a task about drained nodes: a second by default.
@@ -82,10 +86,28 @@ impl Tasks {
         }
     }
 
+    /// The brokers' reports have changed, which may also allow a preferred election again.
+    pub(super) fn on_fitness(
+        &mut self,
+        has_unfit: bool,
+        image: &Image,
+        settings: &ControllerSettings,
+        now: Instant,
+    ) {
+        self.has_unfit = has_unfit;
+        if has_unfit {
+            self.schedule(Task::HandOverUnfit, now);
+        }
+        self.on_change(image, settings, now);
+    }
+
     /// Partitions, brokers or configs may have changed.
     pub(super) fn on_change(&mut self, image: &Image, settings: &ControllerSettings, now: Instant) {
         if let Some(ms) = settings.balance_interval_ms {
             self.schedule(Task::Balance, now.plus_ms(ms));
+        }
+        if self.has_unfit {
+            self.schedule(Task::HandOverUnfit, now.plus_ms(drain_interval_ms(settings) / 2));
         }
         if image.token_count() > 0 {
             self.schedule(Task::RemoveTokens, now.plus_ms(settings.token_check_ms.max(1)));

@@ -62,6 +62,10 @@ pub enum ChangeCause {
     Comparison,
     /// Leaders were drained, or were not the preferred replicas.
     Balance,
+    /// Leaders have asked for successors.
+    Declined,
+    /// Followers cannot reach their leaders.
+    BrokenLinks,
     /// An ElectLeaders request.
     Election,
     /// An AlterPartitionReassignments request.
@@ -137,6 +141,8 @@ impl fmt::Display for ChangeCause {
             ChangeCause::Offline => write!(f, "election for offline partitions"),
             ChangeCause::Comparison => write!(f, "election by comparing logs"),
             ChangeCause::Balance => write!(f, "leader balance"),
+            ChangeCause::Declined => write!(f, "damaged replicas give up their leaderships"),
+            ChangeCause::BrokenLinks => write!(f, "followers cannot reach their leaders"),
             ChangeCause::Election => write!(f, "requested election"),
             ChangeCause::Reassignment => write!(f, "requested reassignment"),
         }

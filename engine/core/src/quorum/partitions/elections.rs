@@ -97,6 +97,9 @@ fn requested(
             hold(planner, &partition, ElectionKind::Preferred).ok_or_else(|| {
                 let message = match partition.state.replicas.first() {
                     Some(id) if planner.drained.contains(id) => "The preferred replica is drained.",
+                    Some(id) if planner.is_unfit(&partition, *id) => {
+                        "The preferred replica is damaged, or another replica cannot reach it."
+                    }
                     _ => "The preferred replica is offline or not in the ISR.",
                 };
                 Refused::new(ControllerError::PreferredLeaderNotAvailable, message)
@@ -124,7 +127,7 @@ fn hold(planner: &Planner<'_>, partition: &Partition<'_>, election: ElectionKind
 }
 
 /// The plans of one periodic decision, and whether there are more.
-fn bounded(mut plans: impl Iterator<Item = Plan>) -> (Vec<Plan>, bool) {
+pub(super) fn bounded(mut plans: impl Iterator<Item = Plan>) -> (Vec<Plan>, bool) {
     let first = plans.by_ref().take(PERIODIC_CHANGES).collect();
     (first, plans.next().is_some())
 }

@@ -7,13 +7,14 @@
 //! - `brokers`: each broker's fitness for replicas and leaderships
 //! - `planner`: the builder's inputs from the image, and the rules that Kafka does not have
 //! - `writer`: writes changes into the draft, and counts and logs them
-//! - `comparison`, `departure`, `elections`, `isr`, `reassignment`: the operations
+//! - `comparison`, `departure`, `elections`, `handover`, `isr`, `reassignment`: the operations
 
 mod brokers;
 pub mod builder;
 mod comparison;
 mod departure;
 mod elections;
+mod handover;
 mod isr;
 mod planner;
 mod reassignment;
@@ -28,6 +29,7 @@ pub use departure::{
     Departure, has_leaderships, remove_broker, remove_brokers, remove_directories,
 };
 pub use elections::{balance_leaders, elect, elect_for_leaderless, elect_uncleanly};
+pub use handover::hand_over_unfit;
 pub use isr::{alter_isr, assign_directory};
 pub use planner::has_elr;
 pub use reassignment::reassign;

@@ -1,7 +1,8 @@
-//! Plans the change of a partition: gives the builder its inputs from the image, and adds five
+//! Plans the change of a partition: gives the builder its inputs from the image, and adds some
 //! rules that Kafka does not have.
 //!
 //! - A drained node leads only if no other replica can be elected as cleanly.
+//! - The same holds, with priority, for a replica that declines or that others cannot reach.
 //! - Outside a live ISR, a broker that reports its log ends leads only after a `comparison`.
 //! - A sole replica can always be elected.
 //! - The ELR holds only replicas.
@@ -18,8 +19,9 @@ use crate::metadata::record::BrokerId;
 use crate::metadata::{Image, Topic};
 use crate::placement::MIGRATING;
 use crate::quorum::draft::Draft;
+use crate::quorum::fitness::Reports;
 use crate::quorum::partitions::ELR_VERSION;
-use crate::quorum::partitions::brokers::{default_directory, drained_nodes, is_online};
+use crate::quorum::partitions::brokers::{default_directory, drained_nodes, is_active, is_online};
 use crate::quorum::partitions::builder::{Built, ChangeBuilder, ElectionKind, Target, without};
 use crate::quorum::request::{ControllerError, Refused};
 use crate::quorum::settings::{ControllerSettings, MIN_ISR, UNCLEAN_ELECTION};
@@ -85,6 +87,7 @@ pub(super) struct Plan {
 pub(super) struct Planner<'a> {
     pub(super) image: &'a Image,
     pub(super) drained: BTreeSet<BrokerId>,
+    pub(super) fitness: &'a Reports,
     settings: &'a ControllerSettings,
     cluster_defaults: Configs,
     has_elr: bool,
@@ -98,6 +101,7 @@ impl<'a> Planner<'a> {
         Planner {
             image,
             drained: drained_nodes(image),
+            fitness: draft.fitness(),
             settings: draft.settings(),
             cluster_defaults: image.broker_configs(None),
             has_elr: has_elr(image),
@@ -136,14 +140,22 @@ impl<'a> Planner<'a> {
         self.plan_excluding(partition, target, brokers)
     }
 
-    fn plan_excluding(
+    /// Whether a replica declines to lead, or would be a new leader that a follower cannot reach.
+    pub(super) fn is_unfit(&self, partition: &Partition<'_>, id: BrokerId) -> bool {
+        let is_cut_off =
+            |from: &BrokerId| !self.fitness.reaches(*from, id) && is_active(self.image, *from);
+        self.fitness.declines(id, partition.id())
+            || id != partition.state.leader && partition.state.replicas.iter().any(is_cut_off)
+    }
+
+    pub(super) fn plan_excluding(
         &self,
         partition: &Partition<'_>,
         target: Target<'_>,
         excluded: &[BrokerId],
     ) -> Option<Plan> {
         let Partition { topic, index, state } = *partition;
-        let target = Target { election: self.adjusted_election(&state, &target), ..target };
+        let target = Target { election: self.adjusted_election(partition, &target), ..target };
         let directories = topic.replicas(index).map(|(_, id)| id.unwrap_or(MIGRATING));
         let directories = Vec::from_iter(directories);
         let is_acceptable = |id: BrokerId| {
@@ -163,11 +175,15 @@ impl<'a> Planner<'a> {
             default_directory: &|id| default_directory(self.image, id),
         };
         let mut built = builder.build(&target);
-        if self.drained.contains(&built.change.leader.unwrap_or(state.leader)) {
-            let is_acceptable = &|id| is_acceptable(id) && !self.drained.contains(&id);
-            let undrained = ChangeBuilder { is_acceptable, ..builder }.build(&target);
-            if undrained.leadership <= built.leadership {
-                built = undrained;
+        for avoids_drained in [true, false] {
+            let is_avoided =
+                |id| avoids_drained && self.drained.contains(&id) || self.is_unfit(partition, id);
+            if is_avoided(built.change.leader.unwrap_or(state.leader)) {
+                let is_acceptable = &|id| is_acceptable(id) && !is_avoided(id);
+                let other = ChangeBuilder { is_acceptable, ..builder }.build(&target);
+                if other.leadership <= built.leadership {
+                    built = other;
+                }
             }
         }
         drop_removed_from_elr(&mut built, &state);
@@ -177,12 +193,15 @@ impl<'a> Planner<'a> {
         (!built.is_empty()).then_some(Plan { built, previous_leader: state.leader, unclean })
     }
 
-    fn adjusted_election(&self, state: &PartitionState<'_>, target: &Target<'_>) -> ElectionKind {
+    fn adjusted_election(&self, partition: &Partition<'_>, target: &Target<'_>) -> ElectionKind {
+        let state = &partition.state;
         match (target.election, target.replicas) {
             // No other replica can have more records. Kafka elects it only as the last known
             // leader, which it forgets when `min.insync.replicas` changes.
             (_, [only]) if state.replicas == [*only] => ElectionKind::Unclean,
-            (ElectionKind::Preferred, [first, ..]) if self.drained.contains(first) => {
+            (ElectionKind::Preferred, [first, ..])
+                if self.drained.contains(first) || self.is_unfit(partition, *first) =>
+            {
                 ElectionKind::Online
             }
             (election, _) => election,
@@ -202,7 +221,7 @@ impl<'a> Planner<'a> {
 
     /// The minimum that the partition's leader applies. Kafka's controller caps it by the replicas
     /// of partition 0 instead.
-    fn min_isr(&self, partition: &Partition<'_>) -> usize {
+    pub(super) fn min_isr(&self, partition: &Partition<'_>) -> usize {
         let value = self.config(partition.topic, MIN_ISR).and_then(|value| value.parse().ok());
         let min_isr = value.unwrap_or(self.settings.min_insync_replicas) as usize;
         min_isr.min(partition.state.replicas.len()).max(1)

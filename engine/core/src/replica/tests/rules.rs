@@ -288,3 +288,24 @@ fn notices_beyond_a_few_are_summed_up() {
     assert_eq!(report.end_window(end), Some(summary));
     assert_eq!(report.add(notice.clone(), end), Some(notice));
 }
+
+#[test]
+fn a_follower_that_the_controller_removes_is_neither_awaited_nor_added_at_once() {
+    for (min_isr, is_held) in [(2, true), (3, false)] {
+        let mut rig = Rig::new(&[1, 2, 3], min_isr, 0, 10);
+        [2, 3].into_iter().for_each(|id| rig.fetch(id, 10));
+        rig.update(&ids(&[1, 2]), 1);
+        rig.fetch(3, 10);
+        assert_eq!(rig.proposed().is_empty(), is_held);
+        if is_held {
+            for end in [11, 12] {
+                rig.append(1);
+                rig.fetch(2, end);
+                assert_eq!(rig.facts.high, end);
+                rig.pass(LAG_MS / 10);
+            }
+            rig.fetch(3, 12);
+            assert_eq!(rig.proposed(), [ids(&[1, 2, 3])]);
+        }
+    }
+}

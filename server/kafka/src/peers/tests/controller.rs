@@ -76,6 +76,7 @@ fn heartbeat() {
         wants_fence: true,
         wants_shutdown: false,
         log_ends: Vec::new(),
+        fitness: Default::default(),
         offline_directories: vec![DirectoryId([2; 16])],
         cordoned_directories: Some(Vec::new()),
     });
@@ -101,6 +102,7 @@ fn heartbeat() {
             log_ends: Vec::new(),
             offline_log_dirs: vec![Uuid([2; 16])],
             cordoned_log_dirs,
+            ..Default::default()
         };
         assert_eq!(sent, wanted);
         assert_same(&outcome, &expected);

@@ -2,6 +2,7 @@
 
 use corelog_core::file::SnapshotId;
 use corelog_core::id::{BrokerEpoch, LeaderEpoch, Offset, ProducerId};
+use corelog_core::io::fitness::Fitness;
 use corelog_core::io::log_end::LogEnd;
 use corelog_core::io::peer::{
     CommittedIsr, Heartbeat, HeartbeatReply, IsrChange, MetadataFetch, MetadataFetched, PeerError,
@@ -183,6 +184,12 @@ fn registration_heartbeat_and_producer_ids() {
             wants_fence: flag,
             wants_shutdown: !flag,
             log_ends: vec![log_end(flag)],
+            fitness: Fitness {
+                declined: [Default::default()].into(),
+                declines_all: flag,
+                unreachable: [2, 3].map(BrokerId).into(),
+                stalled: [BrokerId(3)].into(),
+            },
             offline_directories: vec![DIRECTORY],
             cordoned_directories: flag.then(Vec::new),
         };

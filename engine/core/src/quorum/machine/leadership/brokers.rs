@@ -75,6 +75,11 @@ impl Leadership {
             (session.is_heard, session.connection) = (true, Some(connection));
             session.metadata_offset = heartbeat.metadata_offset;
             cx.node.probes.clear(id);
+            let (now, session_ms) = (cx.now.instant, timeout_ms(broker, cx.settings));
+            if self.fitness.on_heartbeat(broker, &heartbeat.fitness, session_ms, now) {
+                let has_unfit = self.fitness.reports().has_work();
+                self.tasks.on_fitness(has_unfit, self.pipeline.image(), cx.settings, now);
+            }
         }
     }
 

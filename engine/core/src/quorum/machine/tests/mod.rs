@@ -2,6 +2,7 @@
 
 mod brokers;
 mod comparisons;
+mod fitness;
 mod leading;
 mod observers;
 mod power_loss;
@@ -325,6 +326,7 @@ impl Rig {
             wants_fence: false,
             wants_shutdown: false,
             log_ends: Vec::new(),
+            fitness: Default::default(),
             offline_directories: Vec::new(),
             cordoned_directories: None,
         };

@@ -1,0 +1,79 @@
+//! Brokers decline leaderships, and report broken links.
+
+use super::*;
+
+/// Pairs of a follower and the broker that it cannot reach.
+type Cuts = &'static [(i32, i32)];
+
+/// Lets time pass, with heartbeats of the `running` brokers.
+fn report(rig: &mut Rig, ms: u64, running: &[i32], declining: &[i32], cuts: Cuts) {
+    for _ in 0..ms / 500 {
+        for id in running {
+            let peers = cuts.iter().filter(|(from, _)| from == id).map(|(_, to)| BrokerId(*to));
+            rig.beat(*id, |Heartbeat { fitness, .. }| {
+                fitness.declined.extend(declining.contains(id).then_some(PARTITION));
+                (fitness.unreachable, fitness.stalled) = (peers.clone().collect(), peers.collect());
+            });
+        }
+        rig.wait(500);
+    }
+}
+
+#[test]
+fn a_declined_leadership_stays_away_until_the_cause_is_gone() {
+    let rows: [(&[i32], &str, i32); 5] =
+        [(&[1], "", 2), (&[1, 2], "", 3), (&[1, 2, 3], "", 1), (&[1], "2", 3), (&[1], "2,3", 2)];
+    for (declining, drained, leader) in rows {
+        let mut rig = Rig::cluster(settings());
+        if !drained.is_empty() {
+            rig.configure("drained.nodes", drained);
+        }
+        for ms in [500, 25_000] {
+            report(&mut rig, ms, &[1, 2, 3], declining, &[]);
+            assert_eq!(rig.partition(), (leader, vec![1, 2, 3], vec![]), "{declining:?} {drained}");
+            rig.fail_over();
+        }
+        report(&mut rig, 25_000, &[1, 2, 3], declining, &[]);
+        rig.run(11_000, &[1, 2, 3]);
+        assert_eq!(rig.partition().0, 1, "{declining:?} {drained}");
+    }
+}
+
+#[test]
+fn broken_links_change_a_partition_at_most_once() {
+    const ALL: Cuts = &[(1, 2), (1, 3), (2, 1), (2, 3), (3, 1), (3, 2)];
+    let rows: [(&str, u32, Cuts, i32, &[i32]); 9] = [
+        ("blocked port", 2, &[(2, 1), (3, 1)], 2, &[2, 3]),
+        ("blocked port", 1, &[(2, 1), (3, 1)], 2, &[2, 3]),
+        ("blocked port", 3, &[(2, 1), (3, 1)], 2, &[1, 2, 3]),
+        ("two blocked ports", 2, &[(2, 1), (3, 1), (1, 2), (3, 2)], 3, &[2, 3]),
+        ("a follower's port", 2, &[(1, 2), (3, 2)], 1, &[1, 2, 3]),
+        ("ring", 2, &[(2, 1), (3, 2), (1, 3)], 1, &[1, 3]),
+        ("one link", 3, &[(2, 1), (1, 2)], 3, &[1, 2, 3]),
+        ("no link", 2, ALL, 1, &[1, 2, 3]),
+        ("no link", 1, ALL, 1, &[1]),
+    ];
+    for (name, min_insync_replicas, cuts, leader, isr) in rows {
+        let mut rig = Rig::cluster(ControllerSettings { min_insync_replicas, ..settings() });
+        rig.run(2_000, &[1, 2, 3]);
+        let before = rig.end();
+        for ms in [1_500, 25_000] {
+            report(&mut rig, ms, &[1, 2, 3], &[], cuts);
+            assert_eq!(rig.partition(), (leader, isr.to_vec(), vec![]), "{name}");
+            assert!(rig.end() <= before.plus(1), "{name}");
+        }
+    }
+}
+
+#[test]
+fn a_paused_leader_or_a_passing_report_changes_nothing() {
+    for pause_ms in [0, 2_000] {
+        let mut rig = Rig::cluster(settings());
+        rig.run(2_000, &[1, 2, 3]);
+        let before = rig.end();
+        report(&mut rig, pause_ms, &[2, 3], &[], &[(2, 1), (3, 1)]);
+        report(&mut rig, 500, &[1, 2, 3], &[], &[(2, 1), (3, 1)]);
+        rig.run(5_000, &[1, 2, 3]);
+        assert_eq!(rig.end(), before, "{pause_ms}");
+    }
+}
