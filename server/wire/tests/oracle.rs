@@ -40,6 +40,7 @@ const WITH_OURS: &[&str] = &[
     "DescribeGroupsResponse",
     "DescribeLogDirsRequest",
     "DescribeLogDirsResponse",
+    "FetchResponse",
     "DescribeQuorumResponse",
 ];
 const OURS: &[&str] = &[
@@ -50,6 +51,7 @@ const OURS: &[&str] = &[
     "declines_all",
     "unreachable_brokers",
     "stalled_brokers",
+    "purged_offset",
     "include_findings",
     "core",
     "oldest_offset",

@@ -6,6 +6,7 @@ use std::fmt;
 use corelog_core::io::effect::Notice;
 use corelog_core::io::handover::HandoverStep;
 use corelog_core::io::notice::ClusterNotice;
+use corelog_core::io::notice::lane::{FollowerEvent, LaneNotice};
 use corelog_core::io::notice::lifecycle::{LifecycleNotice, Return};
 use corelog_core::io::notice::observer::ObserverNotice;
 use corelog_core::io::peer::{
@@ -41,6 +42,10 @@ pub enum Path {
     Truncation,
     /// A follower has dropped its log for the leader's log start.
     LogReset,
+    /// A follower has dropped a log that ended below the leader's purged offset.
+    Rebuild,
+    /// A broker has found that it cannot fetch from an unfenced one.
+    LinkBroken,
     /// A fetch was sent on a catch-up lane.
     CatchUpFetch,
     /// A leader had evicted a fetch session.
@@ -130,6 +135,10 @@ impl Counters {
     pub(super) fn count_notice(&mut self, notice: &Notice) {
         let Notice::Cluster(notice) = notice else { return };
         self.count(match notice {
+            ClusterNotice::Lane(LaneNotice::LinkBroken(..)) => Path::LinkBroken,
+            ClusterNotice::Lane(LaneNotice::Follower(.., FollowerEvent::Rebuilding { .. })) => {
+                Path::Rebuild
+            }
             ClusterNotice::Observer(ObserverNotice::SnapshotInstalled(_)) => {
                 Path::SnapshotInstalled
             }

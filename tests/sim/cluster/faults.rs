@@ -3,6 +3,7 @@
 use corelog_core::metadata::record::BrokerId;
 
 use super::broker::{Ending, Freeze};
+use super::links::HalfBroken;
 use super::network::{CLIENTS, Weather};
 use super::quorum::QuorumFault;
 use super::rollback::Loss;
@@ -30,6 +31,7 @@ pub(super) enum Fault {
     /// One link between two machines is cut, in one direction or both.
     CutLink,
     Flapping,
+    HalfBroken(HalfBroken),
     Failover,
     /// Only under Corelog's controllers.
     Quorum(QuorumFault),
@@ -91,6 +93,7 @@ impl Cluster {
                 self.broker(id).faults.errors = errors;
             }
             Fault::Isolation | Fault::CutLink | Fault::Flapping => self.cut_links(fault, id, lasts),
+            Fault::HalfBroken(kind) => self.break_links(kind, id),
             Fault::Failover => {
                 let path = self.controller.fail_over(&mut self.env, lasts / 4);
                 path.into_iter().for_each(|path| self.counters.count(path));
@@ -151,6 +154,7 @@ impl Cluster {
     pub(super) fn heal(&mut self) {
         self.env.trace.note(self.env.now, "heal", &[], &());
         (self.is_healed, self.network.weather) = (true, Weather::CALM);
+        self.network.half_broken.clear();
         self.restore(None);
         if let Some(quorum) = self.controller.quorum() {
             quorum.heal(&mut self.env);

@@ -278,8 +278,8 @@ fn follower_fetch(
 }
 
 fn replica_fetched(Read { fetched, records }: Read) -> ReplicaFetched {
-    let Fetched { high_watermark, log_start, diverging, .. } = fetched;
-    ReplicaFetched { high_watermark, log_start, diverging, records }
+    let Fetched { high_watermark, log_start, purged, diverging, .. } = fetched;
+    ReplicaFetched { high_watermark, log_start, purged, diverging, records }
 }
 
 fn lookup(question: &OffsetQuestion, image: &Image) -> Lookup {

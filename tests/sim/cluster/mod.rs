@@ -5,7 +5,7 @@
 //! - `plan`: the choices of a seed; `faults`, `rollback`: their execution
 //! - `broker`: a process and its machine; `front`, `sessions`: its request handlers
 //! - `controllers`: either `quorum`, which runs Corelog's, or `controller`, a model of Kafka's
-//! - `network`, `clients`
+//! - `network`, with its half-broken `links`; `clients`
 //! - `audit`: the checks; `run`: the phases of a run; `counters`: the paths that it has reached
 
 mod audit;
@@ -16,11 +16,14 @@ mod controllers;
 mod counters;
 mod faults;
 mod front;
+mod links;
 mod network;
 mod plan;
 mod quorum;
 mod rollback;
 mod run;
+#[cfg(test)]
+mod scripted;
 mod sessions;
 #[cfg(test)]
 mod tests;
@@ -103,6 +106,10 @@ impl Cluster {
         let mut setup = Rng::stream(seed, "cluster");
         let plan = Plan::draw(seed, &mut setup);
         let plan = if seed % 4 == 3 { plan.with_rollbacks() } else { plan };
+        Cluster::with_plan(plan, (seed, setup), detail)
+    }
+
+    fn with_plan(plan: Plan, (seed, mut setup): (u64, Rng), detail: Detail) -> Cluster {
         Cluster {
             brokers: plan.brokers.iter().map(|id| Broker::new(*id, &plan, &mut setup)).collect(),
             controller: Controllers::new(&plan, Rng::stream(seed, "controller")),

@@ -11,6 +11,7 @@ use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::BrokerId;
 
 use super::front::{Ask, Response};
+use super::links::HalfBroken;
 use super::{Action, Cluster, Path, Timer, ensure};
 use crate::sim::rng::Rng;
 use crate::sim::world::Step;
@@ -83,6 +84,8 @@ pub(super) struct Network {
     connections: BTreeMap<Caller, Connection>,
     /// Directed links that pass nothing.
     cuts: BTreeSet<(BrokerId, BrokerId)>,
+    /// By the host that connects, and the host that accepts.
+    pub(super) half_broken: BTreeMap<(BrokerId, BrokerId), HalfBroken>,
     /// Packets that TCP retransmits when their link is back.
     held: Vec<Action>,
 }
@@ -116,8 +119,8 @@ impl Weather {
 
 impl Network {
     pub(super) fn new(weather: Weather, rng: Rng) -> Network {
-        let (calls, connections, cuts, held) = Default::default();
-        Network { weather, rng, next_call: 0, calls, connections, cuts, held }
+        let (calls, connections, cuts, half_broken, held) = Default::default();
+        Network { weather, rng, next_call: 0, calls, connections, cuts, half_broken, held }
     }
 
     pub(super) fn cut(&mut self, links: &[(BrokerId, BrokerId)]) {
@@ -215,7 +218,9 @@ impl Cluster {
     }
 
     pub(super) fn on_request(&mut self, packet: Box<Packet>) -> Step<()> {
-        if self.network.cuts.contains(&(packet.from, packet.to)) {
+        let link = (packet.from, packet.to);
+        let fault = self.network.half_broken.get(&link);
+        if self.network.cuts.contains(&link) || fault.is_some_and(|one| one.drops_requests()) {
             self.network.held.push(Action::Request(packet));
             return Ok(());
         }
@@ -246,7 +251,9 @@ impl Cluster {
 
     pub(super) fn on_response(&mut self, id: CallId, response: Box<Response>) -> Step<()> {
         let Some(call) = self.network.calls.get(&id) else { return Ok(()) };
-        if self.network.cuts.contains(&(call.to, call.caller.host())) {
+        let fault = self.network.half_broken.get(&(call.caller.host(), call.to));
+        let is_dropped = fault.is_some_and(|one| one.drops(&response));
+        if is_dropped || self.network.cuts.contains(&(call.to, call.caller.host())) {
             self.network.held.push(Action::Response(id, response));
             return Ok(());
         }

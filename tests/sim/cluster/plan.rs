@@ -11,6 +11,7 @@ use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::settings::ControllerSettings;
 
 use super::faults::Fault;
+use super::links::HalfBroken;
 use super::network::{Weather, address};
 use super::quorum::QuorumFault;
 use super::{controller, quorum};
@@ -132,6 +133,7 @@ impl Plan {
         let mut faults = Fault::ALL.to_vec();
         rng.shuffle(&mut faults);
         faults.truncate(rng.pick(&[1, 2, 3, 5, 8]));
+        faults.extend(rng.one_in(4).then(|| Fault::HalfBroken(rng.pick(&HalfBroken::ALL))));
         Plan {
             topics: names.iter().map(|name| TopicPlan::draw(name, rng)).collect(),
             brokers,
@@ -200,7 +202,7 @@ fn draw_settings(voters: &[BrokerId], rng: &mut Rng) -> ClusterSettings {
 }
 
 impl TopicPlan {
-    fn draw(name: &'static str, rng: &mut Rng) -> TopicPlan {
+    pub(super) fn draw(name: &'static str, rng: &mut Rng) -> TopicPlan {
         let (replicas, min_isr) = match name {
             CONSUMER_OFFSETS | TRANSACTION_STATE => (3, 2),
             _ => rng.pick(&[(3, 2), (3, 2), (3, 2), (3, 1), (3, 3), (2, 1), (2, 2), (1, 1)]),
@@ -210,6 +212,7 @@ impl TopicPlan {
             COMPACTED | CONSUMER_OFFSETS | TRANSACTION_STATE => configs.extend([
                 ("cleanup.policy", "compact".to_owned()),
                 ("min.cleanable.dirty.ratio", "0.1".to_owned()),
+                ("delete.retention.ms", rng.pick(&["0", "200", "86400000"]).to_owned()),
                 ("segment.ms", rng.pick(&["300", "2000"]).to_owned()),
             ]),
             EXPIRING => configs.extend([

@@ -60,6 +60,11 @@ impl Cluster {
         let first_fault = self.env.rng.faults.below(1_500_000);
         self.after(first_fault, Action::Fault);
         self.run_until(self.plan.heal_at)?;
+        self.finish()
+    }
+
+    /// Heals the cluster, checks it at rest, and stops it.
+    pub(super) fn finish(&mut self) -> Step<()> {
         self.heal();
         self.wait_for(Cluster::unrest)?;
         self.audit.check_rest(&self.brokers)?;
@@ -73,7 +78,7 @@ impl Cluster {
         })
     }
 
-    fn run_until(&mut self, time: u64) -> Step<()> {
+    pub(super) fn run_until(&mut self, time: u64) -> Step<()> {
         while self.env.now < time {
             self.advance()?;
             ensure!(self.events < MOST_EVENTS, "K14: the cluster spins");

@@ -82,6 +82,9 @@ impl ManifestState {
             Record::Committed(partition, committed) => {
                 self.partitions.get_mut(&partition)?.committed = committed;
             }
+            Record::Purged(partition, offset) => {
+                self.partitions.get_mut(&partition)?.purged = offset;
+            }
             Record::Lost(partition) => {
                 self.partitions.remove(&partition);
                 self.lost.insert(partition);

@@ -18,12 +18,14 @@ use crate::record::retain::{Retained, put_empty, retain};
 pub type LastOffsets = BTreeMap<ProducerId, Offset>;
 
 /// What stays of a log.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Rules {
     /// The time of the cleaning.
     pub now: Timestamp,
     /// When tombstones that are seen for the first time may go.
     pub horizon: Timestamp,
+    /// Expired tombstones and markers go below this offset; `None` while a replica may lack them.
+    pub purges_below: Option<Offset>,
     /// The last record of each producer: its batch stays, if only its header.
     pub producers: Arc<LastOffsets>,
     /// Whose records go.
@@ -132,7 +134,7 @@ impl Filter {
             let from = bytes.len();
             let how = match header.is_control() {
                 true => rules.keep_marker(&mut file.transactions, header, batch, &mut bytes)?,
-                false => rules.keep(&map, header, batch, &mut bytes)?,
+                false => rules.keep(&map, &mut file.transactions, header, batch, &mut bytes)?,
             };
             // An empty batch may stay at the end.
             file.differs |= file.gone.is_some() || how == Retained::Some;
@@ -159,6 +161,7 @@ impl Rules {
     fn keep(
         &self,
         map: &OffsetMap,
+        left: &mut Left,
         header: &BatchHeader,
         batch: &[u8],
         out: &mut Vec<u8>,
@@ -171,8 +174,9 @@ impl Rules {
             self.horizon,
             |record| {
                 let is_latest = record.key.is_some_and(|key| !map.supersedes(key, record.offset));
-                let stays = record.value.is_some() || !tombstones_go;
-                !is_aborted && (record.offset >= map.end() || (is_latest && stays))
+                let is_expired = record.value.is_none() && tombstones_go;
+                let mut goes = || is_expired && self.purge(record.offset, left);
+                !is_aborted && (record.offset >= map.end() || (is_latest && !goes()))
             },
             out,
         );
@@ -183,6 +187,16 @@ impl Rules {
         put_empty(header, out);
         let was_empty = header.count() == 0;
         Ok(if was_empty { Retained::All } else { Retained::Some })
+    }
+
+    /// Decides whether the expired tombstone or marker at `offset` goes, and notes the result.
+    fn purge(&self, offset: Offset, left: &mut Left) -> bool {
+        let goes = self.purges_below.is_some_and(|limit| offset < limit);
+        left.has_kept_expired |= self.purges_below.is_none();
+        if goes {
+            left.purged = left.purged.max(offset.plus(1));
+        }
+        goes
     }
 
     /// Whether a batch is what its producer is remembered by.
@@ -202,11 +216,11 @@ impl Rules {
         let may_go = !has_records && !self.is_last(header);
         let horizon = header.delete_horizon();
         let is_over = header.count() == 0 || horizon.is_some_and(|horizon| horizon <= self.now);
-        if may_go && is_over {
+        if may_go && is_over && self.purge(header.base_offset, transactions) {
             transactions.markers_gone.push(header.base_offset);
             return Ok(Retained::None);
         }
-        if !may_go || horizon.is_some() {
+        if !may_go || is_over || horizon.is_some() {
             out.extend_from_slice(batch);
             return Ok(Retained::All);
         }

@@ -73,7 +73,13 @@ fn gather(mut map: Arc<OffsetMap>, segment: &Bytes, piece: usize) -> Arc<OffsetM
 
 /// What is left of a segment, read in pieces.
 fn clean(map: &Arc<OffsetMap>, segment: &Bytes, piece: usize, now: Timestamp) -> Bytes {
-    let rules = Rules { now, horizon: HORIZON, producers: Arc::default(), aborted: Arc::default() };
+    let rules = Rules {
+        now,
+        horizon: HORIZON,
+        purges_below: Some(Offset(i64::MAX)),
+        producers: Arc::default(),
+        aborted: Arc::default(),
+    };
     let mut file = CleanedFile::new(64, Left::default());
     let (mut at, mut asked, mut out) = (0, piece, Vec::new());
     while at < segment.len() {
@@ -147,7 +153,13 @@ fn the_last_batch_of_a_producer_leaves_its_header() {
     let map = gather(Arc::new(OffsetMap::new(SECRET, 1 << 10)), &before, 1 << 10);
     let producers =
         Arc::new(BTreeMap::from([(ProducerId(0), Offset(7)), (ProducerId(1), Offset(1))]));
-    let rules = Rules { now: NOW, horizon: HORIZON, producers, aborted: Arc::default() };
+    let rules = Rules {
+        now: NOW,
+        horizon: HORIZON,
+        purges_below: Some(Offset(i64::MAX)),
+        producers,
+        aborted: Arc::default(),
+    };
     let (file, piece) = (CleanedFile::new(64, Left::default()), before);
     let filtered = Filter { map, rules, file, piece }.run().expect("clean");
     let left = Bytes::from(filtered.file.partial);

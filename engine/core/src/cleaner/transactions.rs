@@ -17,6 +17,10 @@ pub struct Left {
     with_records: BTreeSet<ProducerId>,
     /// The markers that are gone.
     pub markers_gone: Vec<Offset>,
+    /// The offset after the last expired tombstone or marker that is gone.
+    pub purged: Offset,
+    /// Whether an expired one was kept for another replica.
+    pub has_kept_expired: bool,
 }
 
 /// Whether a batch is of an aborted transaction.

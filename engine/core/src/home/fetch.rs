@@ -249,6 +249,7 @@ mod tests {
             high_watermark,
             last_stable,
             log_start,
+            purged: Offset::ZERO,
             diverging: None,
             pieces,
             aborted,

@@ -400,6 +400,8 @@ pub struct ReplicaFetched {
     pub high_watermark: Offset,
     /// The leader's log start offset.
     pub log_start: Offset,
+    /// Its [purged offset](crate::log::purge); 0 from a broker that does not report one.
+    pub purged: Offset,
     /// Where the follower's log diverges from the leader's.
     pub diverging: Option<EpochEnd>,
     /// Batches, unchecked. The last may be incomplete.

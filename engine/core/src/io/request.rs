@@ -327,6 +327,8 @@ pub struct Fetched {
     pub last_stable: Offset,
     /// The first offset that can be read.
     pub log_start: Offset,
+    /// See [`purge`](crate::log::purge).
+    pub purged: Offset,
     /// Where the log parts from what the client has read before; nothing is read then.
     pub diverging: Option<EpochEnd>,
     /// The batches: consecutive pieces.

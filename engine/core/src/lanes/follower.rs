@@ -59,6 +59,7 @@ struct Truncation {
     range: DeletedRange,
     /// The log end offset and the high watermark before.
     before: (Offset, Offset),
+    was_empty: bool,
     /// Batches to append afterwards.
     then: Option<Batches>,
 }
@@ -175,6 +176,11 @@ impl Follower {
             {
                 self.truncate(DeletedRange::All(log_start), None, log)
             }
+            Ok(fetched) if log.misses_purged(fetched.purged, self.leader.is_none()) => {
+                self.leader = None;
+                let start = fetched.log_start.clamp(Offset::ZERO, log.end);
+                self.truncate(DeletedRange::All(start), None, log)
+            }
             Ok(fetched) => {
                 self.leader = Some(LeaderLog::of(&fetched));
                 self.on_records(fetched.records, log)
@@ -290,7 +296,7 @@ impl Follower {
         let State::Truncating(truncation) = mem::replace(&mut self.state, State::Idle) else {
             unreachable!("a follower that does not truncate is answered {result:?}")
         };
-        let Truncation { range, before: (from, high_watermark), then } = *truncation;
+        let Truncation { range, before: (from, high_watermark), was_empty, then } = *truncation;
         match (result, then) {
             (Err(error @ (ReadError::Damaged | ReadError::Offline)), _) => {
                 (Step::Fail(Some(FollowerFault::Untruncated(error))), None)
@@ -305,6 +311,7 @@ impl Follower {
                     DeletedRange::From(_) => {
                         Some(FollowerEvent::Truncated { from, to, high_watermark })
                     }
+                    _ if to < from && !was_empty => Some(FollowerEvent::Rebuilding { from }),
                     _ => (to > from).then_some(FollowerEvent::Restarted { from, at: to }),
                 };
                 (Step::Fetch, event)
@@ -332,8 +339,8 @@ impl Follower {
         then: Option<Batches>,
         log: &FollowerLog<'_>,
     ) -> Step {
-        let before = (log.end, log.high_watermark);
-        self.state = State::Truncating(Box::new(Truncation { range, before, then }));
+        let (before, was_empty) = ((log.end, log.high_watermark), log.start == log.end);
+        self.state = State::Truncating(Box::new(Truncation { range, before, was_empty, then }));
         self.calls += 1;
         Step::Truncate(range)
     }

@@ -13,6 +13,7 @@ use crate::lanes::follower::{LeaderLog, Step};
 use crate::lanes::lane::{Activity, LaneKey, Reading};
 use crate::lanes::session::is_session_error;
 use crate::lanes::{Lanes, PIECE};
+use crate::log::purge;
 use crate::partition::Partitions;
 
 /// Bytes that one step checks and appends, unless one batch has more: about a millisecond's worth.
@@ -172,10 +173,15 @@ impl Lanes {
         };
         let before = member.follower.leader();
         let told = result.as_ref().ok().map(LeaderLog::of);
+        let purged = result.as_ref().ok().map(|fetched| fetched.purged);
         let step = member.follower.on_fetched(result, &log);
         let has_news = step != Step::Continue || member.follower.leader() != before;
         if told.is_some() && member.follower.leader() != told {
             self.lane(key).roster.note_ignored(partition, true);
+        }
+        if let Some(purged) = purged.filter(|_| step == Step::Append) {
+            let slot = partitions.slot(partition).expect("the follower has a log");
+            purge::continue_from(partitions.storage_mut().any_log_mut(slot), purged);
         }
         if !matches!(step, Step::Truncate(_)) {
             self.follow_leader(partition, partitions, cx);

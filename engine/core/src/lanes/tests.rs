@@ -28,7 +28,15 @@ fn epochs(starts: Starts) -> Epochs {
 
 fn log(epochs: &Epochs, start: i64, end: i64) -> FollowerLog<'_> {
     let (start, end) = (Offset(start), Offset(end));
-    FollowerLog { start, high_watermark: start, end, is_durable: true, epochs }
+    FollowerLog {
+        start,
+        high_watermark: start,
+        end,
+        is_durable: true,
+        epochs,
+        purged: Offset::ZERO,
+        has_open_transaction: false,
+    }
 }
 
 fn fetching(log: &FollowerLog<'_>) -> Follower {
@@ -49,7 +57,13 @@ fn bytes(spans: Spans) -> Vec<u8> {
 
 fn fetched(records: Vec<u8>) -> ReplicaFetched {
     let (high_watermark, log_start) = (Offset(10), Offset::ZERO);
-    ReplicaFetched { high_watermark, log_start, diverging: None, records: Bytes::from(records) }
+    ReplicaFetched {
+        high_watermark,
+        log_start,
+        purged: Offset::ZERO,
+        diverging: None,
+        records: Bytes::from(records),
+    }
 }
 
 /// Appends two batches per call. Returns their base offsets, and the step after the last answer.
@@ -118,6 +132,27 @@ fn records_that_the_leader_cannot_confirm_are_dropped() {
         let mut follower = fetching(&log);
         assert_eq!(follower.on_fetched(Ok(response), &log), expected, "{name}");
         assert_eq!(follower.leader().is_some(), expected == Step::Continue, "{name}");
+    }
+}
+
+#[test]
+fn a_log_that_may_miss_purged_tombstones_is_copied_again() {
+    let epochs = epochs(&[(3, 0)]);
+    // The log ends at 10. Its start, the two purged offsets, and whether a transaction is open.
+    for (name, start, (ours, theirs), has_open_transaction, is_dropped) in [
+        ("has all that is purged", 0, (0, 10), true, false),
+        ("restored from a backup", 0, (4, 11), false, true),
+        ("empty", 10, (0, 20), false, false),
+        ("continues its first copy", 0, (20, 20), false, false),
+        ("from a leader that has purged more", 0, (20, 21), false, true),
+        ("within a transaction", 0, (20, 20), true, true),
+    ] {
+        let purged = Offset(ours);
+        let log = FollowerLog { purged, has_open_transaction, ..log(&epochs, start, 10) };
+        let response = ReplicaFetched { purged: Offset(theirs), ..fetched(bytes(&[(12, 1, 5)])) };
+        let dropped = Step::Truncate(DeletedRange::All(Offset::ZERO));
+        let expected = if is_dropped { dropped } else { Step::Append };
+        assert_eq!(fetching(&log).on_fetched(Ok(response), &log), expected, "{name}");
     }
 }
 

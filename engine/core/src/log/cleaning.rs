@@ -11,6 +11,8 @@ use crate::position::{Position, SegmentEnd};
 pub(super) struct Cleaning {
     /// Records before this offset have been cleaned.
     pub(super) cleaned: Offset,
+    /// See [`purge`](crate::log::purge).
+    pub(super) purged: Offset,
     /// The last one that was begun.
     pub(super) last: u32,
     /// What has been replaced since a durable manifest said which segments there are; `None` if
@@ -55,9 +57,9 @@ pub struct Source {
 
 impl Cleaning {
     /// Of a log with these segments, of which all before an offset was cleaned.
-    pub(super) fn new(cleaned: Offset, segments: &[Segment]) -> Cleaning {
+    pub(super) fn new(cleaned: Offset, purged: Offset, segments: &[Segment]) -> Cleaning {
         let last = segments.iter().map(|segment| segment.generation.cleaning).max();
-        Cleaning { cleaned, last: last.unwrap_or(0), ..Cleaning::default() }
+        Cleaning { cleaned, purged, last: last.unwrap_or(0), ..Cleaning::default() }
     }
 
     /// Whether the manifest is to be told which segments there are.

@@ -345,8 +345,9 @@ impl Log {
         epochs.end_at(offset);
         let mut aborted = self.aborted.clone();
         aborted.end_at(offset);
-        let cleaned = self.cleaning.cleaned.min(offset);
-        LogImage { log_start, cleaned, epochs, aborted, ..self.next_life(segments, offset) }
+        let [cleaned, purged] =
+            [self.cleaning.cleaned, self.cleaning.purged].map(|at| at.min(offset));
+        LogImage { log_start, cleaned, purged, epochs, aborted, ..self.next_life(segments, offset) }
     }
 
     /// This log without a record, and with the next one at this offset.

@@ -41,7 +41,12 @@ pub fn snapshot(partition: TopicPartition, image: &LogImage, producers: Bytes) -
     }
     let committed = image.committed.up_to(image.end.offset);
     records.extend(committed.is_known().then_some(Record::Committed(partition, committed)));
+    records.extend(purged(partition, image.purged));
     records
+}
+
+fn purged(partition: TopicPartition, offset: Offset) -> Option<Record> {
+    (offset > Offset::ZERO).then_some(Record::Purged(partition, offset))
 }
 
 impl Log {
@@ -78,6 +83,7 @@ impl Log {
         let committed = self.store_committed_offsets();
         records
             .extend(committed.is_known().then_some(Record::Committed(self.partition, committed)));
+        records.extend(purged(self.partition, self.cleaning.purged));
         records.extend(self.next_start());
         records
     }

@@ -7,7 +7,7 @@
 //! - `plan`: which bytes answer a read; `high_watermark`: how far consumers may read
 //! - `epochs`: which leader epoch wrote what; `aborted`: which transactions do not count
 //! - `start`: records that are deleted; `retention`: which are for their age or number
-//! - `cleaning`: segments that are compacted
+//! - `cleaning`: segments that are compacted; `purge`: how far tombstones are gone
 //! - `cut`: a log that ends earlier than it did
 //! - `check`, `window_check`, `scan`: verification of stored batches; `damage`: what has failed it
 //! - `moving`: what goes to another directory; `handover`: to another shard
@@ -36,6 +36,7 @@ mod manifest;
 mod moving;
 mod plan;
 mod points;
+pub mod purge;
 mod read;
 mod retention;
 mod scan;
@@ -104,6 +105,8 @@ pub struct LogImage {
     pub log_start: Offset,
     /// Records before this offset have been cleaned.
     pub cleaned: Offset,
+    /// See [`purge`].
+    pub purged: Offset,
     /// Ascending; the last one is active. Never empty.
     pub segments: Vec<Segment>,
     /// Behind the last batch that is whole before `synced`.
@@ -128,6 +131,7 @@ impl LogImage {
             version,
             log_start: Offset::ZERO,
             cleaned: Offset::ZERO,
+            purged: Offset::ZERO,
             segments: vec![Segment::new(Offset::ZERO)],
             end: Boundary::default(),
             synced: Position::default(),
@@ -237,7 +241,7 @@ impl Log {
         let newest = active.map_or(Timestamp::NONE, |active| active.max_timestamp);
         let indexed = active.map_or(0, |active| active.index.stored());
         let (position, boundary) = (image.synced, image.end);
-        let cleaning = Cleaning::new(image.cleaned, &image.segments);
+        let cleaning = Cleaning::new(image.cleaned, image.purged, &image.segments);
         let spacing = config.index_spacing;
         let segments = image.segments.into_iter().map(|segment| segment.spaced(spacing)).collect();
         let mut producers = image.producers;

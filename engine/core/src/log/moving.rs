@@ -122,6 +122,7 @@ impl Log {
             version: self.version,
             log_start: self.watermarks.log_start(),
             cleaned: self.cleaning.cleaned,
+            purged: self.cleaning.purged,
             segments: self.segments.iter().map(copy).collect(),
             end: self.watermarks.end(),
             synced: self.watermarks.synced(),

@@ -20,13 +20,18 @@ use crate::producer::{self, AbortedTransaction};
 
 pub use super::committed::Committed;
 
-/// The format that this broker writes. It reads earlier ones too, which have other kinds of some
+/// The latest format of this broker. It reads earlier ones too, which have other kinds of some
 /// records: format 5 has no high watermarks; format 4 knows of no aborted transactions; format 3
 /// does not say when segments were appended to, nor does it know of cleaned ones; format 2 knows no
 /// generations of segments and no versions of producers' entries; format 1, besides, does not say
 /// which other files there are, and has all points of the active segment and no word of its index
-/// file.
-pub const FORMAT: u32 = 6;
+/// file. Formats up to 6 have no purged offsets.
+pub const FORMAT: u32 = 7;
+
+/// Only an append with a purged offset needs format 7, and begins with this mark, at which earlier
+/// releases report a newer format. They can still open every other manifest.
+const FORMAT_7_MARK: &[u8] = &[1, 7, 0, 0, 0];
+const HEADER_FORMAT: u32 = 6;
 
 /// The oldest format that this broker reads.
 const OLDEST: u32 = 1;
@@ -87,6 +92,8 @@ pub enum Record {
     },
     /// Kind 19, since format 6. How far a replicated partition was committed.
     Committed(TopicPartition, Committed),
+    /// Kind 20, since format 7. Tombstones and markers below this offset may have been removed.
+    Purged(TopicPartition, Offset),
     /// Kind 8. How far the partition is has been lost: only its segments can tell.
     Lost(TopicPartition),
     /// Kind 9. The shard has this journal file, with zeros or commits in all its length. Durable
@@ -154,6 +161,11 @@ impl Default for Append {
 impl Append {
     /// Adds records.
     pub fn extend(&mut self, records: &[Record]) {
+        let (head, body) = self.0.split_at(APPEND_HEADER);
+        let has_purged = records.iter().any(|record| matches!(record, Record::Purged(..)));
+        if has_purged && !body.starts_with(FORMAT_7_MARK) {
+            self.0 = BytesMut::from(&[head, FORMAT_7_MARK, body].concat()[..]);
+        }
         records.iter().for_each(|record| put_record(&mut self.0, record));
     }
 
@@ -256,7 +268,7 @@ fn newer_producers(record: &Record) -> Option<Newer> {
 /// The records of one append.
 #[must_use]
 pub fn decode_body(body: &[u8]) -> Option<Vec<Record>> {
-    let mut fields = Fields::new(body);
+    let mut fields = Fields::new(body.strip_prefix(FORMAT_7_MARK).unwrap_or(body));
     let mut records = Vec::new();
     while !fields.rest().is_empty() {
         records.push(get_record(&mut fields)?);
@@ -266,14 +278,7 @@ pub fn decode_body(body: &[u8]) -> Option<Vec<Record>> {
 
 fn put_record(out: &mut BytesMut, record: &Record) {
     match record {
-        Record::Header(header) => {
-            out.put_u8(1);
-            out.put_u32_le(FORMAT);
-            out.put_u32_le(header.start);
-            out.put_u16_le(header.shard.0);
-            out.put_u16_le(header.shards);
-            out.put_slice(&header.incarnation.0);
-        }
+        Record::Header(header) => put_header(out, header),
         Record::Needed(seq) => {
             out.put_u8(2);
             out.put_u64_le(seq.0);
@@ -304,6 +309,10 @@ fn put_record(out: &mut BytesMut, record: &Record) {
             put_partition(out, 19, *partition);
             committed.put(out);
         }
+        Record::Purged(partition, offset) => {
+            put_partition(out, 20, *partition);
+            out.put_i64_le(offset.0);
+        }
         Record::Lost(partition) => put_partition(out, 8, *partition),
         Record::Journal { slot, bytes } => {
             out.put_u8(9);
@@ -326,7 +335,7 @@ fn get_record(fields: &mut Fields<'_>) -> Option<Record> {
     Some(match fields.u8()? {
         1 => {
             let format = fields.u32()?;
-            if !(OLDEST..=FORMAT).contains(&format) {
+            if !(OLDEST..=HEADER_FORMAT).contains(&format) {
                 return None;
             }
             let start = fields.u32()?;
@@ -362,8 +371,18 @@ fn get_record(fields: &mut Fields<'_>) -> Option<Record> {
         17 => get_log(fields, 4)?,
         18 => Record::Synced(get_synced(fields, 5)?),
         19 => Record::Committed(get_partition(fields)?, Committed::get(fields)?),
+        20 => Record::Purged(get_partition(fields)?, get_offset(fields)?),
         _ => return None,
     })
+}
+
+fn put_header(out: &mut BytesMut, header: &Header) {
+    out.put_u8(1);
+    out.put_u32_le(HEADER_FORMAT);
+    out.put_u32_le(header.start);
+    out.put_u16_le(header.shard.0);
+    out.put_u16_le(header.shards);
+    out.put_slice(&header.incarnation.0);
 }
 
 fn put_partition(out: &mut BytesMut, kind: u8, partition: TopicPartition) {
@@ -527,6 +546,7 @@ mod tests {
             Record::Journal { slot: 3, bytes: 1 << 25 },
             Record::Durable(Seq(78)),
             Record::Rescue { file: RescueFile { partition, start: 2 }, bytes: 8192 },
+            Record::Purged(partition, Offset(2)),
             Record::Committed(
                 partition,
                 Committed { high_watermark: Offset(11), last_stable: Offset(10) },
@@ -610,7 +630,7 @@ mod tests {
         for format in [1, 2, 3, 4, 5] {
             let mut old = Append::default();
             let mut expected = records();
-            expected.retain(|record| !matches!(record, Record::Committed(..)));
+            expected.retain(|record| !matches!(record, Record::Committed(..) | Record::Purged(..)));
             expected.iter().for_each(|record| put_earlier(&mut old.0, format, record));
             let known = |generation: SegmentGeneration| {
                 SegmentGeneration::appended(if format > 2 { generation.cut } else { 0 })

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::id::{LeaderEpoch, Offset, TopicPartition};
 use crate::io::context::Context;
 use crate::io::event::Adopted;
-use crate::log::{Epochs, Log, LogConfig};
+use crate::log::{Epochs, Log, LogConfig, purge};
 use crate::partition::Partitions;
 
 /// The facts of a log that the follower rules need.
@@ -18,9 +18,18 @@ pub(crate) struct FollowerLog<'a> {
     /// Whether `end` is the log end offset, and no append or truncation is about to change it.
     pub(crate) is_durable: bool,
     pub(crate) epochs: &'a Epochs,
+    pub(crate) purged: Offset,
+    pub(crate) has_open_transaction: bool,
 }
 
 impl FollowerLog<'_> {
+    /// Whether a leader with this purged offset may have removed tombstones or markers for records
+    /// of this log. Replicas with the same purged offset can still differ in their commit markers.
+    pub(crate) fn misses_purged(&self, purged: Offset, is_new_leader: bool) -> bool {
+        let may_differ = self.purged < purged || is_new_leader && self.has_open_transaction;
+        self.start < self.end && self.end < purged && may_differ
+    }
+
     /// The epoch of the last batch below `end`.
     pub(crate) fn last_epoch(&self) -> Option<LeaderEpoch> {
         self.epochs.at(Offset(self.end.0 - 1))
@@ -42,6 +51,8 @@ impl Partitions {
             end,
             is_durable: is_quiet && end == watermarks.end().offset,
             epochs: log.epochs(),
+            purged: purge::offset(log),
+            has_open_transaction: log.producers().oldest_open().is_some(),
         })
     }
 

@@ -15,7 +15,7 @@ use crate::io::peer::{CommittedIsr, IsrChange, PeerError};
 use crate::io::request::AppendError;
 use crate::io::setup::ShardSetup;
 use crate::io::throttle::Throttle;
-use crate::log::{Log, ReadError};
+use crate::log::{Log, ReadError, purge};
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::partition::{PartitionNews, Partitions};
 use crate::placement::Placement;
@@ -316,6 +316,7 @@ impl Partitions {
         if is_clustered && before != role {
             log.start_epoch(epoch);
             log.take_over();
+            purge::continue_from(log, Offset::ZERO);
         }
         let state = self.placement.image().partition(partition);
         let Some(state) = state.filter(|state| is_clustered && state.replicas.len() > 1) else {

@@ -3,11 +3,13 @@
 use crate::finding::{Finding, Findings};
 use crate::io::context::Context;
 use crate::shard::Shard;
+use crate::storage::tombstones;
 
 impl Shard {
     pub(super) fn findings(&self, cx: &Context<'_>) -> Findings {
         let mut findings = Findings::default();
         self.lifecycle.iter().for_each(|one| one.links().add_findings(&mut findings));
+        tombstones::add_findings(self.partitions.storage(), &cx.placement, &mut findings);
         if self.partitions.storage().is_offline() {
             findings.add(Finding::fault(
                 "shard_offline",

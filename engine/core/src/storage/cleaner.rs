@@ -2,7 +2,7 @@
 //! at a time, the dirtiest first; how that goes is `cleaning`'s. Each compaction borrows the memory
 //! for its keys from the `lender`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -46,6 +46,8 @@ pub(super) struct Cleaner {
     yields_until: Instant,
     rate: RateShare,
     runs: BTreeMap<LogSlot, Runs>,
+    /// The logs whose last compaction kept expired tombstones or markers for another replica.
+    keeping: BTreeSet<LogSlot>,
 }
 
 /// The shard's part of the key buffer.
@@ -90,6 +92,7 @@ impl Cleaner {
             yields_until: Instant::default(),
             rate: RateShare::new(setup.limits.cleaner.bytes_per_second),
             runs: BTreeMap::new(),
+            keeping: BTreeSet::new(),
         }
     }
 
@@ -185,6 +188,11 @@ impl Cleaner {
 
     pub(super) fn forget(&mut self, slot: LogSlot) {
         self.runs.remove(&slot);
+        self.keeping.remove(&slot);
+    }
+
+    pub(super) fn keeping(&self) -> &BTreeSet<LogSlot> {
+        &self.keeping
     }
 
     /// Whether this log is being cleaned.
@@ -383,6 +391,11 @@ impl Cleaner {
         if let Some(how) = how
             && let Some(cleaning) = self.cleaning.take()
         {
+            if cleaning.has_kept_expired() && view.logs.contains_key(&cleaning.slot()) {
+                self.keeping.insert(cleaning.slot());
+            } else if how.is_ok() {
+                self.keeping.remove(&cleaning.slot());
+            }
             self.ended(cleaning.slot(), how, cx.now.instant);
             cleaning.free(view, cx);
         } else if let Some(needed) = keys.map(OffsetMap::bytes_for)

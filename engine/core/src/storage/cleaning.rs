@@ -22,12 +22,12 @@ use crate::io::context::Context;
 use crate::io::effect::{Durability, FileAction, Notice, ReadFile, WriteSegment};
 use crate::io::event::{Failure, Health, Outcome};
 use crate::io::job::{Job, RunJob};
-use crate::log::{CleanedSegment, Dirt, Log, Source, whole_index};
+use crate::log::{CleanedSegment, Dirt, Log, Source, purge, whole_index};
 use crate::position::Layout;
 use crate::storage::cleaning_step::{CleanerView, Progress, Stage, Step, Stopped, check_disk};
 use crate::storage::merge::{Lacks, Merge};
 use crate::storage::reading::Reading;
-use crate::storage::{LogSlot, Operation};
+use crate::storage::{LogSlot, Operation, tombstones};
 
 /// Producers whose last records are looked up in one step.
 const PRODUCERS: usize = if cfg!(test) { 2 } else { 10_000 };
@@ -83,7 +83,7 @@ impl Cleaning {
             layout: log.layout(),
             from: dirt.from,
             until: dirt.until,
-            rules: Rules { now, horizon, producers: Arc::default(), aborted: Arc::default() },
+            rules: Rules { now, horizon, ..Rules::default() },
             map: Arc::new(map),
             may_grow,
             earlier_copy_bytes: 0,
@@ -101,6 +101,10 @@ impl Cleaning {
 
     pub(super) fn slot(&self) -> LogSlot {
         self.slot
+    }
+
+    pub(super) fn has_kept_expired(&self) -> bool {
+        self.left.has_kept_expired
     }
 
     pub(super) fn set_piece_bytes(&mut self, bytes: u32) {
@@ -350,6 +354,7 @@ impl Cleaning {
             return Ok(Progress::Done);
         };
         check_disk(view.disk, first.end.bytes, self.earlier_copy_bytes)?;
+        self.rules.purges_below = tombstones::may_purge(self.partition, cx).then_some(end);
         let segment = log.next_cleaned(first.segment);
         let left = std::mem::take(&mut self.left).carried_on();
         let file = CleanedFile::new(log.config().index_spacing, left);
@@ -464,6 +469,7 @@ impl Cleaning {
         };
         let freed = stored.log.replace(&merge.sources, cleaned).ok_or(Stopped::Changed)?;
         self.left = std::mem::take(&mut merge.file.transactions);
+        purge::raise(&mut stored.log, self.left.purged);
         stored.log.forget_aborted(&self.left.markers_gone);
         self.layout = stored.log.layout();
         view.memory.freed(freed);

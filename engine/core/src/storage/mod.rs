@@ -57,6 +57,7 @@ mod retention_report;
 mod route;
 mod steady_time;
 mod suspects;
+pub(crate) mod tombstones;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;

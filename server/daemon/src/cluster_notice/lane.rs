@@ -85,6 +85,13 @@ fn follower(event: &FollowerEvent) -> (Severity, String, &'static str) {
             format!("has log end offset {from}, below the leader's log start offset {at}"),
             "its log was dropped and is fetched from there",
         ),
+        FollowerEvent::Rebuilding { from } => (
+            Severity::Warn,
+            format!(
+                "ends at offset {from}, and the leader has since removed tombstones or markers"
+            ),
+            "its log was dropped and is copied again, so that deleted records do not return",
+        ),
         FollowerEvent::Retrying(fault) => {
             let (why, remedy) = explain(fault);
             (Severity::Warn, format!("is not replicated and retries: {why}"), remedy)

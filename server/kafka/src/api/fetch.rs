@@ -42,6 +42,8 @@ struct FetchDraft {
     isolation: Isolation,
     /// Whether the client is to know at once of something that the engine is not asked about.
     is_urgent: bool,
+    /// Whether the request has another replica id than that of consumers.
+    is_for_replica: bool,
     /// Aborted transactions in the response.
     aborted: usize,
 }
@@ -153,8 +155,16 @@ async fn draft(
         _ => translate::isolation(request.isolation_level),
     };
     let (response, places, reader) = (FetchResponse::default(), Vec::new(), reader.clone());
-    let mut draft =
-        FetchDraft { response, places, reader, isolation, is_urgent: false, aborted: 0 };
+    let is_for_replica = replica_id::of_fetch(call.header.version, request) != -1;
+    let mut draft = FetchDraft {
+        is_for_replica,
+        response,
+        places,
+        reader,
+        isolation,
+        is_urgent: false,
+        aborted: 0,
+    };
     let mut parts = Vec::new();
     let (image, version) = (call.broker.image(), call.header.version);
     // A follower needs ClusterAction, and no right on the topics.
@@ -254,13 +264,13 @@ impl FetchDraft {
         for (((topic, partition), part), result) in self.places.iter().zip(parts).zip(results) {
             shard.yield_if_needed().await;
             let topic = &mut self.response.responses[*topic];
-            let by_id = !topic.topic_id.is_zero();
-            let data = &mut topic.partitions[*partition];
+            let (by_id, data) = (!topic.topic_id.is_zero(), &mut topic.partitions[*partition]);
             match result {
                 Ok(fetched) => {
                     data.high_watermark = fetched.high_watermark.0;
                     data.last_stable_offset = fetched.last_stable.0;
                     data.log_start_offset = fetched.log_start.0;
+                    data.purged_offset = if self.is_for_replica { fetched.purged.0 } else { 0 };
                     data.preferred_read_replica = fetched.preferred_replica.map_or(-1, |id| id.0);
                     if let Some(EpochEnd { epoch, end }) = fetched.diverging {
                         data.diverging_epoch = EpochEndOffset { epoch: epoch.0, end_offset: end.0 };

@@ -8,6 +8,7 @@ use corelog_core::io::peer::{
     LogBound, OffsetQuestion, PeerError, PeerFailure, PeerResponse, ReplicaFetch, ReplicaFetchPart,
     ReplicaFetched,
 };
+use corelog_core::limits::HIGHEST_END;
 use corelog_core::log::EpochEnd;
 use corelog_wire::messages::fetch::{
     FetchPartition, FetchRequest, FetchTopic, ForgottenTopic, PartitionData, ReplicaState,
@@ -111,6 +112,7 @@ impl PeerCall for ReplicaFetch {
                     Ok(()) => Ok(ReplicaFetched {
                         high_watermark: Offset(part.high_watermark),
                         log_start: Offset(part.log_start_offset),
+                        purged: Offset(part.purged_offset.clamp(0, HIGHEST_END.0)),
                         diverging: diverging(&part)?,
                         records: records(part.records),
                     }),

@@ -84,6 +84,7 @@ messages! {
         0 => diverging_epoch: EpochEndOffset [12..],
         1 => current_leader: LeaderIdAndEpoch [12..],
         2 => snapshot_id: SnapshotId [12..],
+        32_024 => purged_offset: i64 [12..],
     }
 
     /// Where a follower's log parts from the leader's: the largest epoch they have in common.

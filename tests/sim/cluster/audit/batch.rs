@@ -25,6 +25,12 @@ pub(crate) struct Record {
     pub(crate) value: u64,
 }
 
+impl Record {
+    pub(crate) fn is_tombstone(&self) -> bool {
+        self.value == 0
+    }
+}
+
 /// Unique among values that begin with a serial number of four bytes.
 pub(crate) fn fingerprint(bytes: &[u8]) -> u64 {
     let serial = bytes.first_chunk().map_or(0, |first| u32::from_be_bytes(*first));

@@ -361,10 +361,15 @@ impl Ledger {
             let records = resolve(log).0.into_iter().filter(|record| record.offset >= start);
             let by_key =
                 records.map(|one| (if is_compacted { one.key } else { one.offset.0 as u64 }, one));
-            BTreeMap::from_iter(by_key)
+            let mut latest = BTreeMap::from_iter(by_key);
+            latest.retain(|_, record| !record.is_tombstone());
+            latest
         };
         let expected = contents(&self.committed);
         for (id, replica) in replicas() {
+            let (open, ours) = (resolve(&self.committed).1, resolve(&replica.batches).1);
+            let unended = ours.iter().find(|(producer, _)| !open.contains_key(producer));
+            ensure!(unended.is_none(), "K1: {id:?} lacks the marker of {unended:?}");
             let found = contents(&replica.batches);
             let mut keys = expected.keys().chain(found.keys());
             if let Some(key) = keys.find(|key| expected.get(key) != found.get(key)) {

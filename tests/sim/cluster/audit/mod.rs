@@ -204,7 +204,7 @@ impl Audit {
             within(|| format!("{partition:?} of {name} at rest"), ledger.check_equal_logs())?;
             let records = resolve(&ledger.committed).0.into_iter();
             // A coordinator's value may equal a client's serial number.
-            let records = records.filter(|_| !name.starts_with("__"));
+            let records = records.filter(|one| !name.starts_with("__") && !one.is_tombstone());
             visible.extend(records.map(|record| (record.value, (*partition, record.offset))));
             for broker in brokers {
                 let id = broker.node.id;

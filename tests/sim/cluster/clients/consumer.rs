@@ -94,7 +94,8 @@ impl Consumer {
                 skipped.remove(&header.producer_id);
             } else if header.is_transactional() && self.isolation == Isolation::ReadCommitted {
                 let is_delivered = !skipped.contains(&header.producer_id);
-                let values = batch.records.iter().map(|record| (record.value, is_delivered));
+                let values = batch.records.iter().filter(|record| !record.is_tombstone());
+                let values = values.map(|record| (record.value, is_delivered));
                 cx.audit.transactions.read.extend(values);
             }
             if self.is_at_follower {

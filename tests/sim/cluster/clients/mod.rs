@@ -24,7 +24,7 @@ use super::controllers::Controllers;
 use super::counters::Counters;
 use super::front::{Ask, Response};
 use super::network::Caller;
-use super::plan::{CONSUMER_OFFSETS, Plan};
+use super::plan::{COMPACTED, CONSUMER_OFFSETS, Plan};
 use super::{Action, Cluster};
 use crate::sim::rng::Rng;
 use crate::sim::world::Step;
@@ -213,7 +213,8 @@ impl Context<'_> {
             *self.serial += 1;
             let most = if self.rng.one_in(20) { 2_500 } else { 200 };
             let value = self.serial.to_be_bytes().repeat(self.rng.spread(4..=most) as usize / 4);
-            let key = [self.rng.below(8) as u8];
+            // Keys go out of use, so that no later record hides a lost tombstone.
+            let key = [(self.now / 400_000 + self.rng.below(6)) as u8];
             builder.append(NewRecord {
                 timestamp,
                 key: Some(&key),
@@ -221,6 +222,11 @@ impl Context<'_> {
                 headers: &[],
             });
             values.push(fingerprint(&value));
+        }
+        let is_compacted = self.image.topic(COMPACTED).is_some_and(|one| one.id == partition.topic);
+        if is_compacted && self.rng.one_in(3) {
+            let key = [(self.now / 400_000).saturating_sub(self.rng.below(3)) as u8];
+            builder.append(NewRecord { timestamp, key: Some(&key), value: None, headers: &[] });
         }
         let batch = builder.build().expect("a small batch");
         let header = BatchHeader::parse(&batch).expect("it was just built");

@@ -50,6 +50,11 @@ pub enum FollowerEvent {
         /// The log start offset now.
         at: Offset,
     },
+    /// The log was dropped, because it ended below the leader's purged offset.
+    Rebuilding {
+        /// The log end offset before.
+        from: Offset,
+    },
     /// The follower retries after a backoff.
     Retrying(FollowerFault),
     /// It has stopped until the partition's metadata change.

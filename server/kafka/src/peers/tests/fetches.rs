@@ -230,7 +230,13 @@ fn results_of_a_replica_fetch() {
     let of = |result| Ok(PeerResponse::Fetch(77, vec![(partition(2, 0), result)]));
     let fetched = |diverging| {
         let (high_watermark, log_start) = (Offset(12), Offset(4));
-        of(Ok(ReplicaFetched { high_watermark, log_start, diverging, records: Bytes::new() }))
+        of(Ok(ReplicaFetched {
+            high_watermark,
+            log_start,
+            purged: Offset::ZERO,
+            diverging,
+            records: Bytes::new(),
+        }))
     };
     let refused = Err(PeerFailure::Refused(PeerError::FetchSessionIdNotFound));
     let (none, out_of_range) = (ErrorCode::None, ErrorCode::OffsetOutOfRange);

@@ -78,7 +78,13 @@ impl LeaderLog {
             records.extend_from_slice(&batch[..batch.len().min(limit - records.len())]);
         }
         let (high_watermark, log_start) = (self.high_watermark.unwrap_or(self.end), self.start);
-        Ok(ReplicaFetched { high_watermark, log_start, diverging, records: records.into() })
+        Ok(ReplicaFetched {
+            high_watermark,
+            log_start,
+            purged: Offset::ZERO,
+            diverging,
+            records: records.into(),
+        })
     }
 }
 

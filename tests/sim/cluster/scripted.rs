@@ -1,0 +1,122 @@
+//! Faults that must last longer than those of a drawn run, on three brokers with default settings.
+
+use std::sync::Arc;
+
+use corelog_core::id::{Offset, TopicId};
+use corelog_core::io::cluster::ClusterSettings;
+use corelog_core::log::purge;
+use corelog_core::metadata::record::BrokerId;
+use corelog_core::quorum::settings::ControllerSettings;
+
+use super::audit::Ledger;
+use super::broker::{Ending, Freeze};
+use super::controller::Admin;
+use super::links::HalfBroken;
+use super::network::Weather;
+use super::plan::{COMPACTED, PLAIN, Plan, TopicPlan};
+use super::{Action, Cluster, Path};
+use crate::sim::rng::Rng;
+use crate::sim::trace::Detail;
+
+const BROKERS: [BrokerId; 3] = [BrokerId(1), BrokerId(2), BrokerId(3)];
+
+/// Broker 1 leads one partition, which has its clients and no operator.
+fn loaded(seed: u64, name: &'static str) -> Cluster {
+    let mut rng = Rng::stream(seed, "cluster");
+    let mut plan = Plan::draw(seed, &mut rng);
+    let mut topic =
+        TopicPlan { partitions: 1, replicas: 3, min_isr: 2, ..TopicPlan::draw(name, &mut rng) };
+    let configs =
+        [("min.insync.replicas", "2"), ("delete.retention.ms", "0"), ("segment.ms", "300")];
+    topic.configs.extend(configs.map(|(name, value)| (name.to_owned(), value.to_owned())));
+    (plan.brokers, plan.topics) = (BROKERS.to_vec(), vec![topic.clone()]);
+    plan.weather = Weather::CALM;
+    plan.settings = Arc::new(ClusterSettings::new(plan.settings.controllers.clone()));
+    let quorum = plan.quorum.as_mut().expect("the seed has Corelog's controllers");
+    (quorum.nodes, quorum.machine) =
+        (plan.controller.voters.clone(), ControllerSettings::default());
+    (quorum.refusals, quorum.lies) = (0, 0);
+    let mut cluster = Cluster::with_plan(plan, (seed, rng), Detail::Hash);
+    for id in BROKERS {
+        cluster.after(0, Action::Start(id));
+    }
+    for number in 1..cluster.clients.count() {
+        cluster.after(0, Action::Client(number));
+    }
+    pass(&mut cluster, 5_000);
+    let create = Admin::Create(TopicId([7; 16]), topic, vec![BROKERS.to_vec()]);
+    cluster.controller.execute_directly(&mut cluster.env, create);
+    pass(&mut cluster, 2_000);
+    cluster
+}
+
+fn pass(cluster: &mut Cluster, ms: u64) {
+    cluster.run_until(cluster.env.now + ms * 1_000).expect("all checks hold");
+}
+
+fn ledger(cluster: &Cluster) -> &Ledger {
+    cluster.audit.ledgers.values().next().expect("the topic exists")
+}
+
+fn finish(cluster: &mut Cluster) {
+    cluster.after(0, Action::Client(0));
+    cluster.finish().expect("the cluster comes to rest");
+}
+
+#[test]
+fn commits_continue_over_half_broken_links_with_at_most_one_election() {
+    use HalfBroken::{LargePackets, Port, Ring};
+    for (seed, kind, broker, elections) in
+        [(1, Port, 1, 1), (2, LargePackets, 1, 1), (4, Ring, 1, 0), (5, LargePackets, 2, 0)]
+    {
+        let cluster = &mut loaded(seed, PLAIN);
+        cluster.break_links(kind, BrokerId(broker));
+        let (mut committed, until) = ((Offset::ZERO, 0), cluster.env.now + 25_000_000);
+        while cluster.env.now < until {
+            pass(cluster, 50);
+            if ledger(cluster).end > committed.0 {
+                committed = (ledger(cluster).end, cluster.env.now);
+            }
+            let state = &ledger(cluster).state;
+            assert!(cluster.env.now - committed.1 < 5_000_000, "{kind:?} of {broker}: {state:?}");
+        }
+        assert_eq!(cluster.counters.get(Path::Election), elections, "{kind:?} of {broker}");
+        finish(cluster);
+    }
+}
+
+#[test]
+fn slow_disks_are_no_broken_links() {
+    let cluster = &mut loaded(1, PLAIN);
+    for slow in [&BROKERS[1..], &BROKERS[..1]] {
+        slow.iter().for_each(|id| cluster.broker(*id).freeze = Freeze::Disk);
+        pass(cluster, 6_000);
+        slow.iter().for_each(|id| cluster.repair(*id));
+        pass(cluster, 1_000);
+    }
+    assert_eq!((ledger(cluster).state.epoch, cluster.counters.get(Path::LinkBroken)), (0, 0));
+}
+
+#[test]
+fn an_absent_replica_gets_all_tombstones_across_restarts_of_the_others() {
+    let purged = |cluster: &Cluster| {
+        let partition = *cluster.audit.ledgers.keys().next().expect("the topic exists");
+        let hosts = cluster.brokers.iter().flat_map(|broker| &broker.node.hosts);
+        hosts.filter_map(|host| host.shard.log(partition)).map(purge::offset).max()
+    };
+    let cluster = &mut loaded(2, COMPACTED);
+    cluster.broker(BROKERS[2]).freeze = Freeze::Process;
+    pass(cluster, 1_000);
+    let left_at = Some(ledger(cluster).replicas[&BROKERS[2]].view.durable);
+    for id in &BROKERS[..2] {
+        pass(cluster, 7_000);
+        cluster.end(*id, Ending::Kill);
+    }
+    pass(cluster, 7_000);
+    assert!(purged(cluster) <= left_at);
+    cluster.repair(BROKERS[2]);
+    pass(cluster, 8_000);
+    assert!(purged(cluster) > left_at, "tombstones go once all replicas have them");
+    finish(cluster);
+    assert_eq!(cluster.counters.get(Path::Rebuild), 0);
+}
