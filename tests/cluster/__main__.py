@@ -16,9 +16,11 @@ from pathlib import Path
 from report import Report, say
 
 from . import (
+    absence,
     checking,
     faults,
     growing,
+    half_broken,
     joining,
     listeners,
     machine,
@@ -166,12 +168,14 @@ def run_scenarios(report: Report, options: Options, chosen: argparse.Namespace) 
         secured.run(report, options, name)
     if "combined" in chosen.arrangement:
         growing.run(report, options)
+        half_broken.run(report, options)
         if options.is_long:
             scale.run(report, options)
     joining.run_static(report, options)
     joining.run_refusals(report, options)
     joining.run_snapshot(report, options)
     checking.run(report, options)
+    absence.run(report, options)
 
 
 def play(names: list[str], stage: Stage) -> None:

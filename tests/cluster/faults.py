@@ -145,7 +145,7 @@ def partition(stage: Stage, node: Node) -> None:
     time.sleep(OUTAGE_S)
     if name != "the brokers":
         await_writes(stage)
-    # A leader that reaches only the controllers keeps its partitions, below their minimum ISR.
+    # A leader that reaches only Apache's controllers keeps its partitions, below their minimum ISR.
     elif node.id != 1:
         stage.workload.ledger.await_progress()
         stage.note("the ledger makes progress")
