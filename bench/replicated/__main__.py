@@ -16,9 +16,11 @@ from collections.abc import Iterator
 from dataclasses import asdict
 from pathlib import Path
 
-from cluster.launch import Cluster
+from cluster.launch import Cluster, install
+from cluster.machine import enter_private_namespaces
+from protocol import Unsupported
 
-from .failover import Failover, first_record_ms
+from .failover import DAMAGED, HANDOVERS, UNREACHABLE, Failover, first_record_ms
 from .scenarios import (
     EMPTY,
     FAILOVERS,
@@ -114,7 +116,8 @@ class Comparison:
         chosen = self.options.scenarios or SCENARIOS
         # The scenarios of a group share a cluster. Idle nodes are new, and no load has filled them.
         groups = [[name for name in group if name in chosen]
-                  for group in (LOADS, FAILOVERS, [START, EMPTY], [SATURATION], [IDLE])]
+                  for group in (LOADS, FAILOVERS, [UNREACHABLE], [DAMAGED], [START, EMPTY],
+                                [SATURATION], [IDLE])]
         if self.options.keep_warm and "kafka" in self.systems and groups[0]:
             self.run_warm(groups.pop(0))
         for number in range(1, self.options.rounds + 1):
@@ -123,7 +126,7 @@ class Comparison:
                     if START in names or EMPTY in names:
                         for _ in range(self.options.samples if START in names else 1):
                             self.measure_start(system, names, number)
-                    elif system == "corelog" or SATURATION not in names:
+                    elif system == "corelog" or names[0] not in (SATURATION, *HANDOVERS):
                         self.measure(system, names, number)
 
     def in_turn(self, number: int) -> list[str]:
@@ -147,15 +150,18 @@ class Comparison:
                         kafka.delete(name)
 
     @contextlib.contextmanager
-    def cluster(self, system: str, number: int, is_idle: bool) -> Iterator[Driver]:
+    def cluster(self, system: str, number: int, is_idle: bool,
+                has_links: bool = False) -> Iterator[Driver]:
         """Not started. Deletes its data afterwards, and its logs too unless it failed."""
         directory = Path(tempfile.mkdtemp(prefix=f"cluster-{system}-", dir=OUT))
-        cluster = BenchCluster(system, self.setup, directory, is_idle=is_idle)
+        cluster = BenchCluster(system, self.setup, directory, is_idle=is_idle, has_links=has_links)
         earlier_failures = len(self.failures)
         log(f"round {number}: starting {system}")
         try:
             with contextlib.closing(cluster):
                 yield Driver(self.bench, cluster, self.options.scale)
+        except Unsupported as why:
+            log(f"skipped: {why}")
         # The launcher reports a node that does not start as an AssertionError.
         except (AssertionError, OSError, subprocess.CalledProcessError) as error:
             self.fail(f"{system}, round {number}: {error}", cluster)
@@ -175,7 +181,7 @@ class Comparison:
                 self.record(EMPTY, system, number, driver.measure_empty())
 
     def measure(self, system: str, names: list[str], number: int) -> None:
-        with self.cluster(system, number, is_idle=IDLE in names) as driver:
+        with self.cluster(system, number, IDLE in names, has_links=UNREACHABLE in names) as driver:
             driver.cluster.start()
             if system == "kafka" and names[0] in LOADS:
                 log(f"{system}: warming the JVMs")
@@ -194,7 +200,7 @@ class Comparison:
             self.fail(f"{system}, {name}, round {number}: {error}", driver.cluster)
 
     def readings(self, driver: Driver, name: str) -> Readings:
-        if name in FAILOVERS:
+        if name in FAILOVERS or name in HANDOVERS:
             failover = Failover(driver.cluster)
             return {LONGEST_WAIT: [failover.measure(name) for _ in range(self.options.samples)]}
         if name == SATURATION:
@@ -239,6 +245,10 @@ class Comparison:
 
 def main() -> int:
     comparison = Comparison(parse_options())
+    if UNREACHABLE in (comparison.options.scenarios or SCENARIOS):
+        # Nothing can be downloaded afterwards.
+        install()
+        enter_private_namespaces()
     for number in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, lambda received, _: sys.exit(128 + received))
     # Kafka keeps a file open for each replica.

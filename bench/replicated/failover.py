@@ -10,7 +10,9 @@ import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
+from cluster import replicas
 from cluster.admin import Admin, NotYet, ask, connect, partitions, require, until
+from cluster.half_broken import blocked_port, link
 from cluster.launch import Cluster
 from cluster.nodes import Node
 from cluster.scenarios import produce
@@ -44,6 +46,13 @@ FAILURES = {
     "pause-quorum": Failure("Paused leader that leads the quorum", signal.SIGSTOP, True, 0.5),
 }
 ROLLING = "rolling"
+UNREACHABLE, DAMAGED = "unreachable", "damaged"
+# Corelog only: Kafka replaces neither of these leaders.
+HANDOVERS = {UNREACHABLE: "Leader that its followers cannot reach", DAMAGED: "Damaged leader"}
+HANDOVER_GOAL_MS = 5000
+# A byte in the value of a partition's first record.
+DAMAGED_BYTE = 100
+METADATA_TOPIC_ID = "AAAAAAAAAAAAAAAAAAAAAQ"
 
 
 def write(leader: Node, index: int, over: socket.socket | None = None) -> None:
@@ -117,7 +126,7 @@ class Failover:
         self.admin.await_voters()
         self.admin.settle()
 
-    def longest_wait_ms(self, disturb: Callable[[], None]) -> float:
+    def longest_wait_ms(self, disturb: Callable[[], object]) -> float:
         self.settle()
         producers = [Producer(self.cluster, index) for index in range(len(REPLICAS))]
         try:
@@ -139,6 +148,9 @@ class Failover:
     def measure(self, name: str) -> float:
         if name == ROLLING:
             return self.longest_wait_ms(self.restart_all)
+        if name in HANDOVERS:
+            node = random.choice(self.cluster.brokers)
+            return self.unreachable_ms(node) if name == UNREACHABLE else self.damaged_ms(node)
         with contextlib.ExitStack() as away:
             return self.longest_wait_ms(lambda: away.enter_context(self.failed(FAILURES[name])))
 
@@ -155,6 +167,35 @@ class Failover:
             node.await_exit()
             node.start()
         self.admin.await_partitions(TOPIC, lambda one: node.id in one.isr)
+
+    def unreachable_ms(self, node: Node) -> float:
+        wait_ms = self.longest_wait_ms(lambda: blocked_port(self.cluster.brokers, node))
+        # A restart spares the link its probation, which doubles with each relapse.
+        node.stop()
+        link(node).heal()
+        node.start()
+        return wait_ms
+
+    def damaged_ms(self, node: Node) -> float:
+        """Flips a bit in the node's first record, and reads that record until it is repaired."""
+        index = node.id - 1
+        self.settle()
+        until(lambda: write(node, index))
+        # After a restart the record comes from the disk.
+        node.stop()
+        node.start()
+
+        def damage() -> None:
+            segments = node.data.glob(f"topics/*/{index}/{0:020}*.log")
+            path = max((one for one in segments if one.parts[-3] != METADATA_TOPIC_ID),
+                       key=lambda one: one.stat().st_mtime)
+            with open(path, "r+b") as file:
+                file.seek(DAMAGED_BYTE)
+                file.write(b"\x01")
+            replicas.read(node, partitions(node, TOPIC)[index], 1)
+            assert "damaged" in node.output(), f"{node} has not noticed the damage of {path}"
+
+        return self.longest_wait_ms(damage)
 
     def restart_all(self) -> None:
         for node in self.cluster.brokers:

@@ -13,7 +13,7 @@ from cluster.admin import Admin, eventually, require
 from cluster.launch import Cluster
 from cluster.metadata import MetadataLog
 
-from .failover import FAILURES, ROLLING
+from .failover import FAILURES, HANDOVERS, ROLLING
 from .systems import BROKERS
 from .usage import Meter, pid, resident_mib
 
@@ -52,7 +52,7 @@ LOADS = {
 IDLE, START, EMPTY, SATURATION = "idle", "start", "empty", "saturation"
 FAILOVERS = (*FAILURES, ROLLING)
 TITLES = {name: one.title for name, one in LOADS.items()} | {
-    **{name: one.title for name, one in FAILURES.items()},
+    **{name: one.title for name, one in FAILURES.items()}, **HANDOVERS,
     ROLLING: "Rolling restart", START: "Start of three nodes", EMPTY: "Idle, one partition",
     SATURATION: "Saturation"}
 SCENARIOS = (*TITLES, IDLE)

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from cluster import CACHE
 from cluster.launch import COMBINED, Cluster
+from cluster.machine import Link
 from cluster.nodes import JavaBroker, Node, Settings
 
 SYSTEMS = ("corelog", "kafka")
@@ -48,11 +49,20 @@ class Setup:
 class BenchCluster(Cluster):
     """Three nodes of one system on loopback, each a broker and a controller."""
 
-    def __init__(self, system: str, setup: Setup, directory: Path, *, is_idle: bool) -> None:
+    def __init__(self, system: str, setup: Setup, directory: Path, *, is_idle: bool,
+                 has_links: bool = False) -> None:
         kind = "java" if system == "kafka" else "corelog"
         super().__init__(setup.corelog, directory, [kind] * BROKERS, controller_kind=COMBINED,
                          features=(), is_static=True)
-        self.setup, self.is_idle = setup, is_idle
+        self.setup, self.is_idle, self.has_links = setup, is_idle, has_links
+
+    def new_broker(self, kind: str, node_id: int | None = None) -> Node:
+        """With `has_links` it gets a network namespace, in which packets can be dropped."""
+        node = super().new_broker(kind, node_id)
+        if self.has_links:
+            node.link = Link(node.directory / "net")
+            node.host = node.link.host
+        return node
 
     def prepare(self) -> None:
         super().prepare()
