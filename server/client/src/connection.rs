@@ -241,6 +241,7 @@ impl Connection {
         let request = ApiVersionsRequest {
             client_software_name: self.options.client_id.into(),
             client_software_version: env!("CARGO_PKG_VERSION").into(),
+            ..Default::default()
         };
         self.send_version(&request, version)?;
         let frame = self.receive_into(ApiKey::ApiVersions, BytesMut::new())?;

@@ -59,6 +59,7 @@ fn api_versions_recorded_from_librdkafka() {
     let body = ApiVersionsRequest {
         client_software_name: "confluent-kafka-python".into(),
         client_software_version: "2.16.1-rdkafka-2.16.0".into(),
+        ..Default::default()
     };
     check_request(&body_of(frame), 3, 1, "rdk", &body);
 }
@@ -81,6 +82,7 @@ fn api_versions_recorded_from_kafka_python() {
     let body = ApiVersionsRequest {
         client_software_name: "kafka-python".into(),
         client_software_version: "3.0.12".into(),
+        ..Default::default()
     };
     check_request(&body_of(frame), 4, 1, "kpy", &body);
 }

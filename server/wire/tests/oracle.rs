@@ -36,6 +36,8 @@ const WITH_OURS: &[&str] = &[
     "DescribeClusterResponse",
     "BrokerRegistrationRequest",
     "BrokerHeartbeatRequest",
+    "ApiVersionsRequest",
+    "ApiVersionsResponse",
     "DescribeGroupsRequest",
     "DescribeGroupsResponse",
     "DescribeLogDirsRequest",
@@ -45,6 +47,9 @@ const WITH_OURS: &[&str] = &[
 ];
 const OURS: &[&str] = &[
     "include_history",
+    "sender_cluster_id",
+    "own_node_id",
+    "is_other_cluster",
     "include_retention",
     "include_cores",
     "declined_topics",

@@ -59,6 +59,21 @@ pub enum Channel {
     Verification(BrokerId),
 }
 
+impl Channel {
+    /// The broker at the other end; `None` for the active controller.
+    #[must_use]
+    pub fn broker(self) -> Option<BrokerId> {
+        use Channel::{Controller, Directories, Forwarding, Heartbeat, Observer};
+        match self {
+            Observer | Heartbeat | Controller | Directories | Forwarding => None,
+            Channel::Lane(id, _)
+            | Channel::Probe(id)
+            | Channel::Markers(id)
+            | Channel::Verification(id) => Some(id),
+        }
+    }
+}
+
 /// The replicas that a fetch lane serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum LaneClass {

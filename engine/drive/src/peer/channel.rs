@@ -116,7 +116,9 @@ impl ChannelTask {
         let call = connection.session.call(request, &mut connection.link);
         let result = within(&timers, deadline.ms_since(clock.instant()), call).await;
         let result = result.unwrap_or(Err(PeerFailure::TimedOut));
-        if matches!(result, Ok(_) | Err(PeerFailure::Refused(_))) {
+        if matches!(result, Ok(_) | Err(PeerFailure::Refused(_)))
+            && !connection.session.is_misrouted()
+        {
             self.connection = Some(connection);
         }
         result

@@ -29,4 +29,8 @@ pub trait PeerSession {
         request: PeerRequest,
         link: &'a mut PeerLink,
     ) -> PeerFuture<'a, PeerResponse>;
+
+    /// Whether the responses suggest that the address has led to the wrong node. The driver then
+    /// closes the connection, so the next request resolves the name again.
+    fn is_misrouted(&self) -> bool;
 }

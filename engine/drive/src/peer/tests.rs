@@ -29,7 +29,10 @@ const LONG_MS: u64 = 60_000;
 const SHORT_MS: u64 = 100;
 
 /// Sends an envelope's bytes as a frame. The handshake is the frame `hello`.
-struct Echo;
+#[derive(Default)]
+struct Echo {
+    is_misrouted: bool,
+}
 
 async fn exchange(link: &mut PeerLink, body: Bytes) -> Result<Bytes, PeerFailure> {
     let header = Bytes::copy_from_slice(&(body.len() as u32).to_be_bytes());
@@ -48,7 +51,7 @@ impl PeerProtocol for Echo {
     ) -> PeerFuture<'a, Box<dyn PeerSession>> {
         Box::pin(async move {
             exchange(link, "hello".into()).await?;
-            Ok(Box::new(Echo) as Box<dyn PeerSession>)
+            Ok(Box::new(Echo::default()) as Box<dyn PeerSession>)
         })
     }
 }
@@ -60,12 +63,17 @@ impl PeerSession for Echo {
         link: &'a mut PeerLink,
     ) -> PeerFuture<'a, PeerResponse> {
         let PeerRequest::Envelope(envelope) = request else { panic!("{request:?}") };
+        self.is_misrouted = envelope.request == "misrouted";
         Box::pin(async move {
             match exchange(link, envelope.request).await? {
                 frame if frame == "refuse" => Err(PeerFailure::Refused(PeerError::NotController)),
                 frame => Ok(PeerResponse::Envelope(frame)),
             }
         })
+    }
+
+    fn is_misrouted(&self) -> bool {
+        self.is_misrouted
     }
 }
 
@@ -167,7 +175,8 @@ fn with_rig(test: impl AsyncFnOnce(Rig) + Send + 'static) {
         let detector = Rc::new(StallDetector::new(ShardId(0), clock));
         let tasks = Rc::new(Tasks::new(mailbox.clone(), detector));
         let timers = Rc::new(Timers::new(clock));
-        let peers = Peers::new(Some(Rc::new(Echo)), &ring, &tasks, &timers, clock, &mailbox);
+        let peers =
+            Peers::new(Some(Rc::new(Echo::default())), &ring, &tasks, &timers, clock, &mailbox);
         test(Rig { peers, ring, results: Vec::new(), sent: 0 }).await;
     };
     executor(Placement::Unbound, "test").spawn(run).unwrap().join().unwrap();
@@ -307,6 +316,16 @@ fn a_connection_that_the_peer_closed_while_idle_is_replaced() {
         for _ in 0..3 {
             rig.turn().await;
         }
+        rig.echoes(&mock.address).await;
+        assert_eq!(mock.accepted(), 2);
+    });
+}
+
+#[test]
+fn a_misrouted_connection_is_closed_after_its_response() {
+    with_rig(async |mut rig| {
+        let mock = Mock::start();
+        assert_eq!(rig.call(&mock.address, LONG_MS, "misrouted").await, Ok("misrouted".into()));
         rig.echoes(&mock.address).await;
         assert_eq!(mock.accepted(), 2);
     });

@@ -29,6 +29,7 @@ fn levels(connection: &mut RawConnection) -> Vec<i16> {
     let request = ApiVersionsRequest {
         client_software_name: "a".into(),
         client_software_version: "1".into(),
+        ..Default::default()
     };
     let features = connection.call(4, &request).finalized_features;
     features.iter().map(|feature| feature.max_version_level).collect()

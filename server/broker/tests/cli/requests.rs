@@ -97,7 +97,11 @@ pub(crate) fn ask_everything(asker: &mut Asker) {
 
 fn about_the_broker(asker: &mut Asker) {
     let (client_software_name, client_software_version) = ("test".into(), "1".into());
-    asker.ask_all(&ApiVersionsRequest { client_software_name, client_software_version });
+    asker.ask_all(&ApiVersionsRequest {
+        client_software_name,
+        client_software_version,
+        ..Default::default()
+    });
     asker.ask_all(&ApiVersionsRequest::default());
     for endpoint_type in 0..=3 {
         asker.ask_all(&DescribeClusterRequest {

@@ -240,7 +240,8 @@ fn a_timeout_is_positive_and_at_most_what_the_broker_allows() {
 #[test]
 fn the_second_version_of_transactions_is_finalized() {
     let (client_software_name, client_software_version) = ("test".into(), "1".into());
-    let request = ApiVersionsRequest { client_software_name, client_software_version };
+    let request =
+        ApiVersionsRequest { client_software_name, client_software_version, ..Default::default() };
     let features = Producer::start().connection.call(3, &request).finalized_features;
     let found = features.iter().find(|feature| &*feature.name == "transaction.version");
     assert_eq!(found.map(|feature| feature.max_version_level), Some(2));

@@ -38,10 +38,25 @@ impl Handler for ApiVersionsRequest {
             call.client.set_software(&self.client_software_name, &self.client_software_version);
         }
         let mut response = answer(&call.broker);
+        identify(&self, (&call.broker.cluster_id(), call.broker.id()), &mut response);
         if call.header.version < LEVEL_ZERO_FROM {
             response.supported_features.retain(|feature| feature.min_version > 0);
         }
         call.respond(response).await
+    }
+}
+
+/// Tells a broker which node it has reached. No login precedes ApiVersions, so the response never
+/// has the cluster's id.
+pub(crate) fn identify(
+    request: &ApiVersionsRequest,
+    (cluster_id, node_id): (&str, i32),
+    response: &mut ApiVersionsResponse,
+) {
+    match request.sender_cluster_id.as_deref() {
+        Some(sent) if sent == cluster_id => response.own_node_id = node_id,
+        Some(_) => response.is_other_cluster = true,
+        None => {}
     }
 }
 

@@ -10,7 +10,7 @@ use corelog_wire::messages::sasl_authenticate::{
 };
 use corelog_wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 
-use crate::api::api_versions::{LEVEL_ZERO_FROM, finalized, is_software_name, supported};
+use crate::api::api_versions::{LEVEL_ZERO_FROM, finalized, identify, is_software_name, supported};
 use crate::api::sasl_authenticate::outside_login;
 use crate::controller::call::{ControllerCall, ControllerHandler};
 use crate::translate::ApiError;
@@ -37,6 +37,9 @@ impl ControllerHandler for ApiVersionsRequest {
             finalized_features: vec![finalized(KRAFT_VERSION, 1)],
             ..ApiVersionsResponse::default()
         };
+        if let Some(cluster_id) = call.quorum.cluster_id() {
+            identify(self, (&cluster_id, call.config.node_id), &mut response);
+        }
         // A controller that is stopping has no status; its next response redirects the sender.
         if let Ok(status) = call.status().await {
             let levels = status.image.features().iter();

@@ -4,6 +4,7 @@
 mod call;
 mod controller;
 mod errors;
+mod identity;
 mod own_topics;
 mod quorum;
 mod replicas;
@@ -24,6 +25,7 @@ use corelog_security::endpoint::NodeSecurity;
 use crate::broker::Broker;
 use crate::peer_versions::ControllerVersions;
 use call::Sender;
+use identity::Route;
 use security::PeerSecurity;
 use session::{Link, Session, frame_bytes};
 
@@ -65,8 +67,11 @@ impl PeerProtocol for KafkaPeers {
             security.start_tls(link).await?;
             let mut link = ShardLink { link, shard: &self.shard };
             let session = Session::open(self.sender.clone(), client_id.into(), &mut link).await?;
+            // Before the login, so that another cluster gets no credentials.
+            let route = Route::check(channel, session.identity())?;
             security.keep_logged_in(link.link).await?;
-            let connection = Connection { peers: self.clone(), session, security, is_new: true };
+            let connection =
+                Connection { peers: self.clone(), session, security, route, is_new: true };
             Ok(Box::new(connection) as Box<dyn PeerSession>)
         })
     }
@@ -76,6 +81,7 @@ struct Connection {
     peers: KafkaPeers,
     session: Session,
     security: PeerSecurity,
+    route: Route,
     /// Whether it has sent no request of the engine yet.
     is_new: bool,
 }
@@ -93,6 +99,7 @@ impl PeerSession for Connection {
             if std::mem::take(&mut self.is_new) {
                 response = response.map_err(|failure| self.security.explain_first(failure));
             }
+            self.route.on_response(&response, self.peers.shard.instant());
             let response = response?;
             // Only the active controller accepts these.
             if matches!(response, PeerResponse::Register(_) | PeerResponse::Heartbeat(_)) {
@@ -100,6 +107,10 @@ impl PeerSession for Connection {
             }
             Ok(response)
         })
+    }
+
+    fn is_misrouted(&self) -> bool {
+        self.route == Route::Wrong
     }
 }
 

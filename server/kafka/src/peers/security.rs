@@ -29,16 +29,9 @@ impl PeerSecurity {
         channel: Channel,
         client_id: &str,
     ) -> PeerSecurity {
-        let (client, queue) = match channel {
-            Channel::Observer
-            | Channel::Heartbeat
-            | Channel::Controller
-            | Channel::Directories
-            | Channel::Forwarding => (node.to_controllers.clone(), AuthQueue::Controllers),
-            Channel::Lane(..)
-            | Channel::Probe(_)
-            | Channel::Markers(_)
-            | Channel::Verification(_) => (node.to_brokers.clone(), AuthQueue::Brokers),
+        let (client, queue) = match channel.broker() {
+            None => (node.to_controllers.clone(), AuthQueue::Controllers),
+            Some(_) => (node.to_brokers.clone(), AuthQueue::Brokers),
         };
         let login_at = client.sasl.as_ref().map(|_| Instant(0));
         PeerSecurity { shard: shard.clone(), client, queue, client_id: client_id.into(), login_at }

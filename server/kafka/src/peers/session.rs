@@ -18,6 +18,7 @@ use crate::peer_versions::PeerVersions;
 use crate::peers::call::{PeerCall, ResponseOf, Sender};
 use crate::peers::controller::{AllocateProducerIds, AlterPartition, AssignDirectories};
 use crate::peers::errors::malformed;
+use crate::peers::identity::Identity;
 use crate::peers::own_topics::OwnTopics;
 use crate::peers::replicas::ListOffsets;
 use crate::peers::transactions::{AddPartitions, WriteMarkers};
@@ -91,17 +92,19 @@ pub(super) struct Session {
     client_id: Str,
     next_id: i32,
     versions: Arc<PeerVersions>,
+    identity: Identity,
 }
 
 impl Session {
-    /// Asks for the peer's versions.
+    /// Asks for the peer's versions and identity.
     pub(super) async fn open(
         sender: Sender,
         client_id: Str,
         link: &mut impl Link,
     ) -> Result<Session, PeerFailure> {
         let versions = Arc::new(PeerVersions::new(&[]));
-        let mut session = Session { sender, client_id, next_id: 0, versions };
+        let mut session =
+            Session { sender, client_id, next_id: 0, versions, identity: Identity::Unknown };
         let mut response = session.ask_versions(ApiVersionsRequest::SERVED.max, link).await?;
         if response.error_code == ErrorCode::UnsupportedVersion {
             let ours = ApiVersionsRequest::SERVED.min..=ApiVersionsRequest::SERVED.max;
@@ -113,7 +116,12 @@ impl Session {
             return Err(PeerFailure::Incompatible(why.into()));
         }
         session.versions = Arc::new(PeerVersions::of_response(&response));
+        session.identity = Identity::of(&response);
         Ok(session)
+    }
+
+    pub(super) fn identity(&self) -> Identity {
+        self.identity
     }
 
     pub(super) fn versions(&self) -> &Arc<PeerVersions> {
@@ -129,6 +137,7 @@ impl Session {
         let request = header.encode(&ApiVersionsRequest {
             client_software_name: Str::from_static("corelog"),
             client_software_version: Str::from_static(env!("CARGO_PKG_VERSION")),
+            sender_cluster_id: Some(self.sender.cluster_id.clone()),
         })?;
         let frame = link.round_trip(request, VERSIONS_BYTES).await?;
         header.check(&frame)?;

@@ -11,6 +11,8 @@ messages! {
     struct ApiVersionsRequest {
         client_software_name: Str [3..],
         client_software_version: Str [3..],
+        // Ours: a broker asks its peer for its identity.
+        32_030 => sender_cluster_id: Option<Str> [3..],
     }
 
     /// The served APIs and the features that are switched on.
@@ -22,6 +24,9 @@ messages! {
         1 => finalized_features_epoch: i64 [3..] = -1,
         2 => finalized_features: Vec<FinalizedFeatureKey> [3..],
         3 => zk_migration_ready: bool [3..],
+        // Ours. Only a sender that knows the cluster's id gets the node's.
+        32_030 => own_node_id: i32 [3..] = -1,
+        32_031 => is_other_cluster: bool [3..],
     }
 
     /// An API with its versions.

@@ -243,6 +243,7 @@ fn features(link: &mut Connection) -> Result<BTreeMap<String, i16>, Failure> {
     let response = link.call(&ApiVersionsRequest {
         client_software_name: "corelog-cli".into(),
         client_software_version: env!("CARGO_PKG_VERSION").into(),
+        ..Default::default()
     })?;
     check(response.error_code, None, || "the cluster's features".to_owned())?;
     let levels = response.finalized_features.into_iter();

@@ -18,7 +18,11 @@ use super::*;
 use crate::cost::ADMIN_ELEMENTS;
 
 fn named(name: &str) -> ApiVersionsRequest {
-    ApiVersionsRequest { client_software_name: name.into(), client_software_version: "1".into() }
+    ApiVersionsRequest {
+        client_software_name: name.into(),
+        client_software_version: "1".into(),
+        ..Default::default()
+    }
 }
 
 #[test]

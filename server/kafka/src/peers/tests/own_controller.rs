@@ -17,6 +17,7 @@ use corelog_core::quorum::request::{BrokerRegistration, Leader, Request, Respons
 use super::*;
 use crate::controller::tests::{Front, leader};
 use crate::peer_versions::ControllerVersions;
+use crate::peers::identity::Identity;
 
 const BROKER: BrokerId = BrokerId(7);
 const EPOCH: BrokerEpoch = BrokerEpoch(5);
@@ -248,4 +249,11 @@ fn each_partition_gets_its_own_result() {
         Response::AssignDirectories(results.to_vec()),
         PeerResponse::AssignDirectories(partitions.into_iter().zip(results).collect()),
     );
+}
+
+#[test]
+fn a_controller_tells_its_node_id_only_to_its_own_cluster() {
+    let mut front = Front::standby();
+    assert!(matches!(open(&mut front, "cluster").identity(), Identity::Node(_)));
+    assert_eq!(open(&mut front, "other").identity(), Identity::OtherCluster);
 }
