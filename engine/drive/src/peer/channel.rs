@@ -3,6 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::future::Future;
 use std::io::ErrorKind;
+use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -14,10 +15,13 @@ use futures_lite::future;
 use crate::clock::Clock;
 use crate::peer::link::{LinkContext, PeerLink};
 use crate::peer::protocol::{PeerProtocol, PeerSession};
-use crate::peer::resolver::{LookUp, Resolver};
+use crate::peer::resolver::Resolver;
 use crate::runtime::mailbox::{Mailbox, MailboxMessage};
 use crate::runtime::notify::Notify;
 use crate::runtime::timers::Timers;
+
+/// Milliseconds from the start of a lookup after which the name's last result is tried.
+const PATIENCE_MS: u64 = 100;
 
 /// The parts of a shard that its channels share.
 #[derive(Clone)]
@@ -27,7 +31,7 @@ pub(super) struct ChannelContext {
     pub(super) timers: Rc<Timers>,
     pub(super) clock: Clock,
     pub(super) mailbox: Arc<Mailbox>,
-    pub(super) look_up: LookUp,
+    pub(super) resolver: Arc<Resolver>,
     pub(super) idle_ms: u64,
 }
 
@@ -62,13 +66,12 @@ struct Connection {
 pub(super) struct ChannelTask {
     channel: Channel,
     context: ChannelContext,
-    resolver: Resolver,
     connection: Option<Connection>,
 }
 
 impl ChannelTask {
     pub(super) fn new(channel: Channel, context: ChannelContext) -> ChannelTask {
-        ChannelTask { channel, resolver: Resolver::new(context.look_up), context, connection: None }
+        ChannelTask { channel, context, connection: None }
     }
 
     /// Runs until it is dropped.
@@ -82,6 +85,10 @@ impl ChannelTask {
             inbox.is_busy.set(false);
             // Unlike clients' requests, messages reach the core while the broker is fenced.
             self.context.mailbox.send(MailboxMessage::PeerDone(id, result));
+            // A broker has one such channel, and uses it at a steady pace.
+            if let (Channel::Heartbeat, Some(protocol)) = (self.channel, &self.context.protocol) {
+                self.context.resolver.refresh(protocol.hosts(), self.context.clock.instant());
+            }
         }
     }
 
@@ -110,7 +117,7 @@ impl ChannelTask {
         let deadline = clock.instant().plus_ms(timeout_ms);
         let mut connection = match self.connection.take().filter(|open| open.address == address) {
             Some(open) => open,
-            None => self.connect(address, deadline).await?,
+            None => Box::pin(self.connect(&address, deadline)).await?,
         };
         self.context.links.tasks.set_label("a request to a peer");
         let call = connection.session.call(request, &mut connection.link);
@@ -124,36 +131,66 @@ impl ChannelTask {
         result
     }
 
-    /// Tries the host's addresses in order, each with an equal share of the remaining time.
+    /// Resolves the name and connects. While the lookup fails or is slow, its last result is used.
     async fn connect(
-        &mut self,
-        address: Address,
+        &self,
+        address: &Address,
+        deadline: Instant,
+    ) -> Result<Connection, PeerFailure> {
+        let ChannelContext { timers, clock, resolver, .. } = &self.context;
+        let mut lookup = resolver.resolve(&address.host, clock.instant());
+        let known = lookup.known.take();
+        let until = if known.is_some() { lookup.started.plus_ms(PATIENCE_MS) } else { deadline };
+        let wait_ms = until.min(deadline).ms_since(clock.instant());
+        let found = within(timers, wait_ms, lookup.result()).await;
+        let candidates = match (found, known) {
+            (Some(Ok(all)), _) | (Some(Err(_)), Some(all)) => all,
+            (None, Some(known)) => {
+                // An outdated address may be silent, and must not use up the request's time.
+                let moved = async {
+                    match lookup.result().await {
+                        Ok(all) if known.iter().any(|old| !all.contains(old)) => Err(all),
+                        _ => future::pending().await,
+                    }
+                };
+                let attempt = async { Ok(self.connect_to(address, &known, deadline).await) };
+                match future::or(moved, attempt).await {
+                    Ok(result) => return result,
+                    Err(all) => all,
+                }
+            }
+            (Some(Err(why)), None) => return Err(unresolved(&why)),
+            (None, None) => return Err(unresolved("timed out")),
+        };
+        self.connect_to(address, &candidates, deadline).await
+    }
+
+    /// Tries the host's addresses in order, each with an equal share of the remaining time. A
+    /// failed handshake moves on too: the address may be another node's by now.
+    async fn connect_to(
+        &self,
+        address: &Address,
+        candidates: &[SocketAddr],
         deadline: Instant,
     ) -> Result<Connection, PeerFailure> {
         let ChannelContext { timers, clock, links, .. } = &self.context;
         let remaining_ms = || deadline.ms_since(clock.instant());
-        let resolved = self.resolver.resolve(&address, clock.instant());
-        let resolved = within(timers, remaining_ms(), resolved).await;
-        let candidates = resolved.unwrap_or_else(|| Err(ErrorKind::TimedOut.into()));
-        let unresolved = |why: &dyn std::fmt::Display| {
-            unreachable(format!("the host name does not resolve: {why}"))
-        };
-        let candidates = candidates.map_err(|error| unresolved(&error))?;
-        let mut errors = Vec::new();
-        for (tried, candidate) in candidates.iter().enumerate() {
+        let (mut errors, mut of_handshake) = (Vec::new(), None);
+        for (tried, mut candidate) in candidates.iter().copied().enumerate() {
+            candidate.set_port(address.port);
             let share_ms = remaining_ms() / (candidates.len() - tried) as u64;
-            let link = PeerLink::connect(*candidate, address.host.clone(), links.clone());
+            let link = PeerLink::connect(candidate, address.host.clone(), links.clone());
             let link = within(timers, share_ms, link).await;
             match link.unwrap_or_else(|| Err(ErrorKind::TimedOut.into())) {
-                Ok(link) => return self.open(address, link, remaining_ms()).await,
+                Ok(link) => match self.open(address.clone(), link, remaining_ms()).await {
+                    Ok(connection) => return Ok(connection),
+                    Err(failure) => of_handshake = of_handshake.or(Some(failure)),
+                },
                 Err(error) if candidates.len() == 1 => errors.push(error.to_string()),
                 Err(error) => errors.push(format!("{candidate}: {error}")),
             }
         }
-        match errors.is_empty() {
-            true => Err(unresolved(&"it has no address")),
-            false => Err(unreachable(errors.join("; "))),
-        }
+        Err(of_handshake.unwrap_or_else(|| unreachable(errors.join("; "))))
     }
 
     /// Performs the handshake. The request is not sent yet, so a lost connection is `Unreachable`.
@@ -189,4 +226,8 @@ async fn within<T>(timers: &Rc<Timers>, ms: u64, work: impl Future<Output = T>) 
 
 fn unreachable(why: String) -> PeerFailure {
     PeerFailure::Unreachable(why.into())
+}
+
+fn unresolved(why: &str) -> PeerFailure {
+    unreachable(format!("the host name does not resolve: {why}"))
 }

@@ -67,7 +67,7 @@ impl Peers {
             timers: timers.clone(),
             clock,
             mailbox: mailbox.clone(),
-            look_up: resolver::look_up,
+            resolver: resolver::Resolver::system(),
             idle_ms: IDLE_MS,
         };
         Peers { context, channels: RefCell::default() }

@@ -2,6 +2,7 @@
 
 use std::future::Future;
 use std::pin::Pin;
+use std::sync::Arc;
 
 use corelog_core::io::peer::{Channel, PeerFailure, PeerRequest, PeerResponse};
 
@@ -18,6 +19,9 @@ pub trait PeerProtocol {
         channel: Channel,
         link: &'a mut PeerLink,
     ) -> PeerFuture<'a, Box<dyn PeerSession>>;
+
+    /// The hosts of all brokers and controllers.
+    fn hosts(&self) -> Vec<Arc<str>>;
 }
 
 /// One for each outbound connection.

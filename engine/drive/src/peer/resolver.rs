@@ -1,71 +1,152 @@
-//! Resolves host names. The C library's resolver blocks, possibly for many seconds, so each lookup
-//! has a thread of its own, which nothing else waits for, not even the broker's stop.
+//! Resolves host names, and keeps the last result of each for the time when the name server is slow
+//! or down. The C library's resolver blocks, possibly for many seconds, so each lookup has a thread
+//! of its own, which nothing else waits for, not even the broker's stop.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 use std::thread;
 
 use corelog_core::id::Instant;
-use corelog_core::metadata::image::Address;
 
-use crate::runtime::oneshot::{Receiver, channel};
+use crate::runtime::oneshot::{Receiver, Sender, channel};
 
-/// Milliseconds for which a lookup that has outlived its request serves later ones.
-const LOOKUP_MS: u64 = 60_000;
+/// Milliseconds after which a peer's name is looked up again without a need, and for which a
+/// lookup in progress serves further requests.
+const REFRESH_MS: u64 = 60_000;
 
-/// A blocking lookup.
-pub(crate) type LookUp = fn(&Address) -> io::Result<Vec<SocketAddr>>;
+/// The first of these for a name that has no result yet.
+const RETRY_MS: u64 = 5_000;
 
-/// Asks the C library.
-pub(crate) fn look_up(address: &Address) -> io::Result<Vec<SocketAddr>> {
-    Ok((&*address.host, address.port).to_socket_addrs()?.collect())
+/// Milliseconds after its last lookup at which a name is forgotten.
+const FORGET_MS: u64 = 3_600_000;
+
+/// Threads that one call of [`Resolver::refresh`] starts.
+const REFRESHES: usize = 4;
+
+/// A blocking lookup. The ports of its result mean nothing.
+type LookUp = fn(&str) -> io::Result<Vec<SocketAddr>>;
+
+/// At least one address, or the reason why there is none.
+type Found = Result<Vec<SocketAddr>, String>;
+
+/// A lookup in progress.
+pub(super) struct Lookup {
+    pub(super) started: Instant,
+    /// The result of the last lookup that has succeeded.
+    pub(super) known: Option<Vec<SocketAddr>>,
+    result: Receiver<Found>,
 }
 
-struct Lookup {
-    address: Address,
+impl Lookup {
+    pub(super) async fn result(&mut self) -> Found {
+        (&mut self.result).await.unwrap_or_else(|_| Err("the lookup was abandoned".to_owned()))
+    }
+}
+
+#[derive(Default)]
+struct Name {
+    known: Option<Vec<SocketAddr>>,
+    /// The start of the latest lookup.
     started: Instant,
-    result: Receiver<io::Result<Vec<SocketAddr>>>,
+    /// Present during a lookup. Requests share it, so threads do not pile up.
+    waiters: Option<Vec<Sender<Found>>>,
+    /// Whether the log says that `known` is in use.
+    is_stale: bool,
 }
 
-/// The lookups of one channel. No result is used twice.
+/// The names of the peers.
 pub(super) struct Resolver {
     look_up: LookUp,
-    /// A retry joins the lookup of a request that has timed out. So threads do not pile up, and a
-    /// resolver that is slower than the timeout still gives a result.
-    pending: Vec<Lookup>,
+    names: Mutex<BTreeMap<Arc<str>, Name>>,
 }
 
 impl Resolver {
-    pub(super) fn new(look_up: LookUp) -> Resolver {
-        Resolver { look_up, pending: Vec::new() }
+    pub(super) fn new(look_up: LookUp) -> Arc<Resolver> {
+        Arc::new(Resolver { look_up, names: Mutex::default() })
     }
 
-    pub(super) async fn resolve(
-        &mut self,
-        address: &Address,
-        now: Instant,
-    ) -> io::Result<Vec<SocketAddr>> {
-        if let Ok(ip) = address.host.parse::<IpAddr>() {
-            return Ok(vec![SocketAddr::new(ip, address.port)]);
-        }
-        self.pending.retain(|lookup| now.ms_since(lookup.started) < LOOKUP_MS);
-        let at = match self.pending.iter().position(|lookup| lookup.address == *address) {
-            Some(at) => at,
-            None => {
-                self.pending.push(self.start(address, now)?);
-                self.pending.len() - 1
-            }
-        };
-        let result = (&mut self.pending[at].result).await;
-        self.pending.swap_remove(at);
-        result.unwrap_or_else(|_| Err(io::Error::other("the resolver's thread has ended")))
+    /// Asks the C library. All shards share it: after a failover they open new channels.
+    pub(super) fn system() -> Arc<Resolver> {
+        static SYSTEM: LazyLock<Arc<Resolver>> =
+            LazyLock::new(|| Resolver::new(|host| Ok((host, 0).to_socket_addrs()?.collect())));
+        SYSTEM.clone()
     }
 
-    fn start(&self, address: &Address, now: Instant) -> io::Result<Lookup> {
+    /// Starts a lookup, or joins the one in progress.
+    pub(super) fn resolve(self: &Arc<Self>, host: &Arc<str>, now: Instant) -> Lookup {
         let (sender, result) = channel();
-        let (look_up, name) = (self.look_up, address.clone());
-        let builder = thread::Builder::new().name("corelog-resolve".into());
-        builder.spawn(move || sender.send(look_up(&name)))?;
-        Ok(Lookup { address: address.clone(), started: now, result })
+        if let Ok(ip) = host.parse::<IpAddr>() {
+            sender.send(Ok(vec![SocketAddr::new(ip, 0)]));
+            return Lookup { started: now, known: None, result };
+        }
+        let mut names = self.names();
+        let name = names.entry(host.clone()).or_default();
+        let starts = name.waiters.is_none() || now.ms_since(name.started) >= REFRESH_MS;
+        if starts {
+            name.started = now;
+        }
+        let waiters = name.waiters.get_or_insert_default();
+        waiters.retain(Sender::is_wanted);
+        waiters.push(sender);
+        let lookup = Lookup { started: name.started, known: name.known.clone(), result };
+        drop(names);
+        if starts {
+            self.start(host);
+        }
+        lookup
+    }
+
+    /// Looks up some of these hosts, so that each has a recent result before it is needed.
+    pub(super) fn refresh(self: &Arc<Self>, mut hosts: Vec<Arc<str>>, now: Instant) {
+        let mut names = self.names();
+        names.retain(|_, name| now.ms_since(name.started) < FORGET_MS);
+        let is_due = |name: &Name| {
+            let lacks_result = name.known.is_none() && name.waiters.is_none();
+            now.ms_since(name.started) >= if lacks_result { RETRY_MS } else { REFRESH_MS }
+        };
+        hosts.retain(|host| host.parse::<IpAddr>().is_err() && names.get(host).is_none_or(is_due));
+        hosts.sort_by_cached_key(|host| (names.get(host).map(|name| name.started), host.clone()));
+        hosts.dedup();
+        drop(names);
+        hosts.iter().take(REFRESHES).for_each(|host| drop(self.resolve(host, now)));
+    }
+
+    fn start(self: &Arc<Self>, host: &Arc<str>) {
+        let (resolver, name) = (self.clone(), host.clone());
+        let look_up = move || resolver.finish(&name, (resolver.look_up)(&name));
+        if let Err(error) = thread::Builder::new().name("corelog-resolve".into()).spawn(look_up) {
+            self.finish(host, Err(error));
+        }
+    }
+
+    fn finish(&self, host: &Arc<str>, result: io::Result<Vec<SocketAddr>>) {
+        let found = match result {
+            Ok(all) if all.is_empty() => Err("it has no address".to_owned()),
+            other => other.map_err(|error| error.to_string()),
+        };
+        let mut names = self.names();
+        let name = names.entry(host.clone()).or_default();
+        name.known = found.clone().ok().or(name.known.take());
+        let is_stale = found.is_err() && name.known.is_some();
+        let is_news = std::mem::replace(&mut name.is_stale, is_stale) != is_stale;
+        let waiters = name.waiters.take();
+        drop(names);
+        match &found {
+            Ok(_) if is_news => tracing::info!(?host, "a peer's name resolves again"),
+            Err(why) if is_news => tracing::warn!(
+                ?host,
+                why,
+                "a peer's name does not resolve, so its last addresses are used; check the name \
+                 server"
+            ),
+            _ => {}
+        }
+        waiters.into_iter().flatten().for_each(|waiter| waiter.send(found.clone()));
+    }
+
+    fn names(&self) -> MutexGuard<'_, BTreeMap<Arc<str>, Name>> {
+        self.names.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

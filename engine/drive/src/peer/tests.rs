@@ -3,7 +3,7 @@
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::os::fd::OwnedFd;
-use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, Ordering};
 use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
@@ -17,6 +17,7 @@ use glommio::Placement;
 
 use super::link::PeerLink;
 use super::protocol::{PeerFuture, PeerSession};
+use super::resolver::Resolver;
 use super::*;
 use crate::runtime::mailbox::MailboxMessage;
 use crate::runtime::stall::StallDetector;
@@ -53,6 +54,10 @@ impl PeerProtocol for Echo {
             exchange(link, "hello".into()).await?;
             Ok(Box::new(Echo::default()) as Box<dyn PeerSession>)
         })
+    }
+
+    fn hosts(&self) -> Vec<Arc<str>> {
+        Vec::new()
     }
 }
 
@@ -92,8 +97,12 @@ impl Mock {
 
     /// Treats `hello` as this frame.
     fn with_handshake(hello: &'static [u8]) -> Mock {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let address = at("127.0.0.1", listener.local_addr().unwrap().port());
+        Mock::on(loopback(1, 0), hello)
+    }
+
+    fn on(bind: SocketAddr, hello: &'static [u8]) -> Mock {
+        let listener = TcpListener::bind(bind).unwrap();
+        let address = at(&bind.ip().to_string(), listener.local_addr().unwrap().port());
         let (accepted, (end, ended)) = (Arc::new(AtomicU32::new(0)), mpsc::channel());
         let count = accepted.clone();
         thread::spawn(move || {
@@ -142,6 +151,10 @@ fn serve(mut stream: TcpStream, hello: &[u8]) -> io::Result<()> {
             _ => stream.write_all(&echo)?,
         }
     }
+}
+
+fn loopback(last: u8, port: u16) -> SocketAddr {
+    SocketAddr::from(([127, 0, 0, last], port))
 }
 
 fn at(host: &str, port: u16) -> Address {
@@ -356,29 +369,29 @@ fn another_address_replaces_the_connection() {
 
 #[test]
 fn every_connect_resolves_the_name_and_tries_all_addresses() {
-    static PORT: AtomicU16 = AtomicU16::new(0);
+    static LAST: AtomicU8 = AtomicU8::new(0);
     with_rig(async |mut rig| {
-        rig.peers.context.look_up = |address| match &*address.host {
-            "peer" => {
-                let ports = [address.port, PORT.load(Ordering::SeqCst)];
-                Ok(ports.map(|port| SocketAddr::from(([127, 0, 0, 1], port))).into())
-            }
+        rig.peers.context.resolver = Resolver::new(|host| match host {
+            "peer" => Ok([1, 2, LAST.load(Ordering::SeqCst)].map(|last| loopback(last, 0)).into()),
+            "dead" => Ok(vec![loopback(1, 0); 2]),
             "empty" => Ok(Vec::new()),
             _ => Err(io::Error::other("unknown")),
-        };
+        });
         let (_socket, refusing) = refusing();
-        let name = at("peer", refusing.port());
-        for mock in [Mock::start(), Mock::start()] {
-            PORT.store(mock.address.port, Ordering::SeqCst);
-            rig.echoes(&name).await;
-            assert_fails(&rig.call(&name, LONG_MS, "close").await, "the connection ended");
-            assert_eq!(mock.accepted(), 1);
+        let port = refusing.port();
+        let _wrong = Mock::on(loopback(2, port), b"close");
+        for last in [3, 4] {
+            let mock = Mock::on(loopback(last, port), b"hello");
+            LAST.store(last, Ordering::SeqCst);
+            // On a busy machine a lookup may be late.
+            while mock.accepted() == 0 {
+                assert!(rig.sent < 1_000, "the name is not resolved again");
+                let result = rig.call(&at("peer", port), LONG_MS, "close").await;
+                assert_fails(&result, "the connection ended");
+            }
         }
-        PORT.store(refusing.port(), Ordering::SeqCst);
-        assert_fails(
-            &rig.call(&name, LONG_MS, "ping").await,
-            &format!("cannot connect: {refusing}"),
-        );
+        let result = rig.call(&at("dead", port), LONG_MS, "ping").await;
+        assert_fails(&result, &format!("cannot connect: {refusing}"));
         for host in ["empty", "other"] {
             let result = rig.call(&at(host, 1), LONG_MS, "ping").await;
             assert_fails(&result, "cannot connect: the host name does not resolve");
@@ -387,17 +400,48 @@ fn every_connect_resolves_the_name_and_tries_all_addresses() {
 }
 
 #[test]
+fn the_last_result_serves_until_a_lookup_has_another() {
+    const FAILS: u8 = 0;
+    const HANGS: u8 = 255;
+    static ANSWER: AtomicU8 = AtomicU8::new(1);
+    with_rig(async |mut rig| {
+        rig.peers.context.resolver = Resolver::new(|_| {
+            loop {
+                match ANSWER.load(Ordering::SeqCst) {
+                    FAILS => return Err(io::Error::other("down")),
+                    HANGS => thread::sleep(Duration::from_millis(1)),
+                    last => return Ok(vec![loopback(last, 0)]),
+                }
+            }
+        });
+        let (mock, silent) = (Mock::start(), Mock::with_handshake(b"silent"));
+        for answer in [1, FAILS, HANGS] {
+            ANSWER.store(answer, Ordering::SeqCst);
+            let result = rig.call(&at("peer", mock.address.port), LONG_MS, "close").await;
+            assert_fails(&result, "the connection ended");
+        }
+        let port = silent.address.port;
+        let _moved = Mock::on(loopback(2, port), b"hello");
+        let id = rig.send(Channel::Controller, &at("peer", port), LONG_MS, "ping".into());
+        rig.run_until(|_| silent.accepted() == 1).await;
+        ANSWER.store(2, Ordering::SeqCst);
+        rig.run_until(|rig| !rig.results.is_empty()).await;
+        assert_eq!(rig.results, [(id, Ok("ping".into()))]);
+    });
+}
+
+#[test]
 fn retries_join_a_slow_lookup_and_other_channels_go_on() {
     static LOOKUPS: AtomicU32 = AtomicU32::new(0);
     static IS_RELEASED: AtomicBool = AtomicBool::new(false);
     with_rig(async |mut rig| {
-        rig.peers.context.look_up = |address| {
+        rig.peers.context.resolver = Resolver::new(|_| {
             LOOKUPS.fetch_add(1, Ordering::SeqCst);
             while !IS_RELEASED.load(Ordering::SeqCst) {
                 thread::sleep(Duration::from_millis(1));
             }
-            Ok(vec![SocketAddr::from(([127, 0, 0, 1], address.port))])
-        };
+            Ok(vec![loopback(1, 0)])
+        });
         let mock = Mock::start();
         let name = at("slow", mock.address.port);
         for _ in 0..3 {

@@ -18,6 +18,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use corelog_core::id::ShardId;
+use corelog_core::io::cluster::ClusterSettings;
 use corelog_core::io::peer::{Channel, PeerFailure, PeerRequest, PeerResponse};
 use corelog_drive::{PeerFuture, PeerLink, PeerProtocol, PeerSession, ShardHandle};
 use corelog_security::endpoint::NodeSecurity;
@@ -37,6 +38,7 @@ const FETCHERS_PER_SHARD: u32 = 10;
 pub(crate) struct KafkaPeers {
     shard: ShardHandle,
     sender: Sender,
+    cluster: Option<Arc<ClusterSettings>>,
     security: Arc<NodeSecurity>,
     controller_versions: Arc<ControllerVersions>,
 }
@@ -49,6 +51,7 @@ impl KafkaPeers {
         KafkaPeers {
             shard: broker.shard.clone(),
             sender: Sender { id: broker.id(), cluster_id: broker.cluster_id(), protocols },
+            cluster: broker.config.cluster.clone(),
             security: broker.security.clone(),
             controller_versions: broker.controller_versions.clone(),
         }
@@ -74,6 +77,18 @@ impl PeerProtocol for KafkaPeers {
                 Connection { peers: self.clone(), session, security, route, is_new: true };
             Ok(Box::new(connection) as Box<dyn PeerSession>)
         })
+    }
+
+    fn hosts(&self) -> Vec<Arc<str>> {
+        let cluster = self.cluster.as_ref().expect("a single node has no peers");
+        let image = self.shard.image();
+        let brokers = image.brokers().filter(|one| one.id.0 != self.sender.id);
+        let brokers = brokers.filter_map(|one| one.address(&cluster.inter_broker_listener));
+        let registered =
+            image.controllers().filter_map(|one| one.address(&cluster.controller_listener));
+        let voters = cluster.voters.iter().map(|(_, address)| address);
+        let all = brokers.chain(registered).chain(voters).chain(&cluster.controllers);
+        all.map(|address| address.host.clone()).collect()
     }
 }
 
