@@ -12,6 +12,7 @@ use serde::Serialize;
 
 use super::escape::Escaped;
 use super::failure::Failure;
+use super::host_names::{for_format, load_resolved};
 use super::output::{self, OutputFormat, print_error};
 use super::{progress, start};
 
@@ -121,12 +122,13 @@ pub(super) fn run(arguments: FormatArguments) -> Result<ExitCode, Failure> {
         voter,
     } = arguments;
     let flags = Flags { set, data_dir, ..Flags::default() };
-    let sources = start::read_sources(config.as_deref(), flags);
+    let sources = start::read_sources(config.as_deref(), flags).map_err(|why| start::refuse(&why));
     let voter = VoterFlags::from(voter);
     let load = if voter.quorum.is_some() { load_voter } else { load };
-    let config = match sources.and_then(|sources| load(&sources)) {
+    let attempt = || load(&sources.clone()?).map_err(|rejected| start::refuse(&rejected));
+    let config = match load_resolved(attempt, for_format) {
         Ok(loaded) => loaded.config,
-        Err(rejected) => return Ok(start::refuse(&rejected)),
+        Err(code) => return Ok(code),
     };
     let credentials = match corelog_daemon::scram_credentials(&add_scram) {
         Ok(credentials) => credentials,

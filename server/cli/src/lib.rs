@@ -19,6 +19,7 @@ mod clock;
 mod escape;
 mod failure;
 mod format;
+mod host_names;
 mod http_client;
 mod output;
 mod place;

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use clap::{Args, value_parser};
 
 use super::client::BOOTSTRAP_VARIABLE;
+use super::host_names::{for_start, load_resolved};
 use super::output::print_error;
 use corelog_config::load::{
     CONFIG_FILE_VARIABLE, ConfigFile, Flags, Mode, Sources, UnknownNames, load,
@@ -67,7 +68,11 @@ pub(super) fn run(arguments: StartArguments) -> ExitCode {
 fn start(arguments: StartArguments) -> Result<ExitCode, Rejected> {
     let (nodes, secure) = (arguments.nodes, arguments.secure);
     let mut sources = sources(arguments)?;
-    let mut loaded = load(&sources)?;
+    let attempt = || load(&sources).map_err(|rejected| refuse(&rejected));
+    let mut loaded = match load_resolved(attempt, for_start) {
+        Ok(loaded) => loaded,
+        Err(code) => return Ok(code),
+    };
     let dev = match secure.then(|| DevSecurity::prepare(&mut sources, &loaded.config)) {
         None => None,
         Some(Ok(dev)) => {

@@ -56,6 +56,7 @@ pub mod listener;
 pub mod memory;
 mod metadata_log;
 mod mode;
+pub use mode::Alone;
 pub mod problem;
 mod roles;
 pub mod security;

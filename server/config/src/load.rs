@@ -93,8 +93,8 @@ pub struct Loaded {
     pub config: Config,
     /// Notices about them.
     pub notices: Vec<Notice>,
-    /// Whether the settings are a cluster's, and only its directory keeps this a single node.
-    pub is_kept_single: bool,
+    /// Why this is a single node, if the settings may be a cluster's.
+    pub alone: Option<mode::Alone>,
 }
 
 /// Reads all sources.
@@ -397,7 +397,7 @@ impl Loader {
     }
 
     fn finish(mut self, sources: &Sources, intent: Intent) -> Result<Loaded, Rejected> {
-        let is_kept_single = mode::choose(&mut self.settings, intent, &mut self.notices);
+        let alone = mode::choose(&mut self.settings, intent, &mut self.notices);
         for (name, problem) in std::mem::take(&mut self.cluster_problems) {
             match mode::ignores(&self.settings, name) {
                 true => self.notices.push(mode::ignored(problem.origin, name)),
@@ -425,7 +425,7 @@ impl Loader {
             Ok((mut config, notices)) => {
                 self.notices.extend(notices);
                 self.notices.extend(closing.and_then(|why| config.close_optional_listener(&why)));
-                Ok(Loaded { config, notices: self.notices, is_kept_single })
+                Ok(Loaded { config, notices: self.notices, alone })
             }
             Err(problems) => Err(Rejected { problems, notices: self.notices }),
         }

@@ -6,6 +6,8 @@ use std::io::ErrorKind;
 use std::net::{SocketAddr, ToSocketAddrs, UdpSocket};
 use std::path::{Path, PathBuf};
 
+use corelog_core::metadata::image::Address;
+
 use super::cluster;
 use super::controller::QUORUM_DIRECTORY;
 use super::form;
@@ -70,11 +72,27 @@ enum Choice {
     Single(Option<String>),
     /// The settings are a cluster's, but the directory stays a single node's, for this reason.
     Kept(String),
+    /// It depends on this bootstrap server, whose name does not resolve.
+    Unresolved(Address),
+}
+
+/// Why settings that may be a cluster's were read as a single node's.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Alone {
+    /// Only its directory keeps this a single node.
+    Kept,
+    /// This bootstrap server may be another machine, but its name does not resolve. The node must
+    /// neither start nor be formatted.
+    Unresolved(Address),
 }
 
 /// Removes the settings that this kind of node ignores, and gives a cluster's node Kafka's
-/// defaults. Returns whether only its directory keeps it a single node.
-pub(super) fn choose(settings: &mut Settings, intent: Intent, notices: &mut Vec<Notice>) -> bool {
+/// defaults.
+pub(super) fn choose(
+    settings: &mut Settings,
+    intent: Intent,
+    notices: &mut Vec<Notice>,
+) -> Option<Alone> {
     let choice = decide(settings, intent);
     let mut added = Vec::new();
     if let Choice::Single(Some(why)) | Choice::Kept(why) = &choice {
@@ -86,7 +104,7 @@ pub(super) fn choose(settings: &mut Settings, intent: Intent, notices: &mut Vec<
         Choice::Cluster => {
             CLUSTER_DEFAULTS.iter().for_each(|(name, value)| settings.assign_default(name, *value));
         }
-        Choice::Single(_) | Choice::Kept(_) => unused.extend(CLUSTER.iter().map(|row| row.name)),
+        _ => unused.extend(CLUSTER.iter().map(|row| row.name)),
     }
     if choice != Choice::Cluster || !roles::has(settings, "controller") {
         unused.extend(CONTROLLER.iter().map(|row| row.name));
@@ -101,7 +119,11 @@ pub(super) fn choose(settings: &mut Settings, intent: Intent, notices: &mut Vec<
         let later = notices.iter().position(|other| line(other) > line(&notice));
         notices.insert(later.unwrap_or(notices.len()), notice);
     }
-    matches!(choice, Choice::Kept(_))
+    match choice {
+        Choice::Kept(_) => Some(Alone::Kept),
+        Choice::Unresolved(server) => Some(Alone::Unresolved(server)),
+        Choice::Cluster | Choice::Single(_) => None,
+    }
 }
 
 fn decide(settings: &Settings, intent: Intent) -> Choice {
@@ -134,7 +156,7 @@ fn decide(settings: &Settings, intent: Intent) -> Choice {
         }
         Owner::Cluster => Choice::Cluster,
         _ if !is_combined || intent == Intent::Voter => Choice::Cluster,
-        Owner::Nobody if !has_others && lists_another_machine(settings) => Choice::Cluster,
+        Owner::Nobody if !has_others && may_join(settings) => by_machine(settings),
         _ if !has_others && lists_another_server(settings) => Choice::Single(Some(JOIN.to_owned())),
         _ if !has_others => Choice::Single(None),
         Owner::Nobody => Choice::Cluster,
@@ -157,22 +179,27 @@ fn lists_another_server(settings: &Settings) -> bool {
     })
 }
 
-/// Whether such a server is certainly on another machine. A wiped voter with that file must not
-/// start as a second cluster.
-fn lists_another_machine(settings: &Settings) -> bool {
+/// Whether the node lists such a server, and has the listener that a voter needs.
+fn may_join(settings: &Settings) -> bool {
+    let (own, names) =
+        (listener::specs(settings, "listeners"), listener::controller_names(settings));
+    own.iter().any(|spec| names.contains(&spec.name)) && lists_another_server(settings)
+}
+
+/// Joins the only bootstrap server if that is on another machine. A wiped voter with such a file
+/// must not start as a second cluster.
+fn by_machine(settings: &Settings) -> Choice {
     // Only an address of this machine can be bound.
     let is_foreign = |address: &SocketAddr| {
         let bound = UdpSocket::bind((address.ip(), 0));
         bound.is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
     };
-    let (own, names) =
-        (listener::specs(settings, "listeners"), listener::controller_names(settings));
-    own.iter().any(|spec| names.contains(&spec.name))
-        && lists_another_server(settings)
-        && cluster::bootstrap_servers(settings).iter().any(|server| {
-            let found = (&*server.host, server.port).to_socket_addrs();
-            found.is_ok_and(|all| all.len() > 0 && all.as_slice().iter().all(is_foreign))
-        })
+    let server = cluster::bootstrap_servers(settings).swap_remove(0);
+    match (&*server.host, server.port).to_socket_addrs() {
+        Ok(all) if all.as_slice().iter().all(is_foreign) => Choice::Cluster,
+        Ok(_) => Choice::Single(Some(JOIN.to_owned())),
+        Err(_) => Choice::Unresolved(server),
+    }
 }
 
 const JOIN: &str = ", since only one controller is listed; to join its cluster, list several, or \

@@ -19,6 +19,7 @@ use super::{
     control, cores, directories, grow, join, logging, panic_hook, reload, remedy, run_settings,
     signals,
 };
+use corelog_config::Alone;
 use corelog_config::broker::Config;
 use corelog_config::controller::ControllerConfig;
 use corelog_config::load::Loaded;
@@ -36,7 +37,7 @@ pub fn start(mut loaded: Loaded, dev: Option<DevSecurity>) -> ExitCode {
     let flush = logging::start(&loaded.config);
     panic_hook::install(flush.lines());
     let security = corelog_config::keys::load(&mut loaded);
-    let Loaded { config, notices, is_kept_single } = loaded;
+    let Loaded { config, notices, alone } = loaded;
     for line in Notice::lines(&notices) {
         tracing::warn!("{line}");
     }
@@ -53,7 +54,7 @@ pub fn start(mut loaded: Loaded, dev: Option<DevSecurity>) -> ExitCode {
         Ok(settings) => settings,
         Err(refusals) => return refuse(&refusals, MISCONFIGURED),
     };
-    settings.roles.take_if(|_| is_kept_single);
+    settings.roles.take_if(|_| alone == Some(Alone::Kept));
     let stop = Stop::new();
     let (config, monitor) = (Arc::new(config), Monitor::new(stop.clone()));
     let (reload, restore) = match reload::start(&config, &security, &monitor) {

@@ -21,7 +21,7 @@ fn combined(more: &str) -> String {
 
 fn kind(found: &Loaded) -> &'static str {
     match (&found.config.cluster, &found.config.controller) {
-        (None, None) if found.is_kept_single => "kept",
+        (None, None) if found.alone == Some(crate::Alone::Kept) => "kept",
         (None, None) => "single",
         (Some(_), None) => "broker",
         (Some(_), Some(controller)) if controller.has_broker => "combined",
@@ -71,7 +71,7 @@ fn settings_and_directories_choose_the_kind_of_node() {
             let from = sources((Some(("s.properties", &text)), &[], &[]));
             let found = accepted(if as_voter { load_voter(&from) } else { load(&from) });
             let names_grow = found.notices.iter().any(|one| one.why.contains("cluster grow"));
-            assert_eq!(names_grow, found.is_kept_single && roles == both, "{text}");
+            assert_eq!(names_grow, kind(&found) == "kept" && roles == both, "{text}");
             kind(&found)
         };
         let mut found = Vec::from(directories.map(|(name, ..)| kind_in(&[name], false)));
