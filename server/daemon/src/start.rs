@@ -95,6 +95,10 @@ impl Node {
         if config.controller.as_ref().is_some_and(|own| !own.has_broker) {
             monitor.set_controller_only();
         }
+        if config.cluster.is_some() || config.controller.is_some() {
+            let clients = [&self.security.to_brokers, &self.security.to_controllers];
+            clients.iter().flat_map(|client| &client.sasl).for_each(|sasl| sasl.prepare());
+        }
         control::start(config, monitor.clone(), &self.security)?;
         if let Some(own) = &config.controller {
             return self.run_voter(own, settings);

@@ -19,7 +19,7 @@ pub struct SaslClient {
 
 enum Identity {
     Password { user: String, password: Secret, is_token: bool },
-    Bearer(Box<oauth::TokenSource>),
+    Bearer(Arc<oauth::TokenSource>),
     Kerberos(kerberos::Initiator),
 }
 
@@ -45,6 +45,13 @@ impl SaslClient {
     #[must_use]
     pub fn mechanism(&self) -> Mechanism {
         self.mechanism
+    }
+
+    /// Gets an OAuth token in the background, so that even the first login need not wait for one.
+    pub fn prepare(&self) {
+        if let Identity::Bearer(source) = &self.identity {
+            source.keep_renewed();
+        }
     }
 
     /// The value of an HTTP `Authorization` header. May wait for a token endpoint.

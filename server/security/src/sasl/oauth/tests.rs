@@ -362,12 +362,40 @@ fn a_clients_token_is_cached_and_renewed() {
     ];
     for (now_ms, status, body, expected, requests) in steps {
         provider.answer(status, body);
+        source.renew_if_due(&|| now_ms);
         let result = source.token(&|| now_ms).map(|token| token.expose().to_owned());
         assert_eq!((&*result.unwrap_or_else(|e| e), provider.count()), (expected, requests));
     }
     let request = provider.requests.lock().unwrap().remove(0);
     assert!(request.contains(&format!("Basic {}\r", STANDARD.encode("app:s+e%3Acret"))));
     assert!(request.ends_with("\r\ngrant_type=client_credentials&scope=a+b"), "{request}");
+}
+
+#[test]
+fn a_token_is_renewed_without_a_login_and_no_login_waits_for_that() {
+    let endpoint = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}/", endpoint.local_addr().unwrap());
+    let module = format!("{MODULE} clientId=app clientSecret=secret;");
+    let patient = ("sasl.login.read.timeout.ms", "120000");
+    let settings = settings(&[(TOKEN_URL, &url), ("sasl.jaas.config", &module), patient]);
+    let source = Arc::new(TokenSource::new(&settings).unwrap());
+    let (sender, requests) = std::sync::mpsc::channel();
+    thread::spawn(move || endpoint.incoming().flatten().try_for_each(|one| sender.send(one)));
+    let next_request = || requests.recv_timeout(Duration::from_secs(120)).expect("a request");
+    let respond = |request: std::net::TcpStream, token: &str| {
+        let provider = Provider::default();
+        provider.answer("200 OK", &json!({"access_token": token, "expires_in": 3600}).to_string());
+        provider.serve(request).unwrap();
+    };
+    let is_used = |token: &str| source.header().unwrap().expose().ends_with(token);
+    source.keep_renewed();
+    respond(next_request(), "first");
+    assert!(is_used("first"));
+    source.refresh_soon();
+    let unanswered = next_request();
+    assert!(is_used("first"));
+    respond(unanswered, "second");
+    eventually("the new token is used", || is_used("second"));
 }
 
 #[test]

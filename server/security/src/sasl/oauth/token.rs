@@ -1,7 +1,10 @@
-//! A client's bearer token: from a file, or by the client credentials grant (RFC 6749, 4.4).
+//! A client's bearer token: from a file, or by the client credentials grant (RFC 6749, 4.4). A
+//! thread renews an endpoint's token, so a login waits only if there is no valid one.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -17,8 +20,10 @@ use crate::sasl::settings::Settings;
 use crate::secret::Secret;
 
 const URL: &str = "sasl.oauthbearer.token.endpoint.url";
-/// The shortest time between a failed request and the next.
+/// The shortest time between two requests.
 const RETRY_MS: i64 = 1000;
+/// The time between two looks at the wall clock, which may jump.
+const CHECK: Duration = Duration::from_millis(250);
 /// Assumed for a token that states none.
 const DEFAULT_LIFETIME_MS: i64 = 60_000;
 
@@ -33,6 +38,9 @@ pub(in crate::sasl) struct TokenSource {
     /// The part of a token's lifetime after which it is replaced.
     refresh_factor: f64,
     cache: Mutex<Cache>,
+    /// Held during a request, which the cache never is.
+    requesting: Mutex<()>,
+    has_thread: AtomicBool,
 }
 
 #[derive(Default)]
@@ -73,18 +81,39 @@ impl TokenSource {
             extensions,
             refresh_factor: factor.clamp(0.5, 1.0),
             cache: Mutex::default(),
+            requesting: Mutex::default(),
+            has_thread: AtomicBool::new(false),
         })
     }
 
+    /// Starts the thread that renews the token, unless it runs. It ends with this source.
+    pub(in crate::sasl) fn keep_renewed(self: &Arc<Self>) {
+        if self.location.is_file() || self.has_thread.swap(true, Ordering::Relaxed) {
+            return;
+        }
+        let weak = Arc::downgrade(self);
+        let run = move || {
+            while let Some(source) = weak.upgrade() {
+                source.renew_if_due(&now_ms);
+                drop(source);
+                thread::sleep(CHECK);
+            }
+        };
+        // Without a thread, the first login after the expiry renews the token.
+        let spawned = thread::Builder::new().name("oauth-token".to_owned()).spawn(run);
+        self.has_thread.store(spawned.is_ok(), Ordering::Relaxed);
+    }
+
     /// `Bearer` and the token.
-    pub(in crate::sasl) fn header(&self) -> Result<Secret, String> {
+    pub(in crate::sasl) fn header(self: &Arc<Self>) -> Result<Secret, String> {
+        self.keep_renewed();
         let token = self.token(&now_ms);
         let token = token.map_err(|cause| format!("no token from {}: {cause}", self.location))?;
         Ok(format!("Bearer {}", token.expose()).into())
     }
 
     /// The only message of a login.
-    pub(in crate::sasl) fn first_message(&self) -> Result<Vec<u8>, String> {
+    pub(in crate::sasl) fn first_message(self: &Arc<Self>) -> Result<Vec<u8>, String> {
         let (header, extensions) = (self.header()?, &self.extensions);
         Ok(format!("n,,\x01auth={}\x01{extensions}\x01", header.expose()).into_bytes())
     }
@@ -101,21 +130,47 @@ impl TokenSource {
 
     /// A file is read each time. While an endpoint fails, the old token serves until it expires.
     pub(super) fn token(&self, clock: &dyn Fn() -> i64) -> Result<Secret, String> {
-        let Location::Http(uri, agent) = &self.location else {
+        if self.location.is_file() {
             return checked(self.location.get()?.trim());
-        };
-        let mut cache = self.lock();
-        if clock() >= cache.refresh_ms {
-            let response = self.request(uri, agent);
-            let now_ms = clock();
-            match response.and_then(|response| self.entry(&response, now_ms)) {
-                Ok(fresh) => *cache = fresh,
-                Err(cause) => (cache.failure, cache.refresh_ms) = (Some(cause), now_ms + RETRY_MS),
-            }
         }
+        if clock() >= self.lock().expiry_ms {
+            self.renew_if_due(clock);
+        }
+        let cache = self.lock();
         match &cache.failure {
             Some(cause) if clock() >= cache.expiry_ms => Err(cause.clone()),
             _ => Ok(cache.token.clone()),
+        }
+    }
+
+    pub(super) fn renew_if_due(&self, clock: &dyn Fn() -> i64) {
+        let Location::Http(uri, agent) = &self.location else {
+            unreachable!("a file is not cached")
+        };
+        let _turn = self.requesting.lock().unwrap_or_else(PoisonError::into_inner);
+        let started_ms = clock();
+        if started_ms < self.lock().refresh_ms {
+            return;
+        }
+        let response = self.request(uri, agent);
+        let (now_ms, mut cache) = (clock(), self.lock());
+        match response.and_then(|response| self.entry(&response, now_ms)) {
+            Ok(fresh) => {
+                // The next request is taken to be as slow as this one.
+                let refresh_ms = fresh.refresh_ms.saturating_sub(now_ms - started_ms);
+                *cache = Cache { refresh_ms: refresh_ms.max(now_ms + RETRY_MS), ..fresh };
+            }
+            Err(why) => {
+                if cache.failure.is_none() && now_ms < cache.expiry_ms {
+                    tracing::warn!(
+                        url = %self.location,
+                        why,
+                        "cannot renew the OAuth token, which expires in {} s; check the endpoint",
+                        (cache.expiry_ms - now_ms) / 1000
+                    );
+                }
+                (cache.failure, cache.refresh_ms) = (Some(why), now_ms + RETRY_MS);
+            }
         }
     }
 
