@@ -23,7 +23,9 @@ use crate::lifecycle::{Action, Step, admission};
 use crate::metadata::Image;
 use crate::metadata::image::Address;
 use crate::metadata::record::{BrokerId, DirectoryId};
-use crate::metadata::registration::{RunState, StoredRegistration, cluster_features};
+use crate::metadata::registration::{
+    NO_AUTHORIZER, RunState, StoredRegistration, cluster_features,
+};
 use session::Session;
 
 /// Milliseconds before a failed request is sent again.
@@ -336,10 +338,12 @@ impl Membership {
         // It asks for a short session. Apache's controllers would warn of it.
         let short =
             has_corelog_controllers(view.image).then_some((CORELOG_VERSION, 0..=LOG_ENDS_LEVEL));
+        let open =
+            (short.is_some() && !self.settings.has_authorizer).then_some((NO_AUTHORIZER, 0..=1));
         let register = Register {
             registration: self.setup.registration.clone(),
             incarnation: self.stored.incarnation,
-            features: cluster_features().chain(short).collect(),
+            features: cluster_features().chain(short).chain(open).collect(),
             directories: self.directories.to_vec(),
             previous_epoch: self.stored.epoch.filter(|_| self.stored.state != RunState::Damaged),
             has_previous_ended: self.has_previous_ended,

@@ -34,6 +34,10 @@ pub fn cluster_features() -> impl Iterator<Item = (&'static str, RangeInclusive<
     SUPPORTED.into_iter().chain(SUPPORTED_IN_CLUSTER)
 }
 
+/// The feature that a broker without an authorizer registers with under Corelog's controllers,
+/// which then refuse the first ACL. It is never finalized.
+pub const NO_AUTHORIZER: &str = "corelog.no.authorizer";
+
 /// Kafka's number of the only security protocol here.
 const PLAINTEXT: i64 = 0;
 

@@ -10,6 +10,7 @@ pub(crate) fn refused(refusal: &SecurityRefusal) -> ApiError {
         SecurityRefusal::InvalidAcl(_) | SecurityRefusal::TooManyDeletions(_) => {
             ErrorCode::InvalidRequest
         }
+        SecurityRefusal::NoAuthorizer(..) => ErrorCode::SecurityDisabled,
         SecurityRefusal::Limit(..) => ErrorCode::PolicyViolation,
         SecurityRefusal::MetadataVersion(_) => ErrorCode::UnsupportedVersion,
         SecurityRefusal::UserTwice => ErrorCode::DuplicateResource,

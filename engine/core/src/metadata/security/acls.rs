@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::acl::{Acl, AclFilter, AclId, CLUSTER, ResourceType};
 use crate::metadata::image::{Image, acl_record};
 use crate::metadata::record::{MAX_STRING, Record, Value};
+use crate::metadata::registration::NO_AUTHORIZER;
 use crate::metadata::security::refusal::SecurityRefusal::{self, InvalidAcl, Limit};
 
 /// ACLs that one request may create or delete, as in Kafka.
@@ -25,6 +26,7 @@ pub(super) fn create(
     all: &[Acl],
     random: AclId,
 ) -> Result<Created, SecurityRefusal> {
+    check_authorizers(image)?;
     let mut ids = (0..).map(|step| u128::from_be_bytes(random).wrapping_add(step).to_be_bytes());
     let (mut records, mut new) = (Vec::new(), BTreeSet::new());
     let results = all.iter().map(|acl| {
@@ -43,6 +45,17 @@ pub(super) fn create(
     match records.len() {
         ..=PER_REQUEST => Ok((records, results)),
         _ => Err(Limit(PER_REQUEST, "new ACLs in a request", SPLIT)),
+    }
+}
+
+/// The first ACL would end every broker without an authorizer, even one that is fenced.
+fn check_authorizers(image: &Image) -> Result<(), SecurityRefusal> {
+    let brokers = image.brokers();
+    let mut open =
+        brokers.filter(|one| one.features.iter().any(|(name, _)| **name == *NO_AUTHORIZER));
+    match open.next().filter(|_| !image.has_acls()) {
+        Some(first) => Err(SecurityRefusal::NoAuthorizer(first.id, open.count())),
+        None => Ok(()),
     }
 }
 

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use crate::metadata::record::BrokerId;
+
 /// A refusal, of a whole command or of one of its elements. Each names Kafka's error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SecurityRefusal {
@@ -9,6 +11,8 @@ pub enum SecurityRefusal {
     InvalidAcl(&'static str),
     /// `INVALID_REQUEST`: the filters select more ACLs than this.
     TooManyDeletions(usize),
+    /// `SECURITY_DISABLED`: this broker, and so many others, would not enforce an ACL.
+    NoAuthorizer(BrokerId, usize),
     /// `POLICY_VIOLATION`: a limit with this value, unit and remedy.
     Limit(usize, &'static str, &'static str),
     /// `UNSUPPORTED_VERSION`: the records need this level of `metadata.version`.
@@ -35,6 +39,16 @@ impl fmt::Display for SecurityRefusal {
             Self::InvalidAcl(why) | Self::Credential(why) => f.write_str(why),
             Self::TooManyDeletions(max) => {
                 write!(f, "the filters select more than {max} ACLs; delete them in several steps")
+            }
+            Self::NoAuthorizer(broker, others) => {
+                match others {
+                    0 => write!(f, "broker {} has", broker.0)?,
+                    _ => write!(f, "broker {} and {others} more have", broker.0)?,
+                }
+                f.write_str(
+                    " no authorizer, and would stop at the first ACL; restart every broker with \
+                     authorizer.class.name, and unregister those that are gone",
+                )
             }
             Self::Limit(max, unit, remedy) => write!(f, "the limit is {max} {unit}; {remedy}"),
             Self::MetadataVersion(level) => {
