@@ -53,6 +53,14 @@ impl<T> Answers<T> {
         self.take_parts().into_iter().map(|part| part.expect("every part is answered")).collect()
     }
 
+    /// The same, with `missing` for each part that has no answer.
+    pub(crate) fn take_or(&mut self, missing: &T) -> Vec<T>
+    where
+        T: Clone,
+    {
+        self.take_parts().into_iter().map(|part| part.unwrap_or_else(|| missing.clone())).collect()
+    }
+
     /// The same, with the places of those that lack.
     pub(crate) fn take_parts(&mut self) -> Vec<Option<T>> {
         std::mem::take(&mut self.parts)

@@ -176,6 +176,7 @@ pub(crate) fn group_state(state: GroupState) -> &'static str {
 pub(crate) fn append(error: &AppendError) -> ApiError {
     match error {
         AppendError::UnknownPartition => ApiError::from(ErrorCode::UnknownTopicOrPartition),
+        AppendError::TimedOut => unreplicated(),
         AppendError::OutOfOrder { expected, got } => ApiError::new(
             ErrorCode::OutOfOrderSequenceNumber,
             format!(
@@ -184,10 +185,7 @@ pub(crate) fn append(error: &AppendError) -> ApiError {
                 got.0, expected.0
             ),
         ),
-        AppendError::Fenced { current } => ApiError::new(
-            ErrorCode::InvalidProducerEpoch,
-            format!("A later incarnation of this producer has written, with epoch {}.", current.0),
-        ),
+        AppendError::Fenced { current } => fenced(current.0),
         AppendError::CoordinatorFenced => ApiError::from(ErrorCode::TransactionCoordinatorFenced),
         AppendError::NotInTransaction => ApiError::new(
             ErrorCode::InvalidTxnState,
@@ -234,6 +232,11 @@ pub(crate) fn append(error: &AppendError) -> ApiError {
     }
 }
 
+fn fenced(epoch: i16) -> ApiError {
+    let why = format!("A later incarnation of this producer has written, with epoch {epoch}.");
+    ApiError::new(ErrorCode::InvalidProducerEpoch, why)
+}
+
 fn small_isr(code: ErrorCode) -> ApiError {
     let why = "The partition has fewer in-sync replicas than min.insync.replicas; retry, and check \
                its brokers.";
@@ -241,7 +244,7 @@ fn small_isr(code: ErrorCode) -> ApiError {
 }
 
 /// For a batch that the ISR has not acknowledged within the request's timeout.
-pub(crate) fn unreplicated() -> ApiError {
+fn unreplicated() -> ApiError {
     let why = "The in-sync replicas have not acknowledged the batch in time; it may still be \
                committed, so retry with idempotence.";
     ApiError::new(ErrorCode::RequestTimedOut, why)

@@ -108,6 +108,7 @@ impl Model {
             | AppendError::Fenced { .. }
             | AppendError::Unconfirmed => idempotent,
             AppendError::NotInTransaction
+            | AppendError::TimedOut
             | AppendError::Undecided
             | AppendError::Unverified(_)
             | AppendError::NotLeader

@@ -142,6 +142,7 @@ fn why(error: &AppendError) -> GroupError {
         | AppendError::DiskFull
         | AppendError::NotEnoughReplicas
         | AppendError::NotEnoughReplicasAfterAppend
+        | AppendError::TimedOut
         | AppendError::Undecided
         | AppendError::Unconfirmed => GroupError::CoordinatorNotAvailable,
         AppendError::TooLarge { .. }

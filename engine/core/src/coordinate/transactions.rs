@@ -144,6 +144,7 @@ fn why(error: &AppendError) -> TransactionError {
         | AppendError::DiskFull
         | AppendError::NotEnoughReplicas
         | AppendError::NotEnoughReplicasAfterAppend
+        | AppendError::TimedOut
         | AppendError::Undecided
         | AppendError::Unconfirmed => TransactionError::NotAvailable,
         AppendError::TooLarge { .. }

@@ -4,6 +4,7 @@
 mod calls;
 mod delete;
 mod fetch;
+mod timeout;
 
 use std::collections::BTreeSet;
 
@@ -27,8 +28,8 @@ use fetch::FetchJoin;
 enum Join {
     /// In a cluster with its calls, which may wait long enough to be cancelled.
     Produce(Answers<Result<Appended, AppendError>>, Vec<(ShardId, CallId)>),
-    /// A produce that is a single call, whose answer is the reply.
-    WholeProduce(ShardId, CallId),
+    /// A produce that is a single call with so many parts, whose answer is the reply.
+    WholeProduce(ShardId, CallId, usize),
     Lookup(LookupJoin),
     Describe(Answers<Result<Described, ReadError>>),
     Move(Answers<Result<(), ReadError>>),
@@ -55,7 +56,7 @@ struct LookupJoin {
 pub(crate) struct Home {
     joins: Map<Ticket, Join>,
     calls: Calls,
-    /// Long polls and deletions by when they must be answered.
+    /// Long polls, deletions and produces that have timed out, by when they must be answered.
     deadlines: BTreeSet<(Instant, Ticket)>,
     /// Then an append takes no credit: it may wait for followers, whose reads need one.
     is_in_cluster: bool,
@@ -115,8 +116,9 @@ impl Home {
             return cx.reply(ticket, Reply::Produce(Vec::new()));
         }
         if let Some(to) = sole_owner(&parts, cx) {
+            let count = parts.len();
             let id = self.call_append(ticket, to, (Vec::new(), parts), cx);
-            self.joins.insert(ticket, Join::WholeProduce(to, id));
+            self.joins.insert(ticket, Join::WholeProduce(to, id, count));
             return;
         }
         let owners = by_owner(parts.iter().map(|part| part.partition), cx);
@@ -308,7 +310,9 @@ impl Home {
             Some(Join::Lookup(LookupJoin { calls, .. }) | Join::Produce(_, calls)) => {
                 calls.into_iter().for_each(|(to, id)| self.calls.cancel(to, id, cx));
             }
-            Some(Join::WholeProduce(to, id)) if self.is_in_cluster => self.calls.cancel(to, id, cx),
+            Some(Join::WholeProduce(to, id, _)) if self.is_in_cluster => {
+                self.calls.cancel(to, id, cx)
+            }
             Some(Join::Metadata(id)) => self.calls.cancel(METADATA_SHARD, id, cx),
             Some(Join::Coordinator(to, id)) => self.calls.cancel(to, id, cx),
             Some(Join::Delete(delete)) => self.end_delete(ticket, &delete, cx),
@@ -328,7 +332,7 @@ impl Home {
             match self.joins.get(&ticket) {
                 Some(Join::Fetch(_)) => self.expire_fetch(ticket, cx),
                 Some(Join::Delete(_)) => self.expire_delete(ticket, cx),
-                _ => {}
+                _ => self.expire_produce(ticket, cx),
             }
         }
     }

@@ -23,6 +23,8 @@ pub enum Event {
     Request(Ticket, Request),
     /// Nobody waits for the reply any more (the connection is gone); forget the ticket.
     Cancel(Ticket),
+    /// A produce in a cluster has timed out. It is answered soon, with the results that there are.
+    Expire(Ticket),
     /// Another shard says something.
     Message(ShardId, Message),
     /// An effect has been carried out, or has failed.

@@ -222,6 +222,8 @@ pub enum AppendError {
     NotEnoughReplicas,
     /// The batch was replicated, but to fewer replicas than `min.insync.replicas`.
     NotEnoughReplicasAfterAppend,
+    /// The request has timed out before the batch was acknowledged. It may still be committed.
+    TimedOut,
     /// Batches of this idempotent producer are missing before this one.
     OutOfOrder {
         /// The sequence that must come next.

@@ -275,10 +275,11 @@ impl Partitions {
         }
     }
 
-    /// Nobody waits for the acknowledgements of a call any more. Its batches stay.
+    /// Answers a call with the acknowledgements that it has so far. Its batches stay.
     pub(super) fn end_append(&mut self, call: OwnerCall, cx: &mut Context<'_>) {
-        if self.appends.remove(&call).is_some() {
-            cx.send(call.from, Message::Answer(call.id, Answer::Append(Vec::new())));
+        if let Some(mut open) = self.appends.remove(&call) {
+            let results = open.take_or(&Err(AppendError::TimedOut));
+            cx.send(call.from, Message::Answer(call.id, Answer::Append(results)));
         }
     }
 

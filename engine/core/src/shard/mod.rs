@@ -163,6 +163,7 @@ impl Shard {
                 shard.home.on_request(ticket, request, &shard.partitions, cx);
             }
             Event::Cancel(ticket) => shard.home.cancel(ticket, cx),
+            Event::Expire(ticket) => shard.home.collect_produce(ticket, cx),
             Event::Message(from, message) => shard.on_message(from, message, cx),
             Event::Done(id, outcome) => shard.on_done(id, outcome, cx),
             Event::Finished(id, finished) => shard.on_finished(id, finished, cx),

@@ -336,6 +336,13 @@ pub struct PendingReply {
     ticket: Ticket,
 }
 
+impl PendingReply {
+    /// Ends the wait of a produce for its followers. The reply follows soon.
+    pub fn expire(&self) {
+        self.state.push(Event::Expire(self.ticket));
+    }
+}
+
 impl Future for PendingReply {
     type Output = Reply;
 

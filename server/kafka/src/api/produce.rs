@@ -104,7 +104,7 @@ impl Dispatch for ProduceRequest {
         let pending = call.broker.shard.submit(Request::Produce(appends));
         Ok(Box::pin(async move {
             if let Reply::Produce(results) = pending.await {
-                draft.fill(&call, results.into_iter().map(Some)).await;
+                draft.fill(&call, results).await;
             }
             respond(call, &mut draft, acks).await
         }))
@@ -317,12 +317,8 @@ impl ProduceDraft {
         self.places.retain(|_| left_out.next_if_eq(&place.next().unwrap_or(0)).is_none());
     }
 
-    /// Adds the engine's results, of which those that have timed out are `None`.
-    async fn fill(
-        &mut self,
-        call: &Call,
-        results: impl IntoIterator<Item = Option<Result<Appended, AppendError>>>,
-    ) {
+    /// Adds the engine's results.
+    async fn fill(&mut self, call: &Call, results: Vec<Result<Appended, AppendError>>) {
         let mut hints = LeaderHints::default();
         for ((at, partition, batch, sequence), mut result) in self.places.iter().zip(results) {
             call.broker.shard.yield_if_needed().await;
@@ -331,21 +327,20 @@ impl ProduceDraft {
             let answer = &mut topic.partition_responses[*partition];
             let log = partition_of(batch.topic, answer.index);
             if call.broker.is_clustered()
-                && let Some((result, sequence)) = result.as_mut().zip(*sequence)
+                && let Some(sequence) = *sequence
             {
-                call.client.refusals.borrow_mut().apply(log, sequence, result);
+                call.client.refusals.borrow_mut().apply(log, sequence, &mut result);
             }
             match result {
-                None => RefusedBatch::from(translate::unreplicated()).write_to(answer),
-                Some(Ok(appended)) => {
+                Ok(appended) => {
                     answer.base_offset = appended.base.0;
                     answer.log_append_time_ms = appended.append_time.0;
                     answer.log_start_offset = appended.log_start.0;
                 }
-                Some(Err(AppendError::UnknownPartition)) if by_id => {
+                Err(AppendError::UnknownPartition) if by_id => {
                     RefusedBatch::from(ApiError::from(ErrorCode::UnknownTopicId)).write_to(answer);
                 }
-                Some(Err(error)) => {
+                Err(error) => {
                     if is_of_producer(&error) {
                         self.starts.push((*at, *partition, log));
                     }

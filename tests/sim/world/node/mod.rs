@@ -343,6 +343,7 @@ impl Node {
         let shard = u64::from(id.0);
         let (what, facts) = match event {
             Event::Request(ticket, _) => ("request", [shard, ticket.0]),
+            Event::Expire(ticket) => ("expire", [shard, ticket.0]),
             Event::Cancel(ticket) => ("cancel", [shard, ticket.0]),
             Event::Message(from, _) => ("message", [shard, u64::from(from.0)]),
             Event::Done(id, Outcome::Failed(_)) => ("failed", [shard, id.0]),

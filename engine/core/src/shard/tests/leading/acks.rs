@@ -271,3 +271,23 @@ fn abandoned_produces_do_not_pile_up_while_the_high_watermark_stands_still() {
     cluster.reach(2, 1);
     assert_eq!(cluster.world.answer(patient), Some(Ok(())));
 }
+
+#[test]
+fn a_timeout_fails_only_the_partitions_that_have_not_committed() {
+    // The late partition is this shard's, or that of a shard that never answers.
+    for (late, wait_ms) in [(own().index.0 + 2, 0), (own().index.0 + 1, 1_000)] {
+        let mut cluster = Cluster::new(&[1, 2], &[1, 2]);
+        let ticket =
+            cluster.world.ask(Request::Produce(vec![append(late, 10), batch(Acks::All, 10)]));
+        cluster.reach(2, 1);
+        assert!(cluster.reply(ticket).is_none());
+        cluster.world.step(Event::Expire(ticket));
+        cluster.world.pass(wait_ms);
+        let Some(Reply::Produce(results)) = cluster.reply(ticket) else { panic!("no reply") };
+        assert!(matches!(results[..], [Err(AppendError::TimedOut), Ok(_)]), "{results:?}");
+        cluster.world.pass(1_000);
+        let holdings = cluster.world.shard.holdings();
+        assert_eq!((holdings.requests, holdings.calls, holdings.owed), (0, 0, 0));
+        assert!(cluster.reply(ticket).is_none());
+    }
+}
