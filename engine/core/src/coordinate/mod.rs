@@ -260,7 +260,8 @@ impl<C: Coordinator> Coordinators<C> {
             let Some(host) = self.hosts.get_mut(&slot) else { return };
             let append = append_of(host.partition, &batch, cx.now.wall);
             let waiter = Waiter::Coordinator { slot, number };
-            let Err(error) = append.and_then(|append| partitions.append(append, waiter, cx)) else {
+            let Err(error) = append.and_then(|append| partitions.append(&append, waiter, cx))
+            else {
                 host.writes.push_back((number, cx.now.instant));
                 break;
             };

@@ -4,6 +4,7 @@
 mod calls;
 mod delete;
 mod fetch;
+mod retries;
 mod timeout;
 
 use std::collections::BTreeSet;
@@ -13,7 +14,7 @@ use crate::id::{CallId, Instant, ShardId, Ticket, TopicPartition};
 use crate::io::context::Context;
 use crate::io::message::{Answer, Call, METADATA_SHARD, Message};
 use crate::io::request::{
-    Append, AppendError, Appended, Described, FoundOffset, Lookup, Move, Reply, Request,
+    Acks, Append, AppendError, Appended, Described, FoundOffset, Lookup, Move, Reply, Request,
 };
 use crate::log::ReadError;
 use crate::map::Map;
@@ -22,6 +23,7 @@ use crate::partition::Partitions;
 use calls::{Calls, OpenCall};
 use delete::DeleteJoin;
 use fetch::FetchJoin;
+use retries::Retries;
 
 /// What the answers to some calls are put together to.
 #[derive(Debug)]
@@ -56,6 +58,7 @@ struct LookupJoin {
 pub(crate) struct Home {
     joins: Map<Ticket, Join>,
     calls: Calls,
+    retries: Retries,
     /// Long polls, deletions and produces that have timed out, by when they must be answered.
     deadlines: BTreeSet<(Instant, Ticket)>,
     /// Then an append takes no credit: it may wait for followers, whose reads need one.
@@ -65,7 +68,13 @@ pub(crate) struct Home {
 impl Home {
     pub(crate) fn new(shards: u16, is_in_cluster: bool) -> Home {
         let (joins, deadlines) = (Map::default(), BTreeSet::new());
-        Home { joins, calls: Calls::new(shards), deadlines, is_in_cluster }
+        Home {
+            joins,
+            calls: Calls::new(shards),
+            retries: Retries::default(),
+            deadlines,
+            is_in_cluster,
+        }
     }
 
     /// A connection asks for something.
@@ -115,6 +124,12 @@ impl Home {
         if parts.is_empty() {
             return cx.reply(ticket, Reply::Produce(Vec::new()));
         }
+        if matches!(parts[0].acks, Acks::None { .. }) {
+            for (to, (id, parts)) in self.retries.produce(ticket, parts, cx) {
+                self.send_append(to, id, parts, cx);
+            }
+            return;
+        }
         if let Some(to) = sole_owner(&parts, cx) {
             let count = parts.len();
             let id = self.call_append(ticket, to, (Vec::new(), parts), cx);
@@ -152,11 +167,25 @@ impl Home {
         cx: &mut Context<'_>,
     ) -> CallId {
         let id = self.calls.open(ticket, indexes, cx);
+        self.send_append(to, id, parts, cx);
+        id
+    }
+
+    fn send_append(&mut self, to: ShardId, id: CallId, parts: Vec<Append>, cx: &mut Context<'_>) {
         match self.is_in_cluster {
             true => cx.send(to, Message::Call(id, Call::Append(parts))),
             false => self.calls.send(to, id, Call::Append(parts), cx),
         }
-        id
+    }
+
+    /// An owner cannot take a batch with `acks=0` now.
+    pub(crate) fn on_returned(&mut self, id: CallId, part: u32, append: Append, cx: &Context<'_>) {
+        self.retries.on_returned(id, part, append, cx.now.instant);
+    }
+
+    /// The shard stops: no further batch is retried.
+    pub(crate) fn stop(&mut self) {
+        self.retries.stop();
     }
 
     fn look_up(&mut self, ticket: Ticket, parts: Vec<Lookup>, cx: &mut Context<'_>) {
@@ -254,6 +283,9 @@ impl Home {
             self.calls.return_credit(from, cx);
         }
         match answer {
+            Answer::Append(results) if self.retries.awaits(id) => {
+                self.retries.on_answer(id, results, cx)
+            }
             Answer::Append(_) | Answer::Lookup(_) | Answer::Describe(_) | Answer::Move(_) => {
                 self.join_parts(id, answer, cx)
             }
@@ -317,8 +349,8 @@ impl Home {
             Some(Join::Coordinator(to, id)) => self.calls.cancel(to, id, cx),
             Some(Join::Delete(delete)) => self.end_delete(ticket, &delete, cx),
             Some(Join::WholeProduce(..) | Join::Describe(_) | Join::Move(_) | Join::Producers)
-            | Some(Join::Verify)
-            | None => {}
+            | Some(Join::Verify) => {}
+            None => self.retries.cancel(ticket),
         }
     }
 
@@ -341,16 +373,22 @@ impl Home {
     pub(crate) fn on_tick(&mut self, cx: &mut Context<'_>) {
         self.expire(cx);
         self.calls.on_tick(cx);
+        for (to, (id, parts)) in self.retries.on_tick(cx) {
+            self.send_append(to, id, parts, cx);
+        }
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         let polls = self.deadlines.first().map(|(deadline, _)| *deadline);
-        [polls, self.calls.next_deadline()].into_iter().flatten().min()
+        [polls, self.calls.next_deadline(), self.retries.next_deadline()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// Requests that are not answered with the deadlines of long polls, and what calls hold.
     pub(crate) fn held(&self) -> (usize, usize) {
-        (self.joins.len() + self.deadlines.len(), self.calls.held())
+        (self.joins.len() + self.deadlines.len() + self.retries.held(), self.calls.held())
     }
 }
 

@@ -58,6 +58,8 @@ pub enum Message {
     /// Whoever called is gone or served: what is under way for the call ends, and so does watching.
     /// If the call is not answered, it is now.
     Cancel(CallId),
+    /// This part of an append call has `acks=0` and was refused for now. Precedes the answer.
+    Returned(CallId, u32, Box<Append>),
     /// The metadata has changed (from shard 0).
     Publish(Arc<metadata::Delta>),
     /// That change is applied here (to shard 0); carries the delta's version.

@@ -231,7 +231,7 @@ impl Store {
         for (header, batch) in batches.iter().take(STEP_BATCHES) {
             let append = Append::new(TopicPartition::METADATA, *header, batch.clone());
             let append = Append { offsets: Offsets::Kept { after: header.base_offset }, ..append };
-            match partitions.append(append, Waiter::Controller, cx) {
+            match partitions.append(&append, Waiter::Controller, cx) {
                 Ok(()) => (count, bytes) = (count + 1, bytes + batch.len()),
                 Err(error) if count == 0 => {
                     self.on_refused(&error, cx)?;

@@ -78,10 +78,11 @@ impl Partitions {
     /// appends does next may depend on that.
     pub(crate) fn append(
         &mut self,
-        append: Append,
+        append: &Append,
         waiter: Waiter,
         cx: &mut Context<'_>,
     ) -> Result<(), AppendError> {
+        self.returns.admit(append, waiter)?;
         let Some(slot) = self.slot(append.partition) else {
             return Err(match self.why_missing(append.partition) {
                 ReadError::Offline => AppendError::Offline,
@@ -91,10 +92,10 @@ impl Partitions {
             });
         };
         if self.is_replicated(append.partition) {
-            self.admit_replicated(slot, &append, waiter, cx)?;
+            self.admit_replicated(slot, append, waiter, cx)?;
         }
-        match self.storage.append(slot, &append, waiter.source(), cx)? {
-            Some(appending) => self.acknowledge_at(slot, (waiter, &append), appending, cx),
+        match self.storage.append(slot, append, waiter.source(), cx)? {
+            Some(appending) => self.acknowledge_at(slot, (waiter, append), appending, cx),
             None => {
                 let partition = self.all.get_mut(&slot);
                 partition.into_iter().for_each(|p| p.parked.push((append.clone(), waiter)));
@@ -135,7 +136,8 @@ impl Partitions {
 
     /// The same for a waiter to whom it makes no difference when it hears of a refusal.
     pub(crate) fn append_or_tell(&mut self, append: Append, waiter: Waiter, cx: &mut Context<'_>) {
-        if let Err(error) = self.append(append, waiter, cx) {
+        if let Err(error) = self.append(&append, waiter, cx) {
+            self.returns.on_refused(append, waiter, &error, cx);
             self.appended(waiter, Err(error), cx);
         }
     }
@@ -317,6 +319,7 @@ impl Partitions {
                 Ok(Some(appending)) => self.acknowledge_at(slot, (waiter, &append), appending, cx),
                 Err(error) => {
                     is_refused |= is_coordinators;
+                    self.returns.on_refused(append, waiter, &error, cx);
                     self.appended(waiter, Err(error), cx);
                 }
                 Ok(None) => {
@@ -344,6 +347,7 @@ impl Partitions {
         }
         for (append, waiter) in parked {
             self.storage.stop_waiting(&append);
+            self.returns.on_refused(append, waiter, error, cx);
             self.appended(waiter, Err(error.clone()), cx);
         }
     }

@@ -23,6 +23,7 @@ mod moving;
 mod pieces;
 mod read;
 mod replica_read;
+mod returns;
 mod roles;
 mod search;
 
@@ -169,6 +170,7 @@ pub(crate) struct Partitions {
     interrupted: BTreeMap<CallPart, Interrupted>,
     searches: Searches,
     pieces: Pieces,
+    returns: returns::Returns,
     replication: Replication,
     /// Appends of this shard's own, decided, and markers that are durable.
     decided: VecDeque<PartitionNews>,
@@ -194,6 +196,7 @@ impl Partitions {
             interrupted: BTreeMap::new(),
             searches: Searches::default(),
             pieces: Pieces::default(),
+            returns: returns::Returns::default(),
             replication: Replication::new(setup),
             decided: VecDeque::new(),
         }
@@ -438,15 +441,5 @@ impl Partitions {
         let found = self.finds.get(&id);
         let found = found.map(|(search, _)| ("a record found by its time", Some(search.slot)));
         stored.or(found).or_else(|| self.looks.get(&id).map(Look::label))
-    }
-
-    /// What a tick is for, if it is for work that was left.
-    pub(crate) fn due(&self) -> Option<&'static str> {
-        let left = [
-            (self.searches.next_deadline(), "a piece of searches by time"),
-            (self.pieces.next_deadline(), "a piece of a request with many parts"),
-            (self.replication.sweep_due(), "a piece of the replicas' roles"),
-        ];
-        left.into_iter().find_map(|(due, what)| due.map(|_| what))
     }
 }

@@ -72,4 +72,14 @@ impl Partitions {
         }
         self.append_piece(cx);
     }
+
+    /// What a tick is for, if it is for work that was left.
+    pub(crate) fn due(&self) -> Option<&'static str> {
+        let left = [
+            (self.searches.next_deadline(), "a piece of searches by time"),
+            (self.pieces.next_deadline(), "a piece of a request with many parts"),
+            (self.replication.sweep_due(), "a piece of the replicas' roles"),
+        ];
+        left.into_iter().find_map(|(due, what)| due.map(|_| what))
+    }
 }

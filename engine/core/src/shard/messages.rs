@@ -14,6 +14,7 @@ impl Shard {
             }
             Message::Call(id, call) => self.on_call(OwnerCall { from, id }, call, cx),
             Message::Answer(id, answer) => self.on_answer(from, id, answer, cx),
+            Message::Returned(id, part, append) => self.home.on_returned(id, part, *append, cx),
             Message::Wake(id) => self.home.on_wake(id, cx),
             Message::Cancel(id) => self.on_cancel(OwnerCall { from, id }, cx),
             Message::Handover(message) => self.on_handover(from, message, cx),

@@ -179,6 +179,7 @@ impl Shard {
                 shard.channel.iter_mut().for_each(|channel| channel.stop(cx));
                 shard.transactions.end_timers();
                 shard.verifier.stop();
+                shard.home.stop();
                 shard.partitions.storage_mut().stop(ticket);
             }
         });

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use corelog_core::record::{BatchBuilder, Codec, NewRecord};
 use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::api_versions::ApiVersionsRequest;
 use corelog_wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use rustix::thread::{CpuSet, sched_getaffinity};
 
@@ -17,7 +18,7 @@ const TOPICS: [&str; 2] = ["hot", "other"];
 const PARTITIONS: i32 = 4;
 
 /// The first two cores that this process may use; the same twice on a machine with one.
-fn cores() -> [usize; 2] {
+pub(crate) fn cores() -> [usize; 2] {
     let allowed = sched_getaffinity(None).expect("cores");
     let mut all = (0..CpuSet::MAX_CPU).filter(|core| allowed.is_set(*core));
     let first = all.next().expect("a core");
@@ -40,15 +41,19 @@ fn ask(broker: &BrokerProcess, words: &str) -> String {
     printed(broker.ask(&Vec::from_iter(words.split(' '))))
 }
 
-/// Appends record `number` to a partition, and repeats it while the partition moves. Without
-/// idempotence, an error after a successful append would show as a wrong offset.
-fn produce(connection: &mut RawConnection, topic: &str, index: i32, number: i64) -> Option<()> {
+fn request(topic: &str, index: i32, number: i64, acks: i16) -> ProduceRequest {
     let (mut batch, value) = (BatchBuilder::new(Codec::None), number.to_string());
     batch.append(NewRecord { value: Some(value.as_bytes()), ..NewRecord::default() });
     let partition_data = vec![PartitionProduceData { index, records: batch.build().ok() }];
     let name = topic.to_owned().into();
     let topic_data = vec![TopicProduceData { name, partition_data, ..Default::default() }];
-    let request = ProduceRequest { acks: -1, timeout_ms: 60_000, topic_data, ..Default::default() };
+    ProduceRequest { acks, timeout_ms: 60_000, topic_data, ..Default::default() }
+}
+
+/// Appends record `number` to a partition, and repeats it while the partition moves. Without
+/// idempotence, an error after a successful append would show as a wrong offset.
+fn produce(connection: &mut RawConnection, topic: &str, index: i32, number: i64) -> Option<()> {
+    let request = request(topic, index, number, -1);
     loop {
         connection.send("test", 9, &request);
         let response = connection.receive::<ProduceRequest>(9)?;
@@ -155,4 +160,47 @@ fn a_new_topic_is_pinned_and_a_malformed_list_is_refused() {
         refused(&output, 1, &["pinned.cores"]);
     }
     assert!(is_on(&broker, "hot", second));
+}
+
+/// Changes the pins of two new topics while a producer without acknowledgements writes to them.
+pub(crate) fn repin_without_acks(broker: &BrokerProcess) {
+    let mut connection = RawConnection::open(broker.address());
+    let mut send = |number, acks| {
+        for (topic, index) in TOPICS.into_iter().flat_map(|t| (0..PARTITIONS).map(move |i| (t, i)))
+        {
+            match acks {
+                0 => connection.send("test", 9, &request(topic, index, number, 0)),
+                _ => produce(&mut connection, topic, index, number).expect("a response"),
+            }
+        }
+    };
+    for topic in TOPICS {
+        ask(broker, &format!("topic create {topic} --partitions {PARTITIONS}"));
+    }
+    send(0, -1);
+    let ([first, second], mut rounds) = (cores(), 1);
+    thread::scope(|scope| {
+        let operator = scope.spawn(|| {
+            for (pinned, other) in [(first, second), (second, first), (first, second)] {
+                ask(broker, &format!("config set topic hot pinned.cores={pinned}"));
+                eventually("moved", || {
+                    is_on(broker, "hot", pinned) && is_on(broker, "other", other)
+                });
+            }
+        });
+        while !operator.is_finished() {
+            send(rounds, 0);
+            rounds += 1;
+            thread::sleep(Duration::from_millis(2));
+        }
+    });
+    // This request waits for those before it.
+    connection.call(0, &ApiVersionsRequest::default());
+    assert_records(broker, rounds);
+}
+
+#[test]
+fn batches_without_acks_survive_handovers_in_order() {
+    let directory = Directory::new();
+    repin_without_acks(&start(&directory, &cores(), 2));
 }

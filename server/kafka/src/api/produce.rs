@@ -120,6 +120,16 @@ fn acks(acks: i16) -> Option<RequiredAcks> {
     }
 }
 
+fn level(acks: Option<RequiredAcks>, request: &ProduceRequest) -> Acks {
+    match acks {
+        Some(RequiredAcks::All) => Acks::All,
+        Some(RequiredAcks::None) if request.transactional_id.is_none() => {
+            Acks::None { is_pipelined: false }
+        }
+        _ => Acks::Leader,
+    }
+}
+
 /// Borrows the draft: a future of more than 1 KiB misses the allocator's cache.
 async fn respond(
     call: Call,
@@ -152,7 +162,7 @@ async fn draft(
     let mut draft = ProduceDraft { places: Vec::with_capacity(batches), ..ProduceDraft::default() };
     draft.response.responses.reserve_exact(request.topic_data.len());
     let mut appends = Vec::with_capacity(batches);
-    let level = if acks == Some(RequiredAcks::All) { Acks::All } else { Acks::Leader };
+    let level = level(acks, request);
     let is_denied = call.has_authorizer() && !may_write_transaction(call, request);
     for data in &request.topic_data {
         call.broker.shard.yield_if_needed().await;

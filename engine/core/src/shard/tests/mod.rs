@@ -16,6 +16,7 @@ mod memory;
 mod new_partitions;
 mod registration;
 mod replicas;
+mod retries;
 mod transactions;
 mod watching;
 
