@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::finding::{Finding, Findings};
 use crate::id::{EffectId, Instant, TopicPartition};
 use crate::io::context::Context;
 use crate::io::disk::{Health, Intake};
@@ -17,8 +18,14 @@ use crate::storage::Storage;
 #[derive(Debug)]
 pub(crate) struct Watch {
     timeout_ms: u64,
-    /// Journal writes, durable segment writes and barriers in flight, oldest first.
+    /// Journal writes and durable segment writes in flight, oldest first.
     writes: Vec<(EffectId, Instant)>,
+    /// The same of barriers. A barrier also waits for other programs' writes to the file system, so
+    /// its time counts only while the shard holds back appends.
+    barriers: Vec<(EffectId, Instant)>,
+    /// Since when the shard has done that during a barrier.
+    pressed_since: Option<Instant>,
+    is_barrier_slow: bool,
     /// The newest effect that was put there.
     newest: EffectId,
     reported: DiskState,
@@ -34,6 +41,9 @@ impl Watch {
         Some(Watch {
             timeout_ms: settings.disk_hang_timeout_ms,
             writes: Vec::new(),
+            barriers: Vec::new(),
+            pressed_since: None,
+            is_barrier_slow: false,
             newest: EffectId(0),
             reported: DiskState::Working,
             offline: offline.map(|one| one.partition).collect(),
@@ -45,7 +55,21 @@ impl Watch {
     }
 
     fn hangs_at(&self) -> Option<Instant> {
-        self.writes.first().map(|(_, since)| since.plus_ms(self.timeout_ms))
+        let write = self.writes.first().map(|(_, since)| *since);
+        let barrier = self.barriers.first().zip(self.pressed_since);
+        let barrier = barrier.map(|((_, since), pressed)| pressed.max(*since));
+        write.into_iter().chain(barrier).min().map(|since| since.plus_ms(self.timeout_ms))
+    }
+
+    pub(crate) fn findings(&self, findings: &mut Findings) {
+        if self.is_barrier_slow {
+            findings.add(Finding::note(
+                "slow_sync",
+                "a sync of a data directory's file system is taking longer than \
+                 disk.hang.timeout.ms; appends stop if the journal fills up",
+                "move other programs' writes to another file system, or check the disk",
+            ));
+        }
     }
 
     /// Notes the writes of this turn, and reports a change of the disk's state.
@@ -55,12 +79,21 @@ impl Watch {
         let direct =
             cx.fx.segments.iter().filter(|write| write.durability != Durability::AtBarrier);
         let barriers = cx.fx.files.iter().filter(|file| matches!(file.action, FileAction::Barrier));
-        let ids = journal.chain(direct.map(|write| write.id)).chain(barriers.map(|file| file.id));
+        let ids = journal.chain(direct.map(|write| write.id));
         for id in ids.filter(|id| *id > seen) {
             self.writes.push((id, now));
             self.newest = self.newest.max(id);
         }
+        for id in barriers.map(|file| file.id).filter(|id| *id > seen) {
+            self.barriers.push((id, now));
+            self.newest = self.newest.max(id);
+        }
         self.writes.retain(|(id, _)| storage.label(*id).is_some());
+        self.barriers.retain(|(id, _)| storage.label(*id).is_some());
+        let barrier_ms = self.barriers.first().map(|(_, since)| now.ms_since(*since));
+        self.is_barrier_slow = barrier_ms.is_some_and(|ms| ms >= self.timeout_ms);
+        let is_pressed = barrier_ms.is_some() && storage.is_pressed();
+        self.pressed_since = is_pressed.then(|| self.pressed_since.unwrap_or(now));
         let state = match storage.intake() {
             _ if self.hangs_at().is_some_and(|at| at <= now) => DiskState::Hung,
             Intake::Refused(_) => DiskState::Full,

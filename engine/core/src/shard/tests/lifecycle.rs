@@ -212,6 +212,31 @@ fn a_hung_disk_or_a_stalled_shard_fences_the_broker_until_it_recovers() {
 }
 
 #[test]
+fn a_slow_barrier_fences_the_broker_only_when_it_holds_back_appends() {
+    let mut broker = Broker::serving();
+    let batch = append(index_on(1), 3_000);
+    let produce_until = |broker: &mut Broker, holds: fn(&World) -> bool| {
+        while !holds(&broker.shards[1]) {
+            assert_eq!(broker.produce(batch.clone()), Some(Ok(())));
+        }
+        broker.pass(settings().disk_hang_timeout_ms + settings().heartbeat_interval_ms + 200);
+    };
+    assert_eq!(broker.produce(batch.clone()), Some(Ok(())));
+    broker.shards[1].disk = Disk::Unsynced;
+    produce_until(&mut broker, |world| !world.open.is_empty());
+    assert!(!broker.controller.own().is_fenced);
+    let mut findings = crate::finding::Findings::default();
+    broker.shards[1].shard.watch.iter().for_each(|watch| watch.findings(&mut findings));
+    assert!(format!("{findings:?}").contains("slow_sync"));
+    produce_until(&mut broker, |world| world.shard.partitions.storage().is_pressed());
+    assert!(broker.controller.own().is_fenced);
+    broker.shards[1].disk = Disk::Works;
+    broker.shards[1].settle();
+    broker.pass(200);
+    assert_eq!(broker.produce(batch.clone()), Some(Ok(())));
+}
+
+#[test]
 fn a_failed_shard_fences_its_broker_or_takes_its_own_directory_offline() {
     for (ids, is_fenced) in [(&[DIRECTORY][..], true), (&[DIRECTORY, SECOND], false)] {
         let mut broker = Broker::start(Controller::new(), first_start(), ids);
