@@ -36,7 +36,7 @@ fn default<T: Default>() -> T {
 }
 
 /// `command`, run by the program and arguments in `wrapper`.
-fn wrapped(wrapper: &[&str], command: Command) -> Command {
+pub(crate) fn wrapped(wrapper: &[&str], command: Command) -> Command {
     let Some((program, arguments)) = wrapper.split_first() else { return command };
     let mut outer = Command::new(program);
     outer.args(arguments).arg(command.get_program()).args(command.get_args());

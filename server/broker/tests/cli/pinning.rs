@@ -14,8 +14,8 @@ use crate::broker::{BrokerProcess, Directory, corelog};
 use crate::wire::RawConnection;
 use crate::{json, printed, refused};
 
-const TOPICS: [&str; 2] = ["hot", "other"];
-const PARTITIONS: i32 = 4;
+pub(crate) const TOPICS: [&str; 2] = ["hot", "other"];
+pub(crate) const PARTITIONS: i32 = 4;
 
 /// The first two cores that this process may use; the same twice on a machine with one.
 pub(crate) fn cores() -> [usize; 2] {
@@ -162,7 +162,7 @@ fn a_new_topic_is_pinned_and_a_malformed_list_is_refused() {
     assert!(is_on(&broker, "hot", second));
 }
 
-/// Changes the pins of two new topics while a producer without acknowledgements writes to them.
+/// Changes the pins of the empty topics while a producer without acknowledgements writes to them.
 pub(crate) fn repin_without_acks(broker: &BrokerProcess) {
     let mut connection = RawConnection::open(broker.address());
     let mut send = |number, acks| {
@@ -174,9 +174,6 @@ pub(crate) fn repin_without_acks(broker: &BrokerProcess) {
             }
         }
     };
-    for topic in TOPICS {
-        ask(broker, &format!("topic create {topic} --partitions {PARTITIONS}"));
-    }
     send(0, -1);
     let ([first, second], mut rounds) = (cores(), 1);
     thread::scope(|scope| {
@@ -196,11 +193,19 @@ pub(crate) fn repin_without_acks(broker: &BrokerProcess) {
     });
     // This request waits for those before it.
     connection.call(0, &ApiVersionsRequest::default());
-    assert_records(broker, rounds);
+    // Consumers see only what is replicated.
+    for (topic, index) in TOPICS.into_iter().flat_map(|t| (0..PARTITIONS).map(move |i| (t, i))) {
+        produce(&mut connection, topic, index, rounds).expect("a response");
+    }
+    assert_records(broker, rounds + 1);
 }
 
 #[test]
 fn batches_without_acks_survive_handovers_in_order() {
     let directory = Directory::new();
-    repin_without_acks(&start(&directory, &cores(), 2));
+    let broker = start(&directory, &cores(), 2);
+    for topic in TOPICS {
+        ask(&broker, &format!("topic create {topic} --partitions {PARTITIONS}"));
+    }
+    repin_without_acks(&broker);
 }

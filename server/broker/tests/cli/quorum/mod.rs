@@ -7,6 +7,7 @@ mod forming;
 mod growth;
 mod handoff;
 mod late_requests;
+mod links;
 mod moving;
 pub(crate) mod nodes;
 mod operating;
