@@ -14,6 +14,8 @@ use corelog_os::preflight::Obstacle;
 pub enum RunError {
     /// No core was given to run on.
     NoCores,
+    /// A stop was requested while a salvage waited for the metadata.
+    Stopped,
     /// The host lacks something.
     Preflight(Vec<Obstacle>),
     /// Another process has the directory.
@@ -122,6 +124,7 @@ pub enum RunError {
 impl fmt::Display for RunError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            RunError::Stopped => f.write_str("stopped before the recovery"),
             RunError::NoCores => f.write_str("no core to run on"),
             RunError::Preflight(obstacles) => match &obstacles[..] {
                 [Obstacle::DirectoryUnusable { directory, error }] => {

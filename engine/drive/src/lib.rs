@@ -46,12 +46,15 @@ pub use run::host::check_host;
 pub use run::metadata_copy::metadata_copy;
 pub use run::{Ready, run};
 pub use runtime::log_rate::LogRate;
-pub use settings::{CoreSettings, LoginLimits, Roles, Settings, ShardMemory, ShardSettings};
+pub use settings::{
+    CoreSettings, LoginLimits, MetadataSource, Roles, Settings, ShardMemory, ShardSettings,
+};
 pub use shard::handle::{PendingReply, ShardHandle};
 pub use shard::stop::Stop;
 pub use shard::usage::{MemoryUsage, Usage};
 pub use storage::format::{Formatted, format};
 pub use storage::identity::{Identity, LogDirectory, random_id};
+pub use storage::kept::find_kept;
 pub use threads::abort::current_event;
 pub use threads::authentication::AuthQueue;
 pub use transport::tls::TlsSettings;

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
 use std::time::Duration;
 
-use corelog_core::boot::{BootPlan, BootReport, Recovered, RegistrationPlan, Role};
+use corelog_core::boot::{BootPlan, BootReport, Recovered, RegistrationPlan, Role, Salvage};
 use corelog_core::id::{LeaderEpoch, ShardId};
 use corelog_core::io::setup::{ShardLimits, ShardSetup, quorum_epoch};
 use corelog_core::journal::commit::Incarnation;
@@ -81,7 +81,7 @@ pub fn run<S: Service>(
     let mut directories = DataDirectories::open(&settings)?;
     accept::check_free(&settings.listen)?;
     let mut recovered =
-        directories.recover(|all, at, role| plan(&settings, all, at, role, clock))?;
+        directories.recover(&settings, |all, at, role| plan(&settings, all, at, role, clock))?;
     let shard_settings = shards_in(&settings, &directories.usable);
     let mut addresses = settings.listen.clone();
     let listeners = listen(&settings, &mut addresses, &shard_settings)?;
@@ -257,6 +257,7 @@ fn plan(
         lost: settings.lost_dirs.iter().copied().map(DirectoryId).collect(),
         broker: Broker { id: BrokerId(meta.node_id), directory: DirectoryId(meta.metadata_id) },
         now: clock.now().wall,
+        salvage: Salvage::Never,
     }
 }
 

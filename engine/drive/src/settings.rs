@@ -5,12 +5,15 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use corelog_core::boot::FetchedMetadata;
 use corelog_core::id::DirectoryIndex;
 use corelog_core::io::setup::ShardLimits;
 use corelog_core::log::LogConfig;
+use corelog_core::metadata::record::Broker;
 use corelog_core::metadata::registration::Registration;
 use corelog_os::cpu::CoreId;
 
+use crate::error::RunError;
 use crate::recording::Recording;
 
 /// The `process.roles` of a directory's last start.
@@ -92,6 +95,17 @@ pub struct Settings {
     pub bootstrap: Vec<corelog_core::metadata::Record>,
     /// Where everything that the shards are given and want is noted, if anywhere.
     pub record: Option<Recording>,
+    /// Without one, a start refuses damaged files in a cluster too.
+    pub metadata_source: Option<Arc<dyn MetadataSource>>,
+}
+
+/// The controllers, for a start that cannot trust its files.
+pub trait MetadataSource: std::fmt::Debug + Send + Sync {
+    /// Blocks until it has the cluster's current metadata.
+    ///
+    /// # Errors
+    /// No controller serves the metadata, or a stop is requested.
+    fn fetch(&self, broker: Broker) -> Result<Arc<FetchedMetadata>, RunError>;
 }
 
 impl Settings {

@@ -44,6 +44,8 @@ impl Owner {
         let value = |key: &str| meta.lines().find_map(|line| line.strip_prefix(key)).map(str::trim);
         let has_quorum = directory.join(QUORUM_DIRECTORY).is_dir();
         match (value("corelog.format="), value("process.roles=")) {
+            // Only a cluster's broker has the copy, and the file itself may be damaged.
+            _ if directory.join("meta.properties.copy").exists() => Owner::Cluster,
             (Some(_), None) => Owner::EarlierRelease(directory.to_path_buf()),
             _ if has_quorum => Owner::Cluster,
             (Some(_), Some("broker,controller")) => Owner::SingleNode(directory.to_path_buf()),

@@ -13,6 +13,7 @@ use corelog_core::id::{LeaderEpoch, Offset, Timestamp};
 use corelog_core::metadata::image::StoredCredential;
 use corelog_core::metadata::snapshot::{self, Snapshot};
 use corelog_core::metadata::{Image, Record};
+use corelog_drive::Formatted;
 use corelog_security::sasl::scram::{ScramCredential, ScramMechanism};
 
 use crate::refusal::Refusal;
@@ -75,7 +76,16 @@ pub(crate) fn read(config: &Config) -> Result<Vec<Record>, Refusal> {
         let remedy = "if the node has run before, remove the file; else empty the directory and \
                       repeat `corelog format`";
         Refusal::new(format!("{} cannot be read: {why}", path.display()), remedy)
-    })?;
+    });
+    let mut directories = config.data_dirs.iter().filter_map(|path| Formatted::read(path));
+    let image = match image {
+        // The cluster's metadata have had these users since the first start.
+        Err(damage) if directories.any(|one| one.is_in_cluster && one.has_started) => {
+            tracing::warn!("{damage}");
+            return Ok(Vec::new());
+        }
+        image => image?,
+    };
     let users = image.scram_credentials();
     let credentials = users.filter_map(|(user, id, _)| image.scram_credential(&user, id));
     Ok(credentials.map(|credential| credential.record()).collect())

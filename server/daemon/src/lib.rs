@@ -55,5 +55,6 @@ mod limit_log;
 mod notice;
 mod refusal;
 mod remedy;
+mod salvage;
 mod scrub;
 mod severity;

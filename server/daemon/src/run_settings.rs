@@ -128,6 +128,7 @@ fn with(config: &Config, cores: Vec<usize>, listen: Vec<SocketAddr>) -> Settings
         ],
         bootstrap: Vec::new(),
         record: None,
+        metadata_source: None,
     }
 }
 

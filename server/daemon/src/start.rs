@@ -17,7 +17,7 @@ use super::refusal::{FAILED, MISCONFIGURED, Refusal, refuse};
 use super::systemd::Systemd;
 use super::{
     control, cores, directories, grow, join, logging, panic_hook, reload, remedy, run_settings,
-    signals,
+    salvage, signals,
 };
 use corelog_config::Alone;
 use corelog_config::broker::Config;
@@ -146,12 +146,13 @@ impl Node {
         ended
     }
 
-    fn run_broker(&self, settings: Settings) -> Result<(), Vec<Refusal>> {
+    fn run_broker(&self, mut settings: Settings) -> Result<(), Vec<Refusal>> {
         let Node { config, monitor, stop, systemd, .. } = self;
         systemd.starting(match config.cluster {
             Some(_) => "recovering the data, then registering with the controllers",
             None => "recovering the data",
         });
+        salvage::enable(&mut settings, &self.security.to_controllers, stop, monitor);
         super::scrub::start(config.topics.scrub_period_ms, monitor.clone())?;
         let service = corelog_kafka::service(
             config.clone(),
@@ -161,7 +162,10 @@ impl Node {
             self.restore.clone(),
         );
         let ended = run(settings, stop.clone(), monitor, systemd, self.dev.as_ref(), service);
-        ended.map_err(|error| remedy::of_run(&error, config.cluster.is_some()))
+        match ended {
+            Ok(()) | Err(RunError::Stopped) => Ok(()),
+            Err(error) => Err(remedy::of_run(&error, config.cluster.is_some())),
+        }
     }
 
     fn run_controller(
@@ -271,7 +275,7 @@ fn log_recovery(ready: &Ready) {
         milliseconds = u64::try_from(ready.took.as_millis()).unwrap_or(u64::MAX),
         "ready"
     );
-    if report.rescanned > 0 {
+    if report.rescanned > 0 && !report.is_salvaged {
         tracing::warn!(
             partitions = report.rescanned,
             "a manifest was lost, and partitions were made anew from their segments"

@@ -69,6 +69,7 @@ pub use authorization::audit_http_denial;
 pub use certificates::{RestoreCertificates, TlsListener};
 pub use credentials::ImageCredentials;
 pub use groups::OFFSETS_TOPIC;
+pub use peers::blocking::{BlockingLink, fetch_metadata};
 pub use session::{BrokerService, LogNotice};
 
 /// Makes the broker of one shard, on that shard's thread.

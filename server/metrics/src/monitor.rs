@@ -86,6 +86,7 @@ pub(super) struct Totals {
     pub(super) rebalances: u64,
     pub(super) damaged_batches: u64,
     pub(super) late_transactions: u64,
+    pub(super) committed_truncations: u64,
     /// Bytes of batches in responses to followers.
     pub(super) replicated_bytes: u64,
     pub(super) isr_shrinks: u64,
@@ -211,6 +212,7 @@ impl Monitor {
 
     /// All shards have started.
     pub fn set_ready(&self, ready: &Ready) {
+        DAMAGE_AT_START.store(ready.report.damage.len(), Ordering::Relaxed);
         let registered = self.registered.lock().unwrap_or_else(PoisonError::into_inner);
         self.shards.get_or_init(|| Shards {
             identity: Arc::new(ready.identity.clone()),
@@ -229,6 +231,9 @@ impl Monitor {
         self.shards.get().ok_or_else(|| Problem::new(Check::Running, reason, "wait"))
     }
 }
+
+/// The cases of damage that the start of this process has salvaged.
+pub(crate) static DAMAGE_AT_START: AtomicUsize = AtomicUsize::new(0);
 
 /// The shards of a broker that has started.
 pub(super) struct Shards {

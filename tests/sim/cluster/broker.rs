@@ -4,7 +4,7 @@ use std::mem::take;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use corelog_core::boot::{DirectoryFacts, MembershipPlan};
+use corelog_core::boot::{DirectoryFacts, MembershipPlan, Refetch, Salvage};
 use corelog_core::id::{ShardId, Ticket};
 use corelog_core::io::effect::{Effects, Notice, SnapshotFault};
 use corelog_core::io::event::Event;
@@ -68,6 +68,8 @@ enum Phase {
 pub(super) struct Broker {
     pub(super) node: Node,
     pub(super) front: Front,
+    /// Present while a salvage waits for the metadata.
+    pub(super) refetch: Option<Refetch>,
     /// The image that each shard has published last.
     pub(super) images: Vec<Arc<Image>>,
     pub(super) faults: Faults,
@@ -99,6 +101,7 @@ impl Broker {
         Broker {
             node: Node::new(id, clock, plan.draw_geometry(rng), directories),
             front: Front::default(),
+            refetch: None,
             images: Vec::new(),
             faults: Faults::default(),
             freeze: Freeze::Nothing,
@@ -126,6 +129,7 @@ impl Broker {
     /// Whether it takes connections and requests.
     pub(super) fn accepts(&self) -> bool {
         matches!(self.phase, Phase::Running | Phase::Leaving)
+            && self.refetch.is_none()
             && self.node.hosts.iter().all(|host| *host.shard.standing() == Standing::Registered)
     }
 
@@ -195,11 +199,19 @@ impl Cluster {
         if let Some(quorum) = self.controller.quorum() {
             quorum.on_broker_started(&mut self.env, id);
         }
+        self.recover(id, Salvage::Possible)
+    }
+
+    pub(super) fn recover(&mut self, id: BrokerId, salvage: Salvage) -> Step<()> {
         self.run_on(id, |cluster| {
             let broker = &mut cluster.brokers[id.0 as usize - 1];
+            broker.node.salvage = salvage;
             (broker.phase, broker.has_power) = (Phase::Running, true);
             broker.node.directories.use_all();
             let Some(mut recovered) = broker.node.recover_all(&mut cluster.env)? else {
+                if take(&mut broker.node.needs_salvage) {
+                    return cluster.begin_refetch(id);
+                }
                 cluster.end(id, Ending::Kill);
                 return Ok(());
             };
@@ -241,7 +253,7 @@ impl Cluster {
         broker.node.start -= u32::from(!broker.is_running());
         (broker.phase, broker.node.fuse, broker.front) = (Phase::Down, None, Front::default());
         (broker.is_ill, broker.has_had_disk_faults, broker.has_served) = (false, false, false);
-        (broker.frozen, broker.unread) = (Vec::new(), Vec::new());
+        (broker.frozen, broker.unread, broker.refetch) = (Vec::new(), Vec::new(), None);
         broker.boot_id += u128::from(!kernel_runs);
         if env.rng.crash.one_in(2) {
             broker.node.geometry = self.plan.draw_geometry(&mut env.rng.setup);
@@ -260,7 +272,9 @@ impl Cluster {
     /// The operator's SIGTERM.
     pub(super) fn stop(&mut self, id: BrokerId) {
         let (broker, env) = (&mut self.brokers[id.0 as usize - 1], &mut self.env);
-        if broker.phase == Phase::Running {
+        if broker.refetch.is_some() {
+            self.end(id, Ending::Kill);
+        } else if broker.phase == Phase::Running {
             (broker.phase, broker.must_stop) = (Phase::Leaving, self.is_healed && !broker.is_ill);
             broker.node.arrive(env, ShardId(0), Event::Leave(LEAVE), Vec::new());
             let start = broker.node.start;

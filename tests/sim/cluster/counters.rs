@@ -66,6 +66,8 @@ pub enum Path {
     CleanClaim,
     /// A broker has assigned replicas to directories.
     DirectoryAssignment,
+    /// A broker has recovered from damaged files.
+    Salvage,
     /// A broker has ended itself.
     Exit,
     /// Transaction markers were sent to another broker.

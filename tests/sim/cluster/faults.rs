@@ -37,6 +37,8 @@ pub(super) enum Fault {
     Quorum(QuorumFault),
     /// Only in runs without other faults that destroy files.
     Rollback(Loss),
+    /// Likewise: a crash of one broker or all, and damage to files of that one.
+    DamagedFile,
 }
 
 impl Fault {
@@ -80,6 +82,7 @@ impl Cluster {
             Fault::PowerCutOfAll => {
                 self.plan.brokers.clone().into_iter().for_each(|id| self.end(id, Ending::PowerCut));
             }
+            Fault::DamagedFile => self.damage_files(id),
             Fault::Stop => self.stop(id),
             Fault::Pause => self.broker(id).freeze = Freeze::Process,
             Fault::HungDisk => self.broker(id).freeze = Freeze::Disk,

@@ -2,7 +2,7 @@
 //! controllers, a network, clients and faults. After the faults everything is healed, and the
 //! cluster must come to rest. `docs/simulator.md` lists the checks.
 //!
-//! - `plan`: the choices of a seed; `faults`, `rollback`: their execution
+//! - `plan`: the choices of a seed; `faults`, `rollback`, `salvage`: their execution
 //! - `broker`: a process and its machine; `front`, `sessions`: its request handlers
 //! - `controllers`: either `quorum`, which runs Corelog's, or `controller`, a model of Kafka's
 //! - `network`, with its half-broken `links`; `clients`
@@ -22,6 +22,7 @@ mod plan;
 mod quorum;
 mod rollback;
 mod run;
+mod salvage;
 #[cfg(test)]
 mod scripted;
 mod sessions;
@@ -70,6 +71,8 @@ enum Action {
     Fail(CallId, PeerFailure),
     Client(usize),
     Start(BrokerId),
+    /// This start of a broker sends the next request of its salvage.
+    Refetch(BrokerId, u32),
     /// The operator stops this start of a broker.
     Stop(BrokerId, u32),
     /// The operator kills this start of a broker, which has not stopped in time.
@@ -106,6 +109,7 @@ impl Cluster {
         let mut setup = Rng::stream(seed, "cluster");
         let plan = Plan::draw(seed, &mut setup);
         let plan = if seed % 4 == 3 { plan.with_rollbacks() } else { plan };
+        let plan = if seed % 8 == 5 { plan.with_damaged_files() } else { plan };
         Cluster::with_plan(plan, (seed, setup), detail)
     }
 
@@ -172,11 +176,14 @@ impl Cluster {
                 self.kill_stuck(id)?
             }
             Action::Rollback(rollback) => self.roll_back(rollback),
+            Action::Refetch(id, start) if self.broker(id).node.start == start => {
+                self.send_refetch(id)?
+            }
             Action::Fault => self.inject()?,
             Action::Repair(id) => self.repair(id),
             Action::Cut(links) if !self.is_healed => self.network.cut(&links),
             Action::Restore(links) => self.restore(Some(&links)),
-            Action::Stop(..) | Action::Kill(..) | Action::Cut(_) => {}
+            Action::Stop(..) | Action::Kill(..) | Action::Refetch(..) | Action::Cut(_) => {}
         }
         Ok(())
     }

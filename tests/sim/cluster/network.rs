@@ -281,6 +281,9 @@ impl Cluster {
                     other => panic!("a peer gets {other:?}"),
                 });
                 self.counters.count_response(&result);
+                if self.broker(broker).refetch.is_some() {
+                    return self.on_refetched(broker, result);
+                }
                 self.deliver(broker, shard, Event::Peer(call.effect, result));
                 Ok(())
             }

@@ -85,6 +85,7 @@ impl Cluster {
                 Loss::JournalTail => lose_journal_tail(&mut directory.disk, &copy.disk, rng),
             }
         }
+        node.was_damaged = true;
         self.counters.count(Path::Rollback);
         self.audit.on_rollback(broker, &self.plan);
     }

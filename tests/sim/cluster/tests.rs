@@ -33,6 +33,7 @@ fn a_few_seeds_reach_the_rare_paths() {
         Path::UnconfirmedElection,
         Path::CleanClaim,
         Path::DirectoryAssignment,
+        Path::Salvage,
         Path::RemoteMarker,
         Path::RemoteVerification,
         Path::LateRequest,

@@ -6,7 +6,7 @@ use corelog_mem::SlabSlice;
 
 use crate::boot::{BootRefusal, Recovered};
 use crate::file::{EntryFile, JournalFile, ManifestName, RescueFile, SegmentId, SnapshotId};
-use crate::id::{TopicId, TopicPartition};
+use crate::id::{Offset, TopicId, TopicPartition};
 
 /// One act that recovery wants done. A batch of them may be carried out in any order and at once;
 /// the next batch comes after all of them are answered.
@@ -62,6 +62,26 @@ pub enum BootEffect {
     RemovePartition(TopicPartition),
     /// Moves a partition to `orphans/` that is another directory's.
     OrphanPartition(TopicPartition),
+    /// Puts something into this start's directory in `damaged/`, durably.
+    Keep(Kept),
+    /// Makes a snapshot of the metadata: temporary file, sync, rename, directory sync.
+    WriteSnapshot(SnapshotId, Bytes),
+}
+
+/// What a salvage keeps for the operator. A missing file is no failure.
+#[derive(Clone, Debug)]
+pub enum Kept {
+    /// A copy of a journal or rescue file.
+    Entries(EntryFile),
+    /// A copy of a manifest.
+    Manifest(ManifestName),
+    /// A copy of a segment from this byte on.
+    SegmentEnd(SegmentId, u64),
+    /// The metadata log with its snapshots, which is moved.
+    MetadataLog,
+    /// The partitions that may have lost records which no other replica has, and the log end
+    /// offset of each.
+    Losses(Vec<(TopicPartition, Offset)>),
 }
 
 impl BootEffect {
@@ -92,6 +112,8 @@ impl BootEffect {
             | BootEffect::RemoveTopic(_)
             | BootEffect::RemovePartition(_)
             | BootEffect::OrphanPartition(_)
+            | BootEffect::Keep(_)
+            | BootEffect::WriteSnapshot(..)
             | BootEffect::Orphan(_) => true,
         }
     }

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::boot::effect::{BootAnswer, BootEffect};
+use crate::boot::harm::{Harm, Salvage};
 use crate::boot::journals::Journals;
 use crate::boot::manifest::ManifestState;
 use crate::boot::partitions::{Partitions, Work};
@@ -12,7 +13,7 @@ use crate::boot::replay::{Offline, Replay};
 use crate::boot::report::wrong_length;
 use crate::boot::{BootPlan, BootRefusal, Progress, missing};
 use crate::file::{EntryFile, JournalFile, ManifestName, RescueFile};
-use crate::id::TopicPartition;
+use crate::id::{TopicId, TopicPartition};
 use crate::journal::rescue;
 use crate::journal::scan::{Damage, FoundEntry, Scan, Unreplayable};
 use crate::log::LogImage;
@@ -44,6 +45,9 @@ pub(super) struct Inventory {
     pub(super) entries: BTreeMap<TopicPartition, Vec<FoundEntry>>,
     /// What becomes of files that the metadata's log does not need, once it is known durably.
     pub(super) leftovers: Vec<BootEffect>,
+    /// The topics that have a directory, if a salvage is possible.
+    pub(super) topics: Vec<TopicId>,
+    pub(super) harm: Harm,
 }
 
 #[derive(Debug)]
@@ -74,11 +78,15 @@ pub(super) struct Reading {
     whole: Manifests,
     scan: Scan,
     rescued: Vec<FoundEntry>,
+    topics: Vec<TopicId>,
+    salvage: Salvage,
+    harm: Harm,
     damaged: BTreeMap<RescueFile, String>,
 }
 
 impl Reading {
-    pub(super) fn new() -> Reading {
+    pub(super) fn new(salvage: &Salvage) -> Reading {
+        let is_general = matches!(salvage, Salvage::Now { is_stale: true, .. });
         Reading {
             stage: Stage::Start,
             journals: Vec::new(),
@@ -89,8 +97,20 @@ impl Reading {
             whole: Manifests::Whole,
             scan: Scan::default(),
             rescued: Vec::new(),
+            topics: Vec::new(),
+            salvage: salvage.clone(),
+            harm: Harm { is_general, ..Harm::default() },
             damaged: BTreeMap::new(),
         }
+    }
+
+    /// Notes damage in a salvage, and refuses it otherwise.
+    pub(super) fn pass_over(&mut self, damage: BootRefusal) -> Result<&mut Harm, BootRefusal> {
+        if !self.salvage.is_now() {
+            return Err(damage);
+        }
+        self.harm.found.push(damage);
+        Ok(&mut self.harm)
     }
 
     pub(super) fn step(
@@ -102,7 +122,10 @@ impl Reading {
             Stage::Start => {
                 self.stage = Stage::Listing;
                 // What an earlier process wrote may not be durable yet: first make it so.
-                Ok(Progress::More(vec![BootEffect::Barrier, BootEffect::ListFiles]))
+                let mut wanted = vec![BootEffect::Barrier, BootEffect::ListFiles];
+                let may_salvage = matches!(self.salvage, Salvage::Possible);
+                wanted.extend(may_salvage.then_some(BootEffect::ListTopics));
+                Ok(Progress::More(wanted))
             }
             Stage::Listing => {
                 self.list(answers);
@@ -121,15 +144,12 @@ impl Reading {
                     self.stage = Stage::Fresh;
                     return Ok(Progress::More(missing::ask_topics()));
                 }
-                missing::check_journals(&self.states, &self.journals)?;
-                self.note_rescues();
-                let whole = self.whole == Manifests::Whole;
-                self.stage = Stage::Journals(Journals::new(&self.journals, &self.states, whole));
+                self.start_journals()?;
                 self.step(Vec::new(), settled)
             }
             Stage::Fresh => {
-                missing::check_fresh(&answers, &self.rescues)?;
-                self.stage = Stage::Rescues { next: self.rescues.len() };
+                missing::check_fresh(&answers, &self.rescues).or_else(|why| self.lose_all(why))?;
+                self.stage = Stage::Rescues { next: 0 };
                 self.step(Vec::new(), settled)
             }
             Stage::Journals(_) | Stage::References(_) => {
@@ -153,6 +173,28 @@ impl Reading {
         }
     }
 
+    /// There is no manifest of the last start.
+    fn lose_all(&mut self, damage: BootRefusal) -> Result<(), BootRefusal> {
+        self.whole = Manifests::Lost;
+        // Journals that were restored along with older manifests look complete.
+        let is_older = matches!(damage, BootRefusal::NoManifests { found: Some(_), .. });
+        self.pass_over(damage)?.is_general |= is_older;
+        Ok(())
+    }
+
+    fn start_journals(&mut self) -> Result<(), BootRefusal> {
+        for at in 0..self.states.len() {
+            let shard = self.states[at].header.shard;
+            if let Err(damage) = missing::check_journals(&self.states[at], &self.journals) {
+                self.pass_over(damage)?.shards.insert(shard);
+            }
+        }
+        self.note_rescues();
+        let whole = self.whole == Manifests::Whole && !self.salvage.is_now();
+        self.stage = Stage::Journals(Journals::new(&self.journals, &self.states, whole));
+        Ok(())
+    }
+
     /// What is still to be read of the journals, and of the blocks that they refer to.
     fn read_journals(&mut self, answers: Vec<BootAnswer>) -> Vec<BootEffect> {
         let reads = match &mut self.stage {
@@ -165,6 +207,9 @@ impl Reading {
         }
         if let Stage::Journals(journals) = &mut self.stage {
             self.scan = std::mem::take(journals).into_scan();
+            if self.salvage.is_now() {
+                self.scan.skip_holes();
+            }
         }
         let whole = self.whole == Manifests::Whole;
         let mut references = References::new(&self.scan, &self.states, whole);
@@ -177,6 +222,8 @@ impl Reading {
         for answer in answers {
             if let BootAnswer::Files { journals, manifests, rescues } = answer {
                 (self.journals, self.manifests, self.rescues) = (journals, manifests, rescues);
+            } else if let BootAnswer::Topics(topics) = answer {
+                self.topics = topics;
             }
         }
         self.journals.sort_unstable();
@@ -205,7 +252,8 @@ impl Reading {
             return Ok(());
         }
         if read.is_empty() {
-            return Err(BootRefusal::NoManifests { settled, found: read_until });
+            self.manifest_start = settled;
+            return self.lose_all(BootRefusal::NoManifests { settled, found: read_until });
         }
         let newest = complete.or(read.iter().next_back()).map(|(start, _)| *start);
         if let Some((start, states)) = newest.and_then(|start| read.remove_entry(&start)) {
@@ -253,6 +301,12 @@ impl Reading {
             let found = self.scan.judge(incarnation, manifest.needed, manifest.durable);
             let damaged = |damage| BootRefusal::Journal { shard, damage };
             let found = found.map_err(|why| refusal(why, damaged))?;
+            if let Some(damage) = self.scan.take_holes().into_iter().next() {
+                self.pass_over(damaged(damage))?.shards.insert(shard);
+            }
+            if self.harm.shards.contains(&shard) {
+                self.harm.partitions.extend(manifest.partitions.keys());
+            }
             for entry in found {
                 entries.entry(entry.head.partition).or_default().push(entry);
             }
@@ -266,6 +320,9 @@ impl Reading {
         if self.whole == Manifests::Lost {
             let unclaimed = self.scan.unclaimed(self.manifest_start);
             let unclaimed = unclaimed.map_err(|why| refusal(why, BootRefusal::UnclaimedJournal))?;
+            if let Some(damage) = self.scan.take_holes().into_iter().next() {
+                self.pass_over(BootRefusal::UnclaimedJournal(damage))?.is_general = true;
+            }
             for entry in unclaimed {
                 entries.entry(entry.head.partition).or_default().push(entry);
             }
@@ -287,6 +344,8 @@ impl Reading {
             damaged: std::mem::take(&mut self.damaged),
             entries,
             leftovers: Vec::new(),
+            topics: std::mem::take(&mut self.topics),
+            harm: std::mem::take(&mut self.harm),
         })
     }
 }
@@ -329,7 +388,9 @@ impl Inventory {
     pub(super) fn take_metadata(&mut self, plan: &BootPlan) -> Result<Partitions, BootRefusal> {
         let partition = TopicPartition::METADATA;
         let image = self.states.remove(&partition);
-        if image.is_none() && self.whole == Manifests::Lost {
+        // A directory that takes over from a lost metadata directory has manifests without it.
+        let is_due = plan.settled > 0 && matches!(plan.salvage, Salvage::Possible);
+        if image.is_none() && (self.whole == Manifests::Lost || is_due) {
             let shard = crate::placement::owner(partition, 1);
             let start = self.manifests.last().map_or(plan.settled, |name| name.start);
             let name = ManifestName { start, shard };
@@ -377,7 +438,7 @@ mod tests {
         let header =
             Header { start: 1, shard: ShardId(0), shards: 1, incarnation: Incarnation([1; 16]) };
         let manifest = encode(&[Record::Header(header), Record::Needed(Seq(1))]);
-        let mut reading = Reading::new();
+        let mut reading = Reading::new(&Salvage::Never);
         let mut wanted = Vec::new();
         for answers in
             [Vec::new(), vec![BootAnswer::Done, files], vec![BootAnswer::Bytes(manifest)]]

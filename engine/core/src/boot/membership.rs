@@ -110,6 +110,7 @@ impl Recovered {
             && previous.directories.iter().all(is_same)
             && self.report.offline.is_empty()
             && self.report.rescanned == 0
+            && !self.report.is_salvaged
     }
 }
 

@@ -12,17 +12,14 @@ use crate::id::{TopicId, TopicPartition};
 /// Whether every journal file that a manifest names is there, in its length. One that no manifest
 /// names is no matter: it was being made, or is about to be removed.
 pub(super) fn check_journals(
-    states: &[ManifestState],
+    state: &ManifestState,
     journals: &[(JournalFile, u64)],
 ) -> Result<(), BootRefusal> {
-    for state in states {
-        for (slot, expected) in &state.journals {
-            let (file, expected) =
-                (JournalFile { shard: state.header.shard, slot: *slot }, *expected);
-            let found = journals.iter().find(|(found, _)| *found == file).map(|(_, len)| *len);
-            if found != Some(expected) {
-                return Err(BootRefusal::JournalFile { file, expected, found });
-            }
+    for (slot, expected) in &state.journals {
+        let (file, expected) = (JournalFile { shard: state.header.shard, slot: *slot }, *expected);
+        let found = journals.iter().find(|(found, _)| *found == file).map(|(_, len)| *len);
+        if found != Some(expected) {
+            return Err(BootRefusal::JournalFile { file, expected, found });
         }
     }
     Ok(())

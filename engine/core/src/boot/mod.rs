@@ -10,17 +10,18 @@
 //! - `snapshots`: which snapshot the metadata are read from
 //! - `metadata`: the metadata partition, which tells which topics there are
 //! - `rescan`: partitions whose manifest is lost, from their segments
+//! - `salvage`: in a cluster, the start after damage; `harm`: the logs that the damage affects
+//! - `verify`: whether a manifest's state of such a log still holds
 //! - `settle`: what replaces all that, and what is removed
 //! - `strays`: topics and partitions that do not belong into the directory
 //! - `upgrade`: the commands that keep the records of a format without retention
 //! - `register`: the commands that follow recovery, which itself appends no metadata
 //! - `membership`: in a cluster, whether the broker claims a clean shutdown
 //! - `growth`: the metadata with which a single node founds a cluster
-//!
-//! [`BootEffect`]: effect::BootEffect
 
 pub mod effect;
 mod growth;
+mod harm;
 mod inventory;
 mod journals;
 pub mod manifest;
@@ -33,16 +34,19 @@ mod register;
 mod replay;
 mod report;
 mod rescan;
+mod salvage;
 mod settle;
 mod snapshots;
 mod strays;
 #[cfg(test)]
 mod tests;
 mod upgrade;
+mod verify;
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
-use crate::boot::effect::{BootAnswer, BootStep};
+use crate::boot::effect::{BootAnswer, BootEffect, BootStep, Kept};
 use crate::boot::inventory::{Inventory, Reading};
 use crate::boot::metadata::{LoadMetadata, Loaded};
 use crate::boot::partitions::Partitions;
@@ -58,7 +62,9 @@ use crate::metadata::Image;
 use crate::metadata::record::{Broker, DirectoryId};
 use crate::placement::{Placement, ShardMap};
 
+pub use crate::observer::refetch::{FetchedMetadata, Refetch, RefetchStep};
 pub use growth::Founder;
+pub use harm::Salvage;
 pub use membership::{DirectoryFacts, MembershipPlan};
 pub use register::RegistrationPlan;
 pub use replay::{Offline, Verdict};
@@ -92,6 +98,8 @@ pub struct BootPlan {
     pub broker: Broker,
     /// The time of day.
     pub now: Timestamp,
+    /// What is done about damage.
+    pub salvage: Salvage,
 }
 
 /// What a directory has.
@@ -152,7 +160,7 @@ pub struct Recovered {
 /// What a phase has come to.
 enum Progress<Next> {
     /// More is wanted.
-    More(Vec<effect::BootEffect>),
+    More(Vec<BootEffect>),
     /// It is over.
     Over(Next),
 }
@@ -174,6 +182,8 @@ enum Phase {
     Replaying(Partitions, Box<Settle>),
     /// The new manifests are being written, then what they replace removed.
     Settling(Box<Settle>),
+    /// These batches of a salvage come before the next phase.
+    Keeping(VecDeque<Vec<BootEffect>>, Box<Phase>),
     Over,
 }
 
@@ -182,6 +192,8 @@ enum Phase {
 pub struct Boot {
     plan: BootPlan,
     phase: Phase,
+    /// For each effect of the last batch, its [`salvage::dispensable_file`].
+    reading: Vec<Option<String>>,
     report: BootReport,
 }
 
@@ -189,8 +201,8 @@ impl Boot {
     /// Recovery by this plan.
     #[must_use]
     pub fn new(plan: BootPlan) -> Boot {
-        let phase = Phase::Reading(Reading::new());
-        Boot { plan, phase, report: BootReport::default() }
+        let phase = Phase::Reading(Reading::new(&plan.salvage));
+        Boot { plan, phase, reading: Vec::new(), report: BootReport::default() }
     }
 
     /// The next step; `answers` are those to the last step's effects, in order (none at first).
@@ -209,12 +221,20 @@ impl Boot {
         }
     }
 
-    fn advance(&mut self, answers: Vec<BootAnswer>) -> Result<Option<BootStep>, BootRefusal> {
+    fn check(&mut self, answers: &mut [BootAnswer]) -> Result<(), BootRefusal> {
+        for failure in salvage::blank_unreadable(std::mem::take(&mut self.reading), answers) {
+            let Phase::Reading(reading) = &mut self.phase else { return Err(failure) };
+            reading.pass_over(failure)?.is_general = true;
+        }
         match &self.phase {
             // What fails there concerns one partition, or one snapshot.
-            Phase::Replaying(..) | Phase::Snapshot(..) => effect::refuse_full(&answers)?,
-            _ => effect::refuse_failures(&answers)?,
+            Phase::Replaying(..) | Phase::Snapshot(..) => effect::refuse_full(answers),
+            _ => effect::refuse_failures(answers),
         }
+    }
+
+    fn advance(&mut self, mut answers: Vec<BootAnswer>) -> Result<Option<BootStep>, BootRefusal> {
+        self.check(&mut answers)?;
         let phase = std::mem::replace(&mut self.phase, Phase::Over);
         let (phase, wanted) = match phase {
             Phase::Reading(mut reading) => match reading.step(answers, self.plan.settled)? {
@@ -233,9 +253,7 @@ impl Boot {
             }
             Phase::Metadata(mut load, inventory) => match load.step(answers)? {
                 Progress::More(wanted) => (Phase::Metadata(load, inventory), wanted),
-                Progress::Over(loaded) => {
-                    (rescan::start(loaded, inventory, &self.plan), Vec::new())
-                }
+                Progress::Over(loaded) => (self.start_logs(loaded, inventory)?, Vec::new()),
             },
             Phase::Rescanning(mut rescan) => match rescan.step(answers) {
                 Progress::More(wanted) => (Phase::Rescanning(rescan), wanted),
@@ -247,15 +265,24 @@ impl Boot {
                 Progress::More(wanted) => (Phase::Replaying(logs, settle), wanted),
                 Progress::Over(logs) => {
                     settle.take(logs);
-                    (Phase::Settling(settle), Vec::new())
+                    (self.start_settling(settle), Vec::new())
                 }
             },
             Phase::Settling(mut settle) => match settle.step(&self.plan, &answers)? {
                 Progress::More(wanted) => (Phase::Settling(settle), wanted),
                 Progress::Over(()) => return Ok(Some(self.ready(*settle))),
             },
+            Phase::Keeping(mut batches, next) => match batches.pop_front() {
+                Some(wanted) => (Phase::Keeping(batches, next), wanted),
+                None => (*next, Vec::new()),
+            },
             Phase::Over => return Ok(Some(BootStep::Perform(Vec::new()))),
         };
+        let is_early =
+            matches!(phase, Phase::Reading(_) | Phase::Snapshot(..) | Phase::Metadata(..));
+        if is_early && !matches!(self.plan.salvage, Salvage::Never) {
+            self.reading = wanted.iter().map(salvage::dispensable_file).collect();
+        }
         self.phase = phase;
         Ok((!wanted.is_empty()).then_some(BootStep::Perform(wanted)))
     }
@@ -263,14 +290,38 @@ impl Boot {
     fn start_metadata(
         &mut self,
         mut inventory: Inventory,
-    ) -> Result<(Phase, Vec<effect::BootEffect>), BootRefusal> {
+    ) -> Result<(Phase, Vec<BootEffect>), BootRefusal> {
+        match &self.plan.salvage {
+            Salvage::Never => {}
+            Salvage::Possible => salvage::lesser_damage(&inventory).try_for_each(Err)?,
+            Salvage::Now { metadata, .. } => {
+                let (batches, loaded) =
+                    salvage::begin(metadata, &mut inventory, &self.plan, &mut self.report)?;
+                let next = Box::new(self.start_logs(loaded, inventory)?);
+                return Ok((Phase::Keeping(batches, next), Vec::new()));
+            }
+        }
         if let Role::Data(_, image) = &self.plan.role {
             let (image, snapshots) = (image.clone(), SnapshotFiles::default());
             let loaded = Loaded { log: None, image, snapshots };
-            return Ok((rescan::start(loaded, inventory, &self.plan), Vec::new()));
+            return Ok((self.start_logs(loaded, inventory)?, Vec::new()));
         }
         let log = inventory.take_metadata(&self.plan)?;
         Ok((Phase::MetadataLog(log, inventory), Vec::new()))
+    }
+
+    fn start_logs(&self, loaded: Loaded, inventory: Inventory) -> Result<Phase, BootRefusal> {
+        if let Salvage::Possible = self.plan.salvage {
+            salvage::check_metadata(&loaded.image, &inventory, &self.plan, &self.report)?;
+        }
+        Ok(rescan::start(loaded, inventory, &self.plan))
+    }
+
+    /// Possible losses are recorded before the new manifests remove their traces.
+    fn start_settling(&self, settle: Box<Settle>) -> Phase {
+        let losses = Some(self.report.losses.clone()).filter(|all| !all.is_empty());
+        let batches = losses.map(|all| vec![BootEffect::Keep(Kept::Losses(all))]);
+        Phase::Keeping(batches.into_iter().collect(), Box::new(Phase::Settling(settle)))
     }
 
     fn ready(&mut self, settle: Settle) -> BootStep {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use corelog_mem::BLOCK;
 
-use crate::boot::effect::{BootAnswer, BootEffect};
+use crate::boot::effect::{BootAnswer, BootEffect, Kept};
 use crate::boot::replay::{Offline, Replay, Verdict};
 use crate::boot::{BootReport, Progress};
 use crate::file::SegmentId;
@@ -27,6 +27,20 @@ pub(super) struct Work {
     pub(super) entries: Vec<FoundEntry>,
     /// Why it must stay offline, if that is known already.
     pub(super) offline: Option<Offline>,
+}
+
+/// A log of a salvage. It ends at the first gap in its entries, and stays online.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Salvaged {
+    /// Whether another broker has all committed records.
+    pub(super) is_redundant: bool,
+    pub(super) may_lack_records: bool,
+}
+
+impl Salvaged {
+    fn is_loss(&self) -> bool {
+        self.may_lack_records && !self.is_redundant
+    }
 }
 
 /// A partition that has been replayed.
@@ -70,6 +84,7 @@ enum Asked {
 #[derive(Debug)]
 pub(super) struct Partitions {
     items: Vec<Work>,
+    salvaged: BTreeMap<TopicPartition, Salvaged>,
     /// Entries that count, of all partitions, each partition's in order.
     todo: VecDeque<(usize, FoundEntry)>,
     asked: Vec<Asked>,
@@ -89,8 +104,12 @@ enum Stage {
 
 impl Partitions {
     pub(super) fn new(works: Vec<Work>) -> Partitions {
-        let (todo, asked) = (VecDeque::new(), Vec::new());
-        Partitions { items: works, todo, asked, payload: Bytes::new(), stage: Stage::Lengths }
+        let (salvaged, todo, asked, payload) = Default::default();
+        Partitions { items: works, salvaged, todo, asked, payload, stage: Stage::Lengths }
+    }
+
+    pub(super) fn salvaging(self, salvaged: BTreeMap<TopicPartition, Salvaged>) -> Partitions {
+        Partitions { salvaged, ..self }
     }
 
     pub(super) fn step(
@@ -151,10 +170,15 @@ impl Partitions {
             if item.offline.is_some() {
                 continue;
             }
+            let is_loss = self.salvaged.get(&item.partition).is_some_and(Salvaged::is_loss);
+            let excess = item.replay.excess().filter(|_| is_loss);
             match item.replay.finish() {
                 Ok(Some(write)) => self.want(wanted, Asked::Change(at), write),
                 Ok(None) => {}
                 Err(offline) => item.offline = Some(offline),
+            }
+            if let Some((file, end)) = excess {
+                self.want(wanted, Asked::Change(at), BootEffect::Keep(Kept::SegmentEnd(file, end)));
             }
         }
     }
@@ -271,7 +295,10 @@ impl Partitions {
         match replay.judge(&entry.head) {
             Verdict::Skip => return None,
             Verdict::Gap => {
-                item.offline = Some(replay.gap(&entry.head));
+                match self.salvaged.get_mut(&item.partition) {
+                    Some(salvaged) => salvaged.may_lack_records = true,
+                    None => item.offline = Some(replay.gap(&entry.head)),
+                }
                 return None;
             }
             Verdict::Replay => {}
@@ -285,6 +312,9 @@ impl Partitions {
             || Err(Offline::Inconsistent { at: entry.head.position }),
             |payload| replay.entry(&entry.head, &payload),
         );
+        if written.is_ok() {
+            replay.raise_high_watermark(entry.high_watermark);
+        }
         written.unwrap_or_else(|offline| {
             item.offline = Some(offline);
             None
@@ -307,6 +337,13 @@ impl Partitions {
                 None => LogState::Online(replay.into_image()),
                 Some(why) => LogState::Offline { why, before: replay.into_before(), entries },
             };
+            if self.salvaged.get(&partition).is_some_and(Salvaged::is_loss) {
+                let log = match &state {
+                    LogState::Online(log) => Some(log),
+                    LogState::Offline { before, .. } => before.as_ref(),
+                };
+                report.losses.push((partition, log.map(|log| log.end.offset).unwrap_or_default()));
+            }
             Replayed { partition, state, leftovers }
         });
         replayed.collect()

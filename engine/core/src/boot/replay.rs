@@ -296,6 +296,12 @@ impl Replay {
         }
     }
 
+    /// An entry that was just replayed came with this high watermark.
+    pub(super) fn raise_high_watermark(&mut self, offset: Offset) {
+        let known = &mut self.image.committed.high_watermark;
+        *known = offset.min(self.image.end.offset).max(*known);
+    }
+
     fn data(&mut self, head: &EntryHead, payload: &[u8]) -> Result<Option<BootEffect>, Offline> {
         let known = (self.frontier.at - head.position.at) as usize;
         let (old, new) = payload.split_at(known);
@@ -398,11 +404,16 @@ impl Replay {
     /// Gives segments their lengths, once all that was wanted before is written. The active one may
     /// have blocks behind its end that a commit which never counted had referred to.
     pub(super) fn take_cuts(&mut self) -> Vec<BootEffect> {
-        let (file, end) = (self.file(self.frontier), align_up(self.frontier.at as usize) as u64);
-        if self.lengths.get(&file).is_some_and(|len| *len > end) {
+        if let Some((file, end)) = self.excess() {
             self.cuts.push(BootEffect::Truncate(file, end));
         }
         std::mem::take(&mut self.cuts)
+    }
+
+    /// The active segment's file and the end of its last block, if the file is longer.
+    pub(super) fn excess(&self) -> Option<(SegmentId, u64)> {
+        let (file, end) = (self.file(self.frontier), align_up(self.frontier.at as usize) as u64);
+        self.lengths.get(&file).is_some_and(|len| *len > end).then_some((file, end))
     }
 
     fn write_last_block(&mut self) -> Option<BootEffect> {

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use crate::file::{JournalFile, ManifestName, Newer, SnapshotId};
-use crate::id::{ShardId, TopicPartition};
+use crate::id::{Offset, ShardId, TopicId, TopicPartition};
 use crate::journal::scan::Damage;
 use crate::metadata::record::DirectoryId;
 
@@ -32,6 +32,13 @@ pub struct BootReport {
     pub absent: Vec<(DirectoryId, u64)>,
     /// Snapshots of the metadata that were passed over, and why.
     pub damaged_snapshots: Vec<(SnapshotId, String)>,
+    /// Whether this start has salvaged its directories.
+    pub is_salvaged: bool,
+    /// The damage that the salvage has passed over.
+    pub damage: Vec<String>,
+    /// The partitions that may have lost records which no other replica has, and the log end
+    /// offset of each.
+    pub losses: Vec<(TopicPartition, Offset)>,
 }
 
 impl BootReport {
@@ -47,6 +54,8 @@ impl BootReport {
         self.offline.extend(other.offline);
         self.orphaned_partitions += other.orphaned_partitions;
         self.damaged_snapshots.extend(other.damaged_snapshots);
+        self.damage.extend(other.damage);
+        self.losses.extend(other.losses);
         // All go by the same metadata.
         self.absent = other.absent;
     }
@@ -92,12 +101,34 @@ pub enum BootRefusal {
     },
     /// The metadata partition cannot be recovered.
     Metadata(String),
+    /// Another file is damaged. Only a start that can salvage is refused for this.
+    Damaged(String),
+    /// The metadata are older than the logs of this topic. Likewise.
+    Stale(TopicId),
+    /// The directory with this id has no journal file, as if a volume were not mounted, and has the
+    /// only replica of a partition.
+    NoJournals(DirectoryId),
+}
+
+impl BootRefusal {
+    /// Whether a [salvage](crate::boot::Salvage) gets past it.
+    #[must_use]
+    pub fn is_damage(&self) -> bool {
+        !matches!(self, BootRefusal::Io(_) | BootRefusal::Newer { .. } | BootRefusal::NoJournals(_))
+    }
 }
 
 impl fmt::Display for BootRefusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            BootRefusal::Io(error) => f.write_str(error),
+            BootRefusal::Io(why) | BootRefusal::Damaged(why) => f.write_str(why),
+            BootRefusal::Stale(topic) => write!(f, "the metadata are older than topics/{topic}"),
+            BootRefusal::NoJournals(id) => write!(
+                f,
+                "journal/ is empty, and partitions without another replica may have records in it \
+                 (`lost.log.dirs={}` goes on without those records)",
+                TopicId(id.0)
+            ),
             BootRefusal::Journal { shard, damage } => {
                 write!(f, "the journal of shard {} is damaged: {damage}", shard.0)
             }

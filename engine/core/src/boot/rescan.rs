@@ -1,6 +1,8 @@
 //! What no manifest tells is learnt from the segments themselves: a partition whose manifest is
 //! lost is read from its first batch to its last whole one. Slow, and said so in the report.
 
+mod salvaged;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
@@ -9,10 +11,12 @@ use corelog_mem::align_up;
 use crate::boot::effect::{BootAnswer, BootEffect};
 use crate::boot::inventory::{Inventory, Manifests, damage, unknown_log};
 use crate::boot::metadata::Loaded;
-use crate::boot::partitions::{Partitions, Work};
+use crate::boot::partitions::{Partitions, Salvaged, Work};
 use crate::boot::replay::{Offline, Replay};
+use crate::boot::salvage::is_redundant;
 use crate::boot::settle::Settle;
 use crate::boot::strays::Strays;
+use crate::boot::verify::Verify;
 use crate::boot::{BootPlan, Phase, Progress};
 use crate::file::{RescueFile, SegmentGeneration, SegmentId};
 use crate::id::{Offset, TopicPartition};
@@ -43,6 +47,9 @@ struct Reading {
     cut: Option<Offset>,
     /// Whether a whole batch of after that cut is in the file before: it was cleaned since.
     is_past_cut: bool,
+    /// Whether missing offsets after a compacted segment count as compacted. A missing file looks
+    /// the same, so a log that another replica has ends there.
+    trusts_gaps: bool,
 }
 
 /// Whether there are stored bytes behind the last whole batch.
@@ -66,6 +73,8 @@ pub(super) struct Rescan {
     version: LogVersion,
     lost: VecDeque<TopicPartition>,
     reading: Option<Reading>,
+    verifying: Option<Verify>,
+    salvaged: BTreeMap<TopicPartition, Salvaged>,
     states: BTreeMap<TopicPartition, LogImage>,
     rescanned: BTreeMap<TopicPartition, Rescanned>,
     entries: BTreeMap<TopicPartition, Vec<FoundEntry>>,
@@ -81,6 +90,8 @@ pub(super) fn start(loaded: Loaded, mut inventory: Inventory, plan: &BootPlan) -
     let entries = std::mem::take(&mut inventory.entries);
     let (whole, damaged) = (inventory.whole, inventory.damaged.clone());
     let was_lost = std::mem::take(&mut inventory.lost);
+    let (harm, image) = (std::mem::take(&mut inventory.harm), loaded.image.clone());
+    let mut salvaged = BTreeMap::new();
     let settle = Settle::new(plan, loaded, inventory, strays);
     let mut lost = VecDeque::new();
     let mut known = BTreeMap::new();
@@ -90,12 +101,20 @@ pub(super) fn start(loaded: Loaded, mut inventory: Inventory, plan: &BootPlan) -
         whole == Manifests::Lost && state.version.change > 0 && state.synced == Position::default()
     };
     for partition in settle.partitions() {
-        match states.remove(&partition).filter(|state| !is_doubtful(state)) {
-            Some(state) => _ = known.insert(partition, state),
-            None if whole == Manifests::Lost || was_lost.contains(&partition) => {
-                lost.push_back(partition);
+        let state = states.remove(&partition).filter(|state| !is_doubtful(state));
+        let is_lost =
+            state.is_none() && (whole == Manifests::Lost || was_lost.contains(&partition));
+        let may_lack_records = harm.affects(partition, state.is_some());
+        // A log that a current manifest does not list is new, and starts at offset 0.
+        let is_new = may_lack_records && !is_lost && !harm.is_general;
+        let state = state.or_else(|| is_new.then(|| LogImage::empty(LogVersion::default())));
+        known.extend(state.map(|state| (partition, state)));
+        if is_lost || may_lack_records {
+            lost.push_back(partition);
+            if plan.salvage.is_now() {
+                let is_redundant = is_redundant(&image, plan.broker.id, partition);
+                salvaged.insert(partition, Salvaged { is_redundant, may_lack_records });
             }
-            None => {}
         }
     }
     let version = LogVersion { start: plan.start, change: 0 };
@@ -103,6 +122,8 @@ pub(super) fn start(loaded: Loaded, mut inventory: Inventory, plan: &BootPlan) -
         version,
         lost,
         reading: None,
+        verifying: None,
+        salvaged,
         states: known,
         rescanned: BTreeMap::new(),
         entries,
@@ -115,7 +136,13 @@ pub(super) fn start(loaded: Loaded, mut inventory: Inventory, plan: &BootPlan) -
 impl Rescan {
     pub(super) fn step(&mut self, answers: Vec<BootAnswer>) -> Progress<(Partitions, Settle)> {
         for answer in answers {
-            self.take(answer);
+            let Some(verify) = self.verifying.take() else {
+                self.take(answer);
+                continue;
+            };
+            if let Some(read) = self.verify(verify, answer) {
+                return Progress::More(vec![read]);
+            }
         }
         loop {
             match self.next_effect() {
@@ -142,7 +169,10 @@ impl Rescan {
 
     /// Keeps the partition that is through, and begins the next one.
     fn finish_one(&mut self) -> Option<Progress<(Partitions, Settle)>> {
-        if let Some(reading) = self.reading.take() {
+        if let Some(mut reading) = self.reading.take() {
+            if self.salvaged.contains_key(&reading.partition) {
+                reading.leave_compacted();
+            }
             let Reading { partition, image, partial, leftover, .. } = reading;
             self.rescanned.insert(partition, Rescanned { image, partial, leftover });
         }
@@ -153,24 +183,24 @@ impl Rescan {
     }
 
     fn begin(&mut self, partition: TopicPartition) -> Vec<BootEffect> {
-        // Older than every entry: each of them counts.
-        let image = LogImage::empty(LogVersion::default());
-        let segments = VecDeque::new();
-        self.reading = Some(Reading {
-            partition,
-            image,
-            partial: Vec::new(),
-            segments,
-            asked: READ_AT_ONCE,
-            leftover: Leftover::No,
-            preallocated: None,
-            cut: self.entries.get_mut(&partition).and_then(begin_at_cut),
-            is_past_cut: false,
-        });
+        match self.states.remove(&partition) {
+            Some(state) => self.verifying = Some(Verify::new(partition, state)),
+            None => self.begin_reading(partition),
+        }
         vec![BootEffect::ListSegments(partition)]
     }
 
-    fn take(&mut self, answer: BootAnswer) {
+    fn begin_reading(&mut self, partition: TopicPartition) {
+        let cut = self.entries.get_mut(&partition).and_then(begin_at_cut);
+        self.reading = Some(Reading { cut, ..Reading::new(partition) });
+    }
+
+    fn take(&mut self, mut answer: BootAnswer) {
+        if let (Some(reading), BootAnswer::Segments(files)) = (&self.reading, &mut answer)
+            && self.salvaged.contains_key(&reading.partition)
+        {
+            self.list_salvaged(reading.partition, files);
+        }
         let Some(reading) = &mut self.reading else { return };
         if let Some((segment, unread)) = reading.preallocated.take() {
             return reading.check_zeros(segment, unread, &answer);
@@ -192,7 +222,7 @@ impl Rescan {
             works.push(self.work(partition, entries));
         }
         settle.skip_unknown(&entries);
-        Some((Partitions::new(works), settle))
+        Some((Partitions::new(works).salvaging(std::mem::take(&mut self.salvaged)), settle))
     }
 
     fn work(&mut self, partition: TopicPartition, entries: Vec<FoundEntry>) -> Work {
@@ -200,13 +230,16 @@ impl Rescan {
         if let Some(found) = self.rescanned.remove(&partition) {
             let end = found.image.end.position;
             // The newest entry ends where the log does: what goes further never counted.
-            let offline = (found.leftover == Leftover::Yes && entries.is_empty()).then(|| {
+            let mut offline = (found.leftover == Leftover::Yes && entries.is_empty()).then(|| {
                 let segment = found.image.segment_id(partition, end.segment);
                 Offline::Unknown(format!(
                     "its manifest is lost, and byte {} of {segment} is no batch",
                     end.at
                 ))
             });
+            if let Some(salvaged) = self.salvaged.get_mut(&partition) {
+                salvaged.may_lack_records |= offline.take().is_some();
+            }
             let replay = Replay::rescanned(partition, found.image, found.partial);
             return Work { partition, replay, entries, offline: offline.or(damaged) };
         }
@@ -226,6 +259,22 @@ fn begin_at_cut(entries: &mut Vec<FoundEntry>) -> Option<Offset> {
 }
 
 impl Reading {
+    fn new(partition: TopicPartition) -> Reading {
+        Reading {
+            partition,
+            // Older than every entry: each of them counts.
+            image: LogImage::empty(LogVersion::default()),
+            partial: Vec::new(),
+            segments: VecDeque::new(),
+            asked: READ_AT_ONCE,
+            leftover: Leftover::No,
+            preallocated: None,
+            cut: None,
+            is_past_cut: false,
+            trusts_gaps: true,
+        }
+    }
+
     /// Takes in which files there are. Where there are several of a segment, those of after the
     /// last cut count, and of them the one that was cleaned least: the others may not be whole.
     /// Where a log was cut, none of before that lies behind.
@@ -310,7 +359,7 @@ impl Reading {
             let is_past_cut = std::mem::take(&mut self.is_past_cut);
             let is_through = end.position.at == len || is_past_cut;
             let has_gap = is_cleaned && is_through && next.base > end.offset;
-            let goes_on = next.base == end.offset || has_gap;
+            let goes_on = next.base == end.offset || (has_gap && self.trusts_gaps);
             if !goes_on {
                 self.leftover = Leftover::Yes;
                 self.segments.clear();

@@ -230,7 +230,7 @@ fn recover(log: &Written, synced: u64, heads: &[EntryHead], len: u64) -> Vec<Rep
     let entries = heads.iter().map(|head| {
         let at = journal.len() as u64;
         journal.extend_from_slice(log.payload(head));
-        FoundEntry { head: *head, file: FILE, at }
+        FoundEntry { head: *head, file: FILE, at, high_watermark: Offset::ZERO }
     });
     let entries = entries.collect();
     journal.resize(journal.len().next_multiple_of(BLOCK), 0);
@@ -305,7 +305,12 @@ fn batches_are_noted_once_however_often_they_are_repeated() {
 #[test]
 fn the_entry_table_topics_that_are_no_more() {
     let log = Written::new(2, 100);
-    let entry = FoundEntry { head: log.entry(0, log.batch as u64), file: FILE, at: 0 };
+    let entry = FoundEntry {
+        head: log.entry(0, log.batch as u64),
+        file: FILE,
+        at: 0,
+        high_watermark: Offset::ZERO,
+    };
     let (deleted, never) = (TopicId([1; 16]), TopicId([2; 16]));
     let of = |topic, index| TopicPartition { topic, index: PartitionIndex(index) };
     let rows = [

@@ -25,7 +25,7 @@ use crate::io::request::Reply;
 use crate::io::verify::DamageNotice;
 use crate::journal::commit::Seq;
 use crate::limits::Limit;
-use crate::log::{Allocation, Expired, Lack, Pages};
+use crate::log::{Allocation, Expired, KeptRecords, Lack, Pages};
 use crate::metadata::Image;
 
 /// What one turn wants done. Reused between turns: the driver drains the vectors.
@@ -162,6 +162,8 @@ pub enum FileAction {
     /// Truncates a closed segment's file to drop records that consumers may have been sent. The
     /// driver defers it while a socket references their pages; a start repeats it if it was lost.
     TruncateRecords(SegmentId, u64),
+    /// Keeps bytes of a segment in `truncated/`, durably, as far as they can be read.
+    KeepRecords(KeptRecords),
     /// Writes pages of a segment's index beside it, creating the file when it is missing. Durable
     /// at the next barrier. Derived: its loss costs a scan.
     WriteIndex(SegmentId, Pages),

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! commit   magic u32 | checksum u32 | incarnation [16] | seq u64 | durable_seq u64 | length u32 |
-//!          entries u32 | entry … | zeros up to a whole block
+//!          entries u32 | entry … | high_watermark i64 … | zeros up to a whole block
 //! entry    kind u8 | topic [16] | partition u32 | start u32 | change u32 | segment i64 | at u64 |
 //!          next_offset i64 | length u32 | bytes
 //! ```
@@ -11,8 +11,11 @@
 //! bytes it has `at u32 | length u32 | cut u32 | checksum u32`, see [`Reference`].
 //!
 //! Little-endian. The checksum is CRC-32C over everything behind it up to `length`, which counts
-//! from the magic to the end of the last entry. `durable_seq` is the highest seq known complete,
+//! from the magic to the first of the zeros. `durable_seq` is the highest seq known complete,
 //! with all before it, when this commit was built.
+//!
+//! The high watermarks are optional: those of the first entries' logs, in the same order, and 0 for
+//! a log without followers. Every version ignores bytes after the last entry.
 //!
 //! The magic ends with the version, a digit: 2 where there is an entry of kind 3, else 1. Later
 //! versions have the same fields before the first entry, and from 2 on the checksum is over the
@@ -21,6 +24,7 @@
 use corelog_mem::{BLOCK, SlabWriter, align_up};
 
 use crate::file::Newer;
+use crate::id::Offset;
 use crate::invariant;
 use crate::journal::entry::{ENTRY_HEADER, EntryHead, REFERENCE, array, u32_at, u64_at};
 use crate::little_endian::length_of;
@@ -59,6 +63,7 @@ pub struct CommitBuilder {
     limit: usize,
     entries: u32,
     version: u8,
+    high_watermarks: Vec<Offset>,
 }
 
 impl CommitBuilder {
@@ -68,7 +73,7 @@ impl CommitBuilder {
         assert!(buffer.is_empty(), "a buffer holds one commit");
         buffer.append_zeros(COMMIT_HEADER);
         let limit = buffer.capacity();
-        CommitBuilder { buffer, limit, entries: 0, version: FIRST }
+        CommitBuilder { buffer, limit, entries: 0, version: FIRST, high_watermarks: Vec::new() }
     }
 
     /// The same, to become no larger than `limit` bytes: at least one block, whole ones.
@@ -112,9 +117,18 @@ impl CommitBuilder {
         self.entries += 1;
     }
 
+    /// Notes the high watermark of the last entry's log. It is stored if the commit has room.
+    pub fn note_high_watermark(&mut self, offset: Offset) {
+        self.high_watermarks.resize(self.entries as usize - 1, Offset::ZERO);
+        self.high_watermarks.push(offset);
+    }
+
     /// Writes the header and pads to whole blocks.
     #[must_use]
     pub fn finish(mut self, incarnation: Incarnation, seq: Seq, durable: Seq) -> SlabWriter {
+        for offset in self.high_watermarks.iter().take(self.left() / size_of::<i64>()) {
+            self.buffer.append(&offset.0.to_le_bytes());
+        }
         let length = self.buffer.len();
         let mut header = [0; COMMIT_HEADER];
         header[0..3].copy_from_slice(&MAGIC);
@@ -191,6 +205,16 @@ impl CommitHead {
         body.is_some_and(|body| crc32c::crc32c_append(checksum, body) == self.checksum)
     }
 
+    /// The high watermarks of the first entries of a verified commit.
+    pub fn high_watermarks(self, commit: &[u8]) -> impl Iterator<Item = Offset> {
+        let last =
+            self.entries.checked_sub(1).and_then(|last| self.entries(commit).nth(last as usize));
+        let end = self.length as usize;
+        let (offsets, _) =
+            commit[last.map_or(end, |(head, at)| at + head.payload_len())..end].as_chunks();
+        offsets.iter().map(|bytes| Offset(i64::from_le_bytes(*bytes)))
+    }
+
     /// The entries of a verified commit of this version, with where their payloads start in it.
     pub fn entries(self, commit: &[u8]) -> impl Iterator<Item = (EntryHead, usize)> {
         let commit = &commit[..self.length as usize];
@@ -228,7 +252,7 @@ const _: () = assert!(COMMIT_HEADER + ENTRY_HEADER + REFERENCE < BLOCK);
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use crate::id::{Offset, PartitionIndex, TopicId, TopicPartition};
+    use crate::id::{PartitionIndex, TopicId, TopicPartition};
     use crate::journal::entry::{EntryKind, Reference};
     use crate::position::{LogVersion, Position};
 

@@ -6,6 +6,7 @@ use std::fmt;
 use corelog_mem::SlabWriter;
 
 use crate::file::{EntryFile, Newer, RescueFile};
+use crate::id::Offset;
 use crate::journal::commit::{CommitBuilder, CommitHead, Incarnation, Seq, buffer_for};
 use crate::journal::entry::EntryHead;
 use crate::journal::scan::FoundEntry;
@@ -56,7 +57,8 @@ pub fn decode(file: RescueFile, bytes: &[u8]) -> Result<Vec<FoundEntry>, Unreada
                 return Err(Unreadable::Damaged);
             }
             let payload = (at + payload) as u64;
-            entries.push(FoundEntry { head: entry, file: EntryFile::Rescue(file), at: payload });
+            let (file, high_watermark) = (EntryFile::Rescue(file), Offset::ZERO);
+            entries.push(FoundEntry { head: entry, file, at: payload, high_watermark });
         }
         at += commit.len();
         expected = expected.next();

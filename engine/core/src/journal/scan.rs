@@ -7,6 +7,7 @@ use std::fmt;
 use corelog_mem::BLOCK;
 
 use crate::file::{EntryFile, JournalFile, Newer};
+use crate::id::Offset;
 use crate::journal::commit::{CommitHead, Incarnation, Seq};
 use crate::journal::entry::{Blocks, EntryHead};
 
@@ -19,6 +20,8 @@ pub struct FoundEntry {
     pub file: EntryFile,
     /// Where its payload starts in that file, in bytes.
     pub at: u64,
+    /// A lower bound of the log's high watermark when the entry was written.
+    pub high_watermark: Offset,
 }
 
 #[derive(Debug)]
@@ -48,6 +51,8 @@ pub struct FoundCommits {
 #[derive(Debug, Default)]
 pub struct Scan {
     incarnations: BTreeMap<Incarnation, FoundCommits>,
+    /// The damage that was skipped; `None` if damage is an error.
+    holes: Option<Vec<Damage>>,
 }
 
 /// Why a journal must not be replayed.
@@ -68,6 +73,14 @@ pub struct Damage {
     pub durable: Seq,
     /// Where the commit before it ends, if that one was found: the place to look at.
     pub near: Option<(JournalFile, u64)>,
+}
+
+impl Damage {
+    fn skip(self, holes: &mut Option<Vec<Damage>>) -> Result<(), Unreplayable> {
+        let Some(holes) = holes else { return Err(Unreplayable::Damaged(self)) };
+        holes.push(self);
+        Ok(())
+    }
 }
 
 impl fmt::Display for Damage {
@@ -96,10 +109,12 @@ impl Scan {
         let head = CommitHead::decode(bytes)?;
         let size = head.size() as usize;
         let commit = bytes.get(..size).filter(|commit| head.verify(commit))?;
+        let mut high_watermarks = head.high_watermarks(commit);
         let entries = head.entries(commit).map(|(entry, payload)| FoundEntry {
             head: entry,
             file: EntryFile::Journal(file),
             at: (at + payload) as u64,
+            high_watermark: high_watermarks.next().unwrap_or_default(),
         });
         let found = self.incarnations.entry(head.incarnation).or_default();
         found.durable = found.durable.max(head.durable);
@@ -124,6 +139,16 @@ impl Scan {
             }
         }
         unsure
+    }
+
+    /// From now on a missing commit is no error, and the commits after it count too.
+    pub fn skip_holes(&mut self) {
+        self.holes = Some(Vec::new());
+    }
+
+    /// The damage that was skipped since the last call.
+    pub fn take_holes(&mut self) -> Vec<Damage> {
+        self.holes.as_mut().map(std::mem::take).unwrap_or_default()
     }
 
     /// The commit that refers to these blocks was never complete.
@@ -159,11 +184,13 @@ impl Scan {
         let found = self.incarnations.remove(&incarnation);
         if found.is_none() && needed > Seq(1) {
             let durable = durable.max(Seq(needed.0 - 1));
-            return Err(Unreplayable::Damaged(Damage { seq: durable, durable, near: None }));
+            return Damage { seq: durable, durable, near: None }
+                .skip(&mut self.holes)
+                .map(|()| Vec::new());
         }
         let mut found = found.unwrap_or_default();
         found.durable = found.durable.max(durable);
-        found.run(needed)
+        found.run(needed, &mut self.holes)
     }
 }
 
@@ -184,7 +211,7 @@ impl Scan {
         let mut entries = Vec::new();
         for (_, mut found) in starts {
             if let Some(oldest) = found.commits.keys().next().copied() {
-                entries.extend(found.run(oldest)?);
+                entries.extend(found.run(oldest, &mut self.holes)?);
             }
         }
         Ok(entries)
@@ -210,20 +237,28 @@ impl FoundCommits {
     }
 
     /// The entries of the commits from `first` on, up to the first that is missing.
-    fn run(&mut self, first: Seq) -> Result<Vec<FoundEntry>, Unreplayable> {
+    fn run(
+        &mut self,
+        first: Seq,
+        holes: &mut Option<Vec<Damage>>,
+    ) -> Result<Vec<FoundEntry>, Unreplayable> {
         let mut expected = first;
         let mut entries = Vec::new();
         let mut near = None;
-        while let Some(commit) = self.commits.remove(&expected) {
-            near = Some((commit.file, commit.at));
-            entries.extend_from_slice(commit.entries()?);
-            expected = expected.next();
+        loop {
+            while let Some(commit) = self.commits.remove(&expected) {
+                near = Some((commit.file, commit.at));
+                entries.extend_from_slice(commit.entries()?);
+                expected = expected.next();
+            }
+            let (seq, durable) = (expected, self.durable);
+            if seq > durable {
+                return Ok(entries);
+            }
+            Damage { seq, durable, near }.skip(holes)?;
+            expected =
+                self.commits.range(seq..=durable).next().map_or(durable.next(), |(seq, _)| *seq);
         }
-        let (seq, durable) = (expected, self.durable);
-        if seq <= durable {
-            return Err(Unreplayable::Damaged(Damage { seq, durable, near }));
-        }
-        Ok(entries)
     }
 }
 

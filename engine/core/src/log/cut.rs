@@ -98,6 +98,12 @@ impl CutSearch {
         CutSearch { to, stage: Stage::Begin }
     }
 
+    /// The offset from which the log loses its batches.
+    #[must_use]
+    pub fn offset(&self) -> Offset {
+        self.to
+    }
+
     /// What is to be done next. Nothing may be under way for the log.
     pub fn next(&mut self, log: &Log) -> CutStep {
         match std::mem::replace(&mut self.stage, Stage::Begin) {

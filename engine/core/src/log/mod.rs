@@ -32,6 +32,7 @@ mod index;
 mod index_file;
 mod inspect;
 mod journaling;
+mod kept;
 mod manifest;
 mod moving;
 mod plan;
@@ -83,6 +84,7 @@ pub use index_file::{
     is_sound_first_format_index, whole_index,
 };
 pub use journaling::Journaling;
+pub use kept::KeptRecords;
 pub use manifest::{ManifestUpdate, snapshot};
 pub use moving::{Copies, Difference};
 pub use plan::{Found, Oversize, Plan, Want, Window};

@@ -9,12 +9,13 @@ use crate::file::SnapshotId;
 use crate::id::{EffectId, Instant, Offset};
 use crate::io::cluster::ClusterSettings;
 use crate::io::context::Context;
-use crate::io::notice::observer::ObserverFailure;
+use crate::io::notice::observer::{ObserverFailure, ObserverNotice};
 use crate::io::peer::{
     Channel, MetadataFetch, MetadataFetched, PeerError, PeerFailure, PeerRequest, PeerResponse,
     QuorumLeader, SnapshotFetch,
 };
 use crate::log::EpochEnd;
+use crate::metadata::Image;
 use crate::metadata::image::Address;
 use crate::metadata::record::DirectoryId;
 use crate::observer::buffer::Buffer;
@@ -127,7 +128,14 @@ impl Fetcher {
         if self.next_request().is_none_or(|due| due > cx.now.instant) {
             return;
         }
-        let timeout_ms = self.settings.pace(cx.placement.image()).fetch_timeout_ms;
+        let (to, timeout_ms, request) = self.request(cx.placement.image());
+        let id = cx.send_to_peer(Channel::Observer, to.clone(), timeout_ms, request);
+        self.request = Some((id, to));
+    }
+
+    /// The next request, with its receiver and its timeout in milliseconds.
+    pub(super) fn request(&self, image: &Image) -> (Address, u64, PeerRequest) {
+        let timeout_ms = self.settings.pace(image).fetch_timeout_ms;
         // Other channels wait until the leader is confirmed.
         let wait_ms = self.quorum.active().map_or(0, |_| MAX_WAIT_MS.min(timeout_ms / 4) as u32);
         let request = match &self.download {
@@ -143,9 +151,7 @@ impl Fetcher {
         let to = self.quorum.target().clone();
         // One timeout may be a silent leader's. More mean that the response needs longer.
         let doublings = self.timeouts.get(&to).map_or(0, |count| count - 1);
-        let timeout_ms = timeout_ms << doublings.min(MAX_DOUBLINGS);
-        let id = cx.send_to_peer(Channel::Observer, to.clone(), timeout_ms, request);
-        self.request = Some((id, to));
+        (to, timeout_ms << doublings.min(MAX_DOUBLINGS), request)
     }
 
     pub(super) fn on_response(
@@ -154,6 +160,18 @@ impl Fetcher {
         cx: &mut Context<'_>,
     ) -> Result<(), ObserverFailure> {
         let (_, from) = self.request.take().expect("a request is in flight");
+        let notice = self.take_response(from, response, cx.placement.image(), cx.now.instant)?;
+        cx.fx.notices.extend(notice.map(Into::into));
+        Ok(())
+    }
+
+    pub(super) fn take_response(
+        &mut self,
+        from: Address,
+        response: Result<PeerResponse, PeerFailure>,
+        image: &Image,
+        now: Instant,
+    ) -> Result<Option<ObserverNotice>, ObserverFailure> {
         match &response {
             Err(PeerFailure::TimedOut) => *self.timeouts.entry(from.clone()).or_default() += 1,
             Err(PeerFailure::Unreachable(_)) => _ = self.timeouts.remove(&from),
@@ -166,8 +184,7 @@ impl Fetcher {
             Ok(response) => self.take(response),
             Err(failure) => (None, Err(Setback::Retry(failure))),
         };
-        self.pause = Some(cx.now.instant.plus_ms(self.settings.quorum_backoff_ms.max(1)));
-        let (image, now) = (cx.placement.image(), cx.now.instant);
+        self.pause = Some(now.plus_ms(self.settings.quorum_backoff_ms.max(1)));
         let notice = match result {
             Ok(()) => leader.and_then(|leader| self.quorum.on_served(from, &leader, image)),
             Err(Setback::Fatal(failure)) => return Err(failure),
@@ -181,8 +198,7 @@ impl Fetcher {
                 self.quorum.on_failed((from, failure), leader.as_ref(), image, now)
             }
         };
-        cx.fx.notices.extend(notice.map(Into::into));
-        Ok(())
+        Ok(notice)
     }
 
     fn take(&mut self, response: PeerResponse) -> (Option<QuorumLeader>, Result<(), Setback>) {

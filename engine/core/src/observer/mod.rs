@@ -13,6 +13,7 @@ mod buffer;
 mod download;
 mod fetcher;
 mod quorum;
+pub(crate) mod refetch;
 mod retired;
 pub(crate) mod retry;
 mod store;

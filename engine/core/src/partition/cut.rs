@@ -1,13 +1,19 @@
 //! As owner: logs that lose their last records, one cut after the other. The storage settles the
 //! log; then its index and its batches tell what it was before; and it goes on from there.
 
+use std::collections::VecDeque;
+
 use bytes::Bytes;
 
 use crate::id::Offset;
 use crate::io::context::Context;
+use crate::io::effect::{FileAction, Notice};
+use crate::io::event::Outcome;
 use crate::io::message::CallPart;
+use crate::io::notice::ClusterNotice;
+use crate::io::notice::lane::LaneNotice;
 use crate::io::request::DeletedRange;
-use crate::log::{CutSearch, CutStep, LogImage, ReadError, Window};
+use crate::log::{CutSearch, CutStep, KeptRecords, LogImage, ReadError, Window};
 use crate::partition::{Interrupted, Partitions, Purpose};
 use crate::producer::Rewind;
 use crate::storage::LogSlot;
@@ -19,13 +25,15 @@ pub(super) struct Cut {
     range: DeletedRange,
     /// Once the log is settled.
     search: Option<CutSearch>,
+    /// The committed records that are yet to be kept aside; `None` until they are known.
+    to_keep: Option<VecDeque<KeptRecords>>,
 }
 
 impl Partitions {
     /// Cuts a log, once it has been cut as was asked before.
     pub(super) fn cut(&mut self, slot: LogSlot, part: CallPart, range: DeletedRange) {
         let partition = self.all.entry(slot).or_default();
-        partition.cuts.push_back(Cut { part, range, search: None });
+        partition.cuts.push_back(Cut { part, range, search: None, to_keep: None });
         if partition.cuts.len() == 1 {
             self.start_cut(slot);
         }
@@ -64,7 +72,12 @@ impl Partitions {
             return;
         };
         let (Some(search), Ok(log)) = (&mut cut.search, self.storage.log(slot)) else { return };
-        let part = cut.part;
+        if let Some(piece) = cut.to_keep.as_mut().and_then(VecDeque::pop_front) {
+            let id = cx.next_effect();
+            self.keeping.insert(id, slot);
+            return cx.file(id, FileAction::KeepRecords(piece));
+        }
+        let (part, from) = (cut.part, search.offset());
         match search.next(log) {
             CutStep::Nothing => {
                 self.storage.reopen(slot);
@@ -74,7 +87,18 @@ impl Partitions {
                 self.await_index(slot, segment, Interrupted::Cut(part), cx);
             }
             CutStep::Look(window) => self.look(slot, window, Purpose::Cut, cx),
-            CutStep::Found(image, producers) => self.begin_anew(slot, *image, producers, cx),
+            CutStep::Found(image, producers) => {
+                if cut.to_keep.is_some() {
+                    let committed =
+                        from.max(log.watermarks().log_start())..log.high_watermark_offset();
+                    report(LaneNotice::Kept(log.partition(), committed), cx);
+                } else if !cut.to_keep.insert(KeptRecords::of(log, from, &image)).is_empty() {
+                    // The search is repeated afterwards, since the log start may move meanwhile.
+                    *search = CutSearch::new(from);
+                    return self.go_on_cutting(slot, cx);
+                }
+                self.begin_anew(slot, *image, producers, cx);
+            }
         }
     }
 
@@ -133,4 +157,23 @@ impl Partitions {
         self.start_cut(slot);
         self.deleted(done.part, result, cx);
     }
+}
+
+/// A piece of the records that a truncation removes is kept aside, or cannot be.
+pub(super) fn on_kept(
+    partitions: &mut Partitions,
+    slot: LogSlot,
+    outcome: &Outcome,
+    cx: &mut Context<'_>,
+) {
+    // The truncations of a log that is gone or offline have failed already.
+    let Ok(log) = partitions.storage.log(slot) else { return };
+    let Outcome::Failed(failure) = outcome else { return partitions.go_on_cutting(slot, cx) };
+    report(LaneNotice::NotKept(log.partition(), *failure), cx);
+    // The follower retries after this error.
+    partitions.fail_cut(slot, ReadError::OffsetNotAvailable, cx);
+}
+
+fn report(notice: LaneNotice, cx: &mut Context<'_>) {
+    cx.notice(Notice::Cluster(ClusterNotice::Lane(notice)));
 }

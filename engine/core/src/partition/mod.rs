@@ -164,6 +164,8 @@ pub(crate) struct Partitions {
     wakes_due: Option<Instant>,
     /// Looks at stored bytes that are under way.
     looks: Map<EffectId, Look>,
+    /// Copies of committed records that truncations wait for.
+    keeping: Map<EffectId, LogSlot>,
     /// Jobs that read a batch; the search goes on behind it.
     finds: Map<EffectId, (Search, Position)>,
     /// Who waits for an index.
@@ -192,6 +194,7 @@ impl Partitions {
             wakes: BTreeSet::new(),
             wakes_due: None,
             looks: Map::default(),
+            keeping: Map::default(),
             finds: Map::default(),
             interrupted: BTreeMap::new(),
             searches: Searches::default(),
@@ -370,6 +373,10 @@ impl Partitions {
         cx: &mut Context<'_>,
     ) -> Option<Outcome> {
         let outcome = self.storage.on_done(id, outcome, cx)?;
+        if let Some(slot) = self.keeping.remove(&id) {
+            cut::on_kept(self, slot, &outcome, cx);
+            return None;
+        }
         let Some(look) = self.looks.remove(&id) else { return Some(outcome) };
         self.on_look(look, outcome, cx);
         None

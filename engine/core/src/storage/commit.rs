@@ -301,6 +301,9 @@ impl Storage {
         while builder.has_room() && writes.len() < DIRECT_RUNS {
             let Some(entry) = log.next_entry(builder.room() as u64, direct) else { break };
             builder.push(&entry.head, entry.pieces.iter().map(|piece| &piece[..]));
+            if log.is_replicated() {
+                builder.note_high_watermark(log.high_watermark_offset());
+            }
             log.journaled(seq, entry.boundary);
             entries.logs.push((slot, entry.boundary));
             entries.bytes.add(entry.head.len.into(), self.limits.direct);

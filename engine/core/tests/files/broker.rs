@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use corelog_core::boot::effect::BootStep;
-use corelog_core::boot::{Boot, BootPlan, BootRefusal, BootReport, RegistrationPlan, Role};
+use corelog_core::boot::{
+    Boot, BootPlan, BootRefusal, BootReport, RegistrationPlan, Role, Salvage,
+};
 use corelog_core::file::{JournalFile, ManifestName, SegmentId};
 use corelog_core::group::request as group;
 use corelog_core::id::{
@@ -99,6 +101,7 @@ pub(crate) fn plan(directory: &Directory, shards: u16) -> BootPlan {
         Incarnation([directory.starts as u8, shard as u8].repeat(8).try_into().expect("16"))
     };
     BootPlan {
+        salvage: Salvage::Never,
         start: directory.starts,
         settled: directory.settled,
         incarnations: (0..shards).map(incarnation).collect(),
@@ -592,6 +595,7 @@ impl Broker {
             FileAction::WriteSnapshot(id, bytes) => {
                 self.change(|d| d.write(Name::Snapshot(id), 0, &bytes))
             }
+            FileAction::KeepRecords(_) => panic!("a single node follows no leader"),
             FileAction::WriteRegistration(_) => panic!("a single node stores no registration"),
             FileAction::RemoveSnapshot(id) => {
                 self.change(|d| drop(d.files.remove(&Name::Snapshot(id))))

@@ -35,7 +35,7 @@ impl Growth {
         let cluster = single.limits.cluster.take().expect("the settings are a cluster's");
         let (mut directories, clock) = (DataDirectories::open(&single)?, Clock::start());
         let mut recovered: Recovered =
-            directories.recover(|all, at, role| plan(&single, all, at, role, clock))?;
+            directories.recover(&single, |all, at, role| plan(&single, all, at, role, clock))?;
         plan_registration(&single, &directories, &[], &mut recovered)?;
         let report = recovered.report.clone();
         let founder =

@@ -22,7 +22,7 @@ pub fn metadata_copy(settings: &Settings) -> Result<(Image, LeaderEpoch), RunErr
     let cluster = settings.limits.cluster.as_ref().expect("the settings are a cluster's");
     let (mut directories, clock) = (DataDirectories::open(settings)?, Clock::start());
     let mut recovered =
-        directories.recover(|all, at, role| plan(settings, all, at, role, clock))?;
+        directories.recover(settings, |all, at, role| plan(settings, all, at, role, clock))?;
     let facts = membership::plan(settings, cluster, &directories, &[])?;
     let previous = facts.stored.as_deref().and_then(StoredRegistration::decode);
     recovered.plan_membership(facts);

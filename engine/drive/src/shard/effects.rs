@@ -101,6 +101,7 @@ fn removed_by(action: &FileAction) -> Option<Removed> {
         | FileAction::Allocate(..)
         | FileAction::Truncate(..)
         | FileAction::TruncateRecords(..)
+        | FileAction::KeepRecords(_)
         | FileAction::WriteIndex(..)
         | FileAction::WriteSnapshot(..)
         | FileAction::RemoveSnapshot(_)

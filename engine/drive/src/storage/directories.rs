@@ -1,5 +1,5 @@
 //! All data directories of a start: which has the metadata, which can be used, and their recovery.
-//! One that fails is left out, unless it has the metadata (docs/directories.md).
+//! One that fails is left out, unless it has a single node's metadata (docs/directories.md).
 
 use std::fs;
 use std::ops::Range;
@@ -7,12 +7,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread;
 
-use corelog_core::boot::{BootPlan, Recovered, Role};
+use corelog_core::boot::{BootPlan, Recovered, Role, Salvage};
 use corelog_core::id::DirectoryIndex;
+use corelog_core::metadata::record::DirectoryId;
 
 use crate::error::RunError;
 use crate::settings::Settings;
-use crate::storage::directory::DataDirectory;
+use crate::storage::directory::{DataDirectory, rank};
 use crate::storage::identity::{Identity, LogDirectory};
 use crate::storage::meta_properties::spelled;
 use crate::storage::orphans;
@@ -27,6 +28,8 @@ pub(crate) struct DataDirectories {
     /// By their indexes: that of the metadata first, fresh ones last.
     pub(crate) usable: Vec<DataDirectory>,
     unusable: Vec<(PathBuf, String)>,
+    /// The lost metadata directory, if an empty directory may take its place.
+    pub(super) replaced: Option<DirectoryId>,
 }
 
 /// Directories that are to be left out, by their indexes, and why.
@@ -60,25 +63,33 @@ impl DataDirectories {
                 Err(error) => return Err(error),
             }
         }
-        usable.sort_by_key(|one| (one.is_fresh, !has_metadata(one)));
-        let is_found = usable.first().is_some_and(|first| has_metadata(first) && !first.is_fresh);
+        usable.sort_by_key(|one| (one.is_fresh, rank(&one.meta, one.may_salvage)));
+        let is_busy =
+            failed.iter().any(|(_, error)| matches!(error, RunError::StillWriting { .. }));
+        let is_found = usable.first().is_some_and(|first| {
+            (has_metadata(first) && !first.is_fresh) || (first.may_salvage && !is_busy)
+        });
         if !is_found && !failed.is_empty() {
             // That one may have them.
             return Err(failed.swap_remove(0).1);
         }
         let unusable = failed.into_iter().map(|(path, error)| (path, error.to_string())).collect();
-        let mut all = DataDirectories { usable, unusable };
+        let mut all = DataDirectories { usable, unusable, replaced: None };
         all.join()?;
+        all.check_registration(settings);
         Ok(all)
     }
 
     /// Has all go by the metadata of the first.
     fn join(&mut self) -> Result<(), RunError> {
-        let first = self.usable[0].meta.clone();
-        if !has_metadata(&self.usable[0]) {
-            let (path, wanted) = (self.usable[0].path(), spelled(first.metadata_id));
-            return Err(RunError::NoMetadataDirectory { path, wanted });
+        let first = &mut self.usable[0];
+        let former = std::mem::replace(&mut first.meta.metadata_id, first.meta.directory_id);
+        if former != first.meta.directory_id {
+            let (path, wanted) = (first.path(), spelled(former));
+            first.add_damage(RunError::NoMetadataDirectory { path, wanted })?;
+            self.replaced = Some(DirectoryId(former));
         }
+        let first = first.meta.clone();
         for at in 1..self.usable.len() {
             let (before, rest) = self.usable.split_at_mut(at);
             let (path, DataDirectory { meta, is_fresh, .. }) = (rest[0].path(), &mut rest[0]);
@@ -89,36 +100,55 @@ impl DataDirectories {
             } else if *is_fresh {
                 (meta.cluster_id, meta.metadata_id) = (first.cluster_id.clone(), first.metadata_id);
                 meta.roles = first.roles;
-            } else if meta.metadata_id != first.metadata_id {
-                return Err(RunError::UnrelatedDirectory { path, other: before[0].path() });
+            } else if ![first.metadata_id, former].contains(&meta.metadata_id) {
+                rest[0]
+                    .add_damage(RunError::UnrelatedDirectory { path, other: before[0].path() })?;
             } else if meta.start > first.start {
-                return Err(RunError::OlderMetadata { path, other: before[0].path() });
+                rest[0].add_damage(RunError::OlderMetadata { path, other: before[0].path() })?;
             }
-            meta.start = first.start;
+        }
+        let start = self.usable.iter().fold(0, |start, one| one.meta.start.max(start));
+        for one in &mut self.usable {
+            (one.meta.start, one.meta.metadata_id) = (start, first.metadata_id);
         }
         Ok(())
     }
 
     /// Recovers them by plans for the directories that are in use. Which shards a directory has
     /// depends on how many those are: when one is left out, all begins again, as the next start.
+    /// So it does after damage that a salvage gets past.
     pub(crate) fn recover(
         &mut self,
+        settings: &Settings,
         plan: impl Fn(&[DataDirectory], usize, Role) -> BootPlan,
     ) -> Result<Recovered, RunError> {
         loop {
+            let fetched = self.prepare_salvage(settings)?;
+            let plan = |all: &[DataDirectory], at: usize, role| {
+                let salvage = match (fetched.clone(), &settings.metadata_source) {
+                    (Some(metadata), _) => Salvage::Now { metadata, is_stale: all[at].is_stale },
+                    (None, Some(_)) => Salvage::Possible,
+                    (None, None) => Salvage::Never,
+                };
+                BootPlan { salvage, ..plan(all, at, role) }
+            };
             let first = plan(&self.usable, 0, Role::Metadata);
-            let mut all = recover(&mut self.usable[0], first)?;
+            let Some(mut all) = recover(&mut self.usable[0], first)? else { continue };
             let used = self.usable.partition_point(|one| !one.is_fresh);
             let fresh = used..self.usable.len();
-            let mut failures = self.recover_others(1..used, &plan, &mut all);
-            if !all.report.absent.is_empty() {
+            let mut failures = self.recover_others(1..used, plan, &mut all);
+            if self.usable.iter().any(|one| !one.damage.is_empty()) {
+                continue;
+            } else if !self.may_format(&all.report) {
                 failures.extend(fresh.map(|at| (at, NOT_FORMATTED.to_owned())));
             } else if failures.is_empty() {
-                failures = self.recover_others(fresh, &plan, &mut all);
+                failures = self.recover_others(fresh, plan, &mut all);
             }
             if failures.is_empty() {
                 all.shards.sort_by_key(|shard| shard.id);
                 all.report.orphaned_partitions = orphans::remove_copies(&self.usable, &all);
+                all.report.damage =
+                    self.usable.iter().flat_map(|one| one.salvaged.clone()).collect();
                 return Ok(all);
             }
             for (at, why) in failures.into_iter().rev() {
@@ -146,7 +176,8 @@ impl DataDirectories {
         let mut failures = Failures::new();
         for (at, result) in some.zip(results) {
             match result {
-                Ok(Recovered { shards, report, .. }) => {
+                Ok(None) => {}
+                Ok(Some(Recovered { shards, report, .. })) => {
                     all.shards.extend(shards);
                     all.report.add(report);
                 }
@@ -177,7 +208,7 @@ fn has_metadata(directory: &DataDirectory) -> bool {
 }
 
 /// Whether a failing disk can be the cause, and not only wrong settings.
-fn is_of_disk(error: &RunError) -> bool {
+pub(super) fn is_of_disk(error: &RunError) -> bool {
     use RunError::{DirectoryMissing, Io, NotOurs, Preflight, StillWriting};
     matches!(
         error,

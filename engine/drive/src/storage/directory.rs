@@ -1,6 +1,7 @@
 //! Taking possession of a data directory: lock it, see whose it is and that it is all there. The
 //! start is noted before the first change, so that one that is refused leaves no trace.
 
+use std::cmp::Reverse;
 use std::fs;
 use std::io::ErrorKind;
 use std::os::fd::OwnedFd;
@@ -18,8 +19,8 @@ use crate::error::{IoContext, RunError};
 use crate::settings::{Roles, Settings};
 use crate::storage::identity::random_id;
 use crate::storage::layout::{Layout, parse_manifest};
+use crate::storage::meta_file::{self, Found};
 use crate::storage::meta_properties::{BadMeta, FORMAT, MetaProperties, spelled};
-use crate::storage::replace::replace_file;
 use crate::storage::sweep::{Sweeper, scarce_bytes};
 
 /// A process that was killed holds its lock until the kernel has cleaned up behind it.
@@ -38,6 +39,14 @@ pub(crate) struct DataDirectory {
     pub(crate) meta: MetaProperties,
     /// Whether no start has noted itself in it.
     pub(crate) is_fresh: bool,
+    /// See [`NextMeta::may_salvage`].
+    pub(super) may_salvage: bool,
+    /// Whether some of its files are known to be older copies.
+    pub(super) is_stale: bool,
+    /// The errors that only a salvage gets past.
+    pub(super) damage: Vec<RunError>,
+    /// The damage that this start has salvaged.
+    pub(super) salvaged: Vec<String>,
     pub(crate) sweeper: Arc<Sweeper>,
     /// Held by every ring that writes, so that it is free only when the last write of this process
     /// is: a write that is still in a hung device when the process is killed would else land where
@@ -54,7 +63,12 @@ impl DataDirectory {
             return Err(RunError::Preflight(vec![obstacle]));
         }
         let lock = lock(&layout)?;
-        let meta = next_meta(&layout, settings)?;
+        let NextMeta { meta, is_fresh, may_salvage, is_restored, is_stale } =
+            next_meta(&layout, settings)?;
+        let why =
+            is_restored.then_some("damaged or missing").or(is_stale.then_some("an older copy"));
+        let why = why.filter(|_| settings.metadata_source.is_some());
+        let damage = Vec::from_iter(why.map(|why| RunError::NotOurs { path: layout.meta(), why }));
         for directory in layout.directories() {
             fs::create_dir_all(&directory).context("creating", directory)?;
         }
@@ -62,8 +76,18 @@ impl DataDirectory {
         let scarce = scarce_bytes(&settings.limits, settings.dirty_bytes_at(path));
         let sweeper =
             Sweeper::start(&layout, meta.start, scarce).context("reading", layout.removed())?;
-        let (is_fresh, sweeper) = (!layout.meta().exists(), Arc::new(sweeper));
-        Ok(DataDirectory { layout, meta, is_fresh, sweeper, lock: Arc::new(lock) })
+        let (sweeper, lock, salvaged) = (Arc::new(sweeper), Arc::new(lock), Vec::new());
+        Ok(DataDirectory {
+            layout,
+            meta,
+            is_fresh,
+            may_salvage,
+            is_stale,
+            damage,
+            salvaged,
+            sweeper,
+            lock,
+        })
     }
 
     pub(crate) fn path(&self) -> PathBuf {
@@ -72,8 +96,7 @@ impl DataDirectory {
 
     /// Notes this start, durably: from now on it may leave its number in other files.
     pub(crate) fn begin(&self) -> Result<(), RunError> {
-        let path = self.layout.meta();
-        replace_file(&path, self.meta.encode().as_bytes()).context("writing", path)
+        meta_file::write(&self.layout, &self.meta).context("writing", self.layout.meta())
     }
 
     /// Notes that all manifests of this start are durable.
@@ -121,22 +144,40 @@ fn held(layout: &Layout, by: &[u32]) -> RunError {
     RunError::DirectoryInUse { path: layout.root().to_path_buf(), pid }
 }
 
-/// What this start goes by.
-pub(crate) fn next_meta(layout: &Layout, settings: &Settings) -> Result<MetaProperties, RunError> {
+/// A directory before a start.
+#[derive(Debug)]
+pub(crate) struct NextMeta {
+    /// What this start goes by.
+    pub(crate) meta: MetaProperties,
+    pub(crate) is_fresh: bool,
+    /// Whether it is a cluster's broker's, and stays one.
+    pub(crate) may_salvage: bool,
+    /// Whether only the copy of `meta.properties` is intact.
+    is_restored: bool,
+    /// Whether that file is older than a manifest.
+    is_stale: bool,
+}
+
+/// Orders directories so that the first has the metadata, or takes them over.
+pub(crate) fn rank(meta: &MetaProperties, may_salvage: bool) -> impl Ord + use<> {
+    (!meta.has_metadata(), Reverse(may_salvage.then_some(meta.start)))
+}
+
+pub(crate) fn next_meta(layout: &Layout, settings: &Settings) -> Result<NextMeta, RunError> {
     let path = layout.meta();
-    let old = match fs::read_to_string(&path) {
-        Ok(text) => {
-            let meta = MetaProperties::decode(&text).map_err(|bad| match bad {
-                BadMeta::Newer(found) => {
-                    RunError::NewerFormat { path: path.clone(), found, known: FORMAT }
-                }
-                BadMeta::Foreign(why) => RunError::NotOurs { path: path.clone(), why },
-            })?;
-            check_directories(layout)?;
-            meta
+    let found = meta_file::read(layout);
+    let (is_fresh, is_restored) =
+        (matches!(found, Found::Nothing), matches!(found, Found::Copy(_)));
+    let old = match found {
+        Found::Intact(meta) | Found::Copy(meta) => {
+            check_directories(layout, &meta).map(|()| meta)?
         }
-        Err(error) if error.kind() == ErrorKind::NotFound => fresh_meta(layout, settings)?,
-        Err(error) => return Err(error).context("reading", path),
+        Found::Nothing => fresh_meta(layout, settings)?,
+        Found::Bad(BadMeta::Newer(found)) => {
+            return Err(RunError::NewerFormat { path, found, known: FORMAT });
+        }
+        Found::Bad(BadMeta::Foreign(why)) => return Err(RunError::NotOurs { path, why }),
+        Found::Unreadable(error) => return Err(error).context("reading", path),
     };
     if let Some(configured) = settings.cluster_id.clone().filter(|id| *id != old.cluster_id) {
         return Err(RunError::ForeignCluster { path, configured, found: old.cluster_id });
@@ -153,7 +194,10 @@ pub(crate) fn next_meta(layout: &Layout, settings: &Settings) -> Result<MetaProp
     let start = last.checked_add(1);
     let start = start.ok_or(RunError::NotOurs { path, why: "there are no more start numbers" })?;
     let told_epoch = if old.told_epoch > 0 { last } else { 0 };
-    Ok(MetaProperties { start, told_epoch, roles: settings.roles.or(old.roles), ..old })
+    let may_salvage = old.is_cluster_brokers() && settings.limits.cluster.is_some();
+    let is_stale = may_salvage && last > old.start;
+    let meta = MetaProperties { start, told_epoch, roles: settings.roles.or(old.roles), ..old };
+    Ok(NextMeta { meta, is_fresh, may_salvage, is_restored, is_stale })
 }
 
 /// The newest start that has written a manifest, 0 when none has.
@@ -167,10 +211,11 @@ fn newest_manifest(layout: &Layout) -> Result<u32, RunError> {
     Ok(names.filter_map(parse_manifest).map(|name| name.start).max().unwrap_or(0))
 }
 
-/// The directories of a start that came as far as its `meta.properties` are all there.
-fn check_directories(layout: &Layout) -> Result<(), RunError> {
+/// The directories of a start that came as far as its `meta.properties` are all there. In a
+/// cluster, recovery judges the files of a missing one, unless it is a link to an absent volume.
+fn check_directories(layout: &Layout, meta: &MetaProperties) -> Result<(), RunError> {
     for path in layout.directories_with_data() {
-        if !path.is_dir() {
+        if !path.is_dir() && (path.is_symlink() || !meta.is_cluster_brokers()) {
             return Err(RunError::DirectoryMissing { path, meta: layout.meta() });
         }
     }

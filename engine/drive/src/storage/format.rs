@@ -1,13 +1,13 @@
 //! Formats data directories before their first start, and reads their identity without a lock.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::error::RunError;
 use crate::settings::Settings;
-use crate::storage::directories::DataDirectories;
-use crate::storage::directory::next_meta;
+use crate::storage::directories::{DataDirectories, is_of_disk};
+use crate::storage::directory::{next_meta, rank};
 use crate::storage::layout::Layout;
+use crate::storage::meta_file::{self, Found};
 use crate::storage::meta_properties::{MetaProperties, spelled};
 
 /// The identity in a directory's `meta.properties`.
@@ -34,31 +34,38 @@ impl Formatted {
     /// the causes apart.
     #[must_use]
     pub fn read(path: &Path) -> Option<Formatted> {
-        let text = fs::read_to_string(Layout::new(path).meta()).ok()?;
-        Some(Formatted::of(path.to_path_buf(), &MetaProperties::decode(&text).ok()?))
+        match meta_file::read(&Layout::new(path)) {
+            Found::Intact(meta) | Found::Copy(meta) => Some(Formatted::of(path.into(), &meta)),
+            _ => None,
+        }
     }
 
-    /// The directory with the metadata; `None` if all are empty. Changes nothing.
+    /// The directory that has the metadata or takes them over; `None` if all are empty. Changes
+    /// nothing.
     ///
     /// # Errors
     /// A start would refuse that directory, or not find it.
     pub fn with_metadata(settings: &Settings) -> Result<Option<Formatted>, RunError> {
-        let mut fault = None;
+        let (mut fault, mut candidates) = (None, Vec::new());
         for path in &settings.data_dirs {
             let layout = Layout::new(path);
             match next_meta(&layout, settings) {
-                Ok(_) if !layout.meta().exists() => {}
-                Ok(meta) if meta.has_metadata() => {
-                    return Ok(Some(Formatted::of(path.clone(), &meta)));
+                Ok(next) if next.is_fresh => {}
+                Ok(next) if next.meta.has_metadata() || next.may_salvage => {
+                    candidates.push((path, next))
                 }
-                Ok(meta) => {
-                    let (path, wanted) = (path.clone(), spelled(meta.metadata_id));
+                Ok(next) => {
+                    let (path, wanted) = (path.clone(), spelled(next.meta.metadata_id));
                     fault.get_or_insert(RunError::NoMetadataDirectory { path, wanted });
                 }
+                Err(error) if !is_of_disk(&error) => return Err(error),
                 Err(error) => fault = Some(error),
             }
         }
-        fault.map_or(Ok(None), Err)
+        match candidates.iter().min_by_key(|(_, next)| rank(&next.meta, next.may_salvage)) {
+            Some((path, next)) => Ok(Some(Formatted::of(path.into(), &next.meta))),
+            None => fault.map_or(Ok(None), Err),
+        }
     }
 
     fn of(path: PathBuf, meta: &MetaProperties) -> Formatted {

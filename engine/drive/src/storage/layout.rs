@@ -13,6 +13,8 @@
 //! orphans/<topic id>-<partition>/       a partition that is another directory's
 //! orphans/<topic id>-<partition>-<segment>.log    a segment of which no manifest tells
 //! rescue/<topic id>-<partition>-<start>.rescue    what a failing segment would not take
+//! damaged/start-<start>/                what a salvage has replaced
+//! truncated/<topic id>-<partition>.<start>-<change>/    committed records that a follower has lost
 //! removed/                              what is no more, until its space is free
 //! ```
 
@@ -48,6 +50,10 @@ impl Layout {
 
     pub(crate) fn meta(&self) -> PathBuf {
         self.root.join("meta.properties")
+    }
+
+    pub(crate) fn meta_copy(&self) -> PathBuf {
+        self.root.join("meta.properties.copy")
     }
 
     pub(crate) fn journals(&self) -> PathBuf {

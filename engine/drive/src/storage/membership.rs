@@ -40,7 +40,7 @@ pub(crate) fn plan(
     };
     Ok(MembershipPlan {
         registration: advertised(&settings.registration, &cluster.controller_listener, bound),
-        stored: read(&first.layout).context("reading", file(&first.layout))?,
+        stored: read(&first.layout).ok().flatten(),
         host: host(&first.layout.lock()),
         directories: directories.usable.iter().map(facts).collect::<Result<_, RunError>>()?,
         has_unusable_directories: directories.usable.len() < settings.data_dirs.len(),

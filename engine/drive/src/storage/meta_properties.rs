@@ -88,6 +88,11 @@ impl MetaProperties {
         self.roles.is_some_and(|roles| roles != Roles::SingleNode)
     }
 
+    /// Whether a cluster's broker has started in the directory.
+    pub(crate) fn is_cluster_brokers(&self) -> bool {
+        self.is_in_cluster() && self.settled > 0
+    }
+
     pub(crate) fn encode(&self) -> String {
         let mut text = String::new();
         let lines = [
@@ -146,10 +151,10 @@ impl MetaProperties {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
 
-    fn meta() -> MetaProperties {
+    pub(crate) fn meta() -> MetaProperties {
         MetaProperties {
             cluster_id: spelled([1; 16]),
             roles: None,

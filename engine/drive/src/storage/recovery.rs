@@ -11,7 +11,7 @@ use std::thread;
 
 use bytes::Bytes;
 use corelog_core::boot::effect::{BootAnswer, BootEffect, BootStep};
-use corelog_core::boot::{Boot, BootPlan, Recovered};
+use corelog_core::boot::{Boot, BootPlan, Recovered, Salvage};
 use corelog_core::file::{EntryFile, ManifestName, SegmentId, SnapshotId};
 use corelog_core::id::{TopicId, TopicPartition};
 use corelog_core::io::event::Failure;
@@ -23,20 +23,23 @@ use crate::error::{IoContext, RunError};
 use crate::storage::aligned::{aligned_len, into_bytes};
 use crate::storage::directory::{DataDirectory, WRITE_PATIENCE};
 use crate::storage::failure::failure;
+use crate::storage::kept::Damaged;
 use crate::storage::layout::{self, Layout};
 use crate::storage::read_files::ReadFiles;
-use crate::storage::replace::{publish_draft, replace_file, sync_parent, write_draft};
+use crate::storage::replace::{
+    publish_draft, replace_file, sync_parent, write_draft, write_snapshot,
+};
 use crate::storage::segment_file;
 use crate::storage::sweep::Sweeper;
 
 /// Threads that carry out a batch. More than cores: they wait for the disk.
 const THREADS: usize = 8;
 
-/// Recovers the directory.
+/// Recovers the directory. `None` if it has damage that needs a salvage.
 pub(crate) fn recover(
     directory: &mut DataDirectory,
     plan: BootPlan,
-) -> Result<Recovered, RunError> {
+) -> Result<Option<Recovered>, RunError> {
     let DataDirectory { layout, sweeper, .. } = &*directory;
     outwait_dead_writers(layout)?;
     remove_drafts(&layout.manifests())?;
@@ -46,7 +49,9 @@ pub(crate) fn recover(
     // What the directory's shards will have for their logs.
     let shards = plan.shards_in_directory() as u64;
     let read = ReadFiles::new(plan.limits.tail_bytes.saturating_mul(shards));
-    let files = RecoveryFiles { layout, sweeper, root, read, is_new: Mutex::default() };
+    let (kept, may_salvage) =
+        (Damaged::new(layout, plan.start), matches!(plan.salvage, Salvage::Possible));
+    let files = RecoveryFiles { layout, kept, sweeper, root, read, is_new: Mutex::default() };
     let mut boot = Boot::new(plan);
     let mut answers = Vec::new();
     let mut begun = false;
@@ -61,7 +66,12 @@ pub(crate) fn recover(
             }
             BootStep::Ready(recovered) => {
                 directory.settle()?;
-                return Ok(*recovered);
+                directory.note_salvage(&recovered.report)?;
+                return Ok(Some(*recovered));
+            }
+            BootStep::Refuse(refusal) if may_salvage && refusal.is_damage() => {
+                directory.damage.push(RunError::Refused(refusal));
+                return Ok(None);
             }
             BootStep::Refuse(refusal) => return Err(RunError::Refused(refusal)),
         }
@@ -99,6 +109,7 @@ fn remove_drafts(directory: &Path) -> Result<(), RunError> {
 struct RecoveryFiles<'a> {
     layout: &'a Layout,
     sweeper: &'a Sweeper,
+    kept: Damaged<'a>,
     /// Open from before the first write, so that a barrier hears of all that have failed.
     root: OwnedFd,
     read: ReadFiles,
@@ -179,6 +190,8 @@ impl RecoveryFiles<'_> {
                 self.sweeper.discard_segment(self.layout, *segment)
             }
             BootEffect::OrphanSegment(segment) => self.orphan_segment(*segment),
+            BootEffect::Keep(kept) => self.kept.keep(kept),
+            BootEffect::WriteSnapshot(id, bytes) => write_snapshot(self.layout, *id, bytes),
             BootEffect::Barrier => file::sync_filesystem(&self.root),
             BootEffect::DraftManifest(name, at, bytes) => {
                 write_draft(&self.layout.manifest(*name), *at, bytes).map(drop)

@@ -5,9 +5,11 @@ use std::io;
 use std::os::fd::OwnedFd;
 use std::path::Path;
 
+use corelog_core::file::SnapshotId;
+use corelog_core::id::TopicPartition;
 use corelog_os::file::{self, Access, Existence};
 
-use crate::storage::layout::temporary;
+use crate::storage::layout::{Layout, temporary};
 
 /// Replaces a file whole and durably: after a crash it is the old one or the new one.
 pub(crate) fn replace_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
@@ -38,4 +40,16 @@ pub(crate) fn publish_draft(path: &Path, draft: &OwnedFd) -> io::Result<()> {
 /// Makes a file's name durable.
 pub(crate) fn sync_parent(path: &Path) -> io::Result<()> {
     file::sync_directory(path.parent().unwrap_or(Path::new("/")))
+}
+
+/// A broker that joins a cluster may fetch a snapshot before its metadata log has a file.
+pub(crate) fn write_snapshot(
+    layout: &Layout,
+    snapshot: SnapshotId,
+    bytes: &[u8],
+) -> io::Result<()> {
+    let directory = layout.partition(TopicPartition::METADATA);
+    fs::create_dir_all(&directory)?;
+    directory.ancestors().take(2).try_for_each(sync_parent)?;
+    replace_file(&layout.snapshot(snapshot), bytes)
 }

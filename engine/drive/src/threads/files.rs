@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use corelog_core::file::{JournalFile, ManifestName, SegmentId, SnapshotId};
+use corelog_core::file::{JournalFile, ManifestName, SegmentId};
 use corelog_core::id::TopicPartition;
 use corelog_core::io::effect::{FileAction, FileEffect};
 use corelog_core::log::{Allocation, Pages};
@@ -25,9 +25,12 @@ use crate::error::{IoContext, RunError};
 use crate::removed::Removed;
 use crate::runtime::mailbox::{Mailbox, MailboxMessage};
 use crate::storage::failure::outcome;
+use crate::storage::kept::keep_records;
 use crate::storage::layout::Layout;
 use crate::storage::membership;
-use crate::storage::replace::{publish_draft, replace_file, sync_parent, write_draft};
+use crate::storage::replace::{
+    publish_draft, replace_file, sync_parent, write_draft, write_snapshot,
+};
 use crate::storage::segment_file;
 use crate::storage::spares::Spares;
 use crate::storage::spliced::PendingTruncations;
@@ -193,10 +196,13 @@ impl FilesWorker {
                 self.truncations.run(&self.setup.layout);
                 Ok(())
             }
+            FileAction::KeepRecords(piece) => keep_records(&self.setup.layout, &piece),
             FileAction::WriteIndex(segment, pages) => self.write_index(segment, &pages),
             FileAction::RemoveSegment(segment) => self.remove_segment(segment),
             FileAction::RemovePartition(partition) => self.remove_partition(partition),
-            FileAction::WriteSnapshot(snapshot, bytes) => self.write_snapshot(snapshot, &bytes),
+            FileAction::WriteSnapshot(snapshot, bytes) => {
+                write_snapshot(&self.setup.layout, snapshot, &bytes)
+            }
             FileAction::RemoveSnapshot(snapshot) => {
                 self.setup.sweeper.discard(&self.setup.layout.snapshot(snapshot))
             }
@@ -206,14 +212,6 @@ impl FilesWorker {
             }
         };
         MailboxMessage::EffectDone(id, outcome(done))
-    }
-
-    /// A broker that joins a cluster may fetch a snapshot before its metadata log has a file.
-    fn write_snapshot(&self, snapshot: SnapshotId, bytes: &[u8]) -> io::Result<()> {
-        let directory = self.setup.layout.partition(TopicPartition::METADATA);
-        fs::create_dir_all(&directory)?;
-        directory.ancestors().take(2).try_for_each(sync_parent)?;
-        replace_file(&self.setup.layout.snapshot(snapshot), bytes)
     }
 
     fn format_journal(&mut self, slot: u16) -> io::Result<SharedFd> {

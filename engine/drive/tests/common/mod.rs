@@ -60,6 +60,7 @@ pub(crate) fn settings(dir: &Path, shards: usize) -> Settings {
         features: Vec::new(),
         bootstrap: Vec::new(),
         record: None,
+        metadata_source: None,
     }
 }
 

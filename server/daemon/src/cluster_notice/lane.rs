@@ -1,6 +1,9 @@
 //! Log lines about followers.
 
-use corelog_core::id::TopicPartition;
+use std::ops::Range;
+
+use corelog_core::id::{Offset, TopicPartition};
+use corelog_core::io::event::Failure;
 use corelog_core::io::notice::lane::{FollowerEvent, FollowerFault, LINK_REMEDY, LaneNotice};
 use corelog_core::io::peer::{PeerError, PeerFailure};
 use corelog_core::io::request::AppendError;
@@ -26,6 +29,8 @@ pub(super) fn words(image: &Image, notice: &LaneNotice) -> (Severity, Refusal) {
             ),
             "check the disk: if the replica fails again, it stays offline until a restart",
         ),
+        LaneNotice::Kept(partition, offsets) => kept(&name(image, *partition), offsets),
+        LaneNotice::NotKept(partition, failure) => not_kept(&name(image, *partition), *failure),
         LaneNotice::Unreachable(leader, address, failure) => (
             Severity::Warn,
             format!("fetches from broker {} at {address} fail: {failure}", leader.0),
@@ -63,6 +68,24 @@ fn name(image: &Image, partition: TopicPartition) -> String {
         Some(topic) => format!("{}-{}", topic.name, partition.index.0),
         None => format!("{partition:?}"),
     }
+}
+
+fn kept(name: &str, offsets: &Range<Offset>) -> (Severity, String, &'static str) {
+    let (first, last) = (offsets.start, offsets.end.plus(-1));
+    (
+        Severity::Error,
+        format!("the leader of {name} lacks the committed offsets {first} to {last}"),
+        "this follower has kept them in truncated/ of its data directory, and truncates its log; \
+         `corelog cluster status` fails until you remove those files",
+    )
+}
+
+fn not_kept(name: &str, failure: Failure) -> (Severity, String, &'static str) {
+    (
+        Severity::Error,
+        format!("the leader of {name} lacks committed records, which cannot be kept ({failure:?})"),
+        "free space or fix the disk; until then this follower keeps its log and does not replicate",
+    )
 }
 
 fn follower(event: &FollowerEvent) -> (Severity, String, &'static str) {
@@ -151,7 +174,6 @@ fn explain(fault: &FollowerFault) -> (String, &'static str) {
 
 #[cfg(test)]
 mod tests {
-    use corelog_core::id::Offset;
     use corelog_core::metadata::record::BrokerId;
 
     use super::*;

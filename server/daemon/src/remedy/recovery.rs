@@ -27,9 +27,12 @@ pub(super) fn of_refusal(refusal: &BootRefusal, is_in_cluster: bool) -> Refusal 
         BootRefusal::Newer { .. } => {
             ("start the newer Corelog again; an older one cannot read what it wrote", false)
         }
+        BootRefusal::NoJournals(_) => (BRING_BACK, false),
         BootRefusal::JournalFile { .. } | BootRefusal::NoManifests { .. } => (BRING_BACK, true),
         BootRefusal::Journal { .. }
         | BootRefusal::UnclaimedJournal(_)
+        | BootRefusal::Damaged(_)
+        | BootRefusal::Stale(_)
         | BootRefusal::Metadata(_) => (KEEP_AND_LOOK, true),
     };
     let remedy = match is_damage && is_in_cluster {

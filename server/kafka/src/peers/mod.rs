@@ -1,6 +1,7 @@
 //! Kafka's protocol on outbound connections: translates the engine's requests to brokers and
 //! controllers, and their responses.
 
+pub(crate) mod blocking;
 mod call;
 mod controller;
 mod errors;

@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering;
 use super::family::{Family, Labels, Samples, counter, gauge, histogram};
 use crate::audit::{DENIALS, SUPPRESSED};
 use crate::collect::{NodeScrape, Scrape};
+use crate::monitor::DAMAGE_AT_START;
 use crate::report::{Check, Summary};
 use crate::version::VERSION;
 
@@ -117,6 +118,12 @@ pub(super) const FAMILIES: &[Family] = &[
     counter("corelog_follower_truncations_total", &[])
         .help("Times that a follower has truncated its log, or restarted it at the leader's start.")
         .of(|s, out| out.add(&[], s.logs.replication.truncations)),
+    counter("corelog_committed_truncations_total", &[])
+        .help("Times that a follower has kept committed records aside that its leader lacked.")
+        .of(|s, out| out.sum(s, |shard| shard.totals.committed_truncations)),
+    counter("corelog_salvaged_damage_total", &[])
+        .help("Cases of damaged, missing or stale files that this start has recovered from.")
+        .of(|_, out| out.add(&[], DAMAGE_AT_START.load(Ordering::Relaxed) as u64)),
     gauge("corelog_partition_follower_lag_records", &["topic", "partition"])
         .help("At the leader: offsets by which the slowest follower is behind the log end offset.")
         .of(|s, out| {

@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use corelog_core::io::effect::Notice;
 use corelog_core::io::notice::ClusterNotice;
+use corelog_core::io::notice::lane::LaneNotice;
 use corelog_core::io::notice::replica::ReplicaNotice;
 use corelog_drive::ShardHandle;
 
@@ -34,6 +35,9 @@ impl ShardCounters {
             Notice::DiskFreed { .. } => totals.full_directory = None,
             Notice::Rebalanced(..) => totals.rebalances += 1,
             Notice::Damaged(..) => totals.damaged_batches += 1,
+            Notice::Cluster(ClusterNotice::Lane(LaneNotice::Kept(..))) => {
+                totals.committed_truncations += 1
+            }
             Notice::LateTransaction(_) => totals.late_transactions += 1,
             Notice::Cluster(ClusterNotice::Replica(notice)) => {
                 count_isr_change(&mut totals, notice)

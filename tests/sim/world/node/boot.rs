@@ -2,10 +2,10 @@
 //! within and after each of them.
 
 use bytes::Bytes;
-use corelog_core::boot::effect::{BootAnswer, BootEffect, BootStep};
-use corelog_core::boot::{Boot, BootPlan, BootRefusal, Recovered, RegistrationPlan, Role};
+use corelog_core::boot::effect::{BootAnswer, BootEffect, BootStep, Kept};
+use corelog_core::boot::{Boot, BootPlan, BootRefusal, Recovered, RegistrationPlan, Role, Salvage};
 use corelog_core::file::EntryFile;
-use corelog_core::id::DirectoryIndex;
+use corelog_core::id::{DirectoryIndex, TopicPartition};
 use corelog_core::journal::commit::Incarnation;
 use corelog_core::metadata::record::Broker;
 
@@ -37,6 +37,9 @@ impl Node {
             let (role, settled) = (Role::Data(on, all.image.clone()), self.directories[on].settled);
             let Some(more) = self.recover(env, on, BootPlan { role, settled, ..plan.clone() })?
             else {
+                if self.needs_salvage {
+                    return Ok(None);
+                }
                 self.directories.leave_out(on);
                 self.start += 1;
                 return self.recover_all(env);
@@ -45,6 +48,13 @@ impl Node {
             all.report.add(more.report);
         }
         all.shards.sort_by_key(|setup| setup.id);
+        if !self.directories.has_unused() {
+            let is_offline =
+                |one: &TopicPartition| all.report.offline.iter().any(|(id, _)| id == one);
+            self.removed_unrecorded.retain(|partition, _| is_offline(partition));
+            self.harmed.retain(is_offline);
+            self.is_damaged = false;
+        }
         Ok(Some(all))
     }
 
@@ -64,6 +74,7 @@ impl Node {
             role: Role::Metadata,
             lost: self.lost.clone(),
             now: self.time(env).wall,
+            salvage: self.salvage.clone(),
         }
     }
 
@@ -83,9 +94,13 @@ impl Node {
                 BootStep::Perform(effects) => answers = self.carry_out(env, on, &effects)?,
                 BootStep::Ready(recovered) => {
                     let report = &recovered.report;
+                    if self.is_damaged {
+                        self.harmed.extend(report.offline.iter().map(|(partition, _)| partition));
+                    }
                     let is_excused = |(partition, why): &(_, String)| {
                         self.is_injected(env, on, why)
-                            || self.removed_unrecorded.contains(partition)
+                            || self.removed_unrecorded.contains_key(partition)
+                            || self.harmed.contains(partition)
                     };
                     if !report.offline.iter().all(is_excused) {
                         return broken(format!("offline: {report:?}"));
@@ -108,10 +123,22 @@ impl Node {
                 BootStep::Refuse(BootRefusal::Io(why)) if self.may_refuse(env, on, &why) => {
                     return Ok(None);
                 }
+                BootStep::Refuse(refusal) if self.may_salvage(&refusal) => {
+                    env.trace.note(env.now, "damage", &[], &refusal);
+                    self.needs_salvage = true;
+                    return Ok(None);
+                }
                 BootStep::Refuse(refusal) => return broken(format!("refused: {refusal}")),
             }
         }
         broken("the boot goes on and on")
+    }
+
+    fn may_salvage(&self, refusal: &BootRefusal) -> bool {
+        let is_unreadable = matches!(refusal, BootRefusal::Damaged(why) if why.ends_with(INJECTED));
+        (self.was_damaged || is_unreadable)
+            && refusal.is_damage()
+            && matches!(self.salvage, Salvage::Possible)
     }
 
     fn is_injected(&self, env: &Env, on: DirectoryIndex, error: &str) -> bool {
@@ -219,6 +246,15 @@ impl Node {
                 let op = disk.replace(Name::Rescue(*file), bytes);
                 self.finish(on, op, Landing::Durable)?
             }
+            BootEffect::WriteSnapshot(id, bytes) => {
+                let op = disk.replace(Name::Snapshot(*id), bytes);
+                self.finish(on, op, Landing::Durable)?
+            }
+            BootEffect::Keep(Kept::MetadataLog) => {
+                let op = disk.remove(|name| name.partition() == Some(TopicPartition::METADATA));
+                self.finish(on, op, Landing::Durable)?
+            }
+            BootEffect::Keep(_) => BootAnswer::Done,
             BootEffect::RemoveRescue(file) => self.remove(on, Name::Rescue(*file))?,
             BootEffect::RemoveJournal(file) => self.remove(on, Name::Journal(*file))?,
             other => self.remove_logs(on, other)?,

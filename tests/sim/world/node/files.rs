@@ -1,16 +1,19 @@
 //! The files thread of a shard: one act after the other.
 
 use bytes::Bytes;
+use corelog_core::boot::manifest::ManifestState;
 use corelog_core::file::{JournalFile, ManifestName};
-use corelog_core::id::{EffectId, ShardId, TopicPartition};
+use corelog_core::id::{DirectoryIndex, EffectId, ShardId, TopicPartition};
 use corelog_core::io::effect::FileAction;
 use corelog_core::io::event::{Event, Failure, Outcome};
-use corelog_core::log::Allocation;
+use corelog_core::log::{Allocation, KeptRecords};
+use corelog_core::manifest::record::decode;
 
 use super::perform::EIO;
 use super::{Node, NodeDue};
 use crate::sim::disk::{Cover, Landing, Name, Op};
 use crate::sim::world::Step;
+use crate::sim::world::directories::Directory;
 use crate::sim::world::env::Env;
 
 /// An act under way.
@@ -131,6 +134,7 @@ impl Node {
                 self.note_removal(shard, partition);
                 self.change(shard, |disk| disk.remove(|name| name.partition() == Some(partition)))
             }
+            FileAction::KeepRecords(piece) => self.keep(shard, &piece),
             FileAction::Rescue(file, bytes) => self.replace(shard, Name::Rescue(file), &bytes),
             FileAction::WriteSnapshot(id, bytes) => self.replace(shard, Name::Snapshot(id), &bytes),
             FileAction::WriteRegistration(bytes) => self.replace(shard, Name::Registration, &bytes),
@@ -150,11 +154,38 @@ impl Node {
         Act::Allocate { op: self.disk(shard).write(name, until, Bytes::new()), name, until }
     }
 
+    /// The copy needs room, and the operator takes it off the disk at once.
+    fn keep(&mut self, shard: ShardId, piece: &KeptRecords) -> Act {
+        let grows = if piece.first == 0 { 0 } else { piece.bytes.end - piece.bytes.start };
+        Act::Change { op: self.disk(shard).remove(|_| false), landing: Landing::Durable, grows }
+    }
+
     fn note_removal(&mut self, shard: ShardId, partition: TopicPartition) {
         let host = self.host(shard);
         if (host.manifest_refused || host.draft_refused) && self.geometry.limits.cluster.is_some() {
-            self.removed_unrecorded.insert(partition);
+            let Directory { id, disk, .. } = &self.directories[shard];
+            let (directory, files) =
+                self.removed_unrecorded.entry(partition).or_insert((*id, Vec::new()));
+            *directory = *id;
+            files.extend(disk.segments(partition).into_iter().map(|(file, _)| file));
         }
+    }
+
+    /// A manifest has become durable. It ends the excuse of the removals that it records.
+    pub(super) fn forget_recorded_removals(&mut self, on: DirectoryIndex) {
+        let Directory { id, disk, .. } = &self.directories[on];
+        let state = |name| {
+            ManifestState::replay(decode(&disk.read(disk.find(name)?, 0, u64::MAX >> 1)).ok()?)
+        };
+        self.removed_unrecorded.retain(|partition, (directory, files)| {
+            let manifests = disk.names().filter(|name| matches!(name, Name::Manifest(_)));
+            let logs = manifests.filter_map(|name| state(name)?.partitions.remove(partition));
+            let mut segments = logs.flat_map(|log| log.segments).peekable();
+            // Without any log in a manifest, entries of the journal may refer to the files.
+            directory != id
+                || segments.peek().is_none()
+                || segments.any(|segment| files.contains(&segment.id(*partition)))
+        });
     }
 
     fn replace(&mut self, shard: ShardId, name: Name, bytes: &[u8]) -> Act {
@@ -207,6 +238,7 @@ impl Node {
                 host.manifest_refused = matches!(outcome, Outcome::Failed(Failure::Full));
                 if matches!(outcome, Outcome::Done) {
                     host.manifest_end = end;
+                    self.forget_recorded_removals(self.directories.of(shard));
                 }
                 outcome
             }

@@ -10,7 +10,8 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use corelog_core::file::{JournalFile, ManifestName};
+use corelog_core::boot::Salvage;
+use corelog_core::file::{JournalFile, ManifestName, SegmentId};
 use corelog_core::id::{
     DirectoryIndex, EffectId, Instant, Now, ShardId, Timestamp, TopicPartition,
 };
@@ -133,8 +134,19 @@ pub(crate) struct Node {
     pub(crate) fuse: Option<u64>,
     /// The shards that have heard of a failed barrier of their disk.
     told_of_loss: BTreeSet<ShardId>,
-    /// The replicas whose files were removed while the manifest had no room to record that.
-    removed_unrecorded: BTreeSet<TopicPartition>,
+    /// The replicas whose files were removed while the manifest had no room to record that,
+    /// with their directory and the files, until no durable manifest needs those files.
+    removed_unrecorded: BTreeMap<TopicPartition, (DirectoryId, Vec<SegmentId>)>,
+    /// Whether a file was damaged, and no recovery has completed since.
+    pub(crate) is_damaged: bool,
+    /// Whether one ever was. A later recovery may be the first to read that part of the file.
+    pub(crate) was_damaged: bool,
+    /// Whether the last recovery was refused for that damage.
+    pub(crate) needs_salvage: bool,
+    /// What the next recovery does about damage.
+    pub(crate) salvage: Salvage,
+    /// The replicas that a recovery from damaged files has left offline, until one has them online.
+    harmed: BTreeSet<TopicPartition>,
     /// Those that any of its lives has reached.
     pub(crate) loan_paths: BTreeSet<LoanPath>,
 }
@@ -159,7 +171,12 @@ impl Node {
             lines,
             fuse: None,
             told_of_loss,
-            removed_unrecorded: BTreeSet::new(),
+            removed_unrecorded: BTreeMap::new(),
+            is_damaged: false,
+            was_damaged: false,
+            needs_salvage: false,
+            salvage: Salvage::Never,
+            harmed: BTreeSet::new(),
             loan_paths: BTreeSet::new(),
         }
     }

@@ -1,6 +1,9 @@
 //! Notices about followers.
 
+use std::ops::Range;
+
 use crate::id::{LeaderEpoch, Offset, TopicPartition};
+use crate::io::failure::Failure;
 use crate::io::peer::{PeerError, PeerFailure};
 use crate::io::request::AppendError;
 use crate::log::ReadError;
@@ -19,6 +22,10 @@ pub enum LaneNotice {
     Follower(TopicPartition, BrokerId, FollowerEvent),
     /// An offline replica was deleted, and is fetched again.
     Replaced(TopicPartition),
+    /// A follower must truncate these offsets, which were committed, and has kept their bytes.
+    Kept(TopicPartition, Range<Offset>),
+    /// It cannot keep them, and does not truncate yet.
+    NotKept(TopicPartition, Failure),
     /// Requests to a leader fail.
     Unreachable(BrokerId, Address, PeerFailure),
     /// An unfenced broker responds neither to fetches nor to probes.

@@ -39,6 +39,7 @@ use crate::io::message::{Answer, Call, Message};
 use crate::io::request::{Append, AppendError, Fetch, FetchPart, Reply, Request};
 use crate::io::setup::ShardSetup;
 use crate::journal::ring::FileSlot;
+use crate::log::KeptRecords;
 use crate::partition::Waiter;
 use crate::record::{BatchBuilder, BatchHeader, Codec, NewRecord};
 use crate::shard::Shard;
@@ -106,6 +107,7 @@ struct World {
     segment_writes: u64,
     /// The appends to the manifest.
     manifest: Vec<Bytes>,
+    kept: Vec<KeptRecords>,
     replies: Vec<(Ticket, Reply)>,
     notices: Vec<Notice>,
 }
@@ -132,6 +134,7 @@ impl World {
             stored: std::collections::BTreeMap::new(),
             segment_writes: 0,
             manifest: Vec::new(),
+            kept: Vec::new(),
             replies: Vec::new(),
             notices: Vec::new(),
         };
@@ -192,6 +195,10 @@ impl World {
         let files = fx.files.drain(..).map(|FileEffect { id, action }| match action {
             FileAction::FormatJournal(_) => (id, Act::Format),
             FileAction::RemoveSegment(segment) => (id, Act::Remove(segment)),
+            FileAction::KeepRecords(piece) => {
+                self.kept.push(piece);
+                (id, Act::File)
+            }
             FileAction::AppendManifest(bytes) => {
                 self.manifest.push(bytes);
                 (id, Act::File)

@@ -112,6 +112,8 @@ fn an_interrupted_growth_is_completed_and_never_runs_as_a_single_node() {
     // The state before the last step.
     let meta = cluster.data(1).join("meta.properties");
     let grown = fs::read_to_string(&meta).expect("readable");
+    let (_checksum, grown) = grown.split_once('\n').expect("lines");
+    fs::remove_file(meta.with_added_extension("copy")).expect("a cluster's directory has it");
     fs::write(&meta, grown.replace("roles=broker", "roles=broker,controller")).expect("writable");
     let single = ["start", "--set", "controller.quorum.bootstrap.servers="];
     refused(&cluster.run(1, &single), 1, &["completes an interrupted growth"]);

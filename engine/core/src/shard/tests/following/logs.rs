@@ -19,8 +19,9 @@ use crate::record::{BatchBuilder, Codec, Marker, NewRecord, Sequence, Transactio
 use crate::shard::tests::{Disk, append};
 
 fn events(pair: &mut Pair) -> Vec<FollowerEvent> {
-    let events = pair.notices().into_iter().map(|notice| match notice {
-        LaneNotice::Follower(_, BrokerId(2), event) => event,
+    let events = pair.notices().into_iter().filter_map(|notice| match notice {
+        LaneNotice::Follower(_, BrokerId(2), event) => Some(event),
+        LaneNotice::Kept(..) => None,
         other => panic!("{other:?}"),
     });
     events.collect()
@@ -75,9 +76,13 @@ fn a_new_epoch_truncates_only_the_records_that_the_leader_lacks() {
         pair.theirs(0).high_watermark = Some(Offset(4));
         pair.produce(0, 10, 10);
         pair.run(10);
+        let end = pair.ours(0).watermarks().end().position.at;
         pair.elect(0, kept);
         pair.produce(0, 12, 20);
         pair.run(10);
+        let aside = Vec::from_iter(pair.world.kept.iter().flat_map(|piece| piece.bytes.clone()));
+        let first = if kept < 4 { end / 10 * kept as u64 } else { end };
+        assert_eq!(aside, Vec::from_iter(first..end), "committed records are kept aside");
         let expected = Vec::from_iter((kept < 10).then(|| truncated(10, kept, 4)));
         assert_eq!(events(&mut pair), expected);
         assert_eq!(pair.reported(0), (kept + 12, Some(LeaderEpoch(1))));

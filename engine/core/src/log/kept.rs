@@ -1,0 +1,54 @@
+//! The bytes that a truncation below the high watermark keeps aside: they may be the last copy of
+//! committed records.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+
+use crate::file::SegmentId;
+use crate::id::Offset;
+use crate::log::{Log, LogImage};
+use crate::position::{LogVersion, Position};
+
+/// Bytes of one copy, which delays the shard's barriers and manifests.
+const PIECE_BYTES: u64 = if cfg!(test) { 200 } else { 8 << 20 };
+
+/// One piece of those bytes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KeptRecords {
+    /// The file that has the piece.
+    pub segment: SegmentId,
+    /// The version of the log before the truncation. It tells truncations apart.
+    pub version: LogVersion,
+    /// The first byte that the file loses. At 0 the piece is the whole segment.
+    pub first: u64,
+    /// The offset at that byte.
+    pub offset: Offset,
+    /// The piece.
+    pub bytes: Range<u64>,
+}
+
+impl KeptRecords {
+    /// All bytes that a settled log loses when a truncation from offset `from` makes it `after`;
+    /// none if no record of them is known to be committed.
+    #[must_use]
+    pub fn of(log: &Log, from: Offset, after: &LogImage) -> VecDeque<KeptRecords> {
+        let mut pieces = VecDeque::new();
+        let from = from.max(log.watermarks.log_start());
+        if !log.is_replicated() || from >= log.high_watermark_offset() {
+            return pieces;
+        }
+        for (at, old) in log.segments.iter().enumerate() {
+            let new = after.segments.get(at).filter(|new| new.generation == old.generation);
+            let stays = new.and_then(|new| new.end);
+            let (first, offset) = stays.map_or((0, old.base), |end| (end.bytes, end.next_offset));
+            let end = log.end_of_segment(Position::start_of(old.base)).at;
+            let step = if first == 0 { end.max(1) } else { PIECE_BYTES };
+            let (segment, version) = (old.id(log.partition), log.version);
+            for start in (first..end).step_by(step as usize) {
+                let bytes = start..end.min(start + step);
+                pieces.push_back(KeptRecords { segment, version, first, offset, bytes });
+            }
+        }
+        pieces
+    }
+}

@@ -1,0 +1,181 @@
+//! Files that are kept for the operator, and the findings that last until those files are removed.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::ops::Range;
+use std::os::unix::fs::{FileExt, MetadataExt};
+use std::path::{Path, PathBuf};
+
+use corelog_core::boot::effect::Kept;
+use corelog_core::finding::{Finding, Findings};
+use corelog_core::id::TopicPartition;
+use corelog_core::log::KeptRecords;
+use corelog_core::position::LogVersion;
+use corelog_os::file::{self, Access, Existence};
+
+use crate::storage::layout::{Layout, parse_orphan};
+use crate::storage::replace::{replace_file, sync_parent};
+
+const DAMAGED: &str = "damaged";
+const TRUNCATED: &str = "truncated";
+/// Begins the name of a salvage's directory in [`DAMAGED`].
+const START: &str = "start-";
+/// In that directory: one line for each damage.
+const CAUSES: &str = "damage.txt";
+/// Likewise: one line for each partition that may have lost its last records.
+const LOSSES: &str = "losses.txt";
+
+/// Bytes that are copied in one go, and that a read error leaves as zeros.
+const COPY_BYTES: usize = 64 << 10;
+
+/// The directory of one salvage.
+#[derive(Debug)]
+pub(super) struct Damaged<'a> {
+    layout: &'a Layout,
+    pub(super) path: PathBuf,
+}
+
+impl Damaged<'_> {
+    pub(super) fn new(layout: &Layout, start: u32) -> Damaged<'_> {
+        Damaged { layout, path: layout.root().join(DAMAGED).join(format!("{START}{start}")) }
+    }
+
+    pub(super) fn keep(&self, kept: &Kept) -> io::Result<()> {
+        match kept {
+            Kept::Entries(file) => self.copy(&self.layout.entries(*file)),
+            Kept::Manifest(name) => self.copy(&self.layout.manifest(*name)),
+            Kept::SegmentEnd(segment, at) => {
+                let name = format!("{}-{}.from-{at}", name_of(segment.partition), segment.name());
+                copy(&self.layout.segment(*segment), *at..u64::MAX, &self.place(&name)?, 0)
+            }
+            Kept::MetadataLog => self.move_metadata_log(),
+            Kept::Losses(all) => {
+                let lines = all.iter().map(|(one, end)| format!("{} {end}\n", name_of(*one)));
+                self.append(LOSSES, &String::from_iter(lines))
+            }
+        }
+    }
+
+    pub(super) fn copy(&self, file: &Path) -> io::Result<()> {
+        let name = file.file_name().expect("a file has a name").to_string_lossy();
+        copy(file, 0..u64::MAX, &self.place(&name)?, 0)
+    }
+
+    pub(super) fn add_cause(&self, cause: &str) -> io::Result<()> {
+        self.append(CAUSES, &format!("{cause}\n"))
+    }
+
+    fn append(&self, name: &str, lines: &str) -> io::Result<()> {
+        create(&self.path)?;
+        let path = self.path.join(name);
+        replace_file(&path, (fs::read_to_string(&path).unwrap_or_default() + lines).as_bytes())
+    }
+
+    /// A path that is not taken: after a restore, the number of a start can repeat.
+    fn place(&self, name: &str) -> io::Result<PathBuf> {
+        create(&self.path)?;
+        let names = std::iter::once(name.to_owned()).chain((1..).map(|n| format!("{n}.{name}")));
+        Ok(names.map(|name| self.path.join(name)).find(|path| !path.exists()).expect("a number"))
+    }
+
+    fn move_metadata_log(&self) -> io::Result<()> {
+        let (from, to) = (self.layout.partition(TopicPartition::METADATA), self.place("metadata")?);
+        match fs::rename(&from, &to) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+            moved => moved.and_then(|()| sync_parent(&to)).and_then(|()| sync_parent(&from)),
+        }
+    }
+}
+
+/// Keeps a piece of the records that a follower is about to truncate. Can be repeated.
+pub(crate) fn keep_records(layout: &Layout, piece: &KeptRecords) -> io::Result<()> {
+    let KeptRecords { segment, version: LogVersion { start, change }, first, offset, bytes } =
+        piece;
+    let name = format!("{}.{start}-{change}", name_of(segment.partition));
+    let directory = layout.root().join(TRUNCATED).join(name);
+    create(&directory)?;
+    let (from, to) = (layout.segment(*segment), directory.join(format!("{:020}.log", offset.0)));
+    // A file with a second link is neither recycled nor freed in steps.
+    if *first == 0 && fs::hard_link(&from, &to).is_ok() {
+        return sync_parent(&to);
+    }
+    let inode = |path: &Path| fs::metadata(path).ok().map(|facts| facts.ino());
+    if inode(&from) == inode(&to) {
+        return sync_parent(&to);
+    }
+    copy(&from, bytes.clone(), &to, bytes.start - first)
+}
+
+fn name_of(partition: TopicPartition) -> String {
+    format!("{}-{}", partition.topic, partition.index.0)
+}
+
+/// Creates a directory two levels below the data directory, durably.
+fn create(directory: &Path) -> io::Result<()> {
+    fs::create_dir_all(directory)?;
+    directory.ancestors().take(2).try_for_each(sync_parent)
+}
+
+/// Copies what can be read of these bytes, durably. Runs of zeros take no space.
+fn copy(from: &Path, bytes: Range<u64>, to: &Path, at: u64) -> io::Result<()> {
+    let source = match File::open(from) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+        source => source?,
+    };
+    let len = bytes.end.min(source.metadata()?.len()).saturating_sub(bytes.start);
+    let target = File::from(file::open(to, Access::Write, Existence::Either)?);
+    let (mut buffer, zeros) = (vec![0; COPY_BYTES], vec![0; COPY_BYTES]);
+    for done in (0..len).step_by(COPY_BYTES) {
+        let piece = &mut buffer[..COPY_BYTES.min((len - done) as usize)];
+        match source.read_exact_at(piece, bytes.start + done) {
+            Ok(()) if zeros.starts_with(piece) => {}
+            Ok(()) => target.write_all_at(piece, at + done)?,
+            Err(error) => {
+                let (from, byte) = (from.display(), bytes.start + done);
+                tracing::warn!(%error, byte, "the copy of {from} lacks bytes that cannot be read");
+            }
+        }
+    }
+    target.set_len(target.metadata()?.len().max(at + len))?;
+    target.sync_all().and_then(|()| sync_parent(to))
+}
+
+/// Adds the findings for the files that are kept in a data directory.
+pub fn find_kept(directory: &Path, findings: &mut Findings) {
+    for (name, path) in filled(&directory.join(TRUNCATED)) {
+        let path = path.display();
+        let finding = Finding::fault(
+            "committed_records_truncated",
+            format!("the leader lacked committed records, which this follower has kept in {path}"),
+            "read the files with `corelog log dump`, produce again what you need, then remove them",
+        );
+        let partition = name.split('.').next().and_then(parse_orphan);
+        findings.add(Finding { partition, ..finding });
+    }
+    let salvages = filled(&directory.join(DAMAGED));
+    for (_, path) in salvages.filter(|(name, _)| name.starts_with(START)) {
+        let read = |name| fs::read_to_string(path.join(name)).unwrap_or_default();
+        let (causes, losses, path) = (read(CAUSES), read(LOSSES), path.display());
+        let cause = causes.lines().next().unwrap_or("damaged files");
+        findings.add(Finding::note(
+            "files_salvaged",
+            format!("a start has recovered from this: {cause}"),
+            format!("check the disk, and remove {path} once all replicas are in sync"),
+        ));
+        for (name, end) in losses.lines().filter_map(|line| line.split_once(' ')) {
+            let finding = Finding::fault(
+                "records_possibly_lost",
+                format!("records from offset {end} on may be lost: no other replica was in sync"),
+                format!("the damaged files are in {path}; remove that directory to accept this"),
+            );
+            findings.add(Finding { partition: parse_orphan(name), ..finding });
+        }
+    }
+}
+
+/// The names and paths of the subdirectories that are not empty.
+fn filled(directory: &Path) -> impl Iterator<Item = (String, PathBuf)> + use<> {
+    let all = fs::read_dir(directory).into_iter().flatten().flatten();
+    all.map(|entry| (entry.file_name().to_string_lossy().into_owned(), entry.path()))
+        .filter(|(_, path)| file::names(path).is_ok_and(|names| !names.is_empty()))
+}
