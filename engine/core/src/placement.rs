@@ -182,6 +182,14 @@ impl Placement {
         }
     }
 
+    /// Whether the controller has recorded this broker's replica as offline.
+    pub(crate) fn is_recorded_offline(&self, partition: TopicPartition) -> bool {
+        let topic = self.image().topic_by_id(partition.topic);
+        let mut replicas = topic.into_iter().flat_map(|topic| topic.replicas(partition.index));
+        let recorded = replicas.find(|(broker, _)| *broker == self.broker()).and_then(|(_, id)| id);
+        recorded.is_some_and(|id| self.index_of(offline_id(id)).is_some())
+    }
+
     /// The directory of a partition; `None` if it is not in use, or the partition is not hosted.
     #[must_use]
     pub fn directory(&self, partition: TopicPartition) -> Option<DirectoryIndex> {

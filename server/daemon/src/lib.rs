@@ -38,6 +38,7 @@ mod ownership;
 mod probe;
 mod ready;
 mod reload;
+mod repair_notice;
 mod run_settings;
 mod storage;
 mod voter_features;

@@ -16,7 +16,7 @@ use corelog_drive::{LogDirectory, ShardHandle};
 
 use super::refusal::Refusal;
 use super::severity::Severity;
-use super::{cluster_notice, limit_log};
+use super::{cluster_notice, limit_log, repair_notice};
 
 /// Whether a completed index has been logged at level info.
 static INDEX_COMPLETED: AtomicBool = AtomicBool::new(false);
@@ -98,6 +98,7 @@ fn words(names: &Names<'_>, notice: &Notice) -> (Severity, Refusal) {
         }
         Notice::NoSnapshot(fault) => (Severity::Warn, no_snapshot(fault)),
         Notice::LateTransaction(late) => (Severity::Warn, names.late_transaction(late)),
+        Notice::Repair(partition, notice) => repair_notice::words(names.image, *partition, notice),
         Notice::Cluster(notice) => cluster_notice::words(names.image, notice),
         Notice::Rebalanced(group, rebalance) => {
             let found = format!("group {group} has rebalanced: {rebalance}");

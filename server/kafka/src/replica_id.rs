@@ -7,7 +7,7 @@ use corelog_core::metadata::record::BrokerId;
 use corelog_wire::messages::fetch::FetchRequest;
 
 /// The replica id of tools that read from any replica.
-const DEBUGGING: i32 = -2;
+pub(crate) const DEBUGGING: i32 = -2;
 
 /// From this version of Fetch on, a follower may serve a consumer (KIP-392).
 const ANY_REPLICA_FROM: i16 = 11;
@@ -34,6 +34,13 @@ pub(crate) fn of_fetch(version: i16, request: &FetchRequest) -> i32 {
     } else {
         request.replica_id
     }
+}
+
+/// Whether a Fetch request claims to come from a follower, or from a broker that repairs its log.
+/// Unlike a debugging tool, such a broker names its epoch.
+pub(crate) fn is_from_broker(version: i16, request: &FetchRequest) -> bool {
+    let id = of_fetch(version, request);
+    id >= 0 || (id == DEBUGGING && request.replica_state.replica_epoch >= 0)
 }
 
 /// The sender of a Fetch request.

@@ -87,6 +87,8 @@ pub(super) struct Totals {
     pub(super) damaged_batches: u64,
     pub(super) late_transactions: u64,
     pub(super) committed_truncations: u64,
+    pub(super) repairs: u64,
+    pub(super) skips: u64,
     /// Bytes of batches in responses to followers.
     pub(super) replicated_bytes: u64,
     pub(super) isr_shrinks: u64,

@@ -7,7 +7,7 @@ use bytes::{Bytes, BytesMut};
 use corelog_core::boot::{DirectoryFacts, MembershipPlan, Refetch, Salvage};
 use corelog_core::id::{ShardId, Ticket};
 use corelog_core::io::effect::{Effects, Notice, SnapshotFault};
-use corelog_core::io::event::Event;
+use corelog_core::io::event::{Event, Failure};
 use corelog_core::io::handover::HandoverStep;
 use corelog_core::io::lifecycle::ClusterFailure;
 use corelog_core::io::peer::{PeerRequest, SendToPeer};
@@ -24,7 +24,7 @@ use super::front::{Ask, Front};
 use super::network::{Caller, Packet, address};
 use super::plan::Plan;
 use super::{Action, Cluster, Path, ensure};
-use crate::sim::disk::Name;
+use crate::sim::disk::{Disk, Inode, Name};
 use crate::sim::rng::Rng;
 use crate::sim::scenario::Faults;
 use crate::sim::world::directories::Directories;
@@ -144,13 +144,21 @@ impl Broker {
 
     /// The bytes of these pieces; `None` if a file is gone or too short.
     pub(super) fn read(&self, pieces: &[Piece]) -> Option<Bytes> {
+        self.read_with(pieces, |disk, inode, at, len| Some(disk.read(inode, at, len)))
+    }
+
+    pub(super) fn read_with(
+        &self,
+        pieces: &[Piece],
+        read: fn(&Disk, Inode, u64, u64) -> Option<Bytes>,
+    ) -> Option<Bytes> {
         let mut bytes = BytesMut::new();
         for piece in pieces {
             match piece {
                 Piece::Memory(memory) => bytes.extend_from_slice(memory),
                 Piece::File { directory, segment, at, len, .. } => {
                     let disk = &self.node.directories[*directory].disk;
-                    let read = disk.read(disk.find(Name::Segment(*segment))?, *at, *len);
+                    let read = read(disk, disk.find(Name::Segment(*segment))?, *at, *len)?;
                     (read.len() as u64 == *len).then(|| bytes.extend_from_slice(&read))?;
                 }
             }
@@ -422,6 +430,14 @@ impl Cluster {
         self.counters.count_notice(notice);
         let has_had_disk_faults = self.broker(id).has_had_disk_faults;
         let is_excused = match notice {
+            Notice::Damaged(..)
+            | Notice::Uncleanable(..)
+            | Notice::CoordinatorUnreadable(..)
+            | Notice::PartitionOffline(_, Failure::Lost)
+                if self.defective == Some(id) =>
+            {
+                true
+            }
             Notice::ShardOffline(..)
             | Notice::DirectoryOffline(..)
             | Notice::PartitionOffline(..) => {

@@ -9,6 +9,7 @@ use corelog_core::io::notice::ClusterNotice;
 use corelog_core::io::notice::lane::{FollowerEvent, LaneNotice};
 use corelog_core::io::notice::lifecycle::{LifecycleNotice, Return};
 use corelog_core::io::notice::observer::ObserverNotice;
+use corelog_core::io::notice::repair::RepairNotice;
 use corelog_core::io::peer::{
     Channel, LaneClass, MetadataFetched, PeerError, PeerFailure, PeerRequest, PeerResponse,
 };
@@ -90,6 +91,12 @@ pub enum Path {
     VoterChange,
     /// A quorum has begun again from a survivor.
     Recovery,
+    /// A damaged segment has got batches of another replica.
+    SegmentPatched,
+    /// A damaged log was replaced by a differently compacted copy.
+    LogCopied,
+    /// An offline replica was rebuilt.
+    ReplicaRebuilt,
     /// A log was sent to another shard.
     ShardHandover,
     /// A log was removed on another shard than its default owner.
@@ -135,7 +142,15 @@ impl Counters {
     }
 
     pub(super) fn count_notice(&mut self, notice: &Notice) {
-        let Notice::Cluster(notice) = notice else { return };
+        let notice = match notice {
+            Notice::Cluster(notice) => notice,
+            Notice::Repair(_, RepairNotice::Patched(..)) => {
+                return self.count(Path::SegmentPatched);
+            }
+            Notice::Repair(_, RepairNotice::Copied(..)) => return self.count(Path::LogCopied),
+            Notice::Repair(_, RepairNotice::Rebuilt) => return self.count(Path::ReplicaRebuilt),
+            _ => return,
+        };
         self.count(match notice {
             ClusterNotice::Lane(LaneNotice::LinkBroken(..)) => Path::LinkBroken,
             ClusterNotice::Lane(LaneNotice::Follower(.., FollowerEvent::Rebuilding { .. })) => {

@@ -26,6 +26,8 @@ pub(super) enum Fault {
     SlowDisk,
     FullDisk,
     FailingDisk,
+    /// Flipped bits and unreadable bytes in segments and indexes.
+    Defects,
     /// A broker loses all its links, in one direction or both.
     Isolation,
     /// One link between two machines is cut, in one direction or both.
@@ -86,6 +88,7 @@ impl Cluster {
             Fault::Stop => self.stop(id),
             Fault::Pause => self.broker(id).freeze = Freeze::Process,
             Fault::HungDisk => self.broker(id).freeze = Freeze::Disk,
+            Fault::Defects => self.add_defects(id),
             Fault::SlowDisk => self.broker(id).faults.slow = 2,
             Fault::FullDisk => {
                 let disks = self.broker(id).node.directories.all_mut().map(|one| &mut one.disk);

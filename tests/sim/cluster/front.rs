@@ -31,6 +31,7 @@ use super::clients::coordinator_partition;
 use super::network::{CallId, Packet, PeerResult};
 use super::sessions::{SessionUse, Sessions};
 use super::{Cluster, ensure};
+use crate::sim::disk::Disk;
 use crate::sim::world::Step;
 
 /// The tickets of one call differ in so many low bits.
@@ -112,12 +113,17 @@ impl Cluster {
             Ask::Peer(PeerRequest::Fetch(fetch)) => {
                 let odds = self.network.weather.evictions;
                 match broker.front.sessions.begin(fetch, odds, &mut env.rng.schedule) {
-                    Ok(begun) => vec![follower_fetch(from, fetch, &session.insert(begun).1, now)],
+                    Ok(begun) => {
+                        vec![follower_fetch(Some(from), fetch, &session.insert(begun).1, now)]
+                    }
                     Err(error) => {
                         return self
                             .respond(call, Response::Peer(Err(PeerFailure::Refused(error))));
                     }
                 }
+            }
+            Ask::Peer(PeerRequest::FetchForRepair(fetch)) => {
+                vec![follower_fetch(None, fetch, &fetch.parts, now)]
             }
             Ask::Peer(PeerRequest::ListOffsets(all)) => {
                 vec![Request::Lookup(all.iter().map(|one| lookup(one, image)).collect())]
@@ -179,7 +185,7 @@ impl Cluster {
     /// Reads and verifies the records of one partition, and has any damage located.
     fn read_records(&mut self, id: BrokerId, mut fetched: Fetched) -> Result<Read, ReadError> {
         let pieces = std::mem::take(&mut fetched.pieces);
-        let records = self.broker(id).read(&pieces).unwrap_or_default();
+        let records = self.broker(id).read_with(&pieces, Disk::read_device).unwrap_or_default();
         if let Some(mut check) = BatchCheck::of(&pieces)
             && !check.passes(&records)
         {
@@ -217,6 +223,10 @@ impl Cluster {
                     news.map(|news| PeerResponse::Fetch(session.id, news))
                         .map_err(PeerFailure::Refused)
                 }
+                (Ask::Peer(PeerRequest::FetchForRepair(fetch)), Reply::Fetch(mut results), _) => {
+                    let result = read(results.remove(0)).map(replica_fetched).map_err(read_error);
+                    Ok(PeerResponse::Fetch(0, vec![(fetch.parts[0].partition, result)]))
+                }
                 (_, Reply::Fetch(mut results), None) => {
                     return Some(Response::Fetch(read(results.remove(0))));
                 }
@@ -252,8 +262,9 @@ fn named(image: &Image, (topic, index): &PartitionName) -> TopicPartition {
     TopicPartition { topic, index: PartitionIndex(*index as u32) }
 }
 
+/// A fetch for a repair names no follower.
 fn follower_fetch(
-    id: BrokerId,
+    id: Option<BrokerId>,
     fetch: &ReplicaFetch,
     parts: &[ReplicaFetchPart],
     now: Now,
@@ -273,7 +284,10 @@ fn follower_fetch(
         deadline: now.instant.plus_ms(wait_ms.into()),
         isolation: Isolation::ReadUncommitted,
         parts: parts.collect(),
-        reader: Reader::Follower { id, epoch: fetch.broker_epoch },
+        reader: id.map_or(Reader::AnyReplica { rack: None }, |id| Reader::Follower {
+            id,
+            epoch: fetch.broker_epoch,
+        }),
     })
 }
 

@@ -14,6 +14,7 @@ mod clients;
 mod controller;
 mod controllers;
 mod counters;
+mod defects;
 mod faults;
 mod front;
 mod links;
@@ -99,6 +100,8 @@ struct Cluster {
     clients: Clients,
     audit: Audit,
     counters: Counters,
+    /// The broker whose files get defects.
+    defective: Option<BrokerId>,
     is_healed: bool,
     /// Brokers that stop are not started again.
     is_over: bool,
@@ -110,6 +113,7 @@ impl Cluster {
         let plan = Plan::draw(seed, &mut setup);
         let plan = if seed % 4 == 3 { plan.with_rollbacks() } else { plan };
         let plan = if seed % 8 == 5 { plan.with_damaged_files() } else { plan };
+        let plan = if seed % 4 == 2 { plan.with_defects(&mut setup) } else { plan };
         Cluster::with_plan(plan, (seed, setup), detail)
     }
 
@@ -126,6 +130,7 @@ impl Cluster {
             events: 0,
             audit: Audit::default(),
             counters: Counters::default(),
+            defective: None,
             is_healed: false,
             is_over: false,
         }

@@ -121,7 +121,7 @@ impl Cluster {
         if let Some((id, name, why)) = partition {
             return Some(format!("{id:?} of {name} is not at rest: {why}"));
         }
-        if let Some(why) = self.unrest_of_quorum() {
+        if let Some(why) = self.unrepaired().or_else(|| self.unrest_of_quorum()) {
             return Some(why);
         }
         if let Some(client) = self.clients.unfinished() {

@@ -44,6 +44,7 @@ fn a_few_seeds_reach_the_rare_paths() {
         Path::HandOver,
         Path::VoterChange,
         Path::Recovery,
+        Path::SegmentPatched,
         Path::ShardHandover,
         Path::RemovalAfterHandover,
     ];

@@ -20,8 +20,9 @@
 //!   change that it was to cover, at once and for good.
 //! - Files take `capacity` bytes together; a write that exceeds it fails, after a part perhaps.
 //!
-//! What is stable never changes by itself; tests of detection use [`Disk::flip`].
+//! What is stable never changes by itself; tests of detection use [`Disk::flip`] or a [`Defect`].
 
+mod defect;
 mod file;
 mod recycle;
 
@@ -31,6 +32,7 @@ use bytes::Bytes;
 use corelog_core::file::{JournalFile, ManifestName, RescueFile, SegmentId, SnapshotId};
 use corelog_core::id::{TopicId, TopicPartition};
 
+pub use self::defect::Defect;
 use self::file::{Act, File, Tear};
 use crate::sim::rng::Rng;
 
@@ -133,6 +135,7 @@ pub struct Disk {
     open: BTreeMap<Op, Targets>,
     /// Manifests that are not whole yet.
     drafts: BTreeMap<ManifestName, Vec<u8>>,
+    defects: Vec<(Inode, Defect)>,
     next: u64,
     reports: u64,
     /// Bytes that all files may take together.

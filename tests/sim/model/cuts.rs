@@ -90,7 +90,7 @@ impl Model {
         let right = match range {
             DeletedRange::From(to) => last <= end && end <= to.0,
             DeletedRange::All(next) => end == next.0,
-            DeletedRange::Before(_) => false,
+            DeletedRange::Before(_) | DeletedRange::Damaged => false,
         };
         let is_restarted = matches!(range, DeletedRange::All(..)) || end < log.start;
         log.high = end;
@@ -120,7 +120,7 @@ impl Model {
             log.cuts.count += 1;
             let least = match range {
                 DeletedRange::From(to) | DeletedRange::All(to) => to.0,
-                DeletedRange::Before(_) => 0,
+                DeletedRange::Before(_) | DeletedRange::Damaged => 0,
             };
             let deleted = log.delete(log.may_start);
             for uid in log.lose(range).into_iter().chain(deleted) {

@@ -101,6 +101,6 @@ impl Model {
 fn wanted(deletion: &Deletion) -> Option<i64> {
     match deletion.range {
         DeletedRange::Before(before) => before.map(|before| before.0),
-        DeletedRange::From(_) | DeletedRange::All(..) => None,
+        DeletedRange::From(_) | DeletedRange::All(..) | DeletedRange::Damaged => None,
     }
 }

@@ -36,6 +36,7 @@ mod report;
 mod rescan;
 mod salvage;
 mod settle;
+mod short_segments;
 mod snapshots;
 mod strays;
 #[cfg(test)]

@@ -7,6 +7,7 @@ use std::fmt;
 use corelog_mem::{BLOCK, SlabSlice, align_up};
 
 use crate::boot::effect::BootEffect;
+use crate::boot::short_segments::mark_short_segments;
 use crate::file::{PADDING, SegmentId};
 use crate::id::{Offset, Timestamp, TopicPartition};
 use crate::journal::entry::{EntryHead, EntryKind};
@@ -124,6 +125,8 @@ pub(super) struct Replay {
     others: Vec<SegmentId>,
     /// Bytes of segment writes made.
     pub(super) written: u64,
+    /// Whether other replicas can repair its closed segments.
+    pub(super) is_repairable: bool,
 }
 
 /// What a partition that turns out not to be servable goes back to: the next start must judge the
@@ -158,6 +161,7 @@ impl Replay {
             lengths: BTreeMap::new(),
             others: Vec::new(),
             written: 0,
+            is_repairable: false,
         }
     }
 
@@ -179,7 +183,7 @@ impl Replay {
     /// The least lengths that the files of its segments must have, in bytes, of those that must
     /// have any. Not whole blocks for the active one: it may have been sealed since.
     pub(super) fn needed_lengths(&self) -> impl Iterator<Item = (SegmentId, u64)> {
-        let closed = self.image.segments.iter();
+        let closed = self.image.segments.iter().filter(|segment| segment.damage.is_empty());
         let closed = closed.filter_map(|s| Some((s.id(self.partition), s.end?.bytes)));
         let active = (self.file(self.frontier), self.frontier.at);
         closed.chain([active]).filter(|(_, needed)| *needed > 0)
@@ -216,6 +220,9 @@ impl Replay {
     /// of its segment was cut, and is to lose the rest.
     pub(super) fn note_files(&mut self, files: &[(SegmentId, u64)]) {
         self.lengths = files.iter().copied().collect();
+        if self.is_repairable {
+            mark_short_segments(&mut self.image, self.partition, &self.lengths);
+        }
         for (file, len) in files {
             if self.own_file(file.base) != Some(*file) {
                 self.others.push(*file);

@@ -15,6 +15,7 @@ use crate::boot::partitions::{Partitions, Salvaged, Work};
 use crate::boot::replay::{Offline, Replay};
 use crate::boot::salvage::is_redundant;
 use crate::boot::settle::Settle;
+use crate::boot::short_segments::is_repairable;
 use crate::boot::strays::Strays;
 use crate::boot::verify::Verify;
 use crate::boot::{BootPlan, Phase, Progress};
@@ -219,7 +220,9 @@ impl Rescan {
         let mut works = Vec::new();
         for partition in settle.partitions() {
             let entries = entries.remove(&partition).unwrap_or_default();
-            works.push(self.work(partition, entries));
+            let mut work = self.work(partition, entries);
+            work.replay.is_repairable = is_repairable(partition, &settle.placement);
+            works.push(work);
         }
         settle.skip_unknown(&entries);
         Some((Partitions::new(works).salvaging(std::mem::take(&mut self.salvaged)), settle))

@@ -74,7 +74,7 @@ pub(super) struct Settle {
     image: Arc<Image>,
     snapshots: SnapshotFiles,
     now: Timestamp,
-    placement: Placement,
+    pub(super) placement: Placement,
     directory: DirectoryIndex,
     /// Those of the directory.
     shards: Vec<ShardId>,

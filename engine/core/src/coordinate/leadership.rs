@@ -81,6 +81,17 @@ impl<C: Coordinator> Coordinators<C> {
         cx: &mut Context<'_>,
     ) {
         self.unload_if_deposed(partition, partitions, cx);
+        // A repair announces the role again.
+        let has_failed = |slot: &LogSlot| {
+            self.hosts.get(slot).is_some_and(|host| matches!(host.stage, Stage::Failed(_)))
+        };
+        if let Some(slot) = partitions.slot(partition).filter(has_failed)
+            && let Some((_, epoch)) = leading(partition, partitions)
+            && !self.is_over
+        {
+            self.unload(slot, cx);
+            self.begin(slot, (partition, epoch), cx);
+        }
         if self.cluster.is_some() && !self.is_over {
             self.begin_one(partition, partitions, cx);
         }

@@ -20,6 +20,7 @@ use crate::io::job::RunJob;
 use crate::io::message::Message;
 use crate::io::notice::ClusterNotice;
 use crate::io::notice::observer::ObserverNotice;
+use crate::io::notice::repair::RepairNotice;
 use crate::io::peer::SendToPeer;
 use crate::io::request::Reply;
 use crate::io::verify::DamageNotice;
@@ -171,6 +172,8 @@ pub enum FileAction {
     RemoveSegment(SegmentId),
     /// Removes a partition's directory. A missing one is no failure.
     RemovePartition(TopicPartition),
+    /// Keeps damaged files, or removes kept ones. A missing file is no failure.
+    Quarantine(Quarantine),
     /// Makes a rescue file, with what a failed segment would not take: temporary file, sync,
     /// rename, directory sync.
     Rescue(RescueFile, Bytes),
@@ -181,6 +184,31 @@ pub enum FileAction {
     /// Replaces `registration.properties` in the metadata directory: temporary file, sync, rename,
     /// directory sync.
     WriteRegistration(Bytes),
+}
+
+/// See [`FileAction::Quarantine`].
+#[derive(Clone, Copy, Debug)]
+pub enum Quarantine {
+    /// Gives a segment's file a second name, which only the operator removes.
+    Segment(SegmentId),
+    /// Moves the directory of an offline replica.
+    Replica(TopicPartition),
+    /// Removes the moved directories of a replica.
+    Release(TopicPartition),
+}
+
+impl Quarantine {
+    /// The place of the files, below the data directory.
+    #[must_use]
+    pub fn directory(self) -> String {
+        let (kind, partition) = match self {
+            Quarantine::Segment(segment) => ("skipped", segment.partition),
+            Quarantine::Replica(partition) | Quarantine::Release(partition) => {
+                ("offline", partition)
+            }
+        };
+        format!("damaged/{kind}-{}-{}", partition.topic, partition.index.0)
+    }
 }
 
 /// Why there is no new snapshot of the metadata.
@@ -252,6 +280,8 @@ pub enum Notice {
     NoSnapshot(SnapshotFault),
     /// A limit was reached on this partition. Sent each time: the receiver bounds the rate.
     LimitReached(TopicPartition, Limit),
+    /// The repair of a replica has advanced, or is blocked.
+    Repair(TopicPartition, RepairNotice),
     /// A group has rebalanced.
     Rebalanced(GroupId, Box<Rebalance>),
     /// Something has happened to a broker in a cluster.

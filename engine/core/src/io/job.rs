@@ -16,6 +16,7 @@ use crate::metadata::snapshot::Snapshot;
 use crate::metadata::{Delta, Image};
 use crate::record::BatchHeader;
 use crate::record::records::{first_at_or_after, offset_of_max_timestamp};
+use crate::rewrite::{Input, Rewrite, Rewritten};
 
 /// Has a helper thread run a job; answered
 /// [`Event::Finished`](crate::io::event::Event::Finished). In no order with anything.
@@ -40,6 +41,8 @@ pub enum Job {
     Clean(Box<Work>),
     /// A large batch, to be copied into slabs.
     Copy(CopyBatch),
+    /// A piece of a segment that is being repaired.
+    Rewrite(Box<Rewrite>, Input),
     /// The metadata, as the bytes of a file.
     Snapshot(Snapshot),
     /// The same for metadata that are not published before the file is durable.
@@ -65,6 +68,8 @@ pub enum Finished {
     Cleaned(Box<Result<Worked, Uncleanable>>),
     /// To [`Job::Copy`].
     Copied(CopiedBatch),
+    /// To [`Job::Rewrite`].
+    Rewritten(Box<Rewritten>),
     /// To [`Job::Snapshot`] and [`Job::Install`].
     Snapshot(Result<Bytes, String>),
     /// To [`Job::Replay`].
@@ -85,6 +90,7 @@ impl Job {
             Job::Match(lookup) => Finished::Matched(lookup.run()),
             Job::Clean(work) => Finished::Cleaned(Box::new(work.run())),
             Job::Copy(batch) => Finished::Copied(batch.run()),
+            Job::Rewrite(rewrite, input) => Finished::Rewritten(Box::new(rewrite.run(input))),
             Job::Snapshot(snapshot) | Job::Install(snapshot) => {
                 Finished::Snapshot(snapshot.encode())
             }

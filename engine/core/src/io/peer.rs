@@ -55,6 +55,8 @@ pub enum Channel {
     Probe(BrokerId),
     /// Transaction markers for a leader.
     Markers(BrokerId),
+    /// Fetches for the repair of a damaged log.
+    Repair(BrokerId),
     /// Questions to a transaction coordinator.
     Verification(BrokerId),
 }
@@ -69,6 +71,7 @@ impl Channel {
             Channel::Lane(id, _)
             | Channel::Probe(id)
             | Channel::Markers(id)
+            | Channel::Repair(id)
             | Channel::Verification(id) => Some(id),
         }
     }
@@ -108,6 +111,8 @@ pub enum PeerRequest {
     Envelope(Envelope),
     /// Fetch as a follower.
     Fetch(ReplicaFetch),
+    /// Fetch of committed batches from any replica; answered [`PeerResponse::Fetch`].
+    FetchForRepair(ReplicaFetch),
     /// ListOffsets as a follower.
     ListOffsets(Vec<OffsetQuestion>),
     /// WriteTxnMarkers.

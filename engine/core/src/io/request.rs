@@ -436,6 +436,8 @@ pub enum DeletedRange {
     From(Offset),
     /// All, and the next one has this offset: a replica has nothing that its leader still has.
     All(Offset),
+    /// The damaged ones that no replica has. Alone in its request; the result is their number.
+    Damaged,
 }
 
 /// Moves a partition to a directory (KIP-113). To the one that it is in: it stays there.

@@ -79,7 +79,7 @@ impl Lanes {
         cx: &mut Context<'_>,
     ) {
         let Role::Follower { leader, epoch } = partitions.role(partition) else {
-            self.revival.note(partition, partitions, cx.now.instant);
+            self.revival.note(partition, partitions, cx);
             if let Some(member) = self.members.get_mut(&partition) {
                 member.is_retired = true;
                 let last = (member.leader, member.follower.epoch());
@@ -304,6 +304,9 @@ impl Lanes {
             && !mem::replace(&mut member.checks_start, true)
         {
             self.starts.push_back((cx.now.instant.plus_ms(START_CHECK_MS), partition));
+        }
+        if lag <= 0 {
+            self.revival.on_caught_up(partition, partitions, cx);
         }
     }
 

@@ -30,7 +30,6 @@ use crate::io::cluster::{ClusterSettings, ReplicationSettings};
 use crate::io::context::Context;
 use crate::io::followers::FollowerFacts;
 use crate::io::message::{Answer, Message, Spent};
-use crate::io::notice::lane::LaneNotice;
 use crate::io::setup::ShardSetup;
 use crate::io::throttle::Throttle;
 use crate::map::Map;
@@ -40,6 +39,7 @@ use lane::{Lane, LaneKey};
 use members::Member;
 use notices::Notices;
 use revival::Revival;
+pub(crate) use revival::is_redundant;
 
 /// Partitions or batches that one step handles: about a millisecond's worth.
 const PIECE: usize = if cfg!(test) { 4 } else { 1_000 };
@@ -100,7 +100,7 @@ impl Lanes {
                 "follower.replication.throttled.replicas",
                 Message::FollowerThrottle,
             ),
-            revival: Revival::new(setup, cluster.replication.socket_timeout_ms),
+            revival: Revival::new(setup),
             notices: Notices::default(),
             facts: FollowerFacts::default(),
             overdue: BTreeSet::new(),
@@ -144,11 +144,17 @@ impl Lanes {
         self.end_backoffs(partitions, cx);
         self.check_starts(partitions, cx);
         self.read_next(partitions, cx);
-        for partition in self.revival.on_tick(partitions, cx) {
-            self.notices.give(LaneNotice::Replaced(partition), cx);
-        }
+        self.revival.on_tick(partitions, cx);
         self.throttle.on_tick(cx);
         self.notices.on_tick(cx);
+    }
+
+    pub(crate) fn revival(&self) -> &Revival {
+        &self.revival
+    }
+
+    pub(crate) fn revival_mut(&mut self) -> &mut Revival {
+        &mut self.revival
     }
 
     /// The broker stops: no more requests, appends or truncations begin.

@@ -33,7 +33,7 @@ impl Notices {
         }
         let kind = match &notice {
             LaneNotice::Follower(.., FollowerEvent::Retrying(_) | FollowerEvent::Failed(_)) => 1,
-            LaneNotice::Follower(..) | LaneNotice::Replaced(_) => 0,
+            LaneNotice::Follower(..) => 0,
             _ => 2,
         };
         if self.given[kind] < MOST {

@@ -1,104 +1,201 @@
-//! Replaces an offline replica by an empty one that fetches the log again, when other replicas
-//! certainly have its committed records and the controller cannot elect it. This happens once per
-//! partition and run, so that a failing disk does not cause an endless loop.
+//! Rebuilds an offline replica from its leader, once no election can fall back on it.
+//!
+//! Its files stay in quarantine until the new log has caught up, since the leader may be damaged
+//! too. Until then the controller also keeps its record of the replica as offline, so a delayed
+//! fetch of the old log cannot make the new one electable.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::id::{Instant, TopicPartition};
+use crate::finding::{Finding, Findings};
+use crate::id::{EffectId, Instant, TopicPartition};
 use crate::io::context::Context;
-use crate::io::event::Health;
+use crate::io::effect::{FileAction, Notice, Quarantine};
+use crate::io::event::{Health, Outcome};
+use crate::io::notice::repair::{Obstacle, RepairNotice};
 use crate::io::setup::ShardSetup;
 use crate::lanes::PIECE;
 use crate::metadata::image::PartitionState;
 use crate::metadata::record::{BrokerId, LeaderRecovery};
 use crate::partition::Partitions;
-use crate::placement::offline_id;
+use crate::storage::RepairView;
+
+/// Milliseconds between two checks of an offline replica.
+const CHECK_MS: u64 = 250;
+/// Each rebuild quadruples the delay of the replica's next one, so many times: a failing disk must
+/// not keep the leader busy.
+const MOST_BACKOFFS: u32 = 7;
 
 /// The offline replicas of a shard.
-#[derive(Debug)]
-pub(super) struct Revival {
-    /// Milliseconds between two checks of a replica, which must pass two in a row. By then no fetch
-    /// of the old log is in flight that could make a leader add the empty one to the ISR.
-    period_ms: u64,
+#[derive(Debug, Default)]
+pub(crate) struct Revival {
+    is_clustered: bool,
     start: u32,
-    /// The time of each replica's next check, and whether it has passed the last.
-    checks: VecDeque<(Instant, TopicPartition, bool)>,
-    /// The replicas that are in `checks`, or have been replaced.
-    known: BTreeSet<TopicPartition>,
+    checks: BTreeSet<(Instant, TopicPartition)>,
+    /// The replicas whose files are being moved to the quarantine.
+    moves: BTreeMap<EffectId, TopicPartition>,
+    /// The replicas in `checks` and `moves`.
+    offline: BTreeSet<TopicPartition>,
+    /// The new logs that have not caught up.
+    rebuilding: BTreeSet<TopicPartition>,
+    /// The replicas that may have files in quarantine, also from the previous run.
+    quarantined: BTreeSet<TopicPartition>,
+    rebuilds: BTreeMap<TopicPartition, u32>,
 }
 
 impl Revival {
-    pub(super) fn new(setup: &ShardSetup, period_ms: u64) -> Revival {
-        let offline = setup.partitions.iter().filter(|one| one.health == Health::Offline);
-        let offline = offline.filter(|_| setup.limits.cluster.is_some());
-        let known: BTreeSet<_> = offline.map(|one| one.partition).collect();
-        let checks =
-            known.iter().map(|partition| (Instant::default(), *partition, false)).collect();
-        Revival { period_ms: period_ms.max(1), start: setup.start, checks, known }
+    pub(super) fn new(setup: &ShardSetup) -> Revival {
+        let (is_clustered, placement) = (setup.limits.cluster.is_some(), setup.placement());
+        let mut revival = Revival { is_clustered, start: setup.start, ..Revival::default() };
+        for log in setup.partitions.iter().filter(|_| is_clustered) {
+            if log.health == Health::Offline {
+                revival.watch(log.partition, Instant::default());
+            } else if placement.is_recorded_offline(log.partition) {
+                revival.quarantined.insert(log.partition);
+            }
+        }
+        revival
     }
 
-    /// A partition has lost its role, possibly because its log is offline.
+    fn watch(&mut self, partition: TopicPartition, now: Instant) {
+        if self.offline.insert(partition) {
+            let backoffs = self.rebuilds.get(&partition).map_or(0, |n| MOST_BACKOFFS.min(*n));
+            self.checks.insert((now.plus_ms(CHECK_MS << (2 * backoffs)), partition));
+        }
+    }
+
+    /// A partition does not follow, possibly because its log is offline or gone.
     pub(super) fn note(
         &mut self,
         partition: TopicPartition,
-        partitions: &Partitions,
-        now: Instant,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
     ) {
-        if partitions.offline_config(partition).is_some() && self.known.insert(partition) {
-            self.checks.push_back((now.plus_ms(self.period_ms), partition, false));
+        if self.is_clustered && partitions.offline_config(partition).is_some() {
+            self.rebuilding.remove(&partition);
+            self.watch(partition, cx.now.instant);
+        } else if partitions.online(partition).is_none() {
+            self.rebuilding.remove(&partition);
+            self.rebuilds.remove(&partition);
+            if !cx.placement.image().has(partition) {
+                self.release(partition, partitions, cx);
+            }
         }
+    }
+
+    /// A follower has reached its leader's high watermark.
+    pub(super) fn on_caught_up(
+        &mut self,
+        partition: TopicPartition,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        self.release(partition, partitions, cx);
+        if self.rebuilding.remove(&partition) {
+            cx.notice(Notice::Repair(partition, RepairNotice::Rebuilt));
+            partitions.announce_role(partitions.slot(partition).expect("a follower has a log"));
+        }
+    }
+
+    fn release(
+        &mut self,
+        partition: TopicPartition,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        if self.quarantined.remove(&partition) {
+            let action = FileAction::Quarantine(Quarantine::Release(partition));
+            RepairView(partitions.storage_mut()).clean_up(action, cx);
+        }
+    }
+
+    /// Whether the controller must still take a replica for offline.
+    pub(crate) fn is_rebuilding(&self, partition: TopicPartition) -> bool {
+        self.rebuilding.contains(&partition)
     }
 
     pub(super) fn next_deadline(&self) -> Option<Instant> {
-        self.checks.front().map(|(at, ..)| *at)
+        self.checks.first().map(|(at, _)| *at)
     }
 
-    /// Makes the checks that are due. Returns the partitions that were replaced.
-    pub(super) fn on_tick(
-        &mut self,
-        partitions: &mut Partitions,
-        cx: &mut Context<'_>,
-    ) -> Vec<TopicPartition> {
-        let (mut replaced, now) = (Vec::new(), cx.now.instant);
+    pub(super) fn on_tick(&mut self, partitions: &Partitions, cx: &mut Context<'_>) {
+        let now = cx.now.instant;
         for _ in 0..PIECE / 4 {
-            let due = self.checks.pop_front_if(|(at, ..)| *at <= now);
-            let Some((_, partition, has_passed)) = due else { break };
-            let Some(config) = partitions.offline_config(partition) else {
-                self.known.remove(&partition);
-                continue;
+            let Some(&(_, partition)) = self.checks.first().filter(|(at, _)| *at <= now) else {
+                return;
             };
-            let passes = is_unelectable(partition, cx)
-                && !partitions.storage().lacks_disk()
-                && cx.placement.image().partition(partition).is_some_and(|state| {
-                    is_redundant(cx.placement.broker(), state, config.min_isr as usize)
-                });
-            if passes && has_passed {
-                partitions.replace_offline(partition, self.start, cx);
-                replaced.push(partition);
+            self.checks.pop_first();
+            if partitions.offline_config(partition).is_none() {
+                self.offline.remove(&partition);
+            } else if may_rebuild(partition, cx) && !partitions.storage().lacks_disk() {
+                let id = cx.next_effect();
+                cx.file(id, FileAction::Quarantine(Quarantine::Replica(partition)));
+                self.moves.insert(id, partition);
+                self.quarantined.insert(partition);
+                *self.rebuilds.entry(partition).or_default() += 1;
             } else {
-                self.checks.push_back((now.plus_ms(self.period_ms), partition, passes));
+                self.checks.insert((now.plus_ms(CHECK_MS), partition));
             }
         }
-        replaced
+    }
+
+    pub(crate) fn awaits(&self, id: EffectId) -> bool {
+        self.moves.contains_key(&id)
+    }
+
+    /// A replica's files are in quarantine, or could not be moved.
+    pub(crate) fn on_moved(
+        &mut self,
+        (id, outcome): (EffectId, Outcome),
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        let partition = self.moves.remove(&id).expect("the move is awaited");
+        self.offline.remove(&partition);
+        if let Outcome::Failed(failure) = outcome {
+            cx.notice(Notice::Repair(partition, RepairNotice::Blocked(Obstacle::Disk(failure))));
+            return self.watch(partition, cx.now.instant);
+        }
+        let storage = partitions.storage();
+        let log = partitions.slot(partition).and_then(|slot| storage.offline_log(slot));
+        let Some(log) = log.filter(|_| storage.is_working() && may_rebuild(partition, cx)) else {
+            return self.watch(partition, cx.now.instant);
+        };
+        let state = cx.placement.image().partition(partition).expect("it may be rebuilt");
+        // Without room for both logs, the old one goes if two other replicas have its records.
+        if !storage.has_disk_for(log.size()) && state.isr.len() > 1 {
+            self.release(partition, partitions, cx);
+        }
+        self.rebuilding.insert(partition);
+        partitions.replace_offline(partition, self.start, cx);
+        cx.notice(Notice::Repair(partition, RepairNotice::Rebuilding));
+    }
+
+    pub(crate) fn add_findings(&self, findings: &mut Findings) {
+        findings.add_all(self.offline.iter().map(|partition| {
+            let remedy = "it is rebuilt once the disk has room, another broker leads, and it is \
+                          no eligible leader. Otherwise restore its files and restart the broker";
+            Finding::fault("replica_offline", "the replica is offline", remedy).of(*partition)
+        }));
+        findings.add_all(self.rebuilding.iter().map(|partition| {
+            let problem = "the replica was offline, and is being rebuilt from its leader";
+            Finding::note("replica_rebuilding", problem, "see `dmesg` for the disk").of(*partition)
+        }));
     }
 }
 
-/// Whether the controller has recorded the replica as offline, and this broker is its owner.
-fn is_unelectable(partition: TopicPartition, cx: &Context<'_>) -> bool {
+fn may_rebuild(partition: TopicPartition, cx: &Context<'_>) -> bool {
     let (placement, broker) = (&cx.placement, cx.placement.broker());
-    let directory = placement.directories()[usize::from(placement.directory_of(cx.shard).0)];
-    let topic = placement.image().topic_by_id(partition.topic);
-    let mut replicas = topic.into_iter().flat_map(|topic| topic.replicas(partition.index));
     !cx.is_fenced
         && placement.broker_epoch() == cx.broker_epoch
-        && replicas.any(|replica| replica == (broker, Some(offline_id(directory))))
+        && placement.image().partition(partition).is_some_and(|state| is_redundant(broker, state))
+        && placement.directory(partition) == Some(placement.directory_of(cx.shard))
+        && placement.is_recorded_offline(partition)
 }
 
-/// Whether enough other replicas are in sync, and no election can fall back on this broker.
-fn is_redundant(broker: BrokerId, state: PartitionState<'_>, min_isr: usize) -> bool {
+/// Whether another broker leads, and no election can fall back on this one.
+pub(crate) fn is_redundant(broker: BrokerId, state: PartitionState<'_>) -> bool {
     let candidates = [state.isr, state.eligible_leaders, state.last_eligible_leaders];
     state.leader != BrokerId::NONE
         && state.recovery == LeaderRecovery::Recovered
-        && state.isr.len() >= min_isr.min(state.replicas.len().saturating_sub(1)).max(1)
         && candidates.iter().all(|brokers| !brokers.contains(&broker))
 }

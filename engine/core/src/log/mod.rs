@@ -8,6 +8,7 @@
 //! - `epochs`: which leader epoch wrote what; `aborted`: which transactions do not count
 //! - `start`: records that are deleted; `retention`: which are for their age or number
 //! - `cleaning`: segments that are compacted; `purge`: how far tombstones are gone
+//! - `replacement`: segments that are repaired
 //! - `cut`: a log that ends earlier than it did
 //! - `check`, `window_check`, `scan`: verification of stored batches; `damage`: what has failed it
 //! - `moving`: what goes to another directory; `handover`: to another shard
@@ -39,6 +40,7 @@ mod plan;
 mod points;
 pub mod purge;
 mod read;
+mod replacement;
 mod retention;
 mod scan;
 mod segment;
@@ -90,6 +92,7 @@ pub use moving::{Copies, Difference};
 pub use plan::{Found, Oversize, Plan, Want, Window};
 pub use points::{POINT_SPACING, Points};
 pub use read::{FileLease, Piece, ReadError};
+pub use replacement::{CopiedHistory, Replacement};
 pub use retention::Expired;
 pub(crate) use scan::{Scan, Scanned};
 pub use segment::{Segment, SegmentWrite};

@@ -62,7 +62,7 @@ impl Partitions {
                 cut.search = Some(CutSearch::new(offset));
                 self.go_on_cutting(slot, cx);
             }
-            DeletedRange::Before(_) => {}
+            DeletedRange::Before(_) | DeletedRange::Damaged => {}
         }
     }
 

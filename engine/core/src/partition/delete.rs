@@ -59,7 +59,7 @@ impl Partitions {
         }
         let is_allowed = match deletion.range {
             DeletedRange::Before(_) => self.leads(slot, deletion.partition),
-            DeletedRange::From(_) | DeletedRange::All(_) => self.follows(slot, deletion.partition),
+            _ => self.follows(slot, deletion.partition),
         };
         if !is_allowed {
             return Err(ReadError::NotLeader);
@@ -67,6 +67,7 @@ impl Partitions {
         let (high, start) = (log.high_watermark_offset(), log.watermarks().log_start());
         let before = match deletion.range {
             DeletedRange::Before(before) => before.unwrap_or(high),
+            DeletedRange::Damaged => unreachable!("a skip goes to the repairs"),
             DeletedRange::From(offset) | DeletedRange::All(offset) => {
                 if !(Offset::ZERO..=HIGHEST_END).contains(&offset) {
                     return Err(ReadError::OutOfRange { start, end: high });

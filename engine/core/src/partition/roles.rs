@@ -218,7 +218,7 @@ impl Partitions {
         }
     }
 
-    pub(super) fn announce_role(&mut self, slot: LogSlot) {
+    pub(crate) fn announce_role(&mut self, slot: LogSlot) {
         if self.all.contains_key(&slot) {
             let partition = self.storage.any_log_mut(slot).partition();
             self.decided.push_back(PartitionNews::Role(partition));

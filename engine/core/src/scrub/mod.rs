@@ -7,7 +7,7 @@ mod task;
 use std::collections::{BTreeMap, VecDeque};
 
 use crate::finding::{Finding, Findings};
-use crate::id::{EffectId, Instant, Offset};
+use crate::id::{EffectId, Instant, Offset, TopicPartition};
 use crate::io::context::Context;
 use crate::io::effect::Notice;
 use crate::io::event::Outcome;
@@ -69,14 +69,15 @@ impl Scrubber {
         self.running.iter().any(|task| task.awaits(id))
     }
 
-    /// One of its reads has ended.
+    /// One of its reads has ended. Returns the partition if the read has found damage.
     pub(crate) fn on_done(
         &mut self,
         id: EffectId,
         outcome: Outcome,
         storage: &mut Storage,
         cx: &mut Context<'_>,
-    ) {
+    ) -> Option<TopicPartition> {
+        let mut damaged = None;
         let task = self.running.iter_mut().find(|task| task.awaits(id)).expect("it is awaited");
         let due = cx.now.instant.plus_ms(RECHECK_MS.0);
         for (damage, is_new) in task.on_read(outcome, storage) {
@@ -84,6 +85,7 @@ impl Scrubber {
             if damage.until <= log.watermarks().log_start() {
                 continue;
             }
+            damaged = Some(log.partition());
             if is_new || !self.damaged.contains_key(&task.slot) {
                 self.damaged.insert(task.slot, (due, RECHECK_MS.0));
                 self.due = Some(self.due.map_or(due, |earlier| earlier.min(due)));
@@ -93,6 +95,7 @@ impl Scrubber {
                 cx.notice(Notice::Damaged(Box::new(DamageNotice { damage, is_replicated })));
             }
         }
+        damaged
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Instant> {

@@ -11,6 +11,8 @@ impl Shard {
         self.lifecycle.iter().for_each(|one| one.links().add_findings(&mut findings));
         tombstones::add_findings(self.partitions.storage(), &cx.placement, &mut findings);
         self.watch.iter().for_each(|watch| watch.findings(&mut findings));
+        self.repairs.add_findings(&mut findings, cx);
+        self.lanes.revival().add_findings(&mut findings);
         if self.partitions.storage().is_offline() {
             findings.add(Finding::fault(
                 "shard_offline",

@@ -43,6 +43,7 @@ impl Shard {
     #[must_use]
     pub fn label(&self, event: &Event) -> Label {
         match event {
+            _ if self.repairs.awaits(event) => Label::of("a step of a repair"),
             Event::Request(_, request) => request.label(),
             Event::Message(_, message) => message.label(),
             Event::Done(id, _) | Event::Finished(id, _) => self.label_of_effect(*id),

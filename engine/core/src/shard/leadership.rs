@@ -6,7 +6,7 @@ use crate::id::{CallId, EffectId, TopicPartition};
 use crate::io::context::Context;
 use crate::io::message::{Answer, Call, OwnerCall};
 use crate::io::peer::{PeerFailure, PeerResponse};
-use crate::io::request::GroupCall;
+use crate::io::request::{DeletedRange, Deletion, GroupCall};
 use crate::metadata::name::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use crate::shard::Shard;
 
@@ -25,6 +25,11 @@ impl Shard {
 
     /// Takes a call to this shard's partitions.
     pub(super) fn on_call(&mut self, call: OwnerCall, asked: Call, cx: &mut Context<'_>) {
+        if let Call::Delete(parts) = &asked
+            && let [Deletion { partition, range: DeletedRange::Damaged }] = parts[..]
+        {
+            return self.repairs.on_skip((call, partition), &self.partitions, cx);
+        }
         let mut to = Writers { partitions: &mut self.partitions, groups: &mut self.groups };
         match Write::of_call(call, asked) {
             Ok(write) => self.verifier.on_write(write, &mut to, cx),

@@ -96,6 +96,7 @@ impl Shard {
     /// begun to change the metadata, or groups, does.
     fn on_cancel(&mut self, call: OwnerCall, cx: &mut Context<'_>) {
         self.partitions.on_cancel(call, cx);
+        self.repairs.on_cancel(call, cx);
         if let Some(controller) = &mut self.controller {
             controller.on_cancel(call, cx);
         }

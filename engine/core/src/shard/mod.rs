@@ -47,6 +47,7 @@ use crate::lifecycle::{Lifecycle, Watch};
 use crate::observer::Observer;
 use crate::partition::Partitions;
 use crate::publisher::Publisher;
+use crate::repair::Repairs;
 use crate::scrub::Scrubber;
 use crate::shard::apply::Applying;
 use crate::shard::disk_reports::DiskReports;
@@ -72,6 +73,7 @@ pub struct Shard {
     /// On shard 0.
     publisher: Option<Publisher>,
     lanes: Lanes,
+    repairs: Repairs,
     /// On shard 0 of a broker in a cluster, as are the next two.
     observer: Option<Observer>,
     channel: Option<ControllerChannel>,
@@ -114,6 +116,7 @@ impl Shard {
                 cluster.clone(),
                 &setup.image,
             ),
+            repairs: Repairs::new(cluster.clone()),
             verifier: Verifier::new(cluster),
             scrubber: Scrubber::default(),
             controller,
@@ -157,6 +160,9 @@ impl Shard {
     /// Takes in one event.
     pub fn step(&mut self, now: Now, event: Event, effects: &mut Effects) {
         self.within(now, effects, |shard, cx| match event {
+            event if shard.repairs.awaits(&event) => {
+                shard.repairs.on_event(event, &mut shard.partitions, cx)
+            }
             Event::Request(ticket, Request::ClusterFacts) => shard.report_facts(ticket, cx),
             Event::Request(ticket, request) => {
                 assert!(!cx.is_fenced, "a request has come before the broker is registered");
@@ -260,6 +266,7 @@ impl Shard {
             self.scrubber.next_deadline(),
             self.partitions.next_deadline(),
             self.applying.next_deadline(),
+            self.repairs.next_deadline(),
             self.handovers.next_deadline(),
             self.takeovers.next_deadline(),
             self.registering.next_deadline(),
@@ -282,6 +289,7 @@ impl Shard {
         self.tick_verifier(cx);
         self.lanes.on_tick(&mut self.partitions, cx);
         self.apply_piece(cx);
+        self.repairs.on_tick(&mut self.partitions, cx);
         self.registering.on_tick(self.partitions.storage().is_out_of_space(), cx);
         if let Some(controller) = &mut self.controller
             && controller.next_deadline().is_some_and(|due| due <= cx.now.instant)

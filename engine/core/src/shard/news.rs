@@ -40,7 +40,11 @@ impl Shard {
             PartitionNews::Role(partition) => {
                 self.lanes.on_role(partition, &mut self.partitions, cx);
                 self.follow_leadership(partition, cx);
-                self.watch.iter_mut().for_each(|one| one.on_role(partition, &self.partitions, cx));
+                if let Some(watch) = &mut self.watch
+                    && !self.lanes.revival().is_rebuilding(partition)
+                {
+                    watch.on_role(partition, &self.partitions, cx);
+                }
             }
             PartitionNews::Stopped(ticket) => {
                 // Other shards may take longer; what a timer appended meanwhile would be flushed
@@ -55,7 +59,12 @@ impl Shard {
     pub(super) fn on_done(&mut self, id: EffectId, outcome: Outcome, cx: &mut Context<'_>) {
         if let Some(outcome) = self.partitions.on_done(id, outcome, cx) {
             if self.scrubber.awaits(id) {
-                return self.scrubber.on_done(id, outcome, self.partitions.storage_mut(), cx);
+                if let Some(damaged) =
+                    self.scrubber.on_done(id, outcome, self.partitions.storage_mut(), cx)
+                {
+                    self.repairs.on_damage(damaged, &self.partitions, cx);
+                }
+                return;
             }
             if let Some(snapshots) = self.controller.as_mut().and_then(|one| one.snapshots(id)) {
                 return snapshots.on_written(&outcome, &mut self.partitions, cx);
@@ -65,6 +74,9 @@ impl Shard {
             }
             if let Some(lifecycle) = self.lifecycle.as_mut().filter(|one| one.awaits_file(id)) {
                 return lifecycle.on_file(&outcome, cx.now.instant);
+            }
+            if self.lanes.revival().awaits(id) {
+                return self.lanes.revival_mut().on_moved((id, outcome), &mut self.partitions, cx);
             }
             match self.groups.label(id) {
                 Some(_) => self.groups.on_done(id, outcome, &mut self.partitions, cx),

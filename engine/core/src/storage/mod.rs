@@ -52,6 +52,7 @@ mod rate_share;
 mod reading;
 mod release;
 mod removal;
+mod repair;
 mod retention;
 mod retention_report;
 mod route;
@@ -95,6 +96,7 @@ use suspects::Suspects;
 pub(crate) use append::{Appending, Source};
 pub(crate) use index::awaits_index;
 pub(crate) use memory::Share;
+pub(crate) use repair::RepairView;
 pub(crate) use suspects::{next_suspect, suspect};
 
 /// A log's number within its shard. Numbers of deleted ones are not used again.

@@ -103,6 +103,7 @@ fn removed_by(action: &FileAction) -> Option<Removed> {
         | FileAction::TruncateRecords(..)
         | FileAction::KeepRecords(_)
         | FileAction::WriteIndex(..)
+        | FileAction::Quarantine(_)
         | FileAction::WriteSnapshot(..)
         | FileAction::RemoveSnapshot(_)
         | FileAction::WriteRegistration(_)

@@ -14,6 +14,7 @@ pub(crate) mod membership;
 mod meta_file;
 pub(crate) mod meta_properties;
 mod orphans;
+pub(crate) mod quarantine;
 mod read_files;
 pub(crate) mod recovery;
 pub(crate) mod replace;

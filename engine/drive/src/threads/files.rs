@@ -28,6 +28,7 @@ use crate::storage::failure::outcome;
 use crate::storage::kept::keep_records;
 use crate::storage::layout::Layout;
 use crate::storage::membership;
+use crate::storage::quarantine;
 use crate::storage::replace::{
     publish_draft, replace_file, sync_parent, write_draft, write_snapshot,
 };
@@ -200,6 +201,10 @@ impl FilesWorker {
             FileAction::WriteIndex(segment, pages) => self.write_index(segment, &pages),
             FileAction::RemoveSegment(segment) => self.remove_segment(segment),
             FileAction::RemovePartition(partition) => self.remove_partition(partition),
+            FileAction::Quarantine(change) => {
+                self.setup.unsynced.add_names();
+                quarantine::perform(change, &self.setup.layout, &self.setup.sweeper)
+            }
             FileAction::WriteSnapshot(snapshot, bytes) => {
                 write_snapshot(&self.setup.layout, snapshot, &bytes)
             }

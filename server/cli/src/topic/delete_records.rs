@@ -97,7 +97,7 @@ fn or_end(found: Found, ends: &Found) -> Found {
     found.into_iter().map(|(index, offset)| (index, offset.or(end(&index)))).collect()
 }
 
-fn request(topic: &Topic, partitions: &[(i32, Option<i64>)]) -> DeleteRecordsRequest {
+pub(super) fn request(topic: &Topic, partitions: &[(i32, Option<i64>)]) -> DeleteRecordsRequest {
     let partition = |(index, offset): &(i32, Option<i64>)| DeleteRecordsPartition {
         partition_index: *index,
         offset: offset.unwrap_or(END),

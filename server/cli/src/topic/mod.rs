@@ -12,6 +12,7 @@ mod list;
 mod open;
 mod replicas;
 mod retention;
+mod skip_damage;
 
 use clap::Subcommand;
 
@@ -47,6 +48,8 @@ pub(super) enum TopicCommand {
     Grow(grow::GrowArguments),
     /// Delete the oldest records of a topic.
     DeleteRecords(delete_records::DeleteRecordsArguments),
+    /// Drop the damaged records of a partition that no other replica has.
+    SkipDamage(skip_damage::SkipDamageArguments),
     /// Delete a topic with all its records.
     Delete {
         /// The topic's name
@@ -65,6 +68,7 @@ pub(super) fn run(command: TopicCommand) -> Result<(), Failure> {
         TopicCommand::Alter(arguments) => alter::run(&arguments),
         TopicCommand::Grow(arguments) => grow::run(&arguments),
         TopicCommand::DeleteRecords(arguments) => delete_records::run(&arguments),
+        TopicCommand::SkipDamage(arguments) => skip_damage::run(&arguments),
         TopicCommand::Delete { name, client } => delete::run(&name, &client),
     }
 }

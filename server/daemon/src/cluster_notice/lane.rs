@@ -20,15 +20,6 @@ pub(super) fn words(image: &Image, notice: &LaneNotice) -> (Severity, Refusal) {
             let (name, leader) = (name(image, *partition), leader.0);
             (severity, format!("{name}, led by broker {leader}, {what}"), remedy)
         }
-        LaneNotice::Replaced(partition) => (
-            Severity::Warn,
-            format!(
-                "the offline replica of {} was deleted and is fetched again, because other brokers \
-                 have its records",
-                name(image, *partition)
-            ),
-            "check the disk: if the replica fails again, it stays offline until a restart",
-        ),
         LaneNotice::Kept(partition, offsets) => kept(&name(image, *partition), offsets),
         LaneNotice::NotKept(partition, failure) => not_kept(&name(image, *partition), *failure),
         LaneNotice::Unreachable(leader, address, failure) => (
@@ -167,7 +158,7 @@ fn explain(fault: &FollowerFault) -> (String, &'static str) {
         ),
         FollowerFault::Untruncated(_) => (
             "its segments cannot be read for a truncation".to_owned(),
-            "check the disk, then remove the replica from this broker and add it again",
+            "check the disk; the truncation is retried once the segments are repaired",
         ),
     }
 }

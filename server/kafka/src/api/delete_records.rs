@@ -8,7 +8,7 @@ use corelog_core::log::ReadError;
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_records::{
-    DeleteRecordsPartition, DeleteRecordsPartitionResult, DeleteRecordsRequest,
+    DAMAGED_OFFSETS, DeleteRecordsPartition, DeleteRecordsPartitionResult, DeleteRecordsRequest,
     DeleteRecordsResponse, DeleteRecordsTopicResult,
 };
 use corelog_wire::text::Str;
@@ -39,6 +39,7 @@ const CLUSTER_WAIT_MS: i32 = 1_000;
 struct DeleteRecordsDraft {
     response: DeleteRecordsResponse,
     places: Vec<(usize, usize)>,
+    skips_damage: bool,
 }
 
 impl Handler for DeleteRecordsRequest {
@@ -69,7 +70,7 @@ async fn draft(call: &Call, request: &DeleteRecordsRequest) -> (DeleteRecordsDra
     // Allocated at once: growing a very long list is a long step.
     let count = request.topics.iter().map(|topic| topic.partitions.len()).sum();
     let (response, places) = (DeleteRecordsResponse::default(), Vec::with_capacity(count));
-    let mut draft = DeleteRecordsDraft { response, places };
+    let mut draft = DeleteRecordsDraft { response, places, skips_damage: false };
     let mut deletions = Vec::with_capacity(count);
     for topic in &request.topics {
         broker.shard.yield_if_needed().await;
@@ -78,6 +79,9 @@ async fn draft(call: &Call, request: &DeleteRecordsRequest) -> (DeleteRecordsDra
         for partition in &topic.partitions {
             broker.shard.yield_if_needed().await;
             let deletion = match is_allowed {
+                true if partition.offset == DAMAGED_OFFSETS && count > 1 => {
+                    Err(ErrorCode::InvalidRequest)
+                }
                 true => deletion(broker, &topic.name, partition),
                 false => Err(ErrorCode::TopicAuthorizationFailed),
             };
@@ -88,6 +92,7 @@ async fn draft(call: &Call, request: &DeleteRecordsRequest) -> (DeleteRecordsDra
             });
             if let Ok(deletion) = deletion {
                 draft.places.push((draft.response.topics.len(), partitions.len() - 1));
+                draft.skips_damage = deletion.range == DeletedRange::Damaged;
                 deletions.push(deletion);
             }
         }
@@ -106,6 +111,9 @@ fn deletion(
 ) -> Result<Deletion, ErrorCode> {
     let topic = topics::find(&broker.image(), Uuid::ZERO, topic)?.clone();
     let partition = topics::partition(&topic, wanted.partition_index)?;
+    if wanted.offset == DAMAGED_OFFSETS {
+        return Ok(Deletion { partition, range: DeletedRange::Damaged });
+    }
     if topic.is_internal() {
         return Err(ErrorCode::InvalidTopicException);
     }
@@ -125,6 +133,12 @@ impl DeleteRecordsDraft {
             let answer = &mut partitions[*partition];
             let index = answer.partition_index;
             match result {
+                Some(Ok(Offset(count))) if self.skips_damage => {
+                    answer.low_watermark = count;
+                    access.audit_change(format_args!(
+                        "dropped {count} damaged offsets of {name}-{index}"
+                    ));
+                }
                 Some(Ok(Offset(start))) => {
                     answer.low_watermark = start;
                     access.audit_change(format_args!("deleted {name}-{index} before {start}"));

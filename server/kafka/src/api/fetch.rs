@@ -169,7 +169,7 @@ async fn draft(
     let (image, version) = (call.broker.image(), call.header.version);
     // A follower needs ClusterAction, and no right on the topics.
     let is_broker =
-        (replica_id::of_fetch(version, request) >= 0).then(|| call.allows_cluster_action());
+        replica_id::is_from_broker(version, request).then(|| call.allows_cluster_action());
     for wanted in &request.topics {
         call.broker.shard.yield_if_needed().await;
         let found = find_topic(&image, wanted, version);

@@ -161,6 +161,7 @@ fn client_id(channel: Channel, broker: i32, shard: ShardId) -> String {
         }
         Channel::Probe(_) => format!("broker-{broker}-link-probe"),
         Channel::Markers(_) => format!("broker-{broker}{MARKER_SENDER}"),
+        Channel::Repair(_) => format!("broker-{broker}-repair"),
         Channel::Verification(_) => "AddPartitionsManager".to_owned(),
     }
 }

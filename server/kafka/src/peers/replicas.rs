@@ -22,6 +22,7 @@ use corelog_wire::uuid::Uuid;
 
 use crate::peers::call::{PeerCall, ResponseOf, Sender, grouped, int32, partition_of, wire_index};
 use crate::peers::errors::{MISSING, accepted, malformed, result_of};
+use crate::replica_id::DEBUGGING;
 
 /// The first version of Fetch with topic ids (KIP-516).
 pub(super) const TOPIC_IDS_FROM: i16 = 13;
@@ -122,6 +123,26 @@ impl PeerCall for ReplicaFetch {
             }
         }
         Ok(PeerResponse::Fetch(response.session_id, results))
+    }
+}
+
+/// A fetch with the debugging replica id. Followers serve it too, and it reports no progress.
+pub(super) struct RepairFetch(pub(super) ReplicaFetch);
+
+impl PeerCall for RepairFetch {
+    type Request = FetchRequest;
+    const MIN_VERSION: i16 = TOPIC_IDS_FROM;
+
+    fn max_response_bytes(&self) -> usize {
+        self.0.max_response_bytes()
+    }
+
+    fn request(&self, sender: &Sender, version: i16) -> FetchRequest {
+        self.0.request(&Sender { id: DEBUGGING, ..sender.clone() }, version)
+    }
+
+    fn response(self, response: ResponseOf<Self>) -> Result<PeerResponse, PeerFailure> {
+        self.0.response(response)
     }
 }
 

@@ -20,7 +20,7 @@ use crate::peers::controller::{AllocateProducerIds, AlterPartition, AssignDirect
 use crate::peers::errors::malformed;
 use crate::peers::identity::Identity;
 use crate::peers::own_topics::OwnTopics;
-use crate::peers::replicas::ListOffsets;
+use crate::peers::replicas::{ListOffsets, RepairFetch};
 use crate::peers::transactions::{AddPartitions, WriteMarkers};
 
 /// Elements of a request that the shard translates itself, in about a millisecond.
@@ -177,6 +177,7 @@ impl Session {
             }
             PeerRequest::Envelope(envelope) => self.call(envelope, link).await,
             PeerRequest::Fetch(fetch) => self.call(fetch, link).await,
+            PeerRequest::FetchForRepair(fetch) => self.call(RepairFetch(fetch), link).await,
             PeerRequest::ListOffsets(questions) => self.call(ListOffsets(questions), link).await,
             PeerRequest::WriteMarkers(markers) => self.call(WriteMarkers(markers), link).await,
             PeerRequest::AddPartitions(adds) => self.call(AddPartitions(adds), link).await,

@@ -141,6 +141,12 @@ pub(super) const FAMILIES: &[Family] = &[
     gauge("corelog_findings", &["kind", "severity"])
         .help("Conditions that this broker reports to `corelog cluster status`: fault or note.")
         .of(findings),
+    counter("corelog_repairs_total", &[])
+        .help("Damaged segments and offline replicas that were repaired from other replicas.")
+        .of(|s, out| out.sum(s, |shard| shard.totals.repairs)),
+    counter("corelog_damage_skips_total", &[])
+        .help("Segments whose damaged records an operator has dropped.")
+        .of(|s, out| out.sum(s, |shard| shard.totals.skips)),
     counter("corelog_late_transactions_total", &[])
         .help("Times that a transaction was found open for longer than any may be.")
         .of(|s, out| out.sum(s, |shard| shard.totals.late_transactions)),

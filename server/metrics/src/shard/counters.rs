@@ -6,6 +6,7 @@ use std::rc::Rc;
 use corelog_core::io::effect::Notice;
 use corelog_core::io::notice::ClusterNotice;
 use corelog_core::io::notice::lane::LaneNotice;
+use corelog_core::io::notice::repair::RepairNotice;
 use corelog_core::io::notice::replica::ReplicaNotice;
 use corelog_drive::ShardHandle;
 
@@ -39,6 +40,11 @@ impl ShardCounters {
                 totals.committed_truncations += 1
             }
             Notice::LateTransaction(_) => totals.late_transactions += 1,
+            Notice::Repair(
+                _,
+                RepairNotice::Patched(..) | RepairNotice::Copied(..) | RepairNotice::Rebuilt,
+            ) => totals.repairs += 1,
+            Notice::Repair(_, RepairNotice::Skipped(..)) => totals.skips += 1,
             Notice::Cluster(ClusterNotice::Replica(notice)) => {
                 count_isr_change(&mut totals, notice)
             }

@@ -3,6 +3,10 @@
 use crate::error_code::ErrorCode;
 use crate::text::Str;
 
+/// Ours: the offset that stands for a replica's damaged records, in a request for one partition.
+/// The response has their number as its low watermark. Other brokers refuse the negative offset.
+pub const DAMAGED_OFFSETS: i64 = -32_040;
+
 messages! {
     /// Deletes records of these topics.
     struct DeleteRecordsRequest {

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use corelog_core::boot::manifest::ManifestState;
 use corelog_core::file::{JournalFile, ManifestName};
 use corelog_core::id::{DirectoryIndex, EffectId, ShardId, TopicPartition};
-use corelog_core::io::effect::FileAction;
+use corelog_core::io::effect::{FileAction, Quarantine};
 use corelog_core::io::event::{Event, Failure, Outcome};
 use corelog_core::log::{Allocation, KeptRecords};
 use corelog_core::manifest::record::decode;
@@ -130,6 +130,7 @@ impl Node {
             FileAction::RemoveSegment(segment) => self.change(shard, |disk| {
                 disk.remove(|name| name == Name::Segment(segment) || name == Name::Index(segment))
             }),
+            FileAction::Quarantine(change) => self.quarantine(shard, change),
             FileAction::RemovePartition(partition) => {
                 self.note_removal(shard, partition);
                 self.change(shard, |disk| disk.remove(|name| name.partition() == Some(partition)))
@@ -160,15 +161,28 @@ impl Node {
         Act::Change { op: self.disk(shard).remove(|_| false), landing: Landing::Durable, grows }
     }
 
+    /// Nothing reads kept files, so the disk does not have them.
+    fn quarantine(&mut self, shard: ShardId, change: Quarantine) -> Act {
+        let Quarantine::Replica(partition) = change else {
+            return self.change(shard, |disk| disk.remove(|_| false));
+        };
+        self.excuse_removal(shard, partition);
+        self.change(shard, |disk| disk.remove(|name| name.partition() == Some(partition)))
+    }
+
     fn note_removal(&mut self, shard: ShardId, partition: TopicPartition) {
         let host = self.host(shard);
         if (host.manifest_refused || host.draft_refused) && self.geometry.limits.cluster.is_some() {
-            let Directory { id, disk, .. } = &self.directories[shard];
-            let (directory, files) =
-                self.removed_unrecorded.entry(partition).or_insert((*id, Vec::new()));
-            *directory = *id;
-            files.extend(disk.segments(partition).into_iter().map(|(file, _)| file));
+            self.excuse_removal(shard, partition);
         }
+    }
+
+    fn excuse_removal(&mut self, shard: ShardId, partition: TopicPartition) {
+        let Directory { id, disk, .. } = &self.directories[shard];
+        let (directory, files) =
+            self.removed_unrecorded.entry(partition).or_insert((*id, Vec::new()));
+        *directory = *id;
+        files.extend(disk.segments(partition).into_iter().map(|(file, _)| file));
     }
 
     /// A manifest has become durable. It ends the excuse of the removals that it records.

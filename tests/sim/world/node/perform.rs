@@ -224,7 +224,10 @@ impl Node {
         let outcome = match self.disk(shard).find(name) {
             _ if fails => Outcome::Failed(Failure::Io(EIO)),
             None => Outcome::Failed(Failure::Missing),
-            Some(inode) => Outcome::Read(self.disk(shard).read(inode, at, len)),
+            Some(inode) => {
+                let bytes = self.disk(shard).read_device(inode, at, len);
+                bytes.map_or(Outcome::Failed(Failure::Io(EIO)), Outcome::Read)
+            }
         };
         self.arrive(env, shard, Event::Done(id, outcome), Vec::new());
         Ok(())

@@ -20,8 +20,6 @@ pub const LINK_REMEDY: &str = "check the firewall, the routes and the MTU betwee
 pub enum LaneNotice {
     /// Something has happened to a follower of this leader.
     Follower(TopicPartition, BrokerId, FollowerEvent),
-    /// An offline replica was deleted, and is fetched again.
-    Replaced(TopicPartition),
     /// A follower must truncate these offsets, which were committed, and has kept their bytes.
     Kept(TopicPartition, Range<Offset>),
     /// It cannot keep them, and does not truncate yet.

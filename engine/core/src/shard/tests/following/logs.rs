@@ -9,6 +9,7 @@ use crate::io::event::{Failure, Health};
 use crate::io::lifecycle::LifecycleMessage;
 use crate::io::message::Message;
 use crate::io::notice::lane::{FollowerEvent, FollowerFault, LaneNotice};
+use crate::io::notice::repair::RepairNotice;
 use crate::io::request::{Append, Request};
 use crate::metadata::Record;
 use crate::metadata::record::{BrokerId, ConfigResource};
@@ -310,7 +311,7 @@ fn an_offline_replica_is_fetched_again_only_if_others_have_its_records() {
         ("in the ISR", 2, &[2, 3, 1], &[], true),
         ("eligible", 2, &[2, 3], &[1], true),
         ("no leader", -1, &[2, 3], &[], true),
-        ("too few in sync", 2, &[2], &[], true),
+        ("only the leader in sync", 2, &[2], &[], true),
     ];
     for (name, leader, isr, eligible, is_recorded) in rows {
         let mut pair = Pair::new(1);
@@ -321,29 +322,32 @@ fn an_offline_replica_is_fetched_again_only_if_others_have_its_records() {
             pair.world.disk = Disk::Refuses(Failure::Io(5));
             pair.world.pass(10_000);
             pair.world.disk = Disk::Works;
-            assert_eq!(pair.world.shard.high_watermark(pair.own[0]), None, "{name}");
         };
         fail(&mut pair);
+        assert_eq!(pair.world.shard.high_watermark(pair.own[0]), None, "{name}");
         let mut state = pair.state(0, leader, &[2, 1, 3], isr);
         state.eligible_leaders = Some(eligible.iter().copied().map(BrokerId).collect());
         state.directories[1] = if is_recorded { offline_id(directory(1)) } else { directory(1) };
         pair.publish(&[Record::Partition(state)]);
-        pair.world.pass(60_000);
+        pair.world.pass(300);
+        let told = |pair: &Pair| {
+            Vec::from_iter(pair.world.fx.messages.iter().filter_map(|(_, message)| match message {
+                Message::Lifecycle(LifecycleMessage::Partition(_, health)) => Some(*health),
+                _ => None,
+            }))
+        };
+        assert_eq!(told(&pair), [Health::Offline], "{name}: it has not caught up");
         pair.run(600);
-        let is_replaced = name == "redundant";
-        let notices = Vec::from_iter(is_replaced.then_some(LaneNotice::Replaced(pair.own[0])));
-        assert_eq!(pair.notices(), notices, "{name}");
+        let is_replaced = ["redundant", "only the leader in sync"].contains(&name);
+        let rebuild = [RepairNotice::Rebuilding, RepairNotice::Rebuilt];
+        assert_eq!(pair.repairs(), if is_replaced { &rebuild[..] } else { &[] }, "{name}");
         let high_watermark = pair.world.shard.high_watermark(pair.own[0]);
         assert_eq!(high_watermark, is_replaced.then_some(Offset(3)), "{name}");
         if is_replaced {
-            let told = pair.world.fx.messages.iter().filter_map(|(_, message)| match message {
-                Message::Lifecycle(LifecycleMessage::Partition(_, health)) => Some(*health),
-                _ => None,
-            });
-            assert_eq!(told.collect::<Vec<_>>(), [Health::Offline, Health::Online]);
+            assert_eq!(told(&pair), [Health::Offline, Health::Online]);
             fail(&mut pair);
-            pair.world.pass(200_000);
-            assert_eq!(pair.notices(), [], "it is replaced only once");
+            pair.run(600);
+            assert_eq!(pair.repairs(), rebuild, "a second failure heals too");
         }
     }
 }

@@ -3,6 +3,7 @@
 mod lanes;
 mod leader;
 mod logs;
+mod repairs;
 
 use std::collections::VecDeque;
 use std::sync::Arc;

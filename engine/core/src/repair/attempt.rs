@@ -1,0 +1,250 @@
+//! One attempt to replace damaged segments, with one effect in flight at a time:
+//!
+//! piece read or fetched → checked by a job → blocks written → … → file truncated → index written
+//! → barrier → the files replace the old segments
+//!
+//! A crash before the manifest has the new files leaves the old ones, as in a compaction.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+use corelog_mem::SlabSlice;
+
+use crate::file::SegmentId;
+use crate::id::{EffectId, Offset};
+use crate::io::context::Context;
+use crate::io::effect::{Durability, FileAction, Quarantine, ReadFile, WriteSegment};
+use crate::io::event::{Event, Failure, Outcome};
+use crate::io::job::{Finished, Job, RunJob};
+use crate::io::notice::repair::{Obstacle, RepairNotice};
+use crate::log::{Replacement, Source};
+use crate::repair::peers::Peers;
+use crate::rewrite::{Input, Need, Output, Recipe, Rejection, Rewrite, Rewritten};
+use crate::storage::{LogSlot, RepairView};
+
+/// A change of the disk that precedes the rewrite's next step.
+#[derive(Debug)]
+enum Change {
+    Blocks(SegmentId, u64, SlabSlice),
+    File(FileAction),
+}
+
+/// The purpose of the effect in flight.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Awaited {
+    /// A read, a skip, or the job after them.
+    Own,
+    /// A fetch, or the job after it.
+    Peer,
+    Write,
+    Barrier,
+}
+
+/// The state of an attempt after a step.
+#[derive(Debug)]
+pub(super) enum Progress {
+    Awaits(EffectId),
+    /// The log has the new files. The notice is due once the manifest has them too.
+    Replaced(RepairNotice),
+}
+
+#[derive(Debug)]
+pub(super) struct Attempt {
+    slot: LogSlot,
+    sources: Vec<Source>,
+    /// `None` while a job has it.
+    rewrite: Option<Rewrite>,
+    peers: Peers,
+    may_skip: bool,
+    /// The file that is being built; `None` after the last.
+    file: Option<SegmentId>,
+    sealed: Replacement,
+    changes: VecDeque<Change>,
+    awaited: Awaited,
+}
+
+impl Attempt {
+    pub(super) fn new(
+        (slot, sources): (LogSlot, Vec<Source>),
+        (recipe, may_skip): (Recipe, bool),
+        peers: Peers,
+        view: &mut RepairView<'_>,
+    ) -> Result<Attempt, Obstacle> {
+        if !view.has_room_for(sources.iter().map(|source| source.end.bytes).sum()) {
+            return Err(Obstacle::Disk(Failure::Full));
+        }
+        let log = view.0.any_log_mut(slot);
+        Ok(Attempt {
+            slot,
+            rewrite: Some(Rewrite { recipe, output: Output::new(log.config().index_spacing) }),
+            peers,
+            may_skip,
+            file: Some(log.next_cleaned(sources[0].segment)),
+            sources,
+            sealed: Replacement::default(),
+            changes: VecDeque::new(),
+            awaited: Awaited::Own,
+        })
+    }
+
+    pub(super) fn slot(&self) -> LogSlot {
+        self.slot
+    }
+
+    /// The effect in flight has ended.
+    pub(super) fn on_event(
+        &mut self,
+        event: Event,
+        view: &mut RepairView<'_>,
+        cx: &mut Context<'_>,
+    ) -> Result<Progress, Obstacle> {
+        match (event, self.awaited) {
+            (Event::Done(_, Outcome::Read(bytes)), _) => Ok(self.run(Input::Own(bytes), cx)),
+            (Event::Done(..), Awaited::Own) => Ok(self.run(Input::Own(Bytes::new()), cx)),
+            (Event::Done(_, Outcome::Done), _) => self.advance(view, cx),
+            (Event::Done(_, Outcome::Failed(failure)), awaited) => {
+                if awaited == Awaited::Barrier {
+                    view.fail_directory(failure, cx);
+                }
+                Err(Obstacle::Disk(failure))
+            }
+            (Event::Peer(_, result), _) => {
+                let batches = self.peers.batches(result);
+                Ok(self.run(Input::Peer(batches), cx))
+            }
+            (Event::Finished(_, Finished::Rewritten(rewritten)), _) => {
+                self.take(*rewritten)?;
+                self.advance(view, cx)
+            }
+            (event, awaited) => unreachable!("a repair awaits {awaited:?}, and gets {event:?}"),
+        }
+    }
+
+    fn run(&mut self, input: Input, cx: &mut Context<'_>) -> Progress {
+        let (id, rewrite) = (cx.next_effect(), self.rewrite.take().expect("no job runs"));
+        cx.fx.jobs.push(RunJob { id, job: Job::Rewrite(Box::new(rewrite), input) });
+        Progress::Awaits(id)
+    }
+
+    fn take(&mut self, Rewritten { rewrite, result }: Rewritten) -> Result<(), Obstacle> {
+        self.rewrite = Some(rewrite);
+        match result {
+            Ok(blocks) => {
+                let file = self.file.expect("a file is being built");
+                self.changes.extend(blocks.map(|(at, blocks)| Change::Blocks(file, at, blocks)));
+                if self.awaited == Awaited::Peer {
+                    self.peers.accept();
+                }
+            }
+            Err(Rejection::MoreDamage(offset)) => return Err(Obstacle::MoreDamage(offset)),
+            Err(rejection) => self.peers.reject(rejection == Rejection::Compacted),
+        }
+        Ok(())
+    }
+
+    /// Requests the next effect, or replaces the segments.
+    pub(super) fn advance(
+        &mut self,
+        view: &mut RepairView<'_>,
+        cx: &mut Context<'_>,
+    ) -> Result<Progress, Obstacle> {
+        let (first, log) = (self.sources[0].segment, view.0.log(self.slot));
+        let is_same = log.is_ok_and(|log| log.sources(first.base, self.end()) == self.sources);
+        if !is_same || !view.is_free(self.slot) {
+            return Err(Obstacle::Changed);
+        }
+        if let Some(change) = self.changes.pop_front() {
+            // The copy of a less compacted log is larger than the own segments.
+            return match view.has_room_for(1) {
+                true => Ok(self.request(change, cx)),
+                false => Err(Obstacle::Disk(Failure::Full)),
+            };
+        }
+        let Some(file) = self.file else { return self.replace(view).map(Progress::Replaced) };
+        self.awaited = Awaited::Own;
+        match self.rewrite.as_ref().expect("no job runs").need() {
+            Need::Read(segment, at, len) => {
+                let id = cx.next_effect();
+                cx.fx.reads.push(ReadFile { id, segment, at, len });
+                Ok(Progress::Awaits(id))
+            }
+            Need::Fetch(offset) => match self.peers.fetch(first.partition, offset, cx) {
+                Err(Obstacle::NoCopy(_) | Obstacle::Compacted(_)) if self.may_skip => {
+                    Ok(self.run(Input::Lost, cx))
+                }
+                fetch => {
+                    self.awaited = Awaited::Peer;
+                    fetch.map(Progress::Awaits)
+                }
+            },
+            Need::Seal(until) => {
+                self.seal(file, until, view);
+                self.advance(view, cx)
+            }
+        }
+    }
+
+    fn end(&self) -> Offset {
+        self.sources[self.sources.len() - 1].end.next_offset
+    }
+
+    fn request(&mut self, change: Change, cx: &mut Context<'_>) -> Progress {
+        let is_barrier = matches!(change, Change::File(FileAction::Barrier));
+        self.awaited = if is_barrier { Awaited::Barrier } else { Awaited::Write };
+        let id = cx.next_effect();
+        match change {
+            Change::Blocks(segment, at, blocks) => {
+                let (bytes, durability) = (vec![blocks], Durability::AtBarrier);
+                cx.fx.segments.push(WriteSegment { id, segment, at, bytes, durability, reach: at });
+            }
+            Change::File(action) => cx.file(id, action),
+        }
+        Progress::Awaits(id)
+    }
+
+    fn seal(&mut self, file: SegmentId, until: Offset, view: &mut RepairView<'_>) {
+        let rewrite = self.rewrite.as_mut().expect("no job runs");
+        let (last, index, sealed) = rewrite.output.seal(file);
+        self.changes.extend(last.map(|(at, block)| Change::Blocks(file, at, block)));
+        let mut actions =
+            vec![FileAction::Truncate(file, sealed.bytes), FileAction::WriteIndex(file, index)];
+        match &mut rewrite.recipe {
+            Recipe::Copy(copy) => copy.begin_file(),
+            Recipe::Patch(patch) if patch.dropped().is_empty() => {}
+            Recipe::Patch(_) => {
+                actions.push(FileAction::Quarantine(Quarantine::Segment(self.sources[0].segment)));
+            }
+        }
+        let log = view.0.any_log_mut(self.slot);
+        self.sealed.files.push((log.sources(file.base, until), sealed));
+        self.file = (until < self.end()).then(|| log.next_cleaned(log.segment_id(until)));
+        actions.extend(self.file.is_none().then_some(FileAction::Barrier));
+        self.changes.extend(actions.into_iter().map(Change::File));
+    }
+
+    fn replace(&mut self, view: &mut RepairView<'_>) -> Result<RepairNotice, Obstacle> {
+        let (segment, end) = (self.sources[0].segment, self.end());
+        let may_move = Replacement::may_move(view.0.any_log_mut(self.slot), end);
+        let notice = match self.rewrite.take().expect("no job runs").recipe {
+            Recipe::Patch(patch) if may_move || !patch.moves_batches() => match patch.dropped() {
+                [] => RepairNotice::Patched(segment, self.peers.used.clone()),
+                dropped => RepairNotice::Skipped(segment, dropped.to_vec()),
+            },
+            Recipe::Copy(_) if self.peers.is_overtaken => return Err(Obstacle::Changed),
+            Recipe::Copy(copy) if may_move => {
+                self.sealed.history = Some(copy.into_history(self.peers.purged));
+                RepairNotice::Copied(end, self.peers.used[0])
+            }
+            _ => return Err(Obstacle::Undecided),
+        };
+        view.replace(self.slot, std::mem::take(&mut self.sealed));
+        Ok(notice)
+    }
+
+    /// Removes the files of a failed attempt.
+    pub(super) fn abandon(self, view: &mut RepairView<'_>, cx: &mut Context<'_>) {
+        for file in self.sealed.files.iter().map(|(_, file)| file.segment).chain(self.file) {
+            view.clean_up(FileAction::RemoveSegment(file), cx);
+        }
+    }
+}

@@ -1,0 +1,164 @@
+//! One damaged log: which segment is repaired next, by which method, and when.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use crate::file::SegmentId;
+use crate::id::{Instant, Offset, TopicPartition};
+use crate::io::context::Context;
+use crate::io::message::OwnerCall;
+use crate::io::notice::repair::{Obstacle, RepairNotice};
+use crate::log::{Damage, Log, Replacement};
+use crate::repair::attempt::Attempt;
+use crate::repair::peers::{Peer, Peers};
+use crate::rewrite::{LogCopy, Patch, Recipe};
+use crate::storage::{LogSlot, RepairView};
+
+/// Milliseconds of the first pause after a failed round. It doubles so many times.
+const BACKOFF_MS: u64 = 100;
+const DOUBLINGS: u32 = 6;
+/// A pause is at least so many times as long as the failed round, which may have copied a segment.
+const REST: u64 = 4;
+/// Failed rounds after which the operator is told.
+const PATIENCE: u32 = 4;
+
+#[derive(Debug)]
+enum Method {
+    Patch,
+    Copy(Peer),
+    Skip,
+}
+
+/// The methods that are left for one segment, cheapest first.
+#[derive(Debug)]
+struct Round {
+    segment: SegmentId,
+    methods: VecDeque<Method>,
+    /// The time that its attempts have taken.
+    spent_ms: u64,
+    obstacle: Option<Obstacle>,
+}
+
+/// The operator's permission to drop records.
+#[derive(Debug, Default)]
+pub(super) struct Skip {
+    /// The segments that were damaged at the time of the request.
+    pub(super) segments: BTreeSet<SegmentId>,
+    pub(super) calls: Vec<OwnerCall>,
+    /// Offsets that have been dropped.
+    pub(super) dropped: i64,
+}
+
+#[derive(Debug)]
+pub(super) struct Case {
+    pub(super) partition: TopicPartition,
+    pub(super) due: Option<Instant>,
+    pub(super) skip: Skip,
+    /// A repair that the manifest has yet to record.
+    pub(super) unrecorded: Option<RepairNotice>,
+    /// The reason why rounds keep failing.
+    pub(super) blocked: Option<Obstacle>,
+    round: Option<Round>,
+    /// The segment of the last round. One that no replica has must not hold up the others.
+    last: Option<Offset>,
+    /// The end of the segments that a copy replaces.
+    copy_until: Offset,
+    failures: u32,
+}
+
+impl Case {
+    pub(super) fn new(partition: TopicPartition) -> Case {
+        Case {
+            partition,
+            due: None,
+            skip: Skip::default(),
+            unrecorded: None,
+            blocked: None,
+            round: None,
+            last: None,
+            copy_until: Offset::ZERO,
+            failures: 0,
+        }
+    }
+
+    fn plan_round(&mut self, log: &Log, peers: &[Peer]) -> Round {
+        let later = Damage::of(log).find(|damage| Some(damage.segment.base) > self.last);
+        let segment = later.or_else(|| Damage::of(log).next()).expect("it is damaged").segment;
+        self.last = Some(segment.base);
+        let may_skip = self.skip.segments.contains(&segment);
+        let patch = (!peers.is_empty() || !may_skip).then_some(Method::Patch);
+        let copies = peers.iter().filter(|peer| peer.may_be_copied).cloned().map(Method::Copy);
+        let methods = patch.into_iter().chain(copies).chain(may_skip.then_some(Method::Skip));
+        Round { segment, methods: methods.collect(), spent_ms: 0, obstacle: None }
+    }
+
+    /// Begins the next attempt; `None` until the manifest has its segments as closed.
+    pub(super) fn begin(
+        &mut self,
+        slot: LogSlot,
+        mut peers: Vec<Peer>,
+        view: &mut RepairView<'_>,
+        cx: &Context<'_>,
+    ) -> Result<Option<Attempt>, Obstacle> {
+        let log = view.0.log(slot).expect("a damaged log is online");
+        let is_damaged = |round: &Round| Damage::of(log).any(|one| one.segment == round.segment);
+        let round = self.round.take().filter(is_damaged);
+        let round = round.unwrap_or_else(|| self.plan_round(log, &peers));
+        let round = self.round.insert(round);
+        let (base, method, end) = (round.segment.base, &round.methods[0], log.watermarks().end());
+        let mut until = base.plus(1);
+        if let Method::Copy(_) = method {
+            if self.copy_until <= base || !Replacement::is_uncompacted(log, self.copy_until) {
+                self.copy_until = end.offset;
+            }
+            until = self.copy_until;
+        }
+        if log.recorded().position.segment < until {
+            if end.position.segment < until {
+                view.0.close_segment(slot, cx.now);
+            }
+            return Ok(None);
+        }
+        let may_skip = matches!(method, Method::Skip);
+        let (recipe, sources) = if let Method::Copy(peer) = method {
+            if log.last_stable().offset < until {
+                return Err(Obstacle::Undecided);
+            }
+            peers = vec![peer.clone()];
+            let sources = log.sources(Offset::ZERO, until);
+            (Recipe::Copy(LogCopy::new(&sources, log.watermarks().log_start())), sources)
+        } else {
+            let (sources, holes) = (log.sources(base, until), log.segment_of(base).damage.clone());
+            (Recipe::Patch(Patch::new(log, sources[0], holes, may_skip)), sources)
+        };
+        Attempt::new((slot, sources), (recipe, may_skip), Peers::new(peers), view).map(Some)
+    }
+
+    pub(super) fn on_replaced(&mut self, notice: RepairNotice) {
+        (self.unrecorded, self.round, self.blocked, self.failures) = (Some(notice), None, None, 0);
+    }
+
+    /// An attempt has failed. Returns the milliseconds until the next one.
+    pub(super) fn on_failed(&mut self, obstacle: Obstacle, took_ms: u64) -> u64 {
+        let mut round = self.round.take().expect("an attempt belongs to a round");
+        round.spent_ms += took_ms;
+        let is_lost = matches!(obstacle, Obstacle::NoCopy(_) | Obstacle::Compacted(_));
+        let was_patch = matches!(round.methods.pop_front(), Some(Method::Patch));
+        round.methods.retain(|method| match method {
+            Method::Copy(_) => !was_patch || matches!(obstacle, Obstacle::Compacted(_)),
+            // No record is dropped while a repair may still succeed.
+            Method::Patch | Method::Skip => is_lost,
+        });
+        if round.obstacle.is_none() || !is_lost {
+            round.obstacle = Some(obstacle);
+        }
+        if !round.methods.is_empty() {
+            self.round = Some(round);
+            return 0;
+        }
+        let backoff_ms = BACKOFF_MS << self.failures.min(DOUBLINGS);
+        self.failures = self.failures.saturating_add(1);
+        let has_waited = matches!(round.obstacle, Some(Obstacle::Unavailable(..)));
+        self.blocked = round.obstacle.filter(|_| self.failures >= PATIENCE);
+        backoff_ms.max(round.spent_ms * if has_waited { 1 } else { REST })
+    }
+}

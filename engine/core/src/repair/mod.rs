@@ -1,0 +1,293 @@
+//! Repairs damaged logs from their other replicas, one segment of a shard at a time. A damaged
+//! replica declines leadership, but stays in the ISR and serves its sound batches, so replicas with
+//! damage in different places repair each other.
+//!
+//! - `case`: the methods and retries of one log
+//! - `attempt`: the I/O of one rewrite
+//! - `peers`: the fetches
+
+mod attempt;
+mod case;
+mod peers;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::finding::{Finding, Findings};
+use crate::id::{EffectId, Instant, Offset, TopicPartition};
+use crate::io::cluster::ClusterSettings;
+use crate::io::context::Context;
+use crate::io::effect::Notice;
+use crate::io::event::Event;
+use crate::io::message::{Answer, METADATA_SHARD, Message, OwnerCall};
+use crate::io::notice::repair::{Obstacle, RepairNotice};
+use crate::lanes::is_redundant;
+use crate::log::{Damage, Log, ReadError};
+use crate::partition::Partitions;
+use crate::storage::{LogSlot, RepairView, suspect};
+use attempt::{Attempt, Progress};
+use case::{Case, Skip};
+use peers::Peer;
+
+/// Milliseconds between two checks of a log that waits for its storage, and for another replica.
+const STORAGE_POLL_MS: u64 = 50;
+const PEER_POLL_MS: u64 = 1_000;
+/// Logs that one step checks.
+const PIECE: usize = 64;
+
+/// The damaged logs of a shard.
+#[derive(Debug, Default)]
+pub(crate) struct Repairs {
+    cluster: Option<Arc<ClusterSettings>>,
+    cases: BTreeMap<LogSlot, Case>,
+    /// The next check of each case but the running one.
+    timers: BTreeSet<(Instant, LogSlot)>,
+    /// The attempt, its start, and its effect in flight.
+    running: Option<(Attempt, Instant, EffectId)>,
+    /// The requests to skip damage that are not answered.
+    calls: BTreeMap<OwnerCall, LogSlot>,
+}
+
+impl Repairs {
+    pub(crate) fn new(cluster: Option<Arc<ClusterSettings>>) -> Repairs {
+        Repairs { cluster, ..Repairs::default() }
+    }
+
+    pub(crate) fn next_deadline(&self) -> Option<Instant> {
+        self.timers.first().map(|(at, _)| *at)
+    }
+
+    /// Whether an event ends the effect in flight.
+    pub(crate) fn awaits(&self, event: &Event) -> bool {
+        let Some((.., awaited)) = &self.running else { return false };
+        matches!(event, Event::Done(id, _) | Event::Finished(id, _) | Event::Peer(id, _)
+            if id == awaited)
+    }
+
+    /// A scan has found damage in a log.
+    pub(crate) fn on_damage(
+        &mut self,
+        partition: TopicPartition,
+        partitions: &Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        if let Some(slot) = partitions.online(partition)
+            && self.cluster.is_some()
+            && partition != TopicPartition::METADATA
+            && !self.cases.contains_key(&slot)
+        {
+            self.cases.insert(slot, Case::new(partition));
+            self.schedule(slot, cx.now.instant);
+        }
+    }
+
+    /// The operator allows dropping the known damage of a log, unless another replica repairs it.
+    pub(crate) fn on_skip(
+        &mut self,
+        (call, partition): (OwnerCall, TopicPartition),
+        partitions: &Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        let slot = partitions.slot(partition).ok_or(ReadError::NotLeader);
+        let (slot, log) = match slot.and_then(|slot| Ok((slot, partitions.storage().log(slot)?))) {
+            Ok(found) => found,
+            Err(error) => return answer(call, vec![Err(error)], cx),
+        };
+        let case = self.cases.entry(slot).or_insert_with(|| Case::new(partition));
+        case.skip.segments.extend(Damage::of(log).map(|damage| damage.segment));
+        case.skip.calls.push(call);
+        self.calls.insert(call, slot);
+        if self.running.as_ref().is_none_or(|(attempt, ..)| attempt.slot() != slot) {
+            self.schedule(slot, cx.now.instant);
+        }
+    }
+
+    /// Nobody waits for a call any more. A skip continues.
+    pub(crate) fn on_cancel(&mut self, call: OwnerCall, cx: &mut Context<'_>) {
+        if let Some(slot) = self.calls.remove(&call) {
+            self.case(slot).skip.calls.retain(|other| *other != call);
+            answer(call, Vec::new(), cx);
+        }
+    }
+
+    pub(crate) fn on_tick(&mut self, partitions: &mut Partitions, cx: &mut Context<'_>) {
+        for _ in 0..PIECE {
+            let due = self.timers.first().filter(|(at, _)| *at <= cx.now.instant);
+            let Some(&(_, slot)) = due else { return };
+            self.timers.pop_first();
+            if let Some(wait_ms) = self.check(slot, partitions, cx) {
+                self.schedule(slot, cx.now.instant.plus_ms(wait_ms));
+            }
+        }
+    }
+
+    /// Takes an event that it [`awaits`](Self::awaits).
+    pub(crate) fn on_event(
+        &mut self,
+        event: Event,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        let (mut attempt, since, _) = self.running.take().expect("the event is awaited");
+        let view = &mut RepairView(partitions.storage_mut());
+        let step = attempt.on_event(event, view, cx);
+        self.settle((attempt, since), step, view, cx);
+    }
+
+    pub(crate) fn add_findings(&self, findings: &mut Findings, cx: &Context<'_>) {
+        let blocked = self.cases.values().filter_map(|case| {
+            let (obstacle, image) = (case.blocked.as_ref()?, cx.placement.image());
+            Some((case.partition, image.topic_by_id(case.partition.topic)?, obstacle))
+        });
+        findings.add_all(Vec::from_iter(blocked).into_iter().map(
+            |(partition, topic, obstacle)| {
+                let problem = format!("the damaged replica cannot be repaired: {obstacle}");
+                let remedy = obstacle.remedy(&topic.name, partition.index.0);
+                Finding::fault("repair_blocked", problem, remedy).of(partition)
+            },
+        ));
+    }
+
+    fn case(&mut self, slot: LogSlot) -> &mut Case {
+        self.cases.get_mut(&slot).expect("a case outlives its timer, calls and attempt")
+    }
+
+    fn schedule(&mut self, slot: LogSlot, at: Instant) {
+        if let Some(before) = self.case(slot).due.replace(at) {
+            self.timers.remove(&(before, slot));
+        }
+        self.timers.insert((at, slot));
+    }
+
+    /// Advances a case. Returns the milliseconds until its next check, if it must wait.
+    fn check(
+        &mut self,
+        slot: LogSlot,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) -> Option<u64> {
+        let partition = self.case(slot).partition;
+        let log = partitions.storage().log(slot);
+        if log.is_ok_and(Log::has_replaced) {
+            return Some(STORAGE_POLL_MS);
+        }
+        let is_damaged = log.is_ok_and(|log| Damage::of(log).next().is_some());
+        if self.report(slot, log, cx) {
+            // A follower whose truncation has failed, or a coordinator, tries again.
+            partitions.announce_role(slot);
+        }
+        if self.cluster.is_some() {
+            // Repeated, since the log's previous shard may withdraw its own message late.
+            cx.send(METADATA_SHARD, Message::DeclineLeadership(partition, is_damaged));
+        }
+        let may_skip = !self.case(slot).skip.segments.is_empty();
+        if !is_damaged || (self.cluster.is_none() && !may_skip) {
+            self.cases.remove(&slot);
+            return None;
+        }
+        let peers = Peer::all(partition, self.cluster.as_deref(), cx);
+        if cx.is_fenced || (peers.is_empty() && !may_skip) {
+            return Some(PEER_POLL_MS);
+        }
+        let view = &mut RepairView(partitions.storage_mut());
+        if self.running.is_some() || !view.is_free(slot) {
+            return Some(STORAGE_POLL_MS.max(self.cases.len() as u64));
+        }
+        match self.case(slot).begin(slot, peers, view, cx) {
+            Ok(None) => return Some(STORAGE_POLL_MS),
+            Ok(Some(mut attempt)) => {
+                let step = attempt.advance(view, cx);
+                self.settle((attempt, cx.now.instant), step, view, cx);
+            }
+            Err(obstacle) => self.fail(slot, (obstacle, 0), view, cx),
+        }
+        None
+    }
+
+    /// Answers finished skips, and logs a repair that has become durable. Returns whether there was
+    /// such a repair.
+    fn report(
+        &mut self,
+        slot: LogSlot,
+        log: Result<&Log, ReadError>,
+        cx: &mut Context<'_>,
+    ) -> bool {
+        let case = self.case(slot);
+        let notice = case.unrecorded.take().filter(|_| log.is_ok());
+        if let Some(RepairNotice::Skipped(_, ranges)) = &notice {
+            case.skip.dropped += ranges.iter().map(|one| one.end.0 - one.start.0).sum::<i64>();
+        }
+        let is_repaired = notice.is_some();
+        cx.fx.notices.extend(notice.map(|notice| Notice::Repair(case.partition, notice)));
+        let is_pending = |damage: Damage| case.skip.segments.contains(&damage.segment);
+        if !log.is_ok_and(|log| Damage::of(log).any(is_pending)) {
+            let Skip { calls, dropped, .. } = std::mem::take(&mut case.skip);
+            for call in calls {
+                self.calls.remove(&call);
+                answer(call, vec![log.map(|_| Offset(dropped))], cx);
+            }
+        }
+        is_repaired
+    }
+
+    fn settle(
+        &mut self,
+        (attempt, since): (Attempt, Instant),
+        step: Result<Progress, Obstacle>,
+        view: &mut RepairView<'_>,
+        cx: &mut Context<'_>,
+    ) {
+        let (slot, now) = (attempt.slot(), cx.now.instant);
+        match step {
+            Ok(Progress::Awaits(id)) => self.running = Some((attempt, since, id)),
+            Ok(Progress::Replaced(notice)) => {
+                self.case(slot).on_replaced(notice);
+                self.schedule(slot, now);
+            }
+            Err(obstacle) => {
+                attempt.abandon(view, cx);
+                self.fail(slot, (obstacle, now.ms_since(since)), view, cx);
+            }
+        }
+    }
+
+    fn fail(
+        &mut self,
+        slot: LogSlot,
+        (obstacle, took_ms): (Obstacle, u64),
+        view: &mut RepairView<'_>,
+        cx: &mut Context<'_>,
+    ) {
+        if let Obstacle::MoreDamage(offset) = obstacle {
+            suspect(view.0, slot, offset);
+        }
+        let case = self.case(slot);
+        let was_blocked = case.blocked.is_some();
+        let wait_ms = case.on_failed(obstacle, took_ms);
+        if let Some(obstacle) = &case.blocked {
+            if !was_blocked {
+                cx.notice(Notice::Repair(case.partition, RepairNotice::Blocked(obstacle.clone())));
+            }
+            if view.0.log(slot).is_ok_and(|log| needs_rebuild(log, obstacle, cx)) {
+                view.fail_log(slot, cx);
+            }
+        }
+        self.schedule(slot, cx.now.instant.plus_ms(wait_ms));
+    }
+}
+
+/// Whether a replica outside the ISR is stuck with records that were never committed: damage can
+/// prevent their truncation, and no other replica has them.
+fn needs_rebuild(log: &Log, obstacle: &Obstacle, cx: &Context<'_>) -> bool {
+    let is_uncommitted = match obstacle {
+        Obstacle::NoCopy(offset) => *offset >= log.high_watermark_offset(),
+        Obstacle::Undecided => log.high_watermark_offset() < log.watermarks().end().offset,
+        _ => false,
+    };
+    let state = cx.placement.image().partition(log.partition());
+    is_uncommitted && state.is_some_and(|state| is_redundant(cx.placement.broker(), state))
+}
+
+fn answer(call: OwnerCall, results: Vec<Result<Offset, ReadError>>, cx: &mut Context<'_>) {
+    cx.send(call.from, Message::Answer(call.id, Answer::Delete(results)));
+}

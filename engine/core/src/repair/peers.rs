@@ -1,0 +1,168 @@
+//! Fetches from the other replicas of a damaged log, whether they lead or follow.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+
+use crate::id::{EffectId, Offset, TopicPartition};
+use crate::io::cluster::ClusterSettings;
+use crate::io::context::Context;
+use crate::io::notice::repair::Obstacle;
+use crate::io::peer::{
+    Channel, PeerError, PeerFailure, PeerRequest, PeerResponse, ReplicaFetch, ReplicaFetchPart,
+};
+use crate::metadata::image::Address;
+use crate::metadata::record::BrokerId;
+use crate::rewrite::PIECE_BYTES;
+
+/// Milliseconds that a replica may wait for its high watermark to pass the offset.
+const WAIT_MS: u32 = 100;
+/// The longest wait for a response. All repairs of the shard wait meanwhile.
+const TIMEOUT_MS: u64 = 10_000;
+
+/// Another replica.
+#[derive(Clone, Debug)]
+pub(super) struct Peer {
+    pub(super) id: BrokerId,
+    /// Whether the own log may continue a copy of this replica. A log that is catching up gets
+    /// compacted batches, which only fit those of its leader.
+    pub(super) may_be_copied: bool,
+    is_in_sync: bool,
+    address: Address,
+    timeout_ms: u64,
+}
+
+impl Peer {
+    /// The replicas on other unfenced brokers, the in-sync ones first.
+    pub(super) fn all(
+        partition: TopicPartition,
+        cluster: Option<&ClusterSettings>,
+        cx: &Context<'_>,
+    ) -> Vec<Peer> {
+        let (image, own) = (cx.placement.image(), cx.placement.broker());
+        let Some((state, cluster)) = image.partition(partition).zip(cluster) else {
+            return Vec::new();
+        };
+        let peers = state.replicas.iter().filter(|id| **id != own).filter_map(|&id| {
+            let is_in_sync = state.isr.contains(&id);
+            let broker = image.broker(id).filter(|broker| is_in_sync || !broker.is_fenced)?;
+            Some(Peer {
+                id,
+                may_be_copied: id == state.leader || (is_in_sync && state.isr.contains(&own)),
+                is_in_sync,
+                address: broker.address(&cluster.inter_broker_listener)?.clone(),
+                timeout_ms: cluster.replication.socket_timeout_ms.min(TIMEOUT_MS),
+            })
+        });
+        let mut peers = Vec::from_iter(peers);
+        peers.sort_by_key(|peer| !peer.is_in_sync);
+        peers
+    }
+}
+
+/// The replicas of one attempt. The first is asked for as long as it has batches.
+#[derive(Debug, Default)]
+pub(super) struct Peers {
+    all: VecDeque<Peer>,
+    /// How many have failed at the current offset.
+    failed: usize,
+    is_compacted: bool,
+    unavailable: Option<Obstacle>,
+    /// Those that have given batches.
+    pub(super) used: Vec<BrokerId>,
+    /// The offset of the last fetch.
+    offset: Offset,
+    /// The purged offset of the last response.
+    pub(super) purged: Offset,
+    /// Whether a replica has dropped tombstones ahead of the fetches, after the first of them.
+    pub(super) is_overtaken: bool,
+}
+
+impl Peers {
+    pub(super) fn new(all: Vec<Peer>) -> Peers {
+        Peers { all: all.into(), ..Peers::default() }
+    }
+
+    /// Asks the next replica. Fails once all have been asked for this offset.
+    pub(super) fn fetch(
+        &mut self,
+        partition: TopicPartition,
+        offset: Offset,
+        cx: &mut Context<'_>,
+    ) -> Result<EffectId, Obstacle> {
+        if self.failed == self.all.len() {
+            self.failed = 0;
+            return Err(match (std::mem::take(&mut self.is_compacted), self.unavailable.take()) {
+                (_, Some(unavailable)) => unavailable,
+                (true, None) => Obstacle::Compacted(offset),
+                (false, None) => Obstacle::NoCopy(offset),
+            });
+        }
+        self.offset = offset;
+        let state = cx.placement.image().partition(partition).ok_or(Obstacle::Changed)?;
+        let (epoch, max_bytes) = (state.epochs.leader, PIECE_BYTES);
+        let (last_epoch, log_start) = (None, Offset(-1));
+        let part = ReplicaFetchPart { partition, epoch, offset, last_epoch, log_start, max_bytes };
+        let request = PeerRequest::FetchForRepair(ReplicaFetch {
+            broker_epoch: cx.broker_epoch,
+            max_wait_ms: WAIT_MS,
+            min_bytes: 1,
+            max_bytes,
+            session_id: 0,
+            session_epoch: -1,
+            parts: vec![part],
+            forgotten: Vec::new(),
+        });
+        let Peer { id, address, timeout_ms, .. } = self.all[0].clone();
+        Ok(cx.send_to_peer(Channel::Repair(id), address, timeout_ms, request))
+    }
+
+    /// The batches of a response; none after an error.
+    pub(super) fn batches(&mut self, result: Result<PeerResponse, PeerFailure>) -> Bytes {
+        let failure = match result {
+            Ok(PeerResponse::Fetch(_, mut parts)) => match parts.pop() {
+                Some((_, Ok(fetched))) => {
+                    self.is_overtaken |=
+                        !self.used.is_empty() && fetched.purged > self.purged.max(self.offset);
+                    self.purged = fetched.purged;
+                    return fetched.records;
+                }
+                Some((_, Err(error))) if is_lacking(error) => return Bytes::new(),
+                Some((_, Err(error))) => PeerFailure::Refused(error),
+                // The replica has throttled the request.
+                None => PeerFailure::TimedOut,
+            },
+            Ok(other) => unreachable!("a fetch is answered {other:?}"),
+            Err(failure) => failure,
+        };
+        if self.all[0].is_in_sync {
+            self.unavailable = Some(Obstacle::Unavailable(self.all[0].id, failure));
+        }
+        Bytes::new()
+    }
+
+    /// The last response was of use.
+    pub(super) fn accept(&mut self) {
+        (self.failed, self.is_compacted, self.unavailable) = (0, false, None);
+        if !self.used.contains(&self.all[0].id) {
+            self.used.push(self.all[0].id);
+        }
+    }
+
+    /// The last response was of no use.
+    pub(super) fn reject(&mut self, is_compacted: bool) {
+        self.is_compacted |= is_compacted;
+        self.failed += 1;
+        self.all.rotate_left(1);
+    }
+}
+
+fn is_lacking(error: PeerError) -> bool {
+    matches!(
+        error,
+        PeerError::KafkaStorageError
+            | PeerError::OffsetOutOfRange
+            | PeerError::OffsetNotAvailable
+            | PeerError::Other("CORRUPT_MESSAGE")
+    )
+}

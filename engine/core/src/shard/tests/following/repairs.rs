@@ -1,0 +1,151 @@
+//! A follower repairs its damaged log from a replica that may have compacted it differently.
+
+use bytes::Bytes;
+
+use super::leader::header;
+use super::{Pair, batch};
+use crate::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
+use crate::io::effect::Notice;
+use crate::io::event::Event;
+use crate::io::message::Message;
+use crate::io::notice::repair::{Obstacle, RepairNotice};
+use crate::io::peer::{PeerError, PeerFailure, PeerRequest};
+use crate::io::request::{Delete, DeletedRange, Deletion, Reply, Request};
+use crate::io::verify::Verify;
+use crate::metadata::record::ConfigResource;
+use crate::record::batch::stamp;
+use crate::record::{BatchBuilder, Codec, Marker, NewRecord, Sequence, TransactionEnd, split};
+
+const ALL: &[i64] = &[0, 1, 2, 3, 4, 5, 6, 7];
+const PRODUCER: ProducerId = ProducerId(9);
+
+/// Offset 1 is aborted at offset 5, and the batch at 6 is larger than a block.
+fn batch_at(offset: i64) -> Bytes {
+    let (epoch, timestamp) = (ProducerEpoch(3), Timestamp(offset));
+    let mut builder = BatchBuilder::new(Codec::None);
+    if offset == 1 {
+        builder = builder.producer(PRODUCER, epoch, Sequence(0)).transactional();
+    }
+    builder.append(NewRecord { timestamp, value: Some(b"value"), ..NewRecord::default() });
+    let abort = Marker { end: TransactionEnd::Aborted, coordinator_epoch: 0 };
+    let mut bytes = Vec::from(match offset {
+        5 => abort.batch(PRODUCER, epoch, timestamp).1,
+        6 => batch(5_000),
+        _ => builder.build().expect("a batch"),
+    });
+    stamp(&mut bytes, Offset(offset), LeaderEpoch(0));
+    bytes.into()
+}
+
+impl Pair {
+    pub(super) fn repairs(&mut self) -> Vec<RepairNotice> {
+        let notices = self.world.notices.drain(..).filter_map(|notice| match notice {
+            Notice::Repair(_, notice) => Some(notice),
+            _ => None,
+        });
+        notices.collect()
+    }
+
+    /// A follower with these offsets, of which one has its first bytes zeroed, or else a wrong bit.
+    fn damaged(own: &[i64], (lost, zeros): (i64, usize), policy: &str) -> Pair {
+        let mut pair = Pair::unassigned(1, |limits| limits.cleaner.is_enabled = false);
+        pair.assign(0, 2, &[2, 1], &[2, 1]);
+        pair.configure(ConfigResource::Topic, "cleanup.policy", Some(policy));
+        for offset in own {
+            pair.theirs(0).end = Offset(*offset);
+            pair.theirs(0).push(&batch_at(*offset));
+        }
+        pair.run(100);
+        pair.world.pass(10_000);
+        let at: usize = own.iter().filter(|one| **one < lost).map(|one| batch_at(*one).len()).sum();
+        let segment = pair.ours(0).segment_id(Offset::ZERO);
+        let file = pair.world.stored.get_mut(&segment).expect("it is flushed");
+        file[at + 65] ^= 1;
+        file[at..at + zeros].fill(0);
+        let (partition, from, until) = (pair.own[0], Offset::ZERO, Offset(8));
+        pair.world.ask(Request::Verify(Verify { partition, from, until, max_bytes: 1 << 20 }));
+        pair
+    }
+
+    /// Runs jobs and serves the fetches of repairs for twenty seconds.
+    fn repair(&mut self, is_reachable: bool) {
+        for _ in 0..400 {
+            self.world.pass(50);
+            while !self.world.jobs.is_empty() {
+                self.world.run_job();
+            }
+            for send in std::mem::take(&mut self.world.fx.peers) {
+                let PeerRequest::FetchForRepair(fetch) = send.request else { continue };
+                let poll = self.leader.accept(&fetch).expect("it needs no session");
+                let response = self.leader.respond(&poll, true).filter(|_| is_reachable);
+                self.world.step(Event::Peer(send.id, response.ok_or(PeerFailure::TimedOut)));
+            }
+        }
+    }
+
+    fn first_segment(&self) -> Vec<Bytes> {
+        let file = Bytes::from(self.world.stored[&self.ours(0).segment_id(Offset::ZERO)].clone());
+        split(&file).map_while(Result::ok).map(|(_, batch)| batch).collect()
+    }
+}
+
+#[test]
+fn a_log_takes_the_lost_batches_or_a_whole_copy_and_never_a_mixture() {
+    // The offsets here and on the leader, the damage, and whether the whole log is copied.
+    type Row<'a> = (&'a str, &'a [i64], &'a [i64], (i64, usize), bool);
+    let rows: [Row; 7] = [
+        ("equal logs", ALL, ALL, (3, 0), false),
+        ("equal logs, no header", ALL, ALL, (3, 61), false),
+        ("a large batch", ALL, ALL, (6, 61), false),
+        ("a less compacted leader", &[0, 4, 7], ALL, (4, 0), false),
+        ("a less compacted leader, no header", &[0, 4, 7], ALL, (4, 61), true),
+        ("another batch of equal length", &[0, 4, 7], &[0, 3, 7], (4, 61), true),
+        ("the leader has dropped the marker", ALL, &[0, 4, 7], (5, 0), true),
+    ];
+    for (name, own, theirs, damage, is_copied) in rows {
+        let mut pair = Pair::damaged(own, damage, "compact");
+        pair.theirs(0).batches = theirs.iter().copied().map(batch_at).collect();
+        pair.repair(true);
+        match (&pair.repairs()[..], is_copied) {
+            ([RepairNotice::Copied(..)], true) | ([RepairNotice::Patched(..)], false) => {}
+            other => panic!("{name}: {other:?}"),
+        }
+        let expected = if is_copied { theirs } else { own };
+        assert!(expected.iter().copied().map(batch_at).eq(pair.first_segment()), "{name}");
+        let aborted = Vec::from_iter(expected.contains(&1).then_some((PRODUCER, Offset(1))));
+        assert_eq!(pair.ours(0).aborted(Offset::ZERO, Offset(8)), aborted, "{name}");
+        let declines = pair.world.fx.messages.iter().filter_map(|(_, message)| match message {
+            Message::DeclineLeadership(_, declines) => Some(*declines),
+            _ => None,
+        });
+        let mut declines = Vec::from_iter(declines);
+        declines.dedup();
+        assert_eq!(declines, [true, false], "{name}");
+    }
+}
+
+#[test]
+fn records_are_dropped_only_on_request_and_if_no_replica_in_sync_may_have_them() {
+    for (lost, policy) in [(3, "delete"), (5, "compact"), (7, "delete")] {
+        let mut pair = Pair::damaged(ALL, (lost, 0), policy);
+        let before = pair.first_segment();
+        pair.theirs(0).error = Some(PeerError::KafkaStorageError);
+        pair.repair(true);
+        assert_eq!(pair.repairs(), [RepairNotice::Blocked(Obstacle::NoCopy(Offset(lost)))]);
+        let parts = vec![Deletion { partition: pair.own[0], range: DeletedRange::Damaged }];
+        let deadline = pair.world.now.instant.plus_ms(100_000);
+        pair.world.ask(Request::Delete(Delete { parts, deadline }));
+        pair.repair(false);
+        assert_eq!(pair.first_segment(), before, "the leader has not responded");
+        pair.repair(true);
+        let (_, reply) = pair.world.replies.pop().expect("a reply");
+        assert!(matches!(reply, Reply::Delete(count) if count == [Some(Ok(Offset(1)))]));
+        let mut batches = pair.first_segment();
+        let substitute = batches.remove(lost as usize);
+        assert!(ALL.iter().copied().filter(|one| *one != lost).map(batch_at).eq(batches));
+        let header = header(&substitute);
+        let marker = Marker::of(&header, &substitute).map(|one| (one.end, header.producer_epoch));
+        assert_eq!(marker, (lost == 5).then_some((TransactionEnd::Aborted, ProducerEpoch(3))));
+        assert_eq!((header.base_offset.0, header.count()), (lost, u32::from(lost == 5)));
+    }
+}

@@ -1,0 +1,56 @@
+//! Log lines about repairs.
+
+use corelog_core::id::TopicPartition;
+use corelog_core::io::effect::Quarantine;
+use corelog_core::io::notice::repair::RepairNotice;
+use corelog_core::metadata::Image;
+
+use crate::refusal::Refusal;
+use crate::severity::Severity;
+
+const CHECK_DISK: &str = "see `dmesg` and the disk's health, and replace the disk if this recurs";
+
+pub(crate) fn words(
+    image: &Image,
+    partition: TopicPartition,
+    notice: &RepairNotice,
+) -> (Severity, Refusal) {
+    let (topic, index) = (image.topic_by_id(partition.topic), partition.index.0);
+    let topic = topic.map_or_else(|| partition.topic.to_string(), |topic| topic.name.to_string());
+    let repaired = |how: String| (Severity::Warn, format!("is repaired: {how}"), CHECK_DISK.into());
+    let (severity, what, remedy) = match notice {
+        RepairNotice::Patched(segment, brokers) => {
+            let brokers = Vec::from_iter(brokers.iter().map(|id| id.0.to_string())).join(" and ");
+            repaired(format!("{segment} was rewritten with batches of broker {brokers}"))
+        }
+        RepairNotice::Copied(until, broker) => repaired(format!(
+            "its segments below offset {until} were replaced by those of broker {}",
+            broker.0
+        )),
+        RepairNotice::Rebuilt => repaired("the rebuilt replica has caught up".to_owned()),
+        RepairNotice::Skipped(segment, ranges) => {
+            let ranges = ranges.iter().map(|one| format!("{} to {}", one.start, one.end.0 - 1));
+            let (ranges, kept) = (Vec::from_iter(ranges), Quarantine::Segment(*segment));
+            (
+                Severity::Warn,
+                format!("has dropped the damaged offsets {} on request", ranges.join(", ")),
+                format!("delete the old file in {} once you no longer need it", kept.directory()),
+            )
+        }
+        RepairNotice::Blocked(obstacle) => (
+            Severity::Error,
+            format!("cannot be repaired yet: {obstacle}"),
+            obstacle.remedy(&topic, index),
+        ),
+        RepairNotice::Rebuilding => (
+            Severity::Warn,
+            format!(
+                "was offline and is fetched again from its leader. If the disk has room, its old \
+                 files stay in {} until it has caught up",
+                Quarantine::Replica(partition).directory()
+            ),
+            CHECK_DISK.to_owned(),
+        ),
+    };
+    (severity, Refusal::new(format!("{topic}-{index} {what}"), remedy))
+}

@@ -1,0 +1,139 @@
+//! Flipped bits and unreadable bytes in the segments and indexes of one broker at a time.
+
+use corelog_core::file::SegmentId;
+use corelog_core::id::{Offset, ShardId, TopicPartition};
+use corelog_core::io::verify::Verify;
+use corelog_core::log::Log;
+use corelog_core::metadata::record::BrokerId;
+use corelog_core::position::Position;
+use corelog_core::record::batch::HEADER_LEN;
+use corelog_core::record::{BatchHeader, split};
+
+use super::broker::Broker;
+use super::faults::Fault;
+use super::plan::Plan;
+use super::{Action, Cluster};
+use crate::sim::disk::{Defect, Name};
+use crate::sim::rng::Rng;
+
+/// Bytes of a batch's base offset.
+const BASE_OFFSET_LEN: u64 = 8;
+const FAILING_WRITES_US: u64 = 200_000;
+
+/// A batch that is synced to its segment.
+#[derive(Clone, Copy, Debug)]
+struct Stored {
+    shard: ShardId,
+    segment: SegmentId,
+    at: u64,
+    header: BatchHeader,
+}
+
+impl Plan {
+    /// Makes defects the only fault that destroys files, since one bad node is the fault model.
+    pub(super) fn with_defects(mut self, rng: &mut Rng) -> Plan {
+        self.wipes = 0;
+        self.faults.truncate(2);
+        self.faults.extend([Fault::Defects; 3]);
+        self.faults.extend(rng.one_in(2).then_some(Fault::PowerCutOfAll));
+        self.fault_gap_us = self.fault_gap_us.min(500_000);
+        self.heal_at = self.heal_at.max(4_000_000);
+        self
+    }
+}
+
+impl Broker {
+    fn log(&self, partition: TopicPartition) -> Option<(ShardId, &Log)> {
+        let mut shards = self.node.hosts.iter().map(|host| &host.shard);
+        shards.find_map(|shard| Some((shard.id(), shard.log(partition)?)))
+    }
+
+    /// The live batches of a log that no write will touch again.
+    fn stored(&self, partition: TopicPartition) -> Vec<Stored> {
+        let Some((shard, log)) = self.log(partition) else { return Vec::new() };
+        let (disk, marks) = (&self.node.directories[shard].disk, log.watermarks());
+        let mut all = Vec::new();
+        for (segment, len) in disk.segments(partition) {
+            if !log.has_segment(segment.base) || log.segment_id(segment.base) != segment {
+                continue;
+            }
+            let (start, mut at) = (Position::start_of(segment.base), 0);
+            let end = log.end_of_segment(start).min(marks.synced().block_start());
+            let bytes = disk.read(disk.find(Name::Segment(segment)).expect("it is listed"), 0, len);
+            for (header, batch) in split(&bytes).map_while(Result::ok) {
+                let next = at + batch.len() as u64;
+                if start.plus(next) <= end && header.next_offset() > marks.log_start() {
+                    all.push(Stored { shard, segment, at, header });
+                }
+                at = next;
+            }
+        }
+        all
+    }
+
+    /// The live batches that have a defect.
+    fn defective(&self, partitions: impl Iterator<Item = TopicPartition>) -> Vec<Stored> {
+        let is_hit = |batch: &Stored| {
+            let bytes = batch.at..batch.at + batch.header.total_len() as u64;
+            let mut defects = self.node.directories[batch.shard].disk.defects();
+            defects.any(|one| one.name == Name::Segment(batch.segment) && bytes.contains(&one.at))
+        };
+        partitions.flat_map(|partition| self.stored(partition)).filter(is_hit).collect()
+    }
+}
+
+impl Cluster {
+    /// Damages some batches and indexes of the run's one defective broker.
+    pub(super) fn add_defects(&mut self, id: BrokerId) {
+        let id = *self.defective.get_or_insert(id);
+        let (broker, rng) = (&mut self.brokers[id.0 as usize - 1], &mut self.env.rng.faults);
+        let mut suspects = Vec::new();
+        for (partition, ledger) in &self.audit.ledgers {
+            let mut batches = broker.stored(*partition);
+            // Another replica must have the batch, and keep it.
+            batches.retain(|batch| batch.header.next_offset() <= ledger.end);
+            let is_redundant = ledger.topic.replicas == 3
+                && (ledger.topic.min_isr > 1 || ledger.state.isr.len() == 3)
+                && !ledger.topic.allows_unclean_election();
+            if batches.is_empty() || !is_redundant {
+                continue;
+            }
+            let Stored { shard, segment, at, header } = rng.pick(&batches);
+            let disk = &mut broker.node.directories[shard].disk;
+            // No check can notice a batch that has moved within a gap of a compacted log.
+            let first = if ledger.topic.is_compacted() { BASE_OFFSET_LEN } else { 0 };
+            let end = rng.pick(&[17, HEADER_LEN, header.total_len()]) as u64;
+            let (name, at) = match disk.len(Name::Index(segment)) {
+                Some(len @ 1..) if rng.one_in(4) => (Name::Index(segment), rng.spread(1..=len) - 1),
+                _ => (Name::Segment(segment), at + rng.within(first..=end - 1)),
+            };
+            let byte = disk.read(disk.find(name).expect("it has bytes"), at, 1)[0];
+            let byte = (!rng.one_in(4)).then(|| byte ^ (1u8 << rng.below(8)));
+            let defect = Defect { name, at, byte };
+            disk.add_defect(defect);
+            self.env.trace.note(self.env.now, "defect", &[id.0 as u64], &defect);
+            suspects.extend(rng.one_in(2).then_some(segment));
+        }
+        suspects.into_iter().for_each(|segment| self.scrub(id, segment));
+        if self.env.rng.faults.one_in(8) {
+            // A failed write takes its replica offline, and leads to a rebuild.
+            self.broker(id).faults.errors.segment = 3;
+            self.after(FAILING_WRITES_US, Action::Repair(id));
+        }
+    }
+
+    fn scrub(&mut self, id: BrokerId, SegmentId { partition, base: from, .. }: SegmentId) {
+        if self.broker(id).accepts() {
+            let (until, max_bytes) = (Offset(i64::MAX), u64::MAX);
+            self.verify_log(id, Verify { partition, from, until, max_bytes });
+        }
+    }
+
+    /// K17: the scrub finds every defect, and the cluster repairs it.
+    pub(super) fn unrepaired(&mut self) -> Option<String> {
+        let id = self.defective?;
+        let left = self.brokers[id.0 as usize - 1].defective(self.audit.ledgers.keys().copied());
+        left.iter().for_each(|batch| self.scrub(id, batch.segment));
+        left.first().map(|batch| format!("K17: {id:?} has not repaired {batch:?}"))
+    }
+}
