@@ -12,6 +12,7 @@ mod moving;
 pub(crate) mod nodes;
 mod operating;
 mod recover;
+mod repairs;
 mod salvage;
 mod stale_disks;
 mod systemd;
