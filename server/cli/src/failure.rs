@@ -29,6 +29,9 @@ pub(super) enum Failure {
         /// What the request was for.
         what: String,
     },
+    /// Why a replica cannot be verified.
+    #[error("{0}")]
+    Replica(String),
     #[error("there is no topic `{0}`; create it with `corelog topic create {0}`")]
     NoTopic(String),
     #[error("topic `{topic}` has no partition {partition}, it has {count}, from 0 on")]

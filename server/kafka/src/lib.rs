@@ -55,6 +55,7 @@ mod topic_creation;
 mod topics;
 mod transactions;
 mod translate;
+mod verification;
 
 use std::sync::Arc;
 

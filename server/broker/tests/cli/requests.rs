@@ -120,6 +120,7 @@ fn about_the_broker(asker: &mut Asker) {
                 include_retention,
                 include_cores: include_retention,
                 include_findings: include_retention,
+                verify: None,
             });
         }
     }

@@ -7,6 +7,8 @@ use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData};
 
 use super::cluster::{Cluster, Topic};
+use super::connection::Connection;
+use super::offsets::COMMITTED;
 use crate::failure::{Failure, check};
 
 /// How long a broker without records may wait for some.
@@ -98,6 +100,21 @@ impl Cluster {
         }
         Ok(fetched)
     }
+}
+
+/// Committed batches of a broker's replica, leader or not (KIP-392).
+pub(crate) fn committed_at(
+    broker: &mut Connection,
+    topic: &Topic,
+    partition: i32,
+    offset: i64,
+) -> Result<PartitionData, Failure> {
+    let request = request(topic, &[Start { partition, offset, last_epoch: None }], 4 << 20, false);
+    let response = broker.call(&FetchRequest { isolation_level: COMMITTED, ..request })?;
+    let what = || format!("fetch from `{}`", topic.name);
+    check(response.error_code, None, what)?;
+    let data = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
+    data.ok_or_else(|| Failure::NoAnswer { what: what() })
 }
 
 fn request(topic: &Topic, starts: &[Start], most: i32, has_epochs: bool) -> FetchRequest {

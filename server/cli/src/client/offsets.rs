@@ -22,7 +22,7 @@ const DEBUGGING: i32 = -2;
 
 /// Whether the records of open transactions count.
 const UNCOMMITTED: i8 = 0;
-const COMMITTED: i8 = 1;
+pub(super) const COMMITTED: i8 = 1;
 /// The first version that makes a difference: brokers with older ones have no transactions.
 const ISOLATION_FROM: i16 = 2;
 
@@ -98,8 +98,18 @@ pub(crate) fn log_end_offsets(
     topic: &Topic,
     partitions: &[i32],
 ) -> Result<BTreeMap<i32, i64>, Failure> {
+    replica_offsets(broker, topic, partitions, LATEST)
+}
+
+/// The same for the offsets of any timestamp.
+pub(crate) fn replica_offsets(
+    broker: &mut Connection,
+    topic: &Topic,
+    partitions: &[i32],
+    timestamp: i64,
+) -> Result<BTreeMap<i32, i64>, Failure> {
     let request =
-        ListOffsetsRequest { replica_id: DEBUGGING, ..request(topic, partitions, LATEST) };
+        ListOffsetsRequest { replica_id: DEBUGGING, ..request(topic, partitions, timestamp) };
     let all = broker.call(&request)?.topics.into_iter().flat_map(|topic| topic.partitions);
     let known = all.filter(|one| one.error_code == ErrorCode::None && one.offset >= 0);
     Ok(known.map(|one| (one.partition_index, one.offset)).collect())

@@ -14,6 +14,7 @@ pub(super) mod quorum;
 mod reassignments;
 mod status;
 pub(super) mod survey;
+mod verify;
 mod voters;
 
 use std::fmt::Display;
@@ -32,6 +33,8 @@ use crate::status::UNHEALTHY;
 pub(super) enum ClusterCommand {
     /// Show the nodes, the quorum, and each problem with its remedy; exit code 10 if unhealthy.
     Status(status::StatusArguments),
+    /// Read all replicas from their disks and compare them; exit code 10 if one is wrong.
+    Verify(verify::VerifyArguments),
     /// Move all leaderships off a node; exit code 10 if stopping it is still unsafe.
     Drain(NodeArguments),
     /// Let a drained node lead again.
@@ -64,6 +67,7 @@ pub(super) fn run(command: ClusterCommand) -> Result<ExitCode, Failure> {
     let done = match command {
         ClusterCommand::Offline(command) => return offline::run(command),
         ClusterCommand::Status(arguments) => return status::run(&arguments),
+        ClusterCommand::Verify(arguments) => return verify::run(&arguments),
         ClusterCommand::Drain(arguments) => return drain::drain(&arguments),
         ClusterCommand::Undrain(arguments) => drain::undrain(&arguments),
         ClusterCommand::Balance(arguments) => balance::run(&arguments),

@@ -17,6 +17,7 @@ use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::describe_log_dirs::{
     DescribableLogDirTopic, DescribeLogDirsPartition, DescribeLogDirsRequest,
     DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic, LogRetention,
+    VerifiedRange,
 };
 use corelog_wire::text::Str;
 use rustix::fs::statvfs;
@@ -26,7 +27,7 @@ use crate::authorization::Denial;
 use crate::broker::Directory;
 use crate::call::Call;
 use crate::cost::{Cost, ExtraMemory};
-use crate::{findings, topics};
+use crate::{findings, topics, verification};
 
 /// Memory for a partition: in the response, twice if it moves, and to the engine and back.
 const PARTITION: u64 = 896;
@@ -63,6 +64,11 @@ impl Handler for DescribeLogDirsRequest {
         let call = Call { charge, ..call };
         let logs = broker.describe(&chosen.partitions).await;
         let directories = broker.directories().await;
+        let mut verified = None;
+        if let Some(range) = &self.verify {
+            let failed = |error_code| VerifiedRange { error_code, ..VerifiedRange::default() };
+            verified = Some(verification::verify(&call, range).await.unwrap_or_else(failed));
+        }
         let mut found = Findings::default();
         if self.include_findings {
             let monitor = broker.monitor.clone();
@@ -80,7 +86,12 @@ impl Handler for DescribeLogDirsRequest {
             };
             let results = directories.into_iter().map(result).collect();
             let findings = findings::rows(&found);
-            DescribeLogDirsResponse { results, findings, ..DescribeLogDirsResponse::default() }
+            DescribeLogDirsResponse {
+                results,
+                findings,
+                verified,
+                ..DescribeLogDirsResponse::default()
+            }
         })
         .await
     }

@@ -87,7 +87,8 @@ pub(super) const fn row(api: ApiKey) -> Row {
         A::DescribeCluster => Row { controller: Some(Alter), ..elements(&[(Describe, Cluster)]) },
         A::CreateDelegationToken => elements(&[(CreateTokens, User)]),
         A::DescribeDelegationToken => DESCRIBE_TOKENS,
-        A::DescribeAcls | A::DescribeLogDirs | A::DescribeQuorum | A::DescribeUserScramCredentials
+        A::DescribeLogDirs => both(&[(Describe, Cluster)], &[(Read, Topic)]),
+        A::DescribeAcls | A::DescribeQuorum | A::DescribeUserScramCredentials
         | A::ListPartitionReassignments => request(&[(Describe, Cluster)]),
         A::CreateAcls | A::DeleteAcls | A::AlterUserScramCredentials | A::AlterReplicaLogDirs
         | A::ElectLeaders | A::AlterPartitionReassignments | A::UpdateFeatures | A::UnregisterBroker

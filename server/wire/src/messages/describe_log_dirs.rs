@@ -12,6 +12,29 @@ messages! {
         10_000 => include_retention: bool [2..],
         10_001 => include_cores: bool [2..],
         10_002 => include_findings: bool [2..],
+        10_003 => verify: Option<VerifyRange> [2..],
+    }
+
+    /// Corelog's own: offsets of a replica that the broker is to read from the device.
+    struct VerifyRange {
+        topic: Str,
+        partition: i32,
+        from_offset: i64,
+        until_offset: i64,
+    }
+
+    /// Corelog's own: the result for the first of those offsets.
+    struct VerifiedRange {
+        error_code: ErrorCode,
+        next_offset: i64,
+        is_complete: bool,
+        bytes: i64,
+        /// The wrapping sum of a hash of each batch.
+        digest: i64,
+        damaged_ranges: i64,
+        /// Describes the first damaged range.
+        problem: Str,
+        remedy: Str,
     }
 
     /// The partitions of one topic.
@@ -27,6 +50,7 @@ messages! {
         results: Vec<DescribeLogDirsResult>,
         // Corelog's own.
         10_002 => findings: Vec<NodeFinding> [2..],
+        10_003 => verified: Option<VerifiedRange> [2..],
     }
 
     /// A directory, and the logs in it.

@@ -16,4 +16,5 @@ mod repairs;
 mod salvage;
 mod stale_disks;
 mod systemd;
+mod verify;
 mod voters;
