@@ -133,7 +133,8 @@ fn classify<'a>(
             (None, _) => all.awaited.push(id),
         }
     }
-    all.eligible.sort_by_key(|(id, _)| planner.drained.contains(id));
+    all.eligible
+        .sort_by_key(|(id, _)| (planner.is_unfit(partition, *id), planner.drained.contains(id)));
     all
 }
 

@@ -159,7 +159,7 @@ fn a_broker_leads_until_it_leaves_and_redirects_clients_before_it_stops() {
 }
 
 #[test]
-fn a_resumed_broker_leads_only_in_a_new_leader_epoch() {
+fn a_broker_that_keeps_its_epoch_leads_only_in_a_new_leader_epoch() {
     let controller = Broker::serving().controller;
     let epochs =
         |of: &Controller| (of.own().epoch, of.image.partition(partition(0)).unwrap().epochs);

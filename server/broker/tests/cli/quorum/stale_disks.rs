@@ -99,6 +99,23 @@ fn a_journal_without_its_last_writes_loses_nothing() {
     survives(|data, _| zero_journal_tail(data, "before-the-crash"));
 }
 
+#[test]
+fn a_combined_node_is_restored_with_its_voter() {
+    let (cluster, mut ledger) = (Cluster::new(), Ledger::default());
+    // With the default `min.insync.replicas`, the restored replica may be the only eligible one.
+    cluster.configure_three(&cluster.voters(3));
+    let nodes = cluster.start([1, 2, 3]);
+    create(&nodes[0], TOPIC, 3);
+    eventually(|| nodes[0].ask(&["cluster", "status"]));
+    snapshot(&nodes[0], &cluster.data(1), &cluster.data(9));
+    ledger.write(&nodes[0], "before-the-crash");
+    drop(nodes);
+    copy(&cluster.data(9), &cluster.data(1));
+    let nodes = cluster.start([1, 2, 3]);
+    ledger.write(&nodes[0], "after-the-crash");
+    eventually(|| nodes[0].ask(&["cluster", "status"]));
+}
+
 /// Makes a copy of the files look like a copy of the block device, which has the same inodes.
 fn adopt_inodes(directory: &Path) {
     let fingerprint = |path: &Path| {
