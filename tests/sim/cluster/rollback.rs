@@ -21,6 +21,8 @@ pub(super) enum Loss {
     Cache,
     /// The last confirmed writes to one journal file.
     JournalTail,
+    /// Such a copy is written over the files, and newer files stay.
+    Overwrite,
 }
 
 /// The earlier state of a broker's directories.
@@ -56,7 +58,8 @@ impl Cluster {
     pub(super) fn begin_rollback(&mut self, broker: BrokerId, loss: Loss, lasts: u64) {
         let copies = self.broker(broker).node.directories.all_mut().map(|one| one.clone());
         let rollback = Rollback { broker, loss, copies: copies.collect() };
-        let delay = if loss == Loss::Restore { lasts / 2 } else { lasts / 20 };
+        let delay =
+            if matches!(loss, Loss::Restore | Loss::Overwrite) { lasts / 2 } else { lasts / 20 };
         self.after(delay, Action::Rollback(rollback));
     }
 
@@ -77,11 +80,18 @@ impl Cluster {
             let directory = node.directories.all_mut().find(|one| one.id == copy.id);
             let directory = directory.expect("no disk is wiped in this run");
             match loss {
-                Loss::Restore => copy.disk.kill(rng),
+                Loss::Restore | Loss::Overwrite => copy.disk.kill(rng),
                 Loss::Cache | Loss::JournalTail => copy.disk.cut_power(rng),
             }
             match loss {
                 Loss::Restore | Loss::Cache => *directory = copy,
+                Loss::Overwrite => {
+                    for name in copy.disk.names() {
+                        replace(&mut directory.disk, name, &contents(&copy.disk, name));
+                    }
+                    node.is_stale |= copy.settled < directory.settled;
+                    (directory.settled, node.is_damaged) = (copy.settled, true);
+                }
                 Loss::JournalTail => lose_journal_tail(&mut directory.disk, &copy.disk, rng),
             }
         }

@@ -12,17 +12,19 @@ use super::faults::Fault;
 use super::front::Ask;
 use super::network::{Caller, PeerResult};
 use super::plan::Plan;
+use super::rollback::Loss;
 use super::{Action, Cluster, Path};
 use crate::sim::disk::{Disk, Landing, Name};
 use crate::sim::rng::Rng;
 use crate::sim::world::{FIRST, Step, broken};
 
 impl Plan {
-    /// Makes this damage the only fault that destroys files.
+    /// Makes this damage and older copies the only faults that destroy files.
     pub(super) fn with_damaged_files(self) -> Plan {
         let mut plan = self.with_rollbacks();
         let rollbacks = plan.faults.iter_mut().filter(|fault| matches!(fault, Fault::Rollback(_)));
         rollbacks.for_each(|fault| *fault = Fault::DamagedFile);
+        plan.faults.push(Fault::Rollback(Loss::Overwrite));
         plan
     }
 }
@@ -77,8 +79,9 @@ impl Cluster {
             }
             Ok(RefetchStep::Done(metadata)) => {
                 broker.refetch = None;
+                let is_stale = broker.node.is_stale;
                 self.counters.count(Path::Salvage);
-                self.recover(id, Salvage::Now { metadata, is_stale: false })
+                self.recover(id, Salvage::Now { metadata, is_stale })
             }
             Err(failure) => broken(format!("K14: {id:?} cannot fetch the metadata: {failure}")),
         }

@@ -31,6 +31,10 @@ impl Node {
     /// Recovers all directories; nothing if a fault has the first one refused. Without another
     /// one it begins all over.
     pub(crate) fn recover_all(&mut self, env: &mut Env) -> Step<Option<Recovered>> {
+        if self.is_stale && matches!(self.salvage, Salvage::Possible) {
+            self.needs_salvage = true;
+            return Ok(None);
+        }
         let plan = self.boot_plan(env);
         let Some(mut all) = self.recover(env, FIRST, plan.clone())? else { return Ok(None) };
         for on in self.directories.indexes().skip(1) {
@@ -53,7 +57,7 @@ impl Node {
                 |one: &TopicPartition| all.report.offline.iter().any(|(id, _)| id == one);
             self.removed_unrecorded.retain(|partition, _| is_offline(partition));
             self.harmed.retain(is_offline);
-            self.is_damaged = false;
+            (self.is_damaged, self.is_stale) = (false, false);
         }
         Ok(Some(all))
     }

@@ -141,6 +141,8 @@ pub(crate) struct Node {
     pub(crate) is_damaged: bool,
     /// Whether one ever was. A later recovery may be the first to read that part of the file.
     pub(crate) was_damaged: bool,
+    /// Whether `meta.properties` is older than a manifest.
+    pub(crate) is_stale: bool,
     /// Whether the last recovery was refused for that damage.
     pub(crate) needs_salvage: bool,
     /// What the next recovery does about damage.
@@ -173,6 +175,7 @@ impl Node {
             told_of_loss,
             removed_unrecorded: BTreeMap::new(),
             is_damaged: false,
+            is_stale: false,
             was_damaged: false,
             needs_salvage: false,
             salvage: Salvage::Never,
