@@ -141,6 +141,7 @@ impl Handovers {
         &mut self,
         is_applied: bool,
         is_coordinating: impl Fn(LogSlot) -> bool,
+        is_rebuilding: impl Fn(TopicPartition) -> bool,
         partitions: &mut Partitions,
         cx: &mut Context<'_>,
     ) {
@@ -155,7 +156,7 @@ impl Handovers {
             // An event ends a full disk, so this needs no deadline.
             self.pause(delay, partitions, cx);
         } else if is_applied {
-            self.freeze_next(partitions, cx);
+            self.freeze_next(is_rebuilding, partitions, cx);
             self.send_drained(is_coordinating, partitions, cx);
             let queued = self.queue.first().filter(|_| self.frozen.len() < FROZEN);
             let drained = self.frozen.values().flatten().copied();
@@ -174,7 +175,12 @@ impl Handovers {
         }
     }
 
-    fn freeze_next(&mut self, partitions: &mut Partitions, cx: &mut Context<'_>) {
+    fn freeze_next(
+        &mut self,
+        is_rebuilding: impl Fn(TopicPartition) -> bool,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) {
         let now = cx.now.instant;
         for _ in self.frozen.len()..FROZEN {
             let Some(&(_, partition)) = self.queue.first().filter(|(at, _)| *at <= now) else {
@@ -182,7 +188,8 @@ impl Handovers {
             };
             self.queue.pop_first();
             let slot = partitions.slot(partition).expect("a misplaced partition has a log");
-            if let Some(delay) = partitions.storage().log_delay(slot) {
+            let rebuild = is_rebuilding(partition).then_some(Delay::Offline);
+            if let Some(delay) = partitions.storage().log_delay(slot).or(rebuild) {
                 self.enqueue(partition, now.plus_ms(DELAY_MS));
                 self.report(partition, delay, cx);
             } else if partitions.freeze(slot, cx) {

@@ -108,7 +108,14 @@ impl Shard {
         }
         self.takeovers.has_stale_slots &= !self.partitions.forget_moved();
         let is_coordinating = |slot| self.transactions.awaits_markers(slot);
-        self.handovers.end_of_turn(is_applied, is_coordinating, &mut self.partitions, cx);
+        let is_rebuilding = |partition| self.lanes.revival().is_rebuilding(partition);
+        self.handovers.end_of_turn(
+            is_applied,
+            is_coordinating,
+            is_rebuilding,
+            &mut self.partitions,
+            cx,
+        );
     }
 
     fn take_steps(&mut self, cx: &mut Context<'_>) {
