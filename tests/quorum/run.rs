@@ -2,9 +2,9 @@
 
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::request::Request;
+use corelog_sim_runtime::SimRuntime;
 use corelog_tests::sim::trace::Detail;
 use openraft::AsyncRuntime;
-use openraft_rt_sim::SimRuntime;
 
 use crate::broker::broker_id;
 use crate::client::ADMIN_HOST;
@@ -41,7 +41,7 @@ pub(crate) fn run(seed: u64, detail: Detail) -> Report {
         while within(unit, &mut phases).await.is_none() && !has_failed() {}
         now() / 1_000
     };
-    // The runtime itself panics at a task that spins; the hook has recorded why.
+    // A panic ends the run; the hook has recorded why.
     let block = std::panic::AssertUnwindSafe(|| runtime.block_on(phases));
     let ms = std::panic::catch_unwind(block).unwrap_or(0);
     let failure = world::failure();

@@ -1,4 +1,4 @@
-//! openraft's simulated runtime, with each task owned by a process that can be paused or killed.
+//! The simulated runtime, with each task owned by a process that can be paused or killed.
 
 use std::cell::Cell;
 use std::io;
@@ -7,8 +7,8 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use corelog_quorum::platform::Thread;
+use corelog_sim_runtime::{SimInstant, SimJoinHandle, SimRuntime, SimSleep};
 use openraft::{AsyncRuntime, Instant};
-use openraft_rt_sim::{SimInstant, SimJoinHandle, SimRuntime, SimSleep};
 
 use crate::world::{Host, World, has_failed, world};
 
@@ -111,8 +111,7 @@ impl World {
         let process = Some(&self.processes[id]).filter(|it| it.is_alive && !has_failed())?;
         let stalled_until = if thread == Thread::Controller { process.stalled_until } else { 0 };
         let until = process.paused_until.max(stalled_until);
-        // Reading the clock takes a lock, and most processes are never paused.
-        let now = if until.max(process.starved_until) > 0 { now() } else { 0 };
+        let now = now();
         Some(if until > now {
             until - now
         } else if has_waited || id == HARNESS {
@@ -137,9 +136,9 @@ impl AsyncRuntime for Runtime {
     type JoinHandle<T: openraft::OptionalSend + 'static> = SimJoinHandle<T>;
     type Sleep = SimSleep;
     type Instant = SimInstant;
-    type TimeoutError = openraft_rt_sim::Elapsed;
+    type TimeoutError = corelog_sim_runtime::Elapsed;
     type Timeout<R, T: Future<Output = R> + openraft::OptionalSend> =
-        openraft_rt_sim::SimTimeout<T>;
+        corelog_sim_runtime::SimTimeout<T>;
     type ThreadLocalRng = <SimRuntime as AsyncRuntime>::ThreadLocalRng;
     type Mpsc = <SimRuntime as AsyncRuntime>::Mpsc;
     type Watch = <SimRuntime as AsyncRuntime>::Watch;

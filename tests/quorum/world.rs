@@ -118,7 +118,7 @@ macro_rules! check {
 }
 pub(crate) use check;
 
-/// Makes a panic fail its run: the runtime catches those of tasks.
+/// Makes a panic fail its run.
 pub(crate) fn record_panics() {
     std::panic::set_hook(Box::new(|panic: &PanicHookInfo<'_>| {
         let why = panic.to_string().replace('\n', " ");

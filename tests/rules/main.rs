@@ -141,9 +141,11 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
             "corelog-wire",
             "corelog-drive",
             "corelog-quorum",
+            "corelog-sim-runtime",
         ],
         &["glommio", "tokio"],
     ),
+    ("tests/runtime", &[], &["glommio"]),
 ];
 
 /// Words that must not occur in the code (comments and strings aside) below a folder.

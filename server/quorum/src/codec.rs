@@ -16,9 +16,7 @@ use corelog_core::quorum::forming::QuorumId;
 use corelog_core::quorum::voters::{Voter, VoterId};
 use openraft::EntryPayload;
 
-use crate::types::{
-    Batch, Endpoints, Entry, LogId, Membership, NodeId, SnapshotMeta, StoredMembership, Vote,
-};
+use crate::types::{Batch, Entry, LogId, Membership, NodeId, SnapshotMeta, StoredMembership, Vote};
 
 /// The most elements of a list.
 const MAX_ELEMENTS: usize = 4096;

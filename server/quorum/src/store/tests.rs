@@ -8,10 +8,10 @@ use corelog_core::file::SnapshotId;
 use corelog_core::id::{LeaderEpoch, Offset, Timestamp};
 use corelog_core::quorum::forming::QuorumId;
 use corelog_core::quorum::seed::Seed;
+use corelog_sim_runtime::SimRuntime;
 use futures_util::FutureExt;
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::{AsyncRuntime, EntryPayload, StorageError};
-use openraft_rt_sim::SimRuntime;
 
 use super::files::segment_name;
 use super::sector::SECTOR;

@@ -10,8 +10,8 @@ use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::io::{ConnectionId, Event};
 use corelog_core::quorum::request::{ControllerStatus, Refused, Request, Response};
-use openraft::AsyncRuntime;
-use openraft_rt_sim::{SimInstant, SimRuntime};
+use corelog_sim_runtime::{SimInstant, SimRuntime};
+use openraft::{AsyncRuntime, Instant};
 
 use super::disk::MemoryDisk;
 use super::{empty_format, options, register};
@@ -25,7 +25,7 @@ use crate::store::{create, load};
 const SEEDS: u64 = 3;
 
 pub(super) fn now_ms() -> u64 {
-    SimInstant::try_now().unwrap().elapsed_since_start().as_millis() as u64
+    SimInstant::now().elapsed_since_start().as_millis() as u64
 }
 
 pub(super) async fn sleep(ms: u64) {

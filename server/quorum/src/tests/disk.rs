@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use bytes::Bytes;
+use corelog_sim_runtime::SimRuntime;
 use openraft::AsyncRuntime;
-use openraft_rt_sim::SimRuntime;
 
 use crate::platform::{Boxed, Disk, lock};
 
