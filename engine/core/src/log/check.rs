@@ -5,96 +5,12 @@
 //! overlap a neighbour or an index point, so a batch is sound only once the next header fits too.
 //! A batch that has moved within a gap of a compacted log overlaps nothing, and passes.
 
-use std::ops::Range;
 use std::sync::Arc;
 
-use crate::file::SegmentId;
-use crate::id::{LeaderEpoch, Offset};
-use crate::log::{Cause, Log, Piece};
-use crate::position::{Boundary, Point, Position};
+use crate::log::{Cause, Expected, Piece};
+use crate::position::{Boundary, Position};
 use crate::record::BatchHeader;
 use crate::record::batch::{ATTRIBUTES_AT, HEADER_LEN};
-
-/// What a log knows about some whole batches of a segment without reading them.
-#[derive(Clone, Debug)]
-pub struct Expected {
-    /// Their file.
-    pub segment: SegmentId,
-    /// Their bytes in that file.
-    pub bytes: Range<u64>,
-    /// Bounds of their offsets.
-    pub offsets: Range<Offset>,
-    /// Index points among them.
-    pub points: Vec<Point>,
-    /// The starts of their leader epochs.
-    pub epochs: Vec<(LeaderEpoch, Offset)>,
-}
-
-impl Expected {
-    /// The batches between two boundaries of a segment that the log has.
-    #[must_use]
-    pub fn of(log: &Log, from: Position, end: u64) -> Expected {
-        let segment = log.segment(from.segment).expect("the log has the segment");
-        let (index, damage) = (&segment.index, &segment.damage);
-        let lower = [
-            index.find(|points| points.by_position(from.at)).ok().flatten().map(|one| one.offset),
-            log.tail.last_start_to(from).map(|batch| batch.offset),
-            damage.iter().rfind(|damage| damage.end <= from.at).map(|damage| damage.until),
-        ];
-        let upper = [
-            index.first_from(end).map(|point| point.offset),
-            log.tail.first_start_from(Position { at: end, ..from }).map(|batch| batch.offset),
-            damage.iter().find(|damage| damage.at >= end).map(|damage| damage.from),
-        ];
-        let lower = lower.into_iter().flatten().fold(segment.base, Offset::max);
-        let upper =
-            upper.into_iter().flatten().fold(log.segment_boundary(from).offset, Offset::min);
-        let points = index.loaded().into_iter().chain([index.recent()]);
-        let epochs = log.epochs.all();
-        let first = epochs.partition_point(|(_, start)| *start <= lower).saturating_sub(1);
-        Expected {
-            segment: segment.id(log.partition),
-            bytes: from.at..end,
-            offsets: lower..upper,
-            points: points.flat_map(|points| points.between(from.at, end)).copied().collect(),
-            epochs: epochs[first..].iter().take_while(|one| one.1 < upper).copied().collect(),
-        }
-    }
-
-    /// The batches from a boundary to the present end of its segment.
-    #[must_use]
-    pub fn rest(log: &Log, from: Position) -> Expected {
-        Expected::of(log, from, log.end_of_segment(from).at)
-    }
-
-    /// The first known boundary after `at`, and the bound of the offsets before that boundary.
-    pub(super) fn limit_after(&self, at: u64) -> (u64, Offset) {
-        let next = self.points.get(self.points.partition_point(|point| point.at <= at));
-        next.map_or((self.bytes.end, self.offsets.end), |point| (point.at, point.offset))
-    }
-
-    /// Checks everything about a header that does not depend on the batch before it.
-    pub(super) fn admit(&self, header: &BatchHeader, at: u64) -> Result<(), Cause> {
-        let ((limit, upper), end) = (self.limit_after(at), at + header.total_len() as u64);
-        if end != limit && end + HEADER_LEN as u64 > limit {
-            return Err(Cause::Frame);
-        }
-        let point = self.points[..self.points.partition_point(|point| point.at <= at)].last();
-        let fits_point = point.is_none_or(|point| match point.at == at {
-            true => point.offset == header.base_offset,
-            false => point.offset < header.base_offset,
-        });
-        if !fits_point || header.last_offset_delta < 0 || header.next_offset() > upper {
-            return Err(Cause::Offset);
-        }
-        // The table starts at the log start offset, which may be inside a batch.
-        let started = self.epochs.partition_point(|(_, start)| *start <= header.last_offset());
-        match self.epochs[..started].last() {
-            Some((epoch, _)) if *epoch != header.leader_epoch => Err(Cause::Epoch),
-            _ => Ok(()),
-        }
-    }
-}
 
 /// The verification of consecutive batches. It must not be fed again after an error.
 #[derive(Clone, Debug)]

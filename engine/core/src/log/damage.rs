@@ -1,45 +1,10 @@
 //! The record of a log's damaged ranges. A segment keeps its own, so they go when its file does.
 
-use std::fmt;
-
 use crate::file::SegmentId;
 use crate::id::Offset;
-use crate::log::{Log, ReadError};
+use crate::log::{Cause, Log, ReadError};
 use crate::position::Position;
 use crate::record::BatchHeader;
-
-/// What is wrong with the first batch of a damaged range.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cause {
-    /// Its CRC does not match.
-    Checksum,
-    /// Its length or magic is impossible.
-    Frame,
-    /// Its offsets contradict its neighbours or the index.
-    Offset,
-    /// Its leader epoch contradicts the epoch table.
-    Epoch,
-    /// The device reports an error.
-    Unreadable,
-    /// The file ends too early.
-    Truncated,
-    /// The file does not exist.
-    Missing,
-}
-
-impl fmt::Display for Cause {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Cause::Checksum => "a batch does not match its checksum",
-            Cause::Frame => "a batch has a wrong length or format",
-            Cause::Offset => "a batch has a wrong offset",
-            Cause::Epoch => "a batch has a wrong leader epoch",
-            Cause::Unreadable => "the device cannot read the bytes",
-            Cause::Truncated => "the file is truncated",
-            Cause::Missing => "the file is missing",
-        })
-    }
-}
 
 /// Consecutive batches of one segment that cannot be served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

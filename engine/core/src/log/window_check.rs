@@ -34,10 +34,10 @@ impl WindowCheck {
         WindowCheck { check, bytes, wanted, has_failed }
     }
 
-    /// The next read, until every header of the window is verified.
+    /// The next read, until a batch is verified, or for a fetch every header of the window.
     pub(crate) fn next(&self, log: &Log) -> Option<Window> {
         let (sound, position) = (self.sound_len(), self.check.position());
-        let has_all = sound > 0 && sound + HEADER_LEN > self.bytes.len();
+        let has_all = sound > 0 && (self.wanted.is_none() || sound + HEADER_LEN > self.bytes.len());
         if self.has_failed || has_all || self.check.is_complete() || self.is_enough_for_fetch() {
             return None;
         }
@@ -58,6 +58,8 @@ impl WindowCheck {
     pub(crate) fn finish(mut self) -> (Bytes, Option<Offset>) {
         if self.has_failed {
             self.check.confirm(&mut |_, _| {});
+        }
+        if self.has_failed || self.wanted.is_none() {
             self.bytes.truncate(self.sound_len());
         }
         (self.bytes, self.has_failed.then_some(self.check.sound().offset))

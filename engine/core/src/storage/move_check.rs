@@ -35,3 +35,38 @@ impl MoveCheck {
         true
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::id::{LeaderEpoch, Now, Offset, TopicPartition};
+    use crate::log::{LogImage, ManifestEntry, Offsets, PreparedAppend};
+    use crate::record::{BatchBuilder, BatchHeader, Codec, NewRecord};
+
+    #[test]
+    fn a_growing_file_is_checked_in_overlapping_pieces() {
+        let mut builder = BatchBuilder::new(Codec::None);
+        builder.append(NewRecord { value: Some(&[7; 100]), ..NewRecord::default() });
+        let batch = builder.build().expect("a batch");
+        let header = BatchHeader::parse(&batch).expect("a header");
+        let append = PreparedAppend { bytes: &batch, header, offsets: Offsets::Assigned };
+        for flipped in [None, Some(7), Some(15), Some(99)] {
+            let (image, entry) = (LogImage::empty(Default::default()), ManifestEntry::Missing);
+            let mut log = Log::new(
+                TopicPartition::METADATA,
+                image,
+                Default::default(),
+                LeaderEpoch(1),
+                entry,
+            );
+            let (file, mut check) = (log.segment_id(Offset::ZERO), MoveCheck::default());
+            log.append(Now::default(), &append);
+            let first = log.in_memory(Position::default(), 120).expect("in memory");
+            assert!(check.passes(&log, file, 0, &first));
+            log.append(Now::default(), &append);
+            let mut all = log.in_memory(Position::default(), 1_000).expect("in memory");
+            flipped.into_iter().for_each(|at: usize| all[batch.len() + at] ^= 2);
+            assert_eq!(check.passes(&log, file, 100, &all[100..]), flipped.is_none());
+        }
+    }
+}

@@ -4,11 +4,12 @@
 use std::ops::Range;
 
 use corelog_core::file::SegmentId;
-use corelog_core::id::{Offset, Timestamp};
+use corelog_core::id::{LeaderEpoch, Offset, Timestamp};
 use corelog_core::io::effect::Notice;
 use corelog_core::io::request::{DeletedRange, Lookup, Reply, Request, Target};
 use corelog_core::io::verify::{Verified, Verify};
 use corelog_core::log::{Cause, Damage, ReadError};
+use corelog_core::record::batch::stamp;
 
 use super::broker::{Broker, numbered, partition};
 use super::directory::{Directory, Name};
@@ -193,5 +194,27 @@ fn a_damaged_last_block_is_not_served_from_memory_and_stops_no_append() {
         assert!(broker.fetch(0, 49, 1 << 20).is_err());
         assert_eq!(broker.fetch(0, 49, 1 << 20), Err("Damaged".to_owned()));
         assert_eq!(broker.fetch(0, BATCHES, 1).expect("sound").0[21..], numbered(BATCHES)[21..]);
+    }
+}
+
+#[test]
+fn gaps_are_no_damage_and_a_batch_that_leaves_its_gap_is() {
+    let mut broker = Broker::start(&mut Directory::default(), 1).expect("fresh");
+    broker.create(1);
+    for offset in [5, 10, 20, 30, 40] {
+        let mut batch = numbered(offset).to_vec();
+        stamp(&mut batch, Offset(offset), LeaderEpoch(0));
+        broker.copy(0, batch.into()).expect("appended");
+    }
+    let (directory, first) = (broker.stop(), SegmentId::new(partition(0), Offset(0)));
+    // The base offset that the batch at 20 gets, and the damaged offsets.
+    for (base, expected) in
+        [(20, None), (4, Some(11..30)), (8, Some(6..30)), (35, Some(11..40)), (52, Some(11..30))]
+    {
+        let mut broker = start(&directory);
+        broker.directory.files.get_mut(&Name::Segment(first)).expect("a file")
+            [at(SECOND + 2) + 7] = base;
+        verify(&mut broker, 0..41, u64::MAX);
+        assert_eq!(recorded(&broker), Vec::from_iter(expected.map(|one| (one, Cause::Offset))));
     }
 }

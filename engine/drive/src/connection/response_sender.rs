@@ -26,7 +26,7 @@ use crate::runtime::oneshot::{Receiver, channel};
 use crate::runtime::tasks::Tasks;
 use crate::storage::layout::SegmentFile;
 use crate::threads::bulk::BulkThread;
-use crate::threads::bulk::loads::FileRange;
+use crate::threads::bulk::file_range::FileRange;
 use crate::threads::bulk::transfers::{Transfer, TransferError, TransferPart};
 use crate::transport::{Transport, tls};
 

@@ -8,7 +8,8 @@ use corelog_core::log::{Piece, ReadError};
 
 use crate::memory::budget::Charge;
 use crate::shard::handle::ShardHandle;
-use crate::threads::bulk::loads::{FileRange, Load, Loaded};
+use crate::threads::bulk::file_range::FileRange;
+use crate::threads::bulk::loads::{Load, Loaded};
 use crate::threads::tail_growth::count_file_read;
 
 /// File ranges of one fetch that are read at once. Other fetches get their turns in between.

@@ -10,13 +10,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 use corelog_core::id::Instant;
 use corelog_core::io::verify::Verify;
-use corelog_core::log::{BatchCheck, Expected, Piece};
+use corelog_core::log::BatchCheck;
 use corelog_os::file::{self, Access, Existence};
 use corelog_os::ring::{Op, Ring};
 use corelog_os::{SharedFd, pagecache};
 
 use super::BulkOp;
 use super::chunk_reads::{ChunkReads, ReadId};
+use super::file_range::FileRange;
 use super::read_ahead::ReadAhead;
 use super::verified::VerifiedRanges;
 use crate::memory::fetch_memory::CHUNK_BYTES;
@@ -31,35 +32,6 @@ const MIN_SPLICE_BYTES: u64 = 64 << 10;
 
 /// Descriptors kept open for the next range.
 const OPEN_FILES: usize = 16;
-
-/// Part of a segment's file.
-#[derive(Clone, Debug)]
-pub(crate) struct FileRange {
-    pub(crate) segment: SegmentFile,
-    /// From the start of the file.
-    pub(crate) at: u64,
-    /// Position after the last byte.
-    pub(crate) end: u64,
-    /// Up to here the file never changes again.
-    pub(crate) flushed: u64,
-    /// The batches that the range is part of.
-    pub(crate) expected: Arc<Expected>,
-}
-
-impl FileRange {
-    /// The range of a piece that is not in memory.
-    pub(crate) fn of(piece: &Piece) -> Option<FileRange> {
-        let Piece::File { directory, segment, at, len, flushed, ref expected, .. } = *piece else {
-            return None;
-        };
-        let (segment, expected) = ((directory, segment), expected.clone());
-        Some(FileRange { segment, at, end: at + len, flushed, expected })
-    }
-
-    pub(crate) fn len(&self) -> u64 {
-        self.end - self.at
-    }
-}
 
 /// Where a verified range is.
 pub(crate) enum Loaded {

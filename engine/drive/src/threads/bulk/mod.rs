@@ -3,6 +3,7 @@
 //! may block, to open files and make directories.
 
 mod chunk_reads;
+pub(crate) mod file_range;
 pub(crate) mod loads;
 pub(crate) mod pipes;
 pub(crate) mod progress;
@@ -39,7 +40,8 @@ use crate::storage::layout::{Layout, Layouts};
 use crate::storage::unsynced::UnsyncedFiles;
 use crate::threads::abort::AbortOnPanic;
 use chunk_reads::ReadId;
-use loads::{FileRange, Load, LoadResult, Loads, Requester};
+use file_range::FileRange;
+use loads::{Load, LoadResult, Loads, Requester};
 use pipes::Pipes;
 use segment_writes::{SegmentWrite, SegmentWrites};
 use transfers::{Transfer, Transfers};

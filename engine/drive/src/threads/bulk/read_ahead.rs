@@ -11,7 +11,7 @@ use corelog_core::id::Instant;
 use corelog_os::SharedFd;
 
 use super::chunk_reads::{ChunkReads, ReadId};
-use super::loads::FileRange;
+use super::file_range::FileRange;
 use crate::memory::fetch_memory::CHUNK_BYTES;
 use crate::removed::Removed;
 use crate::storage::aligned::block_start;

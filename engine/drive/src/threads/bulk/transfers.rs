@@ -17,7 +17,8 @@ use corelog_os::splice::{self, Progress};
 use corelog_os::{SharedFd, pagecache};
 
 use super::BulkOp;
-use super::loads::{FileRange, Load, Loads, Requester};
+use super::file_range::FileRange;
+use super::loads::{Load, Loads, Requester};
 use super::pipes::{LARGE_BYTES, Pipe, Pipes};
 use super::progress::TransferProgress;
 use crate::clock::Clock;

@@ -11,7 +11,7 @@ use corelog_core::id::Instant;
 use corelog_os::file::{self, Revision};
 use corelog_os::{SharedFd, pagecache};
 
-use super::loads::FileRange;
+use super::file_range::FileRange;
 use crate::removed::Removed;
 use crate::storage::layout::SegmentFile;
 
