@@ -1,6 +1,6 @@
 //! One running controller, on any [`Platform`].
 //!
-//! - `input`, `shared`: the driver's queue; the state of all tasks
+//! - `input`, `startup`, `shared`: the driver's queue; the state of all tasks
 //! - `moves`, `changes`, `watch`: members' addresses; voter changes; the leadership
 //! - `restart`, `rejoin`: the return of a voter whose disk may be rolled back, or is lost
 //! - `member`, `survey`, `receive`: joining and founding; the search for a leader; peers' requests
@@ -17,6 +17,7 @@ mod receive;
 mod rejoin;
 mod restart;
 mod shared;
+mod startup;
 mod survey;
 mod tasks;
 mod watch;

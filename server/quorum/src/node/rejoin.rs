@@ -6,7 +6,6 @@
 
 use std::sync::Arc;
 
-use corelog_core::id::Instant;
 use corelog_core::quorum::forming::{FormingNotice, Vacancy, Verdict};
 use openraft::AsyncRuntime;
 
@@ -20,15 +19,6 @@ const POLL_MS: u64 = 10;
 /// The time after which failing requests are logged, and after which the line is repeated.
 const QUIET_MS: u64 = 3_000;
 const REPEAT_MS: u64 = 60_000;
-
-/// A node's attempts to become a voter.
-#[derive(Default)]
-pub(super) struct Rejoin {
-    /// Whether the node asks for the vacancy of the last verdict; `None` without one.
-    is_wanted: Option<bool>,
-    is_asking: bool,
-    next_warning: Option<Instant>,
-}
 
 /// Asks the verdict's leader for its vacancy, if the settings allow that.
 pub(super) fn consider<P: Platform>(shared: &Arc<Shared<P>>, verdict: &mut Verdict) {

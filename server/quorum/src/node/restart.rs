@@ -10,6 +10,7 @@ use openraft::AsyncRuntime;
 use openraft::raft::VoteRequest;
 
 use super::shared::{Shared, millis};
+use super::startup::Restart;
 use crate::error::QuorumError;
 use crate::message::Rpc;
 use crate::platform::Platform;
@@ -20,32 +21,6 @@ const POLL_MS: u64 = 2;
 
 /// The time after the start from which on a wait is logged.
 const QUIET_MS: u64 = 2_000;
-
-/// The restrictions of a node that may have lost votes or entries.
-#[derive(Default)]
-pub(super) struct Restart {
-    /// `None` once the node's log has reached the floor.
-    check: Option<RestartCheck>,
-    /// The shortest log that the node elects; `None` while it takes no part at all.
-    floor: Option<(u64, u64)>,
-    has_logged_wait: bool,
-    has_logged_timeout: bool,
-}
-
-impl Restart {
-    /// Whether the node responds to leaders and candidates.
-    pub(super) fn takes_part(&self) -> bool {
-        self.floor.is_some()
-    }
-
-    pub(super) fn may_campaign(&self) -> bool {
-        self.takes_part() && self.check.is_none()
-    }
-
-    pub(super) fn reset_wait(&mut self) {
-        self.check.iter_mut().for_each(RestartCheck::reset_wait);
-    }
-}
 
 fn position(last: Option<LogId>) -> (u64, u64) {
     last.map_or((0, 0), |last| (last.leader_id.term, last.index))

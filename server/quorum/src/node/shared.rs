@@ -19,8 +19,7 @@ use openraft::{AsyncRuntime, Instant as _, RaftMetrics, ServerState};
 use tokio::sync::{Notify, Semaphore, oneshot};
 
 use super::input::Client;
-use super::rejoin::Rejoin;
-use super::restart::Restart;
+use super::startup::{Rejoin, Restart};
 use crate::error::QuorumError;
 use crate::message::Piece;
 use crate::network::{Peers, ask_status};

@@ -101,7 +101,8 @@ fn a_leader_resumes_when_its_followers_return() {
         sleep(300).await;
         cluster.start(followers[0]).await;
         cluster.start(followers[1]).await;
-        let next = cluster.active_within(200).await;
+        // A leader without a majority is quiet for two leases, so that others could elect.
+        let next = cluster.active_within(1_800).await;
         cluster.write(next, 1..3).await;
     });
 }
