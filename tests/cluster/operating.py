@@ -252,6 +252,7 @@ def truncation(stage: Stage) -> None:
     stage.expect_unclean_election("lossy")
     stage.expect_errors(first, "lossy-0.*below its high watermark")
     first.start()
+    stage.accept_truncation(first)
 
 
 def coordinators(stage: Stage) -> None:

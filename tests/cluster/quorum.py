@@ -204,6 +204,7 @@ def forced_election(stage: Stage) -> None:
     until(lambda: require(send(stage, topic, range(100, 101)) == [0], "no record is accepted"))
     stage.expect_errors(first, f"{topic}-0.*below its high watermark")
     first.start()
+    stage.accept_truncation(first)
     expect_numbers(stage, topic, [0, 1, 2, 100])
     log.read()
     assert log.unclean_elections == 1, f"the log has {log.unclean_elections} unclean elections"

@@ -164,6 +164,7 @@ def unclean_election(stage: Stage) -> None:
     stage.expect_errors(first, "unclean-0.*below its high watermark")
     first.start()
     expect_numbers(stage, "unclean", [0, 1, 2, 100])
+    stage.accept_truncation(first)
     expect_numbers(stage, "clean", list(range(8)))
     log.read()
     assert log.unclean_elections > 0, "the metadata log has no unclean election"

@@ -140,6 +140,12 @@ class Stage:
         for node in self.cluster.controllers:
             self.expect_errors(node, f"unclean election of .* {topic}-0")
 
+    def accept_truncation(self, node: Node) -> None:
+        """Removes the committed records that a follower has kept, which fail `cluster status`."""
+        if isinstance(node, CorelogNode):
+            self.admin.settle()
+            shutil.rmtree(node.data / "truncated")
+
     def check(self) -> None:
         for node in self.cluster.nodes:
             node.check_running()

@@ -66,8 +66,8 @@ fn kept(name: &str, offsets: &Range<Offset>) -> (Severity, String, &'static str)
     (
         Severity::Error,
         format!("the leader of {name} lacks the committed offsets {first} to {last}"),
-        "this follower has kept them in truncated/ of its data directory, and truncates its log; \
-         `corelog cluster status` fails until you remove those files",
+        "this follower has kept them in truncated/ of its data directory, and truncates below its \
+         high watermark; `corelog cluster status` fails until you remove those files",
     )
 }
 
