@@ -71,6 +71,10 @@ impl Cluster {
         }
         let rng = &mut self.env.rng.faults;
         let (ending, ends_all) = (rng.pick(&[Ending::Kill, Ending::PowerCut]), !rng.one_in(3));
+        // A power cut may tear a segment's block whose only other copy is in the lost commits. The
+        // audit cannot read such a log, so `stale_disks.rs` tests that case on real processes.
+        let is_torn = ending == Ending::PowerCut || !self.broker(broker).has_power;
+        let loss = if is_torn && loss == Loss::JournalTail { Loss::Cache } else { loss };
         self.env.trace.note(self.env.now, "rollback", &[broker.0 as u64], &loss);
         for id in self.plan.brokers.clone().into_iter().filter(|id| ends_all || *id == broker) {
             self.end(id, ending);
@@ -140,4 +144,27 @@ fn contents(disk: &Disk, name: Name) -> bytes::Bytes {
 fn replace(disk: &mut Disk, name: Name, bytes: &[u8]) {
     let op = disk.replace(name, bytes);
     disk.land(op, Landing::Durable);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sim::trace::Detail;
+    use crate::sim::world::Halt;
+
+    #[test]
+    fn the_audit_finds_the_loss_if_elections_do_not_wait_for_a_second_log() {
+        let fails = |seed| {
+            let mut rng = Rng::stream(seed, "cluster");
+            let mut plan = Plan::draw(seed, &mut rng).with_rollbacks();
+            plan.faults = vec![Fault::Rollback(Loss::Restore)];
+            plan.quorum.as_mut()?.machine.comparison_timeout_ms = 0;
+            match Cluster::with_plan(plan, (seed, rng), Detail::Hash).run() {
+                Err(Halt::Broken(why)) => Some(why),
+                _ => None,
+            }
+        };
+        let why = (0..200).find_map(fails).expect("a stale replica leads in some seed");
+        assert!(why.starts_with("K1:"), "{why}");
+    }
 }

@@ -50,7 +50,7 @@ pub fn run(seed: u64, detail: Detail) -> Result<Summary, Broken> {
 }
 
 impl Cluster {
-    fn run(&mut self) -> Step<()> {
+    pub(super) fn run(&mut self) -> Step<()> {
         for id in self.plan.brokers.clone() {
             self.after(0, Action::Start(id));
         }

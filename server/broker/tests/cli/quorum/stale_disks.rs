@@ -11,7 +11,7 @@ use std::time::UNIX_EPOCH;
 use corelog_core::metadata::registration::StoredRegistration;
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::nodes::{Cluster, create, eventually, has};
+use super::nodes::{Cluster, create, eventually, has, stop};
 use crate::broker::BrokerProcess;
 
 const TOPIC: &str = "ledger";
@@ -75,28 +75,61 @@ impl Ledger {
     }
 }
 
+/// The state of the broker while its directory is copied.
+enum Backup {
+    Running,
+    Stopped,
+}
+
 /// All nodes are killed, and broker 2 returns first, after `damage(its directory, a backup)`.
-fn survives(damage: fn(&Path, &Path)) {
+fn survives(source: Backup, damage: fn(&Path, &Path)) {
     let ((cluster, nodes), mut ledger) = (cluster(), Ledger::default());
     let (data, backup) = (cluster.data(2), cluster.data(9));
-    snapshot(&nodes[1], &data, &backup);
-    ledger.write(&nodes[1], "before-the-crash");
-    drop(nodes);
+    let [controller, mut broker, others @ ..] = nodes;
+    match source {
+        Backup::Running => snapshot(&broker, &data, &backup),
+        Backup::Stopped => {
+            stop([broker]);
+            copy(&data, &backup);
+            [broker] = cluster.start([2]);
+            eventually(|| broker.ask(&["cluster", "status"]));
+        }
+    }
+    ledger.write(&broker, "before-the-crash");
+    drop((controller, broker, others));
     damage(&data, &backup);
     let [_controller, stale] = cluster.start([1, 2]);
     let _others = cluster.start([3, 4]);
     ledger.write(&stale, "after-the-crash");
+    eventually(|| stale.ask(&["cluster", "verify"]));
     eventually(|| stale.ask(&["cluster", "status"]));
 }
 
 #[test]
 fn a_restored_directory_that_returns_first_loses_nothing() {
-    survives(|data, backup| copy(backup, data));
+    for source in [Backup::Running, Backup::Stopped] {
+        survives(source, |data, backup| copy(backup, data));
+    }
 }
 
 #[test]
 fn a_journal_without_its_last_writes_loses_nothing() {
-    survives(|data, _| zero_journal_tail(data, "before-the-crash"));
+    survives(Backup::Running, |data, _| zero_journal_tail(data, "before-the-crash"));
+}
+
+#[test]
+fn a_torn_block_whose_commit_is_lost_is_fetched_again() {
+    survives(Backup::Stopped, |data, _| {
+        zero_journal_tail(data, "before-the-crash");
+        let mut find = Command::new("find");
+        let found = find
+            .arg(data)
+            .args(["-name", "*.log", "!", "-path", "*/AAAAAAAAAAAAAAAAAAAAAQ/*"])
+            .output();
+        let segment = crate::printed(found.expect("find runs"));
+        let file = fs::OpenOptions::new().write(true).open(segment.trim()).expect("one segment");
+        file.write_all_at(&[0xA5; 512], 0).expect("written");
+    });
 }
 
 #[test]

@@ -151,7 +151,7 @@ fn log_end(has_stayed_up: bool) -> LogEnd {
 }
 
 #[test]
-fn registration_heartbeat_and_producer_ids() {
+fn registration() {
     let endpoint = Endpoint { name: "IN".into(), host: "h".into(), port: 9092 };
     for previous_epoch in [None, Some(BrokerEpoch(0))] {
         let sent = Register {
@@ -178,6 +178,10 @@ fn registration_heartbeat_and_producer_ids() {
         let (sent, got) = (PeerRequest::Register(Box::new(sent)), Request::Register(Box::new(got)));
         round_trip(sent, got, Response::Register(EPOCH), PeerResponse::Register(EPOCH));
     }
+}
+
+#[test]
+fn heartbeat_and_producer_ids() {
     for flag in [false, true] {
         let heartbeat = Heartbeat {
             epoch: EPOCH,
