@@ -13,6 +13,7 @@ use crate::lanes::follower::{Follower, Step};
 use crate::lanes::lane::{CLASSES, Lane, LaneKey};
 use crate::lanes::roster::Turn;
 use crate::lanes::{Lanes, PIECE};
+use crate::log::Damage;
 use crate::metadata::record::BrokerId;
 use crate::partition::Partitions;
 use crate::replica::Role;
@@ -156,6 +157,15 @@ impl Lanes {
             Answer::Append(results) => (follower.on_appended(results), None),
             Answer::Delete(results) => follower.on_truncated(results[0]),
             other => panic!("a follower is answered {other:?}"),
+        };
+        // Known damage restarts the follower when it ends. Nothing would after another read error.
+        let step = match step {
+            Step::Fail(fault @ Some(FollowerFault::Untruncated(_)))
+                if !is_damaged(partition, partitions) =>
+            {
+                Step::BackOff(fault)
+            }
+            step => step,
         };
         if let Some(event) = event {
             self.facts.truncations += 1;
@@ -381,4 +391,9 @@ impl Lanes {
         let leader = self.member(partition).leader;
         self.notices.give(LaneNotice::Follower(partition, leader, event), cx);
     }
+}
+
+fn is_damaged(partition: TopicPartition, partitions: &Partitions) -> bool {
+    let log = partitions.slot(partition).and_then(|slot| partitions.storage().log(slot).ok());
+    log.is_some_and(|log| Damage::of(log).next().is_some())
 }

@@ -57,6 +57,7 @@ use roles::Replication;
 use search::Searches;
 
 pub(crate) use follow::FollowerLog;
+pub(crate) use roles::lost_replicas;
 pub(crate) use search::Search;
 
 /// What waits for an index.

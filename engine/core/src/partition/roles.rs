@@ -347,7 +347,7 @@ impl Partitions {
 }
 
 /// The replicas in a directory that their broker has not registered (KIP-858).
-fn lost_replicas(placement: &Placement, partition: TopicPartition) -> Vec<BrokerId> {
+pub(crate) fn lost_replicas(placement: &Placement, partition: TopicPartition) -> Vec<BrokerId> {
     let image = placement.image();
     let is_lost = |(id, directory): &(BrokerId, Option<DirectoryId>)| {
         // The ids 0 and 1 stand for a directory that is not assigned yet.

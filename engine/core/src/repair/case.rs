@@ -141,8 +141,12 @@ impl Case {
     pub(super) fn on_failed(&mut self, obstacle: Obstacle, took_ms: u64) -> u64 {
         let mut round = self.round.take().expect("an attempt belongs to a round");
         round.spent_ms += took_ms;
-        let is_lost = matches!(obstacle, Obstacle::NoCopy(_) | Obstacle::Compacted(_));
+        let mut is_lost = matches!(obstacle, Obstacle::NoCopy(_) | Obstacle::Compacted(_));
         let was_patch = matches!(round.methods.pop_front(), Some(Method::Patch));
+        if !was_patch && matches!(obstacle, Obstacle::Compacted(_)) {
+            // The copy would be empty. The next one reaches to the present log end.
+            (self.copy_until, is_lost) = (Offset::ZERO, false);
+        }
         round.methods.retain(|method| match method {
             Method::Copy(_) => !was_patch || matches!(obstacle, Obstacle::Compacted(_)),
             // No record is dropped while a repair may still succeed.

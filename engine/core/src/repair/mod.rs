@@ -23,7 +23,8 @@ use crate::io::message::{Answer, METADATA_SHARD, Message, OwnerCall};
 use crate::io::notice::repair::{Obstacle, RepairNotice};
 use crate::lanes::is_redundant;
 use crate::log::{Damage, Log, ReadError};
-use crate::partition::Partitions;
+use crate::metadata::record::BrokerId;
+use crate::partition::{Partitions, lost_replicas};
 use crate::storage::{LogSlot, RepairView, suspect};
 use attempt::{Attempt, Progress};
 use case::{Case, Skip};
@@ -172,7 +173,7 @@ impl Repairs {
             return Some(STORAGE_POLL_MS);
         }
         let is_damaged = log.is_ok_and(|log| Damage::of(log).next().is_some());
-        if self.report(slot, log, cx) {
+        if self.report(slot, log, cx) || (log.is_ok() && !is_damaged) {
             // A follower whose truncation has failed, or a coordinator, tries again.
             partitions.announce_role(slot);
         }
@@ -276,16 +277,27 @@ impl Repairs {
     }
 }
 
-/// Whether a replica outside the ISR is stuck with records that were never committed: damage can
-/// prevent their truncation, and no other replica has them.
+/// Whether a replica is stuck with records that may never have been committed, and that no other
+/// replica has. A follower cannot truncate them, and a leader's followers cannot pass them.
 fn needs_rebuild(log: &Log, obstacle: &Obstacle, cx: &Context<'_>) -> bool {
+    let (image, own, high) =
+        (cx.placement.image(), cx.placement.broker(), log.high_watermark_offset());
+    let Some(state) = image.partition(log.partition()) else { return false };
     let is_uncommitted = match obstacle {
-        Obstacle::NoCopy(offset) => *offset >= log.high_watermark_offset(),
-        Obstacle::Undecided => log.high_watermark_offset() < log.watermarks().end().offset,
+        Obstacle::Undecided if state.leader != own => high < log.watermarks().end().offset,
+        Obstacle::Undecided | Obstacle::NoCopy(_) | Obstacle::Compacted(_) => {
+            Damage::of(log).any(|damage| damage.until > high)
+        }
         _ => false,
     };
-    let state = cx.placement.image().partition(log.partition());
-    is_uncommitted && state.is_some_and(|state| is_redundant(cx.placement.broker(), state))
+    // The others must be able to elect a leader cleanly, and to commit without this replica.
+    let lost = lost_replicas(&cx.placement, log.partition());
+    let is_up = |id: &&BrokerId| {
+        **id != own && !lost.contains(id) && image.broker(**id).is_some_and(|one| !one.is_fenced)
+    };
+    let has_successor = state.isr.iter().chain(state.eligible_leaders).any(|id| is_up(&id))
+        && state.replicas.iter().filter(is_up).count() >= log.config().min_isr as usize;
+    is_uncommitted && if state.leader == own { has_successor } else { is_redundant(own, state) }
 }
 
 fn answer(call: OwnerCall, results: Vec<Result<Offset, ReadError>>, cx: &mut Context<'_>) {

@@ -71,7 +71,8 @@ impl LogCopy {
                 self.seal = Some(self.bounds[after - 1]);
                 return Ok(());
             }
-            if self.bounds.get(after).is_none_or(|end| header.next_offset() > *end) {
+            // Without a next bound, the replica has no batch in the whole range.
+            if header.next_offset() > *self.bounds.get(after).ok_or(Rejection::Compacted)? {
                 break;
             }
             self.note(&header, &batch);
