@@ -145,8 +145,9 @@ impl World {
                 return;
             }
         }
-        let memberships = holders.iter().flat_map(|stored| &stored.memberships);
-        let later = memberships.skip_while(|members| members.voters.len() == 1);
+        let later = holders.iter().flat_map(|stored| {
+            stored.memberships.iter().skip_while(|members| members.voters[0] != sets[0])
+        });
         let later = Vec::from_iter(later.flat_map(|members| members.voters.clone()));
         sets.extend(later);
         let is_durable = sets.iter().any(|set| is_majority(set, &lacking));

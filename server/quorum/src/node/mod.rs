@@ -91,6 +91,7 @@ impl<P: Platform> Node<P> {
         shared.spawn(moves::report(shared.clone()));
         shared.spawn(survey::resolve_new_voters(shared.clone()));
         shared.spawn(restart::refuse_clone(shared.clone()));
+        shared.spawn(restart::call_absentees(shared.clone()));
         shared.spawn(rejoin::report_readiness(shared.clone()));
         Ok(Node(shared))
     }

@@ -59,6 +59,7 @@ fn status<P: Platform>(shared: &Arc<Shared<P>>, asker: Option<(Voter, Option<Quo
         shared.volatile().was_asked = true;
         shared.survey.notify_one();
         if quorum.is_none() || quorum == shared.store.standing().quorum {
+            restart::ask_back(shared, &asker);
             note_asker(shared, asker);
         }
     }

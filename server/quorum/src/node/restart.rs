@@ -5,7 +5,7 @@ use std::sync::Arc;
 use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::forming::{Checked, Floor, NodeStatus, RestartCheck};
-use corelog_core::quorum::voters::{ANY_DIRECTORY, VoterId};
+use corelog_core::quorum::voters::{ANY_DIRECTORY, Voter, VoterId};
 use openraft::AsyncRuntime;
 use openraft::raft::VoteRequest;
 
@@ -49,6 +49,32 @@ pub(super) fn responded<P: Platform>(
 ) {
     if let Some(check) = &mut shared.volatile().restart.check {
         check.responded(shared.instant(), at, status);
+    }
+}
+
+/// A leader names itself to the members that do not follow it. One that has restarted may know none
+/// of the voters' current addresses.
+pub(super) async fn call_absentees<P: Platform>(shared: Arc<Shared<P>>) {
+    loop {
+        P::Runtime::sleep(millis(shared.timing.lease_ms)).await;
+        for member in shared.replication() {
+            if let Some(address) = shared.address_of(member.id).filter(|_| !member.is_live) {
+                drop(shared.introduce(&address).await);
+            }
+        }
+    }
+}
+
+/// Takes the status of a controller that has named an unknown address, while the check needs it.
+pub(super) fn ask_back<P: Platform>(shared: &Arc<Shared<P>>, asker: &Voter) {
+    let (task, address) = (shared.clone(), asker.address_on(shared.listener()).clone());
+    let is_waiting = shared.raft.get().is_some() && !shared.volatile().restart.takes_part();
+    if is_waiting && shared.node_at(&address).is_none() {
+        shared.spawn(async move {
+            let status = task.ask(&address).await;
+            responded(&task, &address, status.as_ref().ok());
+            task.survey.notify_one();
+        });
     }
 }
 
