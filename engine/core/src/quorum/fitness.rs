@@ -33,6 +33,11 @@ impl Reports {
         from == to || self.by_broker.get(&from).is_none_or(|one| !one.unreachable.contains(&to))
     }
 
+    /// Unlike [`reaches`](Self::reaches), it ignores a link that works again and is on probation.
+    pub(super) fn is_stalled(&self, follower: BrokerId, leader: BrokerId) -> bool {
+        self.by_broker.get(&follower).is_some_and(|report| report.stalled.contains(&leader))
+    }
+
     pub(super) fn is_cut(&self, follower: BrokerId, leader: BrokerId) -> bool {
         self.cuts.contains(&(follower, leader))
     }

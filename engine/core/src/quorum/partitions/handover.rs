@@ -45,7 +45,8 @@ fn avoid_cuts(planner: &Planner<'_>, partition: &Partition<'_>) -> Option<Plan> 
         plan.filter(|plan| plan.built.leadership == Leadership::Clean)
     };
     let reaching = |to| Vec::from_iter(members().filter(|id| fitness.reaches(*id, to)));
-    let (min_isr, current) = (planner.min_isr(partition), reaching(state.leader).len());
+    let min_isr = planner.min_isr(partition);
+    let current = members().filter(|id| !fitness.is_stalled(*id, state.leader)).count();
     let must_yield = current < min_isr.max(state.isr.len() / 2 + 1);
     let mut better =
         Vec::from_iter(members().filter(|id| must_yield && reaching(*id).len() > current));

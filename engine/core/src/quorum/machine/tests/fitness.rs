@@ -77,3 +77,13 @@ fn a_paused_leader_or_a_passing_report_changes_nothing() {
         assert_eq!(rig.end(), before, "{pause_ms}");
     }
 }
+
+#[test]
+fn a_link_on_probation_does_not_count_against_the_leader() {
+    let mut rig = Rig::cluster(settings());
+    for _ in 0..10 {
+        rig.beat(2, |beat| beat.fitness.unreachable = [BrokerId(1)].into());
+        report(&mut rig, 500, &[1, 3], &[], &[(3, 1)]);
+    }
+    assert_eq!(rig.partition(), (1, vec![1, 2], vec![]));
+}
