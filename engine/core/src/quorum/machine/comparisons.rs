@@ -31,6 +31,8 @@ pub(super) struct Comparisons {
     due: BTreeSet<TopicPartition>,
     /// The open ones that have a candidate: until when they wait, and for which brokers.
     waiting: BTreeMap<TopicPartition, (Instant, Vec<BrokerId>)>,
+    /// Until when each broker counts as being in the middle of its reports.
+    reporting: BTreeMap<BrokerId, Instant>,
     unconfirmed: VecDeque<(Instant, PartitionNotice)>,
 }
 
@@ -41,7 +43,11 @@ impl Comparisons {
         broker: &RegisteredBroker,
         logs: &[LogEnd],
         image: &Image,
+        cx: &Context<'_>,
     ) -> bool {
+        if !logs.is_empty() {
+            self.reporting.insert(broker.id, cx.now.instant.plus_ms(cx.settings.short_session_ms));
+        }
         for log in logs {
             let is_current = image.partition(log.partition).is_some_and(|state| {
                 (state.leader, state.epochs.leader) == (BrokerId::NONE, log.leader_epoch)
@@ -69,10 +75,17 @@ impl Comparisons {
         if self.due.is_empty() {
             self.due = self.open.keys().copied().collect();
         }
+        self.reporting.retain(|_, until| *until > now);
         let due = std::iter::from_fn(|| self.due.pop_first()).take(PIECE);
         Vec::from_iter(due.map(|id| {
-            let is_overdue = self.waiting.get(&id).is_some_and(|(until, _)| *until <= now);
-            (id, Comparison { is_overdue, ..self.open.remove(&id).expect("a due one is open") })
+            let open = self.open.remove(&id).expect("a due one is open");
+            // A broker with very many partitions may not have come to this one yet.
+            let is_coming = |broker: &BrokerId| {
+                self.reporting.contains_key(broker) && open.logs.iter().all(|one| one.0 != *broker)
+            };
+            let expired = self.waiting.get(&id).filter(|(until, _)| *until <= now);
+            let is_overdue = expired.is_some_and(|(_, brokers)| !brokers.iter().any(is_coming));
+            (id, Comparison { is_overdue, ..open })
         }))
     }
 

@@ -101,7 +101,7 @@ impl Leadership {
             let lowest_active_offset = || all.lowest_active_offset(&image);
             Ok(heartbeat::decide(draft, broker, heartbeat, &session, lowest_active_offset))
         });
-        if self.comparisons.on_heartbeat(broker, &heartbeat.log_ends, self.pipeline.image()) {
+        if self.comparisons.on_heartbeat(broker, &heartbeat.log_ends, self.pipeline.image(), cx) {
             self.tasks.schedule(Task::CompareLogs, cx.now.instant);
         }
         let (end, session) = (self.pipeline.end(), self.sessions.of(broker));

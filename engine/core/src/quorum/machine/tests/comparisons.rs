@@ -138,6 +138,19 @@ fn a_report_ends_with_its_controller_or_its_registration() {
 }
 
 #[test]
+fn the_timeout_waits_for_a_broker_that_is_reporting_other_partitions() {
+    let mut rig = offline(2, &[&[1, 2, 3]]);
+    restart(&mut rig, "1=1");
+    for _ in 0..2 * TIMEOUT_MS / 500 {
+        rig.beat(2, |beat| beat.log_ends = vec![LogEnd::parse("1")]);
+        rig.run(500, &[1]);
+    }
+    assert_eq!(rig.partition().0, -1);
+    rig.run(4_000, &[1, 2]);
+    assert_eq!(rig.partition().0, 1);
+}
+
+#[test]
 fn a_clone_is_refused_while_the_original_has_a_session() {
     for has_failed_over in [false, true] {
         let mut rig = cluster(2, &[&[1, 2, 3]]);
