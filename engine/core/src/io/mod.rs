@@ -1,6 +1,7 @@
 //! What goes into a shard and what comes out: events and effects, what connections ask for, what
 //! shards say to each other, and the work that others do for them. Data alone.
 
+mod acks;
 pub mod cluster;
 pub(crate) mod context;
 pub mod disk;

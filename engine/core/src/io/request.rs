@@ -26,6 +26,8 @@ use crate::transaction::request as transaction;
 use crate::transaction::request::TransactionError;
 use crate::transaction::state::TransactionalId;
 
+pub use crate::io::acks::Acks;
+
 /// One request. Parts are answered in the order given.
 #[derive(Clone, Debug)]
 pub enum Request {
@@ -167,21 +169,6 @@ pub struct Append {
     /// When it is acknowledged. Transactional batches and markers wait for the high watermark in
     /// any case, and a batch with [kept](Offsets::Kept) offsets only until it is durable.
     pub acks: Acks,
-}
-
-/// The `acks` of a producer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Acks {
-    /// 0: as [`Acks::Leader`], but the producer cannot retry, so the batch's home does. All batches
-    /// of a request have this or none, and none is part of a transaction.
-    None {
-        /// Set by the home: whether an earlier such batch of the partition is unanswered.
-        is_pipelined: bool,
-    },
-    /// 1: the batch is durable on the leader.
-    Leader,
-    /// -1: the batch is below the high watermark.
-    All,
 }
 
 impl Append {

@@ -7,6 +7,7 @@ use crate::io::message::Message;
 use crate::io::request::Reply;
 use crate::lifecycle::{Lifecycle, find_log_ends};
 use crate::metadata::record::BrokerId;
+use crate::observer::Observer;
 use crate::shard::Shard;
 
 impl Shard {
@@ -69,5 +70,17 @@ impl Shard {
             Some(lifecycle) => lifecycle.leave(ticket, cx.now.instant),
             None => cx.reply(ticket, Reply::Stopped),
         }
+    }
+
+    /// Tells each machine that the shard stops.
+    pub(super) fn on_stop(&mut self, ticket: Ticket, cx: &mut Context<'_>) {
+        self.lanes.stop();
+        self.lifecycle.iter_mut().for_each(Lifecycle::stop);
+        self.observer.iter_mut().for_each(Observer::stop);
+        self.channel.iter_mut().for_each(|channel| channel.stop(cx));
+        self.transactions.end_timers();
+        self.verifier.stop();
+        self.home.stop();
+        self.partitions.storage_mut().stop(ticket);
     }
 }

@@ -178,16 +178,7 @@ impl Shard {
             Event::MemoryFree(bytes) => shard.partitions.storage_mut().on_memory_free(bytes),
             Event::Tick => shard.on_tick(cx),
             Event::Leave(ticket) => shard.on_leave(ticket, cx),
-            Event::Stop(ticket) => {
-                shard.lanes.stop();
-                shard.lifecycle.iter_mut().for_each(Lifecycle::stop);
-                shard.observer.iter_mut().for_each(Observer::stop);
-                shard.channel.iter_mut().for_each(|channel| channel.stop(cx));
-                shard.transactions.end_timers();
-                shard.verifier.stop();
-                shard.home.stop();
-                shard.partitions.storage_mut().stop(ticket);
-            }
+            Event::Stop(ticket) => shard.on_stop(ticket, cx),
         });
     }
 
