@@ -282,7 +282,7 @@ fn follower_fetch(
         max_bytes: fetch.max_bytes,
         min_bytes: fetch.min_bytes,
         deadline: now.instant.plus_ms(wait_ms.into()),
-        isolation: Isolation::ReadUncommitted,
+        isolation: if id.is_some() { Isolation::ReadUncommitted } else { Isolation::LogEnd },
         parts: parts.collect(),
         reader: id.map_or(Reader::AnyReplica { rack: None }, |id| Reader::Follower {
             id,

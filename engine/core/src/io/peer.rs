@@ -111,7 +111,7 @@ pub enum PeerRequest {
     Envelope(Envelope),
     /// Fetch as a follower.
     Fetch(ReplicaFetch),
-    /// Fetch of committed batches from any replica; answered [`PeerResponse::Fetch`].
+    /// Fetch from any replica, up to its log end; answered [`PeerResponse::Fetch`].
     FetchForRepair(ReplicaFetch),
     /// ListOffsets as a follower.
     ListOffsets(Vec<OffsetQuestion>),

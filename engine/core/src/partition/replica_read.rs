@@ -99,7 +99,12 @@ impl Partitions {
                 offset if offset > log.watermarks().end().offset => {
                     return Err(ReadError::OffsetNotAvailable);
                 }
-                offset if offset > log.high_watermark_offset() => Plan::Ready(Found::default()),
+                offset
+                    if offset > log.high_watermark_offset()
+                        && want.isolation != Isolation::LogEnd =>
+                {
+                    Plan::Ready(Found::default())
+                }
                 _ => log.plan(*want)?,
             },
             _ => return Err(ReadError::NotLeader),

@@ -110,6 +110,11 @@ impl Attempt {
             }
             (Event::Peer(_, result), _) => {
                 let batches = self.peers.batches(result);
+                // A patch checks each batch's epoch. A copy cannot, and takes only committed ones.
+                let is_copy = matches!(self.rewrite, Some(Rewrite { recipe: Recipe::Copy(_), .. }));
+                if is_copy && !batches.is_empty() && self.peers.high_watermark < self.end() {
+                    return Err(Obstacle::Undecided);
+                }
                 Ok(self.run(Input::Peer(batches), cx))
             }
             (Event::Finished(_, Finished::Rewritten(rewritten)), _) => {

@@ -72,6 +72,8 @@ pub(super) struct Peers {
     pub(super) used: Vec<BrokerId>,
     /// The offset of the last fetch.
     offset: Offset,
+    /// The high watermark of the last response.
+    pub(super) high_watermark: Offset,
     /// The purged offset of the last response.
     pub(super) purged: Offset,
     /// Whether a replica has dropped tombstones ahead of the fetches, after the first of them.
@@ -125,6 +127,7 @@ impl Peers {
                     self.is_overtaken |=
                         !self.used.is_empty() && fetched.purged > self.purged.max(self.offset);
                     self.purged = fetched.purged;
+                    self.high_watermark = fetched.high_watermark;
                     return fetched.records;
                 }
                 Some((_, Err(error))) if is_lacking(error) => return Bytes::new(),

@@ -150,10 +150,7 @@ async fn draft(
     request: &FetchRequest,
     reader: &Reader,
 ) -> (FetchDraft, Vec<FetchPart>) {
-    let isolation = match reader {
-        Reader::Follower { .. } => Isolation::ReadUncommitted,
-        _ => translate::isolation(request.isolation_level),
-    };
+    let isolation = isolation(call.header.version, request, reader);
     let (response, places, reader) = (FetchResponse::default(), Vec::new(), reader.clone());
     let is_for_replica = replica_id::of_fetch(call.header.version, request) != -1;
     let mut draft = FetchDraft {
@@ -205,6 +202,17 @@ async fn draft(
         });
     }
     (draft, parts)
+}
+
+fn isolation(version: i16, request: &FetchRequest, reader: &Reader) -> Isolation {
+    match reader {
+        Reader::Follower { .. } => Isolation::ReadUncommitted,
+        // A repair: the followers of a damaged leader may never learn its high watermark.
+        Reader::AnyReplica { .. } if replica_id::is_from_broker(version, request) => {
+            Isolation::LogEnd
+        }
+        _ => translate::isolation(request.isolation_level),
+    }
 }
 
 /// A topic with both an id and a name is one that a fetch session has known.
