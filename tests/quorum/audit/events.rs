@@ -150,6 +150,17 @@ impl World {
         });
         let later = Vec::from_iter(later.flat_map(|members| members.voters.clone()));
         sets.extend(later);
+        // The addition or the removal of one voter counts before its entry is durable anywhere.
+        // That is safe, because each new majority meets each old one.
+        for members in holders.iter().filter_map(|stored| stored.memberships.last()) {
+            let voters = &members.voters[0];
+            for learner in &members.learners {
+                sets.push(voters.iter().chain([learner]).copied().collect());
+            }
+            for removed in voters.iter().filter(|id| self.intent.removed.contains(*id)) {
+                sets.push(voters.iter().copied().filter(|id| id != removed).collect());
+            }
+        }
         let is_durable = sets.iter().any(|set| is_majority(set, &lacking));
         let lacking = Vec::from_iter(lacking.iter().map(|id| id.node.0));
         check!(

@@ -244,10 +244,6 @@ fn a_damaged_voter_is_set_aside_and_replaced_and_a_survivor_recovers_alone() {
     let id = cluster.status(node).id;
     assert_ne!(id, former);
     assert_eq!(std::fs::read_dir(cluster.path(node).parent().unwrap()).unwrap().count(), 2);
-    let voter = Voter { id, endpoints: cluster.options(node).endpoints };
-    for change in [VoterChange::Remove(former), VoterChange::Add(voter)] {
-        cluster.call(leader, Request::ChangeVoters(change, 60_000)).unwrap();
-    }
     eventually("its voters", || {
         cluster.status(node).voters.iter().find(|it| it.id == id).map(drop)
     });
