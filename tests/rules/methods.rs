@@ -9,7 +9,7 @@ use crate::{report, sources};
 const METHODS: usize = 80;
 
 /// Types of `engine/core` above the limit. The numbers only ever shrink.
-const LARGE_TYPES: &[(&str, usize)] = &[("Storage", 219), ("Log", 204), ("Partitions", 165)];
+const LARGE_TYPES: &[(&str, usize)] = &[("Storage", 219), ("Log", 192), ("Partitions", 145)];
 
 /// The type of each function in an inherent `impl` block at the top level of a file.
 fn owners(source: &Source) -> Vec<&str> {
@@ -27,19 +27,44 @@ fn owners(source: &Source) -> Vec<&str> {
     found
 }
 
+/// The files that declare a struct or an enum of each name.
+fn declarations(sources: &[Source]) -> BTreeMap<&str, Vec<&str>> {
+    let mut found = BTreeMap::<_, Vec<_>>::new();
+    for source in sources {
+        for line in source.text.lines().filter(|line| !line.starts_with([' ', '/'])) {
+            let words = line.split([' ', '<', '(', ';']);
+            if let Some(name) = words.skip_while(|word| !["struct", "enum"].contains(word)).nth(1) {
+                found.entry(name).or_default().push(&*source.path);
+            }
+        }
+    }
+    found
+}
+
 #[test]
 fn types_do_not_grow() {
     let (sources, mut counts) = (sources(), BTreeMap::<_, usize>::new());
+    let declarations = declarations(&sources);
     for source in sources.iter().filter(|source| !source.is_test()) {
-        let Some((folder, _)) = source.path.split_once("/src/") else { continue };
+        // Of several types with one name, a file means the nearest.
+        let nearness = |path: &&str| {
+            path.split(['/', '.'])
+                .zip(source.path.split(['/', '.']))
+                .take_while(|(a, b)| a == b)
+                .count()
+        };
         for owner in owners(source) {
-            *counts.entry((folder, owner)).or_default() += 1;
+            let paths = declarations.get(owner).into_iter().flatten().copied();
+            let path = paths.max_by_key(nearness).unwrap_or(&source.path);
+            *counts.entry((path, owner)).or_default() += 1;
         }
     }
-    let wrong = counts.into_iter().filter_map(|(key @ (folder, name), count)| {
-        let large = LARGE_TYPES.iter().find(|(large, _)| ("engine/core", *large) == key);
+    let wrong = counts.into_iter().filter_map(|((path, name), count)| {
+        let large = LARGE_TYPES
+            .iter()
+            .find(|(large, _)| *large == name && path.starts_with("engine/core/"));
         let limit = large.map_or(METHODS, |(_, limit)| *limit);
-        (count > limit).then(|| format!("{folder}: {name} has {count} methods, at most {limit}"))
+        (count > limit).then(|| format!("{path}: {name} has {count} methods, at most {limit}"))
     });
     report(&Vec::from_iter(wrong));
 }
