@@ -25,6 +25,35 @@ groups:
           summary: '{{ $labels.instance }} has found a damaged batch'
           description: 'Its log names the file. See `dmesg` for the disk.'
 
+      - alert: CorelogFault
+        expr: corelog_findings{severity="fault"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} reports {{ $labels.kind }}'
+          description: '`corelog cluster status` has the details and the remedy.'
+
+      - alert: CorelogReplicaRepaired
+        expr: increase(corelog_repairs_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has repaired a replica'
+          description: 'See `dmesg`, and replace the disk if repairs recur.'
+
+      - alert: CorelogFilesSalvaged
+        expr: corelog_findings{kind="files_salvaged"} > 0
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has started with damaged files'
+          description: 'Check the disk, and remove the files that `corelog cluster status` names.'
+
+      - alert: CorelogUnconfirmedElection
+        expr: increase(corelog_unconfirmed_elections_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has elected a replica without comparing logs'
+          description: 'Start the other replicas, and run `corelog cluster status`.'
+
       - alert: CorelogPartitionsLeaderless
         expr: corelog_partitions_leaderless > 0
         for: 1m
