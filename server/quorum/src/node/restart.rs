@@ -129,7 +129,8 @@ fn step<P: Platform>(shared: &Shared<P>) -> Option<Floor> {
         Checked::TimedOut(floor, voters) => {
             if !std::mem::replace(&mut restart.has_logged_timeout, true) {
                 tracing::warn!(
-                    "the voters {:?} have not responded within {wait_ms} ms \
+                    "the voters {:?} have not responded, or have the longest log but were not \
+                     elected (check their disks and connections), within {wait_ms} ms \
                      (controller.quorum.restart.wait.ms), so this node trusts its own disk. If \
                      that disk was rolled back, metadata that only those voters have may be lost",
                     ids(voters)

@@ -38,6 +38,31 @@ fn a_rolled_back_voter_and_a_lagging_one_wait_for_the_third() {
 }
 
 #[test]
+fn a_majority_goes_on_without_a_longest_log_that_cannot_campaign() {
+    simulate(async |cluster| {
+        let (longest, followers) = cluster.formed().await;
+        cluster.write(longest, 0..3).await;
+        sleep(100).await;
+        followers.into_iter().for_each(|node| cluster.kill(node));
+        tokio::select! {
+            biased;
+            _ = cluster.call(longest, register(9)) => {}
+            () = sleep(100) => {}
+        }
+        cluster.kill(longest);
+        sleep(100).await;
+        cluster.world().firewalled.insert(longest);
+        for node in 1..=3 {
+            cluster.start(node).await;
+        }
+        sleep(19_000).await;
+        assert_eq!(cluster.active().await, None);
+        let leader = cluster.active_within(10_000).await;
+        cluster.expect(leader, 0..3).await;
+    });
+}
+
+#[test]
 fn a_voter_that_has_forgotten_an_election_does_not_revive_the_former_leader() {
     simulate(async |cluster| {
         let (former, followers) = cluster.formed().await;

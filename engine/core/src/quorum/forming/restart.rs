@@ -13,6 +13,9 @@ use crate::metadata::image::Address;
 use crate::metadata::record::BrokerId;
 use crate::quorum::voters::VoterId;
 
+/// The time beyond the wait in which the voter with the longest log must get elected.
+const ELECTION_MS: u64 = 10_000;
+
 /// An upper bound of the votes and the acknowledgements of this node's earlier runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Floor {
@@ -54,6 +57,7 @@ pub enum Checked {
 /// The comparison of one run's first state with the other voters.
 #[derive(Debug)]
 pub struct RestartCheck {
+    node: BrokerId,
     /// From this time on, no lease and no campaign rests on a response of an earlier run.
     expiry: Instant,
     wait_ms: u64,
@@ -66,6 +70,8 @@ pub struct RestartCheck {
     blocks_since: Option<Instant>,
     /// The last time that the check has held up a leader or a candidate.
     needed: Option<Instant>,
+    /// The last time that a witness has come up, or has known a leader.
+    progressed: Instant,
 }
 
 impl RestartCheck {
@@ -76,13 +82,31 @@ impl RestartCheck {
             Stage::Unformed { voters, .. } => voters.iter().map(|(id, _)| *id).collect(),
             Stage::Joining | Stage::Lost | Stage::Member(_) => Vec::new(),
         };
-        let (untried, (witnesses, blocks_since, needed)) = (configured, Default::default());
-        RestartCheck { expiry, wait_ms, listed, untried, witnesses, blocks_since, needed }
+        let (untried, (witnesses, blocks_since, needed, progressed)) =
+            (configured, Default::default());
+        let node = own.voter.id.node;
+        RestartCheck {
+            node,
+            expiry,
+            wait_ms,
+            listed,
+            untried,
+            witnesses,
+            blocks_since,
+            needed,
+            progressed,
+        }
     }
 
     /// Takes the status at an address, or its absence.
     pub fn responded(&mut self, now: Instant, at: &Address, status: Option<&NodeStatus>) {
         self.untried.retain(|address| address != at);
+        if let Some(status) = status.filter(|it| it.voter.id.node != self.node) {
+            let was_up = self.of_node(status.voter.id.node).any(|it| it.address.is_some());
+            if !was_up || status.member().is_some_and(|it| it.leader.is_some()) {
+                self.progressed = now;
+            }
+        }
         for witness in self.witnesses.values_mut() {
             witness.address.take_if(|address| address == at);
         }
@@ -117,18 +141,22 @@ impl RestartCheck {
         let is_known = !others.is_empty();
         others.remove(&own.voter.id.node);
         let is_up = |node: &BrokerId| self.of_node(*node).any(|it| it.address.is_some());
-        let down = Vec::from_iter(others.iter().copied().filter(|node| !is_up(node)));
+        let mut down = Vec::from_iter(others.iter().copied().filter(|node| !is_up(node)));
         let has_majority = is_known && down.len() * 2 <= others.len();
         let is_needed = self.needed.is_some_and(|at| now.ms_since(at) <= self.wait_ms);
         self.blocks_since = (has_majority || is_needed).then(|| self.blocks_since.unwrap_or(now));
         let is_overdue = self.blocks_since.is_some_and(|at| now.ms_since(at) >= self.wait_ms);
+        let can_spare_one = (down.len() + 1) * 2 <= others.len();
+        let unelected = self.unelected(now, member, &others).filter(|_| can_spare_one);
+        down.extend(unelected);
 
         let leader = self.independent_leader(own, member).map(|it| Floor::of(&it.latest));
         let mut floor = leader.unwrap_or_default();
         let peers = self.peers(member).map(|(witness, _)| witness);
         for witness in peers.filter(|it| others.contains(&it.latest.voter.id.node)) {
             floor.epoch = floor.epoch.max(witness.lowest.epoch);
-            if !is_overdue || witness.address.is_some() {
+            let is_unelected = unelected == Some(witness.latest.voter.id.node);
+            if !is_overdue || (witness.address.is_some() && !is_unelected) {
                 floor.last_entry = floor.last_entry.max(witness.lowest.last_entry);
             }
         }
@@ -143,6 +171,17 @@ impl RestartCheck {
             (_, true) if !down.is_empty() => Checked::TimedOut(floor, down),
             _ => Checked::Passed(floor),
         }
+    }
+
+    /// The voter with the longest log, if it responds but has long failed to get elected. Its disk
+    /// may hang, or it may be unable to connect.
+    fn unelected(&self, now: Instant, own: &Member, of: &BTreeSet<BrokerId>) -> Option<BrokerId> {
+        let since = self.blocks_since?.max(self.progressed);
+        let up = self.peers(own).filter(|(it, _)| it.address.is_some());
+        let logs = up.map(|(it, _)| (it.lowest.last_entry, it.latest.voter.id.node));
+        let (last, node) = logs.filter(|(_, node)| of.contains(node)).max()?;
+        let is_late = now.ms_since(since) >= self.wait_ms.saturating_add(ELECTION_MS);
+        (is_late && last > own.last_entry).then_some(node)
     }
 
     fn of_node(&self, node: BrokerId) -> impl Iterator<Item = &Witness> {
