@@ -152,10 +152,14 @@ impl DataDirectories {
                 return Ok(all);
             }
             for (at, why) in failures.into_iter().rev() {
-                self.unusable.push((self.usable.remove(at).path(), why));
+                self.leave_out(at, why);
             }
             self.usable.iter_mut().for_each(|one| one.meta.start += 1);
         }
+    }
+
+    pub(super) fn leave_out(&mut self, at: usize, why: String) {
+        self.unusable.push((self.usable.remove(at).path(), why));
     }
 
     /// Recovers some that do not have the metadata, side by side.

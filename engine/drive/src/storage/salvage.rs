@@ -65,19 +65,13 @@ impl DataDirectories {
             )
         });
         self.usable[0].is_stale |= is_stale;
-        for one in &mut self.usable {
-            // The gap in the numbers keeps the registration unclean if this start is interrupted.
-            one.meta.start += 1;
-            if !one.damage.is_empty() {
-                let kept = Damaged::new(&one.layout, one.meta.start);
-                let files = [one.layout.meta(), one.path().join(StoredRegistration::FILE)];
-                files
-                    .iter()
-                    .try_for_each(|file| kept.copy(file))
-                    .context("writing to", kept.path)?;
-            }
-            for damage in std::mem::take(&mut one.damage) {
-                one.add_cause(describe(&damage))?;
+        // The gap in the numbers keeps the registration unclean if this start is interrupted.
+        self.usable.iter_mut().for_each(|one| one.meta.start += 1);
+        self.usable[0].record_damage()?;
+        // A damaged disk may also fail writes, which must not stop the healthy ones.
+        for at in (1..self.usable.len()).rev() {
+            if let Err(error) = self.usable[at].record_damage() {
+                self.leave_out(at, error.to_string());
             }
         }
         Ok(Some(metadata))
@@ -141,6 +135,19 @@ impl DataDirectory {
             return Err(error);
         }
         self.damage.push(error);
+        Ok(())
+    }
+
+    /// Records the known damage in `damaged/`, with the files that every start replaces.
+    fn record_damage(&mut self) -> Result<(), RunError> {
+        if !self.damage.is_empty() {
+            let kept = Damaged::new(&self.layout, self.meta.start);
+            let files = [self.layout.meta(), self.path().join(StoredRegistration::FILE)];
+            files.iter().try_for_each(|file| kept.copy(file)).context("writing to", kept.path)?;
+        }
+        for damage in std::mem::take(&mut self.damage) {
+            self.add_cause(describe(&damage))?;
+        }
         Ok(())
     }
 

@@ -193,10 +193,17 @@ fn a_healthy_disk_takes_over_from_the_lost_metadata_disk() {
     await_status(&first, true, "");
     drop(second);
     remove(&b);
-    let [_second] = cluster.start([2]);
+    let [second] = cluster.start([2]);
     await_status(&first, true, "is lost or not mounted");
     assert_eq!(records(&first, "sole-a"), ["record of sole-a"]);
     assert_eq!(records(&first, "both"), ["twice"]);
+
+    // A damaged disk that takes no copies is left out.
+    drop(second);
+    flip(&b.join("manifest"), 20);
+    fs::write(b.join("damaged"), "").expect("writable");
+    let [_second] = cluster.start([2]);
+    assert_eq!(records(&first, "sole-a"), ["record of sole-a"]);
 }
 
 #[test]
