@@ -7,7 +7,7 @@ use std::fmt;
 use corelog_mem::{BLOCK, SlabSlice, align_up};
 
 use crate::boot::effect::BootEffect;
-use crate::boot::short_segments::mark_short_segments;
+use crate::boot::short_segments::{lacks_file, mark_short_segments};
 use crate::file::{PADDING, SegmentId};
 use crate::id::{Offset, Timestamp, TopicPartition};
 use crate::journal::entry::{EntryHead, EntryKind};
@@ -240,7 +240,8 @@ impl Replay {
         let deleted = self.image.start_at(self.image.log_start).into_iter();
         let deleted = deleted.map(|segment| BootEffect::RemoveSegment(segment.id(self.partition)));
         let mut fates: Vec<_> = deleted.collect();
-        let named = !matches!(self.before, Before::Segments);
+        // A manifest that lists a missing file may be older than the file's replacement.
+        let named = !matches!(self.before, Before::Segments) && !lacks_file(&self.image);
         let first = self.image.segments.first().map_or(Offset::ZERO, |segment| segment.base);
         let last = self.image.segments.last().map(|segment| segment.generation.cut);
         let is_gone = |file: &SegmentId| {

@@ -31,3 +31,39 @@ pub(super) fn mark_short_segments(
         }
     }
 }
+
+/// Whether a segment was marked for a missing file.
+pub(super) fn lacks_file(log: &LogImage) -> bool {
+    let mut damage = log.segments.iter().flat_map(|segment| &segment.damage);
+    damage.any(|one| matches!(one.cause, Cause::Missing))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::boot::effect::BootEffect;
+    use crate::boot::replay::Replay;
+    use crate::id::Offset;
+    use crate::position::{LogVersion, SegmentEnd};
+
+    #[test]
+    fn a_compacted_file_is_kept_if_the_listed_one_is_missing() {
+        let partition = TopicPartition::METADATA;
+        for is_missing in [false, true] {
+            let mut log = LogImage::empty(LogVersion::default());
+            log.roll(SegmentEnd { next_offset: Offset(2), bytes: 200 });
+            let listed = log.segments[0].id(partition);
+            let mut compacted = listed;
+            compacted.generation.cleaning += 1;
+            let mut replay = Replay::new(partition, log);
+            replay.is_repairable = true;
+            replay.note_files(&[(listed, 200), (compacted, 100)][usize::from(is_missing)..]);
+            let fate = match replay.clear_up().as_slice() {
+                [BootEffect::OrphanSegment(file)] => (*file, true),
+                [BootEffect::RemoveSegment(file)] => (*file, false),
+                other => panic!("{other:?}"),
+            };
+            assert_eq!(fate, (compacted, is_missing));
+        }
+    }
+}
