@@ -406,7 +406,9 @@ impl Log {
         let files = self.segments.iter().enumerate().filter_map(of).collect();
         let (partition, config, epoch) = (self.partition, self.config.clone(), self.epoch);
         let (layout, high) = (self.layout.next(), self.high_watermark_truncated(image.end.offset));
-        let log = Log::new(partition, image, config, epoch, ManifestEntry::Missing);
+        let mut log = Log::new(partition, image, config, epoch, ManifestEntry::Missing);
+        // A repair of an earlier segment continues, and its file has this generation.
+        log.cleaning.last = self.cleaning.last;
         *self = Log { layout, high, directory: self.directory, ..log };
         files
     }

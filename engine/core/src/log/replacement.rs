@@ -81,3 +81,22 @@ fn merge_epochs(own: &Epochs, copied: &BTreeMap<LeaderEpoch, Range<Offset>>) -> 
     starts.into_iter().for_each(|(epoch, start)| merged.note(epoch, start));
     merged
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::id::TopicPartition;
+    use crate::log::{LogImage, ManifestEntry};
+
+    #[test]
+    fn a_truncation_does_not_free_the_file_name_of_a_running_repair() {
+        let (image, entry) = (LogImage::empty(Default::default()), ManifestEntry::Present);
+        let mut log =
+            Log::new(TopicPartition::METADATA, image, Default::default(), LeaderEpoch(1), entry);
+        let damaged = log.segment_id(Offset::ZERO);
+        let repaired = log.next_cleaned(damaged);
+        let truncated = log.starting_at(Offset::ZERO);
+        log.begin_anew(truncated, None);
+        assert!(log.next_cleaned(repaired).generation.cleaning > repaired.generation.cleaning);
+    }
+}
