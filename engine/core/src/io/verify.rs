@@ -42,7 +42,7 @@ pub struct Verified {
     pub start: Offset,
     /// Where the next request continues.
     pub next: Offset,
-    /// Whether `next` has reached the requested end or the log end.
+    /// Whether `next` has reached the requested end, or the log end at the start of the request.
     pub is_complete: bool,
     /// Bytes that were read.
     pub bytes: u64,

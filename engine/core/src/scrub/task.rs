@@ -59,7 +59,9 @@ impl Task {
         if self.has_failed || storage.is_stopping() {
             return Err(ReadError::Offline);
         }
-        let until = self.until.min(log.watermarks().end().offset);
+        // Later appends are left out, or the verification of a busy log would never be complete.
+        self.until = self.until.min(log.watermarks().end().offset);
+        let until = self.until;
         if self.scan.take_if(|scan| !scan.is_current(log)).is_some() {
             self.index = None;
         }

@@ -6,6 +6,7 @@ use crate::file::SegmentId;
 use crate::io::disk::{DiskFull, Evidence, Intake, Shortage};
 use crate::io::event::FileName;
 use crate::io::message::Pressure;
+use crate::io::verify::Verify;
 
 /// As [`setup`] has it: the reserve, and what may be dirty.
 const KEPT_BACK: u64 = 2 << 20;
@@ -229,6 +230,23 @@ fn a_last_block_that_is_damaged_after_its_sync_costs_only_its_batches() {
     assert_eq!(world.produce(append(0, 100)), Some(Ok(())));
     let [Notice::Damaged(notice)] = &world.notices[..] else { panic!("{:?}", world.notices) };
     assert_eq!((notice.damage.from, notice.damage.until), (Offset(0), Offset(1)));
+}
+
+#[test]
+fn a_verification_is_complete_although_the_log_grows_during_its_read() {
+    let mut world = World::new(setup(1, 1));
+    assert_eq!(world.produce(append(0, 100)), Some(Ok(())));
+    world.disk = Disk::Hangs;
+    let (partition, from, until) = (partition(0), Offset::ZERO, Offset(i64::MAX));
+    world.ask(Request::Verify(Verify { partition, from, until, max_bytes: 1 << 20 }));
+    assert_eq!(world.produce(append(0, 100)), None);
+    world.disk = Disk::Works;
+    world.settle();
+    let verified = world.replies.iter().find_map(|(_, reply)| match reply {
+        Reply::Verify(Ok(verified)) => Some((verified.next, verified.is_complete)),
+        _ => None,
+    });
+    assert_eq!(verified, Some((Offset(1), true)));
 }
 
 /// Busy says that nothing was stored, and a client may then send the records in another batch.
