@@ -67,6 +67,18 @@ impl Sessions {
         })
     }
 
+    /// A claimed session without a heartbeat lasts as long as any other without one. Otherwise a
+    /// Java broker, whose session is longer, would be the last in its ISRs after a power loss.
+    pub(super) fn set_claimed(&mut self, broker: &RegisteredBroker, is_claimed: bool) {
+        let silent = self.all.values().filter(|session| !session.is_heard);
+        let last = silent.filter_map(|session| session.expires).max();
+        let session = self.of(broker);
+        session.is_claimed = is_claimed;
+        if is_claimed && !session.is_heard && session.expires.is_some() {
+            session.expires = last;
+        }
+    }
+
     pub(super) fn is_live(&self, broker: BrokerId) -> bool {
         self.all.get(&broker).is_some_and(|session| session.expires.is_some())
     }

@@ -52,7 +52,7 @@ impl Leadership {
             }
             Err(Refused { message, .. }) => {
                 if let Some(old) = self.pipeline.image().broker(id) {
-                    self.sessions.of(old).is_claimed = request.previous_epoch == Some(old.epoch);
+                    self.sessions.set_claimed(old, request.previous_epoch == Some(old.epoch));
                 }
                 let notice = ControllerNotice::Broker(id, BrokerNotice::Refused(message.clone()));
                 self.notice_rarely(Condition::Refused(id), notice, cx);

@@ -39,6 +39,27 @@ fn intact_brokers_lead_without_one_that_stays_away_or_has_doubts() {
 }
 
 #[test]
+fn rebooted_brokers_stay_eligible_beside_a_java_broker_with_a_longer_session() {
+    let mut rig = Rig::active(ControllerSettings { min_insync_replicas: 1, ..settings() });
+    let mut java = registration(3, 1);
+    java.features.retain(|(name, _)| name != CORELOG_VERSION);
+    for request in [registration(1, 1), registration(2, 1), java] {
+        rig.join(request);
+    }
+    rig.admin(create_topic(1, &[&[1, 2, 3]]));
+    rig.fail_over();
+    for _ in 0..settings().session_ms / 500 {
+        for id in [1, 2] {
+            let request = clean_return(&rig, id);
+            let rebooted = BrokerRegistration { has_previous_ended: false, ..request };
+            assert!(rig.register(rebooted).is_err());
+        }
+        rig.wait(500);
+    }
+    assert_eq!(rig.partition(), (-1, vec![], vec![1, 2, 3]));
+}
+
+#[test]
 fn a_departure_waits_only_until_the_other_brokers_are_heard_from() {
     let mut rig = after_power_loss();
     let [first, retry] =
