@@ -84,6 +84,8 @@ pub(super) struct Broker {
     boot_id: u128,
     /// Whether its kernel runs.
     pub(super) has_power: bool,
+    /// Whether it has ever started with a torn segment.
+    pub(super) was_torn: bool,
     /// A part of it is offline until a restart.
     is_ill: bool,
     /// Whether this life has seen a full or failing disk.
@@ -111,6 +113,7 @@ impl Broker {
             doom: Ending::Kill,
             boot_id: 0,
             has_power: true,
+            was_torn: false,
             is_ill: false,
             has_had_disk_faults: false,
             has_served: false,
@@ -144,7 +147,7 @@ impl Broker {
 
     /// The bytes of these pieces; `None` if a file is gone or too short.
     pub(super) fn read(&self, pieces: &[Piece]) -> Option<Bytes> {
-        self.read_with(pieces, |disk, inode, at, len| Some(disk.read(inode, at, len)))
+        self.read_with(pieces, |disk, inode, at, len| Some(disk.read_as_written(inode, at, len)))
     }
 
     pub(super) fn read_with(
@@ -232,6 +235,7 @@ impl Cluster {
             let start = |setup| broker.node.start_shard(setup, &cluster.env);
             let all = Vec::from_iter(recovered.shards.into_iter().map(start));
             broker.node.tell_space(&mut cluster.env);
+            cluster.note_torn(id);
             if is_ill {
                 cluster.fall_ill(id);
             }
@@ -429,12 +433,13 @@ impl Cluster {
         self.env.trace.note(self.env.now, "notice", &[], notice);
         self.counters.count_notice(notice);
         let has_had_disk_faults = self.broker(id).has_had_disk_faults;
+        let has_defects = self.defective == Some(id) || self.broker(id).was_torn;
         let is_excused = match notice {
             Notice::Damaged(..)
             | Notice::Uncleanable(..)
             | Notice::CoordinatorUnreadable(..)
             | Notice::PartitionOffline(_, Failure::Lost)
-                if self.defective == Some(id) =>
+                if has_defects =>
             {
                 true
             }

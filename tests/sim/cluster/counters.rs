@@ -59,6 +59,8 @@ pub enum Path {
     ObserverDiverged,
     /// A broker's disks have lost confirmed writes.
     Rollback,
+    /// A broker has started with a torn segment block whose commits are lost.
+    TornBlock,
     /// A comparison has shown that an eligible replica lacks committed records.
     StaleReplica,
     /// A restarted replica was elected after the wait for other logs.

@@ -1,9 +1,11 @@
 //! Flipped bits and unreadable bytes in the segments and indexes of one broker at a time.
 
+use std::collections::BTreeMap;
+
 use corelog_core::file::SegmentId;
 use corelog_core::id::{Offset, ShardId, TopicPartition};
 use corelog_core::io::verify::Verify;
-use corelog_core::log::Log;
+use corelog_core::log::{Log, Piece};
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::position::Position;
 use corelog_core::record::batch::HEADER_LEN;
@@ -12,7 +14,7 @@ use corelog_core::record::{BatchHeader, split};
 use super::broker::Broker;
 use super::faults::Fault;
 use super::plan::Plan;
-use super::{Action, Cluster};
+use super::{Action, Cluster, Path};
 use crate::sim::disk::{Defect, Name};
 use crate::sim::rng::Rng;
 
@@ -20,13 +22,15 @@ use crate::sim::rng::Rng;
 const BASE_OFFSET_LEN: u64 = 8;
 const FAILING_WRITES_US: u64 = 200_000;
 
-/// A batch that is synced to its segment.
+/// A batch in a segment's file.
 #[derive(Clone, Copy, Debug)]
 struct Stored {
     shard: ShardId,
     segment: SegmentId,
     at: u64,
     header: BatchHeader,
+    /// Whether it is synced, and no write will touch it again.
+    is_final: bool,
 }
 
 impl Plan {
@@ -48,7 +52,7 @@ impl Broker {
         shards.find_map(|shard| Some((shard.id(), shard.log(partition)?)))
     }
 
-    /// The live batches of a log that no write will touch again.
+    /// The live batches in the files of a log.
     fn stored(&self, partition: TopicPartition) -> Vec<Stored> {
         let Some((shard, log)) = self.log(partition) else { return Vec::new() };
         let (disk, marks) = (&self.node.directories[shard].disk, log.watermarks());
@@ -58,12 +62,17 @@ impl Broker {
                 continue;
             }
             let (start, mut at) = (Position::start_of(segment.base), 0);
-            let end = log.end_of_segment(start).min(marks.synced().block_start());
-            let bytes = disk.read(disk.find(Name::Segment(segment)).expect("it is listed"), 0, len);
+            let end = log.end_of_segment(start);
+            let bytes = disk.read_as_written(
+                disk.find(Name::Segment(segment)).expect("it is listed"),
+                0,
+                len,
+            );
             for (header, batch) in split(&bytes).map_while(Result::ok) {
                 let next = at + batch.len() as u64;
                 if start.plus(next) <= end && header.next_offset() > marks.log_start() {
-                    all.push(Stored { shard, segment, at, header });
+                    let is_final = start.plus(next) <= marks.synced().block_start();
+                    all.push(Stored { shard, segment, at, header, is_final });
                 }
                 at = next;
             }
@@ -71,12 +80,14 @@ impl Broker {
         all
     }
 
-    /// The live batches that have a defect.
+    /// The live batches that have a defect or are torn.
     fn defective(&self, partitions: impl Iterator<Item = TopicPartition>) -> Vec<Stored> {
         let is_hit = |batch: &Stored| {
             let bytes = batch.at..batch.at + batch.header.total_len() as u64;
-            let mut defects = self.node.directories[batch.shard].disk.defects();
+            let disk = &self.node.directories[batch.shard].disk;
+            let mut defects = disk.defects().filter(|_| batch.is_final);
             defects.any(|one| one.name == Name::Segment(batch.segment) && bytes.contains(&one.at))
+                || disk.is_torn(batch.segment, &bytes)
         };
         partitions.flat_map(|partition| self.stored(partition)).filter(is_hit).collect()
     }
@@ -91,14 +102,14 @@ impl Cluster {
         for (partition, ledger) in &self.audit.ledgers {
             let mut batches = broker.stored(*partition);
             // Another replica must have the batch, and keep it.
-            batches.retain(|batch| batch.header.next_offset() <= ledger.end);
+            batches.retain(|batch| batch.is_final && batch.header.next_offset() <= ledger.end);
             let is_redundant = ledger.topic.replicas == 3
                 && (ledger.topic.min_isr > 1 || ledger.state.isr.len() == 3)
                 && !ledger.topic.allows_unclean_election();
             if batches.is_empty() || !is_redundant {
                 continue;
             }
-            let Stored { shard, segment, at, header } = rng.pick(&batches);
+            let Stored { shard, segment, at, header, .. } = rng.pick(&batches);
             let disk = &mut broker.node.directories[shard].disk;
             // No check can notice a batch that has moved within a gap of a compacted log.
             let first = if ledger.topic.is_compacted() { BASE_OFFSET_LEN } else { 0 };
@@ -122,6 +133,38 @@ impl Cluster {
         }
     }
 
+    /// Finds the torn blocks that a broker's recovery has left in its logs.
+    pub(super) fn note_torn(&mut self, id: BrokerId) {
+        let broker = &mut self.brokers[id.0 as usize - 1];
+        let (mut lengths, mut only_copies) = (BTreeMap::new(), Vec::new());
+        for (partition, ledger) in &self.audit.ledgers {
+            let Some((_, log)) = broker.log(*partition) else { continue };
+            for piece in log.pieces_from(Position::default()) {
+                if let Piece::File { segment, at, len, .. } = piece {
+                    lengths.insert(segment, at + len);
+                }
+            }
+            let end = log.watermarks().end().offset.min(ledger.end);
+            let others = ledger.state.replicas.iter().filter(|other| **other != id);
+            let mut others = others.filter_map(|other| ledger.replicas.get(other));
+            if !others.any(|other| other.view.durable >= end) {
+                only_copies.push(*partition);
+            }
+        }
+        for directory in broker.node.directories.all_mut() {
+            for segment in directory.disk.note_torn(&lengths) {
+                self.env.trace.note(self.env.now, "torn", &[id.0 as u64], &segment);
+                if only_copies.contains(&segment.partition) {
+                    // The operator's part, since no replica can serve a repair.
+                    directory.disk.restore_torn(segment);
+                } else {
+                    broker.was_torn = true;
+                    self.counters.count(Path::TornBlock);
+                }
+            }
+        }
+    }
+
     fn scrub(&mut self, id: BrokerId, SegmentId { partition, base: from, .. }: SegmentId) {
         if self.broker(id).accepts() {
             let (until, max_bytes) = (Offset(i64::MAX), u64::MAX);
@@ -131,7 +174,13 @@ impl Cluster {
 
     /// K17: the scrub finds every defect, and the cluster repairs it.
     pub(super) fn unrepaired(&mut self) -> Option<String> {
-        let id = self.defective?;
+        self.plan.brokers.clone().into_iter().find_map(|id| self.unrepaired_on(id))
+    }
+
+    fn unrepaired_on(&mut self, id: BrokerId) -> Option<String> {
+        if self.defective != Some(id) && !self.broker(id).was_torn {
+            return None;
+        }
         let left = self.brokers[id.0 as usize - 1].defective(self.audit.ledgers.keys().copied());
         left.iter().for_each(|batch| self.scrub(id, batch.segment));
         left.first().map(|batch| format!("K17: {id:?} has not repaired {batch:?}"))

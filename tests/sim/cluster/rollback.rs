@@ -71,10 +71,6 @@ impl Cluster {
         }
         let rng = &mut self.env.rng.faults;
         let (ending, ends_all) = (rng.pick(&[Ending::Kill, Ending::PowerCut]), !rng.one_in(3));
-        // A power cut may tear a segment's block whose only other copy is in the lost commits. The
-        // audit cannot read such a log, so `stale_disks.rs` tests that case on real processes.
-        let is_torn = ending == Ending::PowerCut || !self.broker(broker).has_power;
-        let loss = if is_torn && loss == Loss::JournalTail { Loss::Cache } else { loss };
         self.env.trace.note(self.env.now, "rollback", &[broker.0 as u64], &loss);
         for id in self.plan.brokers.clone().into_iter().filter(|id| ends_all || *id == broker) {
             self.end(id, ending);
@@ -131,6 +127,7 @@ fn lose_journal_tail(disk: &mut Disk, earlier: &Disk, rng: &mut Rng) {
     }
     if !has_manifest && !journals.is_empty() {
         let shard = rng.pick(&journals).shard;
+        disk.has_lost_commits = true;
         for name in journals.into_iter().filter(|file| file.shard == shard).map(Name::Journal) {
             replace(disk, name, &contents(earlier, name));
         }
@@ -151,6 +148,22 @@ mod tests {
     use super::*;
     use crate::sim::trace::Detail;
     use crate::sim::world::Halt;
+
+    #[test]
+    fn a_torn_block_whose_commits_are_lost_is_repaired() {
+        let is_patched = |seed: u64| {
+            let mut rng = Rng::stream(seed, "cluster");
+            let mut plan = Plan::draw(seed, &mut rng).with_rollbacks();
+            plan.faults = vec![Fault::Rollback(Loss::JournalTail)];
+            let mut cluster = Cluster::with_plan(plan, (seed, rng), Detail::Hash);
+            if let Err(Halt::Broken(why)) = cluster.run() {
+                panic!("seed {seed}: {why}");
+            }
+            let paths = [Path::TornBlock, Path::SegmentPatched];
+            paths.iter().all(|path| cluster.counters.get(*path) > 0)
+        };
+        assert!((843..2_000).any(is_patched), "no seed tears a block");
+    }
 
     #[test]
     fn the_audit_finds_the_loss_if_elections_do_not_wait_for_a_second_log() {

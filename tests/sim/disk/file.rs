@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 
+use super::torn::Garbled;
 use super::{Change, Landing, Op, Stage};
 use crate::sim::rng::Rng;
 
@@ -22,6 +23,10 @@ pub(super) struct File {
     pub(super) view: Vec<u8>,
     /// Oldest first.
     pub(super) changes: Vec<Change<Act>>,
+    /// Sectors that were garbled since the last recovery.
+    pub(super) garbled: Vec<Garbled>,
+    /// Garbled sectors that a recovery could not rewrite, oldest first.
+    pub(super) torn: Vec<Garbled>,
 }
 
 /// How changes are torn, in percent.
@@ -89,7 +94,7 @@ impl File {
                 sizes.iter_mut().for_each(|size| *size = change.act.len_after(*size));
                 change.act.apply_whole(&mut bytes, &mut missed);
             } else {
-                change.act.apply_torn(&mut bytes, &mut missed, tear, rng);
+                self.garbled.extend(change.act.apply_torn(&mut bytes, &mut missed, tear, rng));
             }
         }
         bytes.truncate(rng.pick(&sizes));
@@ -125,12 +130,18 @@ impl Act {
 
     /// Applies it to some sectors of a file long enough. A sector that has missed a change misses
     /// later ones too: what a disk holds of a sector is a moment of its past.
-    fn apply_torn(&self, file: &mut [u8], missed: &mut [bool], tear: Tear, rng: &mut Rng) {
+    fn apply_torn(
+        &self,
+        file: &mut [u8],
+        missed: &mut [bool],
+        tear: Tear,
+        rng: &mut Rng,
+    ) -> Vec<Garbled> {
         let (start, end) = match self {
             Act::Write { at, bytes } => (*at, at + bytes.len()),
             Act::Cut(to) => (*to, file.len().max(*to)),
         };
-        let mut from = start;
+        let (mut from, mut garbled) = (start, Vec::new());
         while from < end {
             let to = (from / SECTOR * SECTOR + SECTOR).min(end);
             let missed = &mut missed[from / SECTOR];
@@ -142,7 +153,9 @@ impl Act {
                     *missed = false;
                 }
                 Act::Write { .. } if rng.below(100) < tear.garbles => {
+                    let old = file[from..to].to_vec();
                     file[from..to].fill_with(|| rng.bits() as u8);
+                    garbled.push(Garbled { at: from, old, garbage: file[from..to].to_vec() });
                 }
                 Act::Cut(_) if rng.below(100) < tear.keeps => {
                     file[from..to].fill(0);
@@ -152,6 +165,7 @@ impl Act {
             }
             from = to;
         }
+        garbled
     }
 
     /// Makes a write one that leaves some sectors as they are in `view`, or worse.

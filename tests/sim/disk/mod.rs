@@ -25,6 +25,7 @@
 mod defect;
 mod file;
 mod recycle;
+mod torn;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -140,6 +141,8 @@ pub struct Disk {
     reports: u64,
     /// Bytes that all files may take together.
     pub capacity: Option<u64>,
+    /// Whether confirmed commits were lost since the last recovery.
+    pub has_lost_commits: bool,
     /// Topics whose directories were moved away.
     pub orphans: BTreeSet<TopicId>,
 }
@@ -237,7 +240,7 @@ impl Disk {
     pub fn replace(&mut self, name: Name, bytes: &[u8]) -> Op {
         let op = Op(self.fresh());
         let inode = Inode(self.fresh());
-        let file = File { stable: bytes.to_vec(), view: bytes.to_vec(), changes: Vec::new() };
+        let file = File { stable: bytes.to_vec(), view: bytes.to_vec(), ..File::default() };
         self.files.insert(inode, file);
         self.rename(op, name, Some(inode), Stage::Flying);
         op

@@ -14,7 +14,7 @@ impl Disk {
         let old = earlier.and_then(|(old, _)| self.find(Name::Segment(old)));
         let (Some(old), None) = (old, self.find(name)) else { return };
         let (op, inode, view) = (Op(self.fresh()), Inode(self.fresh()), self.view(old).to_vec());
-        self.files.insert(inode, File { stable: view.clone(), view, changes: Vec::new() });
+        self.files.insert(inode, File { stable: view.clone(), view, ..File::default() });
         self.rename(op, name, Some(inode), Stage::Flying);
         self.land(op, Landing::Volatile);
     }
