@@ -29,7 +29,8 @@ fn damage_fails_only_its_batches_until_the_file_is_restored() {
     broker.stop();
     let path = dir.path().join(format!("topics/{topic}/0/{:020}.log", 0));
     let (original, size) = (fs::read(&path).expect("a segment"), batch(0, LEN).len());
-    let rows: [(fn(&Path, u64), _); 4] = [
+    type Harm = fn(&Path, u64);
+    let rows: [(Harm, _); 4] = [
         (|path, at| open(path).write_all_at(b"wrong", at + 70_000).expect("written"), 13..14),
         (|path, at| open(path).write_all_at(&[12], at + 7).expect("written"), 13..14),
         (|path, at| open(path).set_len(at + 5).expect("truncated"), 13..20),
