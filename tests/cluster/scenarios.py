@@ -1,6 +1,5 @@
 """Operations on a cluster under the workload, and the promises about each."""
 
-import contextlib
 import json
 import socket
 import time
@@ -83,7 +82,7 @@ def all_killed(stage: Stage) -> None:
     # Apache's controllers elect the last leader of killed brokers, and mark that as unclean.
     is_clean = stage.cluster.has_own_controllers
     for down_s in (0, OUTAGE_S):
-        with recovering_cleanly(stage) if is_clean else contextlib.nullcontext():
+        with recovering_cleanly(stage, checks_elections=is_clean):
             kill_together(stage.cluster.brokers)
             time.sleep(down_s)
             stage.cluster.start_all(stage.cluster.brokers)

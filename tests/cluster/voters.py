@@ -66,7 +66,7 @@ def counted_unclean_elections(stage: Stage) -> float:
 
 
 @contextlib.contextmanager
-def recovering_cleanly(stage: Stage) -> Iterator[None]:
+def recovering_cleanly(stage: Stage, checks_elections: bool = True) -> Iterator[None]:
     """Afterwards the voters are the same and have caught up, and no election was unclean."""
     log = MetadataLog(stage.admin)
     identities, processes = stage.admin.identities(), [one.process for one in stage.cluster.nodes]
@@ -77,6 +77,8 @@ def recovering_cleanly(stage: Stage) -> Iterator[None]:
     stage.admin.await_voters()
     assert stage.admin.identities() == identities, "the voters have changed"
     stage.admin.settle()
+    if not checks_elections:
+        return
     log.read()
     has_restarted = stage.cluster.controllers[0].process not in processes
     checks.check_elections(

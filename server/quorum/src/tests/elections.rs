@@ -94,17 +94,22 @@ fn a_silent_leader_resigns_and_is_replaced_after_its_lease() {
 
 #[test]
 fn a_leader_resumes_when_its_followers_return() {
-    simulate(async |cluster| {
-        let (leader, followers) = cluster.formed().await;
-        followers.into_iter().for_each(|node| cluster.kill(node));
-        assert!(cluster.call(leader, super::register(0)).await.is_err());
-        sleep(300).await;
-        cluster.start(followers[0]).await;
-        cluster.start(followers[1]).await;
-        // A leader without a majority is quiet for two leases, so that others could elect.
-        let next = cluster.active_within(1_800).await;
-        cluster.write(next, 1..3).await;
-    });
+    for is_bare_majority in [false, true] {
+        simulate(async move |cluster| {
+            let (leader, followers) = cluster.formed().await;
+            followers.into_iter().for_each(|node| cluster.kill(node));
+            assert!(cluster.call(leader, super::register(0)).await.is_err());
+            sleep(300).await;
+            cluster.start(followers[0]).await;
+            match is_bare_majority {
+                true => sleep(options(leader).restart_wait_ms).await,
+                false => cluster.start(followers[1]).await,
+            }
+            // A leader without a majority is quiet for two leases, so that others could elect.
+            let next = cluster.active_within(1_800).await;
+            cluster.write(next, 1..3).await;
+        });
+    }
 }
 
 #[test]
