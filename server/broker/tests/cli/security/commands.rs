@@ -76,6 +76,19 @@ fn the_brokers_host_name_is_verified() {
 }
 
 #[test]
+fn a_verification_needs_the_right_to_read() {
+    let broker = Secured::start(&[]);
+    let ask = |user, line: &str| broker.ask(user, &words(line));
+    printed(ask(ADMIN, "topic create t"));
+    printed(ask(ADMIN, "acl add --principal * --cluster --operation describe"));
+    printed(ask(ADMIN, "acl add --principal * --topic t --operation all"));
+    printed(ask(ADMIN, "acl add --principal bob --deny --topic t --operation read"));
+    assert!(printed(ask("alice", "cluster verify t")).starts_with("read 1 replica"));
+    let denial = ["cannot be verified", "TOPIC_AUTHORIZATION_FAILED"];
+    refused(&ask("bob", "cluster verify t"), 1, &denial);
+}
+
+#[test]
 fn acls_are_added_explained_and_removed() {
     let broker = Secured::start(&[]);
     let ask = |user, line: &str| broker.ask(user, &words(line));
