@@ -5,6 +5,7 @@ use serde_json::Value;
 
 use super::watched::Watched;
 use crate::broker::{Directory, corelog, run};
+use crate::quorum::verify::{change_value, fill};
 use crate::{json, printed, refused};
 
 /// With a busy topic that a group lags in, and one with an error.
@@ -51,10 +52,25 @@ fn top_ranks_what_has_happened_in_its_time() {
     assert_eq!(pages.lines().filter(|page| page.contains("\"topics\":[]")).count(), 2, "{pages}");
 }
 
+/// The metrics of a broker with a damaged segment. A healthy broker has no series of findings.
+fn metrics_with_damage() -> String {
+    let directory = Directory::new();
+    let Watched { broker, .. } = Watched::start(&directory, &[]);
+    fill(&broker, 1);
+    broker.terminate();
+    let watched = Watched::start(&directory, &[]);
+    change_value(&directory.0, false);
+    watched.broker.ask(&["cluster", "verify"]);
+    let scraped = watched.scrape();
+    scraped.has(&[("corelog_findings{kind='segment_damaged',severity='fault'}", 1.0)]);
+    scraped.0
+}
+
 #[test]
 fn dashboard_and_alerts_read_only_series_that_there_are() {
     let directory = Directory::new();
-    let scraped = used(&directory).0.scrape();
+    let mut scraped = used(&directory).0.scrape();
+    scraped.0 += &metrics_with_damage();
     let [dashboard, alerts] = ["dashboard", "alerts"].map(|what| {
         let mut command = corelog();
         command.args(["generate", what]);

@@ -16,5 +16,5 @@ mod repairs;
 mod salvage;
 mod stale_disks;
 mod systemd;
-mod verify;
+pub(crate) mod verify;
 mod voters;

@@ -17,7 +17,7 @@ fn entries(directory: PathBuf) -> impl Iterator<Item = PathBuf> {
 }
 
 /// Changes a byte of [`VALUE`] in its segment. `forges` gives the batch a matching checksum.
-fn change_value(data: &Path, forges: bool) {
+pub(crate) fn change_value(data: &Path, forges: bool) {
     let mut changed = 0;
     for path in entries(data.join("topics")).flat_map(entries).flat_map(entries) {
         let mut bytes = fs::read(&path).unwrap();
@@ -41,7 +41,7 @@ fn change_value(data: &Path, forges: bool) {
 }
 
 /// Writes [`VALUE`] at offset 1, some blocks before the log end.
-fn fill(broker: &BrokerProcess, replicas: u16) {
+pub(crate) fn fill(broker: &BrokerProcess, replicas: u16) {
     create(broker, "t", replicas);
     printed(broker.feed(&["produce", "t"], VALUE));
     printed(broker.feed(&["produce", "t"], &[b'x'; 20_000]));
