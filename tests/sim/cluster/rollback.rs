@@ -151,18 +151,13 @@ mod tests {
 
     #[test]
     fn a_torn_block_whose_commits_are_lost_is_repaired() {
-        let is_patched = |seed: u64| {
-            let mut rng = Rng::stream(seed, "cluster");
-            let mut plan = Plan::draw(seed, &mut rng).with_rollbacks();
-            plan.faults = vec![Fault::Rollback(Loss::JournalTail)];
-            let mut cluster = Cluster::with_plan(plan, (seed, rng), Detail::Hash);
-            if let Err(Halt::Broken(why)) = cluster.run() {
-                panic!("seed {seed}: {why}");
-            }
-            let paths = [Path::TornBlock, Path::SegmentPatched];
-            paths.iter().all(|path| cluster.counters.get(*path) > 0)
-        };
-        assert!((843..2_000).any(is_patched), "no seed tears a block");
+        // Few seeds tear a block. If this one stops doing so, search for `TornBlock`.
+        let mut cluster = Cluster::new(843, Detail::Hash);
+        if let Err(Halt::Broken(why)) = cluster.run() {
+            panic!("{why}");
+        }
+        assert!(cluster.counters.get(Path::TornBlock) > 0, "no block is torn");
+        assert!(cluster.counters.get(Path::SegmentPatched) > 0, "no segment is repaired");
     }
 
     #[test]

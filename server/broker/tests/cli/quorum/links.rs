@@ -15,7 +15,7 @@ use corelog_wire::messages::create_topics::{
     CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest,
 };
 use corelog_wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 
 use super::nodes::{Cluster, PORTS, eventually};
 use crate::broker::BrokerProcess;
@@ -216,6 +216,8 @@ fn a_timeout_spares_the_batches_that_are_committed() {
     }
     let pid = Pid::from_raw(follower.pid().cast_signed()).expect("a process");
     kill_process(pid, Signal::STOP).expect("it runs");
+    // The follower's threads run on for a moment after the signal.
+    waitpid(Some(pid), WaitOptions::UNTRACED).expect("the follower stops");
     // The first batch is a retry of one that is committed.
     let errors = produce(&leader, &[("done", 0), ("sole", 1), ("late", 1)]);
     assert_eq!(errors, [ErrorCode::None, ErrorCode::None, ErrorCode::RequestTimedOut]);
