@@ -55,7 +55,9 @@ pub(crate) enum Point {
 pub(crate) struct Machine {
     pub(crate) port: u16,
     /// Whether its settings list all nodes as bootstrap servers, even beside static voters.
-    lists_all: bool,
+    pub(crate) lists_all: bool,
+    /// The addresses in its settings at its last start.
+    pub(crate) listed: Vec<Address>,
     /// Its quorum directory, with the identity in it.
     pub(crate) directory: Option<(usize, VoterId)>,
     /// The cluster id and the directory id of its `meta.properties`.
@@ -84,6 +86,7 @@ impl Machine {
         Machine {
             port: FIRST_PORT,
             lists_all: false,
+            listed: Vec::new(),
             directory: None,
             meta: None,
             needs_format: plan.start != Start::Unformatted,
@@ -189,7 +192,8 @@ impl World {
         }
         self.note("start", &[host.into()], &());
         let process = self.new_process(host);
-        let machine = self.machine(host);
+        let (Options { voters, bootstrap, .. }, machine) = (self.options(host), self.machine(host));
+        machine.listed = voters.into_iter().map(|(_, at)| at).chain(bootstrap).collect();
         machine.process = Some(process);
         (machine.has_met_io_error, machine.has_met_full_disk) = (false, false);
         self.network.power_on(host);

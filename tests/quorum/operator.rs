@@ -12,8 +12,7 @@ use corelog_core::quorum::settings::DRAINED_NODES;
 use corelog_core::quorum::voters::{Voter, VoterId};
 
 use crate::client::{ADMIN_HOST, Session};
-use crate::machine::node_id;
-use crate::nemesis::Fault;
+use crate::machine::{Machine, node_id};
 use crate::plan::{Plan, Start};
 use crate::runtime::{sleep, spawn};
 use crate::world::{Host, World, world};
@@ -42,7 +41,9 @@ pub(crate) enum Task {
     Wipe(Host),
     Add(Host),
     Remove(VoterId),
-    AwaitReturn(VoterId),
+    AwaitReturn,
+    /// Restarts a node with the current addresses in its settings.
+    ListAll(Host),
     Drain(Option<Host>),
 }
 
@@ -81,6 +82,18 @@ impl World {
             || known.is_some() && known != seeded.cluster_id
     }
 
+    /// Whether a node has no way to find the quorum. Its settings have no voter's current address,
+    /// and the leader's call does not reach the node, or might be another cluster's.
+    fn is_stranded(&self, host: Host, voters: &[Voter]) -> bool {
+        let Machine { node: Some(node), listed, .. } = &self.machines[&host] else { return false };
+        !voters.iter().any(|voter| match voter.id.node.0 as Host {
+            own if own == host => {
+                voter.endpoints[0].1 == self.address(host) && node.client().cluster_id().is_some()
+            }
+            other => self.is_intact(voter.id) && listed.contains(&self.address(other)),
+        })
+    }
+
     pub(crate) fn next_task(&mut self) -> Option<Task> {
         if self.audit.may_have_strays
             && let Some(host) = self.plan.hosts().find(|host| self.is_stray(*host))
@@ -94,10 +107,11 @@ impl World {
         let is_unwanted = |id: &VoterId| !self.intent.voters.contains(&host_of(*id));
         let drained = history.image().broker_configs(None).get(DRAINED_NODES).cloned();
         let is_drained = drained == self.intent.drained.map(|host| host.to_string());
-        // A node that is no voter may know only former addresses.
-        let is_manual =
-            self.plan.auto_join == Some(false) || self.plan.faults.contains(&Fault::Move);
-        let replace = if is_manual { Task::Remove } else { Task::AwaitReturn };
+        let replace = |id: VoterId| match self.plan.auto_join {
+            Some(false) => Task::Remove(id),
+            _ if self.is_stranded(host_of(id), &history.voters) => Task::ListAll(host_of(id)),
+            _ => Task::AwaitReturn,
+        };
         (voters().find(|id| !self.is_intact(*id)).map(replace))
             .or(self.intent.voters.iter().find(is_missing).copied().map(Task::Add))
             .or(voters().find(is_unwanted).map(Task::Remove))
@@ -126,8 +140,11 @@ impl World {
                 self.intent.removed.insert(id);
                 VoterChange::Remove(id)
             }
-            Task::AwaitReturn(id) => {
-                self.intent.removed.insert(id);
+            Task::AwaitReturn => return None,
+            Task::ListAll(host) => {
+                self.machine(host).lists_all = true;
+                self.kill(host);
+                self.start_after(host, 1);
                 return None;
             }
             Task::Drain(host) => return self.drain(host),

@@ -118,14 +118,26 @@ impl World {
         self.audit.quorum = self.audit.quorum.or(quorum);
         let is_ours = quorum == self.audit.quorum || quorum == self.audit.retired;
         check!(is_ours, "node {host} commits offset {offset} in a second quorum");
-        self.check_durable(offset, bytes, &voters);
+        let quorum = quorum.expect("the node has a history");
+        let terms = (quorum, header.leader_epoch.0 as u64)..=(quorum, u64::MAX);
+        let leaders = self.audit.effective.range(terms).map(|(_, sets)| sets.clone());
+        let own = self.machines[&host].node.as_ref().map(|node| node.effective_voters());
+        let effective = Vec::from_iter(leaders.chain(own));
+        self.check_durable(offset, bytes, &voters, &effective);
         self.count(Path::Commit);
     }
 
     /// The voters that have committed a batch are the applied ones, or those of a later entry. A
-    /// directory that is lost or rolled back may have had the batch.
-    fn check_durable(&mut self, offset: Offset, bytes: &Bytes, applied: &VoterSet) {
-        let mut sets = vec![Vec::from_iter(applied.iter().map(|voter| voter.id))];
+    /// directory that is lost or rolled back may have had the batch. A leader's membership is
+    /// `effective` before its entry is durable anywhere.
+    fn check_durable(
+        &mut self,
+        offset: Offset,
+        bytes: &Bytes,
+        applied: &VoterSet,
+        effective: &[Vec<Vec<VoterId>>],
+    ) {
+        let applied = Vec::from_iter(applied.iter().map(|voter| voter.id));
         let mut lacking =
             BTreeSet::from_iter(self.plan.hosts().flat_map(|host| self.identity(host)));
         self.rolled_back().iter().for_each(|id| _ = lacking.remove(id));
@@ -141,27 +153,16 @@ impl World {
                 lacking.remove(&stored.id);
                 holders.push(stored);
             }
-            if is_majority(&sets[0], &lacking) {
+            if is_majority(&applied, &lacking) {
                 return;
             }
         }
         let later = holders.iter().flat_map(|stored| {
-            stored.memberships.iter().skip_while(|members| members.voters[0] != sets[0])
+            stored.memberships.iter().skip_while(|members| members.voters[0] != applied)
         });
-        let later = Vec::from_iter(later.flat_map(|members| members.voters.clone()));
-        sets.extend(later);
-        // The addition or the removal of one voter counts before its entry is durable anywhere.
-        // That is safe, because each new majority meets each old one.
-        for members in holders.iter().filter_map(|stored| stored.memberships.last()) {
-            let voters = &members.voters[0];
-            for learner in &members.learners {
-                sets.push(voters.iter().chain([learner]).copied().collect());
-            }
-            for removed in voters.iter().filter(|id| self.intent.removed.contains(*id)) {
-                sets.push(voters.iter().copied().filter(|id| id != removed).collect());
-            }
-        }
-        let is_durable = sets.iter().any(|set| is_majority(set, &lacking));
+        let mut memberships = later.map(|members| &members.voters).chain(effective);
+        let is_durable = memberships
+            .any(|sets| !sets.is_empty() && sets.iter().all(|set| is_majority(set, &lacking)));
         let lacking = Vec::from_iter(lacking.iter().map(|id| id.node.0));
         check!(
             is_durable,

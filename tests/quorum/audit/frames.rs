@@ -14,6 +14,9 @@ impl World {
             return;
         }
         let node = from.node.0;
+        if let Some(leader) = &self.machines[&(node as Host)].node {
+            self.audit.effective.insert((quorum, term), leader.effective_voters());
+        }
         match self.audit.senders.insert((quorum, term), from) {
             Some(earlier) => {
                 check!(earlier == from, "node {node} is a second leader of term {term}")

@@ -39,6 +39,8 @@ pub(crate) struct Audit {
     controllers: BTreeMap<ProcessId, Controller>,
     /// The node that has sent entries or heartbeats in each term.
     senders: BTreeMap<(QuorumId, u64), VoterId>,
+    /// The voters of that node at its latest request.
+    effective: BTreeMap<(QuorumId, u64), Vec<Vec<VoterId>>>,
     /// The candidate that each voter has elected in each term.
     votes: BTreeMap<(QuorumId, u64, VoterId), VoterId>,
 }

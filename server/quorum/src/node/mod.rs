@@ -102,6 +102,13 @@ impl<P: Platform> Node<P> {
         self.0.own.id
     }
 
+    /// The voters of its latest membership, durable or not; two sets during a joint change.
+    #[must_use]
+    pub fn effective_voters(&self) -> Vec<Vec<VoterId>> {
+        let sets = self.0.metrics(|metrics| metrics.membership_config.get_joint_config().clone());
+        sets.iter().flatten().map(|set| set.iter().map(|id| id.0).collect()).collect()
+    }
+
     /// The way to send it Kafka's requests.
     #[must_use]
     pub fn client(&self) -> Client {

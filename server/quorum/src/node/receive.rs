@@ -58,7 +58,12 @@ fn status<P: Platform>(shared: &Arc<Shared<P>>, asker: Option<(Voter, Option<Quo
     if let Some((asker, quorum)) = asker.filter(|(asker, _)| asker.id != shared.own.id) {
         shared.volatile().was_asked = true;
         shared.survey.notify_one();
-        if quorum.is_none() || quorum == shared.store.standing().quorum {
+        let own = shared.store.standing().quorum;
+        let is_voter = changes::voter_ids(shared).contains(&shared.own.id);
+        if quorum.is_some() && (own.is_none() || own == quorum) && !is_voter {
+            shared.volatile().caller = Some(asker.address_on(shared.listener()).clone());
+        }
+        if quorum.is_none() || quorum == own {
             restart::ask_back(shared, &asker);
             note_asker(shared, asker);
         }

@@ -92,6 +92,8 @@ pub(super) struct Volatile {
     pub(super) is_disk_stalled: bool,
     /// Whether another controller has asked for the status since the survey's last step.
     pub(super) was_asked: bool,
+    /// That controller's address, if this node is no voter and may join the controller's quorum.
+    pub(super) caller: Option<Address>,
     /// The requests for its status that this process has responded to.
     pub(super) statuses: u64,
     /// The controllers that have asked lately, without being members.

@@ -112,6 +112,9 @@ async fn survey<P: Platform>(shared: &Arc<Shared<P>>) -> Result<(), QuorumError>
         if std::mem::take(&mut shared.volatile().was_asked) {
             forming.retry_failed(shared.instant());
         }
+        if let Some(caller) = shared.volatile().caller.take() {
+            forming.called_from(caller);
+        }
         let Step { ask: addresses, mut verdict, deadline } =
             forming.step(shared.instant(), &shared.status());
         for address in addresses {

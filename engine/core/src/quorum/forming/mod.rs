@@ -13,7 +13,7 @@ mod status;
 mod tests;
 mod verdict;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 pub use notice::{Asked, FormingNotice};
 pub use restart::{Checked, Floor, RestartCheck};
@@ -35,10 +35,15 @@ const CAMPAIGN_MS: u64 = 40;
 const QUIET_MS: u64 = 1_000;
 const REPEAT_MS: u64 = 60_000;
 
+/// The most callers that are asked in return.
+const MAX_CALLERS: usize = 8;
+
 /// One period without a leader.
 #[derive(Debug)]
 pub struct Forming {
     configured: Vec<Address>,
+    /// The last members of a quorum that have asked this node.
+    callers: VecDeque<Address>,
     since: Instant,
     responses: Responses,
     /// When each address is asked next; `None` while a request is in flight.
@@ -64,7 +69,15 @@ impl Forming {
     #[must_use]
     pub fn new(now: Instant, configured: Vec<Address>) -> Forming {
         let (responses, due, notices) = Default::default();
-        Forming { configured, since: now, responses, due, campaigned: None, notices }
+        Forming {
+            configured,
+            callers: VecDeque::new(),
+            since: now,
+            responses,
+            due,
+            campaigned: None,
+            notices,
+        }
     }
 
     /// Takes the status at an address, or the reason why there is none.
@@ -80,6 +93,13 @@ impl Forming {
                 *due = Some(now);
             }
         }
+    }
+
+    /// A member of a quorum has asked this node, whose other addresses may all be outdated.
+    pub fn called_from(&mut self, address: Address) {
+        self.callers.retain(|caller| *caller != address);
+        self.callers.push_front(address);
+        self.callers.truncate(MAX_CALLERS);
     }
 
     /// Decides for a node with this status.
@@ -114,6 +134,8 @@ impl Forming {
     /// Those of the settings, of the voters, and of the leaders and voters that members report.
     fn addresses(&self, own: &NodeStatus) -> Vec<Address> {
         let mut addresses: BTreeSet<&Address> = self.configured.iter().collect();
+        // Without a cluster id, a new node at a reused address would join the wrong cluster.
+        addresses.extend(self.callers.iter().filter(|_| own.cluster_id.is_some()));
         if let Stage::Unformed { voters, .. } = &own.stage {
             let others = voters.iter().filter(|(id, _)| *id != own.voter.id.node);
             addresses.extend(others.map(|(_, address)| address));

@@ -254,3 +254,12 @@ fn a_wait_is_logged_after_a_second_and_every_minute_and_a_request_ends_a_pause()
     forming.retry_failed(now);
     assert_eq!(forming.step(now, &own).ask, [address(2)]);
 }
+
+#[test]
+fn a_caller_is_asked_in_return_only_by_a_node_that_knows_its_cluster() {
+    for (own, is_asked) in [(of("a", wiped(1)), true), (wiped(1), false)] {
+        let mut forming = Forming::new(Instant(0), Vec::new());
+        forming.called_from(address(7));
+        assert_eq!(forming.step(Instant(0), &own).ask.contains(&address(7)), is_asked);
+    }
+}
