@@ -12,6 +12,7 @@ use serde_json::Value;
 
 use super::nodes::{Cluster, create, eventually, has};
 use super::operating::{ask_controller, column, healthy, leader, signal, status_when, three};
+use crate::broker::{corelog, run};
 use crate::{printed, text};
 
 #[track_caller]
@@ -223,4 +224,23 @@ fn status_names_the_missing_one_of_three_new_voters_and_one_that_has_just_stoppe
     let status = status_when(&nodes[0], |_| true);
     assert_eq!(status["nodes"][follower]["state"], "unreachable", "{status}");
     assert_eq!(status["healthy"], false);
+}
+
+#[test]
+fn status_at_the_closed_port_of_a_new_broker_names_the_missing_voter() {
+    let cluster = Cluster::new();
+    cluster.configure_three(&cluster.voters(3));
+    // The port before the controller's, as 9092 is to 9093.
+    let (broker, controller) = (cluster.controller(0), cluster.controller(1));
+    let listeners = format!("listeners=PLAINTEXT://{broker},CONTROLLER://{controller}");
+    cluster.configure(1, "broker,controller", &format!("{}\n{listeners}", cluster.voters(3)));
+    let status = || {
+        let mut command = corelog();
+        command.args(["cluster", "status", "--bootstrap", &broker]);
+        run(command, b"")
+    };
+    assert!(text(&status().stderr).contains("--controller"));
+    let _waiting = [1, 2].map(|id| Starting::until_logged(&cluster, id, &["waiting for node 3"]));
+    until("the missing node", || text(&status().stdout).contains("waits for node 3 ("));
+    assert_eq!(status().status.code(), Some(10));
 }

@@ -11,13 +11,15 @@ mod tests;
 use std::process::ExitCode;
 
 use clap::Args;
+use corelog_client::{ClientError, ClientSettings};
 use serde::Serialize;
 
+use super::nodes::is_broker;
 use super::print_verdict;
 use super::survey::{Survey, first_to_respond};
 use crate::client::ClientArguments;
 use crate::failure::Failure;
-use crate::output::OutputFormat;
+use crate::output::{OutputFormat, print_error};
 use page::Page;
 
 #[derive(Debug, Args)]
@@ -55,9 +57,38 @@ impl Finding {
 
 pub(super) fn run(arguments: &StatusArguments) -> Result<ExitCode, Failure> {
     let StatusArguments { controller, json, client } = arguments;
-    let survey = Survey::take(first_to_respond(controller.as_ref().unwrap_or(&client.bootstrap))?)?;
+    let survey = match first_to_respond(controller.as_ref().unwrap_or(&client.bootstrap)) {
+        Err(error @ ClientError::Refused { .. }) if controller.is_none() => {
+            leaderless_quorum(&client.bootstrap)
+                .ok_or(error)
+                .inspect_err(|_| suggest_controller())?
+        }
+        node => Survey::take(node?)?,
+    };
     let page = Page::new(&survey, findings(&survey));
     print_verdict(if *json { OutputFormat::Json } else { client.output }, &page, page.healthy)
+}
+
+/// A broker's port is closed until its quorum has a leader. A combined node's controller usually
+/// has the next port, as 9093 follows 9092. That is a guess, so it gets no SASL credentials.
+fn leaderless_quorum(brokers: &str) -> Option<Survey> {
+    if ClientSettings::current().security.sasl.is_some() {
+        return None;
+    }
+    let guesses = brokers.split(',').filter_map(|broker| {
+        let (host, port) = broker.trim().rsplit_once(':')?;
+        Some(format!("{host}:{}", port.parse::<u16>().ok()?.checked_add(1)?))
+    });
+    let node = first_to_respond(&Vec::from_iter(guesses).join(",")).ok();
+    let survey = Survey::take(node.filter(|node| !is_broker(node))?).ok()?;
+    survey.control.quorum.is_none().then_some(survey)
+}
+
+fn suggest_controller() {
+    print_error(
+        "a broker opens its port only when its quorum has a leader; `corelog cluster \
+         status --controller HOST:PORT` names the missing voters",
+    );
 }
 
 /// Faults first, and causes before their effects.
