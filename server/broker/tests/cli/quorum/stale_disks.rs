@@ -12,6 +12,7 @@ use corelog_core::metadata::registration::StoredRegistration;
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::nodes::{Cluster, create, eventually, has, stop};
+use super::operating::{column, healthy, leader};
 use crate::broker::BrokerProcess;
 
 const TOPIC: &str = "ledger";
@@ -165,6 +166,21 @@ fn adopt_inodes(directory: &Path) {
     fs::write(&path, text).expect("writable");
 }
 
+/// Starts a clone of the running node `id`, and returns the log of its refusal.
+fn refused_start(cluster: &Cluster, clone: u16, id: u16) -> String {
+    let mut command = cluster.command(clone, &["start"]);
+    let clone = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
+    let mut clone = clone.expect("the binary starts");
+    // Its output ends when it exits, or has the line that says that it is ready.
+    let is_ready = clone.stdout.as_mut().expect("piped").read_exact(&mut [0]).is_ok();
+    clone.kill().expect("it is a child");
+    let log = clone.wait_with_output().expect("it ends").stderr;
+    let log = String::from_utf8_lossy(&log);
+    let refusal = format!("node id {id} is in use by a running broker");
+    assert!(!is_ready && log.contains(&refusal), "{log}");
+    log.into_owned()
+}
+
 #[test]
 fn a_clone_is_refused_and_the_original_goes_on() {
     let cluster = Cluster::new();
@@ -179,15 +195,37 @@ fn a_clone_is_refused_and_the_original_goes_on() {
     adopt_inodes(&cluster.data(3));
     // At its second start, the clone has the lock of its own previous process.
     for _ in 0..2 {
-        let mut command = cluster.command(3, &["start"]);
-        let clone = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
-        let mut clone = clone.expect("the binary starts");
-        // Its output ends when it exits, or has the line that says that it is ready.
-        let is_ready = clone.stdout.as_mut().expect("piped").read_exact(&mut [0]).is_ok();
-        clone.kill().expect("it is a child");
-        let log = clone.wait_with_output().expect("it ends").stderr;
-        let log = String::from_utf8_lossy(&log);
-        assert!(!is_ready && log.contains("node id 2 is in use by a running broker"), "{log}");
+        refused_start(&cluster, 3, 2);
     }
     has(&original, TOPIC);
+}
+
+#[test]
+fn a_clone_of_a_combined_node_harms_neither_the_quorum_nor_the_original() {
+    let (cluster, mut ledger) = (Cluster::new(), Ledger::default());
+    let patient = "broker.session.timeout.ms=60000\ncontroller.quorum.election.timeout.ms=2000";
+    let settings = format!("{}\n{patient}", cluster.voters(3));
+    cluster.configure_three(&settings);
+    let nodes = cluster.start([1, 2, 3]);
+    create(&nodes[0], TOPIC, 3);
+    let quorum = || {
+        let quorum = &healthy(&nodes[0])["quorum"];
+        let voters = ["directory_id", "address"].map(|field| column(&quorum["voters"], field));
+        (quorum["epoch"].clone(), voters)
+    };
+    let leader = leader(&nodes[0]);
+    // The follower's clone does not list itself, and so advertises its new address.
+    let clones = [(4, leader, cluster.voters(3)), (5, leader % 3 + 1, cluster.servers(3))];
+    for (clone, id, controllers) in clones {
+        let original = &nodes[usize::from(id - 1)];
+        let own = format!("node.id={id}\ninitial.broker.registration.timeout.ms=7000");
+        cluster.configure(clone, "broker,controller", &format!("{controllers}\n{patient}\n{own}"));
+        snapshot(original, &cluster.data(id), &cluster.data(clone));
+        adopt_inodes(&cluster.data(clone));
+        let before = quorum();
+        let log = refused_start(&cluster, clone, id);
+        assert!(log.contains("this is a copy of the voter"), "{log}");
+        ledger.write(original, &format!("after-clone-{clone}"));
+        assert_eq!(quorum(), before);
+    }
 }
