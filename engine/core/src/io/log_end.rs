@@ -24,6 +24,7 @@ pub struct LogEnd {
 
 impl LogEnd {
     /// Whether this log is a better choice than `other`, if one of them has all committed records.
+    /// The later epoch can be trusted because its leader has waited for the ISR to reconcile.
     #[must_use]
     pub fn outranks(&self, other: &LogEnd) -> bool {
         let is_later = (self.last_epoch(), self.end) > (other.last_epoch(), other.end);
@@ -34,8 +35,11 @@ impl LogEnd {
     /// is no proof: its leader may have been replaced before it committed anything.
     #[must_use]
     pub fn supersedes(&self, eligible: &LogEnd) -> bool {
+        let (ours, theirs) = (self.last_epoch(), eligible.last_epoch());
+        // No later leader can have replaced the records of the last one.
+        let is_final = ours > theirs && ours.map(LeaderEpoch::next) == Some(self.leader_epoch);
         // An unclean election may have given up the committed records of an earlier epoch.
-        self.last_epoch() >= eligible.last_epoch() && self.evidence(eligible) == Some(true)
+        ours >= theirs && self.evidence(eligible).unwrap_or(is_final)
     }
 
     /// Whether `other` ends before records that this replica knows to be committed.
@@ -83,7 +87,7 @@ impl LogEnd {
         epochs.dedup_by_key(|(epoch, _)| *epoch);
         LogEnd {
             partition: TopicPartition::default(),
-            leader_epoch: LeaderEpoch(0),
+            leader_epoch: LeaderEpoch(9),
             end: Offset(records.len() as i64),
             high_watermark: Offset(text.find('|').unwrap_or(0) as i64),
             epochs,
@@ -105,6 +109,7 @@ mod tests {
             ("not empty", "2", "", true),
             ("continued in later epochs", "1123", "11", true),
             ("a later epoch", "12", "111", false),
+            ("the last leader's epoch", "18", "111", true),
             ("a later epoch that is committed", "12|", "1|11", true),
             ("an earlier epoch that was committed later", "11|", "1|22", false),
             ("retention has passed the other", "...|3", "11", true),

@@ -13,7 +13,7 @@ use crate::log::{Acknowledge, CopiedBatch, Log, Offsets, ReadError};
 use crate::partition::{Ack, PartitionNews, Partitions, Waiter};
 use crate::record::Marker;
 use crate::replica::Replica;
-use crate::storage::{Appending, LogSlot, Source};
+use crate::storage::{Admission, Appending, LogSlot, Source};
 
 /// When an append is acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,10 +91,11 @@ impl Partitions {
                 _ => AppendError::UnknownPartition,
             });
         };
-        if self.is_replicated(append.partition) {
-            self.admit_replicated(slot, append, waiter, cx)?;
-        }
-        match self.storage.append(slot, append, waiter.source(), cx)? {
+        let admission = match self.is_replicated(append.partition) {
+            true => self.admit_replicated(slot, append, waiter, cx)?,
+            false => Admission::Immediate,
+        };
+        match self.storage.append(slot, append, waiter.source(), admission, cx)? {
             Some(appending) => self.acknowledge_at(slot, (waiter, append), appending, cx),
             None => {
                 let partition = self.all.get_mut(&slot);
@@ -104,34 +105,35 @@ impl Partitions {
         Ok(())
     }
 
-    /// Checks the role of the replica, and the size of the ISR.
+    /// Checks the role of the replica, and the state of the ISR.
     fn admit_replicated(
         &mut self,
         slot: LogSlot,
         append: &Append,
         waiter: Waiter,
         cx: &Context<'_>,
-    ) -> Result<(), AppendError> {
+    ) -> Result<Admission, AppendError> {
         let log = match self.storage.log_mut(slot) {
             Ok(log) => log,
             Err(ReadError::Moved) => return Err(AppendError::Moved),
             Err(_) => return Err(AppendError::Offline),
         };
-        match (&self.all[&slot].replica, append.offsets) {
+        let partition = self.all.get_mut(&slot).expect("the log has a partition");
+        match (&partition.replica, append.offsets) {
             (Replica::Follower { .. }, Offsets::Kept { .. })
-            | (Replica::Sole(_), Offsets::Assigned) => Ok(()),
+            | (Replica::Sole(_), Offsets::Assigned) => {}
             (Replica::Leader(leader), Offsets::Assigned) => {
                 let view = self.replication.view(log, &self.placement, cx);
-                if Level::of(append, waiter, log) != Level::Replicated
-                    || !leader.is_under_min_isr(&view)
-                {
-                    return Ok(());
+                let needs_isr = Level::of(append, waiter, log) == Level::Replicated;
+                if needs_isr && leader.is_under_min_isr(&view) {
+                    log.put_off(&append.header, cx.now);
+                    return Err(AppendError::NotEnoughReplicas);
                 }
-                log.put_off(&append.header, cx.now);
-                Err(AppendError::NotEnoughReplicas)
+                partition.is_deferring |= needs_isr && leader.awaits_reconciliation(&view);
             }
-            _ => Err(AppendError::NotLeader),
+            _ => return Err(AppendError::NotLeader),
         }
+        Ok(if partition.is_deferring { Admission::Deferred } else { Admission::Immediate })
     }
 
     /// The same for a waiter to whom it makes no difference when it hears of a refusal.
@@ -299,6 +301,8 @@ impl Partitions {
     ) {
         let Some(partition) = self.all.get_mut(&slot) else { return };
         let mut parked = std::mem::take(&mut partition.parked).into_iter();
+        let has_followers = matches!(partition.replica, Replica::Leader(_));
+        partition.is_deferring = false;
         let Ok(mut copied) = prepared else {
             return parked.for_each(|(append, waiter)| {
                 self.storage.stop_waiting(&append);
@@ -315,7 +319,19 @@ impl Partitions {
                 self.appended(waiter, Err(AppendError::Busy), cx);
                 continue;
             }
-            match self.storage.append_waiting(slot, &append, copied.take().as_ref(), cx) {
+            // The epoch or the ISR may have changed meanwhile.
+            let admission = has_followers.then(|| self.admit_replicated(slot, &append, waiter, cx));
+            let result = match (admission, copied.take()) {
+                (None | Some(Ok(Admission::Immediate)), copied) => {
+                    self.storage.append_waiting(slot, &append, copied.as_ref(), cx)
+                }
+                (Some(Ok(Admission::Deferred)), _) => Ok(None),
+                (Some(Err(error)), _) => {
+                    self.storage.stop_waiting(&append);
+                    Err(error)
+                }
+            };
+            match result {
                 Ok(Some(appending)) => self.acknowledge_at(slot, (waiter, &append), appending, cx),
                 Err(error) => {
                     is_refused |= is_coordinators;
@@ -342,6 +358,7 @@ impl Partitions {
         let Some(partition) = self.all.get_mut(&slot) else { return };
         let acks = [&mut partition.acks, &mut partition.replicated_acks].map(std::mem::take);
         let parked = std::mem::take(&mut partition.parked);
+        partition.is_deferring = false;
         for ack in acks.into_iter().flatten() {
             self.appended(ack.waiter, Err(error.clone()), cx);
         }

@@ -23,10 +23,15 @@ impl Partitions {
         };
         let view = self.replication.view(log, &self.placement, cx);
         let has_moved = log.raise_high_watermark(partition.replica.high_watermark(&view));
-        let mut is_under_min_isr = false;
+        let (mut is_under_min_isr, mut resumes) = (false, partition.is_deferring);
         if let Replica::Leader(leader) = &mut partition.replica {
             self.replication.timers.extend(leader.set_timer(&view).map(|at| (at, slot)));
             is_under_min_isr = leader.is_under_min_isr(&view);
+            resumes = resumes && (is_under_min_isr || !leader.awaits_reconciliation(&view));
+        }
+        if resumes {
+            // Not in this step: a fetch that is being planned would miss its wake-up.
+            self.replication.timers.insert((cx.now.instant, slot));
         }
         self.storage.store_high_watermark(slot);
         if has_moved {
@@ -111,6 +116,9 @@ impl Partitions {
 
     /// A leader's timer has expired.
     pub(super) fn on_leader_timer(&mut self, slot: LogSlot, at: Instant, cx: &mut Context<'_>) {
+        if self.all.get(&slot).is_some_and(|partition| partition.is_deferring) {
+            self.on_prepared(slot, Ok(None), cx);
+        }
         let leader = self.all.get_mut(&slot).and_then(|one| one.replica.leader_mut());
         let (Some(leader), Ok(log)) = (leader, self.storage.log(slot)) else { return };
         let view = self.replication.view(log, &self.placement, cx);

@@ -133,8 +133,10 @@ struct Partition {
     acks: VecDeque<Ack>,
     /// Those that also wait for the high watermark, in offset order.
     replicated_acks: VecDeque<Ack>,
-    /// Appends that wait for the log's last block, in order.
+    /// Appends that wait for the log's last block, or for the ISR's first fetches, in order.
     parked: Vec<(Append, Waiter)>,
+    /// Whether a parked append waits for those fetches.
+    is_deferring: bool,
     /// Reads that wait for the high watermark to move.
     watchers: BTreeSet<OwnerCall>,
     /// Followers' reads, which wait for an append.

@@ -171,6 +171,15 @@ impl Leader {
         self.isr_size() < self.min_isr(view)
     }
 
+    /// Whether the epoch's first record must wait for a member of the ISR that may have a divergent
+    /// log. That member could be elected, and commit records of an earlier epoch in place of this
+    /// one's. A rollback would then revive a log that wrongly looks later (Raft's figure 8).
+    pub(crate) fn awaits_reconciliation(&self, view: &View<'_>) -> bool {
+        view.end <= self.epoch_start
+            && self.epoch > LeaderEpoch(0)
+            && self.followers.iter().any(|one| one.is_in_isr && one.fetch().is_none())
+    }
+
     pub(crate) fn is_in_isr(&self, id: BrokerId) -> bool {
         self.follower(id).is_some_and(|follower| follower.is_in_isr)
     }

@@ -27,6 +27,15 @@ pub(crate) enum Source {
     Replica(Share),
 }
 
+/// When an admitted batch is appended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Admission {
+    /// As soon as the log is prepared.
+    Immediate,
+    /// When the caller passes the batch to [`Storage::append_waiting`].
+    Deferred,
+}
+
 /// A batch that has its place in the log, or had it before.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Appending {
@@ -52,6 +61,7 @@ impl Storage {
         slot: LogSlot,
         append: &Append,
         source: Source,
+        admission: Admission,
         cx: &mut Context<'_>,
     ) -> Result<Option<Appending>, AppendError> {
         self.follow_repins(slot);
@@ -63,7 +73,7 @@ impl Storage {
                 _ => AppendError::Undecided,
             }),
             Verification::Failed(why) => Err(AppendError::Unverified(why)),
-            _ => self.admit_and_append(slot, append, source, cx),
+            _ => self.admit_and_append(slot, append, source, admission, cx),
         };
         result.inspect_err(|error| self.refused(slot, append, error, cx.now))
     }
@@ -85,6 +95,7 @@ impl Storage {
         slot: LogSlot,
         append: &Append,
         source: Source,
+        admission: Admission,
         cx: &mut Context<'_>,
     ) -> Result<Option<Appending>, AppendError> {
         let bytes = append.batch.len() as u64;
@@ -104,6 +115,10 @@ impl Storage {
         }
         if !stored.is_open() || self.awaits_removal(append.partition) {
             return Err(if self.is_leaving(slot) { AppendError::Moved } else { AppendError::Busy });
+        }
+        if admission == Admission::Deferred {
+            self.memory.wait(bytes);
+            return Ok(None);
         }
         let is_ready = !stored.log.needs_tail() && !self.is_large(append);
         if is_ready && !self.preparing.contains(&slot) {
@@ -184,7 +199,9 @@ impl Storage {
         copied: Option<&CopiedBatch>,
         cx: &mut Context<'_>,
     ) -> Result<Option<Appending>, AppendError> {
-        if copied.is_none() && self.is_large(append) && self.logs.contains_key(&slot) {
+        let needs_copy = copied.is_none() && self.is_large(append);
+        let stored = self.logs.get(&slot);
+        if stored.is_some_and(|one| needs_copy || one.is_open() && one.log.needs_tail()) {
             self.prepare(slot, append, cx);
             return Ok(None);
         }

@@ -93,7 +93,7 @@ use removal::Departed;
 use retention::Expiry;
 use suspects::Suspects;
 
-pub(crate) use append::{Appending, Source};
+pub(crate) use append::{Admission, Appending, Source};
 pub(crate) use index::awaits_index;
 pub(crate) use memory::Share;
 pub(crate) use repair::RepairView;

@@ -189,6 +189,7 @@ impl Ledger {
     /// log.
     pub(super) fn append(&mut self, broker: BrokerId, batch: Batch) -> Step<()> {
         let (batch, is_compacted) = (Rc::new(batch), self.topic.is_compacted());
+        self.check_first_of_epoch(&batch)?;
         let replica = self.replicas.entry(broker).or_default();
         let previous = replica.batches.last().cloned();
         if !self.written.contains_key(&batch.id()) {
@@ -217,6 +218,25 @@ impl Ledger {
             ensure!(is_same, "K3: batch {after:?} follows {before:?}, on its leader {expected:?}");
         }
         replica.batches.push(batch);
+        Ok(())
+    }
+
+    /// K18: when an `acks=all` batch begins an epoch, no candidate has an earlier epoch's record in
+    /// its place. If that record were committed, any rollback to this moment would outrank it.
+    fn check_first_of_epoch(&self, batch: &Batch) -> Step<()> {
+        let ((epoch, base), state) = (batch.id(), &self.state);
+        let is_first = self.written.range((epoch, Offset::ZERO)..).next().is_none();
+        let is_acks_all = batch.header.producer().is_some() || self.topic.is_internal();
+        if !is_first || !is_acks_all || !self.is_clean() {
+            return Ok(());
+        }
+        for id in state.isr.iter().chain(&state.eligible) {
+            let is_trusted = self.stale != Some(*id) && !self.wiped.contains(id);
+            let replica = self.replicas.get(id).filter(|_| is_trusted);
+            let last = replica.and_then(|replica| replica.batches.last()).map(|last| last.id());
+            let is_reconciled = last.is_none_or(|(_, offset)| offset < base);
+            ensure!(is_reconciled, "K18: {epoch:?} begins at {base} while {id:?} has {last:?}");
+        }
         Ok(())
     }
 

@@ -12,6 +12,7 @@ impl Cluster {
     fn coordinating() -> Cluster {
         let mut cluster = Cluster::new();
         cluster.elect(OFFSETS, 1, &[1, 2]);
+        cluster.replicate(OFFSETS);
         let ticket = cluster.commit(1, None);
         assert_eq!(cluster.commit_result(ticket), None, "the follower lacks it");
         cluster.replicate(OFFSETS);

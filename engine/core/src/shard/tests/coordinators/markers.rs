@@ -96,6 +96,7 @@ fn markers_are_batched_by_broker_and_a_silent_broker_delays_no_other() {
 fn no_marker_precedes_the_replicated_decision() {
     let mut cluster = Cluster::with_transactions(&[5], &[2]);
     cluster.elect(STATE, 1, &[1, 2]);
+    cluster.replicate(STATE);
     let ticket = cluster.end(5);
     assert!(cluster.reply(ticket).is_none() && cluster.markers(2).is_none());
     cluster.replicate(STATE);
@@ -106,6 +107,7 @@ fn no_marker_precedes_the_replicated_decision() {
 fn retries_that_have_timed_out_behind_a_batch_are_not_kept() {
     let mut cluster = Cluster::with_transactions(&[5, 6], &[2]);
     cluster.elect(STATE, 1, &[1, 2]);
+    cluster.replicate(STATE);
     let add = transaction::Request::Add(AddRequest {
         id: id_of(6),
         producer: ProducerId(6),

@@ -10,7 +10,7 @@ use crate::io::lifecycle::LifecycleMessage;
 use crate::io::message::Message;
 use crate::io::notice::lane::{FollowerEvent, FollowerFault, LaneNotice};
 use crate::io::notice::repair::RepairNotice;
-use crate::io::request::{Append, Request};
+use crate::io::request::{Acks, Append, Request};
 use crate::metadata::Record;
 use crate::metadata::record::{BrokerId, ConfigResource};
 use crate::placement::offline_id;
@@ -103,7 +103,7 @@ fn a_former_leader_drops_its_own_records_and_epochs() {
         pair.assign(0, 1, &[2, 1], &[2, 1]);
         pair.world.disk = disk;
         for _ in 0..own_records {
-            let own = Append { partition: pair.own[0], ..append(0, 30) };
+            let own = Append { partition: pair.own[0], acks: Acks::Leader, ..append(0, 30) };
             pair.world.ask(Request::Produce(vec![own]));
         }
         assert_eq!(pair.ours(0).watermarks().end().offset, Offset(3 + own_records));

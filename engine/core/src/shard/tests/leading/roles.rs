@@ -192,3 +192,40 @@ fn the_manifest_stores_the_high_watermark_of_an_idle_log() {
         }
     }
 }
+
+#[test]
+fn the_first_record_of_an_epoch_waits_until_the_isr_has_dropped_its_divergent_records() {
+    use AppendError::{NotEnoughReplicas, NotLeader};
+    type Step = fn(&mut Cluster);
+    // The end of the wait, and the results of an `acks=all` batch and an `acks=1` batch behind it.
+    let rows: [(&str, Step, _, _); 5] = [
+        ("truncated", |it| it.reach(3, 1), None, Ok(())),
+        ("out of the ISR", |it| it.assign((1, 1), &[1, 2, 3], &[1, 2]), None, Ok(())),
+        ("sole", |it| it.assign((1, 2), &[1], &[1]), Some(Ok(())), Ok(())),
+        (
+            "eligible",
+            |it| it.assign((1, 1), &[1, 2, 3], &[1]),
+            Some(Err(NotEnoughReplicas)),
+            Ok(()),
+        ),
+        ("deposed", |it| it.assign((3, 2), &[1, 2, 3], &[3]), Some(Err(NotLeader)), Err(NotLeader)),
+    ];
+    for (name, step, first, second) in rows {
+        let mut cluster = Cluster::new(&[1, 2, 3], &[1, 2, 3]);
+        cluster.configure(ConfigResource::Topic, "min.insync.replicas", "2");
+        cluster.produce(batch(Acks::Leader, 10));
+        cluster.assign((1, 1), &[1, 2, 3], &[1, 2, 3]);
+        let tickets = [Acks::All, Acks::Leader].map(|acks| cluster.produce(batch(acks, 10)));
+        cluster.reach(2, 1);
+        let divergent = FetchPart { last_epoch: Some(LeaderEpoch(0)), ..Cluster::part(2) };
+        cluster.read(follower(3), divergent).expect("a diverging epoch");
+        cluster.world.pass(10);
+        assert_eq!(cluster.fetch(follower(2), 1), Ok(vec![]), "{name}");
+        step(&mut cluster);
+        cluster.world.pass(10);
+        if first.is_none() {
+            assert_eq!(cluster.fetch(follower(2), 1), Ok(vec![1, 2]), "{name}");
+        }
+        assert_eq!(tickets.map(|one| cluster.world.answer(one)), [first, Some(second)], "{name}");
+    }
+}
