@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use crate::finding::{Finding, Findings};
 use crate::id::{EffectId, Instant, Offset, TopicPartition};
-use crate::io::cluster::ClusterSettings;
+use crate::io::cluster::{ClusterSettings, has_corelog_controllers};
 use crate::io::context::Context;
 use crate::io::effect::Notice;
 use crate::io::event::Event;
@@ -282,7 +282,7 @@ impl Repairs {
 fn needs_rebuild(log: &Log, obstacle: &Obstacle, cx: &Context<'_>) -> bool {
     let (image, own, high) =
         (cx.placement.image(), cx.placement.broker(), log.high_watermark_offset());
-    let Some(state) = image.partition(log.partition()) else { return false };
+    let Some(mut state) = image.partition(log.partition()) else { return false };
     let is_uncommitted = match obstacle {
         Obstacle::Undecided if state.leader != own => high < log.watermarks().end().offset,
         Obstacle::Undecided | Obstacle::NoCopy(_) | Obstacle::Compacted(_) => {
@@ -290,13 +290,19 @@ fn needs_rebuild(log: &Log, obstacle: &Obstacle, cx: &Context<'_>) -> bool {
         }
         _ => false,
     };
-    // The others must be able to elect a leader cleanly, and to commit without this replica.
+    // The others must be able to elect a leader cleanly, and this replica must leave the ELR.
     let lost = lost_replicas(&cx.placement, log.partition());
     let is_up = |id: &&BrokerId| {
         **id != own && !lost.contains(id) && image.broker(**id).is_some_and(|one| !one.is_fenced)
     };
-    let has_successor = state.isr.iter().chain(state.eligible_leaders).any(|id| is_up(&id))
-        && state.replicas.iter().filter(is_up).count() >= log.config().min_isr as usize;
+    let has_candidate = state.isr.iter().chain(state.eligible_leaders).any(|id| is_up(&id));
+    let mut needed = log.config().min_isr as usize;
+    if has_corelog_controllers(image) {
+        // They drop an offline replica from the ELR. Apache's wait for a sufficient ISR.
+        needed = needed.min(state.replicas.len() - 1);
+        state.eligible_leaders = &[];
+    }
+    let has_successor = has_candidate && state.replicas.iter().filter(is_up).count() >= needed;
     is_uncommitted && if state.leader == own { has_successor } else { is_redundant(own, state) }
 }
 

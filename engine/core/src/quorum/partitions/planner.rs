@@ -5,7 +5,7 @@
 //! - The same holds, with priority, for a replica that declines or that others cannot reach.
 //! - Outside a live ISR, a broker that reports its log ends leads only after a `comparison`.
 //! - A sole replica can always be elected.
-//! - The ELR holds only replicas.
+//! - The ELR holds only replicas, and under a leader none that waits for its rebuild.
 //! - An election that gives the ISR its minimum empties the ELR.
 
 use std::collections::BTreeSet;
@@ -17,12 +17,14 @@ use crate::io::peer::PeerError;
 use crate::metadata::image::{Configs, PartitionState, RegisteredBroker};
 use crate::metadata::record::BrokerId;
 use crate::metadata::{Image, Topic};
-use crate::placement::MIGRATING;
+use crate::placement::{MIGRATING, offline_id};
 use crate::quorum::draft::Draft;
 use crate::quorum::fitness::Reports;
 use crate::quorum::partitions::ELR_VERSION;
 use crate::quorum::partitions::brokers::{default_directory, drained_nodes, is_active, is_online};
-use crate::quorum::partitions::builder::{Built, ChangeBuilder, ElectionKind, Target, without};
+use crate::quorum::partitions::builder::{
+    Built, ChangeBuilder, ElectionKind, Leadership, Target, without,
+};
 use crate::quorum::request::{ControllerError, Refused};
 use crate::quorum::settings::{ControllerSettings, MIN_ISR, UNCLEAN_ELECTION};
 
@@ -188,9 +190,32 @@ impl<'a> Planner<'a> {
         }
         drop_removed_from_elr(&mut built, &state);
         empty_elr_at_minimum(&mut built, &state, builder.min_isr);
+        self.drop_offline_from_elr(&mut built, partition);
         let unclean = built.change.leader.filter(|_| built.leadership.is_unclean());
         let unclean = unclean.map(|leader| (topic.name.clone(), leader));
         (!built.is_empty()).then_some(Plan { built, previous_leader: state.leader, unclean })
+    }
+
+    /// An offline replica is rebuilt only outside the ELR, and the ISR may need that replica to
+    /// reach its minimum. One in a failed directory stays eligible, since it can return intact.
+    fn drop_offline_from_elr(&self, built: &mut Built, partition: &Partition<'_>) {
+        let Partition { topic, index, state } = *partition;
+        let is_offline = |id: &BrokerId| {
+            let directory = topic.replicas(index).find(|one| one.0 == *id).and_then(|one| one.1);
+            let both = self.image.broker(*id).zip(directory);
+            both.is_some_and(|(broker, one)| broker.directories.contains(&offline_id(one)))
+        };
+        let changed = built.change.replicas.as_ref().and_then(|change| {
+            let [.., elr, _] = &change.lists;
+            elr.as_deref()
+        });
+        let eligible = changed.unwrap_or(state.eligible_leaders);
+        if built.leadership == Leadership::Offline || !eligible.iter().any(is_offline) {
+            return;
+        }
+        let kept = Vec::from_iter(eligible.iter().copied().filter(|id| !is_offline(id)));
+        let [.., elr, _] = &mut built.change.replicas.get_or_insert_default().lists;
+        *elr = (kept != state.eligible_leaders).then_some(kept);
     }
 
     fn adjusted_election(&self, partition: &Partition<'_>, target: &Target<'_>) -> ElectionKind {

@@ -6,8 +6,8 @@ use crate::io::peer::PeerError::{
     NotController, NotLeaderOrFollower, UnknownTopicId, UnknownTopicOrPartition,
 };
 use crate::io::peer::{CommittedIsr, IsrChange};
-use crate::placement::{MIGRATING, UNASSIGNED};
-use crate::quorum::partitions::{alter_isr, assign_directory};
+use crate::placement::{MIGRATING, UNASSIGNED, offline_id};
+use crate::quorum::partitions::{alter_isr, assign_directory, elect_for_leaderless};
 
 const ONE: BrokerId = BrokerId(1);
 
@@ -133,5 +133,26 @@ fn a_replica_that_is_assigned_to_an_offline_directory_leaves_the_isr() {
         assert_eq!(cluster.decide(|draft| assign_directory(draft, ONE, id(0), assigned)), Ok(()));
         assert_eq!((cluster.show(0).as_str(), cluster.records), (after, records), "{row:?}");
         assert_eq!(cluster.directories(0), [directory(BrokerId(2)), assigned], "{row:?}");
+    }
+}
+
+#[test]
+fn a_replica_that_waits_for_its_rebuild_is_eligible_only_without_a_leader() {
+    let (offline, failed) = (offline_id(directory(ONE)), DirectoryId([9; 16]));
+    // The state before the assignment, and after the return of broker 3.
+    let rows = [
+        ("124 isr=124 leader=2", offline, "124 isr=24 leader=2"),
+        ("124 isr=124 leader=1", offline, "124 isr=24 leader=2 epoch=1"),
+        ("123 isr=2 leader=2 elr=13", offline, "123 isr=2 leader=2 elr=3"),
+        ("123 isr=1 leader=1 elr=3", offline, "123 isr=3 leader=3 epoch=2"),
+        ("123 isr=1 leader=1", offline, "123 elr=1 last=1 epoch=1"),
+        ("124 isr=124 leader=2", failed, "124 isr=24 leader=2 elr=1"),
+    ];
+    for (before, assigned, after) in rows {
+        let mut cluster = Cluster::new("min=3 fenced=3", &[before]);
+        assert_eq!(cluster.decide(|draft| assign_directory(draft, ONE, id(0), assigned)), Ok(()));
+        cluster.set_fenced(BrokerId(3), false);
+        cluster.decide(elect_for_leaderless);
+        assert_eq!(cluster.show(0), after, "{before}");
     }
 }
