@@ -82,6 +82,9 @@ impl<C: Coordinator> Coordinators<C> {
     ) {
         self.unload_if_deposed(partition, partitions, cx);
         // A repair announces the role again.
+        if let Some(slot) = partitions.slot(partition) {
+            self.retry_ms.remove(&slot);
+        }
         let has_failed = |slot: &LogSlot| {
             self.hosts.get(slot).is_some_and(|host| matches!(host.stage, Stage::Failed(_)))
         };
@@ -113,6 +116,7 @@ impl<C: Coordinator> Coordinators<C> {
     /// Drops a partition's coordinator and its calls. Requests that wait get NOT_COORDINATOR.
     pub(crate) fn unload(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
         let Some(host) = self.hosts.remove(&slot) else { return };
+        self.retry_ms.remove(&slot);
         self.deadlines.retain(|(_, other)| *other != slot);
         self.unfinished.retain(|other| *other != slot);
         self.due.take_if(|_| self.unfinished.is_empty());

@@ -23,8 +23,9 @@ use crate::storage::{LogSlot, suspect};
 /// `offsets.load.buffer.size` is 5 MiB, on a thread of its own.)
 const LOAD_BYTES: u32 = if cfg!(test) { 512 } else { 128 << 10 };
 
-/// Milliseconds after which a partition that could not be read is tried again.
-const RETRY_MS: u64 = 10_000;
+/// Milliseconds until a failed load is retried, quadrupled from the first to the last. A repair
+/// ends the wait, but none follows a transient error or a read that was in flight during one.
+const RETRY_MS: (u64, u64) = (250, 10_000);
 
 /// Milliseconds between two looks at a high watermark that is below the log end: doubled from the
 /// first to the last, from which on the requests that wait are refused.
@@ -245,6 +246,7 @@ impl<C: Coordinator> Coordinators<C> {
         self.learn_published(cx);
         let Some(host) = self.hosts.get_mut(&slot) else { return };
         host.stage = Stage::Active;
+        self.retry_ms.remove(&slot);
         host.coordinator.learn(&self.image);
         let output = host.coordinator.loaded(cx.now);
         self.follow(slot, output, partitions, cx);
@@ -254,7 +256,9 @@ impl<C: Coordinator> Coordinators<C> {
     fn not_loaded(&mut self, slot: LogSlot, why: &str, cx: &mut Context<'_>) {
         let Some(host) = self.hosts.get_mut(&slot) else { return };
         cx.notice(Notice::CoordinatorUnreadable(host.partition, why.to_owned()));
-        let again = cx.now.instant.plus_ms(RETRY_MS);
+        let wait_ms = self.retry_ms.entry(slot).or_default();
+        *wait_ms = (4 * *wait_ms).clamp(RETRY_MS.0, RETRY_MS.1);
+        let again = cx.now.instant.plus_ms(*wait_ms);
         host.stage = Stage::Failed(again);
         if C::ACTS_ALONE {
             host.deadline = Some(again);

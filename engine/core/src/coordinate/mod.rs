@@ -69,6 +69,8 @@ pub(crate) struct Coordinators<C: Coordinator> {
     hosts: Map<LogSlot, Host<C>>,
     /// The number of undecided batches of coordinators that have been unloaded.
     orphaned_writes: Map<LogSlot, usize>,
+    /// The last wait of each partition whose loads keep failing.
+    retry_ms: Map<LogSlot, u64>,
     /// Markers for other brokers.
     markers: Outbox<Outgoing>,
     /// What has come while partitions were loaded, and is not attended to yet.
@@ -155,6 +157,7 @@ impl<C: Coordinator> Coordinators<C> {
             cluster,
             hosts: Map::default(),
             orphaned_writes: Map::default(),
+            retry_ms: Map::default(),
             markers: Outbox::default(),
             backlog: Backlog::default(),
             reads: Map::default(),

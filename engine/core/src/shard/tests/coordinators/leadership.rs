@@ -3,6 +3,7 @@
 use super::*;
 use crate::io::notice::ClusterNotice;
 use crate::io::notice::coordinator::CoordinatorNotice;
+use crate::io::peer::ReplicaFetched;
 use crate::metadata::record::{ConfigRecord, ConfigResource, PartitionChange, ReplicaChange};
 
 use GroupError::{CoordinatorNotAvailable, LoadInProgress, NotCoordinator};
@@ -149,4 +150,47 @@ fn only_the_leader_removes_the_offsets_of_a_deleted_topic() {
     assert_eq!(cluster.log_end(OFFSETS), 1);
     cluster.elect(OFFSETS, 1, &[1]);
     assert_eq!((cluster.log_end(OFFSETS), cluster.offset()), (2, Some(Ok(-1))));
+}
+
+#[test]
+fn a_failed_load_is_repeated_soon_after_its_cause_has_gone() {
+    for is_repaired in [false, true] {
+        let mut setup = ShardSetup::small([]);
+        setup.limits.tail_bytes = 0;
+        let mut cluster = Cluster::with(setup);
+        cluster.elect(OFFSETS, 1, &[1]);
+        (0..=50).for_each(|offset| _ = cluster.commit(offset, None));
+        cluster.world.pass(10_000);
+        let mut files = cluster.world.stored.iter_mut();
+        let (&segment, file) = files.find(|(id, _)| id.partition == OFFSETS).expect("a segment");
+        let records = Bytes::from(file.clone());
+        file[70] ^= 1;
+        cluster.elect(OFFSETS, 1, &[1]);
+        if !is_repaired {
+            cluster.world.stored.insert(segment, records.to_vec());
+        }
+        assert_eq!(cluster.offset(), Some(Err(NotCoordinator)));
+        // The backoff reaches its maximum before the repair.
+        for _ in 0..if is_repaired { 6 } else { 0 } {
+            cluster.world.pass(1_000);
+            assert_eq!(cluster.offset(), Some(Err(NotCoordinator)));
+        }
+        for _ in 0..40 {
+            cluster.world.pass(50);
+            while !cluster.world.jobs.is_empty() {
+                cluster.world.run_job();
+            }
+            if let Some(sent) = cluster.sent(Channel::Repair(BrokerId(2))).filter(|_| is_repaired) {
+                let fetched = ReplicaFetched {
+                    high_watermark: Offset(51),
+                    log_start: Offset::ZERO,
+                    purged: Offset::ZERO,
+                    diverging: None,
+                    records: records.clone(),
+                };
+                cluster.respond(sent.id, Ok(PeerResponse::Fetch(0, vec![(OFFSETS, Ok(fetched))])));
+            }
+        }
+        assert_eq!(cluster.offset(), Some(Ok(50)), "{:?}", cluster.world.notices);
+    }
 }

@@ -69,11 +69,15 @@ fn commit_request(within: Option<Within>) -> CommitRequest {
 impl Cluster {
     /// Broker 1 leads the four partitions of topic `t`, and broker 2 the internal topics.
     fn new() -> Cluster {
+        Cluster::with(ShardSetup::small([]))
+    }
+
+    fn with(setup: ShardSetup) -> Cluster {
         let mut image = Image::default();
         for id in 1..=3 {
             image.replay(&registration(&image, id)).expect("a registration");
         }
-        let mut setup = ShardSetup { image: Arc::new(image), ..ShardSetup::small([]) };
+        let mut setup = ShardSetup { image: Arc::new(image), ..setup };
         let controller = Address { host: "controller".into(), port: 9093 };
         setup.limits.cluster = Some(Arc::new(ClusterSettings::new(vec![controller])));
         let mut cluster = Cluster { image: setup.image.clone(), world: World::new(setup) };
