@@ -46,9 +46,7 @@ impl Shard {
     }
 
     pub(super) fn on_overdue(&mut self, leader: BrokerId, shard: ShardId, is_overdue: bool) {
-        if let Some(lifecycle) = &mut self.lifecycle {
-            lifecycle.links_mut().set_overdue(leader, shard, is_overdue);
-        }
+        self.lifecycle().links_mut().set_overdue(leader, shard, is_overdue);
     }
 
     /// Runs at the end of every turn, also of one that a deadline has caused.

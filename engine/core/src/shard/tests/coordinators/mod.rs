@@ -12,6 +12,7 @@ use crate::id::{LeaderEpoch, ProducerEpoch, ProducerId};
 use crate::io::cluster::ClusterSettings;
 use crate::io::peer::{Channel, PeerError, PeerFailure, PeerRequest, PeerResponse, SendToPeer};
 use crate::io::request::{GroupCall, Reader};
+use crate::lifecycle::tests::controller::first_start;
 use crate::metadata::image::Address;
 use crate::metadata::name::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use crate::metadata::record::{AnyRecord, Broker, BrokerId, DirectoryId, PartitionRecord, Record};
@@ -80,6 +81,7 @@ impl Cluster {
         let mut setup = ShardSetup { image: Arc::new(image), ..setup };
         let controller = Address { host: "controller".into(), port: 9093 };
         setup.limits.cluster = Some(Arc::new(ClusterSettings::new(vec![controller])));
+        setup.membership = Some(Arc::new(first_start()));
         let mut cluster = Cluster { image: setup.image.clone(), world: World::new(setup) };
         for (name, of) in
             [("t", partition(0)), (TRANSACTION_STATE, STATE), (CONSUMER_OFFSETS, OFFSETS)]
