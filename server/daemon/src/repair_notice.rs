@@ -45,9 +45,9 @@ pub(crate) fn words(
         RepairNotice::Rebuilding => (
             Severity::Warn,
             format!(
-                "was offline and is fetched again from its leader. If the disk has room, its old \
-                 files stay in {} until it has caught up",
-                Quarantine::Replica(partition).directory()
+                "was offline and is fetched again from its leader. Its old files stay in {} until \
+                 the new log has their records",
+                Quarantine::Release(partition).directory()
             ),
             CHECK_DISK.to_owned(),
         ),

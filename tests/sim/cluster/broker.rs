@@ -179,6 +179,7 @@ impl Broker {
             host: Some(self.boot_id),
             directories: vec![DirectoryFacts::default(); self.node.directories.count().into()],
             has_unusable_directories: self.node.directories.has_unused(),
+            quarantined: Vec::new(),
         }
     }
 }

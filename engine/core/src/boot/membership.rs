@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::boot::Recovered;
+use crate::id::TopicPartition;
 use crate::io::cluster::has_corelog_controllers;
 use crate::io::lifecycle::MembershipSetup;
 use crate::io::message::METADATA_SHARD;
@@ -28,6 +29,8 @@ pub struct MembershipPlan {
     pub directories: Vec<DirectoryFacts>,
     /// Whether a configured directory is missing or has failed.
     pub has_unusable_directories: bool,
+    /// The partitions that have an old log in the quarantine.
+    pub quarantined: Vec<TopicPartition>,
 }
 
 /// A directory in use.
@@ -83,6 +86,7 @@ impl Recovered {
             cordoned: cordoned.collect::<Vec<DirectoryId>>(),
             has_unusable_directories: plan.has_unusable_directories,
             offline: self.report.offline.iter().map(|(partition, _)| *partition).collect(),
+            quarantined: plan.quarantined,
             registration: plan.registration,
         });
         if !plan.has_unusable_directories {

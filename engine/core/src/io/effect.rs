@@ -4,6 +4,7 @@
 //!
 //! [`Event::Done`]: crate::io::event::Event::Done
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -26,7 +27,7 @@ use crate::io::request::Reply;
 use crate::io::verify::DamageNotice;
 use crate::journal::commit::Seq;
 use crate::limits::Limit;
-use crate::log::{Allocation, Expired, KeptRecords, Lack, Pages};
+use crate::log::{Allocation, Expired, KeptRecords, Lack, Outline, Pages};
 use crate::metadata::Image;
 
 /// What one turn wants done. Reused between turns: the driver drains the vectors.
@@ -187,25 +188,36 @@ pub enum FileAction {
 }
 
 /// See [`FileAction::Quarantine`].
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub enum Quarantine {
     /// Gives a segment's file a second name, which only the operator removes.
     Segment(SegmentId),
-    /// Moves the directory of an offline replica.
-    Replica(TopicPartition),
-    /// Removes the moved directories of a replica.
+    /// Moves the directory of an offline replica, and stores the log's outline with it.
+    Replica(TopicPartition, Box<Outline>),
+    /// The same with second names for the files of a log that is about to be dropped.
+    Dropped(TopicPartition, Box<Outline>),
+    /// Leaves to the operator the old segments with these offsets, which the leader has skipped.
+    Skipped(TopicPartition, Range<Offset>),
+    /// Removes the old segments that this new log replaces.
+    Trim(TopicPartition, Box<Outline>),
+    /// Removes the old logs that this complete log replaces, and leaves the others to the operator.
+    Conclude(TopicPartition, Box<Outline>),
+    /// Removes the old logs of a deleted partition.
     Release(TopicPartition),
 }
 
 impl Quarantine {
     /// The place of the files, below the data directory.
     #[must_use]
-    pub fn directory(self) -> String {
-        let (kind, partition) = match self {
+    pub fn directory(&self) -> String {
+        let (kind, partition) = match *self {
             Quarantine::Segment(segment) => ("skipped", segment.partition),
-            Quarantine::Replica(partition) | Quarantine::Release(partition) => {
-                ("offline", partition)
-            }
+            Quarantine::Skipped(partition, _) => ("skipped", partition),
+            Quarantine::Replica(partition, _)
+            | Quarantine::Dropped(partition, _)
+            | Quarantine::Trim(partition, _)
+            | Quarantine::Conclude(partition, _)
+            | Quarantine::Release(partition) => ("offline", partition),
         };
         format!("damaged/{kind}-{}-{}", partition.topic, partition.index.0)
     }

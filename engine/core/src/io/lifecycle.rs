@@ -32,6 +32,8 @@ pub struct MembershipSetup {
     pub has_unusable_directories: bool,
     /// The partitions that recovery has left offline.
     pub offline: Vec<TopicPartition>,
+    /// The partitions that have an old log in the quarantine.
+    pub quarantined: Vec<TopicPartition>,
 }
 
 /// One message.

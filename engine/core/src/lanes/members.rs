@@ -79,6 +79,7 @@ impl Lanes {
         partitions: &mut Partitions,
         cx: &mut Context<'_>,
     ) {
+        self.old_logs.review(partition, partitions, cx);
         let Role::Follower { leader, epoch } = partitions.role(partition) else {
             self.revival.note(partition, partitions, cx);
             if let Some(member) = self.members.get_mut(&partition) {
@@ -168,6 +169,9 @@ impl Lanes {
             step => step,
         };
         if let Some(event) = event {
+            if matches!(event, FollowerEvent::Rebuilding { .. }) {
+                self.old_logs.insert(partition);
+            }
             self.facts.truncations += 1;
             self.report(partition, event, cx);
         }
@@ -317,7 +321,9 @@ impl Lanes {
         }
         if lag <= 0 {
             self.revival.on_caught_up(partition, partitions, cx);
+            self.old_logs.on_caught_up(partition, cx.now.instant);
         }
+        self.old_logs.review(partition, partitions, cx);
     }
 
     /// Tells leaders of new log start offsets: DeleteRecords waits for those of all replicas.

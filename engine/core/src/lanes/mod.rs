@@ -5,7 +5,7 @@
 //! - `members`: performs a follower's steps, and chooses its lane
 //! - `lane`, `roster`, `session`: the state of one lane
 //! - `requests`, `responses`: its traffic, in bounded pieces
-//! - `revival`: offline replicas that are fetched again
+//! - `revival`: offline replicas that are fetched again; `old_logs`: the files that they had
 //! - `notices`: for the operator; `overdue`: the leaders that do not respond
 
 mod batches;
@@ -13,6 +13,7 @@ mod follower;
 mod lane;
 mod members;
 mod notices;
+mod old_logs;
 mod overdue;
 mod requests;
 mod responses;
@@ -38,6 +39,7 @@ use crate::partition::Partitions;
 use lane::{Lane, LaneKey};
 use members::Member;
 use notices::Notices;
+use old_logs::OldLogs;
 use revival::Revival;
 pub(crate) use revival::is_redundant;
 
@@ -69,6 +71,7 @@ pub(crate) struct Lanes {
     lags: BTreeMap<u64, u32>,
     throttle: Throttle,
     revival: Revival,
+    old_logs: OldLogs,
     notices: Notices,
     facts: FollowerFacts,
     /// The leaders that shard 0 knows to be overdue.
@@ -101,6 +104,7 @@ impl Lanes {
                 Message::FollowerThrottle,
             ),
             revival: Revival::new(setup),
+            old_logs: OldLogs::new(setup),
             notices: Notices::default(),
             facts: FollowerFacts::default(),
             overdue: BTreeSet::new(),
@@ -118,6 +122,7 @@ impl Lanes {
             self.starts.front().map(|(at, _)| *at),
             self.throttle.next_deadline(),
             self.revival.next_deadline(),
+            self.old_logs.next_deadline(),
             self.notices.next_deadline(),
         ];
         times.into_iter().flatten().min().filter(|_| !self.is_stopped)
@@ -144,7 +149,8 @@ impl Lanes {
         self.end_backoffs(partitions, cx);
         self.check_starts(partitions, cx);
         self.read_next(partitions, cx);
-        self.revival.on_tick(partitions, cx);
+        self.revival.on_tick(&mut self.old_logs, partitions, cx);
+        self.old_logs.on_tick(partitions, cx);
         self.throttle.on_tick(cx);
         self.notices.on_tick(cx);
     }

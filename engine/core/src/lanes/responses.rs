@@ -216,6 +216,7 @@ impl Lanes {
         if let Some(slot) = partitions.slot(partition) {
             partitions.storage_mut().set_share(slot, key.share());
         }
+        self.old_logs.on_batches(partition, &appends, partitions, cx);
         let taken = (appends.len(), appends.iter().map(|append| append.batch.len()).sum());
         self.call(partition, Call::Append(appends), cx);
         taken

@@ -1,8 +1,7 @@
 //! Rebuilds an offline replica from its leader, once no election can fall back on it.
 //!
-//! Its files stay in quarantine until the new log has caught up, since the leader may be damaged
-//! too. Until then the controller also keeps its record of the replica as offline, so a delayed
-//! fetch of the old log cannot make the new one electable.
+//! Its files go to the quarantine. Until the new log has caught up, the controller keeps its record
+//! of the replica as offline, so a delayed fetch of the old log cannot make the new one electable.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,10 +13,11 @@ use crate::io::event::{Health, Outcome};
 use crate::io::notice::repair::{Obstacle, RepairNotice};
 use crate::io::setup::ShardSetup;
 use crate::lanes::PIECE;
+use crate::lanes::old_logs::OldLogs;
+use crate::log::Outline;
 use crate::metadata::image::PartitionState;
 use crate::metadata::record::{BrokerId, LeaderRecovery};
 use crate::partition::Partitions;
-use crate::storage::RepairView;
 
 /// Milliseconds between two checks of an offline replica.
 const CHECK_MS: u64 = 250;
@@ -37,20 +37,16 @@ pub(crate) struct Revival {
     offline: BTreeSet<TopicPartition>,
     /// The new logs that have not caught up.
     rebuilding: BTreeSet<TopicPartition>,
-    /// The replicas that may have files in quarantine, also from the previous run.
-    quarantined: BTreeSet<TopicPartition>,
     rebuilds: BTreeMap<TopicPartition, u32>,
 }
 
 impl Revival {
     pub(super) fn new(setup: &ShardSetup) -> Revival {
-        let (is_clustered, placement) = (setup.limits.cluster.is_some(), setup.placement());
+        let is_clustered = setup.limits.cluster.is_some();
         let mut revival = Revival { is_clustered, start: setup.start, ..Revival::default() };
         for log in setup.partitions.iter().filter(|_| is_clustered) {
             if log.health == Health::Offline {
                 revival.watch(log.partition, Instant::default());
-            } else if placement.is_recorded_offline(log.partition) {
-                revival.quarantined.insert(log.partition);
             }
         }
         revival
@@ -76,9 +72,6 @@ impl Revival {
         } else if partitions.online(partition).is_none() {
             self.rebuilding.remove(&partition);
             self.rebuilds.remove(&partition);
-            if !cx.placement.image().has(partition) {
-                self.release(partition, partitions, cx);
-            }
         }
     }
 
@@ -89,22 +82,9 @@ impl Revival {
         partitions: &mut Partitions,
         cx: &mut Context<'_>,
     ) {
-        self.release(partition, partitions, cx);
         if self.rebuilding.remove(&partition) {
             cx.notice(Notice::Repair(partition, RepairNotice::Rebuilt));
             partitions.announce_role(partitions.slot(partition).expect("a follower has a log"));
-        }
-    }
-
-    fn release(
-        &mut self,
-        partition: TopicPartition,
-        partitions: &mut Partitions,
-        cx: &mut Context<'_>,
-    ) {
-        if self.quarantined.remove(&partition) {
-            let action = FileAction::Quarantine(Quarantine::Release(partition));
-            RepairView(partitions.storage_mut()).clean_up(action, cx);
         }
     }
 
@@ -117,20 +97,31 @@ impl Revival {
         self.checks.first().map(|(at, _)| *at)
     }
 
-    pub(super) fn on_tick(&mut self, partitions: &Partitions, cx: &mut Context<'_>) {
+    pub(super) fn on_tick(
+        &mut self,
+        old_logs: &mut OldLogs,
+        partitions: &Partitions,
+        cx: &mut Context<'_>,
+    ) {
         let now = cx.now.instant;
         for _ in 0..PIECE / 4 {
             let Some(&(_, partition)) = self.checks.first().filter(|(at, _)| *at <= now) else {
                 return;
             };
             self.checks.pop_first();
-            if partitions.offline_config(partition).is_none() {
+            let storage = partitions.storage();
+            let Some(log) = partitions.slot(partition).and_then(|slot| storage.offline_log(slot))
+            else {
                 self.offline.remove(&partition);
-            } else if may_rebuild(partition, cx) && !partitions.storage().lacks_disk() {
-                let id = cx.next_effect();
-                cx.file(id, FileAction::Quarantine(Quarantine::Replica(partition)));
+                continue;
+            };
+            // The old log shrinks by whole segments, whenever the new one has filled a segment.
+            let room = log.size().min(log.config().segment_bytes.saturating_mul(2));
+            if may_rebuild(partition, cx) && !storage.lacks_disk() && storage.has_disk_for(room) {
+                let (id, outline) = (cx.next_effect(), Outline::of(log).into());
+                cx.file(id, FileAction::Quarantine(Quarantine::Replica(partition, outline)));
                 self.moves.insert(id, partition);
-                self.quarantined.insert(partition);
+                old_logs.insert(partition);
                 *self.rebuilds.entry(partition).or_default() += 1;
             } else {
                 self.checks.insert((now.plus_ms(CHECK_MS), partition));
@@ -155,15 +146,9 @@ impl Revival {
             cx.notice(Notice::Repair(partition, RepairNotice::Blocked(Obstacle::Disk(failure))));
             return self.watch(partition, cx.now.instant);
         }
-        let storage = partitions.storage();
-        let log = partitions.slot(partition).and_then(|slot| storage.offline_log(slot));
-        let Some(log) = log.filter(|_| storage.is_working() && may_rebuild(partition, cx)) else {
+        let is_offline = partitions.offline_config(partition).is_some();
+        if !(is_offline && partitions.storage().is_working() && may_rebuild(partition, cx)) {
             return self.watch(partition, cx.now.instant);
-        };
-        let state = cx.placement.image().partition(partition).expect("it may be rebuilt");
-        // Without room for both logs, the old one goes if two other replicas have its records.
-        if !storage.has_disk_for(log.size()) && state.isr.len() > 1 {
-            self.release(partition, partitions, cx);
         }
         self.rebuilding.insert(partition);
         partitions.replace_offline(partition, self.start, cx);

@@ -8,7 +8,7 @@
 //! - `epochs`: which leader epoch wrote what; `aborted`: which transactions do not count
 //! - `start`: records that are deleted; `retention`: which are for their age or number
 //! - `cleaning`: segments that are compacted; `purge`: how far tombstones are gone
-//! - `replacement`: segments that are repaired
+//! - `replacement`: segments that are repaired; `outline`: logs that are rebuilt
 //! - `cut`: a log that ends earlier than it did
 //! - `check`, `window_check`, `scan`: verification of stored batches; `damage`: what has failed it
 //! - `moving`: what goes to another directory; `handover`: to another shard
@@ -37,6 +37,7 @@ mod journaling;
 mod kept;
 mod manifest;
 mod moving;
+mod outline;
 mod plan;
 mod points;
 pub mod purge;
@@ -91,6 +92,7 @@ pub use journaling::Journaling;
 pub use kept::KeptRecords;
 pub use manifest::{ManifestUpdate, snapshot};
 pub use moving::{Copies, Difference};
+pub use outline::Outline;
 pub use plan::{Found, Oversize, Plan, Want, Window};
 pub use points::{POINT_SPACING, Points};
 pub use read::{FileLease, Piece, ReadError};

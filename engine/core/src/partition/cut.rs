@@ -5,15 +5,15 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-use crate::id::Offset;
+use crate::id::{Offset, TopicPartition};
 use crate::io::context::Context;
-use crate::io::effect::{FileAction, Notice};
+use crate::io::effect::{FileAction, Notice, Quarantine};
 use crate::io::event::Outcome;
 use crate::io::message::CallPart;
 use crate::io::notice::ClusterNotice;
 use crate::io::notice::lane::LaneNotice;
 use crate::io::request::DeletedRange;
-use crate::log::{CutSearch, CutStep, KeptRecords, LogImage, ReadError, Window};
+use crate::log::{CutSearch, CutStep, KeptRecords, LogImage, Outline, ReadError, Window};
 use crate::partition::{Interrupted, Partitions, Purpose};
 use crate::producer::Rewind;
 use crate::storage::LogSlot;
@@ -55,8 +55,18 @@ impl Partitions {
         };
         match cut.range {
             DeletedRange::All(next) => {
-                let image = self.storage.log(slot).map(|log| log.starting_at(next));
-                image.into_iter().for_each(|image| self.begin_anew(slot, image, None, cx));
+                let Ok(log) = self.storage.log(slot) else { return };
+                let (partition, marks) = (log.partition(), log.watermarks());
+                let is_copied_again = log.is_replicated()
+                    && partition != TopicPartition::METADATA
+                    && next.max(marks.log_start()) < marks.end().offset;
+                if is_copied_again && cut.to_keep.replace(VecDeque::new()).is_none() {
+                    let change = Quarantine::Dropped(partition, Outline::confirmed(log).into());
+                    let id = cx.next_effect();
+                    self.keeping.insert(id, slot);
+                    return cx.file(id, FileAction::Quarantine(change));
+                }
+                self.begin_anew(slot, log.starting_at(next), None, cx);
             }
             DeletedRange::From(offset) => {
                 cut.search = Some(CutSearch::new(offset));
@@ -71,6 +81,9 @@ impl Partitions {
         let Some(cut) = self.all.get_mut(&slot).and_then(|one| one.cuts.front_mut()) else {
             return;
         };
+        if matches!(cut.range, DeletedRange::All(_)) && cut.to_keep.is_some() {
+            return self.on_settled(slot, cx);
+        }
         let (Some(search), Ok(log)) = (&mut cut.search, self.storage.log(slot)) else { return };
         if let Some(piece) = cut.to_keep.as_mut().and_then(VecDeque::pop_front) {
             let id = cx.next_effect();

@@ -86,7 +86,7 @@ impl Output {
 }
 
 /// See [`Output::push_placeholder`].
-pub(super) fn is_placeholder(header: &BatchHeader) -> bool {
+pub(crate) fn is_placeholder(header: &BatchHeader) -> bool {
     header.count() == 0 && header.max_timestamp == Timestamp::NONE && header.producer().is_none()
 }
 

@@ -16,8 +16,8 @@ use corelog_os::file::{self, Access, Existence};
 use crate::storage::layout::{Layout, parse_orphan};
 use crate::storage::replace::{replace_file, sync_parent};
 
-const DAMAGED: &str = "damaged";
-const TRUNCATED: &str = "truncated";
+pub(super) const DAMAGED: &str = "damaged";
+pub(super) const TRUNCATED: &str = "truncated";
 /// Begins the name of a salvage's directory in [`DAMAGED`].
 const START: &str = "start-";
 /// In that directory: one line for each damage.
@@ -106,12 +106,12 @@ pub(crate) fn keep_records(layout: &Layout, piece: &KeptRecords) -> io::Result<(
     copy(&from, bytes.clone(), &to, bytes.start - first)
 }
 
-fn name_of(partition: TopicPartition) -> String {
+pub(super) fn name_of(partition: TopicPartition) -> String {
     format!("{}-{}", partition.topic, partition.index.0)
 }
 
 /// Creates a directory two levels below the data directory, durably.
-fn create(directory: &Path) -> io::Result<()> {
+pub(super) fn create(directory: &Path) -> io::Result<()> {
     fs::create_dir_all(directory)?;
     directory.ancestors().take(2).try_for_each(sync_parent)
 }
@@ -174,7 +174,7 @@ pub fn find_kept(directory: &Path, findings: &mut Findings) {
 }
 
 /// The names and paths of the subdirectories that are not empty.
-fn filled(directory: &Path) -> impl Iterator<Item = (String, PathBuf)> + use<> {
+pub(super) fn filled(directory: &Path) -> impl Iterator<Item = (String, PathBuf)> + use<> {
     let all = fs::read_dir(directory).into_iter().flatten().flatten();
     all.map(|entry| (entry.file_name().to_string_lossy().into_owned(), entry.path()))
         .filter(|(_, path)| file::names(path).is_ok_and(|names| !names.is_empty()))

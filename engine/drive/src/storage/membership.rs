@@ -16,6 +16,7 @@ use crate::settings::Settings;
 use crate::storage::directories::DataDirectories;
 use crate::storage::directory::DataDirectory;
 use crate::storage::layout::{Layout, temporary};
+use crate::storage::quarantine::quarantined;
 use crate::storage::replace::{publish_draft, write_draft};
 
 /// A random UUID of the running kernel, which containers share with their host.
@@ -44,6 +45,7 @@ pub(crate) fn plan(
         host: host(&first.layout.lock()),
         directories: directories.usable.iter().map(facts).collect::<Result<_, RunError>>()?,
         has_unusable_directories: directories.usable.len() < settings.data_dirs.len(),
+        quarantined: directories.usable.iter().flat_map(|one| quarantined(&one.layout)).collect(),
     })
 }
 

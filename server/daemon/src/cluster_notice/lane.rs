@@ -104,7 +104,7 @@ fn follower(event: &FollowerEvent) -> (Severity, String, &'static str) {
             format!(
                 "ends at offset {from}, and the leader has since removed tombstones or markers"
             ),
-            "its log was dropped and is copied again, so that deleted records do not return",
+            "its log was set aside and is copied again, so that deleted records do not return",
         ),
         FollowerEvent::Retrying(fault) => {
             let (why, remedy) = explain(fault);

@@ -163,7 +163,7 @@ impl Node {
 
     /// Nothing reads kept files, so the disk does not have them.
     fn quarantine(&mut self, shard: ShardId, change: Quarantine) -> Act {
-        let Quarantine::Replica(partition) = change else {
+        let Quarantine::Replica(partition, _) = change else {
             return self.change(shard, |disk| disk.remove(|_| false));
         };
         self.excuse_removal(shard, partition);

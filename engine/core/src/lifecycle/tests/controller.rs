@@ -45,6 +45,7 @@ pub(crate) fn first_start() -> MembershipSetup {
         cordoned: Vec::new(),
         has_unusable_directories: false,
         offline: Vec::new(),
+        quarantined: Vec::new(),
     }
 }
 

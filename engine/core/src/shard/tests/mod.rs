@@ -31,7 +31,7 @@ use crate::id::{
     TopicPartition,
 };
 use crate::io::context::Context;
-use crate::io::effect::{Effects, FileAction, FileEffect, Notice};
+use crate::io::effect::{Effects, FileAction, FileEffect, Notice, Quarantine};
 use crate::io::event::{Adopted, Event, Failure, Outcome};
 use crate::io::job::RunJob;
 use crate::io::loan::{Concurrency, FromLender, Grant, ToLender};
@@ -108,6 +108,7 @@ struct World {
     /// The appends to the manifest.
     manifest: Vec<Bytes>,
     kept: Vec<KeptRecords>,
+    quarantine: Vec<Quarantine>,
     replies: Vec<(Ticket, Reply)>,
     notices: Vec<Notice>,
 }
@@ -135,6 +136,7 @@ impl World {
             segment_writes: 0,
             manifest: Vec::new(),
             kept: Vec::new(),
+            quarantine: Vec::new(),
             replies: Vec::new(),
             notices: Vec::new(),
         };
@@ -197,6 +199,10 @@ impl World {
             FileAction::RemoveSegment(segment) => (id, Act::Remove(segment)),
             FileAction::KeepRecords(piece) => {
                 self.kept.push(piece);
+                (id, Act::File)
+            }
+            FileAction::Quarantine(change) => {
+                self.quarantine.push(change);
                 (id, Act::File)
             }
             FileAction::AppendManifest(bytes) => {

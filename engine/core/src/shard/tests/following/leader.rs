@@ -18,6 +18,7 @@ pub(super) struct LeaderLog {
     pub(super) batches: Vec<Bytes>,
     pub(super) start: Offset,
     pub(super) end: Offset,
+    pub(super) purged: Offset,
     /// `None` for the log end offset.
     pub(super) high_watermark: Option<Offset>,
     pub(super) epoch: LeaderEpoch,
@@ -81,7 +82,7 @@ impl LeaderLog {
         Ok(ReplicaFetched {
             high_watermark,
             log_start,
-            purged: Offset::ZERO,
+            purged: self.purged,
             diverging,
             records: records.into(),
         })

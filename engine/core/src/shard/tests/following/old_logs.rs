@@ -1,0 +1,83 @@
+//! A replica that is copied again keeps its old log until the new one has replaced it.
+
+use super::{Pair, batch, directory, header};
+use crate::id::{Offset, Timestamp};
+use crate::io::effect::Quarantine::{Conclude, Dropped, Replica, Skipped, Trim};
+use crate::io::event::Failure;
+use crate::io::peer::PeerError;
+use crate::metadata::Record;
+use crate::metadata::record::ConfigResource;
+use crate::placement::offline_id;
+use crate::record::BatchHeader;
+use crate::record::retain::put_empty;
+use crate::shard::tests::Disk;
+
+impl Pair {
+    /// An offline replica with four committed records, of which the next leader has so many.
+    fn offline(survivors: i64) -> Pair {
+        let mut pair = Pair::new(1);
+        pair.produce(0, 4, 10);
+        pair.run(10);
+        pair.world.disk = Disk::Refuses(Failure::Io(5));
+        pair.world.pass(10_000);
+        pair.world.disk = Disk::Works;
+        pair.theirs(0).elect(Offset(survivors));
+        let mut state = pair.state(0, 2, &[2, 1], &[2]);
+        state.directories[1] = offline_id(directory(1));
+        pair.publish(&[Record::Partition(state)]);
+        pair
+    }
+
+    fn rejoin(&mut self) {
+        self.run(1_000);
+        assert!(!matches!(self.world.quarantine.last(), Some(Conclude(..))), "outside the ISR");
+        self.assign(0, 2, &[2, 1], &[2, 1]);
+        self.run(300);
+    }
+}
+
+#[test]
+fn a_rebuild_replaces_the_old_log_only_after_a_clean_election() {
+    for (survivors, later) in [(4, 0), (4, 3), (3, 0), (3, 3), (0, 0)] {
+        let mut pair = Pair::offline(survivors);
+        pair.produce(0, later, 10);
+        pair.rejoin();
+        let changes = &pair.world.quarantine[..];
+        let [Replica(_, old), Conclude(_, new)] = changes else { panic!("{changes:?}") };
+        assert_eq!(old.is_replaced_by(new), survivors == 4, "{changes:?}");
+    }
+}
+
+#[test]
+fn records_that_a_damaged_leader_cannot_serve_are_kept_even_if_it_skips_them() {
+    let mut pair = Pair::offline(4);
+    pair.theirs(0).error = Some(PeerError::KafkaStorageError);
+    pair.run(600);
+    assert!(matches!(pair.world.quarantine[..], [Replica(..)]));
+    let (leader, mut placeholder) = (pair.theirs(0), Vec::new());
+    let last = BatchHeader { max_timestamp: Timestamp::NONE, ..header(&leader.batches.remove(2)) };
+    put_empty(&last, &mut placeholder);
+    (leader.batches[1], leader.error) = (placeholder.into(), None);
+    pair.rejoin();
+    let changes = &pair.world.quarantine[..];
+    let [Replica(..), Skipped(_, offsets), Conclude(..)] = changes else { panic!("{changes:?}") };
+    assert_eq!(*offsets, Offset(1)..Offset(3));
+}
+
+#[test]
+fn a_log_below_the_purged_offset_is_kept_while_it_is_copied_again() {
+    let mut pair = Pair::new(1);
+    pair.configure(ConfigResource::Topic, "segment.bytes", Some("150"));
+    pair.produce(0, 4, 10);
+    pair.run(10);
+    pair.assign(0, 2, &[2, 1], &[2]);
+    pair.theirs(0).push(&batch(10));
+    pair.theirs(0).purged = Offset(5);
+    pair.rejoin();
+    let changes = &pair.world.quarantine[..];
+    let [Dropped(_, old), .., Trim(_, part), Conclude(_, new)] = changes else {
+        panic!("{changes:?}")
+    };
+    assert!(old.is_segment_replaced_by(Offset::ZERO, part) && old.is_replaced_by(new));
+    pair.assert_equal("copied again");
+}
