@@ -133,6 +133,19 @@ impl Cluster {
         }
     }
 
+    /// Flips a bit in the last synced batch of a broker's log. Returns the batch's offset.
+    #[cfg(test)]
+    pub(super) fn damage_last_batch(&mut self, id: BrokerId, partition: TopicPartition) -> Offset {
+        self.defective = Some(id);
+        let last = self.broker(id).stored(partition).into_iter().rfind(|batch| batch.is_final);
+        let Stored { shard, segment, at, header, .. } = last.expect("a batch is synced");
+        let disk = &mut self.broker(id).node.directories[shard].disk;
+        let (name, at) = (Name::Segment(segment), at + HEADER_LEN as u64);
+        let byte = Some(disk.read(disk.find(name).expect("it has bytes"), at, 1)[0] ^ 1);
+        disk.add_defect(Defect { name, at, byte });
+        header.base_offset
+    }
+
     /// Finds the torn blocks that a broker's recovery has left in its logs.
     pub(super) fn note_torn(&mut self, id: BrokerId) {
         let broker = &mut self.brokers[id.0 as usize - 1];

@@ -22,12 +22,17 @@ const BROKERS: [BrokerId; 3] = [BrokerId(1), BrokerId(2), BrokerId(3)];
 
 /// Broker 1 leads one partition, which has its clients and no operator.
 fn loaded(seed: u64, name: &'static str) -> Cluster {
+    loaded_with_min_isr(seed, name, 2)
+}
+
+fn loaded_with_min_isr(seed: u64, name: &'static str, min_isr: usize) -> Cluster {
     let mut rng = Rng::stream(seed, "cluster");
     let mut plan = Plan::draw(seed, &mut rng);
     let mut topic =
-        TopicPlan { partitions: 1, replicas: 3, min_isr: 2, ..TopicPlan::draw(name, &mut rng) };
+        TopicPlan { partitions: 1, replicas: 3, min_isr, ..TopicPlan::draw(name, &mut rng) };
+    let min_isr = min_isr.to_string();
     let configs =
-        [("min.insync.replicas", "2"), ("delete.retention.ms", "0"), ("segment.ms", "300")];
+        [("min.insync.replicas", &*min_isr), ("delete.retention.ms", "0"), ("segment.ms", "300")];
     topic.configs.extend(configs.map(|(name, value)| (name.to_owned(), value.to_owned())));
     (plan.brokers, plan.topics) = (BROKERS.to_vec(), vec![topic.clone()]);
     plan.weather = Weather::CALM;
@@ -119,4 +124,18 @@ fn an_absent_replica_gets_all_tombstones_across_restarts_of_the_others() {
     assert!(purged(cluster) > left_at, "tombstones go once all replicas have them");
     finish(cluster);
     assert_eq!(cluster.counters.get(Path::Rebuild), 0);
+}
+
+#[test]
+fn a_leader_with_damaged_uncommitted_records_is_rebuilt_although_the_isr_needs_it() {
+    let cluster = &mut loaded_with_min_isr(1, PLAIN, 3);
+    let partition = *cluster.audit.ledgers.keys().next().expect("the topic exists");
+    BROKERS[1..].iter().for_each(|id| cluster.broker(*id).freeze = Freeze::Process);
+    pass(cluster, 8_000);
+    assert_eq!(ledger(cluster).state.eligible, BROKERS[1..]);
+    assert!(cluster.damage_last_batch(BROKERS[0], partition) > ledger(cluster).end);
+    // The restart empties the memory, and the longest log wins the election.
+    BROKERS.into_iter().for_each(|id| cluster.end(id, Ending::Kill));
+    finish(cluster);
+    assert_eq!(cluster.counters.get(Path::ReplicaRebuilt), 1);
 }

@@ -153,6 +153,9 @@ fn a_running_leader_is_repaired_from_its_followers() {
     ];
     let (cluster, nodes) = three_nodes();
     rows.iter().for_each(|(topic, is_closed, _)| fill(&nodes[0], topic, 3, *is_closed));
+    // The ISR cannot reach its minimum without the offline replica.
+    let alter = ["topic", "alter", "active-removed", "--config", "min.insync.replicas=3"];
+    eventually(|| nodes[0].ask(&alter));
     await_health(&nodes[0]);
     // The restart empties the memory.
     stop(nodes);
