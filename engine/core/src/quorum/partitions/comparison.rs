@@ -133,8 +133,7 @@ fn classify<'a>(
             (None, _) => all.awaited.push(id),
         }
     }
-    all.eligible
-        .sort_by_key(|(id, _)| (planner.is_unfit(partition, *id), planner.drained.contains(id)));
+    all.eligible.sort_by_key(|(id, _)| planner.handicap(partition, *id));
     all
 }
 

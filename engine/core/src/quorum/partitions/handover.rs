@@ -47,16 +47,13 @@ fn avoid_cuts(planner: &Planner<'_>, partition: &Partition<'_>) -> Option<Plan> 
     let reaching = |to| Vec::from_iter(members().filter(|id| fitness.reaches(*id, to)));
     let min_isr = planner.min_isr(partition);
     let current = members().filter(|id| !fitness.is_stalled(*id, state.leader)).count();
-    let must_yield = current < min_isr.max(state.isr.len() / 2 + 1);
+    let must_yield = current < planner.sufficient_majority(partition);
     let mut better =
         Vec::from_iter(members().filter(|id| must_yield && reaching(*id).len() > current));
     // Otherwise one follower would get all the leaderships of a broker.
     let turn = partition.index.0 as usize % better.len().max(1);
     better.rotate_left(turn);
-    better.sort_by_key(|id| {
-        let is_drained = planner.drained.contains(id);
-        (Reverse(reaching(*id).len()), planner.is_unfit(partition, *id), is_drained)
-    });
+    better.sort_by_key(|id| (Reverse(reaching(*id).len()), planner.handicap(partition, *id)));
     let handover = better.into_iter().find_map(|successor| {
         let all = reaching(successor);
         // The old leader may not have tried its own side of the link yet.

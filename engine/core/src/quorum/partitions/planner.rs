@@ -143,11 +143,37 @@ impl<'a> Planner<'a> {
     }
 
     /// Whether a replica declines to lead, or would be a new leader that a follower cannot reach.
+    /// A follower that reaches no member of the ISR speaks against none of them.
     pub(super) fn is_unfit(&self, partition: &Partition<'_>, id: BrokerId) -> bool {
-        let is_cut_off =
-            |from: &BrokerId| !self.fitness.reaches(*from, id) && is_active(self.image, *from);
+        let PartitionState { leader, replicas, isr, .. } = partition.state;
+        let is_isolated =
+            |from| !isr.is_empty() && isr.iter().all(|to| !self.fitness.reaches(from, *to));
+        let objects = |from: &BrokerId| self.is_cut_off(*from, id) && !is_isolated(*from);
+        self.fitness.declines(id, partition.id()) || id != leader && replicas.iter().any(objects)
+    }
+
+    /// Orders candidates that are otherwise equal, the best first.
+    pub(super) fn handicap(&self, partition: &Partition<'_>, id: BrokerId) -> [bool; 3] {
+        let declines = self.fitness.declines(id, partition.id());
+        [declines, self.is_unfit(partition, id), self.drained.contains(&id)]
+    }
+
+    /// Whether an unfit replica would lose the leadership again: it declines, or too few members
+    /// of the ISR reach it.
+    fn would_yield(&self, partition: &Partition<'_>, id: BrokerId) -> bool {
+        let PartitionState { leader, isr, .. } = partition.state;
+        let reaching = isr.iter().filter(|from| !self.is_cut_off(**from, id)).count();
         self.fitness.declines(id, partition.id())
-            || id != partition.state.leader && partition.state.replicas.iter().any(is_cut_off)
+            || id != leader && reaching < self.sufficient_majority(partition).min(isr.len())
+    }
+
+    /// The members of the ISR that must reach a leader for it to stay, itself included.
+    pub(super) fn sufficient_majority(&self, partition: &Partition<'_>) -> usize {
+        self.min_isr(partition).max(partition.state.isr.len() / 2 + 1)
+    }
+
+    fn is_cut_off(&self, from: BrokerId, to: BrokerId) -> bool {
+        !self.fitness.reaches(from, to) && is_active(self.image, from)
     }
 
     pub(super) fn plan_excluding(
@@ -177,9 +203,13 @@ impl<'a> Planner<'a> {
             default_directory: &|id| default_directory(self.image, id),
         };
         let mut built = builder.build(&target);
-        for avoids_drained in [true, false] {
-            let is_avoided =
-                |id| avoids_drained && self.drained.contains(&id) || self.is_unfit(partition, id);
+        let is_unfit = |id| self.is_unfit(partition, id);
+        // If the replicas of one list cannot all be avoided, those of the next may be.
+        let avoided: [&dyn Fn(BrokerId) -> bool; 3] =
+            [&|id| self.drained.contains(&id) || is_unfit(id), &is_unfit, &|id| {
+                is_unfit(id) && self.would_yield(partition, id)
+            }];
+        for is_avoided in avoided {
             if is_avoided(built.change.leader.unwrap_or(state.leader)) {
                 let is_acceptable = &|id| is_acceptable(id) && !is_avoided(id);
                 let other = ChangeBuilder { is_acceptable, ..builder }.build(&target);

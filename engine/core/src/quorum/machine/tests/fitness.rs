@@ -87,3 +87,33 @@ fn a_link_on_probation_does_not_count_against_the_leader() {
     }
     assert_eq!(rig.partition(), (1, vec![1, 2], vec![]));
 }
+
+#[test]
+fn an_isolated_follower_blocks_no_handover() {
+    const ISOLATED: Cuts = &[(3, 1), (3, 2)];
+    let rows: [(&[i32], &str); 2] = [(&[1], "3"), (&[], "1")];
+    for (declining, drained) in rows {
+        let mut rig = Rig::cluster(settings());
+        report(&mut rig, 5_000, &[1, 2, 3], &[], ISOLATED);
+        // The leadership leaves, and then returns to the preferred replica.
+        for (declining, drained, leader) in [(declining, drained, 2), (&[][..], "4", 1)] {
+            rig.configure("drained.nodes", drained);
+            report(&mut rig, 25_000, &[1, 2, 3], declining, ISOLATED);
+            assert_eq!(rig.partition(), (leader, vec![1, 2], vec![]), "{declining:?} {drained}");
+        }
+    }
+}
+
+#[test]
+fn a_declining_leader_yields_only_to_a_replica_that_can_stay() {
+    let rows: [(Cuts, i32, [i32; 2]); 2] =
+        [(&[(2, 3), (3, 2)], 2, [1, 2]), (&[(2, 1), (3, 2), (1, 3)], 1, [1, 3])];
+    for (cuts, leader, isr) in rows {
+        let mut rig = Rig::cluster(settings());
+        report(&mut rig, 5_000, &[1, 2, 3], &[], cuts);
+        report(&mut rig, 5_000, &[1, 2, 3], &[1], cuts);
+        let settled = rig.end();
+        report(&mut rig, 25_000, &[1, 2, 3], &[1], cuts);
+        assert_eq!((rig.partition(), rig.end()), ((leader, isr.to_vec(), vec![]), settled));
+    }
+}
