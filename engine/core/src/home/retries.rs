@@ -3,7 +3,7 @@
 //!
 //! The batches of a partition keep their order. They are in flight to one shard at a time, and an
 //! owner that returns a batch also returns those that are pipelined behind it. A held batch keeps
-//! its frame's memory, so the budget for requests bounds them.
+//! its frame charged, or its request if it is a copy, so the budget for requests bounds them.
 
 use std::collections::{BTreeMap, BTreeSet};
 

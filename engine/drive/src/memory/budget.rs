@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 
+use bytes::Bytes;
 use corelog_core::log::Piece;
 
 use crate::memory::response_memory::response_memory;
@@ -237,6 +238,20 @@ impl Charge {
         }
     }
 
+    /// Moves all that is charged, and the right to exceed the budget, to a charge that has several
+    /// owners.
+    #[must_use]
+    pub fn share(&mut self) -> Arc<Charge> {
+        let empty = self.budget.charge(0);
+        Arc::new(mem::replace(self, empty))
+    }
+
+    /// The same bytes as an owner of this charge.
+    #[must_use]
+    pub fn attach(self: &Arc<Self>, bytes: Bytes) -> Bytes {
+        Bytes::from_owner(ChargedBytes { bytes, _charge: self.clone() })
+    }
+
     /// Sets the charge to what the pieces of a response hold, unless the difference is too small to
     /// help anybody.
     pub fn settle_answer(&mut self, pieces: &[Piece]) {
@@ -244,6 +259,17 @@ impl Charge {
         if bytes > self.bytes || self.exceeds(LARGE / 16) {
             self.settle(bytes);
         }
+    }
+}
+
+struct ChargedBytes {
+    bytes: Bytes,
+    _charge: Arc<Charge>,
+}
+
+impl AsRef<[u8]> for ChargedBytes {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
     }
 }
 
@@ -282,6 +308,22 @@ mod tests {
         assert!(three.grow(1) && three.exempt, "the right to exceed it is free again");
         drop((two, three));
         assert_eq!(used(&budget), 0);
+    }
+
+    #[test]
+    fn attached_bytes_keep_a_charge_and_its_exemption() {
+        for (more, counted, is_exempt) in [(40, 100, false), (41, 60, true)] {
+            let budget = Budget::new(100);
+            let state = || (used(&budget), !budget.charge(0).grow(1_000));
+            let mut charge = budget.charge(0);
+            assert!(charge.grow(60) && charge.grow(more));
+            let shared = charge.share();
+            let [first, last] = ["first", "last"].map(|text| shared.attach(text.into()));
+            drop((charge, shared, first));
+            assert_eq!((state(), &last[..]), ((counted, is_exempt), &b"last"[..]));
+            drop(last);
+            assert_eq!(state(), (0, false));
+        }
     }
 
     #[test]

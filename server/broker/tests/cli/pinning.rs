@@ -204,8 +204,10 @@ pub(crate) fn repin_without_acks(broker: &BrokerProcess) {
 fn batches_without_acks_survive_handovers_in_order() {
     let directory = Directory::new();
     let broker = start(&directory, &cores(), 2);
-    for topic in TOPICS {
-        ask(&broker, &format!("topic create {topic} --partitions {PARTITIONS}"));
+    // The broker copies each batch of the second topic.
+    for (topic, time) in TOPICS.into_iter().zip(["CreateTime", "LogAppendTime"]) {
+        let config = format!("--config message.timestamp.type={time}");
+        ask(&broker, &format!("topic create {topic} --partitions {PARTITIONS} {config}"));
     }
     repin_without_acks(&broker);
 }

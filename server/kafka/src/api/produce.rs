@@ -2,6 +2,7 @@
 //! their topics require.
 
 use std::rc::Rc;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use corelog_core::acl::Operation;
@@ -11,7 +12,7 @@ use corelog_core::io::request::{
 };
 use corelog_core::log::Isolation;
 use corelog_core::record::{Compression, Invalid, Rules, Sequence, TimestampType};
-use corelog_drive::{Answer, Close, Response};
+use corelog_drive::{Answer, Charge, Close, Response};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::produce::{
     BatchIndexAndErrorMessage, PartitionProduceResponse, ProduceRequest, ProduceResponse,
@@ -72,6 +73,10 @@ struct ProduceDraft {
     places: Vec<(usize, usize, Batch, Option<Sequence>)>,
     /// Rejected records that are listed.
     rejections: usize,
+    /// Bytes of batches that were recompressed or stamped, and so are no part of the frame.
+    copied: u64,
+    /// The request's charge, if its batches own it too.
+    shared_charge: Option<Arc<Charge>>,
     /// The places of refusals that are to tell where their logs start.
     starts: Vec<(usize, usize, TopicPartition)>,
 }
@@ -92,6 +97,9 @@ impl Dispatch for ProduceRequest {
         }
         if appends.is_empty() {
             return Ok(Box::pin(async move { respond(call, &mut draft, acks).await }));
+        }
+        if draft.copied > 0 && acks == Some(RequiredAcks::None) {
+            Box::pin(draft.charge_copies(&mut call, &mut appends)).await;
         }
         call.broker.shard.ready_for_appends().await;
         if acks == Some(RequiredAcks::All) && call.broker.is_clustered() {
@@ -181,6 +189,7 @@ async fn draft(
             match append {
                 Ok(append) => {
                     let bytes = append.batch.len() as u32;
+                    draft.copied += copied_bytes(&append.batch, partition.records.as_deref());
                     call.client.count_traffic(&call.broker.shard, append.partition, bytes);
                     let batch = Batch::of(&append);
                     let sequence = append.header.producer().map(|producer| producer.first);
@@ -202,16 +211,19 @@ async fn draft(
         }
         draft.response.responses.push(TopicProduceResponse {
             // A slice would keep the frame's memory while followers are waited for.
-            name: if call.broker.is_clustered() {
-                Str::from(&*data.name)
-            } else {
-                data.name.clone()
+            name: match call.broker.is_clustered() {
+                true => Str::from(&*data.name),
+                false => data.name.clone(),
             },
             topic_id: data.topic_id,
             partition_responses: partitions,
         });
     }
     (draft, appends)
+}
+
+fn copied_bytes(batch: &[u8], sent: Option<&[u8]>) -> u64 {
+    if sent.map(<[u8]>::as_ptr) == Some(batch.as_ptr()) { 0 } else { batch.len() as u64 }
 }
 
 fn find_topic(
@@ -290,9 +302,9 @@ async fn compress(
     let now = call.broker.shard.now().wall;
     let checked = recompress(&call.broker, bytes, rules, to, now).await;
     let taken = checked.as_ref().map_or(0, |checked| checked.batch.len() as u64);
-    call.shrink(most.saturating_sub(taken));
-    // Growth beyond the budget was exempt and not counted, so shrinking took off too much.
-    call.charge.settle(before + taken);
+    call.grown -= most.saturating_sub(taken);
+    // An exempt charge has not counted the earlier copies. It stays exempt until all of them fit.
+    call.charge.settle(call.grown.max(before + taken));
     Ok(checked)
 }
 
@@ -311,6 +323,18 @@ impl ProduceDraft {
         refused.records.shrink_to_fit();
         self.rejections += refused.records.len();
         refused.write_to(answer);
+    }
+
+    /// The engine may hold batches without acks after their connection has closed. A copy keeps no
+    /// frame charged, so the batches keep the request's charge.
+    async fn charge_copies(&mut self, call: &mut Call, appends: &mut [Append]) {
+        // The request has grown by the recompressed ones already.
+        call.grow(self.copied.saturating_sub(call.grown)).await;
+        let charge = self.shared_charge.insert(call.charge.share());
+        for append in appends {
+            call.broker.shard.yield_if_needed().await;
+            append.batch = charge.attach(std::mem::take(&mut append.batch));
+        }
     }
 
     /// Answers appends that are refused after all; their places are ascending.
