@@ -122,11 +122,10 @@ pub(super) fn run(arguments: FormatArguments) -> Result<ExitCode, Failure> {
         voter,
     } = arguments;
     let flags = Flags { set, data_dir, ..Flags::default() };
-    let sources = start::read_sources(config.as_deref(), flags).map_err(|why| start::refuse(&why));
+    let sources = start::read_sources(config.as_deref(), flags);
     let voter = VoterFlags::from(voter);
     let load = if voter.quorum.is_some() { load_voter } else { load };
-    let attempt = || load(&sources.clone()?).map_err(|rejected| start::refuse(&rejected));
-    let config = match load_resolved(attempt, for_format) {
+    let config = match load_resolved(|| load(&sources.clone()?), start::refuse, for_format) {
         Ok(loaded) => loaded.config,
         Err(code) => return Ok(code),
     };

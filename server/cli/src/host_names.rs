@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use corelog_config::Alone;
 use corelog_config::load::Loaded;
+use corelog_config::problem::{Problem, Rejected, Wrong};
 
 use crate::output::print_error;
 use crate::progress;
@@ -18,13 +19,19 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// Loads the settings until `missing` reports no name. The exit code after the timeout is not that
 /// of wrong settings, so systemd starts the node again.
 pub(crate) fn load_resolved(
-    load: impl Fn() -> Result<Loaded, ExitCode>,
+    load: impl Fn() -> Result<Loaded, Rejected>,
+    refuse: fn(&Rejected) -> ExitCode,
     missing: fn(&Loaded) -> Option<String>,
 ) -> Result<Loaded, ExitCode> {
     let (deadline, mut reported) = (Instant::now() + TIMEOUT, None);
     loop {
-        let loaded = load()?;
-        let Some(problem) = missing(&loaded) else { return Ok(loaded) };
+        let problem = match load() {
+            Ok(loaded) => match missing(&loaded) {
+                Some(problem) => problem,
+                None => return Ok(loaded),
+            },
+            Err(rejected) => unknown_host(&rejected).ok_or_else(|| refuse(&rejected))?,
+        };
         if Instant::now() >= deadline {
             print_error(&problem);
             return Err(ExitCode::FAILURE);
@@ -36,6 +43,13 @@ pub(crate) fn load_resolved(
         }
         thread::sleep(PAUSE);
     }
+}
+
+/// The first problem, if names that do not resolve are the only ones.
+fn unknown_host(rejected: &Rejected) -> Option<String> {
+    let is_host = |problem: &Problem| matches!(problem.wrong, Wrong::UnknownHost(_));
+    let all = &rejected.problems;
+    all.first().filter(|_| all.iter().all(is_host)).map(Problem::to_string)
 }
 
 /// The name that decides between a single node and a cluster.

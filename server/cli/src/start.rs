@@ -68,8 +68,7 @@ pub(super) fn run(arguments: StartArguments) -> ExitCode {
 fn start(arguments: StartArguments) -> Result<ExitCode, Rejected> {
     let (nodes, secure) = (arguments.nodes, arguments.secure);
     let mut sources = sources(arguments)?;
-    let attempt = || load(&sources).map_err(|rejected| refuse(&rejected));
-    let mut loaded = match load_resolved(attempt, for_start) {
+    let mut loaded = match load_resolved(|| load(&sources), refuse, for_start) {
         Ok(loaded) => loaded,
         Err(code) => return Ok(code),
     };

@@ -237,7 +237,6 @@ impl Loader {
             entries.retain(|entry| !self.is_outranked(entry));
         }
         self.core_level(&mut entries, names);
-        entries.iter_mut().for_each(host_names::resolve);
         let mut level: BTreeMap<_, (String, Assigned)> = BTreeMap::new();
         for mut entry in entries {
             let Some((key, setting)) = table::find_key(&entry.name) else {
@@ -249,7 +248,8 @@ impl Loader {
                 self.notice(&entry.origin, &entry.name, "counts as not set".to_owned());
                 continue;
             }
-            let parsed = self.value(setting, &mut entry);
+            let parsed =
+                host_names::resolve(&mut entry).and_then(|()| self.value(setting, &mut entry));
             let value = match self.hide_provided(setting, &entry.origin, parsed) {
                 Ok(value) => value,
                 Err(wrong) => {

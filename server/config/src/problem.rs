@@ -52,6 +52,9 @@ pub enum Wrong {
         /// Why not.
         why: String,
     },
+    /// A host name that may resolve later.
+    #[error("the host {0:?} in `max.connections.per.ip.overrides` does not resolve")]
+    UnknownHost(String),
     /// `--set` without `=`.
     #[error("`{0}` is not of the form KEY=VALUE")]
     NotAPair(String),
@@ -223,6 +226,7 @@ impl Wrong {
             }
             Wrong::Security(error) => error.remedy.clone(),
             Wrong::BadValue(bad) => bad.remedy(),
+            Wrong::UnknownHost(_) => "check the name and the name server".to_owned(),
             Wrong::SetTwice { .. } => "keep one of the two".to_owned(),
             Wrong::BeyondMemory(_) => "lower it, or set it in the file and restart".to_owned(),
             Wrong::PerBroker(_) => "name the broker".to_owned(),

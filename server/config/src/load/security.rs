@@ -80,6 +80,7 @@ impl Loader {
                 Err(Wrong::BadValue(bad))
             }
             Err(Wrong::NotExpanded(_)) => Err(Wrong::NotExpanded(HIDDEN.to_owned())),
+            Err(Wrong::UnknownHost(_)) => Err(Wrong::UnknownHost(HIDDEN.to_owned())),
             other => other,
         }
     }
