@@ -20,9 +20,6 @@ use crate::runtime::mailbox::{Mailbox, MailboxMessage};
 use crate::runtime::notify::Notify;
 use crate::runtime::timers::Timers;
 
-/// Milliseconds from the start of a lookup after which the name's last result is tried.
-const PATIENCE_MS: u64 = 100;
-
 /// The parts of a shard that its channels share.
 #[derive(Clone)]
 pub(super) struct ChannelContext {
@@ -33,6 +30,7 @@ pub(super) struct ChannelContext {
     pub(super) mailbox: Arc<Mailbox>,
     pub(super) resolver: Arc<Resolver>,
     pub(super) idle_ms: u64,
+    pub(super) patience_ms: u64,
 }
 
 /// Hands a channel's task its next request.
@@ -137,10 +135,10 @@ impl ChannelTask {
         address: &Address,
         deadline: Instant,
     ) -> Result<Connection, PeerFailure> {
-        let ChannelContext { timers, clock, resolver, .. } = &self.context;
+        let ChannelContext { timers, clock, resolver, patience_ms, .. } = &self.context;
         let mut lookup = resolver.resolve(&address.host, clock.instant());
         let known = lookup.known.take();
-        let until = if known.is_some() { lookup.started.plus_ms(PATIENCE_MS) } else { deadline };
+        let until = if known.is_some() { lookup.started.plus_ms(*patience_ms) } else { deadline };
         let wait_ms = until.min(deadline).ms_since(clock.instant());
         let found = within(timers, wait_ms, lookup.result()).await;
         let candidates = match (found, known) {

@@ -35,6 +35,9 @@ use protocol::PeerProtocol;
 /// and before most NAT gateways forget it.
 const IDLE_MS: u64 = 300_000;
 
+/// Milliseconds from the start of a lookup after which the name's last result is tried.
+const PATIENCE_MS: u64 = 100;
+
 type TaskFuture = RefCell<Pin<Box<dyn Future<Output = ()>>>>;
 
 struct OpenChannel {
@@ -69,6 +72,7 @@ impl Peers {
             mailbox: mailbox.clone(),
             resolver: resolver::Resolver::system(),
             idle_ms: IDLE_MS,
+            patience_ms: PATIENCE_MS,
         };
         Peers { context, channels: RefCell::default() }
     }

@@ -371,6 +371,8 @@ fn another_address_replaces_the_connection() {
 fn every_connect_resolves_the_name_and_tries_all_addresses() {
     static LAST: AtomicU8 = AtomicU8::new(0);
     with_rig(async |mut rig| {
+        // A late lookup would be replaced by the last result.
+        rig.peers.context.patience_ms = LONG_MS;
         rig.peers.context.resolver = Resolver::new(|host| match host {
             "peer" => Ok([1, 2, LAST.load(Ordering::SeqCst)].map(|last| loopback(last, 0)).into()),
             "dead" => Ok(vec![loopback(1, 0); 2]),
@@ -383,12 +385,9 @@ fn every_connect_resolves_the_name_and_tries_all_addresses() {
         for last in [3, 4] {
             let mock = Mock::on(loopback(last, port), b"hello");
             LAST.store(last, Ordering::SeqCst);
-            // On a busy machine a lookup may be late.
-            while mock.accepted() == 0 {
-                assert!(rig.sent < 1_000, "the name is not resolved again");
-                let result = rig.call(&at("peer", port), LONG_MS, "close").await;
-                assert_fails(&result, "the connection ended");
-            }
+            let result = rig.call(&at("peer", port), LONG_MS, "close").await;
+            assert_fails(&result, "the connection ended");
+            assert_eq!(mock.accepted(), 1);
         }
         let result = rig.call(&at("dead", port), LONG_MS, "ping").await;
         assert_fails(&result, &format!("cannot connect: {refusing}"));

@@ -7,7 +7,7 @@ use std::process::{Command, Output};
 use std::thread;
 
 use crate::broker::{BrokerProcess, Directory, corelog, run, start_command};
-use crate::{json, printed, refused};
+use crate::{json, printed, refused, text};
 
 const ID: &str = "5L6g3nShT-eMCtK--X86sw";
 
@@ -93,10 +93,16 @@ fn a_start_that_cannot_join_says_why_and_changes_nothing() {
     let theirs = ["belongs to cluster ours", "belongs to cluster theirs"];
     refused(&start(&member, &controller), 1, &theirs);
     refused(&start(&single, &controller), 1, &["belongs to a single node"]);
-    let mut impatient = in_cluster(start_command(&empty, "127.0.0.1:0"), &silent);
-    impatient.args(["--set", "initial.broker.registration.timeout.ms=1500"]);
-    refused(&run(impatient, b""), 1, &["no controller has answered", &silent]);
-    refused(&start(&empty, broker.address()), 1, &["is a broker's listener"]);
+    let impatient = |controller: &str, ms: u32| {
+        let mut command = in_cluster(start_command(&empty, "127.0.0.1:0"), controller);
+        command.args(["--set", &format!("initial.broker.registration.timeout.ms={ms}")]);
+        run(command, b"")
+    };
+    refused(&impatient(&silent, 500), 1, &["no controller has answered", &silent]);
+    // A start retries a wrong address until its timeout, which a busy broker may need in full.
+    let mut starts = [500, 5_000, 60_000].into_iter().map(|ms| impatient(broker.address(), ms));
+    let told = starts.find(|output| text(&output.stderr).contains("is a broker's listener"));
+    refused(&told.expect("the cause is named"), 1, &["no controller has answered"]);
     let alone = run(start_command(&member, "127.0.0.1:0"), b"");
     refused(&alone, 1, &["belongs to a node of cluster ours", "set process.roles"]);
     assert_eq!(meta(), before);

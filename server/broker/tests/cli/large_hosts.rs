@@ -253,7 +253,10 @@ fn a_broker_that_can_create_no_thread_keeps_serving() {
         printed(run(wrapped(user, limit), b""));
         if batches == 2 {
             ask(&broker, &format!("topic create t --partitions {SHARDS}"));
+            ask(&broker, &format!("topic create small --partitions {SHARDS}"));
         }
+        // A write into a preallocated segment needs no worker. The flush of these extends a file.
+        produce(&broker, "small", 0..SHARDS, JOURNALED);
         (0..2).for_each(|_| produce(&broker, "t", 0..SHARDS, DIRECT));
         check_records(&broker, 0..SHARDS, batches, DIRECT);
         let (status, log) = broker.terminate();

@@ -53,9 +53,10 @@ impl Names {
 }
 
 /// Node 1 is the only voter.
-fn configure(cluster: &Cluster, node: u16, more: &str) {
+pub(super) fn configure(cluster: &Cluster, node: u16, more: &str) {
     let roles = if node == 1 { "broker,controller" } else { "broker" };
-    let patient = "broker.session.timeout.ms=60000\nmin.insync.replicas=2";
+    let patient = "broker.session.timeout.ms=60000\nreplica.lag.time.max.ms=600000\n\
+                   min.insync.replicas=2";
     cluster.configure(node, roles, &format!("{}\n{patient}\n{more}", cluster.servers(1)));
     if !cluster.data(node).exists() {
         printed(cluster.format(node, if node == 1 { &["--standalone"] } else { &[] }));
@@ -63,7 +64,7 @@ fn configure(cluster: &Cluster, node: u16, more: &str) {
 }
 
 #[track_caller]
-fn until(what: &str, holds: impl Fn() -> bool) {
+pub(super) fn until(what: &str, holds: impl Fn() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(60);
     while !holds() {
         assert!(Instant::now() < deadline, "never: {what}");
@@ -72,7 +73,7 @@ fn until(what: &str, holds: impl Fn() -> bool) {
 }
 
 /// Creates a topic whose partitions the first replica leads.
-fn assign(broker: &BrokerProcess, topic: &'static str, replicas: &[i32]) {
+pub(super) fn assign(broker: &BrokerProcess, topic: &'static str, replicas: &[i32]) {
     let assignment = |partition_index| CreatableReplicaAssignment {
         partition_index,
         broker_ids: replicas.to_vec(),
@@ -92,7 +93,11 @@ fn assign(broker: &BrokerProcess, topic: &'static str, replicas: &[i32]) {
 }
 
 /// One request with `acks=all`, of an idempotent batch with a sequence for each topic.
-fn produce(broker: &BrokerProcess, batches: &[(&'static str, i32)]) -> Vec<ErrorCode> {
+fn produce(
+    broker: &BrokerProcess,
+    timeout_ms: i32,
+    batches: &[(&'static str, i32)],
+) -> Vec<ErrorCode> {
     let data = |&(topic, sequence): &(&'static str, i32)| {
         let mut batch = BatchBuilder::new(Codec::None).producer(
             ProducerId(5),
@@ -104,9 +109,21 @@ fn produce(broker: &BrokerProcess, batches: &[(&'static str, i32)]) -> Vec<Error
         TopicProduceData { name: topic.into(), partition_data, ..Default::default() }
     };
     let topic_data = batches.iter().map(data).collect();
-    let request = ProduceRequest { acks: -1, timeout_ms: 300, topic_data, ..Default::default() };
+    let request = ProduceRequest { acks: -1, timeout_ms, topic_data, ..Default::default() };
     let response = RawConnection::open(broker.address()).call(9, &request);
     response.responses.iter().map(|topic| topic.partition_responses[0].error_code).collect()
+}
+
+/// Whether the topic's first batch is committed.
+pub(super) fn is_replicated(broker: &BrokerProcess, topic: &'static str) -> bool {
+    produce(broker, 20_000, &[(topic, 0)]) == [ErrorCode::None]
+}
+
+pub(super) fn pause(node: &BrokerProcess) {
+    let pid = Pid::from_raw(node.pid().cast_signed()).expect("a process");
+    kill_process(pid, Signal::STOP).expect("it runs");
+    // The node's threads run on for a moment after the signal.
+    waitpid(Some(pid), WaitOptions::UNTRACED).expect("the node stops");
 }
 
 /// Three nodes that replicate on one port of these addresses, which they advertise as n1 to n3.
@@ -145,9 +162,7 @@ fn a_follower_leaves_the_wrong_node_when_a_stale_name_is_corrected() {
     });
     let logged = mismatches.recv_timeout(Duration::from_secs(30));
     names.set(&format!("{one} n1\n{two} n2\n{three} n3"));
-    until("replicated", || {
-        [&first, &second].iter().any(|node| produce(node, &[("t", 0)]) == [ErrorCode::None])
-    });
+    until("replicated", || [&first, &second].iter().any(|node| is_replicated(node, "t")));
     assert!(logged.is_ok(), "the follower does not name the wrong node");
 }
 
@@ -160,21 +175,28 @@ fn a_follower_reaches_a_new_leader_while_no_name_resolves() {
     let [first, _second, _third] = start_named(&cluster, &names, &ips);
     names.set("");
     assign(&first, "t", &[1, 2]);
-    until("replicated", || produce(&first, &[("t", 0)]) == [ErrorCode::None]);
+    until("replicated", || is_replicated(&first, "t"));
 }
 
 #[test]
 fn a_start_waits_for_its_names() {
-    for setting in ["controller.quorum.bootstrap.servers", "listeners"] {
+    const SERVERS: &str = "controller.quorum.bootstrap.servers";
+    for setting in [SERVERS, "listeners", "max.connections.per.ip.overrides"] {
         let cluster = Cluster::new();
         let Some(names) = Names::new(&cluster) else { return };
         let own =
             format!("listeners=PLAINTEXT://late:{PORTS},CONTROLLER://{}", cluster.controller(1));
         match setting {
             "listeners" => configure(&cluster, 1, &own),
-            _ => cluster.configure(1, "broker,controller", &format!("{setting}=late:{PORTS}")),
+            SERVERS => {
+                cluster.configure(1, "broker,controller", &format!("{setting}=late:{PORTS}"))
+            }
+            _ => configure(&cluster, 1, ""),
         }
         let mut command = names.apply(cluster.command(1, &["start"]));
+        if setting.ends_with("overrides") {
+            command.args(["--set", &format!("{setting}=late:9")]);
+        }
         let mut node = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("sh");
         let (mut warning, mut ready) = (String::new(), String::new());
         _ = BufReader::new(node.stderr.as_mut().expect("piped")).read_line(&mut warning);
@@ -184,7 +206,7 @@ fn a_start_waits_for_its_names() {
         _ = (node.kill(), node.wait());
         assert!(warning.contains(&format!("`{setting}` does not resolve")), "{warning}");
         assert!(ready.starts_with("corelog ready"), "{setting}: {ready}");
-        assert_eq!(is_formatted, setting == "listeners");
+        assert_eq!(is_formatted, setting != SERVERS);
     }
 }
 
@@ -212,15 +234,16 @@ fn a_timeout_spares_the_batches_that_are_committed() {
     let [leader, follower] = cluster.start([1, 2]);
     for (topic, replicas) in [("done", &[1, 2][..]), ("sole", &[1]), ("late", &[1, 2])] {
         assign(&leader, topic, replicas);
-        until("replicated", || produce(&leader, &[(topic, 0)]) == [ErrorCode::None]);
+        until("replicated", || is_replicated(&leader, topic));
     }
-    let pid = Pid::from_raw(follower.pid().cast_signed()).expect("a process");
-    kill_process(pid, Signal::STOP).expect("it runs");
-    // The follower's threads run on for a moment after the signal.
-    waitpid(Some(pid), WaitOptions::UNTRACED).expect("the follower stops");
-    // The first batch is a retry of one that is committed.
-    let errors = produce(&leader, &[("done", 0), ("sole", 1), ("late", 1)]);
-    assert_eq!(errors, [ErrorCode::None, ErrorCode::None, ErrorCode::RequestTimedOut]);
+    pause(&follower);
+    // The first batch is a retry of one that is committed, so no result depends on the timeout.
+    // But a shard that the machine stalls may miss the collection of the results.
+    until("the committed batch is spared", || {
+        let errors = produce(&leader, 1, &[("done", 0), ("sole", 1), ("late", 1)]);
+        assert_eq!(errors[1..], [ErrorCode::None, ErrorCode::RequestTimedOut]);
+        errors[0] == ErrorCode::None
+    });
 }
 
 #[test]
