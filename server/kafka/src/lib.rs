@@ -38,6 +38,7 @@ mod limits;
 mod live_config;
 mod logger_configs;
 mod offsets;
+mod payer;
 mod peer_versions;
 mod peers;
 mod pipelined_refusals;

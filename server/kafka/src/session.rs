@@ -24,7 +24,7 @@ use corelog_wire::match_api;
 use corelog_wire::reader::Reader;
 
 use crate::admission::UndecodedRequest;
-use crate::api::{Dispatch, add_partitions_to_txn, api_versions};
+use crate::api::{Dispatch, api_versions};
 use crate::authentication::{self, Authentication, Receiver};
 use crate::authorization::is_broker;
 use crate::broker::Broker;
@@ -37,6 +37,7 @@ use crate::fetch_sessions::{MovedFetchSession, SessionCache, SessionCount};
 use crate::forwarding::opaque;
 use crate::limits::LimitLog;
 use crate::live_config::LiveConfig;
+use crate::payer;
 use crate::peer_versions::ControllerVersions;
 use crate::peers::KafkaPeers;
 use crate::produce::oversized;
@@ -44,7 +45,6 @@ use crate::quotas::buckets::Buckets;
 use crate::quotas::kind::QuotaKind;
 use crate::quotas::stopwatch::Stopwatch;
 use crate::quotas::throttle::{MovedThrottle, Throttle};
-use crate::replica_id::peek_follower;
 use crate::topics::TopicCache;
 use corelog_config::broker::Config;
 use corelog_metrics::monitor::{LoginEvent, Monitor};
@@ -250,39 +250,29 @@ impl ClientConnection {
         }
     }
 
-    /// The broker for a request. The reserves need the right ClusterAction.
+    fn is_registered(&self, id: BrokerId) -> bool {
+        self.broker.image().broker(id).is_some()
+    }
+
+    /// The reserves need the right ClusterAction. Before a login only ApiVersions is served, one
+    /// request at a time, so the memory for logins bounds what those requests take.
+    fn granted(&self, claimed: Payer) -> Payer {
+        let is_denied = || self.is_authenticated() && !is_broker(&self.broker, &self.client);
+        if claimed == Payer::Clients || is_denied() { Payer::Clients } else { claimed }
+    }
+
+    /// The broker for a request.
     fn broker_for(&mut self, header: &RequestHeader, body: &[u8]) -> Rc<Broker> {
         let Some(views) = &self.for_peers else { return self.broker.clone() };
-        let is_registered = |id: BrokerId| self.broker.image().broker(id).is_some();
-        self.payer = payer_of(header.api, header.version, body, is_registered);
-        if self.payer != Payer::Clients && !is_broker(&self.broker, &self.client) {
-            self.payer = Payer::Clients;
+        let payer = self.granted(payer::of_request(header, body, |id| self.is_registered(id)));
+        if self.is_authenticated() {
+            self.payer = payer;
         }
-        match self.payer {
+        match payer {
             Payer::Clients => self.broker.clone(),
             Payer::Transactions => views.transactions.clone(),
             Payer::Followers => views.followers.clone(),
         }
-    }
-}
-
-/// The payer of a request on the inter-broker listener. A follower must be a registered broker.
-fn payer_of(
-    api: ApiKey,
-    version: i16,
-    body: &[u8],
-    is_registered: impl FnOnce(BrokerId) -> bool,
-) -> Payer {
-    match api {
-        ApiKey::Fetch => match peek_follower(version, body).is_some_and(is_registered) {
-            true => Payer::Followers,
-            false => Payer::Clients,
-        },
-        ApiKey::AddPartitionsToTxn if version >= add_partitions_to_txn::BROKERS_FROM => {
-            Payer::Transactions
-        }
-        ApiKey::WriteTxnMarkers => Payer::Transactions,
-        _ => Payer::Clients,
     }
 }
 
@@ -321,6 +311,12 @@ impl Session for ClientConnection {
 
     fn payer(&self) -> Payer {
         self.payer
+    }
+
+    fn reserve_for(&self, head: &[u8]) -> Option<Payer> {
+        self.for_peers.as_ref()?;
+        let payer = self.granted(payer::of_head(head, |id| self.is_registered(id)));
+        (payer != Payer::Clients).then_some(payer)
     }
 
     fn destination(&mut self) -> Option<ShardId> {
@@ -412,26 +408,4 @@ async fn dispatch(undecoded: UndecodedRequest) -> Result<Response, Close> {
     match_api!(api,
         Request => <Request as Dispatch>::dispatch(undecoded).await,
         else => Err(Close(format!("{api} is not served").into())))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_the_requests_of_brokers_take_reserved_memory() {
-        // The body begins with this number. Broker 2 is registered.
-        for (api, version, first, payer) in [
-            (ApiKey::Fetch, 12, 2_i32, Payer::Followers),
-            (ApiKey::Fetch, 12, 3, Payer::Clients),
-            (ApiKey::Fetch, 12, -1, Payer::Clients),
-            (ApiKey::AddPartitionsToTxn, 3, 2, Payer::Clients),
-            (ApiKey::AddPartitionsToTxn, 4, 0, Payer::Transactions),
-            (ApiKey::WriteTxnMarkers, 1, 0, Payer::Transactions),
-            (ApiKey::Produce, 12, 2, Payer::Clients),
-        ] {
-            let found = payer_of(api, version, &first.to_be_bytes(), |id| id == BrokerId(2));
-            assert_eq!(found, payer, "{api} {version} {first}");
-        }
-    }
 }

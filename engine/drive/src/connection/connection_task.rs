@@ -193,7 +193,11 @@ impl RequestReader<'_> {
             let holds = holds || self.tls_input.is_some();
             self.wait_while_muted(&session, holds).await?;
             if self.frames.is_out_of_budget() {
-                self.frames.budget().released().await;
+                let reserve = session.reserve_for(self.frames.waiting_head());
+                if !reserve.is_some_and(|payer| self.frames.move_to(&self.budgets[payer as usize]))
+                {
+                    self.frames.budget().released().await;
+                }
                 self.state.begin_receiving();
                 bad = self.frames.retry().map_err(bad_size);
                 continue;

@@ -139,6 +139,25 @@ impl FrameReader {
         }
     }
 
+    /// The first bytes of the frame that is out of budget.
+    pub(crate) fn waiting_head(&self) -> &[u8] {
+        let partial = self.partial.as_ref().expect("a frame waits");
+        if partial.bytes.is_empty() { &self.held_back } else { &partial.bytes }
+    }
+
+    /// Charges that frame and later ones to `budget`. Returns whether they had another.
+    pub(crate) fn move_to(&mut self, budget: &Arc<Budget>) -> bool {
+        if Arc::ptr_eq(&self.budget, budget) {
+            return false;
+        }
+        let partial = self.partial.as_mut().expect("a frame waits");
+        partial.charge = budget.charge(partial.size as u64);
+        partial.charge.settle(partial.granted as u64);
+        (self.budget, self.held_charge) = (budget.clone(), budget.charge(0));
+        self.held_charge.settle(self.held_back.capacity() as u64);
+        true
+    }
+
     /// Sets the position of the next frame.
     pub(crate) fn set_position(&mut self, position: FramePosition) {
         self.position = position;
@@ -426,6 +445,22 @@ mod tests {
         two.retry().expect("good");
         assert!(!two.is_out_of_budget());
         assert_eq!(two.next().expect("room again"), &third[..]);
+    }
+
+    #[test]
+    fn a_waiting_frame_continues_in_another_budget() {
+        for limit in [0, 100_000] {
+            let (mut reader, reserve, sent) =
+                (reader(limit), Budget::new(1 << 20), body(150_000, 1));
+            let first = reader.budget.clone();
+            reader.set_position(FramePosition::Queued);
+            reader.push(&frame(&sent)).expect("a good size");
+            assert_eq!(reader.waiting_head()[..64], sent[..64]);
+            assert!(!reader.move_to(&first) && reader.move_to(&reserve));
+            reader.retry().expect("a good size");
+            assert_eq!((first.usage().0, reserve.usage().0), (0, 150_000), "{limit}");
+            assert_eq!(reader.next().expect("whole"), sent);
+        }
     }
 
     #[test]

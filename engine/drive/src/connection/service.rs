@@ -128,6 +128,12 @@ pub trait Session: 'static {
         Payer::Clients
     }
 
+    /// The reserve that a frame with these first bytes may take. Asked before a frame waits for
+    /// memory: a new connection has no latest request to go by.
+    fn reserve_for(&self, _head: &[u8]) -> Option<Payer> {
+        None
+    }
+
     /// The shard that should serve the connection from its next request on, if that is another
     /// one. Asked once after each [`request`](Self::request).
     fn destination(&mut self) -> Option<ShardId>;

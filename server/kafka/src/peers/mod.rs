@@ -148,6 +148,12 @@ impl Link for ShardLink<'_> {
 /// The end of the client id under which a coordinator sends its markers.
 pub(crate) const MARKER_SENDER: &str = "-txn-marker-sender";
 
+/// The end of the client id under which a follower probes its leader.
+pub(crate) const LINK_PROBE: &str = "-link-probe";
+
+/// The client id under which a leader verifies transactional writes.
+pub(crate) const VERIFIER: &str = "AddPartitionsManager";
+
 /// The client id that a Java broker uses for the same purpose. Each lane is a fetcher.
 fn client_id(channel: Channel, broker: i32, shard: ShardId) -> String {
     match channel {
@@ -159,9 +165,9 @@ fn client_id(channel: Channel, broker: i32, shard: ShardId) -> String {
             let fetcher = FETCHERS_PER_SHARD * u32::from(shard.0) + class as u32;
             format!("broker-{broker}-fetcher-{fetcher}")
         }
-        Channel::Probe(_) => format!("broker-{broker}-link-probe"),
+        Channel::Probe(_) => format!("broker-{broker}{LINK_PROBE}"),
         Channel::Markers(_) => format!("broker-{broker}{MARKER_SENDER}"),
         Channel::Repair(_) => format!("broker-{broker}-repair"),
-        Channel::Verification(_) => "AddPartitionsManager".to_owned(),
+        Channel::Verification(_) => VERIFIER.to_owned(),
     }
 }

@@ -13,6 +13,7 @@ pub(crate) mod nodes;
 mod operating;
 mod recover;
 mod repairs;
+mod reserves;
 mod salvage;
 mod stale_disks;
 mod systemd;
