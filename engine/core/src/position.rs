@@ -83,6 +83,53 @@ pub struct Point {
     pub at: u64,
     /// The greatest timestamp in the segment before this batch; [`Timestamp::NONE`] at its start.
     pub max_before: Timestamp,
+    /// Of the batches between this one and the next point, in a segment with gaps.
+    pub checksum: OffsetChecksum,
+}
+
+impl Point {
+    /// A point without a checksum.
+    #[must_use]
+    pub fn new(offset: Offset, at: u64, max_before: Timestamp) -> Point {
+        Point { offset, at, max_before, checksum: OffsetChecksum::NONE }
+    }
+
+    /// The start of the last batch whose base offset it covers.
+    #[must_use]
+    pub fn last_covered(&self) -> u64 {
+        self.at + u64::from(self.checksum.last)
+    }
+}
+
+/// A checksum of the base offsets of consecutive batches after an index point.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OffsetChecksum {
+    /// Bytes from the point to the last of these batches.
+    pub last: u16,
+    /// The XOR of their hashes.
+    pub sum: u32,
+}
+
+impl OffsetChecksum {
+    /// Covers no batch.
+    pub const NONE: OffsetChecksum = OffsetChecksum { last: 0, sum: 0 };
+
+    /// Adds the batch at `distance` bytes from the point; `None` if that is too far.
+    pub(crate) fn with(self, distance: u64, base: Offset) -> Option<OffsetChecksum> {
+        let sum = self.sum ^ OffsetChecksum::hash(distance, base);
+        Some(OffsetChecksum { last: u16::try_from(distance).ok()?, sum })
+    }
+
+    pub(crate) fn hash(distance: u64, base: Offset) -> u32 {
+        mix(mix(distance) ^ base.0.cast_unsigned()) as u32
+    }
+}
+
+/// The finalizer of SplitMix64. Index files and other brokers depend on its values.
+pub(crate) fn mix(x: u64) -> u64 {
+    let x = (x ^ (x >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    let x = (x ^ (x >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+    x ^ (x >> 31)
 }
 
 /// No segment is longer, nor anything in one: so that positions from a disk can be summed up.
@@ -102,7 +149,7 @@ pub(crate) fn get_position(fields: &mut Fields<'_>) -> Option<Position> {
     Some(Position { segment: get_offset(fields)?, at: get_length(fields)? })
 }
 
-/// One point: 24 bytes.
+/// One point without its checksum: 24 bytes.
 pub(crate) fn put_point(out: &mut BytesMut, point: &Point) {
     out.put_i64_le(point.offset.0);
     out.put_u64_le(point.at);
@@ -112,5 +159,5 @@ pub(crate) fn put_point(out: &mut BytesMut, point: &Point) {
 /// The inverse of [`put_point`].
 pub(crate) fn get_point(fields: &mut Fields<'_>) -> Option<Point> {
     let (offset, at) = (get_offset(fields)?, get_length(fields)?);
-    Some(Point { offset, at, max_before: Timestamp(fields.i64()?) })
+    Some(Point::new(offset, at, Timestamp(fields.i64()?)))
 }

@@ -85,7 +85,7 @@ impl CleanedFile {
             spacing,
             whole: 0,
             partial: Vec::new(),
-            points: Points::default(),
+            points: Points::with_gaps(),
             max_timestamp: Timestamp::NONE,
             gone: None,
             differs: false,

@@ -107,6 +107,9 @@ impl Log {
         let position = self.watermarks.end().position;
         let stored = BatchHeader { base_offset: base, leader_epoch: epoch, ..batch.header };
         self.push(now, position, &stored, (batch.bytes, copied));
+        if base > end {
+            self.active().index.note_gap();
+        }
         self.active().note(base, position.at, max_timestamp, now.wall);
         self.epochs.append(epoch, base, end);
         self.note_producer(&stored, batch.bytes, position);

@@ -3,12 +3,12 @@
 //! The CRC covers neither the base offset, the length, the leader epoch nor the magic. A wrong
 //! length fails the CRC, and the epoch table gives the epoch. A wrong base offset makes a batch
 //! overlap a neighbour or an index point, so a batch is sound only once the next header fits too.
-//! A batch that has moved within a gap of a compacted log overlaps nothing, and passes.
+//! A batch that has moved within a gap of a compacted log fails the checksum of its index point.
 
 use std::sync::Arc;
 
-use crate::log::{Cause, Expected, Piece};
-use crate::position::{Boundary, Position};
+use crate::log::{Cause, Expected, OffsetCheck, Piece};
+use crate::position::{Boundary, Point, Position};
 use crate::record::BatchHeader;
 use crate::record::batch::{ATTRIBUTES_AT, HEADER_LEN};
 
@@ -28,6 +28,10 @@ pub struct BatchCheck {
     header: [u8; HEADER_LEN],
     crc: u32,
     checks_crc: bool,
+    offsets: Option<OffsetCheck>,
+    /// Whether any batch has followed a gap, and whether the index has covered all batches.
+    has_gap: bool,
+    is_covered: bool,
 }
 
 impl BatchCheck {
@@ -44,6 +48,9 @@ impl BatchCheck {
             header: [0; HEADER_LEN],
             crc: 0,
             checks_crc: true,
+            offsets: Some(OffsetCheck::default()),
+            has_gap: false,
+            is_covered: true,
             expected,
         }
     }
@@ -60,6 +67,22 @@ impl BatchCheck {
     /// For a reader that compares the CRCs itself.
     pub(crate) fn without_crc(self) -> BatchCheck {
         BatchCheck { checks_crc: false, ..self }
+    }
+
+    /// For a reader that compares the checksums of the index points itself.
+    pub(super) fn without_offset_checksums(self) -> BatchCheck {
+        BatchCheck { offsets: None, ..self }
+    }
+
+    /// The index point whose checksum may yet fail batches that have passed.
+    pub(super) fn pending(&self) -> Option<Point> {
+        self.offsets?.pending()
+    }
+
+    /// Whether a batch could move within a gap and still pass.
+    pub(crate) fn lacks_checksums(&self) -> bool {
+        let ends_early = self.is_complete() && self.sound.offset < self.expected.offsets.end;
+        (self.has_gap || ends_early) && !self.is_covered
     }
 
     /// What it compares with.
@@ -144,6 +167,16 @@ impl BatchCheck {
             return Err(Cause::Offset);
         }
         self.confirm(passed);
+        self.has_gap |= header.base_offset > self.sound.offset;
+        if let Some(offsets) = &mut self.offsets {
+            match offsets.take(&self.expected.points, self.batch_at, header.base_offset) {
+                Ok(is_covered) => self.is_covered &= is_covered,
+                Err(point) => {
+                    (self.sound.offset, self.sound.position.at) = (point.offset, point.at);
+                    return Err(Cause::Offset);
+                }
+            }
+        }
         (self.current, self.crc) = (Some(header), crc32c::crc32c(&self.header[ATTRIBUTES_AT..]));
         Ok(())
     }

@@ -3,7 +3,7 @@
 
 use crate::file::{SegmentGeneration, SegmentId};
 use crate::id::{AgingTime, Offset, Timestamp};
-use crate::log::{FileLease, Index, Log, Segment};
+use crate::log::{Damage, FileLease, Index, Log, Segment};
 use crate::position::{Position, SegmentEnd};
 
 /// What a log knows of its cleaning.
@@ -80,7 +80,7 @@ impl Log {
         let config = self.config.compaction;
         let (dirt, is_overdue) = config.compacts.then(|| self.cleanable(now))??;
         let is_due = is_overdue || dirt.share > config.min_dirty;
-        let is_sound = || self.segments.iter().all(|segment| segment.damage.is_empty());
+        let is_sound = || Damage::of(self).next().is_none();
         (dirt.share > 0 && is_due && is_sound()).then_some(dirt)
     }
 

@@ -73,6 +73,11 @@ impl Index {
         self.recent.offer(offset, at, max_before, self.spacing);
     }
 
+    /// The next batch follows a gap.
+    pub fn note_gap(&mut self) {
+        self.recent.note_gap();
+    }
+
     /// Appends points that a manifest has; `false` when they are not ascending.
     #[must_use]
     pub fn restore(&mut self, points: Vec<Point>) -> bool {

@@ -3,6 +3,7 @@
 //! ```text
 //! page     magic u32 | checksum u32 | base offset i64 | until u64 | count u32 | point …, 512 bytes
 //! point    offset i64 | position u64 | greatest timestamp before it i64
+//! then, for each point, its `OffsetChecksum`: last u16 | sum u32; zeros in earlier releases
 //! ```
 //! Little-endian; the checksum is CRC-32C over what follows it in the page, zeros at its end too.
 //! The page `k` has the points of the segment's `k`th megabyte; `until` is where that ends, or the
@@ -19,7 +20,7 @@ use crate::id::Offset;
 use crate::little_endian::{Fields, put_list};
 use crate::log::Log;
 use crate::log::points::{POINT_SPACING, Points};
-use crate::position::{Point, Position, get_point, put_point};
+use crate::position::{OffsetChecksum, Point, Position, get_point, put_point};
 
 const MAGIC: u32 = u32::from_le_bytes(*b"CLX2");
 const FIRST_MAGIC: u32 = u32::from_le_bytes(*b"CLX1");
@@ -57,7 +58,12 @@ impl Page {
             return None;
         }
         let (base, until) = (Offset(fields.i64()?), fields.u64()?);
-        Some(Page { base, until, points: fields.list(get_point)? })
+        let mut points = fields.list(get_point)?;
+        for point in &mut points {
+            let last = u16::from_le_bytes(fields.array()?);
+            point.checksum = OffsetChecksum { last, sum: fields.u32()? };
+        }
+        Some(Page { base, until, points })
     }
 }
 
@@ -152,6 +158,13 @@ fn pages(base: Offset, points: &Points, span: u64, of: Range<u64>) -> Pages {
         // Points have their distances, so that there are never more.
         let points = &points[..points.len().min(PAGE_POINTS)];
         put_list(&mut out, points, put_point);
+        for point in points {
+            // After a crash, other batches may follow the range.
+            let is_final = point.last_covered() < of.end;
+            let checksum = if is_final { point.checksum } else { OffsetChecksum::NONE };
+            out.put_u16_le(checksum.last);
+            out.put_u32_le(checksum.sum);
+        }
         out.resize(page + PAGE_BYTES, 0);
         let checksum = crc32c::crc32c(&out[page + 8..]);
         out[page + 4..page + 8].copy_from_slice(&checksum.to_le_bytes());

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use crate::file::SegmentId;
 use crate::id::{LeaderEpoch, Offset, ProducerId, Timestamp};
+use crate::log::offset_check::{lacks_index, verifiable_end};
 use crate::log::{
     Damage, EpochEnd, Expected, Index, Isolation, Log, NotLoaded, Piece, Points, ReadError, Segment,
 };
@@ -219,10 +220,14 @@ impl Log {
             Some(stop) if stop == start => return self.look(start),
             stop => end = stop.unwrap_or(end),
         }
+        if seen.is_none() && lacks_index(self, start) {
+            return Plan::NeedIndex(self.segment_id(start.segment));
+        }
         // Otherwise only the batches' headers tell where the bound is.
         if start < bound.position {
             end = end.min(bound.position);
-            if let Some(cut) = if end <= limit { Some(end) } else { self.known_cut(start, limit) } {
+            let cut = if end <= limit { Some(end) } else { self.known_cut(start, limit) };
+            if let Some(cut) = cut.and_then(|cut| verifiable_end(self, start, cut)) {
                 return self.found(start, cut, bound.offset, want);
             }
         }

@@ -2,30 +2,69 @@
 //! greatest timestamp before it. Derived from the batches.
 
 use crate::id::{Offset, Timestamp};
-use crate::position::Point;
+use crate::position::{OffsetChecksum, Point};
 
 /// Bytes between two points, unless a batch is larger.
 pub const POINT_SPACING: u64 = 64 << 10;
 
 /// A segment's points, ascending.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Points(Vec<Point>);
+#[derive(Clone, Debug, Default, Eq)]
+pub struct Points {
+    all: Vec<Point>,
+    /// Of the batches after the last point, if all of them were offered.
+    running: Option<OffsetChecksum>,
+    has_gaps: bool,
+}
+
+impl PartialEq for Points {
+    fn eq(&self, other: &Points) -> bool {
+        self.all == other.all
+    }
+}
 
 impl Points {
-    /// Notes a batch that starts at `at`, if the last point is `spacing` bytes behind.
+    /// For a new file whose offsets may have gaps.
+    #[must_use]
+    pub fn with_gaps() -> Points {
+        Points { has_gaps: true, ..Points::default() }
+    }
+
+    /// Notes a batch that starts at `at`. It gets a point if the last is `spacing` bytes behind.
     pub fn offer(&mut self, offset: Offset, at: u64, max_before: Timestamp, spacing: u64) {
-        let last = self.0.last().map(|point| point.at);
-        if last.is_none_or(|last| at >= last + spacing) {
-            self.0.push(Point { offset, at, max_before });
+        match self.all.last().filter(|last| at < last.at + spacing) {
+            Some(last) => {
+                self.running = self.running.and_then(|sum| sum.with(at - last.at, offset));
+            }
+            None => {
+                self.all.push(Point::new(offset, at, max_before));
+                self.running = Some(OffsetChecksum::NONE);
+            }
         }
+        if self.has_gaps {
+            self.note_gap();
+        }
+    }
+
+    /// Gives the last point and all later ones a checksum.
+    pub fn note_gap(&mut self) {
+        self.has_gaps = true;
+        if let Some((last, running)) = self.all.last_mut().zip(self.running) {
+            last.checksum = running;
+        }
+    }
+
+    /// Ends the last point's checksum, since the next batch is not offered.
+    pub fn note_damage(&mut self) {
+        self.running = None;
     }
 
     /// Appends a point that a manifest or an index file holds; `false` when it is not ascending.
     #[must_use]
     pub fn restore(&mut self, point: Point) -> bool {
-        let ascends = self.0.last().is_none_or(|l| l.at < point.at && l.offset < point.offset);
+        let ascends = self.all.last().is_none_or(|l| l.at < point.at && l.offset < point.offset);
         if ascends {
-            self.0.push(point);
+            self.all.push(point);
+            self.running = None;
         }
         ascends
     }
@@ -51,42 +90,42 @@ impl Points {
     /// The first point from a position in the file on.
     #[must_use]
     pub fn first_from(&self, at: u64) -> Option<Point> {
-        self.0.get(self.0.partition_point(|point| point.at < at)).copied()
+        self.all.get(self.all.partition_point(|point| point.at < at)).copied()
     }
 
     fn last_where(&self, holds: impl Fn(&Point) -> bool) -> Option<Point> {
-        self.0.partition_point(holds).checked_sub(1).map(|at| self.0[at])
+        self.all.partition_point(holds).checked_sub(1).map(|at| self.all[at])
     }
 
     /// The points in `from..to`, positions in the file.
     #[must_use]
     pub fn between(&self, from: u64, to: u64) -> &[Point] {
-        let start = self.0.partition_point(|point| point.at < from);
-        let end = self.0.partition_point(|point| point.at < to);
-        &self.0[start..end.max(start)]
+        let start = self.all.partition_point(|point| point.at < from);
+        let end = self.all.partition_point(|point| point.at < to);
+        &self.all[start..end.max(start)]
     }
 
     /// All points.
     #[must_use]
     pub fn all(&self) -> &[Point] {
-        &self.0
+        &self.all
     }
 
     /// Takes the points before a position away, and their memory.
     pub fn take_before(&mut self, at: u64) -> Points {
-        let rest = self.0.split_off(self.0.partition_point(|point| point.at < at));
-        Points(std::mem::replace(&mut self.0, rest))
+        let rest = self.all.split_off(self.all.partition_point(|point| point.at < at));
+        Points { all: std::mem::replace(&mut self.all, rest), ..Points::default() }
     }
 
     /// Appends points that come behind these.
     pub fn append(&mut self, mut later: Points) {
-        self.0.append(&mut later.0);
+        self.all.append(&mut later.all);
     }
 
     /// Bytes of memory that they take.
     #[must_use]
     pub fn memory(&self) -> u64 {
-        (self.0.capacity() * size_of::<Point>()) as u64
+        (self.all.capacity() * size_of::<Point>()) as u64
     }
 }
 

@@ -7,6 +7,7 @@ use corelog_mem::BLOCK;
 
 use crate::file::SegmentId;
 use crate::id::Offset;
+use crate::log::offset_check::{locate, point_at};
 use crate::log::{BatchCheck, Cause, Damage, Expected, Log, Window};
 use crate::position::{Boundary, Layout, Position};
 use crate::record::BatchHeader;
@@ -30,6 +31,8 @@ pub(crate) enum Scanned {
 pub(crate) struct Scan {
     layout: Layout,
     check: BatchCheck,
+    /// The batches since an index point with a checksum. They are reported at the next point.
+    held: Vec<(Position, BatchHeader)>,
     /// The start of a damaged range whose end is not known yet.
     damaged: Option<(Boundary, Cause)>,
     /// While a header is searched for: the next byte, and the last bytes before that one.
@@ -75,7 +78,8 @@ impl Scan {
     pub(crate) fn new(log: &Log, from: Position) -> Scan {
         Scan {
             layout: log.layout,
-            check: BatchCheck::new(Expected::rest(log, from)),
+            check: BatchCheck::new(Expected::rest(log, from)).without_offset_checksums(),
+            held: Vec::new(),
             damaged: None,
             search: None,
             fallback: None,
@@ -95,6 +99,9 @@ impl Scan {
 
     /// Everything before this boundary has been reported.
     pub(crate) fn reported(&self) -> Boundary {
+        if let Some(&(position, header)) = self.held.first() {
+            return Boundary { offset: header.base_offset, position };
+        }
         match (self.damaged, self.check.sound()) {
             (Some((start, _)), _) => start,
             (None, sound) if self.check.is_complete() => {
@@ -152,7 +159,37 @@ impl Scan {
             found.extend(self.end_damage(end, until));
             self.check.restart(end);
         }
-        found
+        self.check_offsets(found)
+    }
+
+    /// Holds batches back until the checksum of their index point can be compared.
+    fn check_offsets(&mut self, found: Vec<Scanned>) -> Vec<Scanned> {
+        let (expected, mut checked) = (self.check.expected(), Vec::new());
+        let has_checksum =
+            |at| point_at(&expected.points, at).is_some_and(|point| point.last_covered() > at);
+        for one in found {
+            let (position, header) = match one {
+                Scanned::Batch(at, header) if !self.held.is_empty() || has_checksum(at.at) => {
+                    (at, header)
+                }
+                _ => {
+                    checked.extend(self.held.drain(..).map(|(at, one)| Scanned::Batch(at, one)));
+                    checked.push(one);
+                    continue;
+                }
+            };
+            self.held.push((position, header));
+            if position.at + header.total_len() as u64 == expected.limit_after(position.at).0 {
+                let damage = locate(expected, &self.held);
+                checked.extend(self.held.drain(..).filter_map(|(position, header)| {
+                    match damage.filter(|damage| (damage.at..damage.end).contains(&position.at)) {
+                        Some(one) => (one.at == position.at).then_some(Scanned::Damage(one)),
+                        None => Some(Scanned::Batch(position, header)),
+                    }
+                }));
+            }
+        }
+        checked
     }
 
     fn verify(&mut self, bytes: &[u8], found: &mut Vec<Scanned>) {

@@ -5,6 +5,7 @@ use bytes::Bytes;
 
 use crate::id::Offset;
 use crate::log::{BatchCheck, Cause, Damage, Expected, Log, Window};
+use crate::position::Point;
 use crate::record::batch::HEADER_LEN;
 
 /// The most bytes of one further read.
@@ -21,15 +22,31 @@ pub(crate) struct WindowCheck {
 }
 
 impl WindowCheck {
+    /// The index points of a window, for the case that the index is evicted during the read.
+    pub(crate) fn points(log: &Log, Window { position, len, .. }: Window) -> Vec<Point> {
+        let loaded = log.segment(position.segment).and_then(|segment| segment.index.loaded());
+        let end = position.at + u64::from(len);
+        loaded.map_or(Vec::new(), |points| points.between(position.at, end).to_vec())
+    }
+
     /// Starts with the readable bytes of a window.
-    pub(crate) fn new(log: &Log, window: Window, bytes: Bytes, wanted: Option<Offset>) -> Self {
+    pub(crate) fn new(
+        log: &Log,
+        (window, points): (Window, &[Point]),
+        bytes: Bytes,
+        wanted: Option<Offset>,
+    ) -> Self {
         let from = window.position;
         let index = &log.segment(from.segment).expect("the window is current").index;
         let point = index.first_from(from.at + u64::from(window.len));
         let end = Damage::stop(log, from).unwrap_or(log.end_of_segment(from)).at;
         let end = point.map_or(end, |point| point.at.min(end)).max(from.at);
         let bytes = bytes.slice(..bytes.len().min((end - from.at) as usize));
-        let mut check = BatchCheck::new(Expected::of(log, from, end));
+        let mut expected = Expected::of(log, from, end);
+        if index.loaded().is_none() {
+            expected.points.splice(..0, points.iter().copied().filter(|point| point.at < end));
+        }
+        let mut check = BatchCheck::new(expected);
         let has_failed = check.feed(&bytes).is_err();
         WindowCheck { check, bytes, wanted, has_failed }
     }
@@ -38,12 +55,15 @@ impl WindowCheck {
     pub(crate) fn next(&self, log: &Log) -> Option<Window> {
         let (sound, position) = (self.sound_len(), self.check.position());
         let has_all = sound > 0 && (self.wanted.is_none() || sound + HEADER_LEN > self.bytes.len());
-        if self.has_failed || has_all || self.check.is_complete() || self.is_enough_for_fetch() {
+        let pending = self.check.pending().map(|point| point.last_covered());
+        let is_enough = pending.is_none() && (has_all || self.is_enough_for_fetch());
+        if self.has_failed || self.check.is_complete() || is_enough {
             return None;
         }
         let batch = self.check.current().map_or(0, |header| header.total_len());
         let end = position.at.max(self.check.sound().position.at + batch as u64);
-        let end = self.check.expected().bytes.end.min(end + HEADER_LEN as u64);
+        let end =
+            self.check.expected().bytes.end.min(end.max(pending.unwrap_or(0)) + HEADER_LEN as u64);
         Some(Window::unmixed(log, position, READ_BYTES.min(end - position.at)))
     }
 

@@ -531,7 +531,7 @@ mod tests {
                 first_timestamp: Timestamp(4),
                 appended: Timestamp(9),
                 indexed: 1 << 20,
-                points: vec![Point { offset: Offset(10), at: 0, max_before: Timestamp::NONE }],
+                points: vec![Point::new(Offset(10), 0, Timestamp::NONE)],
                 epochs: vec![(LeaderEpoch(2), Offset(10))],
                 aborted: vec![AbortedTransaction {
                     producer: ProducerId(7),

@@ -10,6 +10,7 @@ use crate::io::event::Outcome;
 use crate::log::{Damage, Expected, Log, ReadError, Window, WindowCheck};
 use crate::partition::read::Reader;
 use crate::partition::{Partitions, Search};
+use crate::position::Point;
 use crate::storage::{LogSlot, Storage, suspect};
 
 /// A window that is being read.
@@ -17,6 +18,7 @@ use crate::storage::{LogSlot, Storage, suspect};
 pub(super) struct Look {
     slot: LogSlot,
     window: Window,
+    points: Vec<Point>,
     purpose: Purpose,
     /// Once the window has arrived: its check, and the further read that the check waits for.
     checking: Option<(WindowCheck, Window)>,
@@ -92,7 +94,7 @@ impl Look {
             Purpose::Read(reader) => Some(reader.offset()),
             Purpose::Search(_) | Purpose::Cut => None,
         };
-        Some(WindowCheck::new(log, self.window, whole, wanted))
+        Some(WindowCheck::new(log, (self.window, &self.points), whole, wanted))
     }
 
     /// The first batch is damaged. A truncation decides itself whether it needs that batch.
@@ -122,7 +124,9 @@ impl Partitions {
         purpose: Purpose,
         cx: &mut Context<'_>,
     ) {
-        Look { slot, window, purpose, checking: None }.start_read(self, cx);
+        let Ok(log) = self.storage.log(slot) else { return };
+        let points = WindowCheck::points(log, window);
+        Look { slot, window, points, purpose, checking: None }.start_read(self, cx);
     }
 
     /// Stored bytes have come, or not.

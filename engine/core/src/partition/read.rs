@@ -153,7 +153,7 @@ impl Partitions {
     fn carry_out(
         &mut self,
         slot: LogSlot,
-        reader: Reader,
+        mut reader: Reader,
         plan: Plan,
         cx: &mut Context<'_>,
     ) -> u64 {
@@ -182,6 +182,10 @@ impl Partitions {
                 reader.may_take()
             }
             Plan::NeedIndex(segment) => {
+                if segment.base > reader.want.offset {
+                    // The read has passed a gap, and memory may not hold both segments' indexes.
+                    (reader.want.offset, reader.want.last_epoch) = (segment.base, None);
+                }
                 self.await_index(slot, segment, Interrupted::Read(reader), cx);
                 reader.may_take()
             }

@@ -25,7 +25,7 @@ impl Output {
     /// An empty file with so many bytes between two index points.
     #[must_use]
     pub fn new(spacing: u64) -> Output {
-        let (rest, points) = Default::default();
+        let (rest, points) = (Vec::new(), Points::with_gaps());
         Output { spacing, taken: 0, rest, points, max_timestamp: Timestamp::NONE }
     }
 

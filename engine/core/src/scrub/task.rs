@@ -7,7 +7,7 @@ use crate::io::event::Outcome;
 use crate::io::message::{CallPart, OwnerCall};
 use crate::io::verify::Verified;
 use crate::log::{Damage, ReadError, Scan, Scanned, Window};
-use crate::position::Position;
+use crate::position::{Position, mix};
 use crate::record::BatchHeader;
 use crate::storage::{LogSlot, Storage, awaits_index};
 
@@ -66,7 +66,11 @@ impl Task {
             self.index = None;
         }
         if self.scan.is_none() {
-            let start = self.from.max(log.watermarks().log_start());
+            // The cleaner and moves read deleted records too, and pass only recorded damage.
+            let start = self.from.max(match self.call {
+                Some(_) => log.watermarks().log_start(),
+                None => log.segment_of(self.from).base,
+            });
             self.verified = Verified { start, next: start, ..Verified::default() };
             if start >= until {
                 return Ok(Some(self.finish(start, until)));
@@ -144,12 +148,6 @@ impl Task {
 
 /// Brokers of different versions compare sums of this hash, so it must never change.
 fn hash(header: &BatchHeader) -> u64 {
-    // The finalizer of SplitMix64.
-    let mix = |x: u64| {
-        let x = (x ^ (x >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let x = (x ^ (x >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        x ^ (x >> 31)
-    };
     let rest = u64::from(header.leader_epoch.0.cast_unsigned()) << 32 | u64::from(header.crc);
     mix(mix(header.base_offset.0.cast_unsigned()) ^ rest)
 }

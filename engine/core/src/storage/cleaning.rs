@@ -19,10 +19,10 @@ use crate::cleaner::{
 use crate::id::{AgingTime, EffectId, Instant, Offset, ProducerId, Timestamp, TopicPartition};
 use crate::invariant;
 use crate::io::context::Context;
-use crate::io::effect::{Durability, FileAction, Notice, ReadFile, WriteSegment};
+use crate::io::effect::{Durability, FileAction, Notice, ReadFile, ReadIndex, WriteSegment};
 use crate::io::event::{Failure, Health, Outcome};
 use crate::io::job::{Job, RunJob};
-use crate::log::{CleanedSegment, Dirt, Log, Source, purge, whole_index};
+use crate::log::{Dirt, Log, Source, purge, whole_index};
 use crate::position::Layout;
 use crate::storage::cleaning_step::{CleanerView, Progress, Stage, Step, Stopped, check_disk};
 use crate::storage::merge::{Lacks, Merge};
@@ -159,6 +159,9 @@ impl Cleaning {
     ) -> Step {
         self.under_way -= 1;
         self.goes_on(view)?;
+        if self.reading.take_index(&view.logs[&self.slot].log, &outcome)? {
+            return self.next_piece(view, cx);
+        }
         self.reading.verify(self.slot, &outcome, view)?;
         match outcome {
             Outcome::Read(bytes) => self.take_piece(bytes, view, cx),
@@ -239,6 +242,11 @@ impl Cleaning {
             Stage::Producers(after) => return self.look_up_producers(after, view),
             Stage::Aborted(from) => return self.look_up_aborted(from, view),
             _ => {}
+        }
+        if let Some(segment) = self.reading.prepare(&view.logs[&self.slot].log)? {
+            let id = self.begin_effect(view, cx)?;
+            cx.fx.indexes.push(ReadIndex { id, segment });
+            return Ok(Progress::Waiting);
         }
         if let Some((segment, at, len)) = self.reading.next(self.piece_bytes) {
             let id = self.begin_effect(view, cx)?;
@@ -375,7 +383,7 @@ impl Cleaning {
         self.reading.advance(taken).ok_or(Uncleanable::Damaged(taken.bytes))?;
         self.moved += taken.bytes;
         let merge = self.stage.merge(self.partition);
-        merge.file = file;
+        merge.file = CleanedFile { differs: file.differs || self.reading.needs_rewrite(), ..file };
         match blocks {
             Some(blocks) => self.write_cleaned(blocks, view, cx),
             None => self.pause_cleaning(view),
@@ -460,13 +468,7 @@ impl Cleaning {
     fn replace_segments(&mut self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) -> Step {
         let stored = view.logs.get_mut(&self.slot).ok_or(Stopped::Changed)?;
         let merge = self.stage.merge(self.partition);
-        let file = &merge.file;
-        let cleaned = CleanedSegment {
-            segment: merge.segment,
-            bytes: file.len(),
-            spacing: file.spacing,
-            max_timestamp: file.max_timestamp,
-        };
+        let cleaned = merge.cleaned();
         let freed = stored.log.replace(&merge.sources, cleaned).ok_or(Stopped::Changed)?;
         self.left = std::mem::take(&mut merge.file.transactions);
         purge::raise(&mut stored.log, self.left.purged);

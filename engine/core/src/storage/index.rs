@@ -11,7 +11,9 @@ use crate::io::context::Context;
 use crate::io::effect::{FileAction, Notice, ReadFile, ReadIndex};
 use crate::io::event::{Failure, Outcome};
 use crate::io::message::{CallPart, OwnerCall};
-use crate::log::{Damage, Decoded, Lack, Log, Points, ReadError, Scan, Scanned, Window};
+use crate::log::{
+    Damage, Decoded, Lack, Log, Points, ReadError, Scan, Scanned, Window, may_have_gaps,
+};
 use crate::position::Position;
 use crate::storage::{LogSlot, Operation, Storage, StorageNews};
 
@@ -114,7 +116,10 @@ impl Indexes {
 impl Rebuild {
     /// Goes on where what is known ends.
     fn new(segment: SegmentId, lack: Lack, known: Decoded, log: &Log) -> Rebuild {
-        let points = known.points;
+        let mut points = known.points;
+        if may_have_gaps(log, log.segment_of(segment.base)) {
+            points.note_gap();
+        }
         let last = points.all().last().copied();
         let from = Position { segment: segment.base, at: last.map_or(0, |point| point.at) };
         Rebuild {
@@ -141,7 +146,10 @@ impl Rebuild {
                     self.points.offer(header.base_offset, at, self.max_timestamp, self.spacing);
                     self.max_timestamp = self.max_timestamp.max(header.max_timestamp);
                 }
-                Scanned::Damage(damage) => self.damaged = self.damaged.or(Some(damage.from)),
+                Scanned::Damage(damage) => {
+                    self.points.note_damage();
+                    self.damaged = self.damaged.or(Some(damage.from));
+                }
             }
         }
         Ok(())

@@ -7,7 +7,7 @@ use corelog_mem::SlabSlice;
 
 use crate::cleaner::{CleanedFile, Left};
 use crate::file::SegmentId;
-use crate::log::Source;
+use crate::log::{CleanedSegment, Source};
 
 /// The file that is being made of them.
 #[derive(Debug)]
@@ -73,6 +73,12 @@ impl Merge {
             self.file.transactions = transactions;
         }
         self.file.finish()
+    }
+
+    /// The description of the complete file.
+    pub(super) fn cleaned(&self) -> CleanedSegment {
+        let CleanedFile { spacing, max_timestamp, .. } = self.file;
+        CleanedSegment { segment: self.segment, bytes: self.file.len(), spacing, max_timestamp }
     }
 
     fn note_useful(&mut self) {

@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use crate::cleaner::{Taken, Uncleanable};
 use crate::file::SegmentId;
 use crate::io::event::Outcome;
-use crate::log::{BatchCheck, Expected, Source};
+use crate::log::{BatchCheck, Damage, Expected, Log, Source};
 use crate::position::Position;
 use crate::storage::LogSlot;
 use crate::storage::cleaning_step::{CleanerView, Stopped};
@@ -22,6 +22,8 @@ pub(super) struct Reading {
     is_in_flight: bool,
     /// Of the first segment's headers. The jobs compare the CRCs, off the shard.
     check: Option<BatchCheck>,
+    awaits_index: bool,
+    needs_rewrite: bool,
 }
 
 impl Reading {
@@ -32,6 +34,51 @@ impl Reading {
 
     pub(super) fn of(sources: Vec<Source>) -> Reading {
         Reading { sources: sources.into(), ..Reading::default() }
+    }
+
+    /// Whether a segment has damaged deleted records, or gaps that its index does not cover.
+    pub(super) fn needs_rewrite(&self) -> bool {
+        self.needs_rewrite
+    }
+
+    /// Prepares the next piece. Returns the segment whose index file must be read first.
+    pub(super) fn prepare(&mut self, log: &Log) -> Result<Option<SegmentId>, Stopped> {
+        let Some(source) = self.sources.front().filter(|_| self.check.is_none()) else {
+            return Ok(None);
+        };
+        if log.segment_of(source.segment.base).index.loaded().is_some() {
+            return self.begin_segment(log, &[]).map(|()| None);
+        }
+        self.awaits_index = true;
+        Ok(Some(source.segment))
+    }
+
+    /// Takes the outcome of an effect, and returns whether that was the read of an index file.
+    pub(super) fn take_index(&mut self, log: &Log, outcome: &Outcome) -> Result<bool, Stopped> {
+        if !std::mem::take(&mut self.awaits_index) {
+            return Ok(false);
+        }
+        let file = if let Outcome::Read(bytes) = outcome { &bytes[..] } else { &[] };
+        self.begin_segment(log, file).map(|()| true)
+    }
+
+    /// Starts after any damage below the log start offset, which no repair removes.
+    fn begin_segment(&mut self, log: &Log, index_file: &[u8]) -> Result<(), Stopped> {
+        let (Source { segment, end }, log_start) = (self.sources[0], log.watermarks().log_start());
+        let deleted =
+            Damage::in_segment(log, segment.base).iter().rfind(|one| one.until <= log_start);
+        self.at = deleted.map_or(0, |damage| damage.end);
+        if !log.has_segment(segment.base) || (deleted.is_some() && self.at == end.bytes) {
+            return Err(Stopped::Changed);
+        }
+        self.needs_rewrite |= deleted.is_some();
+        let mut expected = Expected::rest(log, Position { segment: segment.base, at: self.at });
+        if expected.points.is_empty() {
+            let points = log.decode_index(segment.base, index_file, end.bytes).points;
+            expected.points = points.between(self.at, end.bytes).to_vec();
+        }
+        self.check = Some(BatchCheck::new(expected).without_crc());
+        Ok(())
     }
 
     /// The next piece of at least `piece` bytes, if the segment has them; `None` at the end of all.
@@ -57,8 +104,7 @@ impl Reading {
         if !log.has_segment(base) {
             return Err(Stopped::Changed);
         }
-        let start = || BatchCheck::new(Expected::rest(log, Position::start_of(base))).without_crc();
-        let check = self.check.get_or_insert_with(start);
+        let check = self.check.as_mut().expect("the piece was prepared");
         let Outcome::Read(bytes) = outcome else {
             self.suspect(slot, view);
             return Ok(());
@@ -67,6 +113,7 @@ impl Reading {
             self.suspect(slot, view);
             return Err(Uncleanable::Damaged(0).into());
         }
+        self.needs_rewrite |= check.lacks_checksums();
         Ok(())
     }
 

@@ -258,7 +258,7 @@ fn full_log(points: impl Iterator<Item = u64>, stored: u64, end: u64) -> LogImag
     let index = &mut log.segments[0].index;
     let points = points.map(|point| {
         let (at, before) = (point * (PAGE_SPAN / 16), Timestamp(point as i64));
-        Point { offset: Offset(point as i64), at, max_before: before }
+        Point::new(Offset(point as i64), at, before)
     });
     assert!(index.restore(points.collect()));
     index.set_stored(stored);
