@@ -28,7 +28,7 @@ mod rewind;
 mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound;
+use std::ops::{Bound, RangeInclusive};
 
 use self::ages::Ages;
 use self::awaited::Awaited;
@@ -164,6 +164,14 @@ impl Producers {
             coordinator_epoch: entry.coordinator_epoch(),
             open: entry.open(),
         })
+    }
+
+    /// The producers that have ended a transaction, each with its first and last known offset.
+    pub fn transactional(
+        &self,
+    ) -> impl Iterator<Item = (ProducerId, ProducerEpoch, RangeInclusive<Offset>)> {
+        let ended = self.entries.iter().filter(|(_, entry)| entry.coordinator_epoch() >= 0);
+        ended.map(|(id, entry)| (*id, entry.epoch(), entry.since()..=entry.latest().offset))
     }
 
     /// The first offset of a transaction that is open, or whose marker is at `high` or behind

@@ -354,7 +354,8 @@ fn read_error(error: ReadError) -> PeerError {
         ReadError::FencedEpoch => PeerError::FencedLeaderEpoch,
         ReadError::UnknownEpoch => PeerError::UnknownLeaderEpoch,
         ReadError::OffsetNotAvailable => PeerError::OffsetNotAvailable,
-        ReadError::Offline | ReadError::Damaged => PeerError::KafkaStorageError,
+        ReadError::Offline => PeerError::KafkaStorageError,
+        ReadError::Damaged => PeerError::Other("CORRUPT_MESSAGE"),
     }
 }
 

@@ -13,7 +13,7 @@ use crate::lanes::PIECE;
 use crate::log::{Offsets, Outline};
 use crate::partition::Partitions;
 use crate::replica::Role;
-use crate::rewrite::is_placeholder;
+use crate::rewrite::is_substitute;
 use crate::storage::RepairView;
 
 /// Milliseconds between two checks whether a follower has joined the ISR, which no event announces.
@@ -82,7 +82,7 @@ impl OldLogs {
         if !self.all.contains_key(&partition) {
             return;
         }
-        for append in appends.iter().filter(|append| is_placeholder(&append.header)) {
+        for append in appends.iter().filter(|append| is_substitute(&append.header)) {
             let Offsets::Kept { after } = append.offsets else {
                 unreachable!("a follower of {partition:?} assigns offsets")
             };

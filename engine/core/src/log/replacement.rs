@@ -27,6 +27,8 @@ pub struct Replacement {
     pub files: Vec<(Vec<Source>, CleanedSegment)>,
     /// Present if the files are a copy of another replica, from the log start offset on.
     pub history: Option<CopiedHistory>,
+    /// Whether the files may have records that this log had compacted away.
+    pub needs_compaction: bool,
 }
 
 impl Replacement {
@@ -54,9 +56,11 @@ impl Replacement {
             freed += swap(log, sources, *file).expect("the log has the replaced segments");
             until = sources[sources.len() - 1].end.next_offset;
         }
-        if let Some(history) = self.history {
+        if self.needs_compaction {
             // The cleaner must see every key again before it drops a tombstone.
             log.cleaning.cleaned = Offset::ZERO;
+        }
+        if let Some(history) = self.history {
             log.cleaning.purged = log.cleaning.purged.max(history.purged.min(until));
             log.epochs = merge_epochs(&log.epochs, &history.epochs);
             log.epochs.trim_before(log.watermarks.log_start());

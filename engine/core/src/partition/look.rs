@@ -53,7 +53,8 @@ impl Look {
             return Err(ReadError::Offline);
         }
         if Damage::stop(log, position) == Some(position) {
-            return self.fail(Damage::error(log));
+            let is_repair = matches!(self.purpose, Purpose::Read(reader) if reader.is_repair());
+            return self.fail(if is_repair { ReadError::Damaged } else { Damage::error(log) });
         }
         let bytes = match storage.bytes_of(self.slot, outcome) {
             Ok(bytes) => bytes,

@@ -60,6 +60,10 @@ impl Reader {
         self.want.offset
     }
 
+    pub(super) fn is_repair(self) -> bool {
+        self.admitted.is_some_and(|admitted| admitted.is_repair)
+    }
+
     /// Bytes of a partition that has something, before it is known how much.
     fn may_take(self) -> u64 {
         u64::from(self.want.max_bytes).max(1)

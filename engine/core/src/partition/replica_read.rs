@@ -20,6 +20,8 @@ pub(super) struct Admitted {
     preferred_replica: Option<BrokerId>,
     is_urgent: bool,
     charge: Charge,
+    /// A repair must tell located damage from a transient error, so it gets `Damaged`.
+    pub(super) is_repair: bool,
 }
 
 /// How a read counts against the leader's replication throttle.
@@ -68,12 +70,19 @@ impl Partitions {
     ) -> Result<(LogSlot, Plan, Admitted), ReadError> {
         let (slot, log) = self.log(part.partition, part.epoch)?;
         let epoch = log.leader_epoch();
+        let is_repair =
+            matches!(sender, Reader::AnyReplica { .. }) && want.isolation == Isolation::LogEnd;
+        let located = |error| match error {
+            ReadError::Offline if is_repair => ReadError::Damaged,
+            error => error,
+        };
         let mut admitted = Admitted {
             slot,
             epoch,
             preferred_replica: None,
             is_urgent: false,
             charge: Charge::None,
+            is_repair,
         };
         want.last_epoch.take_if(|last| *last < LeaderEpoch(0));
         let plan = match (sender, &self.all[&slot].replica) {
@@ -93,7 +102,7 @@ impl Partitions {
                     None => log.plan(*want)?,
                 }
             }
-            (_, Replica::Leader(_) | Replica::Sole(_)) => log.plan(*want)?,
+            (_, Replica::Leader(_) | Replica::Sole(_)) => log.plan(*want).map_err(located)?,
             // Only the leader can tell that an offset is out of range, or that it diverges there.
             (Reader::AnyReplica { .. }, Replica::Follower { .. }) => match part.offset {
                 offset if offset > log.watermarks().end().offset => {
@@ -105,7 +114,7 @@ impl Partitions {
                 {
                     Plan::Ready(Found::default())
                 }
-                _ => log.plan(*want)?,
+                _ => log.plan(*want).map_err(located)?,
             },
             _ => return Err(ReadError::NotLeader),
         };
@@ -164,7 +173,7 @@ impl Partitions {
         result: Result<Fetched, ReadError>,
         cx: &mut Context<'_>,
     ) -> Result<Fetched, ReadError> {
-        let Admitted { slot, epoch, preferred_replica, is_urgent, charge } = admitted;
+        let Admitted { slot, epoch, preferred_replica, is_urgent, charge, .. } = admitted;
         let bytes = result.as_ref().map_or(0, Fetched::len);
         match charge {
             Charge::None => {}

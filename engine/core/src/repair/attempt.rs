@@ -55,7 +55,8 @@ pub(super) struct Attempt {
     /// `None` while a job has it.
     rewrite: Option<Rewrite>,
     peers: Peers,
-    may_skip: bool,
+    /// Whether all transactions of the segments had ended at the start.
+    was_decided: bool,
     /// The file that is being built; `None` after the last.
     file: Option<SegmentId>,
     sealed: Replacement,
@@ -66,7 +67,7 @@ pub(super) struct Attempt {
 impl Attempt {
     pub(super) fn new(
         (slot, sources): (LogSlot, Vec<Source>),
-        (recipe, may_skip): (Recipe, bool),
+        recipe: Recipe,
         peers: Peers,
         view: &mut RepairView<'_>,
     ) -> Result<Attempt, Obstacle> {
@@ -78,7 +79,7 @@ impl Attempt {
             slot,
             rewrite: Some(Rewrite { recipe, output: Output::new(log.config().index_spacing) }),
             peers,
-            may_skip,
+            was_decided: Replacement::may_move(log, sources[sources.len() - 1].end.next_offset),
             file: Some(log.next_cleaned(sources[0].segment)),
             sources,
             sealed: Replacement::default(),
@@ -109,13 +110,14 @@ impl Attempt {
                 Err(Obstacle::Disk(failure))
             }
             (Event::Peer(_, result), _) => {
-                let batches = self.peers.batches(result);
+                let input = self.peers.input(result);
+                let has_batches = matches!(&input, Input::Peer(batches, _) if !batches.is_empty());
                 // A patch checks each batch's epoch. A copy cannot, and takes only committed ones.
                 let is_copy = matches!(self.rewrite, Some(Rewrite { recipe: Recipe::Copy(_), .. }));
-                if is_copy && !batches.is_empty() && self.peers.high_watermark < self.end() {
+                if is_copy && has_batches && self.peers.high_watermark < self.end() {
                     return Err(Obstacle::Undecided);
                 }
-                Ok(self.run(Input::Peer(batches), cx))
+                Ok(self.run(input, cx))
             }
             (Event::Finished(_, Finished::Rewritten(rewritten)), _) => {
                 self.take(*rewritten)?;
@@ -167,14 +169,16 @@ impl Attempt {
         }
         let Some(file) = self.file else { return self.replace(view).map(Progress::Replaced) };
         self.awaited = Awaited::Own;
-        match self.rewrite.as_ref().expect("no job runs").need() {
+        let rewrite = self.rewrite.as_ref().expect("no job runs");
+        let may_drop = matches!(&rewrite.recipe, Recipe::Patch(patch) if patch.may_drop());
+        match rewrite.need() {
             Need::Read(segment, at, len) => {
                 let id = cx.next_effect();
                 cx.fx.reads.push(ReadFile { id, segment, at, len });
                 Ok(Progress::Awaits(id))
             }
             Need::Fetch(offset) => match self.peers.fetch(first.partition, offset, cx) {
-                Err(Obstacle::NoCopy(_) | Obstacle::Compacted(_)) if self.may_skip => {
+                Err(Obstacle::NoCopy(_) | Obstacle::Compacted(_)) if may_drop => {
                     Ok(self.run(Input::Lost, cx))
                 }
                 fetch => {
@@ -208,28 +212,36 @@ impl Attempt {
     }
 
     fn seal(&mut self, file: SegmentId, until: Offset, view: &mut RepairView<'_>) {
+        let is_last = until >= self.end();
         let rewrite = self.rewrite.as_mut().expect("no job runs");
         let (last, index, sealed) = rewrite.output.seal(file);
         self.changes.extend(last.map(|(at, block)| Change::Blocks(file, at, block)));
         let mut actions =
             vec![FileAction::Truncate(file, sealed.bytes), FileAction::WriteIndex(file, index)];
-        match &mut rewrite.recipe {
-            Recipe::Copy(copy) => copy.begin_file(),
-            Recipe::Patch(patch) if patch.dropped().is_empty() => {}
-            Recipe::Patch(_) => {
-                actions.push(FileAction::Quarantine(Quarantine::Segment(self.sources[0].segment)));
+        let kept =
+            self.sources.iter().take_while(|_| is_last).filter(|one| match &rewrite.recipe {
+                Recipe::Copy(copy) => copy.lacks_part_of(one),
+                Recipe::Patch(patch) => !patch.dropped().is_empty(),
+            });
+        actions.extend(kept.map(|one| FileAction::Quarantine(Quarantine::Segment(one.segment))));
+        self.sealed.needs_compaction = match &mut rewrite.recipe {
+            Recipe::Copy(copy) => {
+                copy.begin_file();
+                true
             }
-        }
+            Recipe::Patch(patch) => patch.is_merged(),
+        };
         let log = view.0.any_log_mut(self.slot);
         self.sealed.files.push((log.sources(file.base, until), sealed));
-        self.file = (until < self.end()).then(|| log.next_cleaned(log.segment_id(until)));
+        self.file = (!is_last).then(|| log.next_cleaned(log.segment_id(until)));
         actions.extend(self.file.is_none().then_some(FileAction::Barrier));
         self.changes.extend(actions.into_iter().map(Change::File));
     }
 
     fn replace(&mut self, view: &mut RepairView<'_>) -> Result<RepairNotice, Obstacle> {
         let (segment, end) = (self.sources[0].segment, self.end());
-        let may_move = Replacement::may_move(view.0.any_log_mut(self.slot), end);
+        let may_move =
+            self.was_decided && Replacement::may_move(view.0.any_log_mut(self.slot), end);
         let notice = match self.rewrite.take().expect("no job runs").recipe {
             Recipe::Patch(patch) if may_move || !patch.moves_batches() => match patch.dropped() {
                 [] => RepairNotice::Patched(segment, self.peers.used.clone()),

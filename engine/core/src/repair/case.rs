@@ -130,7 +130,8 @@ impl Case {
             let (sources, holes) = (log.sources(base, until), log.segment_of(base).damage.clone());
             (Recipe::Patch(Patch::new(log, sources[0], holes, may_skip)), sources)
         };
-        Attempt::new((slot, sources), (recipe, may_skip), Peers::new(peers), view).map(Some)
+        let peers = Peers::new(peers, may_skip.then(|| log.high_watermark_offset()));
+        Attempt::new((slot, sources), recipe, peers, view).map(Some)
     }
 
     pub(super) fn on_replaced(&mut self, notice: RepairNotice) {

@@ -13,7 +13,8 @@ use crate::io::peer::{
 };
 use crate::metadata::image::Address;
 use crate::metadata::record::BrokerId;
-use crate::rewrite::PIECE_BYTES;
+use crate::partition::lost_replicas;
+use crate::rewrite::{Input, PIECE_BYTES};
 
 /// Milliseconds that a replica may wait for its high watermark to pass the offset.
 const WAIT_MS: u32 = 100;
@@ -28,6 +29,10 @@ pub(super) struct Peer {
     /// compacted batches, which only fit those of its leader.
     pub(super) may_be_copied: bool,
     is_in_sync: bool,
+    /// Whether it must have all records below the own high watermark.
+    has_committed: bool,
+    /// Whether the controller has recorded the replica as offline.
+    is_offline: bool,
     address: Address,
     timeout_ms: u64,
 }
@@ -43,13 +48,17 @@ impl Peer {
         let Some((state, cluster)) = image.partition(partition).zip(cluster) else {
             return Vec::new();
         };
+        let offline = lost_replicas(&cx.placement, partition);
         let peers = state.replicas.iter().filter(|id| **id != own).filter_map(|&id| {
             let is_in_sync = state.isr.contains(&id);
             let broker = image.broker(id).filter(|broker| is_in_sync || !broker.is_fenced)?;
+            let has_committed = is_in_sync && state.isr.contains(&own);
             Some(Peer {
                 id,
-                may_be_copied: id == state.leader || (is_in_sync && state.isr.contains(&own)),
+                may_be_copied: id == state.leader || has_committed,
                 is_in_sync,
+                has_committed,
+                is_offline: offline.contains(&id),
                 address: broker.address(&cluster.inter_broker_listener)?.clone(),
                 timeout_ms: cluster.replication.socket_timeout_ms.min(TIMEOUT_MS),
             })
@@ -64,6 +73,10 @@ impl Peer {
 #[derive(Debug, Default)]
 pub(super) struct Peers {
     all: VecDeque<Peer>,
+    /// In a skip, which waits for every running replica: the own high watermark.
+    skip_committed: Option<Offset>,
+    /// Whether all have failed at the previous offset.
+    is_probing: bool,
     /// How many have failed at the current offset.
     failed: usize,
     is_compacted: bool,
@@ -81,8 +94,8 @@ pub(super) struct Peers {
 }
 
 impl Peers {
-    pub(super) fn new(all: Vec<Peer>) -> Peers {
-        Peers { all: all.into(), ..Peers::default() }
+    pub(super) fn new(all: Vec<Peer>, skip_committed: Option<Offset>) -> Peers {
+        Peers { all: all.into(), skip_committed, ..Peers::default() }
     }
 
     /// Asks the next replica. Fails once all have been asked for this offset.
@@ -93,7 +106,7 @@ impl Peers {
         cx: &mut Context<'_>,
     ) -> Result<EffectId, Obstacle> {
         if self.failed == self.all.len() {
-            self.failed = 0;
+            (self.failed, self.is_probing) = (0, true);
             return Err(match (std::mem::take(&mut self.is_compacted), self.unavailable.take()) {
                 (_, Some(unavailable)) => unavailable,
                 (true, None) => Obstacle::Compacted(offset),
@@ -102,7 +115,8 @@ impl Peers {
         }
         self.offset = offset;
         let state = cx.placement.image().partition(partition).ok_or(Obstacle::Changed)?;
-        let (epoch, max_bytes) = (state.epochs.leader, PIECE_BYTES);
+        let (epoch, max_bytes) =
+            (state.epochs.leader, if self.is_probing { 1 } else { PIECE_BYTES });
         let (last_epoch, log_start) = (None, Offset(-1));
         let part = ReplicaFetchPart { partition, epoch, offset, last_epoch, log_start, max_bytes };
         let request = PeerRequest::FetchForRepair(ReplicaFetch {
@@ -119,34 +133,50 @@ impl Peers {
         Ok(cx.send_to_peer(Channel::Repair(id), address, timeout_ms, request))
     }
 
-    /// The batches of a response; none after an error.
-    pub(super) fn batches(&mut self, result: Result<PeerResponse, PeerFailure>) -> Bytes {
+    /// The rewrite's input for a response.
+    pub(super) fn input(&mut self, result: Result<PeerResponse, PeerFailure>) -> Input {
+        let (peer, nothing) = (&self.all[0], Input::Peer(Bytes::new(), Offset::ZERO));
+        // A Java follower serves a committed record only once it has learnt the high watermark.
+        let is_due = peer.has_committed && Some(self.offset) < self.skip_committed;
         let failure = match result {
             Ok(PeerResponse::Fetch(_, mut parts)) => match parts.pop() {
+                Some((_, Ok(one)))
+                    if is_due && one.records.is_empty() && one.high_watermark <= self.offset =>
+                {
+                    PeerFailure::Refused(PeerError::OffsetNotAvailable)
+                }
                 Some((_, Ok(fetched))) => {
                     self.is_overtaken |=
                         !self.used.is_empty() && fetched.purged > self.purged.max(self.offset);
                     self.purged = fetched.purged;
                     self.high_watermark = fetched.high_watermark;
-                    return fetched.records;
+                    return Input::Peer(fetched.records, fetched.purged);
                 }
-                Some((_, Err(error))) if is_lacking(error) => return Bytes::new(),
-                Some((_, Err(error))) => PeerFailure::Refused(error),
+                Some((_, Err(error))) => match error {
+                    PeerError::Other("CORRUPT_MESSAGE") | PeerError::OffsetOutOfRange => {
+                        return Input::Missing;
+                    }
+                    PeerError::OffsetNotAvailable if !is_due => return nothing,
+                    // An online replica has yet to locate its damage, which may be elsewhere.
+                    PeerError::KafkaStorageError if peer.is_offline => return nothing,
+                    error => PeerFailure::Refused(error),
+                },
                 // The replica has throttled the request.
                 None => PeerFailure::TimedOut,
             },
             Ok(other) => unreachable!("a fetch is answered {other:?}"),
             Err(failure) => failure,
         };
-        if self.all[0].is_in_sync {
-            self.unavailable = Some(Obstacle::Unavailable(self.all[0].id, failure));
+        if peer.is_in_sync || self.skip_committed.is_some() {
+            self.unavailable = Some(Obstacle::Unavailable(peer.id, failure));
         }
-        Bytes::new()
+        nothing
     }
 
     /// The last response was of use.
     pub(super) fn accept(&mut self) {
         (self.failed, self.is_compacted, self.unavailable) = (0, false, None);
+        self.is_probing = false;
         if !self.used.contains(&self.all[0].id) {
             self.used.push(self.all[0].id);
         }
@@ -158,14 +188,4 @@ impl Peers {
         self.failed += 1;
         self.all.rotate_left(1);
     }
-}
-
-fn is_lacking(error: PeerError) -> bool {
-    matches!(
-        error,
-        PeerError::KafkaStorageError
-            | PeerError::OffsetOutOfRange
-            | PeerError::OffsetNotAvailable
-            | PeerError::Other("CORRUPT_MESSAGE")
-    )
 }

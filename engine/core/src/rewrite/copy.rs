@@ -5,6 +5,7 @@
 //! an interrupted copy.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use bytes::Bytes;
 
@@ -12,7 +13,7 @@ use crate::id::{Offset, ProducerId};
 use crate::log::{CopiedHistory, Source};
 use crate::producer::AbortedTransaction;
 use crate::record::{BatchHeader, Marker, TransactionEnd};
-use crate::rewrite::output::{Output, is_placeholder, valid_batches};
+use crate::rewrite::output::{Output, is_substitute, valid_batches};
 use crate::rewrite::{Need, Rejection};
 
 /// The progress of a copy.
@@ -27,6 +28,7 @@ pub struct LogCopy {
     /// The first offset of each open transaction.
     open: BTreeMap<ProducerId, Offset>,
     history: CopiedHistory,
+    skipped: Vec<Range<Offset>>,
 }
 
 impl LogCopy {
@@ -36,8 +38,14 @@ impl LogCopy {
         let next = sources[0].segment.base;
         let ends = sources.iter().map(|source| source.end.next_offset);
         let bounds = [next].into_iter().chain(ends).collect();
-        let (open, history) = Default::default();
-        LogCopy { bounds, log_start, next, seal: None, open, history }
+        let (open, history, skipped) = Default::default();
+        LogCopy { bounds, log_start, next, seal: None, open, history, skipped }
+    }
+
+    /// Whether the other replica has skipped offsets of an own segment, which may have them.
+    #[must_use]
+    pub fn lacks_part_of(&self, Source { segment, end }: &Source) -> bool {
+        self.skipped.iter().any(|one| one.start < end.next_offset && one.end > segment.base)
     }
 
     /// Continues after [`Need::Seal`].
@@ -59,11 +67,7 @@ impl LogCopy {
         let before = self.next;
         for (header, batch) in valid_batches(bytes) {
             let epoch = self.history.epochs.last_key_value().map(|(epoch, _)| *epoch);
-            // This log may have the records that the other replica has skipped.
-            if header.base_offset < self.next
-                || Some(header.leader_epoch) < epoch
-                || is_placeholder(&header)
-            {
+            if header.base_offset < self.next || Some(header.leader_epoch) < epoch {
                 break;
             }
             let after = self.bounds.partition_point(|bound| *bound <= header.base_offset);
@@ -87,6 +91,7 @@ impl LogCopy {
 
     fn note(&mut self, header: &BatchHeader, batch: &[u8]) {
         let (producer, base) = (header.producer_id, header.base_offset);
+        self.skipped.extend(is_substitute(header).then_some(self.next..header.next_offset()));
         self.next = header.next_offset();
         self.history.epochs.entry(header.leader_epoch).or_insert(base..base).end = self.next;
         if header.is_control() {

@@ -3,9 +3,11 @@
 //!
 //! - `patch`: one segment, with other replicas' batches in its damaged ranges
 //! - `copy`: all closed segments, from one other replica
+//! - `markers`: the transaction markers of dropped offsets
 //! - `output`: the file that is being built
 
 mod copy;
+mod markers;
 mod output;
 mod patch;
 
@@ -16,7 +18,7 @@ use crate::file::SegmentId;
 use crate::id::Offset;
 pub use copy::LogCopy;
 pub use output::Output;
-pub(crate) use output::is_placeholder;
+pub(crate) use output::is_substitute;
 pub use patch::Patch;
 
 /// Bytes that are read or fetched at a time, unless a batch is larger.
@@ -56,9 +58,11 @@ pub enum Need {
 pub enum Input {
     /// Bytes of the damaged file; none if the read has failed.
     Own(Bytes),
-    /// Batches of another replica, unchecked.
-    Peer(Bytes),
-    /// No replica has the batch, and the operator has allowed dropping it.
+    /// Batches of another replica, unchecked, and its purged offset.
+    Peer(Bytes, Offset),
+    /// Another replica lacks the offset, and may have the next one.
+    Missing,
+    /// No replica has the offset, and [`Patch::may_drop`] holds.
     Lost,
 }
 
@@ -98,7 +102,8 @@ impl Rewrite {
         let output = &mut self.output;
         let result = match (&mut self.recipe, input) {
             (Recipe::Patch(patch), input) => patch.take(input, output),
-            (Recipe::Copy(copy), Input::Peer(batches)) => copy.take(&batches, output),
+            (Recipe::Copy(copy), Input::Peer(batches, _)) => copy.take(&batches, output),
+            (Recipe::Copy(_), Input::Missing) => Err(Rejection::Lacking),
             (Recipe::Copy(_), input) => unreachable!("a copy only fetches, and gets {input:?}"),
         };
         Rewritten { result: result.map(|()| output.take_blocks()), rewrite: self }

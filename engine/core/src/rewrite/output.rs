@@ -85,9 +85,10 @@ impl Output {
     }
 }
 
-/// See [`Output::push_placeholder`].
-pub(crate) fn is_placeholder(header: &BatchHeader) -> bool {
-    header.count() == 0 && header.max_timestamp == Timestamp::NONE && header.producer().is_none()
+/// Whether a skip has written this batch: a placeholder, or a marker in place of a lost one.
+pub(crate) fn is_substitute(header: &BatchHeader) -> bool {
+    let is_placeholder = header.count() == 0 && header.producer().is_none();
+    header.max_timestamp == Timestamp::NONE && (is_placeholder || header.is_control())
 }
 
 /// The batches up to the first one that is incomplete or fails its CRC.

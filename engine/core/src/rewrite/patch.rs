@@ -4,23 +4,43 @@
 //! a key whose tombstone this log has dropped, and a more compacted one could lack a tombstone that
 //! this log still needs. There are two proofs: the remains of a lost batch's header match, or the
 //! batches have a record at every offset and exactly the length of the range.
+//!
+//! A skip takes batches without such a proof, and drops only the offsets that no replica serves.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::ops::Range;
 
 use bytes::Bytes;
 
-use crate::id::{Offset, ProducerEpoch, ProducerId, Timestamp};
-use crate::log::{Damage, Epochs, Log, Source};
-use crate::position::Point;
-use crate::record::batch::{HEADER_LEN, stamp, total_len};
-use crate::record::{BatchHeader, Marker, TransactionEnd};
-use crate::rewrite::output::{Output, is_placeholder, valid_batches};
+use crate::id::Offset;
+use crate::log::{Cause, Damage, Epochs, Expected, Log, OffsetCheck, Source, purge};
+use crate::position::{Point, Position};
+use crate::record::BatchHeader;
+use crate::record::batch::{HEADER_LEN, total_len};
+use crate::rewrite::markers::Markers;
+use crate::rewrite::output::{Output, is_substitute, valid_batches};
 use crate::rewrite::{Input, Need, PIECE_BYTES, Rejection};
 
 /// The CRC in a batch header, and the fields that it covers.
 const CRC: Range<usize> = 17..21;
 const COVERED: Range<usize> = 21..HEADER_LEN;
+
+/// The responses of the replicas for an offset that none has supplied so far.
+#[derive(Clone, Copy, Debug, Default)]
+struct Misses {
+    /// The first later offset that one of them may have.
+    resume: Option<Offset>,
+    /// One has skipped the offset, at the operator's request.
+    is_skipped: bool,
+    /// One has a batch that could bring back a deleted key.
+    is_refused: bool,
+}
+
+impl Misses {
+    fn resume_at(&mut self, offset: Offset) {
+        self.resume = Some(self.resume.map_or(offset, |other| other.min(offset)));
+    }
+}
 
 /// The progress through one damaged segment.
 #[derive(Clone, Debug)]
@@ -29,14 +49,14 @@ pub struct Patch {
     holes: VecDeque<Damage>,
     epochs: Epochs,
     log_start: Offset,
-    /// An index point below which all records are deleted. No scan looks for damage there.
+    /// An index point below which all records are deleted. The scrub finds no damage there.
     first_live: Option<Point>,
     is_compacted: bool,
     may_skip: bool,
-    /// The abort markers in the damaged ranges.
-    aborts: BTreeMap<Offset, ProducerId>,
-    /// The last epoch that the segment shows of each producer in `aborts`.
-    producers: BTreeMap<ProducerId, ProducerEpoch>,
+    purged: Offset,
+    markers: Markers,
+    points: Vec<Point>,
+    offsets: OffsetCheck,
     /// The position in the damaged file. It stays at the start of a range until that is filled.
     at: u64,
     next: Offset,
@@ -46,7 +66,11 @@ pub struct Patch {
     remains: Option<Bytes>,
     /// Bytes that the current range has got.
     filled: u64,
+    /// No replica has the offsets from `next` up to this one.
+    lost_until: Offset,
+    misses: Misses,
     moves_batches: bool,
+    is_merged: bool,
     dropped: Vec<Range<Offset>>,
 }
 
@@ -54,10 +78,6 @@ impl Patch {
     /// `holes` are all damaged ranges of the segment, in order.
     #[must_use]
     pub fn new(log: &Log, source: Source, holes: Vec<Damage>, may_skip: bool) -> Patch {
-        let aborted = holes.iter().filter(|_| may_skip).flat_map(|hole| {
-            log.aborted_from(hole.from).iter().take_while(|one| one.last < hole.until)
-        });
-        let aborts = BTreeMap::from_iter(aborted.map(|one| (one.last, one.producer)));
         let (log_start, index) =
             (log.watermarks().log_start(), &log.segment_of(source.segment.base).index);
         Patch {
@@ -68,14 +88,19 @@ impl Patch {
             first_live: index.find(|points| points.by_offset(log_start)).ok().flatten(),
             is_compacted: log.config().compaction.compacts,
             may_skip,
-            producers: aborts.values().map(|id| (*id, ProducerEpoch(0))).collect(),
-            aborts,
+            purged: purge::offset(log),
+            markers: Markers::new(log, source, may_skip),
+            points: Expected::rest(log, Position::start_of(source.segment.base)).points,
+            offsets: OffsetCheck::default(),
             at: 0,
             next: source.segment.base,
             wanted: 0,
             remains: None,
             filled: 0,
+            lost_until: Offset::ZERO,
+            misses: Misses::default(),
             moves_batches: false,
+            is_merged: false,
             dropped: Vec::new(),
         }
     }
@@ -84,6 +109,20 @@ impl Patch {
     #[must_use]
     pub fn moves_batches(&self) -> bool {
         self.moves_batches
+    }
+
+    /// Whether the new file may have records that this log had compacted away.
+    #[must_use]
+    pub fn is_merged(&self) -> bool {
+        self.is_merged
+    }
+
+    /// Whether the offset of the last fetch may be dropped, once all replicas have been asked.
+    #[must_use]
+    pub fn may_drop(&self) -> bool {
+        // In a compacted log, the gap before a placeholder is more than the skipped offsets.
+        let follows_skip = self.misses.is_skipped && !self.is_compacted;
+        (self.may_skip || follows_skip) && !self.misses.is_refused
     }
 
     /// The offsets that the new file lacks.
@@ -96,15 +135,7 @@ impl Patch {
         let read = |len| Need::Read(self.source.segment, self.at, len);
         match (self.hole(), &self.remains) {
             (Some(_), None) => read(HEADER_LEN as u32),
-            (Some(hole), Some(remains)) => {
-                // A less compacted replica has other batches in front of the lost one.
-                let lost = BatchHeader::parse(remains).ok().filter(|header| {
-                    header.total_len() as u64 == hole.end - hole.at
-                        && header.next_offset() <= hole.until
-                });
-                let base = lost.map_or(self.next, |header| header.base_offset);
-                Need::Fetch(base.max(self.next).max(self.log_start))
-            }
+            (Some(hole), Some(_)) => Need::Fetch(self.fetch_offset(hole)),
             (None, _) if self.at == self.source.end.bytes => {
                 Need::Seal(self.source.end.next_offset)
             }
@@ -118,8 +149,17 @@ impl Patch {
             (Input::Own(_), Some(hole)) if hole.until <= self.log_start => self.end_hole(output),
             (Input::Own(bytes), Some(hole)) => {
                 (self.remains, self.next) = (Some(bytes), self.next.max(hole.from));
+                if let Some(header) = self.lost_header(hole) {
+                    self.markers.note_remains(&header);
+                }
             }
-            (Input::Peer(bytes), Some(hole)) => return self.fill(hole, &bytes, output),
+            (Input::Peer(bytes, purged), Some(hole)) => {
+                return self.fill(hole, (&bytes, purged), output);
+            }
+            (Input::Missing, Some(hole)) => {
+                self.misses.resume_at(self.fetch_offset(hole).plus(1));
+                return Err(Rejection::Lacking);
+            }
             (Input::Lost, Some(hole)) => self.skip(hole, output),
             (input, None) => unreachable!("{input:?} is for no damaged range"),
         }
@@ -129,6 +169,25 @@ impl Patch {
     /// The damaged range at the current position.
     fn hole(&self) -> Option<Damage> {
         self.holes.front().copied().filter(|hole| hole.at == self.at)
+    }
+
+    /// The header of a range's only batch, if its remains are plausible.
+    fn lost_header(&self, hole: Damage) -> Option<BatchHeader> {
+        BatchHeader::parse(self.remains.as_ref()?).ok().filter(|header| {
+            hole.cause != Cause::Offset
+                && header.total_len() as u64 == hole.end - hole.at
+                && (hole.from..hole.until).contains(&header.base_offset)
+                && header.next_offset() <= hole.until
+        })
+    }
+
+    fn first_wanted(&self) -> Offset {
+        self.next.max(self.log_start).max(self.lost_until)
+    }
+
+    /// A less compacted replica has other batches in front of the lost one.
+    fn fetch_offset(&self, hole: Damage) -> Offset {
+        self.first_wanted().max(self.lost_header(hole).map_or(hole.from, |one| one.base_offset))
     }
 
     fn sound_bytes(&self) -> u64 {
@@ -144,7 +203,7 @@ impl Patch {
     }
 
     fn push(&mut self, header: &BatchHeader, batch: &[u8], output: &mut Output) {
-        self.producers.entry(header.producer_id).and_modify(|epoch| *epoch = header.producer_epoch);
+        self.markers.note(header);
         self.next = header.next_offset();
         output.push(header, batch);
     }
@@ -156,6 +215,8 @@ impl Patch {
             if !self.fits(&header, until) {
                 break;
             }
+            let checked = self.offsets.take(&self.points, self.at, header.base_offset);
+            checked.map_err(|point| Rejection::MoreDamage(point.offset))?;
             self.push(&header, &batch, output);
             self.at += batch.len() as u64;
         }
@@ -175,34 +236,79 @@ impl Patch {
         let point = point.ok_or(Rejection::MoreDamage(self.next))?;
         self.holes.retain(|hole| hole.end > point.at);
         self.at = self.holes.front().map_or(point.at, |hole| hole.at.min(point.at));
-        self.moves_batches = true;
+        (self.moves_batches, self.offsets) = (true, OffsetCheck::default());
         Ok(())
     }
 
-    fn fill(&mut self, hole: Damage, bytes: &Bytes, output: &mut Output) -> Result<(), Rejection> {
-        let (before, mut rejection) = (self.next, Rejection::Lacking);
-        for (header, batch) in valid_batches(bytes) {
-            let is_only = self.is_only_batch(hole, &batch);
-            if header.base_offset < hole.until && !self.fits(&header, hole.until) {
-                break;
-            }
-            if header.base_offset >= hole.until || !(is_only || self.continues(hole, &header)) {
-                if !is_placeholder(&header) {
-                    rejection = Rejection::Compacted;
-                }
-                break;
-            }
-            if !is_only {
-                self.drop_until(header.base_offset.plus(is_placeholder(&header).into()));
-            }
-            self.push(&header, &batch, output);
-            self.filled += batch.len() as u64;
-            if is_only || self.next == hole.until {
-                self.end_hole(output);
+    fn fill(
+        &mut self,
+        hole: Damage,
+        (bytes, purged): (&Bytes, Offset),
+        output: &mut Output,
+    ) -> Result<(), Rejection> {
+        let (before, mut batches) = (self.next, valid_batches(bytes).peekable());
+        if batches.peek().is_none() && !bytes.is_empty() {
+            // A Java broker serves damaged batches.
+            return self.take(Input::Missing, output);
+        }
+        let mut result = Err(Rejection::Lacking);
+        for (header, batch) in batches {
+            result = self.take_batch(hole, (&header, &batch), purged, output);
+            if result.is_err() || self.hole() != Some(hole) {
                 break;
             }
         }
-        if self.next > before { Ok(()) } else { Err(rejection) }
+        if self.next > before {
+            (self.misses, result) = (Misses::default(), Ok(()));
+        }
+        result
+    }
+
+    fn take_batch(
+        &mut self,
+        hole: Damage,
+        (header, batch): (&BatchHeader, &[u8]),
+        purged: Offset,
+        output: &mut Output,
+    ) -> Result<(), Rejection> {
+        let base = header.base_offset;
+        let after = header.next_offset().max(self.fetch_offset(hole).plus(1));
+        if base < hole.until && !self.fits(header, hole.until) {
+            self.misses.resume_at(after);
+            return Err(Rejection::Lacking);
+        }
+        let is_only = base < hole.until && self.is_only_batch(hole, batch);
+        if is_substitute(header) && !is_only {
+            // Another replica may still have the records.
+            self.markers.note_substitute(header);
+            self.misses.resume_at(after);
+            self.misses.is_skipped = true;
+            return Err(if self.is_compacted { Rejection::Compacted } else { Rejection::Lacking });
+        }
+        let is_proven = is_only || self.continues(hole, header);
+        if base >= hole.until || !(is_proven || self.may_skip) {
+            return Err(Rejection::Compacted);
+        }
+        if !is_proven && self.purged > purged.max(base) {
+            // That replica can take the batches of this log, and then serve a whole copy.
+            self.misses.is_refused = true;
+            return Err(Rejection::Compacted);
+        }
+        if !is_only {
+            self.drop_until(self.lost_until.min(base), output);
+        }
+        if !is_proven {
+            (self.is_merged, self.moves_batches) = (true, true);
+            if self.next < purged.min(base) {
+                self.markers.write(self.next..purged.min(base), &self.epochs, output);
+            }
+        }
+        self.push(header, batch, output);
+        self.filled += batch.len() as u64;
+        if is_only || self.next == hole.until {
+            self.end_hole(output);
+        }
+        Ok(())
     }
 
     /// Whether the range held this batch and no other.
@@ -216,50 +322,45 @@ impl Patch {
 
     /// Whether a batch is the next one of a range that neither replica has compacted.
     fn continues(&self, hole: Damage, header: &BatchHeader) -> bool {
-        let is_dense = header.base_offset <= self.next.max(self.log_start)
+        let is_dense = header.base_offset <= self.first_wanted()
             && i64::from(header.record_count) == i64::from(header.last_offset_delta) + 1;
         let end = hole.at + self.filled + header.total_len() as u64;
         let has_length = end.cmp(&hole.end) == header.next_offset().cmp(&hole.until);
         match self.is_compacted {
             // A skip keeps a partly filled range, whose length has proved nothing.
             true => is_dense && has_length && !self.may_skip,
-            // No replica serves the batches below the log start offset.
-            false => self.may_skip || (is_dense && (has_length || hole.from < self.log_start)),
+            // Deleted and dropped batches are missing from the length.
+            false => is_dense && (has_length || hole.from < self.log_start.max(self.lost_until)),
         }
     }
 
-    /// Drops the rest of a range. Its abort markers are written again: without them, consumers
-    /// would take the producers' later transactions for aborted too.
+    /// Continues at the next offset that a replica may have.
     fn skip(&mut self, hole: Damage, output: &mut Output) {
-        assert!(self.may_skip, "{hole:?} is dropped without the operator's request");
-        self.drop_until(hole.until);
-        let epoch = |offset| self.epochs.at(offset).unwrap_or_default();
-        for (offset, producer) in self.aborts.range(self.next..hole.until) {
-            let marker = Marker { end: TransactionEnd::Aborted, coordinator_epoch: 0 };
-            let time = Timestamp::NONE;
-            let (header, batch) = marker.batch(*producer, self.producers[producer], time);
-            let mut batch = batch.to_vec();
-            stamp(&mut batch, *offset, epoch(*offset));
-            output.push(&BatchHeader { base_offset: *offset, ..header }, &batch);
+        assert!(self.may_drop(), "{hole:?} is dropped without the operator's request");
+        let resume = std::mem::take(&mut self.misses).resume;
+        self.lost_until = resume.map_or(hole.until, |offset| offset.min(hole.until));
+        if self.lost_until == hole.until {
+            self.drop_until(hole.until, output);
+            self.end_hole(output);
         }
-        let last = Offset(hole.until.0 - 1);
-        if last >= self.next && !self.aborts.contains_key(&last) {
-            output.push_placeholder(last, epoch(last));
-        }
-        self.end_hole(output);
     }
 
-    fn drop_until(&mut self, until: Offset) {
-        let from = self.next.max(self.log_start);
+    /// Replaces lost offsets by their markers and a placeholder.
+    fn drop_until(&mut self, until: Offset, output: &mut Output) {
+        let (from, last) = (self.next.max(self.log_start), Offset(until.0 - 1));
         if from < until {
+            if self.markers.write(from..until, &self.epochs, output) != Some(last) {
+                output.push_placeholder(last, self.epochs.at(last).unwrap_or_default());
+            }
             self.dropped.push(from..until);
-            self.moves_batches = true;
+            (self.next, self.moves_batches) = (until, true);
         }
     }
 
     fn end_hole(&mut self, output: &Output) {
         let hole = self.holes.pop_front().expect("a range is being filled");
         (self.at, self.next, self.remains, self.filled) = (hole.end, hole.until, None, 0);
+        self.offsets = OffsetCheck::default();
         self.moves_batches |= output.bytes() != self.at;
     }
 }

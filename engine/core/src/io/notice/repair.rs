@@ -33,7 +33,7 @@ pub enum Obstacle {
     NoCopy(Offset),
     /// Those that have one have compacted the range differently, and none gave its whole log.
     Compacted(Offset),
-    /// An in-sync replica has not said whether it has the batch.
+    /// A replica has not said whether it has the batch.
     Unavailable(BrokerId, PeerFailure),
     /// Records that the repair would move are not committed, or their transaction is open.
     Undecided,

@@ -1,0 +1,132 @@
+//! Writes the transaction markers of dropped offsets again.
+//!
+//! The log knows its abort markers. Every other transaction of the segment is committed, since no
+//! offset is dropped while one is open. A commit marker outside its producer's aborted transactions
+//! is therefore always true: at worst it ends nothing, or splits a committed transaction in two.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use crate::id::{Offset, ProducerEpoch, ProducerId, Timestamp};
+use crate::log::{Epochs, Log, Source};
+use crate::record::batch::stamp;
+use crate::record::{BatchHeader, Marker, TransactionEnd};
+use crate::rewrite::output::Output;
+
+/// A producer's transaction at the end of the new file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum State {
+    /// It is open, and will commit.
+    Committing,
+    /// The file has no batch of the producer. An earlier segment may have left one open.
+    Unknown,
+    /// It has ended, or will abort.
+    Settled,
+}
+
+/// The transactions of one segment.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Markers {
+    /// The first offsets of aborted transactions, by producer and marker.
+    aborted: BTreeMap<(ProducerId, Offset), Offset>,
+    /// The markers whose offsets are known.
+    known: BTreeMap<Offset, ProducerId>,
+    producers: BTreeMap<ProducerId, (ProducerEpoch, State)>,
+}
+
+impl Markers {
+    /// Without `may_skip`, only offsets that another replica has skipped are dropped, and that
+    /// replica shows their commit markers.
+    pub(super) fn new(log: &Log, source: Source, may_skip: bool) -> Markers {
+        let (base, end) = (source.segment.base, source.end.next_offset);
+        let mut markers = Markers::default();
+        let producers = may_skip.then(|| log.producers().transactional());
+        for (id, epoch, offsets) in producers.into_iter().flatten() {
+            if *offsets.start() < end && *offsets.end() >= base {
+                let state = if *offsets.start() < base { State::Unknown } else { State::Settled };
+                markers.producers.insert(id, (epoch, state));
+                markers.known.insert(*offsets.end(), id);
+            }
+        }
+        for one in log.aborted_from(base) {
+            markers.aborted.insert((one.producer, one.last), one.first);
+            markers.known.insert(one.last, one.producer);
+            if one.stable >= end {
+                break;
+            }
+        }
+        markers
+    }
+
+    /// Notes a batch of the new file.
+    pub(super) fn note(&mut self, header: &BatchHeader) {
+        if header.is_transactional() {
+            let id = header.producer_id;
+            let is_settled = header.is_control() || self.is_aborted(id, header.base_offset);
+            let state = if is_settled { State::Settled } else { State::Committing };
+            self.producers.insert(id, (header.producer_epoch, state));
+        }
+    }
+
+    /// Notes a batch that another replica has written for skipped offsets.
+    pub(super) fn note_substitute(&mut self, header: &BatchHeader) {
+        if header.is_control() && header.producer_id.0 >= 0 {
+            self.known.entry(header.base_offset).or_insert(header.producer_id);
+        }
+    }
+
+    /// Notes the header of a damaged batch, in which the producer id may be wrong.
+    pub(super) fn note_remains(&mut self, header: &BatchHeader) {
+        let is_open = |(_, state): &(ProducerEpoch, State)| *state != State::Settled;
+        let own = self.producers.get(&header.producer_id);
+        if own.is_some_and(is_open) || !self.producers.values().any(is_open) {
+            self.note_substitute(header);
+        }
+    }
+
+    fn is_aborted(&self, id: ProducerId, offset: Offset) -> bool {
+        let next = self.aborted.range((id, offset)..).next();
+        next.is_some_and(|((producer, _), first)| *producer == id && *first <= offset)
+    }
+
+    /// Writes the markers of a gap. Returns the offset of the last one.
+    pub(super) fn write(
+        &mut self,
+        gap: Range<Offset>,
+        epochs: &Epochs,
+        output: &mut Output,
+    ) -> Option<Offset> {
+        let mut planned = BTreeMap::new();
+        // The producers whose first known marker commits, and all that have one.
+        let (mut committed, mut ended) = (BTreeSet::new(), BTreeSet::new());
+        for (&offset, &id) in self.known.range(gap.clone()) {
+            if self.aborted.contains_key(&(id, offset)) {
+                planned.insert(offset, (id, TransactionEnd::Aborted));
+                ended.insert(id);
+            } else if !self.is_aborted(id, offset) {
+                planned.insert(offset, (id, TransactionEnd::Committed));
+                committed.extend(ended.insert(id).then_some(id));
+            }
+        }
+        let with = |wanted| self.producers.iter().filter(move |(_, (_, state))| *state == wanted);
+        let mut free = gap.start;
+        for (&id, _) in with(State::Committing).chain(with(State::Unknown)) {
+            while planned.contains_key(&free) {
+                free = free.plus(1);
+            }
+            if free < gap.end && !committed.contains(&id) && !self.is_aborted(id, free) {
+                planned.insert(free, (id, TransactionEnd::Committed));
+            }
+        }
+        for (&base_offset, &(id, end)) in &planned {
+            let epoch = self.producers.get(&id).map_or(ProducerEpoch(0), |(epoch, _)| *epoch);
+            let marker = Marker { end, coordinator_epoch: 0 };
+            let (header, batch) = marker.batch(id, epoch, Timestamp::NONE);
+            let (header, mut batch) = (BatchHeader { base_offset, ..header }, batch.to_vec());
+            stamp(&mut batch, base_offset, epochs.at(base_offset).unwrap_or_default());
+            self.note(&header);
+            output.push(&header, &batch);
+        }
+        planned.into_keys().next_back()
+    }
+}
