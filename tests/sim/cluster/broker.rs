@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use corelog_core::boot::{DirectoryFacts, MembershipPlan, Refetch, Salvage};
+use corelog_core::file::SegmentId;
 use corelog_core::id::{ShardId, Ticket};
 use corelog_core::io::effect::{Effects, Notice, SnapshotFault};
 use corelog_core::io::event::{Event, Failure};
@@ -86,6 +87,8 @@ pub(super) struct Broker {
     pub(super) has_power: bool,
     /// Whether it has ever started with a torn segment.
     pub(super) was_torn: bool,
+    /// The segments in which a defect has moved a batch within a gap.
+    pub(super) moved: Vec<SegmentId>,
     /// A part of it is offline until a restart.
     is_ill: bool,
     /// Whether this life has seen a full or failing disk.
@@ -114,6 +117,7 @@ impl Broker {
             boot_id: 0,
             has_power: true,
             was_torn: false,
+            moved: Vec::new(),
             is_ill: false,
             has_had_disk_faults: false,
             has_served: false,

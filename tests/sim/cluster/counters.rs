@@ -61,6 +61,7 @@ pub enum Path {
     Rollback,
     /// A broker has started with a torn segment block whose commits are lost.
     TornBlock,
+    MovedBatch,
     /// A comparison has shown that an eligible replica lacks committed records.
     StaleReplica,
     /// A restarted replica was elected after the wait for other logs.

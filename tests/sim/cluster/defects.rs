@@ -15,7 +15,7 @@ use super::broker::Broker;
 use super::faults::Fault;
 use super::plan::Plan;
 use super::{Action, Cluster, Path};
-use crate::sim::disk::{Defect, Name};
+use crate::sim::disk::{Defect, Disk, Name};
 use crate::sim::rng::Rng;
 
 /// Bytes of a batch's base offset.
@@ -31,6 +31,20 @@ struct Stored {
     header: BatchHeader,
     /// Whether it is synced, and no write will touch it again.
     is_final: bool,
+}
+
+impl Stored {
+    /// A defect in its index, or in its own bytes from `first` on.
+    fn defect(&self, first: u64, disk: &Disk, rng: &mut Rng) -> Defect {
+        let Stored { segment, at, header, .. } = *self;
+        let end = rng.pick(&[17, HEADER_LEN, header.total_len()]) as u64;
+        let (name, at) = match disk.len(Name::Index(segment)) {
+            Some(len @ 1..) if rng.one_in(4) => (Name::Index(segment), rng.spread(1..=len) - 1),
+            _ => (Name::Segment(segment), at + rng.within(first..=end - 1)),
+        };
+        let byte = disk.read(disk.find(name).expect("it has bytes"), at, 1)[0];
+        Defect { name, at, byte: (!rng.one_in(4)).then(|| byte ^ (1u8 << rng.below(8))) }
+    }
 }
 
 impl Plan {
@@ -80,6 +94,30 @@ impl Broker {
         all
     }
 
+    /// The flipped bits that move a batch within a gap, in the segments that the cleaner has
+    /// written and that have no other defect.
+    fn moves(&self, batches: &[Stored]) -> Vec<(Stored, Defect)> {
+        let mut moves = Vec::new();
+        for three in batches.windows(3) {
+            let (batch, gap) =
+                (three[1], three[0].header.next_offset()..three[2].header.base_offset);
+            let Stored { shard, segment, at, header, .. } = batch;
+            let (name, disk) = (Name::Segment(segment), &self.node.directories[shard].disk);
+            let is_defective =
+                disk.defects().any(|one| [name, Name::Index(segment)].contains(&one.name));
+            if segment.generation.cleaning == 0 || is_defective {
+                continue;
+            }
+            for base in (0..8).map(|bit| Offset(header.base_offset.0 ^ (1 << bit))) {
+                if gap.start <= base && base.plus(header.last_offset_delta.into()) < gap.end {
+                    let (at, byte) = (at + BASE_OFFSET_LEN - 1, Some(base.0 as u8));
+                    moves.push((batch, Defect { name, at, byte }));
+                }
+            }
+        }
+        moves
+    }
+
     /// The live batches that have a defect or are torn.
     fn defective(&self, partitions: impl Iterator<Item = TopicPartition>) -> Vec<Stored> {
         let is_hit = |batch: &Stored| {
@@ -103,25 +141,26 @@ impl Cluster {
             let mut batches = broker.stored(*partition);
             // Another replica must have the batch, and keep it.
             batches.retain(|batch| batch.is_final && batch.header.next_offset() <= ledger.end);
+            // A checksum of offsets needs its index page, and all of its headers.
+            batches.retain(|batch| !broker.moved.contains(&batch.segment));
             let is_redundant = ledger.topic.replicas == 3
                 && (ledger.topic.min_isr > 1 || ledger.state.isr.len() == 3)
                 && !ledger.topic.allows_unclean_election();
             if batches.is_empty() || !is_redundant {
                 continue;
             }
-            let Stored { shard, segment, at, header, .. } = rng.pick(&batches);
-            let disk = &mut broker.node.directories[shard].disk;
-            // No check can notice a batch that has moved within a gap of a compacted log.
-            let first = if ledger.topic.is_compacted() { BASE_OFFSET_LEN } else { 0 };
-            let end = rng.pick(&[17, HEADER_LEN, header.total_len()]) as u64;
-            let (name, at) = match disk.len(Name::Index(segment)) {
-                Some(len @ 1..) if rng.one_in(4) => (Name::Index(segment), rng.spread(1..=len) - 1),
-                _ => (Name::Segment(segment), at + rng.within(first..=end - 1)),
+            let moves = broker.moves(&batches);
+            let (Stored { shard, segment, .. }, defect) = if !moves.is_empty() && !rng.one_in(4) {
+                let (batch, defect) = rng.pick(&moves);
+                broker.moved.push(batch.segment);
+                self.counters.count(Path::MovedBatch);
+                (batch, defect)
+            } else {
+                let batch = rng.pick(&batches);
+                let first = if ledger.topic.is_compacted() { BASE_OFFSET_LEN } else { 0 };
+                (batch, batch.defect(first, &broker.node.directories[batch.shard].disk, rng))
             };
-            let byte = disk.read(disk.find(name).expect("it has bytes"), at, 1)[0];
-            let byte = (!rng.one_in(4)).then(|| byte ^ (1u8 << rng.below(8)));
-            let defect = Defect { name, at, byte };
-            disk.add_defect(defect);
+            broker.node.directories[shard].disk.add_defect(defect);
             self.env.trace.note(self.env.now, "defect", &[id.0 as u64], &defect);
             suspects.extend(rng.one_in(2).then_some(segment));
         }

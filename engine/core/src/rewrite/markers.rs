@@ -130,3 +130,25 @@ impl Markers {
         planned.into_keys().next_back()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn transactions_that_may_have_ended_in_a_gap_get_its_first_free_offsets() {
+        use State::{Committing, Settled, Unknown};
+        // The end of a gap from 10 on, and the states after it. Producer 2 aborts at 20.
+        for (end, expected) in
+            [(11, [Unknown, Settled, Unknown]), (15, [Settled, Settled, Unknown])]
+        {
+            let mut markers = Markers::default();
+            for (id, state) in (0..).zip([Unknown, Committing, Unknown]) {
+                markers.producers.insert(ProducerId(id), (ProducerEpoch(1), state));
+            }
+            markers.aborted.insert((ProducerId(2), Offset(20)), Offset(3));
+            markers.write(Offset(10)..Offset(end), &Epochs::default(), &mut Output::new(100));
+            assert!(markers.producers.values().map(|(_, state)| *state).eq(expected), "{end}");
+        }
+    }
+}

@@ -3,13 +3,15 @@
 
 use std::ops::Range;
 
+use bytes::Bytes;
 use corelog_core::file::SegmentId;
 use corelog_core::id::{LeaderEpoch, Offset, Timestamp};
 use corelog_core::io::effect::Notice;
 use corelog_core::io::request::{DeletedRange, Lookup, Reply, Request, Target};
 use corelog_core::io::verify::{Verified, Verify};
-use corelog_core::log::{Cause, Damage, ReadError};
+use corelog_core::log::{Cause, Damage, PAGE_BYTES, Page, ReadError};
 use corelog_core::record::batch::stamp;
+use corelog_core::record::{BatchBuilder, Codec, NewRecord, split};
 
 use super::broker::{Broker, numbered, partition};
 use super::directory::{Directory, Name};
@@ -216,5 +218,134 @@ fn gaps_are_no_damage_and_a_batch_that_leaves_its_gap_is() {
             [at(SECOND + 2) + 7] = base;
         verify(&mut broker, 0..41, u64::MAX);
         assert_eq!(recorded(&broker), Vec::from_iter(expected.map(|one| (one, Cause::Offset))));
+    }
+}
+
+/// Appends batches of which compaction leaves those at 2, 6, 10 and so on.
+fn append_keys(broker: &mut Broker, offsets: Range<i64>) {
+    for offset in offsets {
+        let key = [if offset % 4 == 2 { offset as u8 } else { 0 }];
+        let (mut builder, timestamp) = (BatchBuilder::new(Codec::None), Timestamp(1_000 + offset));
+        builder.append(NewRecord {
+            timestamp,
+            key: Some(&key),
+            value: Some(&[7; 999]),
+            headers: &[],
+        });
+        assert!(broker.produce(0, builder.build().expect("a batch")).is_some());
+    }
+}
+
+fn keyed() -> Broker {
+    let mut broker = Broker::start(&mut Directory::default(), 1).expect("fresh");
+    let policy = ("cleanup.policy", "compact,delete");
+    broker.create_with(
+        1,
+        &[policy, ("min.cleanable.dirty.ratio", "0"), ("min.compaction.lag.ms", "60000")],
+    );
+    append_keys(&mut broker, 0..BATCHES);
+    broker
+}
+
+fn compact(broker: &mut Broker) {
+    (0..100).for_each(|_| broker.leap(2_000));
+}
+
+/// The file, the position and the bytes of a stored batch.
+fn find(broker: &Broker, offset: i64) -> (SegmentId, usize, Bytes) {
+    let log = broker.shards[0].log(partition(0)).expect("online");
+    let segment = log.sources(Offset(offset), Offset(offset + 1))[0].segment;
+    let (file, mut at) = (Bytes::from(broker.directory.files[&Name::Segment(segment)].clone()), 0);
+    for (header, batch) in split(&file).map_while(Result::ok) {
+        if header.base_offset.0 == offset {
+            return (segment, at, batch);
+        }
+        at += batch.len();
+    }
+    panic!("no batch at {offset}")
+}
+
+fn flip(broker: &mut Broker, offset: i64, byte: usize, bits: u8) {
+    let (segment, at, _) = find(broker, offset);
+    broker.directory.files.get_mut(&Name::Segment(segment)).expect("a file")[at + byte] ^= bits;
+}
+
+#[test]
+fn every_reader_notices_a_batch_that_has_moved_within_its_gap() {
+    let mut cleaned = keyed();
+    compact(&mut cleaned);
+    let mut copied = Broker::start(&mut Directory::default(), 1).expect("fresh");
+    copied.create_with(1, &[("cleanup.policy", "compact"), ("min.cleanable.dirty.ratio", "0")]);
+    for offset in (2..44).step_by(4) {
+        copied.copy(0, find(&cleaned, offset).2).expect("appended");
+    }
+    append_keys(&mut copied, 43..60);
+    let readers: [fn(&mut Broker, i64); 6] = [
+        |broker, offset| assert!(broker.fetch(0, offset, 1).is_err()),
+        |broker, offset| assert!(broker.fetch(0, offset - 3, 1 << 20).is_err()),
+        |broker, offset| assert!(broker.fetch(0, offset / SECOND * 20, 1 << 20).is_err()),
+        |broker, offset| drop(verify(broker, 0..offset + 1, 1)),
+        |broker, offset| assert!(broker.cut(0, offset + 2).is_err()),
+        |broker, _| {
+            append_keys(broker, 60..90);
+            compact(broker);
+        },
+    ];
+    for directory in [cleaned.stop(), copied.stop()] {
+        for (row, read) in readers.into_iter().enumerate() {
+            for (offset, bits) in [(6, 1), (10, 2), (18, 1), (26, 2), (10, 3)] {
+                let mut broker = start(&directory);
+                flip(&mut broker, offset, 7, bits);
+                read(&mut broker, offset);
+                let found = recorded(&broker);
+                let [(range, Cause::Offset)] = &found[..] else {
+                    panic!("row {row}, offset {offset}: {found:?}")
+                };
+                assert!(range.contains(&offset), "row {row}: {range:?}");
+                for near in [offset - 4, offset + 4].into_iter().filter(|_| bits != 3) {
+                    let fetched = broker.fetch(0, near, 1).expect("one bit costs one batch");
+                    assert_eq!(fetched.0, find(&broker, near).2);
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn an_index_of_an_earlier_release_is_used_and_the_next_compaction_adds_checksums() {
+    let mut broker = keyed();
+    compact(&mut broker);
+    let (segment, _, batch) = find(&broker, 10);
+    let mut directory = broker.stop();
+    let index = directory.files.get_mut(&Name::Index(segment)).expect("an index");
+    for page in index.chunks_mut(PAGE_BYTES) {
+        let points = Page::decode(page).expect("a page").points.len();
+        page[28 + 24 * points..].fill(0);
+        let crc = crc32c::crc32c(&page[8..]);
+        page[4..8].copy_from_slice(&crc.to_le_bytes());
+    }
+    let mut broker = start(&directory);
+    assert_eq!(broker.fetch(0, 10, 1).expect("sound").0, batch);
+    assert!(!broker.notices.iter().any(|one| matches!(one, Notice::IndexRebuilt(..))));
+    append_keys(&mut broker, BATCHES..70);
+    compact(&mut broker);
+    flip(&mut broker, 10, 7, 1);
+    assert!(broker.fetch(0, 10, 1).is_err());
+}
+
+#[test]
+fn damage_below_the_log_start_offset_does_not_stop_compaction() {
+    let directory = keyed().stop();
+    for (byte, is_known) in [(500, true), (500, false), (10, true), (10, false)] {
+        let mut broker = start(&directory);
+        flip(&mut broker, 1, byte, 1);
+        if is_known {
+            verify(&mut broker, 0..BATCHES, u64::MAX);
+        }
+        broker.delete(0, DeletedRange::Before(Some(Offset(15)))).expect("deleted");
+        compact(&mut broker);
+        for (offset, next) in [(15, 18), (23, 26)] {
+            assert_eq!(broker.fetch(0, offset, 1).expect("sound").0, find(&broker, next).2);
+        }
     }
 }

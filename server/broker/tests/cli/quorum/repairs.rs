@@ -22,6 +22,15 @@ use crate::wire::RawConnection;
 /// Batches of a topic, with one record each.
 const BATCHES: usize = 4;
 const INTERNAL: [&str; 2] = ["__consumer_offsets", "__transaction_state"];
+/// Between brokers, the principal is anonymous and no super user.
+const AUTHORIZER: &str = "\
+    authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
+    super.users=User:node\nallow.everyone.if.no.acl.found=true\n\
+    listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT\n\
+    sasl.enabled.mechanisms=PLAIN\nsasl.mechanism.controller.protocol=PLAIN\n\
+    listener.name.controller.plain.sasl.jaas.config=\
+    org.apache.kafka.common.security.plain.PlainLoginModule required \
+    username=\"node\" password=\"sesame\" user_node=\"sesame\";";
 
 #[derive(Clone, Copy, Debug)]
 enum Harm {
@@ -125,11 +134,11 @@ fn init_producer(nodes: &[BrokerProcess]) -> (i64, i16) {
     })
 }
 
-fn three_nodes() -> (Cluster, [BrokerProcess; 3]) {
+fn three_nodes(security: &str) -> (Cluster, [BrokerProcess; 3]) {
     let cluster = Cluster::new();
     let more = "min.insync.replicas=2\noffsets.topic.num.partitions=1\n\
                 transaction.state.log.num.partitions=1";
-    cluster.configure_three(&format!("{}\n{more}", cluster.voters(3)));
+    cluster.configure_three(&format!("{}\n{more}\n{security}", cluster.voters(3)));
     (1..=3).for_each(|node| assert!(cluster.format(node, &[]).status.success()));
     let nodes = cluster.start([1, 2, 3]);
     (cluster, nodes)
@@ -151,7 +160,7 @@ fn a_running_leader_is_repaired_from_its_followers() {
         ("active-truncated", false, Harm::Truncate),
         ("active-removed", false, Harm::Remove),
     ];
-    let (cluster, nodes) = three_nodes();
+    let (cluster, nodes) = three_nodes("");
     rows.iter().for_each(|(topic, is_closed, _)| fill(&nodes[0], topic, 3, *is_closed));
     // The ISR cannot reach its minimum without the offline replica.
     let alter = ["topic", "alter", "active-removed", "--config", "min.insync.replicas=3"];
@@ -188,7 +197,7 @@ fn a_running_leader_is_repaired_from_its_followers() {
 
 #[test]
 fn replicas_and_coordinators_that_are_all_damaged_repair_each_other() {
-    let (cluster, nodes) = three_nodes();
+    let (cluster, nodes) = three_nodes(AUTHORIZER);
     fill(&nodes[0], "t", 3, false);
     fill(&nodes[0], "removed", 3, true);
     let mut producer = (0, 0);
@@ -196,6 +205,13 @@ fn replicas_and_coordinators_that_are_all_damaged_repair_each_other() {
         eventually(|| nodes[0].ask(&["group", "reset", "g", "--topic", "t", "--to", offset]));
         producer = init_producer(&nodes);
     }
+    let allow = |node: &BrokerProcess, operation| {
+        let acl = ["--principal", "ANONYMOUS", "--topic", INTERNAL[1], "--operation", operation];
+        eventually(|| node.ask(&[&["acl", "add"][..], &acl].concat()))
+    };
+    // With these ACLs, the transaction coordinator loads only if a repair needs no READ.
+    allow(&nodes[0], "describe");
+    allow(&nodes[0], "describe-configs");
     let topics = ["t", "removed", INTERNAL[0], INTERNAL[1]];
     let topics = topics.map(|topic| (topic, locate(&nodes[0], topic).0));
     await_health(&nodes[0]);
@@ -212,6 +228,8 @@ fn replicas_and_coordinators_that_are_all_damaged_repair_each_other() {
     assert!(id == producer.0 && epoch > producer.1, "{id}, {epoch} after {producer:?}");
     let group = eventually(|| nodes[0].ask(&["group", "describe", "g", "-o", "json"]));
     assert!(group.replace(' ', "").contains(r#""committed":3,"#), "{group}");
+    assert!(!nodes[0].ask(&["consume", INTERNAL[1]]).status.success());
+    allow(&nodes[0], "read");
     lost.iter().for_each(|(at, topic, batch)| await_batch(&nodes[*at], topic, batch));
     await_health(&nodes[0]);
 }

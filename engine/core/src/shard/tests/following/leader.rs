@@ -23,6 +23,9 @@ pub(super) struct LeaderLog {
     pub(super) high_watermark: Option<Offset>,
     pub(super) epoch: LeaderEpoch,
     pub(super) error: Option<PeerError>,
+    /// The base offsets of the batches that it knows to be damaged.
+    pub(super) damaged: Vec<i64>,
+    pub(super) purged: Offset,
     /// The follower's last request.
     pub(super) asked: Option<ReplicaFetchPart>,
     epochs: Epochs,
@@ -72,6 +75,11 @@ impl LeaderLog {
         }
         let from = self.batches.partition_point(|batch| header(batch).next_offset() <= part.offset);
         let later = if diverging.is_some() { &[] } else { &self.batches[from..] };
+        let stop = later.iter().position(|one| self.damaged.contains(&header(one).base_offset.0));
+        if stop == Some(0) {
+            return Err(PeerError::Other("CORRUPT_MESSAGE"));
+        }
+        let later = &later[..stop.unwrap_or(later.len())];
         let whole = later.first().filter(|_| is_first).map_or(0, Bytes::len);
         let limit = left.min(part.max_bytes as usize).max(whole);
         let mut records = Vec::new();

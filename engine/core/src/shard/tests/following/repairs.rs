@@ -12,6 +12,7 @@ use crate::io::notice::repair::{Obstacle, RepairNotice};
 use crate::io::peer::{PeerError, PeerFailure, PeerRequest};
 use crate::io::request::{Delete, DeletedRange, Deletion, Reply, Request};
 use crate::io::verify::Verify;
+use crate::log::purge;
 use crate::metadata::record::ConfigResource;
 use crate::record::batch::stamp;
 use crate::record::{BatchBuilder, Codec, Marker, NewRecord, Sequence, TransactionEnd, split};
@@ -19,17 +20,18 @@ use crate::record::{BatchBuilder, Codec, Marker, NewRecord, Sequence, Transactio
 const ALL: &[i64] = &[0, 1, 2, 3, 4, 5, 6, 7];
 const PRODUCER: ProducerId = ProducerId(9);
 
-/// Offset 1 is aborted at offset 5, and the batch at 6 is larger than a block.
+/// Offset 1 is aborted at offset 5, 8 is committed at 9, and 6 is larger than a block.
 fn batch_at(offset: i64) -> Bytes {
     let (epoch, timestamp) = (ProducerEpoch(3), Timestamp(offset));
     let mut builder = BatchBuilder::new(Codec::None);
-    if offset == 1 {
+    if offset == 1 || offset == 8 {
         builder = builder.producer(PRODUCER, epoch, Sequence(0)).transactional();
     }
     builder.append(NewRecord { timestamp, value: Some(b"value"), ..NewRecord::default() });
     let abort = Marker { end: TransactionEnd::Aborted, coordinator_epoch: 0 };
     let mut bytes = Vec::from(match offset {
         5 => abort.batch(PRODUCER, epoch, timestamp).1,
+        9 => Marker { end: TransactionEnd::Committed, ..abort }.batch(PRODUCER, epoch, timestamp).1,
         6 => batch(5_000),
         _ => builder.build().expect("a batch"),
     });
@@ -62,7 +64,7 @@ impl Pair {
         let file = pair.world.stored.get_mut(&segment).expect("it is flushed");
         file[at + 65] ^= 1;
         file[at..at + zeros].fill(0);
-        let (partition, from, until) = (pair.own[0], Offset::ZERO, Offset(8));
+        let (partition, from, until) = (pair.own[0], Offset::ZERO, Offset(99));
         pair.world.ask(Request::Verify(Verify { partition, from, until, max_bytes: 1 << 20 }));
         pair
     }
@@ -81,6 +83,18 @@ impl Pair {
                 self.world.step(Event::Peer(send.id, response.ok_or(PeerFailure::TimedOut)));
             }
         }
+    }
+
+    fn skip(&mut self) {
+        let parts = vec![Deletion { partition: self.own[0], range: DeletedRange::Damaged }];
+        let deadline = self.world.now.instant.plus_ms(100_000);
+        self.world.ask(Request::Delete(Delete { parts, deadline }));
+    }
+
+    /// The offsets of the first segment's original batches.
+    fn originals(&self) -> Vec<i64> {
+        let batches = self.first_segment();
+        (0..12).filter(|offset| batches.contains(&batch_at(*offset))).collect()
     }
 
     fn first_segment(&self) -> Vec<Bytes> {
@@ -129,14 +143,16 @@ fn records_are_dropped_only_on_request_and_if_no_replica_in_sync_may_have_them()
     for (lost, policy) in [(3, "delete"), (5, "compact"), (7, "delete")] {
         let mut pair = Pair::damaged(ALL, (lost, 0), policy);
         let before = pair.first_segment();
-        pair.theirs(0).error = Some(PeerError::KafkaStorageError);
+        pair.theirs(0).damaged = vec![lost];
         pair.repair(true);
         assert_eq!(pair.repairs(), [RepairNotice::Blocked(Obstacle::NoCopy(Offset(lost)))]);
-        let parts = vec![Deletion { partition: pair.own[0], range: DeletedRange::Damaged }];
-        let deadline = pair.world.now.instant.plus_ms(100_000);
-        pair.world.ask(Request::Delete(Delete { parts, deadline }));
+        pair.skip();
         pair.repair(false);
         assert_eq!(pair.first_segment(), before, "the leader has not responded");
+        pair.theirs(0).error = Some(PeerError::KafkaStorageError);
+        pair.repair(true);
+        assert_eq!(pair.first_segment(), before, "the leader has not located its damage");
+        pair.theirs(0).error = None;
         pair.repair(true);
         let (_, reply) = pair.world.replies.pop().expect("a reply");
         assert!(matches!(reply, Reply::Delete(count) if count == [Some(Ok(Offset(1)))]));
@@ -147,5 +163,67 @@ fn records_are_dropped_only_on_request_and_if_no_replica_in_sync_may_have_them()
         let marker = Marker::of(&header, &substitute).map(|one| (one.end, header.producer_epoch));
         assert_eq!(marker, (lost == 5).then_some((TransactionEnd::Aborted, ProducerEpoch(3))));
         assert_eq!((header.base_offset.0, header.count()), (lost, u32::from(lost == 5)));
+    }
+}
+
+/// The damage that zeroes these batches.
+fn zeroed(offsets: &[i64]) -> (i64, usize) {
+    (offsets[0], offsets.iter().map(|offset| batch_at(*offset).len()).sum())
+}
+
+#[test]
+fn a_skip_keeps_all_that_another_replica_serves_and_blocks_no_later_repair() {
+    for policy in ["delete", "compact"] {
+        for damaged in [&[2][..], &[3], &[2, 4], &[3, 4, 5]] {
+            let mut pair = Pair::damaged(ALL, zeroed(&[2, 3, 4, 5]), policy);
+            pair.theirs(0).damaged = damaged.to_vec();
+            pair.skip();
+            pair.repair(true);
+            let left = Vec::from_iter((0..8).filter(|offset| !damaged.contains(offset)));
+            assert_eq!(pair.originals(), left, "{policy}");
+            let mut later = Pair::damaged(ALL, zeroed(&[1, 2, 3, 4, 5]), policy);
+            later.theirs(0).batches = pair.first_segment();
+            later.repair(true);
+            assert_eq!(later.first_segment(), pair.first_segment(), "{policy}, {damaged:?}");
+        }
+    }
+}
+
+#[test]
+fn a_skip_merges_differently_compacted_logs_unless_that_revives_deleted_keys() {
+    for (own, theirs, is_merged) in [(0, 0, true), (7, 7, true), (7, 0, false)] {
+        let mut pair = Pair::damaged(&[0, 2, 4, 7], zeroed(&[2, 4]), "compact");
+        let slot = pair.world.shard.partitions.slot(pair.own[0]).expect("a replica");
+        purge::raise(pair.world.shard.partitions.storage_mut().any_log_mut(slot), Offset(own));
+        let leader = pair.theirs(0);
+        leader.batches = [0, 3, 4, 6, 7].map(batch_at).into();
+        (leader.damaged, leader.purged) = (vec![0], Offset(theirs));
+        pair.repair(true);
+        assert!(matches!(pair.repairs()[..], [RepairNotice::Blocked(Obstacle::Compacted(_))]));
+        pair.skip();
+        pair.repair(true);
+        if !is_merged {
+            assert_eq!(pair.repairs(), []);
+            pair.theirs(0).damaged.clear();
+            pair.repair(true);
+        }
+        assert_eq!(pair.originals(), [0, 3, 4, 6, 7]);
+    }
+}
+
+#[test]
+fn a_skip_writes_lost_commit_markers_again_and_commits_no_aborted_record() {
+    use TransactionEnd::{Aborted, Committed};
+    let all = Vec::from_iter(0..12);
+    for damage in [(9, 0), zeroed(&[9]), zeroed(&[9, 10]), zeroed(&[2, 3]), zeroed(&all[2..11])] {
+        let mut pair = Pair::damaged(&all, damage, "delete");
+        pair.theirs(0).damaged = all.clone();
+        pair.skip();
+        pair.repair(true);
+        assert!(matches!(pair.repairs()[..], [RepairNotice::Skipped(..)]), "{damage:?}");
+        let markers = pair.first_segment().into_iter().filter_map(|batch| {
+            Some((header(&batch).base_offset.0, Marker::of(&header(&batch), &batch)?.end))
+        });
+        assert_eq!(Vec::from_iter(markers), [(5, Aborted), (9, Committed)], "{damage:?}");
     }
 }
