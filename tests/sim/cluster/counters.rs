@@ -61,6 +61,7 @@ pub enum Path {
     Rollback,
     /// A broker has started with a torn segment block whose commits are lost.
     TornBlock,
+    /// A flipped bit has moved a batch within a gap of a compacted log.
     MovedBatch,
     /// A comparison has shown that an eligible replica lacks committed records.
     StaleReplica,

@@ -46,9 +46,11 @@ pub(super) fn run(arguments: &SkipDamageArguments) -> Result<(), Failure> {
         |id: &i32| *id != leader && running.contains(id) && !partition.offline.contains(id);
     let mut replicas = Vec::new();
     for broker in [leader].into_iter().chain(partition.replicas.iter().copied().filter(follows)) {
-        let dropped_offsets = skip(&mut cluster, (&topic, index), broker, broker == leader)?;
-        replicas.push(Replica { broker, dropped_offsets });
+        let dropped_offsets = skip(&mut cluster, (&topic, index), broker, broker == leader);
+        replicas.push(dropped_offsets.map(|dropped_offsets| Replica { broker, dropped_offsets }));
     }
+    // All are asked despite a failure, since one replica may wait for the skip of another.
+    let replicas = replicas.into_iter().collect::<Result<_, _>>()?;
     print(arguments.client.output, &Skipped { name: topic.name, partition: index, replicas })
 }
 
