@@ -94,7 +94,7 @@ impl DataDirectories {
     }
 
     /// The only replica of a partition in a lost metadata directory must not start empty. It stays
-    /// offline while any configured directory is unusable.
+    /// offline while any configured directory is unusable. Formatting a replacement gives it up.
     fn check_replaced(
         &mut self,
         metadata: &FetchedMetadata,
@@ -104,14 +104,12 @@ impl DataDirectories {
         let is_needed = |id: &mut DirectoryId| {
             metadata.has_sole_replica(broker, *id) && !settings.lost_dirs.contains(&id.0)
         };
-        let formatted = self.usable.iter().filter(|one| !one.is_fresh).count();
+        let used = self.usable.iter().filter(|one| one.meta.settled > 0).count();
         match self.replaced.take_if(is_needed) {
-            Some(id) if formatted == settings.data_dirs.len() => {
-                Err(RunError::NoMetadataDirectory {
-                    path: self.usable[0].path(),
-                    wanted: spelled(id.0),
-                })
-            }
+            Some(id) if used == settings.data_dirs.len() => Err(RunError::NoMetadataDirectory {
+                path: self.usable[0].path(),
+                wanted: spelled(id.0),
+            }),
             _ => Ok(()),
         }
     }
