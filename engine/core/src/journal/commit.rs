@@ -309,6 +309,22 @@ pub(super) mod tests {
         }
     }
 
+    /// Earlier releases check the magic and the checksum, and read the counted entries.
+    #[test]
+    fn high_watermarks_change_neither_the_version_nor_the_entries() {
+        let [plain, marked] = [None, Some(Offset(7))].map(|offset| {
+            let mut builder = CommitBuilder::new(SlabWriter::new(BLOCK));
+            builder.push(&head(1, 0, 5), [1u8; 5].chunks(5));
+            offset.into_iter().for_each(|offset| builder.note_high_watermark(offset));
+            let commit = builder.finish(Incarnation([9; 16]), Seq(5), Seq(3));
+            let bytes = commit.bytes();
+            let head = CommitHead::decode(bytes).filter(|head| head.verify(bytes)).expect("whole");
+            assert!(head.high_watermarks(bytes).eq(offset));
+            (bytes[..4].to_vec(), Vec::from_iter(head.entries(bytes)))
+        });
+        assert_eq!(plain, marked);
+    }
+
     /// Journals hold records, and a record may hold a commit that somebody has made up.
     #[test]
     fn an_entry_with_a_place_that_no_log_has_is_none() {

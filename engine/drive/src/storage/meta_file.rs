@@ -68,6 +68,8 @@ mod tests {
         let meta = MetaProperties { roles: Some(Roles::Broker), ..meta() };
         let bytes = with_checksum(&meta.encode()).into_bytes();
         assert_eq!(decode(&bytes).as_ref(), Ok(&meta));
+        // Release ce72bf86 takes the checksum for an unknown key.
+        assert_eq!(MetaProperties::decode(&with_checksum(&meta.encode())).as_ref(), Ok(&meta));
         for bit in 0..bytes.len() * 8 {
             let mut flipped = bytes.clone();
             flipped[bit / 8] ^= 1 << (bit % 8);
