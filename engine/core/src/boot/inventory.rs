@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::boot::deletions::{self, Deletions};
 use crate::boot::effect::{BootAnswer, BootEffect};
 use crate::boot::harm::{Harm, Salvage};
 use crate::boot::journals::Journals;
@@ -48,6 +49,8 @@ pub(super) struct Inventory {
     /// The topics that have a directory, if a salvage is possible.
     pub(super) topics: Vec<TopicId>,
     pub(super) harm: Harm,
+    /// Empty outside a salvage.
+    pub(super) deletions: BTreeMap<TopicPartition, Deletions>,
 }
 
 #[derive(Debug)]
@@ -81,6 +84,7 @@ pub(super) struct Reading {
     topics: Vec<TopicId>,
     salvage: Salvage,
     harm: Harm,
+    deletions: BTreeMap<TopicPartition, Deletions>,
     damaged: BTreeMap<RescueFile, String>,
 }
 
@@ -100,6 +104,7 @@ impl Reading {
             topics: Vec::new(),
             salvage: salvage.clone(),
             harm: Harm { is_general, ..Harm::default() },
+            deletions: BTreeMap::new(),
             damaged: BTreeMap::new(),
         }
     }
@@ -242,6 +247,9 @@ impl Reading {
         for (name, answer) in self.manifests.iter().zip(answers) {
             let BootAnswer::Bytes(bytes) = answer else { continue };
             let state = read_manifest(*name, &bytes)?;
+            if self.salvage.is_now() {
+                deletions::collect(&bytes, &mut self.deletions);
+            }
             read.entry(name.start).or_insert_with(Vec::new).push(state);
         }
         let read_until = read.keys().next_back().copied();
@@ -346,6 +354,7 @@ impl Reading {
             leftovers: Vec::new(),
             topics: std::mem::take(&mut self.topics),
             harm: std::mem::take(&mut self.harm),
+            deletions: std::mem::take(&mut self.deletions),
         })
     }
 }

@@ -10,6 +10,7 @@
 //! - `snapshots`: which snapshot the metadata are read from
 //! - `metadata`: the metadata partition, which tells which topics there are
 //! - `rescan`: partitions whose manifest is lost, from their segments
+//! - `deletions`: which offsets such a partition may lack
 //! - `salvage`: in a cluster, the start after damage; `harm`: the logs that the damage affects
 //! - `verify`: whether a manifest's state of such a log still holds
 //! - `settle`: what replaces all that, and what is removed
@@ -19,6 +20,7 @@
 //! - `membership`: in a cluster, whether the broker claims a clean shutdown
 //! - `growth`: the metadata with which a single node founds a cluster
 
+mod deletions;
 pub mod effect;
 mod growth;
 mod harm;
@@ -229,7 +231,9 @@ impl Boot {
         }
         match &self.phase {
             // What fails there concerns one partition, or one snapshot.
-            Phase::Replaying(..) | Phase::Snapshot(..) => effect::refuse_full(answers),
+            Phase::Rescanning(_) | Phase::Replaying(..) | Phase::Snapshot(..) => {
+                effect::refuse_full(answers)
+            }
             _ => effect::refuse_failures(answers),
         }
     }

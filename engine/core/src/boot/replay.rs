@@ -369,6 +369,9 @@ impl Replay {
                 return Err(offline(position));
             }
             let batch = rest.get(..header.total_len()).ok_or_else(|| offline(position))?;
+            if matches!(self.before, Before::Segments) {
+                self.image.infer_purged(offset, &header);
+            }
             self.image.take_batch(&header, batch, position);
             (position, offset) = (next, header.next_offset());
         }

@@ -1,13 +1,17 @@
 //! What no manifest tells is learnt from the segments themselves: a partition whose manifest is
 //! lost is read from its first batch to its last whole one. Slow, and said so in the report.
 
+mod gaps;
 mod salvaged;
+#[cfg(test)]
+mod tests;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
 use corelog_mem::align_up;
 
+use crate::boot::deletions::Deletions;
 use crate::boot::effect::{BootAnswer, BootEffect};
 use crate::boot::inventory::{Inventory, Manifests, damage, unknown_log};
 use crate::boot::metadata::Loaded;
@@ -48,9 +52,13 @@ struct Reading {
     cut: Option<Offset>,
     /// Whether a whole batch of after that cut is in the file before: it was cleaned since.
     is_past_cut: bool,
-    /// Whether missing offsets after a compacted segment count as compacted. A missing file looks
-    /// the same, so a log that another replica has ends there.
-    trusts_gaps: bool,
+    /// Whether another replica has all records, so that the log may end at any doubt.
+    is_redundant: bool,
+    /// The offsets that the log may lack; `None` if any may have been deleted.
+    deletions: Option<Deletions>,
+    /// Whether a read error ends the log, as a damaged batch does.
+    ends_at_error: bool,
+    offline: Option<Offline>,
 }
 
 /// Whether there are stored bytes behind the last whole batch.
@@ -66,6 +74,7 @@ struct Rescanned {
     image: LogImage,
     partial: Vec<u8>,
     leftover: Leftover,
+    offline: Option<Offline>,
 }
 
 /// Partitions being made anew.
@@ -76,6 +85,8 @@ pub(super) struct Rescan {
     reading: Option<Reading>,
     verifying: Option<Verify>,
     salvaged: BTreeMap<TopicPartition, Salvaged>,
+    /// Of the logs whose gaps need proof.
+    deletions: BTreeMap<TopicPartition, Deletions>,
     states: BTreeMap<TopicPartition, LogImage>,
     rescanned: BTreeMap<TopicPartition, Rescanned>,
     entries: BTreeMap<TopicPartition, Vec<FoundEntry>>,
@@ -92,7 +103,8 @@ pub(super) fn start(loaded: Loaded, mut inventory: Inventory, plan: &BootPlan) -
     let (whole, damaged) = (inventory.whole, inventory.damaged.clone());
     let was_lost = std::mem::take(&mut inventory.lost);
     let (harm, image) = (std::mem::take(&mut inventory.harm), loaded.image.clone());
-    let mut salvaged = BTreeMap::new();
+    let mut proven = std::mem::take(&mut inventory.deletions);
+    let (mut salvaged, mut deletions) = (BTreeMap::new(), BTreeMap::new());
     let settle = Settle::new(plan, loaded, inventory, strays);
     let mut lost = VecDeque::new();
     let mut known = BTreeMap::new();
@@ -112,6 +124,9 @@ pub(super) fn start(loaded: Loaded, mut inventory: Inventory, plan: &BootPlan) -
         known.extend(state.map(|state| (partition, state)));
         if is_lost || may_lack_records {
             lost.push_back(partition);
+            if gaps::need_proof(&image, plan, partition) {
+                deletions.insert(partition, proven.remove(&partition).unwrap_or_default());
+            }
             if plan.salvage.is_now() {
                 let is_redundant = is_redundant(&image, plan.broker.id, partition);
                 salvaged.insert(partition, Salvaged { is_redundant, may_lack_records });
@@ -125,6 +140,7 @@ pub(super) fn start(loaded: Loaded, mut inventory: Inventory, plan: &BootPlan) -
         reading: None,
         verifying: None,
         salvaged,
+        deletions,
         states: known,
         rescanned: BTreeMap::new(),
         entries,
@@ -174,8 +190,8 @@ impl Rescan {
             if self.salvaged.contains_key(&reading.partition) {
                 reading.leave_compacted();
             }
-            let Reading { partition, image, partial, leftover, .. } = reading;
-            self.rescanned.insert(partition, Rescanned { image, partial, leftover });
+            let Reading { partition, image, partial, leftover, offline, .. } = reading;
+            self.rescanned.insert(partition, Rescanned { image, partial, leftover, offline });
         }
         match self.lost.pop_front() {
             Some(partition) => Some(Progress::More(self.begin(partition))),
@@ -193,7 +209,8 @@ impl Rescan {
 
     fn begin_reading(&mut self, partition: TopicPartition) {
         let cut = self.entries.get_mut(&partition).and_then(begin_at_cut);
-        self.reading = Some(Reading { cut, ..Reading::new(partition) });
+        let deletions = self.deletions.remove(&partition);
+        self.reading = Some(Reading { cut, deletions, ..Reading::new(partition) });
     }
 
     fn take(&mut self, mut answer: BootAnswer) {
@@ -209,6 +226,10 @@ impl Rescan {
         match answer {
             BootAnswer::Segments(segments) => reading.list(segments),
             BootAnswer::Bytes(bytes) => reading.parse(&bytes),
+            BootAnswer::Failed(_) if reading.ends_at_error => reading.parse(&[]),
+            BootAnswer::Failed(error) => {
+                reading.fail(reading.segments.front().map(|(file, _)| *file), &error);
+            }
             _ => {}
         }
     }
@@ -218,8 +239,11 @@ impl Rescan {
         settle.note_rescanned(self.rescanned.len());
         let mut entries = std::mem::take(&mut self.entries);
         let mut works = Vec::new();
-        for partition in settle.partitions() {
+        for partition in Vec::from_iter(settle.partitions()) {
             let entries = entries.remove(&partition).unwrap_or_default();
+            if let Some(found) = self.rescanned.get(&partition).filter(|it| it.offline.is_some()) {
+                settle.note_outline(partition, gaps::outline(found.image.clone(), &entries));
+            }
             let mut work = self.work(partition, entries);
             work.replay.is_repairable = is_repairable(partition, &settle.placement);
             works.push(work);
@@ -244,7 +268,8 @@ impl Rescan {
                 salvaged.may_lack_records |= offline.take().is_some();
             }
             let replay = Replay::rescanned(partition, found.image, found.partial);
-            return Work { partition, replay, entries, offline: offline.or(damaged) };
+            let offline = found.offline.or(offline).or(damaged);
+            return Work { partition, replay, entries, offline };
         }
         let image = self.states.remove(&partition);
         let image = image.unwrap_or_else(|| unknown_log(&entries, self.version.start));
@@ -274,8 +299,18 @@ impl Reading {
             preallocated: None,
             cut: None,
             is_past_cut: false,
-            trusts_gaps: true,
+            is_redundant: false,
+            deletions: None,
+            ends_at_error: false,
+            offline: None,
         }
+    }
+
+    /// A segment cannot be read, or else the log's directory. The log keeps all its files.
+    fn fail(&mut self, file: Option<SegmentId>, error: &str) {
+        let file = file.map_or_else(|| "its directory".to_owned(), |file| file.to_string());
+        let offline = Some(Offline::Failed(format!("{file} cannot be read: {error}")));
+        *self = Reading { offline, ..Reading::new(self.partition) };
     }
 
     /// Takes in which files there are. Where there are several of a segment, those of after the
@@ -308,6 +343,7 @@ impl Reading {
             self.begin(*segment);
         }
         self.segments = segments.into();
+        self.check_start();
     }
 
     /// Takes the next piece of the blocks after the log end.
@@ -362,7 +398,7 @@ impl Reading {
             let is_past_cut = std::mem::take(&mut self.is_past_cut);
             let is_through = end.position.at == len || is_past_cut;
             let has_gap = is_cleaned && is_through && next.base > end.offset;
-            let goes_on = next.base == end.offset || (has_gap && self.trusts_gaps);
+            let goes_on = next.base == end.offset || (has_gap && self.pass_gap(next.base));
             if !goes_on {
                 self.leftover = Leftover::Yes;
                 self.segments.clear();
@@ -403,6 +439,7 @@ impl Reading {
                 self.is_past_cut = header.base_offset >= cut.base && self.cut == Some(cut.base);
                 break;
             }
+            self.image.infer_purged(end.offset, &header);
             self.image.take_batch(&header, batch, end.position);
             self.partial.extend_from_slice(batch);
             let position = end.position.plus(header.total_len() as u64);

@@ -50,9 +50,8 @@ pub(super) fn dispensable_file(effect: &BootEffect) -> Option<String> {
         BootEffect::ReadEntries(EntryFile::Journal(file), ..) => Some(file.to_string()),
         BootEffect::ReadEntries(EntryFile::Rescue(file), ..) => Some(file.to_string()),
         BootEffect::ReadSnapshot(id) => Some(id.to_string()),
-        BootEffect::ReadSegment(id, ..) if id.partition == TopicPartition::METADATA => {
-            Some(id.to_string())
-        }
+        BootEffect::ReadSegment(id, ..) => Some(id.to_string()),
+        BootEffect::ListSegments(of) => Some(format!("topics/{}/{}", of.topic, of.index.0)),
         _ => None,
     }
 }

@@ -92,6 +92,8 @@ pub(super) struct Settle {
     unknown_entries: usize,
     /// Partitions that were made anew from their segments.
     rescanned: usize,
+    /// What the segments show of offline logs without a manifest. No manifest records these.
+    outlines: BTreeMap<TopicPartition, LogImage>,
     unplaced: Vec<Unplaced>,
     /// Those whose payloads are being read.
     reading: Option<Unplaced>,
@@ -126,6 +128,7 @@ impl Settle {
             named: inventory.named,
             unknown_entries: 0,
             rescanned: 0,
+            outlines: BTreeMap::new(),
             unplaced: Vec::new(),
             reading: None,
             manifest_bytes: Vec::new(),
@@ -170,6 +173,10 @@ impl Settle {
     /// So many partitions were made anew from their segments.
     pub(super) fn note_rescanned(&mut self, partitions: usize) {
         self.rescanned = partitions;
+    }
+
+    pub(super) fn note_outline(&mut self, partition: TopicPartition, log: LogImage) {
+        self.outlines.insert(partition, log);
     }
 
     pub(super) fn step(
@@ -334,7 +341,7 @@ impl Settle {
 
     /// The shards of this start.
     pub(super) fn finish(
-        self,
+        mut self,
         plan: &BootPlan,
         report: &mut BootReport,
     ) -> (Vec<ShardSetup>, Arc<Image>) {
@@ -365,7 +372,9 @@ impl Settle {
                     let entry =
                         if before.is_some() { ManifestEntry::Present } else { ManifestEntry::Lost };
                     let version = LogVersion { start: plan.start, change: 0 };
-                    let image = before.unwrap_or_else(|| LogImage::empty(version));
+                    let outline =
+                        self.outlines.remove(&partition).map(|log| LogImage { version, ..log });
+                    let image = before.or(outline).unwrap_or_else(|| LogImage::empty(version));
                     (image, Health::Offline, entry)
                 }
             };

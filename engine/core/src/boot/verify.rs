@@ -47,6 +47,12 @@ impl Verify {
         self.files.binary_search_by_key(&file, |(id, _)| *id).ok().map(|at| self.files[at].1)
     }
 
+    /// The segment that is being read; `None` before the files are listed.
+    pub(super) fn file(&self) -> Option<SegmentId> {
+        let base = self.next.position.segment;
+        (!self.files.is_empty()).then(|| self.state.segment_id(self.partition, base))
+    }
+
     /// Begins at the first closed segment with a wrong length, or else at the active one.
     pub(super) fn list(&mut self, files: Vec<(SegmentId, u64)>) -> Verified {
         self.files = files;

@@ -146,7 +146,7 @@ pub struct Synced {
 }
 
 /// Bytes before an append's records.
-const APPEND_HEADER: usize = 8;
+pub(crate) const APPEND_HEADER: usize = 8;
 
 /// One append in the making.
 #[derive(Debug)]

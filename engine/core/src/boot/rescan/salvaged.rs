@@ -13,12 +13,24 @@ use crate::position::SegmentEnd;
 impl Rescan {
     /// Takes in an answer for the log whose state is checked. Returns the next read of the check.
     pub(super) fn verify(&mut self, mut verify: Verify, answer: BootAnswer) -> Option<BootEffect> {
+        let partition = verify.partition;
+        let is_redundant = self.salvaged[&partition].is_redundant;
         let verified = match answer {
             BootAnswer::Segments(files) => verify.list(files),
             BootAnswer::Bytes(bytes) => verify.parse(&bytes),
+            // The only copy is served by its manifest's state, and only the bad range fails.
+            BootAnswer::Failed(_) if !is_redundant && verify.file().is_some() => {
+                Verified::LacksFile
+            }
+            BootAnswer::Failed(error) => {
+                self.begin_reading(partition);
+                let file = verify.file();
+                self.list_salvaged(partition, &mut verify.files);
+                self.reading.as_mut().expect("a log is being read").fail(file, &error);
+                return None;
+            }
             other => unreachable!("a check of segments is answered {other:?}"),
         };
-        let partition = verify.partition;
         let entries = self.entries.entry(partition).or_default();
         match verified {
             Verified::Read(read) => {
@@ -27,7 +39,8 @@ impl Rescan {
             }
             Verified::LacksFile => _ = self.states.insert(partition, verify.state),
             Verified::Holds if !Replay::new(partition, verify.state.clone()).lacks_cut(entries) => {
-                self.reading = Some(Reading::after(verify));
+                self.reading =
+                    Some(Reading { ends_at_error: !is_redundant, ..Reading::after(verify) });
             }
             Verified::Holds | Verified::Differs => {
                 self.begin_reading(partition);
@@ -46,7 +59,7 @@ impl Rescan {
         let (salvaged, entries) =
             (self.salvaged[&partition], self.entries.entry(partition).or_default());
         let reading = self.reading.as_mut().expect("a log is being read");
-        reading.trusts_gaps = !salvaged.is_redundant;
+        reading.is_redundant = salvaged.is_redundant;
         let was_truncated = entries.iter().any(|entry| entry.head.version.change > 0)
             || files.iter().any(|(file, _)| file.generation.cut > 0);
         if salvaged.may_lack_records && was_truncated {

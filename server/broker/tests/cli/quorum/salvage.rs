@@ -207,6 +207,71 @@ fn a_healthy_disk_takes_over_from_the_lost_metadata_disk() {
 }
 
 #[test]
+fn formatting_a_replaced_metadata_disk_gives_up_its_sole_replicas() {
+    let cluster = Cluster::new();
+    let [a, b] = ["a", "b"].map(|name| cluster.root.0.join(name));
+    let [first, second] =
+        two_brokers(&cluster, &format!("log.dirs={},{}", a.display(), b.display()));
+    for topic in ["sole-a", "sole-b"] {
+        create(&first, topic, &[&[2]]);
+        produce(&first, topic, "old");
+    }
+    second.terminate();
+    remove(&a);
+    printed(cluster.format(2, &["--ignore-formatted"]));
+    let [_second] = cluster.start([2]);
+    produce(&first, "sole-a", "new");
+    assert_eq!([records(&first, "sole-a"), records(&first, "sole-b")], [["new"], ["old"]]);
+}
+
+#[test]
+fn a_log_that_is_harmed_along_with_its_manifest_is_whole_before_it_leads() {
+    type Row = (&'static str, fn(&[PathBuf]));
+    let rows: [Row; 4] = [
+        ("first", |segments| remove(&segments[0])),
+        ("middle", |segments| remove(&segments[1])),
+        ("all", |segments| remove(segments[0].parent().expect("the partition"))),
+        // Reads of a directory fail.
+        ("unreadable", |segments| {
+            remove(&segments[1]);
+            fs::create_dir_all(segments[1].join("entry")).expect("writable");
+        }),
+    ];
+    let cluster = Cluster::new();
+    let ([first, second], data) = (two_brokers(&cluster, ""), cluster.data(2));
+    let expected = |topic| [0, 1, 2].map(|number| format!("record of {topic} {number}"));
+    for (topic, _) in rows {
+        create(&first, topic, &[&[1, 2]]);
+        printed(first.ask(&["topic", "alter", topic, "--config", "segment.ms=1"]));
+        eventually(|| second.ask(&["topic", "describe", topic]));
+    }
+    await_status(&first, true, "");
+    for number in 0..3 {
+        rows.iter().for_each(|(topic, _)| produce(&first, topic, &expected(*topic)[number]));
+    }
+    second.terminate();
+    // After another start, the journal cannot replace a segment.
+    let [second] = cluster.start([2]);
+    second.terminate();
+    for (topic, harm) in rows {
+        let mut segments = files(&data.join("topics"));
+        segments.retain(|file| contains(file, &format!("record of {topic}")));
+        segments.sort();
+        assert!(segments.len() > 2, "{segments:?}");
+        harm(&segments);
+    }
+    remove(&data.join("manifest"));
+    let [mut second] = cluster.start([2]);
+    second.logged_after("no segment has the offsets 0 to 0");
+    await_status(&first, true, "there is no manifest");
+    // It moves the leaderships, and fails because node 1 is the only voter.
+    first.ask(&["cluster", "drain", "1"]);
+    for (topic, _) in rows {
+        assert_eq!(records(&second, topic), expected(topic));
+    }
+}
+
+#[test]
 fn committed_records_that_a_follower_truncates_are_kept_and_fail_the_status() {
     let cluster = Cluster::new();
     let [first, second] = two_brokers(&cluster, "");
