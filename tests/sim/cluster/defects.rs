@@ -61,7 +61,7 @@ impl Plan {
 }
 
 impl Broker {
-    fn log(&self, partition: TopicPartition) -> Option<(ShardId, &Log)> {
+    pub(super) fn log(&self, partition: TopicPartition) -> Option<(ShardId, &Log)> {
         let mut shards = self.node.hosts.iter().map(|host| &host.shard);
         shards.find_map(|shard| Some((shard.id(), shard.log(partition)?)))
     }

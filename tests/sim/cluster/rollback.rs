@@ -31,6 +31,8 @@ pub(super) struct Rollback {
     broker: BrokerId,
     loss: Loss,
     copies: Vec<Directory>,
+    /// Whether a journal of the copies has lost its last writes.
+    lacks_commits: bool,
 }
 
 impl Plan {
@@ -56,15 +58,16 @@ impl Plan {
 
 impl Cluster {
     pub(super) fn begin_rollback(&mut self, broker: BrokerId, loss: Loss, lasts: u64) {
-        let copies = self.broker(broker).node.directories.all_mut().map(|one| one.clone());
-        let rollback = Rollback { broker, loss, copies: copies.collect() };
+        let node = &mut self.broker(broker).node;
+        let copies = node.directories.all_mut().map(|one| one.clone()).collect();
+        let rollback = Rollback { broker, loss, copies, lacks_commits: node.lacks_commits };
         let delay =
             if matches!(loss, Loss::Restore | Loss::Overwrite) { lasts / 2 } else { lasts / 20 };
         self.after(delay, Action::Rollback(rollback));
     }
 
     /// Crashes the broker, alone or with all others, and rolls its disks back.
-    pub(super) fn roll_back(&mut self, Rollback { broker, loss, copies }: Rollback) {
+    pub(super) fn roll_back(&mut self, Rollback { broker, loss, copies, lacks_commits }: Rollback) {
         let mut stale = self.audit.ledgers.values().filter_map(|ledger| ledger.stale);
         if self.is_healed || stale.any(|other| other != broker) {
             return;
@@ -95,7 +98,7 @@ impl Cluster {
                 Loss::JournalTail => lose_journal_tail(&mut directory.disk, &copy.disk, rng),
             }
         }
-        node.was_damaged = true;
+        node.lacks_commits = lacks_commits || loss == Loss::JournalTail;
         self.counters.count(Path::Rollback);
         self.audit.on_rollback(broker, &self.plan);
     }
@@ -148,17 +151,6 @@ mod tests {
     use super::*;
     use crate::sim::trace::Detail;
     use crate::sim::world::Halt;
-
-    #[test]
-    fn a_torn_block_whose_commits_are_lost_is_repaired() {
-        // Few seeds tear a block. If this one stops doing so, search for `TornBlock`.
-        let mut cluster = Cluster::new(843, Detail::Hash);
-        if let Err(Halt::Broken(why)) = cluster.run() {
-            panic!("{why}");
-        }
-        assert!(cluster.counters.get(Path::TornBlock) > 0, "no block is torn");
-        assert!(cluster.counters.get(Path::SegmentPatched) > 0, "no segment is repaired");
-    }
 
     #[test]
     fn the_audit_finds_the_loss_if_elections_do_not_wait_for_a_second_log() {

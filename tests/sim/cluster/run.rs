@@ -100,6 +100,7 @@ impl Cluster {
 
     /// Why the cluster is not at rest, if it is not.
     fn unrest(&mut self) -> Option<String> {
+        self.elect_past_offline_candidates();
         let state = self.controller.state();
         let mut ids = self.brokers.iter().map(|broker| (broker.node.id, broker.is_healthy()));
         if let Some((id, _)) = ids.find(|(id, is_healthy)| !is_healthy || !state.is_active(*id)) {

@@ -1,5 +1,4 @@
-//! Damage to the files of a stopped broker other than its topics' segments, and the driver's part
-//! of the salvage that follows.
+//! Damage to the files of a stopped broker, and the driver's part of the salvage that follows.
 
 use corelog_core::boot::{Refetch, RefetchStep, Salvage};
 use corelog_core::file::is_padding;
@@ -8,15 +7,30 @@ use corelog_core::io::peer::Channel;
 use corelog_core::metadata::record::{Broker, BrokerId};
 
 use super::broker::Ending;
+use super::controller::Admin;
 use super::faults::Fault;
 use super::front::Ask;
 use super::network::{Caller, PeerResult};
 use super::plan::Plan;
 use super::rollback::Loss;
 use super::{Action, Cluster, Path};
-use crate::sim::disk::{Disk, Landing, Name};
+use crate::sim::disk::{Defect, Disk, Landing, Name};
 use crate::sim::rng::Rng;
 use crate::sim::world::{FIRST, Step, broken};
+
+/// What happens to a log whose manifest is lost too.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum LogLoss {
+    FirstSegment,
+    MiddleSegment,
+    Directory,
+    BadBlock,
+}
+
+impl LogLoss {
+    pub(super) const ALL: [LogLoss; 4] =
+        [LogLoss::FirstSegment, LogLoss::MiddleSegment, LogLoss::Directory, LogLoss::BadBlock];
+}
 
 impl Plan {
     /// Makes this damage and older copies the only faults that destroy files.
@@ -42,14 +56,58 @@ impl Cluster {
         for one in self.plan.brokers.clone().into_iter().filter(|one| ends_all || *one == id) {
             self.end(one, ending);
         }
+        if self.env.rng.faults.one_in(3) {
+            let loss = self.env.rng.faults.pick(&LogLoss::ALL);
+            return self.lose_manifests(id, loss);
+        }
         let (node, env) = (&mut self.brokers[id.0 as usize - 1].node, &mut self.env);
         for _ in 0..env.rng.faults.pick(&[1, 1, 2]) {
             let on = env.rng.faults.pick(&Vec::from_iter(node.directories.indexes()));
             let damage = damage(&mut node.directories[on].disk, &mut env.rng.faults);
             env.trace.note(env.now, "damaged", &[id.0 as u64, on.0.into()], &damage);
         }
-        (node.is_damaged, node.was_damaged) = (true, true);
+        node.is_damaged = true;
         self.audit.on_rollback(id, &self.plan);
+    }
+
+    /// Removes or breaks the manifests of a stopped broker, and harms its replicated logs.
+    pub(super) fn lose_manifests(&mut self, id: BrokerId, loss: LogLoss) {
+        let (node, env) = (&mut self.brokers[id.0 as usize - 1].node, &mut self.env);
+        env.trace.note(env.now, "manifests lost", &[id.0 as u64], &loss);
+        for disk in node.directories.all_mut().map(|one| &mut one.disk) {
+            disk.settle_all();
+            let manifests = disk.names().filter(|name| matches!(name, Name::Manifest(_)));
+            for name in Vec::from_iter(manifests) {
+                let op = match env.rng.faults.one_in(2) {
+                    true => disk.remove(|other| other == name),
+                    // The checksum of the first append.
+                    false => disk.write(name, 4, vec![0; 4].into()),
+                };
+                disk.land(op, Landing::Durable);
+            }
+            for (partition, ledger) in &self.audit.ledgers {
+                if ledger.topic.replicas == 3 && ledger.topic.min_isr > 1 {
+                    harm_log(disk, *partition, loss);
+                }
+            }
+            disk.settle_all();
+        }
+        node.is_damaged = true;
+        self.audit.on_rollback(id, &self.plan);
+    }
+
+    /// The operator's part: an unclean election if a salvage has left the only candidate offline.
+    pub(super) fn elect_past_offline_candidates(&mut self) {
+        for (id, ledger) in &self.audit.ledgers {
+            let state = &ledger.state;
+            let mut candidates = Vec::from_iter(state.isr.iter().chain(&state.eligible).copied());
+            candidates.extend(state.last_leader.filter(|_| candidates.is_empty()));
+            if let (BrokerId::NONE, [only]) = (state.leader, &candidates[..])
+                && self.brokers[only.0 as usize - 1].node.harmed.contains(id)
+            {
+                self.controller.execute_directly(&mut self.env, Admin::ElectUnclean(*id));
+            }
+        }
     }
 
     /// A recovery was refused for damage.
@@ -88,6 +146,19 @@ impl Cluster {
     }
 }
 
+fn harm_log(disk: &mut Disk, partition: TopicPartition, loss: LogLoss) {
+    let files = disk.segments(partition);
+    let at = if loss == LogLoss::FirstSegment { 0 } else { files.len() / 2 };
+    let Some(name) = files.get(at).map(|(file, _)| Name::Segment(*file)) else { return };
+    let op = match loss {
+        LogLoss::FirstSegment | LogLoss::MiddleSegment => disk.remove(|other| other == name),
+        LogLoss::Directory => disk.remove(|other| other.partition() == Some(partition)),
+        LogLoss::BadBlock if files[at].1 == 0 => return,
+        LogLoss::BadBlock => return disk.add_defect(Defect { name, at: 0, byte: None }),
+    };
+    disk.land(op, Landing::Durable);
+}
+
 /// Flips a bit of a file, or shortens the file. Returns the file and the byte.
 fn damage(disk: &mut Disk, rng: &mut Rng) -> Option<(Name, u64)> {
     let is_target = |name: &Name| match name {
@@ -110,4 +181,90 @@ fn damage(disk: &mut Disk, rng: &mut Rng) -> Option<(Name, u64)> {
         disk.flip(name, at);
     }
     Some((name, at))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ops::Range;
+
+    use corelog_core::file::SegmentId;
+    use corelog_core::log::Log;
+
+    use super::*;
+    use crate::sim::cluster::plan::PLAIN;
+    use crate::sim::cluster::scripted::{finish, ledger, loaded, pass};
+
+    /// The leader, which gets its leadership back before the cluster is at rest.
+    const VICTIM: BrokerId = BrokerId(1);
+
+    fn log(cluster: &Cluster) -> (ShardId, &Log) {
+        let partition = *cluster.audit.ledgers.keys().next().expect("the topic exists");
+        cluster.brokers[0].log(partition).expect("the broker has a replica")
+    }
+
+    #[test]
+    fn a_log_that_is_harmed_along_with_its_manifest_costs_no_replica_a_record() {
+        let rows = LogLoss::ALL.map(|loss| (loss, 1));
+        for (loss, crashes) in rows.into_iter().chain([(LogLoss::FirstSegment, 3)]) {
+            let cluster = &mut loaded(1, PLAIN);
+            let (shard, log) = log(cluster);
+            let disk = &cluster.brokers[0].node.directories[shard].disk;
+            assert!(disk.segments(log.partition()).len() > 2, "the log has no middle segment");
+            // After a restart, the journal cannot replace a segment.
+            cluster.end(VICTIM, Ending::Kill);
+            pass(cluster, 3_000);
+            (1..=crashes).for_each(|id| cluster.end(BrokerId(id), Ending::Kill));
+            cluster.lose_manifests(VICTIM, loss);
+            finish(cluster);
+            assert!(ledger(cluster).is_clean(), "{loss:?}");
+            assert_eq!(cluster.counters.get(Path::Salvage), 1, "{loss:?}");
+        }
+    }
+
+    #[test]
+    fn a_bad_block_in_a_log_that_a_salvage_checks_costs_only_that_replica() {
+        let cluster = &mut loaded(1, PLAIN);
+        let (shard, segment, _) = stop_with_last_block(cluster);
+        let node = &mut cluster.broker(VICTIM).node;
+        let defect = Defect { name: Name::Segment(segment), at: 0, byte: None };
+        node.directories[shard].disk.add_defect(defect);
+        (node.is_damaged, node.is_stale) = (true, true);
+        cluster.audit.on_rollback(VICTIM, &cluster.plan);
+        finish(cluster);
+        let mut disks = cluster.broker(VICTIM).node.directories.all_mut();
+        assert!(disks.all(|one| one.disk.defects().next().is_none()), "the file is not replaced");
+    }
+
+    #[test]
+    fn a_torn_block_whose_commits_are_lost_is_repaired() {
+        let cluster = &mut loaded(1, PLAIN);
+        let (shard, segment, block) = stop_with_last_block(cluster);
+        let sector = block.start..block.end.min(block.start + 512);
+        cluster.broker(VICTIM).node.directories[shard].disk.tear_without_commit(segment, sector);
+        cluster.audit.on_rollback(VICTIM, &cluster.plan);
+        finish(cluster);
+        assert!(cluster.counters.get(Path::TornBlock) > 0, "no block is torn");
+        assert!(cluster.counters.get(Path::SegmentPatched) > 0, "no segment is repaired");
+    }
+
+    /// Cuts the power when no commit is needed for the log's last block. Returns that block.
+    fn stop_with_last_block(cluster: &mut Cluster) -> (ShardId, SegmentId, Range<usize>) {
+        for _ in 0..20 {
+            // A follower's records are on its leader too, and a recovery leaves the journal empty.
+            cluster.stop(VICTIM);
+            while cluster.broker(VICTIM).is_running() {
+                cluster.advance().expect("all checks hold");
+            }
+            cluster.start(VICTIM).expect("all checks hold");
+            let (shard, log) = log(cluster);
+            let end = log.watermarks().end().position;
+            let (segment, start) = (log.segment_id(end.segment), end.block_start());
+            if start < end {
+                cluster.end(VICTIM, Ending::PowerCut);
+                return (shard, segment, start.at as usize..end.at as usize);
+            }
+            pass(cluster, 1_000);
+        }
+        panic!("the log never ends within a block");
+    }
 }

@@ -21,7 +21,7 @@ use crate::sim::trace::Detail;
 const BROKERS: [BrokerId; 3] = [BrokerId(1), BrokerId(2), BrokerId(3)];
 
 /// Broker 1 leads one partition, which has its clients and no operator.
-fn loaded(seed: u64, name: &'static str) -> Cluster {
+pub(super) fn loaded(seed: u64, name: &'static str) -> Cluster {
     loaded_with_min_isr(seed, name, 2)
 }
 
@@ -55,15 +55,15 @@ fn loaded_with_min_isr(seed: u64, name: &'static str, min_isr: usize) -> Cluster
     cluster
 }
 
-fn pass(cluster: &mut Cluster, ms: u64) {
+pub(super) fn pass(cluster: &mut Cluster, ms: u64) {
     cluster.run_until(cluster.env.now + ms * 1_000).expect("all checks hold");
 }
 
-fn ledger(cluster: &Cluster) -> &Ledger {
+pub(super) fn ledger(cluster: &Cluster) -> &Ledger {
     cluster.audit.ledgers.values().next().expect("the topic exists")
 }
 
-fn finish(cluster: &mut Cluster) {
+pub(super) fn finish(cluster: &mut Cluster) {
     cluster.after(0, Action::Client(0));
     cluster.finish().expect("the cluster comes to rest");
 }

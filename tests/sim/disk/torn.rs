@@ -31,6 +31,20 @@ impl Garbled {
 }
 
 impl Disk {
+    /// Garbles durable bytes of a segment, as a power cut does while their block is rewritten, on a
+    /// disk that has also lost the commit with that block's image.
+    #[cfg(test)]
+    pub(crate) fn tear_without_commit(&mut self, segment: SegmentId, bytes: Range<usize>) {
+        let inode = self.find(Name::Segment(segment)).expect("the segment exists");
+        let file = self.files.entry(inode).or_default();
+        let (at, old) = (bytes.start, file.view[bytes.clone()].to_vec());
+        let garbage = Vec::from_iter(old.iter().map(|byte| !byte));
+        file.view[bytes.clone()].copy_from_slice(&garbage);
+        file.stable[bytes].copy_from_slice(&garbage);
+        file.garbled.push(Garbled { at, old, garbage });
+        self.has_lost_commits = true;
+    }
+
     /// Ends a recovery: garbage within these lengths of segments counts as torn from now on, but
     /// only if commits were lost. Returns the newly torn segments.
     pub fn note_torn(&mut self, lengths: &BTreeMap<SegmentId, u64>) -> Vec<SegmentId> {

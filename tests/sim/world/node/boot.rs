@@ -57,7 +57,7 @@ impl Node {
                 |one: &TopicPartition| all.report.offline.iter().any(|(id, _)| id == one);
             self.removed_unrecorded.retain(|partition, _| is_offline(partition));
             self.harmed.retain(is_offline);
-            (self.is_damaged, self.is_stale) = (false, false);
+            (self.is_damaged, self.lacks_commits, self.is_stale) = (false, false, false);
         }
         Ok(Some(all))
     }
@@ -140,13 +140,13 @@ impl Node {
 
     fn may_salvage(&self, refusal: &BootRefusal) -> bool {
         let is_unreadable = matches!(refusal, BootRefusal::Damaged(why) if why.ends_with(INJECTED));
-        (self.was_damaged || is_unreadable)
+        (self.is_damaged || self.lacks_commits || is_unreadable)
             && refusal.is_damage()
             && matches!(self.salvage, Salvage::Possible)
     }
 
     fn is_injected(&self, env: &Env, on: DirectoryIndex, error: &str) -> bool {
-        self.directories[on].has_faults && env.faults.errors.boot > 0 && error == INJECTED
+        self.directories[on].has_faults && env.faults.errors.boot > 0 && error.ends_with(INJECTED)
     }
 
     fn may_refuse(&self, env: &Env, on: DirectoryIndex, error: &str) -> bool {
@@ -325,7 +325,10 @@ fn list_files(disk: &Disk) -> BootAnswer {
 
 fn get(disk: &Disk, name: Name, at: u64, len: u64) -> BootAnswer {
     match disk.find(name) {
-        Some(inode) => BootAnswer::Bytes(disk.read(inode, at, len)),
+        Some(inode) => match disk.read_device(inode, at, len) {
+            Some(bytes) => BootAnswer::Bytes(bytes),
+            None => BootAnswer::Failed("a bad block".to_owned()),
+        },
         None => BootAnswer::Failed(format!("{name:?} is missing")),
     }
 }

@@ -139,8 +139,8 @@ pub(crate) struct Node {
     removed_unrecorded: BTreeMap<TopicPartition, (DirectoryId, Vec<SegmentId>)>,
     /// Whether a file was damaged, and no recovery has completed since.
     pub(crate) is_damaged: bool,
-    /// Whether one ever was. A later recovery may be the first to read that part of the file.
-    pub(crate) was_damaged: bool,
+    /// Whether a journal has lost its last writes, and no recovery has completed since.
+    pub(crate) lacks_commits: bool,
     /// Whether `meta.properties` is older than a manifest.
     pub(crate) is_stale: bool,
     /// Whether the last recovery was refused for that damage.
@@ -148,7 +148,7 @@ pub(crate) struct Node {
     /// What the next recovery does about damage.
     pub(crate) salvage: Salvage,
     /// The replicas that a recovery from damaged files has left offline, until one has them online.
-    harmed: BTreeSet<TopicPartition>,
+    pub(crate) harmed: BTreeSet<TopicPartition>,
     /// Those that any of its lives has reached.
     pub(crate) loan_paths: BTreeSet<LoanPath>,
 }
@@ -176,7 +176,7 @@ impl Node {
             removed_unrecorded: BTreeMap::new(),
             is_damaged: false,
             is_stale: false,
-            was_damaged: false,
+            lacks_commits: false,
             needs_salvage: false,
             salvage: Salvage::Never,
             harmed: BTreeSet::new(),
