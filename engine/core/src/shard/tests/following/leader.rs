@@ -25,7 +25,6 @@ pub(super) struct LeaderLog {
     pub(super) error: Option<PeerError>,
     /// The base offsets of the batches that it knows to be damaged.
     pub(super) damaged: Vec<i64>,
-    pub(super) purged: Offset,
     /// The follower's last request.
     pub(super) asked: Option<ReplicaFetchPart>,
     epochs: Epochs,
