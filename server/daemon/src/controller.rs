@@ -74,7 +74,7 @@ pub(crate) fn now() -> Timestamp {
 /// A running controller.
 pub(crate) struct Controller {
     running: Running,
-    failure: Arc<OnceLock<Refusal>>,
+    failure: Arc<OnceLock<QuorumError>>,
     home: Home,
     /// Whether its quorum directory had joined no quorum before this start.
     is_new: bool,
@@ -88,6 +88,7 @@ impl Controller {
         home: Home,
         monitor: &Monitor,
         security: &NodeSecurity,
+        stop: Stop,
     ) -> Result<Controller, Vec<Refusal>> {
         let (path, mut options) = (home.quorum(), options(config, home.meta.as_ref()));
         options.controller.bootstrap = crate::bootstrap::read(config)?;
@@ -102,11 +103,13 @@ impl Controller {
         let failure = Arc::new(OnceLock::new());
         let (failed, main, has_broker) = (failure.clone(), thread::current(), own.has_broker);
         let on_failure = move |error: QuorumError| {
-            let refusal = Refusal::from(error);
-            if has_broker {
-                tracing::error!("the controller has stopped, and the broker goes on: {refusal}");
+            let error: &QuorumError = failed.get_or_init(|| error);
+            if error.is_clone {
+                // Its broker would take the node id at the original's next restart.
+                stop.request();
+            } else if has_broker {
+                tracing::error!("the controller has stopped, and the broker goes on: {error}");
             }
-            failed.get_or_init(|| refusal);
             main.unpark();
         };
         let survey =
@@ -196,11 +199,14 @@ impl Controller {
     }
 
     fn check(&self) -> Result<(), Refusal> {
-        self.failure.get().cloned().map_or(Ok(()), Err)
+        self.failure.get().cloned().map_or(Ok(()), |error| Err(error.into()))
     }
 
-    pub(crate) fn stop(self) {
+    /// Fails if the node has stopped because it is a clone.
+    pub(crate) fn stop(self) -> Result<(), Refusal> {
         self.running.stop();
+        let clone = self.failure.get().filter(|error| error.is_clone);
+        clone.map_or(Ok(()), |error| Err(error.clone().into()))
     }
 }
 

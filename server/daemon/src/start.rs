@@ -134,7 +134,14 @@ impl Node {
         // If this fails, the current limit bounds the controller's connections.
         let _ = setrlimit(Resource::Nofile, Rlimit { current: most, maximum: most });
         self.systemd.starting("loading the metadata log");
-        let controller = Controller::start(&self.config, own, home, &self.monitor, &self.security)?;
+        let controller = Controller::start(
+            &self.config,
+            own,
+            home,
+            &self.monitor,
+            &self.security,
+            self.stop.clone(),
+        )?;
         self.systemd.starting("waiting for a leader of the quorum");
         let ended = match controller.identify(&mut settings, &self.stop) {
             Ok(true) if own.has_broker => self.run_broker(settings),
@@ -142,7 +149,7 @@ impl Node {
             Ok(false) => Ok(()),
             Err(refusal) => Err(refusal.into()),
         };
-        controller.stop();
+        controller.stop()?;
         ended
     }
 

@@ -8,11 +8,13 @@ pub struct QuorumError {
     pub fault: String,
     /// The operator's remedy.
     pub remedy: String,
+    /// Whether the node is a clone of a running one, so that its broker must stop too.
+    pub is_clone: bool,
 }
 
 impl QuorumError {
     pub(crate) fn new(fault: impl Into<String>, remedy: impl Into<String>) -> QuorumError {
-        QuorumError { fault: fault.into(), remedy: remedy.into() }
+        QuorumError { fault: fault.into(), remedy: remedy.into(), is_clone: false }
     }
 
     /// An I/O error in the quorum directory, whose text names the file.

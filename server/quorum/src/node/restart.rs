@@ -168,11 +168,13 @@ pub(super) async fn admit<P: Platform>(shared: &Shared<P>, rpc: &Rpc) -> Result<
 }
 
 /// Stops a controller that runs on a copy of a running voter's disk. No leader contacts such a
-/// node, and another process responds at its recorded address with its identity.
+/// node, and another process responds at its recorded address with its identity. The copy of a
+/// sole voter elects itself, and is checked once.
 pub(super) async fn refuse_clone<P: Platform>(shared: Arc<Shared<P>>) {
     loop {
         P::Runtime::sleep(millis(shared.timing.lease_ms)).await;
-        if shared.view().leader.is_some() {
+        let leader = shared.view().leader;
+        if leader.is_some() && shared.status().member().is_none_or(|it| it.voters.len() != 1) {
             return;
         }
         let before = shared.volatile().statuses;
@@ -180,10 +182,14 @@ pub(super) async fn refuse_clone<P: Platform>(shared: Arc<Shared<P>>) {
             && shared.ask(&address).await.is_ok_and(|status| status.voter.id == shared.own.id)
             && shared.volatile().statuses == before
         {
-            return shared.fail(QuorumError::new(
+            let error = QuorumError::new(
                 format!("this is a copy of the voter {}, which runs at {address}", shared.id()),
                 "give this node its own node.id and empty directories, or stop the original first",
-            ));
+            );
+            return shared.fail(QuorumError { is_clone: true, ..error });
+        }
+        if leader.is_some() {
+            return;
         }
     }
 }

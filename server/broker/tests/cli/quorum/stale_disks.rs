@@ -166,8 +166,8 @@ fn adopt_inodes(directory: &Path) {
     fs::write(&path, text).expect("writable");
 }
 
-/// Starts a clone of the running node `id`, and returns the log of its refusal.
-fn refused_start(cluster: &Cluster, clone: u16, id: u16) -> String {
+/// Starts a clone of a running node, which must exit with these words.
+fn refused_start(cluster: &Cluster, clone: u16, refusal: &str) {
     let mut command = cluster.command(clone, &["start"]);
     let clone = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
     let mut clone = clone.expect("the binary starts");
@@ -176,9 +176,7 @@ fn refused_start(cluster: &Cluster, clone: u16, id: u16) -> String {
     clone.kill().expect("it is a child");
     let log = clone.wait_with_output().expect("it ends").stderr;
     let log = String::from_utf8_lossy(&log);
-    let refusal = format!("node id {id} is in use by a running broker");
-    assert!(!is_ready && log.contains(&refusal), "{log}");
-    log.into_owned()
+    assert!(!is_ready && log.contains(refusal), "{log}");
 }
 
 #[test]
@@ -195,7 +193,7 @@ fn a_clone_is_refused_and_the_original_goes_on() {
     adopt_inodes(&cluster.data(3));
     // At its second start, the clone has the lock of its own previous process.
     for _ in 0..2 {
-        refused_start(&cluster, 3, 2);
+        refused_start(&cluster, 3, "node id 2 is in use by a running broker");
     }
     has(&original, TOPIC);
 }
@@ -218,14 +216,27 @@ fn a_clone_of_a_combined_node_harms_neither_the_quorum_nor_the_original() {
     let clones = [(4, leader, cluster.voters(3)), (5, leader % 3 + 1, cluster.servers(3))];
     for (clone, id, controllers) in clones {
         let original = &nodes[usize::from(id - 1)];
-        let own = format!("node.id={id}\ninitial.broker.registration.timeout.ms=7000");
+        let own = format!("node.id={id}");
         cluster.configure(clone, "broker,controller", &format!("{controllers}\n{patient}\n{own}"));
         snapshot(original, &cluster.data(id), &cluster.data(clone));
         adopt_inodes(&cluster.data(clone));
         let before = quorum();
-        let log = refused_start(&cluster, clone, id);
-        assert!(log.contains("this is a copy of the voter"), "{log}");
+        refused_start(&cluster, clone, "this is a copy of the voter");
         ledger.write(original, &format!("after-clone-{clone}"));
         assert_eq!(quorum(), before);
     }
+}
+
+#[test]
+fn a_clone_of_a_sole_voter_starts_no_second_cluster() {
+    let cluster = Cluster::new();
+    let settings = format!("{}\nnode.id=1", cluster.servers(1));
+    (1..=2).for_each(|node| cluster.configure(node, "controller", &settings));
+    crate::printed(cluster.format(1, &["--standalone"]));
+    let [original] = cluster.start([1]);
+    snapshot(&original, &cluster.data(1), &cluster.data(2));
+    let clone = cluster.run(2, &["start"]);
+    let log = String::from_utf8_lossy(&clone.stderr);
+    assert!(clone.status.code() == Some(1) && log.contains("a copy of the voter"), "{log}");
+    healthy(&original);
 }
