@@ -176,7 +176,7 @@ impl Cluster {
             Action::Fail(call, failure) => self.complete(call, Err(failure))?,
             Action::Client(number) => self.step_client(number)?,
             Action::Start(id) => self.start(id)?,
-            Action::Stop(id, start) if self.broker(id).node.start == start => self.stop(id),
+            Action::Stop(id, start) if self.broker(id).node.start == start => self.stop_ill(id),
             Action::Kill(id, start) if self.broker(id).node.start == start => {
                 self.kill_stuck(id)?
             }

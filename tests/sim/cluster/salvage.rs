@@ -110,6 +110,18 @@ impl Cluster {
         }
     }
 
+    /// The operator lets a broker with replicas to rebuild register first. Each restart of the only
+    /// voter renews the old sessions, which that registration waits for.
+    pub(super) fn stop_ill(&mut self, id: BrokerId) {
+        let broker = self.broker(id);
+        let start = broker.node.start;
+        if broker.accepts() || broker.node.harmed.is_empty() {
+            self.stop(id);
+        } else {
+            self.after(2_000_000, Action::Stop(id, start));
+        }
+    }
+
     /// A recovery was refused for damage.
     pub(super) fn begin_refetch(&mut self, id: BrokerId) -> Step<()> {
         let settings = self.plan.settings.clone();
