@@ -172,15 +172,22 @@ fn may_rebuild(partition: TopicPartition, cx: &Context<'_>) -> bool {
     let (placement, broker) = (&cx.placement, cx.placement.broker());
     !cx.is_fenced
         && placement.broker_epoch() == cx.broker_epoch
-        && placement.image().partition(partition).is_some_and(|state| is_redundant(broker, state))
+        && placement
+            .image()
+            .partition(partition)
+            .is_some_and(|state| is_led_by_other(broker, state))
         && placement.directory(partition) == Some(placement.directory_of(cx.shard))
         && placement.is_recorded_offline(partition)
 }
 
-/// Whether another broker leads, and no election can fall back on this one.
+/// Whether a recovered broker leads, and no election can fall back on this one.
 pub(crate) fn is_redundant(broker: BrokerId, state: PartitionState<'_>) -> bool {
+    state.recovery == LeaderRecovery::Recovered && is_led_by_other(broker, state)
+}
+
+/// The same for any leader. After an unclean election, a leader counts as recovering until a
+/// follower joins its ISR, so a rebuild cannot wait for that.
+fn is_led_by_other(broker: BrokerId, state: PartitionState<'_>) -> bool {
     let candidates = [state.isr, state.eligible_leaders, state.last_eligible_leaders];
-    state.leader != BrokerId::NONE
-        && state.recovery == LeaderRecovery::Recovered
-        && candidates.iter().all(|brokers| !brokers.contains(&broker))
+    state.leader != BrokerId::NONE && candidates.iter().all(|brokers| !brokers.contains(&broker))
 }
