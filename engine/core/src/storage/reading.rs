@@ -3,6 +3,8 @@
 
 use std::collections::VecDeque;
 
+use bytes::Bytes;
+
 use crate::cleaner::{Taken, Uncleanable};
 use crate::file::SegmentId;
 use crate::io::event::Outcome;
@@ -22,6 +24,9 @@ pub(super) struct Reading {
     is_in_flight: bool,
     /// Of the first segment's headers. The jobs compare the CRCs, off the shard.
     check: Option<BatchCheck>,
+    /// The piece that a job has. The check advances only as far as the job does, because the rest
+    /// is read again and may differ then.
+    piece: Bytes,
     awaits_index: bool,
     needs_rewrite: bool,
 }
@@ -104,16 +109,17 @@ impl Reading {
         if !log.has_segment(base) {
             return Err(Stopped::Changed);
         }
-        let check = self.check.as_mut().expect("the piece was prepared");
+        let mut check = self.check.clone().expect("the piece was prepared");
         let Outcome::Read(bytes) = outcome else {
             self.suspect(slot, view);
             return Ok(());
         };
-        if bytes.len() != self.asked as usize || check.feed_from(self.at, bytes).is_err() {
+        if bytes.len() != self.asked as usize || check.feed(bytes).is_err() {
             self.suspect(slot, view);
             return Err(Uncleanable::Damaged(0).into());
         }
         self.needs_rewrite |= check.lacks_checksums();
+        self.piece = bytes.clone();
         Ok(())
     }
 
@@ -125,6 +131,8 @@ impl Reading {
     /// A piece was taken in so far; `None` if it is not what a segment has.
     pub(super) fn advance(&mut self, taken: Taken) -> Option<()> {
         let end = self.sources.front()?.end.bytes;
+        let piece = std::mem::take(&mut self.piece);
+        self.check.as_mut()?.feed(piece.get(..taken.bytes as usize)?).ok()?;
         self.at += taken.bytes;
         self.wanted = taken.next.unwrap_or(0);
         if self.at == end {
