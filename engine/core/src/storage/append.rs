@@ -117,14 +117,14 @@ impl Storage {
             return Err(if self.is_leaving(slot) { AppendError::Moved } else { AppendError::Busy });
         }
         if admission == Admission::Deferred {
-            self.memory.wait(bytes);
+            self.memory.wait(bytes, append.offsets);
             return Ok(None);
         }
         let is_ready = !stored.log.needs_tail() && !self.is_large(append);
         if is_ready && !self.preparing.contains(&slot) {
             return self.append_to(slot, append, None, cx).map(Some);
         }
-        self.memory.wait(bytes);
+        self.memory.wait(bytes, append.offsets);
         self.prepare(slot, append, cx);
         Ok(None)
     }
@@ -212,7 +212,7 @@ impl Storage {
 
     /// A batch that has waited will not be appended.
     pub(crate) fn stop_waiting(&mut self, append: &Append) {
-        self.memory.end_wait(append.batch.len() as u64);
+        self.memory.end_wait(append.batch.len() as u64, append.offsets);
     }
 
     /// Admission comes before offsets (ARCHITECTURE.md, invariant 10).

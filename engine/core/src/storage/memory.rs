@@ -2,7 +2,7 @@
 //! refusal go by this and by nothing else.
 
 use crate::io::setup::ShardLimits;
-use crate::log::Growth;
+use crate::log::{Growth, Offsets};
 
 /// A part of the budget for dirty bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,6 +24,9 @@ pub(crate) struct Memory {
     shares: [u64; 3],
     /// Of batches that are admitted, and appended once their log's last block is in memory.
     waiting: u64,
+    /// The part of those that followers have fetched. A leader's batches may wait for another
+    /// broker's fetch, so they must not keep this broker from fetching.
+    waiting_fetched: u64,
     /// The largest batch that was refused since there was room for it.
     refused: u64,
     /// Of slabs, flushed or not.
@@ -49,6 +52,7 @@ impl Memory {
             dirty: 0,
             shares: [0; 3],
             waiting: 0,
+            waiting_fetched: 0,
             refused: 0,
             slabs: 0,
             indexes: 0,
@@ -87,13 +91,13 @@ impl Memory {
         if self.slabs_above_tail() > self.most_dirty {
             return 0;
         }
-        let own = guarantee.saturating_sub(self.dirty_of(share) + self.waiting);
+        let own = guarantee.saturating_sub(self.dirty_of(share) + self.waiting_fetched);
         own.max(ceiling.saturating_sub(self.unflushed()))
     }
 
     /// Whether responses that were requested while a share had room have filled the whole budget.
     pub(super) fn is_overrun(&self, share: Share) -> bool {
-        self.dirty_of(share) + self.waiting > self.most_dirty
+        self.dirty_of(share) + self.waiting_fetched > self.most_dirty
     }
 
     pub(super) fn waiting(&self) -> u64 {
@@ -124,14 +128,20 @@ impl Memory {
         self.slabs += slabs;
     }
 
-    /// A batch waits for its log's last block.
-    pub(super) fn wait(&mut self, bytes: u64) {
+    /// A batch waits for its log's last block, a copy, or the ISR.
+    pub(super) fn wait(&mut self, bytes: u64, offsets: Offsets) {
         self.waiting += bytes;
+        if offsets != Offsets::Assigned {
+            self.waiting_fetched += bytes;
+        }
     }
 
     /// It waits no longer.
-    pub(super) fn end_wait(&mut self, bytes: u64) {
+    pub(super) fn end_wait(&mut self, bytes: u64, offsets: Offsets) {
         self.waiting = less(self.waiting, bytes, "waiting");
+        if offsets != Offsets::Assigned {
+            self.waiting_fetched = less(self.waiting_fetched, bytes, "fetched and waiting");
+        }
     }
 
     /// Bytes are in a segment, or in a rescue file, or gone.
@@ -206,7 +216,10 @@ impl Memory {
 
     /// Whether so much is in no segment that producers will soon be slowed down.
     pub(super) fn is_half_full(&self) -> bool {
-        self.dirty > self.most_dirty / 2 || self.lacks_room()
+        // Beyond their guarantee, followers compete with waiting batches too.
+        let is_borrowing = self.dirty_of(Share::InSync) >= self.most_dirty / 8 * 2;
+        let used = if is_borrowing { self.unflushed() } else { self.dirty };
+        used > self.most_dirty / 2 || self.lacks_room()
     }
 
     /// Whether producers should pause: what is flushed comes too late to be sure of room.

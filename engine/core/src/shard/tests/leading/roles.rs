@@ -4,6 +4,7 @@ use super::*;
 use crate::io::request::{Delete, DeletedRange, Deletion};
 use crate::manifest::record::{Record as ManifestRecord, append_at, decode_body};
 use crate::replica::{ReplicaCounts, Role};
+use crate::storage::Share;
 
 fn leads(epoch: i32) -> Role {
     Role::Leader { epoch: LeaderEpoch(epoch) }
@@ -228,4 +229,19 @@ fn the_first_record_of_an_epoch_waits_until_the_isr_has_dropped_its_divergent_re
         }
         assert_eq!(tickets.map(|one| cluster.world.answer(one)), [first, Some(second)], "{name}");
     }
+}
+
+/// Otherwise two new leaders that follow each other would each wait for the other's fetch.
+#[test]
+fn deferred_batches_leave_the_followers_their_guarantees() {
+    let mut setup = plan();
+    setup.limits.dirty_bytes = 160_000;
+    let mut cluster = Cluster::with(setup, &[1, 2], &[1, 2]);
+    cluster.assign((1, 1), &[1, 2], &[1, 2]);
+    for _ in 0..11 {
+        cluster.produce(batch(Acks::All, 10_000));
+    }
+    let storage = cluster.world.shard.partitions.storage();
+    let rooms = [Share::InSync, Share::CatchUp].map(|share| storage.room_for(share));
+    assert_eq!(rooms, [40_000, 20_000]);
 }
