@@ -84,9 +84,23 @@ impl Markers {
         }
     }
 
+    /// The first offset of the producer's first transaction that aborts at or after `offset`.
+    fn next_aborted(&self, id: ProducerId, offset: Offset) -> Option<Offset> {
+        let (&(producer, _), &first) = self.aborted.range((id, offset)..).next()?;
+        (producer == id).then_some(first)
+    }
+
     fn is_aborted(&self, id: ProducerId, offset: Offset) -> bool {
-        let next = self.aborted.range((id, offset)..).next();
-        next.is_some_and(|((producer, _), first)| *producer == id && *first <= offset)
+        self.next_aborted(id, offset).is_some_and(|first| first <= offset)
+    }
+
+    /// The producers in a state, the most urgent first: a commit marker must precede its producer's
+    /// next aborted transaction, or a replica that fetches the file aborts both transactions.
+    fn by_urgency(&self, wanted: State, from: Offset) -> Vec<ProducerId> {
+        let found = self.producers.iter().filter(|(_, (_, state))| *state == wanted);
+        let mut ids: Vec<ProducerId> = found.map(|(id, _)| *id).collect();
+        ids.sort_by_key(|id| self.next_aborted(*id, from).unwrap_or(Offset(i64::MAX)));
+        ids
     }
 
     /// Writes the markers of a gap. Returns the offset of the last one.
@@ -108,9 +122,9 @@ impl Markers {
                 committed.extend(ended.insert(id).then_some(id));
             }
         }
-        let with = |wanted| self.producers.iter().filter(move |(_, (_, state))| *state == wanted);
+        let open = [State::Committing, State::Unknown].map(|one| self.by_urgency(one, gap.start));
         let mut free = gap.start;
-        for (&id, _) in with(State::Committing).chain(with(State::Unknown)) {
+        for id in open.into_iter().flatten() {
             while planned.contains_key(&free) {
                 free = free.plus(1);
             }
@@ -138,15 +152,18 @@ mod tests {
     #[test]
     fn transactions_that_may_have_ended_in_a_gap_get_its_first_free_offsets() {
         use State::{Committing, Settled, Unknown};
-        // The end of a gap from 10 on, and the states after it. Producer 2 aborts at 20.
-        for (end, expected) in
-            [(11, [Unknown, Settled, Unknown]), (15, [Settled, Settled, Unknown])]
-        {
+        // The end of a gap from 10 on, the start of a transaction that producer 2 aborts at 20,
+        // and the states before and after the gap.
+        for (end, first, before, expected) in [
+            (11, 3, [Unknown, Committing, Unknown], [Unknown, Settled, Unknown]),
+            (15, 3, [Unknown, Committing, Unknown], [Settled, Settled, Unknown]),
+            (14, 11, [Committing; 3], [Settled; 3]),
+        ] {
             let mut markers = Markers::default();
-            for (id, state) in (0..).zip([Unknown, Committing, Unknown]) {
+            for (id, state) in (0..).zip(before) {
                 markers.producers.insert(ProducerId(id), (ProducerEpoch(1), state));
             }
-            markers.aborted.insert((ProducerId(2), Offset(20)), Offset(3));
+            markers.aborted.insert((ProducerId(2), Offset(20)), Offset(first));
             markers.write(Offset(10)..Offset(end), &Epochs::default(), &mut Output::new(100));
             assert!(markers.producers.values().map(|(_, state)| *state).eq(expected), "{end}");
         }
