@@ -16,7 +16,7 @@ use crate::lanes::PIECE;
 use crate::lanes::old_logs::OldLogs;
 use crate::log::Outline;
 use crate::metadata::image::PartitionState;
-use crate::metadata::record::{BrokerId, LeaderRecovery};
+use crate::metadata::record::BrokerId;
 use crate::partition::Partitions;
 
 /// Milliseconds between two checks of an offline replica.
@@ -172,22 +172,14 @@ fn may_rebuild(partition: TopicPartition, cx: &Context<'_>) -> bool {
     let (placement, broker) = (&cx.placement, cx.placement.broker());
     !cx.is_fenced
         && placement.broker_epoch() == cx.broker_epoch
-        && placement
-            .image()
-            .partition(partition)
-            .is_some_and(|state| is_led_by_other(broker, state))
+        && placement.image().partition(partition).is_some_and(|state| is_redundant(broker, state))
         && placement.directory(partition) == Some(placement.directory_of(cx.shard))
         && placement.is_recorded_offline(partition)
 }
 
-/// Whether a recovered broker leads, and no election can fall back on this one.
+/// Whether another broker leads, and no election can fall back on this one. After an unclean
+/// election a leader counts as recovering until a follower joins, so no rebuild waits for that.
 pub(crate) fn is_redundant(broker: BrokerId, state: PartitionState<'_>) -> bool {
-    state.recovery == LeaderRecovery::Recovered && is_led_by_other(broker, state)
-}
-
-/// The same for any leader. After an unclean election, a leader counts as recovering until a
-/// follower joins its ISR, so a rebuild cannot wait for that.
-fn is_led_by_other(broker: BrokerId, state: PartitionState<'_>) -> bool {
     let candidates = [state.isr, state.eligible_leaders, state.last_eligible_leaders];
     state.leader != BrokerId::NONE && candidates.iter().all(|brokers| !brokers.contains(&broker))
 }
