@@ -202,7 +202,7 @@ pub enum Quarantine {
     Trim(TopicPartition, Box<Outline>),
     /// Removes the old logs that this complete log replaces, and leaves the others to the operator.
     Conclude(TopicPartition, Box<Outline>),
-    /// Removes the old logs of a deleted partition.
+    /// Removes the old logs of a deleted or reassigned replica.
     Release(TopicPartition),
 }
 

@@ -155,6 +155,11 @@ impl Lanes {
         self.notices.on_tick(cx);
     }
 
+    /// Whether a replica is being copied again. No other shard could finish that.
+    pub(crate) fn is_replacing(&self, partition: TopicPartition) -> bool {
+        self.revival.is_rebuilding(partition) || self.old_logs.contains(partition)
+    }
+
     pub(crate) fn revival(&self) -> &Revival {
         &self.revival
     }

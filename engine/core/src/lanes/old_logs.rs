@@ -11,6 +11,7 @@ use crate::io::request::Append;
 use crate::io::setup::ShardSetup;
 use crate::lanes::PIECE;
 use crate::log::{Offsets, Outline};
+use crate::metadata::record::BrokerId;
 use crate::partition::Partitions;
 use crate::replica::Role;
 use crate::rewrite::is_substitute;
@@ -44,6 +45,10 @@ impl OldLogs {
 
     pub(super) fn insert(&mut self, partition: TopicPartition) {
         self.all.insert(partition, Progress::default());
+    }
+
+    pub(super) fn contains(&self, partition: TopicPartition) -> bool {
+        self.all.contains_key(&partition)
     }
 
     pub(super) fn on_caught_up(&mut self, partition: TopicPartition, now: Instant) {
@@ -99,7 +104,11 @@ impl OldLogs {
         cx: &mut Context<'_>,
     ) {
         let Some(progress) = self.all.get_mut(&partition) else { return };
-        let Some(state) = cx.placement.image().partition(partition) else {
+        // Without a leader, a replica that was reassigned may still have the only copy.
+        let state = cx.placement.image().partition(partition).filter(|state| {
+            state.replicas.contains(&cx.placement.broker()) || state.leader == BrokerId::NONE
+        });
+        let Some(state) = state else {
             self.all.remove(&partition);
             return request(Quarantine::Release(partition), partitions, cx);
         };

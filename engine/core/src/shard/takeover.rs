@@ -108,7 +108,7 @@ impl Shard {
         }
         self.takeovers.has_stale_slots &= !self.partitions.forget_moved();
         let is_coordinating = |slot| self.transactions.awaits_markers(slot);
-        let is_rebuilding = |partition| self.lanes.revival().is_rebuilding(partition);
+        let is_rebuilding = |partition| self.lanes.is_replacing(partition);
         self.handovers.end_of_turn(
             is_applied,
             is_coordinating,

@@ -2,7 +2,7 @@
 
 use super::{Pair, batch, directory, header};
 use crate::id::{Offset, Timestamp};
-use crate::io::effect::Quarantine::{Conclude, Dropped, Replica, Skipped, Trim};
+use crate::io::effect::Quarantine::{Conclude, Dropped, Release, Replica, Skipped, Trim};
 use crate::io::event::Failure;
 use crate::io::peer::PeerError;
 use crate::metadata::Record;
@@ -31,8 +31,10 @@ impl Pair {
     fn rejoin(&mut self) {
         self.run(1_000);
         assert!(!matches!(self.world.quarantine.last(), Some(Conclude(..))), "outside the ISR");
+        assert!(self.world.shard.lanes.is_replacing(self.own[0]), "a handover must wait");
         self.assign(0, 2, &[2, 1], &[2, 1]);
         self.run(300);
+        assert!(!self.world.shard.lanes.is_replacing(self.own[0]));
     }
 }
 
@@ -80,4 +82,16 @@ fn a_log_below_the_purged_offset_is_kept_while_it_is_copied_again() {
     };
     assert!(old.is_segment_replaced_by(Offset::ZERO, part) && old.is_replaced_by(new));
     pair.assert_equal("copied again");
+}
+
+#[test]
+fn a_reassignment_removes_the_old_log_if_another_broker_leads() {
+    for (leader, is_removed) in [(2, true), (-1, false)] {
+        let mut pair = Pair::offline(4);
+        pair.run(600);
+        pair.assign(0, leader, &[2], &[2]);
+        pair.run(10);
+        let changes = &pair.world.quarantine[..];
+        assert_eq!(matches!(changes, [Replica(..), Release(_)]), is_removed, "{changes:?}");
+    }
 }
