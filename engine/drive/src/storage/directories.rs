@@ -30,6 +30,8 @@ pub(crate) struct DataDirectories {
     unusable: Vec<(PathBuf, String)>,
     /// The lost metadata directory, if an empty directory may take its place.
     pub(super) replaced: Option<DirectoryId>,
+    /// The directories that were formatted beside the lost one, and so do not replace it.
+    pub(super) siblings: Vec<[u8; 16]>,
 }
 
 /// Directories that are to be left out, by their indexes, and why.
@@ -74,7 +76,7 @@ impl DataDirectories {
             return Err(failed.swap_remove(0).1);
         }
         let unusable = failed.into_iter().map(|(path, error)| (path, error.to_string())).collect();
-        let mut all = DataDirectories { usable, unusable, replaced: None };
+        let mut all = DataDirectories { usable, unusable, replaced: None, siblings: Vec::new() };
         all.join()?;
         all.check_registration(settings);
         Ok(all)
@@ -90,6 +92,10 @@ impl DataDirectories {
             self.replaced = Some(DirectoryId(former));
         }
         let first = first.meta.clone();
+        let siblings = self.usable.iter().filter(|one| {
+            !one.is_fresh && self.replaced == Some(DirectoryId(one.meta.metadata_id))
+        });
+        self.siblings = siblings.map(|one| one.meta.directory_id).collect();
         for at in 1..self.usable.len() {
             let (before, rest) = self.usable.split_at_mut(at);
             let (path, DataDirectory { meta, is_fresh, .. }) = (rest[0].path(), &mut rest[0]);

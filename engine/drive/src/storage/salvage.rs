@@ -104,7 +104,11 @@ impl DataDirectories {
         let is_needed = |id: &mut DirectoryId| {
             metadata.has_sole_replica(broker, *id) && !settings.lost_dirs.contains(&id.0)
         };
-        let used = self.usable.iter().filter(|one| one.meta.settled > 0).count();
+        let used = self
+            .usable
+            .iter()
+            .filter(|one| one.meta.settled > 0 || self.siblings.contains(&one.meta.directory_id))
+            .count();
         match self.replaced.take_if(is_needed) {
             Some(id) if used == settings.data_dirs.len() => Err(RunError::NoMetadataDirectory {
                 path: self.usable[0].path(),

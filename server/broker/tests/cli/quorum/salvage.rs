@@ -217,7 +217,13 @@ fn formatting_a_replaced_metadata_disk_gives_up_its_sole_replicas() {
         produce(&first, topic, "old");
     }
     second.terminate();
+    // A disk that was added before the loss is no replacement.
+    let others = format!("{},{}", b.display(), cluster.root.0.join("added").display());
+    let all = format!("log.dirs={},{others}", a.display());
+    printed(cluster.format(2, &["--ignore-formatted", "--set", &all]));
     remove(&a);
+    let without = ["start", "--set", &format!("log.dirs={others}")];
+    refused(&cluster.run(2, &without), 1, &["lost.log.dirs="]);
     printed(cluster.format(2, &["--ignore-formatted"]));
     let [_second] = cluster.start([2]);
     produce(&first, "sole-a", "new");
