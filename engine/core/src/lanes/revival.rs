@@ -14,9 +14,9 @@ use crate::io::notice::repair::{Obstacle, RepairNotice};
 use crate::io::setup::ShardSetup;
 use crate::lanes::PIECE;
 use crate::lanes::old_logs::OldLogs;
-use crate::log::Outline;
+use crate::log::{Log, Outline};
 use crate::metadata::image::PartitionState;
-use crate::metadata::record::BrokerId;
+use crate::metadata::record::{BrokerId, LeaderRecovery};
 use crate::partition::Partitions;
 
 /// Milliseconds between two checks of an offline replica.
@@ -118,7 +118,7 @@ impl Revival {
             // The old log shrinks by whole segments, whenever the new one has filled a segment.
             let room = log.size().min(log.config().segment_bytes.saturating_mul(2));
             if may_rebuild(partition, cx) && !storage.lacks_disk() && storage.has_disk_for(room) {
-                let (id, outline) = (cx.next_effect(), Outline::of(log).into());
+                let (id, outline) = (cx.next_effect(), old_outline(log, cx).into());
                 cx.file(id, FileAction::Quarantine(Quarantine::Replica(partition, outline)));
                 self.moves.insert(id, partition);
                 old_logs.insert(partition);
@@ -166,6 +166,17 @@ impl Revival {
             Finding::note("replica_rebuilding", problem, "see `dmesg` for the disk").of(*partition)
         }));
     }
+}
+
+/// A replica's high watermark lags, so any of its records may be acknowledged. Only a leader that
+/// was elected cleanly is sure to have those; otherwise the whole old log counts as committed.
+fn old_outline(log: &Log, cx: &Context<'_>) -> Outline {
+    let outline = Outline::of(log);
+    let state = cx.placement.image().partition(log.partition());
+    if state.is_none_or(|state| state.recovery == LeaderRecovery::Recovered) {
+        return outline;
+    }
+    outline.committed_to_end()
 }
 
 fn may_rebuild(partition: TopicPartition, cx: &Context<'_>) -> bool {

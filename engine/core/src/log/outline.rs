@@ -40,6 +40,12 @@ impl Outline {
         Outline { is_confirmed: true, ..Outline::of(log) }
     }
 
+    /// Counts all records as committed, since a follower's high watermark lags.
+    #[must_use]
+    pub fn committed_to_end(self) -> Outline {
+        Outline { high_watermark: self.high_watermark.max(self.end), ..self }
+    }
+
     /// Whether the log knows of no record. After a failed recovery, its files may still have some.
     #[must_use]
     pub fn is_blank(&self) -> bool {

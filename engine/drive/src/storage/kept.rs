@@ -152,6 +152,7 @@ pub fn find_kept(directory: &Path, findings: &mut Findings) {
         let partition = name.split('.').next().and_then(parse_orphan);
         findings.add(Finding { partition, ..finding });
     }
+    find_old_logs(directory, findings);
     let salvages = filled(&directory.join(DAMAGED));
     for (_, path) in salvages.filter(|(name, _)| name.starts_with(START)) {
         let read = |name| fs::read_to_string(path.join(name)).unwrap_or_default();
@@ -170,6 +171,30 @@ pub fn find_kept(directory: &Path, findings: &mut Findings) {
             );
             findings.add(Finding { partition: parse_orphan(name), ..finding });
         }
+    }
+}
+
+/// Adds a note for each old log of a rebuilt replica, whether or not the broker still hosts it.
+fn find_old_logs(directory: &Path, findings: &mut Findings) {
+    for (name, path) in filled(&directory.join(DAMAGED)) {
+        let Some((prefix, partition)) = name.split_once('-') else { continue };
+        let path = path.display();
+        let finding = match prefix {
+            "uncompared" => Finding::note(
+                "old_log_uncompared",
+                format!("a rebuilt replica may lack records of its old log in {path}"),
+                "read the files with `corelog log dump`, produce again what you need, then remove \
+                 them",
+            ),
+            "offline" => Finding::note(
+                "old_log_kept",
+                format!("a replica's old log stays in {path} until the new log is in sync"),
+                "if this broker no longer hosts the partition, read what you need with \
+                 `corelog log dump`, then remove that directory",
+            ),
+            _ => continue,
+        };
+        findings.add(Finding { partition: parse_orphan(partition), ..finding });
     }
 }
 

@@ -174,8 +174,10 @@ fn if_present<T: Default>(result: io::Result<T>) -> io::Result<T> {
 #[cfg(test)]
 mod tests {
     use corelog_core::file::RescueFile;
+    use corelog_core::finding::Findings;
 
     use super::*;
+    use crate::storage::kept::find_kept;
     use crate::testdir::TestDir;
 
     fn outline(end: i64, epochs: &str) -> Box<Outline> {
@@ -191,6 +193,26 @@ mod tests {
                 .unwrap_or_default();
         }
         names(path).unwrap().iter().map(|name| contents(&path.join(name))).collect()
+    }
+
+    #[test]
+    fn an_old_log_has_a_note_while_its_files_are_kept() {
+        let of = TopicPartition::default();
+        let rows = [
+            ("offline", "", Some("old_log_kept")),
+            ("uncompared", "", Some("old_log_uncompared")),
+            ("uncompared", ".1", Some("old_log_uncompared")),
+            ("skipped", "", None),
+        ];
+        for (prefix, suffix, kind) in rows {
+            let (dir, mut findings) = (TestDir::new(), Findings::default());
+            let layout = Layout::new(dir.path());
+            let name = format!("{DAMAGED}/{prefix}-{}{suffix}/log", name_of(of));
+            fs::create_dir_all(layout.root().join(&name)).unwrap();
+            find_kept(layout.root(), &mut findings);
+            let found = findings.kinds().next().map(|(all, _)| (all[0].kind, all[0].partition));
+            assert_eq!(found, kind.map(|kind| (kind, Some(of))), "{name}");
+        }
     }
 
     #[test]

@@ -6,7 +6,7 @@ use crate::io::effect::Quarantine::{Conclude, Dropped, Release, Replica, Skipped
 use crate::io::event::Failure;
 use crate::io::peer::PeerError;
 use crate::metadata::Record;
-use crate::metadata::record::ConfigResource;
+use crate::metadata::record::{ConfigResource, LeaderRecovery};
 use crate::placement::offline_id;
 use crate::record::BatchHeader;
 use crate::record::retain::put_empty;
@@ -15,8 +15,18 @@ use crate::shard::tests::Disk;
 impl Pair {
     /// An offline replica with four committed records, of which the next leader has so many.
     fn offline(survivors: i64) -> Pair {
+        Pair::offline_at(None, survivors, LeaderRecovery::Recovered)
+    }
+
+    /// The same with a high watermark that may lag, and an election that may be unclean.
+    fn offline_at(
+        high_watermark: Option<Offset>,
+        survivors: i64,
+        recovery: LeaderRecovery,
+    ) -> Pair {
         let mut pair = Pair::new(1);
         pair.produce(0, 4, 10);
+        pair.theirs(0).high_watermark = high_watermark;
         pair.run(10);
         pair.world.disk = Disk::Refuses(Failure::Io(5));
         pair.world.pass(10_000);
@@ -24,6 +34,7 @@ impl Pair {
         pair.theirs(0).elect(Offset(survivors));
         let mut state = pair.state(0, 2, &[2, 1], &[2]);
         state.directories[1] = offline_id(directory(1));
+        state.recovery = recovery;
         pair.publish(&[Record::Partition(state)]);
         pair
     }
@@ -47,6 +58,20 @@ fn a_rebuild_replaces_the_old_log_only_after_a_clean_election() {
         let changes = &pair.world.quarantine[..];
         let [Replica(_, old), Conclude(_, new)] = changes else { panic!("{changes:?}") };
         assert_eq!(old.is_replaced_by(new), survivors == 4, "{changes:?}");
+    }
+}
+
+#[test]
+fn records_above_the_old_high_watermark_are_kept_after_an_unclean_election() {
+    use LeaderRecovery::{Recovered, Recovering};
+    let rows = [(Recovered, 3, true), (Recovering, 3, false), (Recovering, 4, true)];
+    for (recovery, survivors, is_replaced) in rows {
+        let mut pair = Pair::offline_at(Some(Offset(2)), survivors, recovery);
+        pair.produce(0, 3, 10);
+        pair.rejoin();
+        let changes = &pair.world.quarantine[..];
+        let [Replica(_, old), Conclude(_, new)] = changes else { panic!("{changes:?}") };
+        assert_eq!(old.is_replaced_by(new), is_replaced, "{changes:?}");
     }
 }
 
