@@ -94,13 +94,32 @@ impl Markers {
         self.next_aborted(id, offset).is_some_and(|first| first <= offset)
     }
 
-    /// The producers in a state, the most urgent first: a commit marker must precede its producer's
-    /// next aborted transaction, or a replica that fetches the file aborts both transactions.
-    fn by_urgency(&self, wanted: State, from: Offset) -> Vec<ProducerId> {
-        let found = self.producers.iter().filter(|(_, (_, state))| *state == wanted);
-        let mut ids: Vec<ProducerId> = found.map(|(id, _)| *id).collect();
-        ids.sort_by_key(|id| self.next_aborted(*id, from).unwrap_or(Offset(i64::MAX)));
-        ids
+    /// The producers that get the `free` offsets of a gap, in order. A commit marker must precede
+    /// its producer's next aborted transaction, or a replica that fetches the file aborts both
+    /// transactions. If offsets are scarce, transactions that are known to be open get them.
+    fn by_urgency(
+        &self,
+        gap: &Range<Offset>,
+        mut free: BTreeSet<Offset>,
+        committed: &BTreeSet<ProducerId>,
+    ) -> Vec<ProducerId> {
+        let mut chosen = Vec::new();
+        for wanted in [State::Committing, State::Unknown] {
+            let found = self.producers.iter().filter(|(_, (_, state))| *state == wanted);
+            let ids = found.map(|(id, _)| *id).filter(|id| !committed.contains(id));
+            let limit = |id| self.next_aborted(id, gap.start).unwrap_or(Offset(i64::MAX));
+            let open: BTreeSet<(Offset, ProducerId)> = ids.map(|id| (limit(id), id)).collect();
+            for (until, id) in open {
+                // Reserving the latest offset leaves the earlier ones to more urgent producers.
+                let latest = free.range(..until).next_back().copied();
+                if let Some(offset) = latest {
+                    free.remove(&offset);
+                    chosen.push((until.min(gap.end), id));
+                }
+            }
+        }
+        chosen.sort_by_key(|(until, _)| *until);
+        chosen.into_iter().map(|(_, id)| id).collect()
     }
 
     /// Writes the markers of a gap. Returns the offset of the last one.
@@ -122,15 +141,10 @@ impl Markers {
                 committed.extend(ended.insert(id).then_some(id));
             }
         }
-        let open = [State::Committing, State::Unknown].map(|one| self.by_urgency(one, gap.start));
-        let mut free = gap.start;
-        for id in open.into_iter().flatten() {
-            while planned.contains_key(&free) {
-                free = free.plus(1);
-            }
-            if free < gap.end && !committed.contains(&id) && !self.is_aborted(id, free) {
-                planned.insert(free, (id, TransactionEnd::Committed));
-            }
+        let free = (gap.start.0..gap.end.0).map(Offset).filter(|one| !planned.contains_key(one));
+        let free: BTreeSet<Offset> = free.take(self.producers.len()).collect();
+        for (id, offset) in self.by_urgency(&gap, free.clone(), &committed).into_iter().zip(free) {
+            planned.insert(offset, (id, TransactionEnd::Committed));
         }
         for (&base_offset, &(id, end)) in &planned {
             let epoch = self.producers.get(&id).map_or(ProducerEpoch(0), |(epoch, _)| *epoch);
@@ -158,6 +172,9 @@ mod tests {
             (11, 3, [Unknown, Committing, Unknown], [Unknown, Settled, Unknown]),
             (15, 3, [Unknown, Committing, Unknown], [Settled, Settled, Unknown]),
             (14, 11, [Committing; 3], [Settled; 3]),
+            (14, 11, [Committing, Committing, Unknown], [Settled; 3]),
+            (12, 11, [Committing, Committing, Unknown], [Settled, Settled, Unknown]),
+            (12, 11, [Unknown, Committing, Unknown], [Unknown, Settled, Settled]),
         ] {
             let mut markers = Markers::default();
             for (id, state) in (0..).zip(before) {
