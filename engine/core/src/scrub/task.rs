@@ -6,7 +6,7 @@ use crate::io::effect::ReadFile;
 use crate::io::event::Outcome;
 use crate::io::message::{CallPart, OwnerCall};
 use crate::io::verify::Verified;
-use crate::log::{Damage, ReadError, Scan, Scanned, Window};
+use crate::log::{Damage, ReadError, Scan, Scanned, Window, may_have_gaps};
 use crate::position::{Position, mix};
 use crate::record::BatchHeader;
 use crate::storage::{LogSlot, Storage, awaits_index};
@@ -25,6 +25,8 @@ pub(super) struct Task {
     /// The name under which it has asked for the segment's index.
     index: Option<CallPart>,
     scan: Option<Scan>,
+    /// The scan began without the index, so a batch that has moved within a gap may pass.
+    lacks_checksums: bool,
     read: Option<(EffectId, Window)>,
     /// A read has failed for another reason than damage.
     has_failed: bool,
@@ -39,7 +41,19 @@ impl Task {
         max_bytes: u64,
     ) -> Task {
         let (index, scan, read, verified) = (None, None, None, Verified::default());
-        Task { slot, call, from, until, max_bytes, index, scan, read, has_failed: false, verified }
+        Task {
+            slot,
+            call,
+            from,
+            until,
+            max_bytes,
+            index,
+            scan,
+            lacks_checksums: false,
+            read,
+            has_failed: false,
+            verified,
+        }
     }
 
     pub(super) fn awaits(&self, id: EffectId) -> bool {
@@ -83,6 +97,7 @@ impl Task {
                 storage.load_index(self.slot, file, part, cx);
                 return Ok(None);
             }
+            self.lacks_checksums = point.is_err() && may_have_gaps(log, segment);
             let at = point.ok().flatten().map_or(0, |point| point.at);
             self.scan = Some(Scan::new(log, Position { segment: segment.base, at }));
         }
@@ -129,7 +144,9 @@ impl Task {
         for found in scan.take(log, window, read) {
             match found {
                 Scanned::Batch(position, header) => {
-                    Damage::clear_batch(log, position, &header);
+                    if !self.lacks_checksums {
+                        Damage::clear_batch(log, position, &header);
+                    }
                     if wanted.contains(&header.base_offset) {
                         verified.digest = verified.digest.wrapping_add(hash(&header));
                     }
