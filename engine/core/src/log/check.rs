@@ -75,7 +75,7 @@ impl BatchCheck {
     }
 
     /// The index point whose checksum may yet fail batches that have passed.
-    pub(super) fn pending(&self) -> Option<Point> {
+    pub(crate) fn pending(&self) -> Option<Point> {
         self.offsets?.pending()
     }
 

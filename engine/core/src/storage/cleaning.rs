@@ -164,6 +164,7 @@ impl Cleaning {
         }
         self.reading.verify(self.slot, &outcome, view)?;
         match outcome {
+            Outcome::Read(_) if self.reading.pass_unwanted() => self.next_piece(view, cx),
             Outcome::Read(bytes) => self.take_piece(bytes, view, cx),
             Outcome::Done => self.written(self.lacks(), view, cx),
             Outcome::Failed(Failure::Full) => Err(Stopped::Failed("the disk is full".to_owned())),
@@ -341,7 +342,7 @@ impl Cleaning {
                 return Err(Stopped::NeedsLargerLoan);
             }
             self.until = self.map.end();
-            self.reading = Reading::default();
+            self.reading.end_at(taken);
         } else {
             self.reading.advance(taken).ok_or(Uncleanable::Damaged(taken.bytes))?;
         }

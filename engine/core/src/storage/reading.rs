@@ -29,6 +29,8 @@ pub(super) struct Reading {
     piece: Bytes,
     awaits_index: bool,
     needs_rewrite: bool,
+    /// The position of the batch that has filled the key map.
+    last_batch: Option<u64>,
 }
 
 impl Reading {
@@ -126,6 +128,26 @@ impl Reading {
     /// Has the present segment scanned for damage.
     pub(super) fn suspect(&self, slot: LogSlot, view: &mut CleanerView<'_>) {
         view.suspects.extend(self.sources.front().map(|source| (slot, source.segment.base)));
+    }
+
+    /// No more batches are wanted. Reading continues only to compare their offset checksum.
+    pub(super) fn end_at(&mut self, taken: Taken) {
+        self.last_batch = Some(self.at + taken.bytes);
+        self.pass_unwanted();
+    }
+
+    /// Passes a verified piece if no more batches are wanted. Returns whether that is so.
+    pub(super) fn pass_unwanted(&mut self) -> bool {
+        let Some(last) = self.last_batch else { return false };
+        let piece = std::mem::take(&mut self.piece);
+        let check = self.check.as_mut().expect("the piece was prepared");
+        check.feed(&piece).expect("the piece was verified");
+        let is_pending = check.pending().is_some_and(|point| point.at <= last);
+        self.at += piece.len() as u64;
+        if !is_pending || self.at == self.sources[0].end.bytes {
+            *self = Reading::default();
+        }
+        true
     }
 
     /// A piece was taken in so far; `None` if it is not what a segment has.
