@@ -95,6 +95,18 @@ impl Expected {
         Expected::of(log, from, log.end_of_segment(from).at)
     }
 
+    /// All batches of a segment. Points that are not in memory come from its index file.
+    pub(crate) fn whole(log: &Log, base: Offset, index_file: &[u8]) -> Expected {
+        let mut expected = Expected::rest(log, Position::start_of(base));
+        let index = &log.segment_of(base).index;
+        if index.loaded().is_none() && !index_file.is_empty() {
+            let points = log.decode_index(base, index_file, index.stored()).points;
+            let stored = points.between(0, index.stored().min(expected.bytes.end));
+            expected.points = [stored, expected.points.as_slice()].concat();
+        }
+        expected
+    }
+
     /// The first known boundary after `at`, and the bound of the offsets before that boundary.
     pub(super) fn limit_after(&self, at: u64) -> (u64, Offset) {
         let next = self.points.get(self.points.partition_point(|point| point.at <= at));

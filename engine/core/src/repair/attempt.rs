@@ -13,11 +13,11 @@ use corelog_mem::SlabSlice;
 use crate::file::SegmentId;
 use crate::id::{EffectId, Offset};
 use crate::io::context::Context;
-use crate::io::effect::{Durability, FileAction, Quarantine, ReadFile, WriteSegment};
+use crate::io::effect::{Durability, FileAction, Quarantine, ReadFile, ReadIndex, WriteSegment};
 use crate::io::event::{Event, Failure, Outcome};
 use crate::io::job::{Finished, Job, RunJob};
 use crate::io::notice::repair::{Obstacle, RepairNotice};
-use crate::log::{Replacement, Source};
+use crate::log::{Replacement, Source, may_have_gaps};
 use crate::repair::peers::Peers;
 use crate::rewrite::{Input, Need, Output, Recipe, Rejection, Rewrite, Rewritten};
 use crate::storage::{LogSlot, RepairView};
@@ -36,6 +36,8 @@ enum Awaited {
     Own,
     /// A fetch, or the job after it.
     Peer,
+    /// The read of the index file, which has the offset checksums.
+    Index,
     Write,
     Barrier,
 }
@@ -62,6 +64,7 @@ pub(super) struct Attempt {
     sealed: Replacement,
     changes: VecDeque<Change>,
     awaited: Awaited,
+    needs_index: bool,
 }
 
 impl Attempt {
@@ -75,6 +78,10 @@ impl Attempt {
             return Err(Obstacle::Disk(Failure::Full));
         }
         let log = view.0.any_log_mut(slot);
+        let first = log.segment_of(sources[0].segment.base);
+        let needs_index = matches!(recipe, Recipe::Patch(_))
+            && may_have_gaps(log, first)
+            && first.index.loaded().is_none();
         Ok(Attempt {
             slot,
             rewrite: Some(Rewrite { recipe, output: Output::new(log.config().index_spacing) }),
@@ -85,6 +92,7 @@ impl Attempt {
             sealed: Replacement::default(),
             changes: VecDeque::new(),
             awaited: Awaited::Own,
+            needs_index,
         })
     }
 
@@ -100,6 +108,16 @@ impl Attempt {
         cx: &mut Context<'_>,
     ) -> Result<Progress, Obstacle> {
         match (event, self.awaited) {
+            (Event::Done(_, outcome), Awaited::Index) => {
+                if let Outcome::Read(file) = outcome
+                    && let Ok(log) = view.0.log(self.slot)
+                    && log.has_bytes(self.sources[0].segment, 0)
+                    && let Some(Rewrite { recipe: Recipe::Patch(patch), .. }) = &mut self.rewrite
+                {
+                    patch.take_index(log, &file);
+                }
+                self.advance(view, cx)
+            }
             (Event::Done(_, Outcome::Read(bytes)), _) => Ok(self.run(Input::Own(bytes), cx)),
             (Event::Done(..), Awaited::Own) => Ok(self.run(Input::Own(Bytes::new()), cx)),
             (Event::Done(_, Outcome::Done), _) => self.advance(view, cx),
@@ -159,6 +177,12 @@ impl Attempt {
         let is_same = log.is_ok_and(|log| log.sources(first.base, self.end()) == self.sources);
         if !is_same || !view.is_free(self.slot) {
             return Err(Obstacle::Changed);
+        }
+        if std::mem::take(&mut self.needs_index) {
+            self.awaited = Awaited::Index;
+            let id = cx.next_effect();
+            cx.fx.indexes.push(ReadIndex { id, segment: first });
+            return Ok(Progress::Awaits(id));
         }
         if let Some(change) = self.changes.pop_front() {
             // The copy of a less compacted log is larger than the own segments.

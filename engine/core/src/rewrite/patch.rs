@@ -105,6 +105,11 @@ impl Patch {
         }
     }
 
+    /// Takes the segment's index file, before any other input.
+    pub(crate) fn take_index(&mut self, log: &Log, file: &[u8]) {
+        self.points = Expected::whole(log, self.source.segment.base, file).points;
+    }
+
     /// Whether any batch has another position in the new file.
     #[must_use]
     pub fn moves_batches(&self) -> bool {

@@ -1,14 +1,41 @@
 //! Verifies the bytes that a move copies, so that a wrong read does not replace a sound file.
 
+use bytes::Bytes;
+
 use crate::file::SegmentId;
-use crate::log::{BatchCheck, Damage, Expected, Log};
+use crate::io::event::Outcome;
+use crate::log::{BatchCheck, Damage, Expected, Log, may_have_gaps};
 use crate::position::Position;
 
 /// The check of the file that is being copied. Files are copied one after the other.
 #[derive(Debug, Default)]
-pub(super) struct MoveCheck(Option<BatchCheck>);
+pub(super) struct MoveCheck {
+    check: Option<BatchCheck>,
+    /// The segment whose index file is being read.
+    awaited: Option<SegmentId>,
+    /// The index file for the next check; empty if the read has failed.
+    index: Option<(SegmentId, Bytes)>,
+}
 
 impl MoveCheck {
+    /// Prepares the check of a file. Returns whether its index file must be read first. An index
+    /// in memory does not suffice, since that may be evicted before the first bytes arrive.
+    pub(super) fn prepare(&mut self, log: &Log, file: SegmentId) -> bool {
+        let segment = log.segment_of(file.base);
+        let is_read = self.index.as_ref().is_some_and(|(read, _)| *read == file);
+        let is_needed = !is_read && may_have_gaps(log, segment) && segment.index.stored() > 0;
+        self.awaited = is_needed.then_some(file);
+        is_needed
+    }
+
+    /// Takes the outcome of a read, and returns whether that was the read of this index file.
+    pub(super) fn take_index(&mut self, outcome: &Outcome) -> bool {
+        let Some(file) = self.awaited.take() else { return false };
+        let bytes = if let Outcome::Read(bytes) = outcome { bytes.clone() } else { Bytes::new() };
+        self.index = Some((file, bytes));
+        true
+    }
+
     /// Whether these bytes of a file may be copied. Recorded damage moves with its record.
     pub(super) fn passes(&mut self, log: &Log, file: SegmentId, at: u64, bytes: &[u8]) -> bool {
         if !log.has_bytes(file, 0) || !Damage::in_segment(log, file.base).is_empty() {
@@ -16,12 +43,14 @@ impl MoveCheck {
         }
         let start = Position::start_of(file.base);
         if at == 0 {
-            self.0 = Some(BatchCheck::new(Expected::rest(log, start)));
+            let index = self.index.take().filter(|(read, _)| *read == file);
+            let index = index.map(|(_, index)| index).unwrap_or_default();
+            self.check = Some(BatchCheck::new(Expected::whole(log, file.base, &index)));
         }
         let continues =
             |check: &&mut BatchCheck| check.expected().segment == file && check.position().at >= at;
         // Otherwise earlier bytes were copied while the file had damage.
-        let Some(check) = self.0.as_mut().filter(continues) else { return false };
+        let Some(check) = self.check.as_mut().filter(continues) else { return false };
         let end = log.end_of_segment(start).at.clamp(at, at + bytes.len() as u64);
         while check.position().at < end {
             if check.is_complete() {

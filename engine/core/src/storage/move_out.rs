@@ -292,8 +292,15 @@ impl Departures {
         view: &mut DepartureView<'_>,
         cx: &mut Context<'_>,
     ) {
-        current.copies.mend(difference);
         current.is_waiting = true;
+        if let Difference::Bytes(segment, 0, _) = difference
+            && let Some(log) = view.log(current.slot)
+            && current.check.prepare(log, segment)
+        {
+            let id = Operation::Departing(difference).begin(view.pending, cx);
+            return cx.fx.indexes.push(ReadIndex { id, segment });
+        }
+        current.copies.mend(difference);
         match difference {
             Difference::Bytes(segment, at, len) => {
                 self.rate.charge(cx.now.instant, len.into());
@@ -319,6 +326,10 @@ impl Departures {
         cx: &mut Context<'_>,
     ) {
         let Some(mut current) = self.current.take() else { return };
+        if current.check.take_index(&read) {
+            self.current = Some(Departure { is_waiting: false, ..current });
+            return;
+        }
         match (lacked, read) {
             (Difference::Bytes(file, at, len), Outcome::Read(bytes))
                 if bytes.len() == len as usize
