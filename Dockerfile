@@ -9,8 +9,8 @@ WORKDIR /src
 COPY . .
 # For `corelog --version`. The build context has no .git.
 ARG BUILD_COMMIT
-RUN cargo build --release --locked --package corelog --package corelog-bench --bins \
-    && install -D --strip --target-directory /out target/release/corelog target/release/corelog-bench
+RUN cargo build --profile=dist --locked --package corelog --package corelog-bench --bins \
+    && install -D --strip --target-directory /out target/dist/corelog target/dist/corelog-bench
 
 FROM debian:bookworm-slim
 RUN groupadd --gid 9092 corelog \
