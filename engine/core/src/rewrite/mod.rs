@@ -26,6 +26,7 @@ pub const PIECE_BYTES: u32 = if cfg!(test) { 300 } else { 1 << 20 };
 
 /// The source of the new files' batches.
 #[derive(Clone, Debug)]
+#[allow(clippy::large_enum_variant, reason = "a shard rewrites one log at a time")]
 pub enum Recipe {
     /// The damaged file and any other replica.
     Patch(Patch),
