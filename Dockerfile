@@ -9,8 +9,8 @@ WORKDIR /src
 COPY . .
 # For `corelog --version`. The build context has no .git.
 ARG BUILD_COMMIT
-RUN cargo build --profile=dist --locked --package corelog --package corelog-bench --bins \
-    && install -D --strip --target-directory /out target/dist/corelog target/dist/corelog-bench
+RUN cargo build --profile=lto --locked --package corelog --package corelog-bench --bins \
+    && install -D --strip --target-directory /out target/lto/corelog target/lto/corelog-bench
 
 FROM debian:bookworm-slim
 RUN groupadd --gid 9092 corelog \

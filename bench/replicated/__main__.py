@@ -51,8 +51,8 @@ def parse_options() -> argparse.Namespace:
     add = parser.add_argument
     add("scenarios", nargs="*", metavar="SCENARIO", help=f"{', '.join(SCENARIOS)} (default: all)")
     add("--system", choices=SYSTEMS, help="measure only this system")
-    add("--corelog", type=Path, metavar="BINARY", help="the broker (default: a dist build)")
-    add("--bench", type=Path, metavar="BINARY", help="corelog-bench (default: a dist build)")
+    add("--corelog", type=Path, metavar="BINARY", help="the broker (default: a build with LTO)")
+    add("--bench", type=Path, metavar="BINARY", help="corelog-bench (default: a build with LTO)")
     add("--scale", type=float, default=1, help="factor for all durations (default: 1)")
     add("--jvm-warm-up", type=int, default=60, metavar="SECONDS",
         help="Kafka's extra warm-up, before scaling (default: %(default)s)")
@@ -88,12 +88,12 @@ def parse_options() -> argparse.Namespace:
     return options
 
 
-def dist_build(package: str) -> Path:
+def lto_build(package: str) -> Path:
     try:
-        subprocess.run(["cargo", "build", "--quiet", "--profile=dist", "-p", package], check=True)
+        subprocess.run(["cargo", "build", "--quiet", "--profile=lto", "-p", package], check=True)
     except (OSError, subprocess.CalledProcessError) as error:
         sys.exit(f"cannot build {package}: {error}")
-    return ROOT / "target/dist" / package
+    return ROOT / "target/lto" / package
 
 
 def log(message: str) -> None:
@@ -104,9 +104,9 @@ class Comparison:
     def __init__(self, options: argparse.Namespace) -> None:
         self.options = options
         self.systems = [options.system] if options.system else list(SYSTEMS)
-        self.bench = (options.bench or dist_build("corelog-bench")).resolve()
+        self.bench = (options.bench or lto_build("corelog-bench")).resolve()
         needs_build = options.corelog is None and "corelog" in self.systems
-        corelog = dist_build("corelog") if needs_build else options.corelog or Path()
+        corelog = lto_build("corelog") if needs_build else options.corelog or Path()
         settings = dict(setting.split("=", 1) for setting in options.corelog_set)
         self.setup = Setup(corelog, options.memory, settings)
         self.results: list[Result] = []
