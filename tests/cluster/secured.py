@@ -121,7 +121,7 @@ def switch(stage: Stage) -> Settings:
 
 
 def secure_while_running(stage: Stage) -> None:
-    """The steps of docs/cluster-security.md, with a client on each listener while it is open."""
+    """The steps of docs/security.md, with a client on each listener while it is open."""
     admin, old = stage.admin, Ledger(stage.cluster, "plaintext", len(SPREAD_REPLICAS))
     admin.create(old.topic, SPREAD_REPLICAS, min_insync_replicas=2)
     old.start()

@@ -1,5 +1,6 @@
-//! Power cuts while a log writes over the files of its deleted segments (docs/storage.md). Each
-//! batch is one record that follows from its offset, so old bytes are known wherever they show.
+//! Power cuts while a log writes over the files of its deleted segments (docs/design/storage.md).
+//! Each batch is one record that follows from its offset, so old bytes are known wherever they
+//! show.
 
 use std::collections::HashMap;
 use std::fmt;

@@ -1,5 +1,6 @@
 //! Runs controllers under a seed: the real store, transport codec, forming, driver, openraft and
-//! machine, in one thread and in virtual time. docs/simulator.md lists the faults and the checks.
+//! machine, in one thread and in virtual time. docs/design/simulator.md lists the faults and the
+//! checks.
 //!
 //! - `plan`, `counters`: the choices of a seed; the paths that it has reached
 //! - `world`, `runtime`, `logs`: the state of a run; its tasks; the product's log lines

@@ -1,4 +1,4 @@
-//! The cores that a broker runs on, each with its own settings (docs/cores.md).
+//! The cores that a broker runs on, each with its own settings (docs/reference/cores.md).
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! The table as a page of the documentation, `docs/settings.md`.
+//! The table as a page of the documentation, `docs/reference/settings.md`.
 
 use super::fixed::FIXED;
 use super::kafka_only;
@@ -56,7 +56,7 @@ is described like a password. Variables in values that are set over the protocol
 
 A listener overrides the settings under [TLS](#tls) and [SASL](#sasl) with its name in lower case:
 `listener.name.internal.ssl.keystore.location`, or for one mechanism
-`listener.name.internal.plain.sasl.jaas.config`. [security.md](security.md) has whole files. A start
+`listener.name.internal.plain.sasl.jaas.config`. [A guide](../security.md) has whole files. A start
 and `corelog config check` read the keys that they name. Passwords and keys are never shown, and
 `--set` refuses them, since other users can read a command line. A Java class that is not built in,
 or any other fault in these settings, prevents the start of a node that has an authorizer or a

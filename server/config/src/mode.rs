@@ -1,5 +1,5 @@
 //! Decides from the settings and the data directories whether this is a single node or a node of a
-//! cluster (docs/directories.md).
+//! cluster (docs/reference/directories.md).
 
 use std::fs;
 use std::io::ErrorKind;

@@ -1,5 +1,5 @@
 //! Finds the cores, the memory and the NUMA nodes of this machine, and makes the driver's settings
-//! of each core (docs/cores.md).
+//! of each core (docs/reference/cores.md).
 
 use std::collections::BTreeMap;
 use std::io;

@@ -1,4 +1,4 @@
-//! Makes a stopped single node the founder of a cluster (docs/directories.md).
+//! Makes a stopped single node the founder of a cluster (docs/reference/directories.md).
 
 use std::fs;
 use std::io::ErrorKind;

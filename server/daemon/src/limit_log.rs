@@ -23,7 +23,7 @@ pub(crate) fn admit(limit: &Limit, now: Instant) -> Option<u64> {
     RATES.with_borrow_mut(|rates| rates.entry(name(limit)).or_default().admit(now))
 }
 
-/// Its name in the log and in `docs/limits.md`.
+/// Its name in the log and in `docs/reference/limits.md`.
 pub(crate) fn name(limit: &Limit) -> &'static str {
     match limit {
         Limit::TransactionalIds(_) => "transactional-ids",
@@ -96,7 +96,7 @@ mod tests {
 
     #[test]
     fn each_limit_is_documented_and_logged_once_a_minute() {
-        let page = include_str!("../../../docs/limits.md");
+        let page = include_str!("../../../docs/reference/limits.md");
         let group = || "a\nb".into();
         for (limit, place) in [
             (Limit::TransactionalIds(5), "t-3"),

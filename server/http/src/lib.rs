@@ -1,4 +1,5 @@
-//! The HTTP listener for metrics and health, on the control thread. `docs/metrics.md` describes it.
+//! The HTTP listener for metrics and health, on the control thread. `docs/reference/metrics.md`
+//! describes it.
 
 mod access;
 mod log_gate;

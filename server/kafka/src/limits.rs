@@ -1,4 +1,4 @@
-//! Logs refusals by the limits of `docs/limits.md`, each limit at a bounded rate.
+//! Logs refusals by the limits of `docs/reference/limits.md`, each limit at a bounded rate.
 
 use std::fmt::Display;
 use std::net::SocketAddr;
@@ -41,7 +41,7 @@ pub(crate) enum Limit {
 impl Limit {
     const COUNT: usize = Limit::TelemetrySize as usize + 1;
 
-    /// Its name in the log and in `docs/limits.md`.
+    /// Its name in the log and in `docs/reference/limits.md`.
     fn name(self) -> &'static str {
         match self {
             Limit::BatchExpansion => "batch-expansion",

@@ -8,7 +8,7 @@ from tools import checked
 
 NAME = "settings/all-of-kafka"
 WITHOUT_DEFAULT = {"node.id": "1", "process.roles": "broker", "log.dirs": "data"}
-# Dynamic in Kafka, and with an effect here, but only at the start (docs/administration.md).
+# Dynamic in Kafka, but in effect here only from the start (docs/reference/administration.md).
 NOT_LIVE = {"listeners", "listener.security.protocol.map"}
 # Of the security settings, a listener's keystore and truststore alone can change.
 SECURITY = ("ssl.", "sasl.", "principal.builder.class")
@@ -27,7 +27,7 @@ def all_of_kafka(binary, tools, directory):
     ours = {(row["scope"], name): row
             for row in json.loads(checked([binary, "config", "list", "-o", "json"]))
             for name in (row["name"], *row["aliases"])}
-    page = (HERE.parents[1] / "docs/settings.md").read_text()
+    page = (HERE.parents[1] / "docs/reference/settings.md").read_text()
     faults = verdict["errors"]
     for kind, name, _ in kafkas:
         row = ours.get(("topic" if kind == "topic" else "broker", name))

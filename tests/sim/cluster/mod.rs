@@ -1,6 +1,6 @@
 //! A cluster under one seed: three to five brokers that run the core on simulated disks, their
 //! controllers, a network, clients and faults. After the faults everything is healed, and the
-//! cluster must come to rest. `docs/simulator.md` lists the checks.
+//! cluster must come to rest. `docs/design/simulator.md` lists the checks.
 //!
 //! - `plan`: the choices of a seed; `faults`, `rollback`, `salvage`: their execution
 //! - `broker`: a process and its machine; `front`, `sessions`: its request handlers

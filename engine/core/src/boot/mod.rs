@@ -1,4 +1,4 @@
-//! Recovery: from what is on disk to running shards (docs/storage.md). A state machine that
+//! Recovery: from what is on disk to running shards (docs/design/storage.md). A state machine that
 //! wants batches of [`BootEffect`]s and is given their answers; re-entrant at every step, since
 //! nothing is removed before what replaces it is durable.
 //!

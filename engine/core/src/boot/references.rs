@@ -1,6 +1,6 @@
 //! Whether the last commits of a journal are whole: those that nobody says were complete, and that
 //! refer to blocks of segments. If these are not what was written, the commit never counted, and
-//! none after it (docs/storage.md, commits).
+//! none after it (docs/design/storage.md, commits).
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
 //! One partition's way from what its manifest says to the end of its journal: which entries count,
-//! and the segment writes that they make (docs/storage.md, entries).
+//! and the segment writes that they make (docs/design/storage.md, entries).
 
 use std::collections::BTreeMap;
 use std::fmt;

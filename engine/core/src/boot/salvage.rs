@@ -1,4 +1,5 @@
-//! The recovery of a cluster's broker from damaged, missing or stale files (docs/storage.md).
+//! The recovery of a cluster's broker from damaged, missing or stale files
+//! (docs/design/storage.md).
 //!
 //! A first recovery only finds the damage, and is refused. The driver fetches the metadata, and
 //! recovers all directories again as the next start. That recovery copies the damaged files aside,

@@ -1,5 +1,5 @@
 //! Which snapshot the metadata are read from: the newest that is whole, and from which the log goes
-//! on (docs/metadata.md).
+//! on (docs/design/metadata.md).
 
 use crate::boot::effect::{BootAnswer, BootEffect};
 use crate::boot::{BootPlan, BootRefusal, BootReport, Progress};

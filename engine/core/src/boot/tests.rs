@@ -1,4 +1,4 @@
-//! The table of entries in docs/storage.md, row by row, and recovery of whole partitions.
+//! The table of entries in docs/design/storage.md, row by row, and recovery of whole partitions.
 
 use bytes::Bytes;
 use corelog_mem::BLOCK;

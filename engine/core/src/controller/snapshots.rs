@@ -1,5 +1,5 @@
-//! When the metadata are written to a snapshot, and what may go then (docs/metadata.md). The one
-//! before it stays, with the log behind that: a start can do without either of the two.
+//! When the metadata are written to a snapshot, and what may go then (docs/design/metadata.md). The
+//! one before it stays, with the log behind that: a start can do without either of the two.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

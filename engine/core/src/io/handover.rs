@@ -1,4 +1,5 @@
-//! The messages with which a log passes between two shards of one directory (docs/pinning.md).
+//! The messages with which a log passes between two shards of one directory
+//! (docs/design/placement.md).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
 //! What the owner of a partition asks of the next one, in another directory: one step at a time,
-//! each answered before the next (docs/directories.md).
+//! each answered before the next (docs/design/placement.md).
 
 use bytes::Bytes;
 

@@ -79,7 +79,7 @@ impl DamageNotice {
         let TopicPartition { topic, index: PartitionIndex(index) } = self.damage.segment.partition;
         let topic = image.topic_by_id(topic).map(|topic| topic.name.to_string());
         let action = match topic {
-            None => "this log belongs to no topic: see docs/metadata.md".to_owned(),
+            None => "this log belongs to no topic: see docs/design/metadata.md".to_owned(),
             Some(_) if self.is_replicated => {
                 "the broker fetches these records from another replica".to_owned()
             }

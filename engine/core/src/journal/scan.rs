@@ -1,5 +1,5 @@
 //! Reads journals back: which commits of an incarnation are whole, and whether what is missing is a
-//! torn tail or damage below what was acknowledged (docs/storage.md, commits).
+//! torn tail or damage below what was acknowledged (docs/design/storage.md, commits).
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,4 +1,4 @@
-//! The limits of coordinators and producers that the log reports (`docs/limits.md`).
+//! The limits of coordinators and producers that the log reports (`docs/reference/limits.md`).
 
 use std::sync::Arc;
 

@@ -7,7 +7,7 @@
 //! restart is the same replay. Shard 0 runs the [`Controller`] and publishes every change as a
 //! [`Delta`]; everyone else reads the image that it carries.
 //!
-//! A start reads the newest snapshot, and the log behind it (docs/metadata.md).
+//! A start reads the newest snapshot, and the log behind it (docs/design/metadata.md).
 //!
 //! Modules, lowest first:
 //!

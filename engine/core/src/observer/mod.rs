@@ -1,4 +1,5 @@
-//! Follows the controllers' metadata log, on shard 0 of a broker in a cluster (docs/metadata.md).
+//! Follows the controllers' metadata log, on shard 0 of a broker in a cluster
+//! (docs/design/metadata.md).
 //!
 //! ```text
 //! fetcher ─▶ buffer ─▶ replay (job) ─▶ update ─▶ store ─▶ comparison (job) ─▶ publisher

@@ -1,5 +1,5 @@
 //! Makes replayed metadata durable: as batches in the local log, or as a snapshot after which the
-//! log restarts (docs/metadata.md).
+//! log restarts (docs/design/metadata.md).
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Decides which shard serves a connection (docs/connections.md).
+//! Decides which shard serves a connection (docs/design/connections.md).
 //!
 //! Traffic is counted in windows of requests, in constant space: a weighted majority vote in one
 //! window names a candidate, and the next window counts that candidate's share exactly.

@@ -1,4 +1,4 @@
-//! Assigns a broker's cores to its data directories (docs/cores.md).
+//! Assigns a broker's cores to its data directories (docs/reference/cores.md).
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The owner of a partition while topics are pinned to cores (docs/pinning.md).
+//! The owner of a partition while topics are pinned to cores (docs/design/placement.md).
 
 use crate::id::{DirectoryIndex, ShardId, TopicPartition};
 use crate::metadata::image::CoreSet;

@@ -1,4 +1,4 @@
-//! Hands the logs that a shard serves but does not own to their owners (docs/pinning.md):
+//! Hands the logs that a shard serves but does not own to their owners (docs/design/placement.md):
 //!
 //! misplaced, and served by a detour → frozen → flushed and drained → sent
 //!

@@ -1,4 +1,5 @@
-//! The storage's part in handing a log to another shard of its directory (docs/pinning.md).
+//! The storage's part in handing a log to another shard of its directory
+//! (docs/design/placement.md).
 //!
 //! A manifest must name the log at every moment, or recovery would take it for a new, empty one. So
 //! the previous shard keeps an unserved copy of the state until the next one has recorded it.

@@ -1,4 +1,4 @@
-//! Logs that go to another directory, one at a time (docs/directories.md):
+//! Logs that go to another directory, one at a time (docs/design/placement.md):
 //!
 //! copied while it is written → settled → the rest copied → durable over there → no longer served
 //! → the metadata say where it is → its files go, once nobody reads them

@@ -1,5 +1,5 @@
 //! Turns a stopped single node's directories into those of a cluster's first node
-//! (docs/directories.md).
+//! (docs/reference/directories.md).
 
 use std::io;
 

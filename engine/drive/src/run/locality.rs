@@ -1,4 +1,5 @@
-//! Keeps the threads and the memory of each shard on its cores and its NUMA node (docs/cores.md).
+//! Keeps the threads and the memory of each shard on its cores and its NUMA node
+//! (docs/reference/cores.md).
 
 use std::collections::BTreeSet;
 use std::sync::Once;

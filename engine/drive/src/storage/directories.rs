@@ -1,5 +1,5 @@
 //! All data directories of a start: which has the metadata, which can be used, and their recovery.
-//! One that fails is left out, unless it has a single node's metadata (docs/directories.md).
+//! One that fails is left out, unless it has a single node's metadata (docs/failures.md).
 
 use std::fs;
 use std::ops::Range;

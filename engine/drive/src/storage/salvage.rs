@@ -1,5 +1,5 @@
-//! The driver's part of a salvage (docs/storage.md): the directories of a cluster's broker whose
-//! metadata directory is lost or stale, and the fetch of the metadata.
+//! The driver's part of a salvage (docs/design/storage.md): the directories of a cluster's broker
+//! whose metadata directory is lost or stale, and the fetch of the metadata.
 
 use std::fs;
 use std::io::ErrorKind;

@@ -1,5 +1,5 @@
-//! Files of deleted segments, kept for the next segments of the same log (docs/storage.md). A sync
-//! of bytes that replace others need not record new blocks, nor a new length.
+//! Files of deleted segments, kept for the next segments of the same log (docs/design/storage.md).
+//! A sync of bytes that replace others need not record new blocks, nor a new length.
 //!
 //! They lie in `removed/`, which a start empties. Only logs that are getting large runs have any.
 

@@ -1,4 +1,4 @@
-//! Runs the `corelog` examples of README.md and docs/ in order, each page against its own broker.
+//! Runs the `corelog` examples of README.md and docs/reference in order, with a broker per page.
 //!
 //! An example is a line of an `sh` or unlabelled code block that calls `corelog`, except
 //! `corelog start`. It must succeed as printed. The broker is stopped before the first `dump`.
@@ -13,7 +13,7 @@ use crate::text;
 
 fn pages() -> Vec<PathBuf> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let docs = fs::read_dir(root.join("docs")).expect("docs/");
+    let docs = fs::read_dir(root.join("docs/reference")).expect("docs/reference");
     let docs = docs.map(|entry| entry.expect("an entry").path());
     let docs = docs.filter(|path| path.extension().is_some_and(|extension| extension == "md"));
     docs.chain([root.join("README.md")]).collect()

@@ -1,5 +1,5 @@
-//! Fixed limits (`docs/limits.md`): large requests are served, and a refusal has an error code and
-//! a log line.
+//! Fixed limits (`docs/reference/limits.md`): large requests are served, and a refusal has an error
+//! code and a log line.
 
 use std::io::Write;
 use std::net::TcpStream;

@@ -417,7 +417,8 @@ const OPERATION: &[Setting] = &[
          fields of the line.",
     ),
     row("http.listener", Kind::Text(Form::AddressOrOff)).default(DEFAULT_HTTP_LISTENER).doc(
-        "Where metrics and health are served (`docs/metrics.md`). If the address is taken, that is \
+        "Where metrics and health are served (`docs/reference/metrics.md`). \
+         If the address is taken, that is \
          an error if it was set, and a warning if it is the default.",
     ),
     row("metrics.series.max", int(0, 100_000).of(Unit::Count)).default("1000").doc(

@@ -6,7 +6,7 @@ pub(crate) const CLUSTER: &[Setting] = &[
     row("process.roles", Kind::List(Form::Any)).default("broker,controller").doc(
         "One or both of `broker` and `controller`. A node with both and no other controller is a \
          single node, which ignores the settings of this section and the next \
-         (`docs/directories.md`).",
+         (`docs/reference/directories.md`).",
     ),
     row("controller.quorum.bootstrap.servers", Kind::List(Form::Any))
         .default("")

@@ -81,11 +81,14 @@ is `1`
 /// `UPDATE=1` writes the page instead.
 #[test]
 fn the_documentation_is_the_table() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/settings.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/settings.md");
     let page = list(ListFormat::Markdown);
     if std::env::var_os("UPDATE").is_some() {
         std::fs::write(path, &page).unwrap();
     }
     let committed = std::fs::read_to_string(path).unwrap();
-    assert!(committed == page, "docs/settings.md differs from the table: run with UPDATE=1");
+    assert!(
+        committed == page,
+        "docs/reference/settings.md differs from the table: run with UPDATE=1"
+    );
 }

@@ -52,7 +52,7 @@ fn markdown() -> String {
 /// `UPDATE=1` writes the table instead. The matrix reads it from there.
 #[test]
 fn the_manual_has_the_table() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/acls.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/acls.md");
     let committed = fs::read_to_string(path).expect("the page");
     let (before, rest) = committed.split_once(HEAD).expect("the table's head");
     let after = &rest[rest.find("\n\n").expect("text after the table") + 1..];
@@ -60,7 +60,7 @@ fn the_manual_has_the_table() {
     if env::var_os("UPDATE").is_some() {
         return fs::write(path, page).expect("writable");
     }
-    assert!(committed == page, "docs/acls.md differs from the table: run with UPDATE=1");
+    assert!(committed == page, "docs/reference/acls.md differs from the table: run with UPDATE=1");
 }
 
 /// A client with these rights on all resources.

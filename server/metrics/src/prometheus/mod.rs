@@ -1,5 +1,5 @@
 //! A scrape in Prometheus's text format. Three tables have the metrics, and
-//! `docs/metrics.md` lists what they have.
+//! `docs/reference/metrics.md` lists what they have.
 
 mod clients;
 mod controller;

@@ -19,7 +19,7 @@ fn table(families: &[Family]) -> String {
 
 #[test]
 fn the_documentation_lists_every_metric() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/metrics.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/metrics.md");
     let committed = fs::read_to_string(path).expect("the page");
     let (prose, _) = committed.split_once(FIRST_TITLE).expect("the title");
     let (own, kafka) = (table(own::FAMILIES), table(kafka::FAMILIES));
@@ -28,5 +28,8 @@ fn the_documentation_lists_every_metric() {
     if env::var_os("UPDATE").is_some() {
         return fs::write(path, page).expect("it is writable");
     }
-    assert!(committed == page, "docs/metrics.md differs from the tables: run with UPDATE=1");
+    assert!(
+        committed == page,
+        "docs/reference/metrics.md differs from the tables: run with UPDATE=1"
+    );
 }

@@ -176,7 +176,7 @@ fn check_classes(properties: &Properties) -> Result<(), SettingError> {
         let Some(class) = properties.text(setting) else { continue };
         if !class.strip_prefix(KAFKA).is_some_and(|name| known.contains(&name)) {
             let fault = format!("Corelog cannot run the Java class {class:?}");
-            let remedy = "remove the setting and use a built-in mechanism (docs/sasl.md)";
+            let remedy = "remove the setting and use a built-in mechanism (docs/reference/sasl.md)";
             return Err(SettingError::new(setting, fault, remedy));
         }
     }

@@ -1,4 +1,4 @@
-//! Configurations for rustls from Kafka's `ssl.*` settings. `docs/tls.md` describes them.
+//! Configurations for rustls from Kafka's `ssl.*` settings. `docs/reference/tls.md` describes them.
 //!
 //! ```text
 //! settings ── source (files) ── store, pem (formats) ── identity, trust ── server, client

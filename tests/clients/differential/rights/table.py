@@ -1,10 +1,10 @@
-"""The table of rights, read from docs/acls.md, and the principals of the matrix."""
+"""The table of rights, read from docs/reference/acls.md, and the principals of the matrix."""
 
 import functools
 import pathlib
 import re
 
-PAGE = pathlib.Path(__file__).resolve().parents[4] / "docs/acls.md"
+PAGE = pathlib.Path(__file__).resolve().parents[4] / "docs/reference/acls.md"
 OPERATIONS = dict(
     All=2,
     Read=3,

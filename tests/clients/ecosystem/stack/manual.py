@@ -1,10 +1,10 @@
-"""The named code blocks of docs/ecosystem.md, which are the configurations under test."""
+"""The named code blocks of docs/reference/ecosystem.md, which are the configurations under test."""
 
 import re
 
 from cluster import CLIENTS
 
-PAGE = CLIENTS.parents[1] / "docs/ecosystem.md"
+PAGE = CLIENTS.parents[1] / "docs/reference/ecosystem.md"
 BLOCKS = dict(re.findall(r"(?ms)^```\w+ (\S+)\n(.*?)^```", PAGE.read_text()))
 
 

@@ -1,4 +1,4 @@
-//! The checks. A failure begins with the name of its check; `docs/simulator.md` lists them.
+//! The checks. A failure begins with the name of its check; `docs/design/simulator.md` lists them.
 
 pub(super) mod batch;
 mod ledger;

@@ -79,7 +79,7 @@ fn dashboard_and_alerts_read_only_series_that_there_are() {
     assert_eq!(serde_json::from_str::<Value>(&dashboard).expect("JSON")["title"], "Corelog");
     let names = Regex::new(r"(corelog|process|kafka)_\w+").expect("a pattern");
     // The page is generated from the table, and a single node has none of these series.
-    let page = include_str!("../../../../../docs/metrics.md");
+    let page = include_str!("../../../../../docs/reference/metrics.md");
     let (_, of_controllers) = page.split_once("## Only on controllers").expect("the title");
     for text in [dashboard, alerts] {
         assert!(names.is_match(&text));

@@ -33,7 +33,8 @@ const STAND_IN: &str = "process.roles=broker\ncontroller.quorum.bootstrap.server
                         node.id=1\nlog.dirs=/dev/null/data\n";
 pub(super) const PROVIDERS: &str = "config.providers";
 const OVERRIDES: &str = "max.connections.per.ip.overrides";
-const NOTHING: &str = "none, unless you rely on it; docs/settings.md has Corelog's settings";
+const NOTHING: &str =
+    "none, unless you rely on it; docs/reference/settings.md has Corelog's settings";
 
 pub(super) fn is_identity(name: &str) -> bool {
     table::find_broker(name).is_some_and(|row| IDENTITY.contains(&row.name))
