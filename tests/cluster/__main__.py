@@ -24,6 +24,7 @@ from . import (
     joining,
     listeners,
     machine,
+    manual,
     operating,
     parking,
     power,
@@ -97,6 +98,7 @@ def parse_arguments() -> argparse.Namespace:
     test("scenarios", "restarts, elections, reassignments, snapshots and refusals", 1)
     cuts = test("power", "power cuts of three combined nodes at one instant", 3)
     cuts.add_argument("--rounds", type=int, default=QUICK_POWER_CUTS)
+    test("manual", "the commands of the README and the guides, and all links", 3)
     test("quick", "a selection of all three", 1)
     test("migration", "the drill: from Apache Kafka to Corelog alone, and back", 3)
     test("upgrade", "rolling upgrades from earlier commits, which it builds", 3)
@@ -208,7 +210,8 @@ def main() -> int:
         with contextlib.suppress(KeyboardInterrupt):
             up(chosen)
         return 0
-    install()  # before the network is gone
+    if chosen.command != "manual":
+        install()  # before the network is gone
     if chosen.command == "migration":
         drill.install(chosen.only)
     elif chosen.command == "upgrade":
@@ -222,6 +225,7 @@ def main() -> int:
     say(f"seed {options.seed}")
     selftest.run(report)
     run = {"faults": run_faults, "scenarios": run_scenarios, "power": run_power,
+           "manual": lambda *_: manual.run(report, options),
            "quick": run_quick, "migration": lambda *_: drill.run(report, options),
            "upgrade": lambda *_: upgrading.run(report, options)}[chosen.command]
     try:

@@ -1,4 +1,4 @@
-//! Runs the `corelog` examples of README.md and docs/reference in order, with a broker per page.
+//! Runs the `corelog` examples of docs/reference in order, with a broker per page.
 //!
 //! An example is a line of an `sh` or unlabelled code block that calls `corelog`, except
 //! `corelog start`. It must succeed as printed. The broker is stopped before the first `dump`.
@@ -15,8 +15,7 @@ fn pages() -> Vec<PathBuf> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let docs = fs::read_dir(root.join("docs/reference")).expect("docs/reference");
     let docs = docs.map(|entry| entry.expect("an entry").path());
-    let docs = docs.filter(|path| path.extension().is_some_and(|extension| extension == "md"));
-    docs.chain([root.join("README.md")]).collect()
+    docs.filter(|path| path.extension().is_some_and(|extension| extension == "md")).collect()
 }
 
 fn examples(page: &str) -> Vec<String> {
@@ -102,7 +101,5 @@ fn the_examples_of_the_docs_work_as_printed() {
         }
     }
     assert!(failed.is_empty(), "{}", failed.join("\n"));
-    for name in ["README.md", "cli.md", "metrics.md"] {
-        assert!(tested.iter().any(|page| page.ends_with(name)), "no example found in {name}");
-    }
+    assert!(tested.iter().any(|page| page.ends_with("cli.md")), "no example found in cli.md");
 }
