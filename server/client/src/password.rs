@@ -19,7 +19,7 @@ const FILE_MAX: u64 = 4 << 20;
 pub struct PasswordSource<'a> {
     /// The flag that names the file, for messages.
     pub flag: &'static str,
-    /// Has the password as its only line.
+    /// Has the password as its only line that is not blank.
     pub file: Option<&'a Path>,
     /// An environment variable.
     pub variable: &'static str,
@@ -28,7 +28,7 @@ pub struct PasswordSource<'a> {
 }
 
 impl PasswordSource<'_> {
-    /// Reads the password.
+    /// Reads the password. White space at its ends is kept, with a warning.
     ///
     /// # Errors
     /// There is none, or it is empty or has several lines.
@@ -44,13 +44,21 @@ impl PasswordSource<'_> {
             }
             (None, None) => return Err(format!("no password: use {flag}, or set {variable}")),
         };
-        match text.expose().trim_end_matches(['\r', '\n']) {
-            "" => Err("the password is empty".to_owned()),
-            password if password.contains(['\r', '\n']) => {
-                Err("the password has several lines; give the password alone".to_owned())
-            }
-            password => Ok(password.into()),
+        let mut lines = text.expose().split(['\r', '\n']).filter(|line| !line.trim().is_empty());
+        let password = lines.next().ok_or("the password is empty")?;
+        if lines.next().is_some() {
+            return Err("the password has several lines; give the password alone".to_owned());
         }
+        if password.trim() != password {
+            let place = if password.trim_end() == password { "begins with" } else { "ends in" };
+            let source = self.file.map(|_| format!("{flag}: ")).unwrap_or_default();
+            let _ = writeln!(
+                io::stderr(),
+                "corelog: warning: {source}the password {place} white space, which counts as a \
+                 part of the password"
+            );
+        }
+        Ok(password.into())
     }
 }
 
