@@ -16,11 +16,13 @@ mod tune;
 
 mod client;
 mod clock;
+mod confirm;
 mod escape;
 mod failure;
 mod format;
 mod host_names;
 mod http_client;
+mod names;
 mod output;
 mod place;
 mod progress;

@@ -20,6 +20,7 @@ use crate::client::{ClientArguments, Cluster, Connection};
 use crate::escape::Escaped;
 use crate::failure::{Failure, check};
 use crate::output::{Table, print};
+use crate::{names, progress};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum UserCommand {
@@ -93,7 +94,9 @@ pub(super) fn run(command: UserCommand) -> Result<(), Failure> {
             let users = cluster.retrying(|cluster| describe(cluster.any()?, None))?;
             print(client.output, &Users { users })
         }
-        UserCommand::Add { target, password_file, iterations } => {
+        UserCommand::Add { mut target, password_file, iterations } => {
+            target.trim();
+            target.check_name()?;
             let source = PasswordSource {
                 flag: "--password-file",
                 file: password_file.as_deref(),
@@ -107,6 +110,23 @@ pub(super) fn run(command: UserCommand) -> Result<(), Failure> {
 }
 
 impl Target {
+    fn trim(&mut self) {
+        names::correct(&mut self.name, |name| names::trim(name).to_owned());
+    }
+
+    /// Refuses a name that the user's ACLs would not match, and warns of an unlikely one.
+    fn check_name(&self) -> Result<(), Failure> {
+        let name = &self.name;
+        let Some(flaw) = names::user_flaw(name) else { return Ok(()) };
+        if name.is_empty() || names::has_type(name) {
+            return Err(Failure::Usage(format!(
+                "user {name:?}: {flaw}; give the login name alone"
+            )));
+        }
+        progress::note(format_args!("warning: user {name:?}: {flaw}"));
+        Ok(())
+    }
+
     fn mechanisms(&self) -> Vec<ScramMechanism> {
         self.mechanism.map_or(ScramMechanism::ALL.to_vec(), |one| vec![one])
     }
@@ -130,8 +150,13 @@ impl Target {
         self.finish(&mut cluster, self.mechanisms(), true)
     }
 
-    fn remove(&self) -> Result<(), Failure> {
+    fn remove(mut self) -> Result<(), Failure> {
         let mut cluster = Cluster::connect(&self.client.bootstrap)?;
+        if names::trim(&self.name) != self.name
+            && cluster.retrying(|at| describe(at.any()?, Some(&self.name)))?.is_empty()
+        {
+            self.trim();
+        }
         let is_absent = |failure: &Failure| failure.has_code(ErrorCode::ResourceNotFound);
         let mut removed = Vec::new();
         for mechanism in self.mechanisms() {
@@ -211,7 +236,7 @@ impl fmt::Display for Users {
         let mut rows = vec![["user", "mechanism", "iterations"].map(str::to_owned).to_vec()];
         for User { name, credentials } in &self.users {
             let row = |one: &Credential| {
-                vec![name.clone(), one.mechanism.to_owned(), one.iterations.to_string()]
+                vec![names::shown(name), one.mechanism.to_owned(), one.iterations.to_string()]
             };
             rows.extend(credentials.iter().map(row));
         }

@@ -6,8 +6,10 @@ use corelog_core::acl::{ANY, Acl, Operation, PatternType, Permission, ResourceTy
 use corelog_wire::messages::acls::{AclDescription, DescribeAclsRequest, DescribeAclsResource};
 use serde::Serialize;
 
+use super::suspect;
 use crate::client::Connection;
 use crate::failure::{Failure, check};
+use crate::names;
 use crate::output::{Table, counted};
 
 /// All ACLs, in the order of the output.
@@ -67,7 +69,7 @@ pub(super) fn resource_type(text: &str) -> Result<ResourceType, String> {
 
 /// Accepts `describe-configs`, `DescribeConfigs` and `DESCRIBE_CONFIGS`.
 fn by_name<T: Copy>(text: &str, values: &[T], name: fn(T) -> &'static str) -> Result<T, String> {
-    let plain = |text: &str| text.replace(['-', '_'], "").to_ascii_lowercase();
+    let plain = |text: &str| names::trim(text).replace(['-', '_'], "").to_ascii_lowercase();
     let all = || values.iter().copied();
     all()
         .find(|one| plain(name(*one)) == plain(text))
@@ -93,6 +95,9 @@ pub(super) struct Row {
     host: String,
     operation: &'static str,
     permission: &'static str,
+    /// Why the ACL may never match.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    suspect: Option<String>,
 }
 
 impl Row {
@@ -105,18 +110,23 @@ impl Row {
             host: acl.host.clone(),
             operation: acl.operation.name(),
             permission: acl.permission.name(),
+            suspect: suspect::reason(acl),
         }
     }
 }
 
 pub(super) fn table(rows: &[Row]) -> Table {
     let head = ["resource", "name", "pattern", "principal", "host", "operation", "permission"];
+    let mut head = head.map(str::to_owned).to_vec();
+    head.extend(rows.iter().any(|row| row.suspect.is_some()).then(|| "suspect".to_owned()));
     let cells = rows.iter().map(|row| {
         let Row { resource_type, resource_name, pattern_type, principal, host, .. } = row;
         let (name, principal, host) = (resource_name.as_str(), principal.as_str(), host.as_str());
-        [*resource_type, name, *pattern_type, principal, host, row.operation, row.permission]
+        let cells =
+            [*resource_type, name, *pattern_type, principal, host, row.operation, row.permission];
+        Vec::from_iter(cells.into_iter().map(names::shown).chain(row.suspect.clone()))
     });
-    Table([head].into_iter().chain(cells).map(|row| row.map(str::to_owned).to_vec()).collect())
+    Table([head].into_iter().chain(cells).collect())
 }
 
 /// The output of `list`, `add` and `remove`.

@@ -1,7 +1,5 @@
 //! `corelog acl add` and `corelog acl remove`
 
-use std::io::{self, IsTerminal, Write};
-
 use corelog_core::acl::Acl;
 use corelog_wire::messages::acls::{
     AclCreation, CreateAclsRequest, DeleteAclsFilter, DeleteAclsRequest,
@@ -10,13 +8,15 @@ use corelog_wire::messages::acls::{
 use super::binding::{Listing, Row, describe};
 use super::selection::Selection;
 use crate::client::{ClientArguments, Cluster, Connection};
+use crate::confirm::confirm;
 use crate::failure::{Failure, check};
-use crate::output::{OutputFormat, counted, print};
+use crate::output::{counted, print};
 
 /// ACLs in one request. A controller takes at most 10,000.
 const PER_REQUEST: usize = 500;
 
-pub(super) fn add(selection: &Selection, client: &ClientArguments) -> Result<(), Failure> {
+pub(super) fn add(mut selection: Selection, client: &ClientArguments) -> Result<(), Failure> {
+    selection.trim(&[]);
     let acls = selection.acls()?;
     let mut cluster = Cluster::connect(&client.bootstrap)?;
     for some in acls.chunks(PER_REQUEST) {
@@ -28,37 +28,23 @@ pub(super) fn add(selection: &Selection, client: &ClientArguments) -> Result<(),
 
 /// Removes exactly the ACLs that it has shown, even if others that match are added meanwhile.
 pub(super) fn remove(
-    selection: &Selection,
+    mut selection: Selection,
     client: &ClientArguments,
     is_confirmed: bool,
 ) -> Result<(), Failure> {
     let mut cluster = Cluster::connect(&client.bootstrap)?;
     let mut acls = cluster.retrying(|cluster| describe(cluster.any()?))?;
+    selection.trim(&acls);
     acls.retain(|acl| selection.removes(acl));
     if !(is_confirmed || selection.is_complete() || acls.is_empty()) {
         print(client.output, &Listing::new(None, &acls))?;
-        let count = counted(acls.len(), "ACL");
-        if client.output == OutputFormat::Json || !confirm(&count)? {
-            let why = format!("nothing was changed; to remove {count}, add --yes");
-            return Err(Failure::Declined(why));
-        }
+        confirm(client.output, "remove", &counted(acls.len(), "ACL"))?;
     }
     for some in acls.chunks(PER_REQUEST) {
         cluster.retrying(|cluster| delete(cluster.any()?, some))?;
     }
     await_change(&mut cluster, &acls, false);
     print(client.output, &Listing::new(Some("removed"), &acls))
-}
-
-/// Only a person at a terminal can confirm.
-fn confirm(count: &str) -> Result<bool, Failure> {
-    if !io::stdin().is_terminal() {
-        return Ok(false);
-    }
-    write!(io::stderr(), "\nType `remove` to remove {count}: ")?;
-    let mut line = String::new();
-    io::stdin().read_line(&mut line).map_err(Failure::Input)?;
-    Ok(line.trim() == "remove")
 }
 
 /// Waits until every broker has applied the change.

@@ -13,6 +13,7 @@ use corelog_wire::error_code::ErrorCode;
 use serde::Serialize;
 
 use super::binding::{self, Row, check_operation, describe, table};
+use super::suspect;
 use crate::client::{ClientArguments, Cluster, Config, Resource};
 use crate::escape::Escaped;
 use crate::failure::Failure;
@@ -105,7 +106,10 @@ pub(super) fn run(
     check_operation(question.resource.0, question.operation)?;
     let mut cluster = Cluster::connect(&client.bootstrap)?;
     let explanation = match cluster.retrying(|cluster| describe(cluster.any()?)) {
-        Ok(acls) => question.explain(&Acls::from_iter(acls), &settings(&mut cluster)?),
+        Ok(acls) => {
+            suspect::warn(&acls);
+            question.explain(&Acls::from_iter(acls), &settings(&mut cluster)?)
+        }
         Err(failure) if failure.has_code(ErrorCode::SecurityDisabled) => question.unrestricted(),
         Err(failure) => return Err(failure),
     };

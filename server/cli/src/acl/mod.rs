@@ -4,6 +4,7 @@ mod binding;
 mod change;
 mod explain;
 mod selection;
+mod suspect;
 
 use std::process::ExitCode;
 
@@ -46,18 +47,21 @@ pub(super) struct AclArguments {
 
 pub(super) fn run(command: AclCommand) -> Result<ExitCode, Failure> {
     let done = match command {
-        AclCommand::List(arguments) => list(&arguments),
-        AclCommand::Add(arguments) => change::add(&arguments.selection, &arguments.client),
+        AclCommand::List(arguments) => list(arguments),
+        AclCommand::Add(arguments) => change::add(arguments.selection, &arguments.client),
         AclCommand::Remove { arguments, yes } => {
-            change::remove(&arguments.selection, &arguments.client, yes)
+            change::remove(arguments.selection, &arguments.client, yes)
         }
         AclCommand::Explain(arguments) => return explain::run(&arguments),
     };
     done.map(|()| ExitCode::SUCCESS)
 }
 
-fn list(AclArguments { selection, client }: &AclArguments) -> Result<(), Failure> {
+fn list(AclArguments { mut selection, client }: AclArguments) -> Result<(), Failure> {
     let mut acls = Cluster::connect(&client.bootstrap)?.retrying(|at| describe(at.any()?))?;
+    selection.trim(&acls);
     acls.retain(|acl| selection.lists(acl));
-    print(client.output, &Listing::new(None, &acls))
+    print(client.output, &Listing::new(None, &acls))?;
+    suspect::warn(&acls);
+    Ok(())
 }

@@ -1,20 +1,20 @@
 //! The flags of `acl list`, `add` and `remove`, and the ACLs that they select.
 
-use std::net::IpAddr;
-
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser as Name;
 use corelog_core::acl::{Acl, CLUSTER, Operation, PatternType, Permission, ResourceType, WILDCARD};
 
 use super::binding::{self, check_operation};
+use super::suspect;
 use crate::failure::Failure;
+use crate::names;
 
 #[derive(Debug, Args)]
 pub(super) struct Selection {
     /// A user's name or TYPE:NAME; `*` is every user. May be repeated, as may hosts and resources
     #[arg(long, value_name = "NAME", value_parser = binding::principal)]
     principal: Vec<String>,
-    /// The client's IP address [default: *]
+    /// The client's IP address, or a range such as 10.0.0.0/8 [default: *]
     #[arg(long, value_name = "ADDRESS")]
     host: Vec<String>,
     /// Such as read, write, create, delete, alter, describe, describe-configs or all
@@ -50,9 +50,38 @@ pub(super) struct Selection {
     /// The names of the resources are prefixes
     #[arg(long)]
     prefixed: bool,
+    /// Take names exactly as given, even those that seem to be mistakes
+    #[arg(long)]
+    verbatim: bool,
+    /// List or remove only ACLs that may never match, such as for a name that ends in a space
+    #[arg(long)]
+    suspect: bool,
 }
 
 impl Selection {
+    /// Trims the names, as `kafka-acls` does. A name that a stored ACL has exactly stays, so that
+    /// the removal of a mistake does not remove its correction.
+    pub(super) fn trim(&mut self, stored: &[Acl]) {
+        if self.verbatim {
+            return;
+        }
+        let is_new = |name: &&mut String| {
+            !stored
+                .iter()
+                .any(|acl| [&acl.principal, &acl.resource_name, &acl.host].contains(&&**name))
+        };
+        for name in self.principal.iter_mut().chain(&mut self.user_principal).filter(is_new) {
+            names::correct(name, |name| {
+                Vec::from_iter(name.splitn(2, ':').map(names::trim)).join(":")
+            });
+        }
+        let Selection { host, topic, group, transactional_id, delegation_token, .. } = self;
+        let others = [host, topic, group, transactional_id, delegation_token];
+        for name in others.into_iter().flatten().filter(is_new) {
+            names::correct(name, |name| names::trim(name).to_owned());
+        }
+    }
+
     /// Whether the flags name whole ACLs, and so are no filter.
     pub(super) fn is_complete(&self) -> bool {
         !self.principal.is_empty() && !self.resources().is_empty() && self.has_operations()
@@ -87,36 +116,25 @@ impl Selection {
         }
         acls.sort_by_cached_key(binding::Row::new);
         acls.dedup();
-        Ok(acls)
+        match acls.iter().find_map(suspect::reason).filter(|_| !self.verbatim) {
+            Some(why) => Err(Failure::Usage(format!(
+                "no ACL was added, since one may never match: {why}; if the name is right, add \
+                 --verbatim"
+            ))),
+            None => Ok(acls),
+        }
     }
 
-    /// Refuses ACLs that a broker would store, but that would not match as intended.
     fn check(&self) -> Result<(), Failure> {
-        let is_name = |host: &&String| *host != WILDCARD && host.parse::<IpAddr>().is_err();
-        let is_glob = |(kind, name): &&(ResourceType, &str)| {
-            *kind == ResourceType::Topic
-                && name.contains('*')
-                && (*name != WILDCARD || self.prefixed)
-        };
-        // A broker authorizes a token's owner by its whole principal.
-        let lacks_type = |name: &&String| match self.prefixed {
-            true => !name.contains(':') && !"User".starts_with(name.as_str()),
-            false => !name.contains(':') && *name != WILDCARD,
-        };
         let why = if !self.is_complete() {
             "an ACL needs --principal, a resource such as --topic, and --operation, --producer or \
              --consumer"
-                .to_owned()
-        } else if let Some(host) = self.host.iter().find(is_name) {
-            format!("--host `{host}` would never match: brokers compare single IP addresses")
-        } else if let Some((_, name)) = self.resources().iter().find(is_glob) {
-            format!("no topic matches `{name}`: use `*` alone, or --prefixed and a prefix")
-        } else if let Some(name) = self.user_principal.iter().find(lacks_type) {
-            format!("--user-principal `{name}` would never match: write `User:{name}`")
+        } else if self.suspect {
+            "--suspect is a filter for `list` and `remove`; --verbatim adds such an ACL"
         } else {
             return Ok(());
         };
-        Err(Failure::Usage(why))
+        Err(Failure::Usage(why.to_owned()))
     }
 
     /// Whether `list` shows an ACL.
@@ -159,6 +177,7 @@ impl Selection {
             && (!self.has_operations()
                 || self.operations(acl.resource_type).contains(&acl.operation))
             && (!self.deny || acl.permission == Permission::Deny)
+            && (!self.suspect || suspect::reason(acl).is_some())
     }
 
     fn resources(&self) -> Vec<(ResourceType, &str)> {
@@ -209,7 +228,7 @@ pub(super) mod tests {
 
     fn parse(flags: &str) -> Selection {
         let command = Selection::augment_args(clap::Command::new("x")).no_binary_name(true);
-        let matches = command.try_get_matches_from(flags.split_whitespace()).expect(flags);
+        let matches = command.try_get_matches_from(flags.split_terminator(' ')).expect(flags);
         Selection::from_arg_matches(&matches).expect(flags)
     }
 
@@ -222,6 +241,9 @@ pub(super) mod tests {
     fn roles_and_lists_expand_to_acls() {
         for (flags, expected) in [
             ("--producer --topic t", "t:CREATE t:DESCRIBE t:WRITE"),
+            ("--topic . --prefixed --operation read --host 10.0.0.0/8", ".:READ"),
+            ("--group a/b --operation read --host 2001:db8::/32", "a/b:READ"),
+            ("--group g,h --operation read --verbatim", "g,h:READ"),
             ("--user-principal * --operation all", "*:ALL"),
             ("--user-principal User:b --operation all", "User:b:ALL"),
             ("--consumer --topic t --group g", "t:DESCRIBE t:READ g:READ"),
@@ -251,8 +273,20 @@ pub(super) mod tests {
     fn acls_that_would_never_match_are_refused() {
         for (flags, words) in [
             ("--topic t", "an ACL needs"),
-            ("--topic t --operation read --host example.com", "single IP addresses"),
-            ("--topic t --operation read --host 10.0.0.0/8", "single IP addresses"),
+            ("--topic t --operation read --host example.com", "an IP address"),
+            ("--topic t --operation read --host 10.0.0.0/33", "an IP address"),
+            ("--topic t --operation read --host 10.0.0.*", "an IP address"),
+            ("--topic t --operation read --principal user:b", "write `User:b`"),
+            ("--topic t --operation read --principal urn:b", "write `User:urn:b`"),
+            ("--topic t --operation read --principal User:User:b", "`User:` counts"),
+            ("--topic t --operation read --principal b,c", "a list"),
+            ("--topic t --operation read --suspect", "--verbatim adds"),
+            ("--topic t,u --operation read", "a list"),
+            ("--topic a/b --operation read", "cannot be part of a topic name"),
+            ("--topic . --operation read", "cannot be named"),
+            ("--group \"g\" --operation read", "quotes"),
+            ("--group g* --operation read", "--prefixed and a prefix"),
+            ("--transactional-id * --prefixed --operation write", "--prefixed and a prefix"),
             ("--topic t* --operation read", "--prefixed and a prefix"),
             ("--topic * --prefixed --operation read", "--prefixed and a prefix"),
             ("--user-principal b --operation create-tokens", "write `User:b`"),
@@ -262,6 +296,29 @@ pub(super) mod tests {
         ] {
             let error = parse(&format!("--principal a {flags}")).acls().expect_err(flags);
             assert!(error.to_string().contains(words), "{flags}: {error}");
+        }
+    }
+
+    #[test]
+    fn names_are_trimmed_unless_a_stored_acl_has_them() {
+        let clean = added(&["--principal a --group g --host ::1 --operation read"]);
+        for flags in [
+            "--principal \u{feff}a --group g --host ::1 --operation read\r",
+            "--principal \tUser:\u{a0}a\r --group g --host ::1 --operation read",
+            "--principal a --group g\r --host ::1 --operation read",
+            "--principal a --group g --host ::1\r --operation read",
+        ] {
+            let trimmed = |stored: &[Acl]| {
+                let mut selection = parse(flags);
+                selection.trim(stored);
+                selection
+            };
+            assert_eq!(trimmed(&[]).acls().expect(flags), clean);
+            assert!(trimmed(&clean).removes(&clean[0]), "{flags:?}");
+            let both = [added(&[&format!("{flags} --verbatim")]).remove(0), clean[0].clone()];
+            for selection in [trimmed(&both), parse("--suspect")] {
+                assert_eq!(both.each_ref().map(|acl| selection.removes(acl)), [true, false]);
+            }
         }
     }
 

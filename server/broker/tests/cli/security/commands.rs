@@ -97,6 +97,13 @@ fn acls_are_added_explained_and_removed() {
     printed(ask(ADMIN, "topic create orders"));
     refused(&produce(), 1, &["TOPIC_AUTHORIZATION_FAILED", "needs WRITE on the topic"]);
     refused(&ask("alice", "acl list"), 1, &["`acl list` needs DESCRIBE on the cluster"]);
+    for (line, right) in [
+        ("feature downgrade group.version=0", "needs ALTER on"),
+        ("quota list", "needs DESCRIBE_CONFIGS on"),
+        ("quota set --user a producer_byte_rate=1", "needs ALTER_CONFIGS on"),
+    ] {
+        refused(&ask("alice", line), 1, &[right]);
+    }
 
     let grant = "--principal alice --producer --topic ord --prefixed";
     assert!(printed(ask(ADMIN, &format!("acl add {grant}"))).starts_with("added 3 ACLs\n"));
@@ -132,9 +139,8 @@ fn acls_are_added_explained_and_removed() {
     assert!(printed(ask(ADMIN, &format!("acl remove {grant}"))).starts_with("removed 3 ACLs\n"));
     refused(&ask(ADMIN, "acl remove --principal bob"), 1, &["to remove 4 ACLs, add --yes"]);
     assert!(printed(ask(ADMIN, "acl remove --yes")).starts_with("removed 5 ACLs\n"));
-    printed(
-        broker.ask(ADMIN, &["acl", "add", "--principal=a\x1b\nb", "--group=g", "--operation=all"]),
-    );
+    let odd = ["acl", "add", "--principal=a\x1b\nb", "--group=g", "--operation=all", "--verbatim"];
+    printed(broker.ask(ADMIN, &odd));
     let listed = printed(ask(ADMIN, "acl list"));
     assert!(listed.contains(r"User:a\u{1b}\nb") && listed.lines().count() == 2, "{listed}");
     refused(&ask(ADMIN, "acl add --principal a --topic t"), 2, &["an ACL needs"]);

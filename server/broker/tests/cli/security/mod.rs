@@ -12,6 +12,7 @@ mod http;
 mod reload;
 mod rights;
 mod sasl;
+mod saved;
 mod settings;
 mod tls;
 mod tokens;

@@ -1,0 +1,71 @@
+//! ACLs that a broker stores, but that do not match what their author meant.
+
+use std::net::IpAddr;
+
+use corelog_core::acl::{Acl, PatternType, ResourceType, WILDCARD, host_text};
+use corelog_core::metadata::name::{self as topic_name, NameFault};
+
+use crate::output::counted;
+use crate::{names, progress};
+
+/// The first part of an ACL that is probably a mistake, and why.
+pub(super) fn reason(acl: &Acl) -> Option<String> {
+    let parts = [
+        ("principal", &acl.principal, of_principal(&acl.principal)),
+        ("resource", &acl.resource_name, of_resource(acl)),
+        ("host", &acl.host, of_host(&acl.host)),
+    ];
+    parts.into_iter().find_map(|(part, text, flaw)| Some(format!("{part} {text:?}: {}", flaw?)))
+}
+
+/// Warns if some of these ACLs are suspect.
+pub(super) fn warn(acls: &[Acl]) {
+    let count = acls.iter().filter_map(reason).count();
+    if count > 0 {
+        progress::note(format_args!(
+            "warning: {} may never match; see `corelog acl list --suspect`, add the intended \
+             ACLs, and run `corelog acl remove --suspect`",
+            counted(count, "ACL")
+        ));
+    }
+}
+
+fn of_principal(principal: &str) -> Option<String> {
+    let name = match principal.split_once(':') {
+        Some(("User", name)) => return names::user_flaw(name).map(str::to_owned),
+        Some((_, name)) if names::has_type(principal) => name,
+        _ => principal,
+    };
+    Some(format!("clients have the type `User`, so write `User:{name}`"))
+}
+
+fn of_resource(acl: &Acl) -> Option<String> {
+    let (name, is_prefix) = (acl.resource_name.as_str(), acl.pattern_type == PatternType::Prefixed);
+    match acl.resource_type {
+        _ if name == WILDCARD && !is_prefix => None,
+        _ if name.ends_with('*') => Some("use `*` alone, or --prefixed and a prefix".to_owned()),
+        // A broker authorizes a token's owner by its whole principal.
+        ResourceType::User if is_prefix && "User:".starts_with(name) => None,
+        ResourceType::User => of_principal(name),
+        kind => names::flaw(name).map(str::to_owned).or_else(|| {
+            let fault = topic_name::check(name).err().filter(|_| kind == ResourceType::Topic)?;
+            (!is_prefix || fault != NameFault::Dots).then(|| fault.to_string())
+        }),
+    }
+}
+
+fn of_host(host: &str) -> Option<String> {
+    match host.parse().map(host_text) {
+        Ok(text) => (text != host).then(|| format!("brokers write this address as {text}")),
+        Err(_) if host == WILDCARD || is_range(host) => None,
+        Err(_) => Some("expected an IP address, or a range such as 10.0.0.0/8".to_owned()),
+    }
+}
+
+fn is_range(host: &str) -> bool {
+    let Some((address, bits)) = host.split_once('/') else { return false };
+    match (address.parse::<IpAddr>(), bits.parse::<u8>()) {
+        (Ok(address), Ok(bits)) => bits <= if address.is_ipv4() { 32 } else { 128 },
+        _ => false,
+    }
+}
