@@ -74,8 +74,8 @@ mod failure;
 
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
-use corelog_client::SecurityFlags;
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use corelog_client::{ClientSettings, SecurityFlags, with_bootstrap};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::failure::Failure;
@@ -111,10 +111,16 @@ enum Command {
 
 /// Runs the command line of `corelog-bench`.
 pub fn run() -> ExitCode {
-    let Cli { command, security } = Cli::parse();
+    let Cli { mut command, security } = Cli::parse();
     // `compare` starts its own brokers, and gives each load the settings for them.
     let is_own = matches!(command, Command::Compare(_));
     let secured = if is_own { Ok(()) } else { security.install().map_err(Failure::Security) };
+    // A load takes one address.
+    if !is_own && let Some(servers) = ClientSettings::current().bootstrap_servers() {
+        let first = servers.split_once(',').map_or(servers, |(first, _)| first);
+        let matches = with_bootstrap(Cli::command(), first).get_matches();
+        command = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command;
+    }
     match secured.and_then(|()| prepare(&command)).and_then(|()| execute(&command)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
@@ -153,7 +159,6 @@ fn execute(command: &Command) -> Result<(), Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use clap::CommandFactory;
 
     #[test]
     fn the_command_line_contradicts_itself_nowhere() {

@@ -35,6 +35,7 @@ mod acl;
 mod bench;
 mod cluster;
 mod consume;
+mod feature;
 mod generate;
 mod group;
 mod log;
@@ -42,6 +43,7 @@ mod manual;
 mod metadata;
 mod migrate;
 mod produce;
+mod quota;
 mod status;
 mod top;
 mod topic;
@@ -54,7 +56,7 @@ use std::sync::OnceLock;
 
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 use clap_complete::Shell;
-use corelog_client::SecurityFlags;
+use corelog_client::{ClientSettings, SecurityFlags, with_bootstrap};
 use corelog_metrics::version;
 
 use failure::Failure;
@@ -95,9 +97,12 @@ enum Command {
     /// Get and set the settings of topics, brokers and groups; list them; check a file.
     #[command(subcommand)]
     Config(config::ConfigCommand),
-    /// Show a cluster's health; drain, balance and remove nodes; change the voters.
+    /// Show a cluster's health; drain, balance and remove nodes; elect leaders; change the voters.
     #[command(subcommand)]
     Cluster(cluster::ClusterCommand),
+    /// List, raise and lower the levels of features, such as metadata.version.
+    #[command(subcommand)]
+    Feature(feature::FeatureCommand),
     /// Check a Kafka cluster for a migration; replace its controllers.
     #[command(subcommand)]
     Migrate(migrate::MigrateCommand),
@@ -116,6 +121,9 @@ enum Command {
     /// List, add and remove users with SCRAM passwords.
     #[command(subcommand)]
     User(user::UserCommand),
+    /// List, set and remove the quotas of users, client ids and addresses.
+    #[command(subcommand)]
+    Quota(quota::QuotaCommand),
     /// Write each line of standard input to a topic, as one record.
     Produce(produce::ProduceArguments),
     /// Print the records of a topic.
@@ -158,6 +166,8 @@ impl Command {
                 | Consume(_)
                 | Log(_)
                 | Tune(_)
+                | Command::Feature(_)
+                | Command::Quota(_)
         )
     }
 }
@@ -170,11 +180,14 @@ pub fn run(commit: Option<&'static str>) -> ExitCode {
     }
     let mut root = Cli::command();
     let line = consume::short_flag::resolve(std::env::args_os().collect());
-    let matches = root.try_get_matches_from_mut(line).unwrap_or_else(|error| error.exit());
-    let command = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command;
+    let mut matches = root.try_get_matches_from_mut(&line).unwrap_or_else(|error| error.exit());
     if let Err(failure) = prepare(&root, &matches) {
         return report(failure);
     }
+    if let Some(servers) = ClientSettings::current().bootstrap_servers() {
+        matches = with_bootstrap(Cli::command(), servers).get_matches_from(line);
+    }
+    let command = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command;
     if command.shows_progress() {
         progress::start();
     }
@@ -190,11 +203,13 @@ pub fn run(commit: Option<&'static str>) -> ExitCode {
         Command::Config(command) => return config::run(command),
         Command::Cluster(command) => return cluster::run(command).unwrap_or_else(report),
         Command::Migrate(command) => return migrate::run(&command).unwrap_or_else(report),
+        Command::Feature(command) => feature::run(command),
         Command::Topic(command) => topic::run(command),
         Command::Group(command) => group::run(command),
         Command::Transaction(command) => transaction::run(command),
         Command::Acl(command) => return acl::run(command).unwrap_or_else(report),
         Command::User(command) => user::run(command),
+        Command::Quota(command) => quota::run(command),
         Command::Produce(arguments) => produce::run(&arguments),
         Command::Consume(arguments) => consume::run(&arguments),
         Command::Bench(arguments) => bench::run(&arguments),

@@ -224,9 +224,11 @@ impl Connection {
         }
     }
 
+    /// Asks for the served APIs and the current features.
+    ///
     /// A broker that does not know our version of `ApiVersions` answers in version 0, saying so,
     /// and lists the versions of that API, if anything (KIP-511).
-    fn api_versions(&mut self) -> Result<ApiVersionsResponse, ClientError> {
+    pub fn api_versions(&mut self) -> Result<ApiVersionsResponse, ClientError> {
         let newest = ApiVersionsRequest::SERVED.max;
         let answer = self.api_versions_in(newest)?;
         if answer.error_code != ErrorCode::UnsupportedVersion {

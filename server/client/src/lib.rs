@@ -7,6 +7,7 @@
 //! - [`Connection`] adds name lookup, version negotiation, and errors that name the broker.
 //! - [`SecurityFlags`] are the TLS and SASL settings of a command.
 
+mod bootstrap;
 mod connection;
 mod error;
 mod password;
@@ -14,6 +15,7 @@ mod settings;
 mod socket;
 mod stream;
 
+pub use bootstrap::with_bootstrap;
 pub use connection::{Connection, Options, Pending};
 pub use corelog_security::endpoint::ClientSecurity;
 pub use error::ClientError;

@@ -12,6 +12,7 @@ use corelog_security::protocol::SecurityProtocol;
 use corelog_security::sasl::Mechanism;
 use corelog_security::tls::{DEFAULT_TRUST, TlsClient};
 
+use crate::bootstrap;
 use crate::password::{PasswordSource, read_text};
 
 const HEADING: &str = "Security";
@@ -27,7 +28,7 @@ static INSTALLED: OnceLock<ClientSettings> = OnceLock::new();
 /// The flags for TLS and SASL. They override the file.
 #[derive(Args, Clone, Debug, Default, PartialEq, Eq)]
 pub struct SecurityFlags {
-    /// A Kafka client.properties with TLS and SASL settings; librdkafka's names work too
+    /// A Kafka client.properties with bootstrap.servers, TLS and SASL; librdkafka's names work too
     #[arg(long, value_name = "FILE", env = "CORELOG_COMMAND_CONFIG")]
     #[arg(global = true, help_heading = HEADING)]
     command_config: Option<PathBuf>,
@@ -63,6 +64,7 @@ pub struct ClientSettings {
     pub security: ClientSecurity,
     properties: Properties,
     flags: SecurityFlags,
+    servers: Option<String>,
 }
 
 /// Pairs of a flag and the setting that it became.
@@ -72,6 +74,12 @@ impl ClientSettings {
     /// The settings of this process: PLAINTEXT unless [`SecurityFlags::install`] came first.
     pub fn current() -> &'static ClientSettings {
         INSTALLED.get_or_init(ClientSettings::default)
+    }
+
+    /// The brokers that the file names, as `HOST:PORT[,HOST:PORT...]`.
+    #[must_use]
+    pub fn bootstrap_servers(&self) -> Option<&str> {
+        self.servers.as_deref()
     }
 
     /// TLS for HTTPS, which a client of a listener without TLS may need too.
@@ -122,7 +130,13 @@ impl SecurityFlags {
                 None => self.in_file(&error),
             }
         })?;
-        Ok(ClientSettings { security, properties: settings.properties, flags: self.clone() })
+        let servers = bootstrap::servers(&settings.properties);
+        Ok(ClientSettings {
+            security,
+            servers,
+            properties: settings.properties,
+            flags: self.clone(),
+        })
     }
 
     /// Merges all sources.

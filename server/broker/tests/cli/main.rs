@@ -1,5 +1,6 @@
 //! The binary as people use it: started, asked, stopped, and told wrong things.
 
+mod admin_commands;
 mod answers;
 mod bench;
 mod broker;

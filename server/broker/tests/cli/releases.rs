@@ -53,7 +53,7 @@ impl Fixture {
     }
 }
 
-fn wait_until(condition: &str, mut holds: impl FnMut() -> bool) {
+pub(crate) fn wait_until(condition: &str, mut holds: impl FnMut() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(60);
     while !holds() {
         assert!(Instant::now() < deadline, "timed out: {condition}");
@@ -136,11 +136,17 @@ pub(crate) fn check_transactions_and_groups(fixture: &Fixture, broker: &BrokerPr
     }
 }
 
+/// The fixtures of single nodes.
 pub(crate) fn archives() -> Vec<PathBuf> {
-    let paths = fs::read_dir(FIXTURES).expect("readable").map(|one| one.expect("listed").path());
+    archives_in("", 3)
+}
+
+pub(crate) fn archives_in(folder: &str, at_least: usize) -> Vec<PathBuf> {
+    let entries = fs::read_dir(Path::new(FIXTURES).join(folder)).expect("readable");
+    let paths = entries.map(|one| one.expect("listed").path());
     let archives: Vec<PathBuf> =
         paths.filter(|path| path.extension() == Some("gz".as_ref())).collect();
-    assert!(archives.len() >= 2, "{archives:?}");
+    assert!(archives.len() >= at_least, "{archives:?}");
     archives
 }
 

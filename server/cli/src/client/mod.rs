@@ -4,6 +4,7 @@
 //! - [`cluster`]: which broker to ask
 //! - [`coordinator`]: which broker to ask about a group or a transactional id
 //! - [`configs`]: settings of topics, brokers and groups
+//! - [`features`]: the cluster's feature levels
 //! - [`offsets`]: where a partition begins and ends
 //! - [`producers`]: who has written to it
 //! - [`fetch`]: its records
@@ -15,6 +16,7 @@ mod cluster;
 mod configs;
 mod connection;
 mod coordinator;
+mod features;
 mod fetch;
 mod offsets;
 mod producers;
@@ -25,6 +27,7 @@ mod units;
 pub(super) use cluster::{Cluster, Partition, Topic, address, topics_at};
 pub(super) use configs::{Changes, Config, Resource};
 pub(super) use connection::{Connection, open_within};
+pub(super) use features::feature_levels;
 pub(super) use fetch::{Refusal, Start, committed_at, records};
 pub(super) use offsets::{EARLIEST, Found, LATEST, log_end_offsets, replica_offsets};
 pub(super) use producers::producers_at;
@@ -42,7 +45,8 @@ pub(super) const BOOTSTRAP_VARIABLE: &str = "CORELOG_BOOTSTRAP";
 /// What every client command is told.
 #[derive(Debug, Args)]
 pub(super) struct ClientArguments {
-    /// A broker of the cluster, or several separated by commas
+    /// A broker of the cluster, or several separated by commas; bootstrap.servers in the file of
+    /// --command-config replaces the default
     #[arg(
         long,
         alias = "bootstrap-server",

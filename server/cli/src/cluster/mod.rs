@@ -5,6 +5,7 @@ mod balance;
 pub(super) mod configs;
 mod decommission;
 mod drain;
+mod elect;
 #[cfg(test)]
 mod fixture;
 pub(super) mod moves;
@@ -15,7 +16,7 @@ mod reassignments;
 mod status;
 pub(super) mod survey;
 mod verify;
-mod voters;
+pub(super) mod voters;
 
 use std::fmt::Display;
 use std::process::ExitCode;
@@ -39,6 +40,8 @@ pub(super) enum ClusterCommand {
     Drain(NodeArguments),
     /// Let a drained node lead again.
     Undrain(NodeArguments),
+    /// Elect the preferred leaders, or with --unclean any leader for partitions that have none.
+    Elect(elect::ElectArguments),
     /// Spread replicas and leaders evenly over brokers and racks.
     Balance(balance::BalanceArguments),
     /// Move all replicas off a node, and remove it from the cluster.
@@ -70,6 +73,7 @@ pub(super) fn run(command: ClusterCommand) -> Result<ExitCode, Failure> {
         ClusterCommand::Verify(arguments) => return verify::run(&arguments),
         ClusterCommand::Drain(arguments) => return drain::drain(&arguments),
         ClusterCommand::Undrain(arguments) => drain::undrain(&arguments),
+        ClusterCommand::Elect(arguments) => elect::run(&arguments),
         ClusterCommand::Balance(arguments) => balance::run(&arguments),
         ClusterCommand::Decommission(arguments) => decommission::run(&arguments),
         ClusterCommand::AddVoter(arguments) => voters::run_add(&arguments),

@@ -16,7 +16,7 @@ use crate::failure::{Failure, check};
 const TIMEOUT_MS: i32 = 20_000;
 
 /// Well below a controller's limit on the records of one request.
-const PARTITIONS_PER_REQUEST: usize = 1_000;
+pub(super) const PARTITIONS_PER_REQUEST: usize = 1_000;
 
 /// The first version that can forbid a change of the replication factor (KIP-860).
 const KEEPS_FACTOR_FROM: i16 = 1;
@@ -191,7 +191,8 @@ fn alter(
 pub(super) fn elect_preferred(cluster: &mut Cluster, moves: &[Move]) -> Result<usize, Failure> {
     let mut elected = 0;
     for moves in moves.chunks(PARTITIONS_PER_REQUEST) {
-        elected += cluster.persisting(|cluster| elect(cluster.any()?, moves))?;
+        let results = cluster.persisting(|at| elect(at.any()?, Election::Preferred, moves))?;
+        elected += results.iter().filter(|result| result.is_ok()).count();
     }
     if elected > 0 {
         let last = &moves[moves.len() - 1..];
@@ -200,26 +201,49 @@ pub(super) fn elect_preferred(cluster: &mut Cluster, moves: &[Move]) -> Result<u
     Ok(elected)
 }
 
-fn elect(broker: &mut Connection, moves: &[Move]) -> Result<usize, Failure> {
-    use ErrorCode::{ElectionNotNeeded, PreferredLeaderNotAvailable, UnknownTopicOrPartition};
+/// Kafka's `ElectionType`.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Election {
+    Preferred = 0,
+    Unclean = 1,
+}
+
+/// Returns a result for each move. An error that is not due to a partition's state fails them all.
+pub(super) fn elect(
+    broker: &mut Connection,
+    election: Election,
+    moves: &[Move],
+) -> Result<Vec<Result<(), Failure>>, Failure> {
     let topics = by_topic(moves, |one| one.partition).into_iter();
     let topics =
         topics.map(|(name, partitions)| TopicPartitions { topic: name.into(), partitions });
-    let topic_partitions = Some(topics.collect());
-    let request =
-        ElectLeadersRequest { election_type: 0, topic_partitions, timeout_ms: TIMEOUT_MS };
-    let response = broker.call(&request)?;
-    let what = || "preferred leaders cannot be elected".to_owned();
+    let response = broker.call(&ElectLeadersRequest {
+        election_type: election as i8,
+        topic_partitions: Some(topics.collect()),
+        timeout_ms: TIMEOUT_MS,
+    })?;
+    let what = || "leaders cannot be elected".to_owned();
     check(response.error_code, None, what)?;
-    let mut elected = 0;
-    for one in response.replica_election_results.into_iter().flat_map(|all| all.partition_result) {
-        match one.error_code {
-            ErrorCode::None => elected += 1,
-            ElectionNotNeeded | PreferredLeaderNotAvailable | UnknownTopicOrPartition => {}
-            code => check(code, one.error_message, what)?,
-        }
+    let mut results = BTreeMap::new();
+    for all in &response.replica_election_results {
+        results
+            .extend(all.partition_result.iter().map(|one| ((&*all.topic, one.partition_id), one)));
     }
-    Ok(elected)
+    let result = |one: &Move| {
+        let found = results.get(&(one.topic.as_str(), one.partition));
+        let found = found.ok_or_else(|| Failure::NoAnswer { what: what() })?;
+        let (code, message) = (found.error_code, found.error_message.clone());
+        match code {
+            ErrorCode::ElectionNotNeeded
+            | ErrorCode::PreferredLeaderNotAvailable
+            | ErrorCode::EligibleLeadersNotAvailable
+            | ErrorCode::UnknownTopicOrPartition => {
+                Ok(check(code, message, || "failed".to_owned()))
+            }
+            _ => check(code, message, what).map(Ok),
+        }
+    };
+    moves.iter().map(result).collect()
 }
 
 /// Waits a few seconds at most until every broker shows these partitions as expected.

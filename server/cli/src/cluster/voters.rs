@@ -73,7 +73,7 @@ struct Changed {
 }
 
 /// Brokers or controllers, through which the leader of the quorum is reached.
-pub(super) struct Route(VecDeque<String>);
+pub(crate) struct Route(VecDeque<String>);
 
 impl Route {
     pub(super) fn new(addresses: Vec<String>) -> Route {
@@ -82,7 +82,20 @@ impl Route {
 
     fn of(arguments: &VoterArguments) -> Route {
         let addresses = arguments.controller.as_ref().unwrap_or(&arguments.common.client.bootstrap);
+        Route::through(addresses)
+    }
+
+    /// Starts at `HOST:PORT[,HOST:PORT...]`.
+    pub(crate) fn through(addresses: &str) -> Route {
         Route(addresses.split(',').map(|address| address.trim().to_owned()).collect())
+    }
+
+    /// Repeats a request that does not depend on the voters.
+    pub(crate) fn at_leader<T>(
+        &mut self,
+        mut ask: impl FnMut(&mut Connection) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        self.attempt(|leader, _| ask(leader))
     }
 
     /// Repeats an attempt at the leader until it succeeds or fails for good.

@@ -112,8 +112,8 @@ fn awaiting_leaders(image: &Image, count: usize, first: TopicPartition, id: Topi
             first.index.0
         ),
         format!(
-            "start their other brokers, and if no leader is elected, run `kafka-leader-election \
-             --election-type unclean`; if no replica is left, `lost.log.dirs={id}` starts them \
+            "start their other brokers, and if no leader is elected, run `corelog cluster elect \
+             --unclean`; if no replica is left, `lost.log.dirs={id}` starts them \
              empty"
         ),
     )

@@ -53,8 +53,8 @@ fn replication(survey: &Survey) -> Vec<Finding> {
         (
             "offline",
             "without a leader",
-            "start the brokers of the replicas; if none is eligible, `kafka-leader-election.sh \
-             --election-type unclean` elects one that may lack records",
+            "start the brokers of the replicas; if none is eligible, `corelog cluster elect \
+             --unclean` elects one that may lack records",
         ),
         (
             "under_min_isr",

@@ -123,7 +123,7 @@ fn faults_of_brokers_and_partitions_have_remedies() {
         (|s| s.report_mut(2).disks.failed.push("/d".into()), "directory_failed", "/d of broker 2"),
         (|s| s.add_topic("u", &[&[1, 9]]), "broker_unregistered", "decommission 9`"),
         (|s| s.partition_mut().leader = None, "offline", "1 partition (t-0) without a leader"),
-        (|s| s.partition_mut().leader = None, "offline", "--election-type unclean"),
+        (|s| s.partition_mut().leader = None, "offline", "cluster elect --unclean"),
         (|s| s.partition_mut().in_sync = vec![1], "under_min_isr", "refusing acks=all"),
         (|s| s.partition_mut().in_sync = vec![1, 2], "under_replicated", "(t-0)"),
     ];

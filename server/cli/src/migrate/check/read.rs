@@ -9,7 +9,6 @@ use corelog_config::origin::Source;
 use corelog_core::metadata::image::METADATA_VERSION;
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
-use corelog_wire::messages::api_versions::ApiVersionsRequest;
 use corelog_wire::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult as Entry,
 };
@@ -17,7 +16,7 @@ use corelog_wire::messages::list_groups::ListGroupsRequest;
 use corelog_wire::messages::metadata::MetadataRequest;
 
 use super::facts::{Cause, Facts, Gap, Group, Node, VOTERS, Values};
-use crate::client::{Cluster, Connection, address, open_within};
+use crate::client::{Cluster, Connection, address, feature_levels, open_within};
 use crate::cluster::configs::{Kind, RESOURCES_PER_REQUEST};
 use crate::cluster::nodes::{self, BULK, CORELOG_QUORUM_KEY, CORELOG_SETTING, Disks, symptom};
 use crate::cluster::quorum::Quorum;
@@ -37,7 +36,7 @@ pub(super) fn cluster(bootstrap: &str, skips_controllers: bool) -> Result<Facts,
     }
     // Only a KRaft broker forwards this request.
     facts.has_zookeeper = !first.serves(ApiKey::DescribeQuorum as i16);
-    facts.features = features(first)?;
+    facts.features = feature_levels(first)?;
     let brokers = facts.read_metadata(first)?;
     let described = BTreeSet::from_iter(facts.topics.keys().cloned());
     facts.read_brokers(&brokers);
@@ -237,17 +236,6 @@ fn open(id: i32, address: &str) -> Result<(Connection, Node), Failure> {
         ..Node::default()
     };
     Ok((link, node))
-}
-
-fn features(link: &mut Connection) -> Result<BTreeMap<String, i16>, Failure> {
-    let response = link.call(&ApiVersionsRequest {
-        client_software_name: "corelog-cli".into(),
-        client_software_version: env!("CARGO_PKG_VERSION").into(),
-        ..Default::default()
-    })?;
-    check(response.error_code, None, || "the cluster's features".to_owned())?;
-    let levels = response.finalized_features.into_iter();
-    Ok(levels.map(|one| (one.name.into(), one.max_version_level)).collect())
 }
 
 /// An entry's own source may be that of another name, and a dynamic value covers the file's. The
