@@ -1,15 +1,17 @@
 #!/usr/bin/env python3
-"""Writes the fixture of a release: a small data directory, made by that release's own binary.
+"""Writes the fixtures of a release: small data directories, made by that release's own binary.
 
     tests/clients/.cache/venv/bin/python tests/releases/make.py BINARY NAME
 
-NAME is the release's version, and the fixture is tests/releases/NAME.tar.gz. It holds `data/`, as
-SIGKILL left it, and `expected.json`, which lists what the clients sent and had acknowledged.
+NAME is the release's version. tests/releases/NAME.tar.gz is a single node, and
+tests/releases/clusters/NAME.tar.gz has three combined nodes. Each holds `data/`, as SIGKILL left
+it, and `expected.json`, which lists what the clients sent and had acknowledged.
 server/broker/tests/cli/releases.rs opens every fixture. Never regenerate an existing one with a
 later binary.
 """
 
 import json
+import signal
 import subprocess
 import sys
 import tarfile
@@ -30,6 +32,18 @@ SETTINGS = [
     "offsets.topic.num.partitions=2",
 ]
 TEN_CENTURIES_MS = str(1000 * 365 * 24 * 3600 * 1000)
+NODES = (1, 2, 3)
+HOST = "127.0.6.1"
+CLUSTER_SETTINGS = [
+    "process.roles=broker,controller",
+    "controller.listener.names=CONTROLLER",
+    "controller.quorum.voters=" + ",".join(f"{node}@{HOST}:2119{node}" for node in NODES),
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "super.users=User:ANONYMOUS",
+    "http.listener=off",
+    "min.insync.replicas=2",
+    "metadata.log.max.record.bytes.between.snapshots=4KiB",
+]
 
 
 class Broker:
@@ -55,7 +69,83 @@ class Broker:
         assert self.process.wait() == 0
 
 
-def create_topics(broker, expected, has_retention):
+class Cluster:
+    def __init__(self, binary, data, settings):
+        self.processes = []
+        for node in NODES:
+            listeners = f"PLAINTEXT://{HOST}:2109{node},CONTROLLER://{HOST}:2119{node}"
+            own = [*settings, *CLUSTER_SETTINGS, f"node.id={node}", f"listeners={listeners}"]
+            command = [binary, "start", "--data-dir", data / str(node)]
+            command += [word for setting in own for word in ("--set", setting)]
+            self.processes.append(subprocess.Popen(command, stdout=subprocess.PIPE, text=True))
+        self.config = {"bootstrap.servers": f"{HOST}:21091"}
+
+    def __enter__(self):
+        if not all("ready" in process.stdout.readline() for process in self.processes):
+            self.__exit__()
+            sys.exit("a node has not started")
+        return self
+
+    def __exit__(self, *_):
+        # No node sees another one die.
+        self.end(signal.SIGSTOP, signal.SIGKILL)
+
+    def stop(self):
+        assert not any(self.end(signal.SIGTERM))
+
+    def end(self, *signals):
+        for number in signals:
+            for process in self.processes:
+                process.send_signal(number)
+        return [process.wait() for process in self.processes]
+
+
+def write_security(binary, cluster, expected, user):
+    """Adds a user with ACLs, and notes the output of the commands that list them."""
+    def ask(line):
+        variables = {"CORELOG_BOOTSTRAP": cluster.config["bootstrap.servers"],
+                     "CORELOG_NEW_PASSWORD": "example"}
+        command = [binary, *line.split(), "-o", "json"]
+        return json.loads(subprocess.check_output(command, env=variables))
+
+    ask(f"user add {user}")
+    ask(f"acl add --principal {user} --consumer --topic events --group readers")
+    expected["listings"] = {kind: ask(f"{kind} list") for kind in ("user", "acl")}
+
+
+def write_cluster(binary, data):
+    """Each quorum directory gets a snapshot, and later entries in its log."""
+    expected = {"topics": {}, "groups": {}, "transactions": {}, "aborted": []}
+    settings = [*SETTINGS, "transaction.state.log.num.partitions=2"]
+    with Cluster(binary, data, settings) as cluster:
+        expected |= identity(data / "1")
+        create_topics(cluster, expected, has_retention=True, replicas=len(NODES))
+        write_security(binary, cluster, expected, "alice")
+        write_records(cluster, expected)
+        write_closed_segment(cluster, expected)
+        cluster.stop()
+    with Cluster(binary, data, settings) as cluster:
+        write_records(cluster, expected)
+        commit_offsets(cluster, expected)
+        write_security(binary, cluster, expected, "bob")
+        _open = write_transactions(cluster, expected)
+    [expected["metadata_version"]] = {snapshot_level(binary, data / str(node)) for node in NODES}
+    return expected
+
+
+def snapshot_level(binary, data):
+    command = [binary, "metadata", "dump", max(data.glob("quorum/*.checkpoint")), "-o", "json"]
+    records = map(json.loads, subprocess.check_output(command).splitlines())
+    return next(one["feature_level"] for one in records if one.get("name") == "metadata.version")
+
+
+def identity(data):
+    lines = (data / "meta.properties").read_text().splitlines()
+    meta = dict(line.split("=", 1) for line in lines if "=" in line)
+    return {"format": int(meta["corelog.format"]), "cluster": meta["cluster.id"]}
+
+
+def create_topics(broker, expected, has_retention, replicas=1):
     keep = {"retention.ms": "-1"} if has_retention else {}
     topics = {
         "events": (2, keep),
@@ -67,7 +157,7 @@ def create_topics(broker, expected, has_retention):
     }
     admin = AdminClient(broker.config)
     for name, (partitions, configs) in topics.items():
-        admin.create_topics([NewTopic(name, partitions, 1, config=configs)])[name].result()
+        admin.create_topics([NewTopic(name, partitions, replicas, config=configs)])[name].result()
         expected["topics"][name] = {"configs": configs, "records": [[] for _ in range(partitions)]}
 
 
@@ -141,9 +231,7 @@ def write_transactions(broker, expected):
 def write_directory(binary, data):
     expected = {"topics": {}, "groups": {}, "transactions": {}, "aborted": []}
     with Broker(binary, data, SETTINGS) as broker:
-        lines = (data / "meta.properties").read_text().splitlines()
-        meta = dict(line.split("=") for line in lines)
-        expected |= {"format": int(meta["corelog.format"]), "cluster": meta["cluster.id"]}
+        expected |= identity(data)
         # Format 1 had neither retention nor transactions.
         is_first = expected["format"] == 1
         create_topics(broker, expected, has_retention=not is_first)
@@ -170,14 +258,15 @@ def main():
         sys.exit(__doc__)
     binary, name = sys.argv[1:]
     here = Path(__file__).resolve().parent
-    # Not in /tmp, which may be a tmpfs.
-    with tempfile.TemporaryDirectory(dir=here) as directory:
-        root = Path(directory)
-        expected = write_directory(binary, root / "data")
-        (root / "expected.json").write_text(json.dumps(expected, indent=1))
-        with tarfile.open(here / f"{name}.tar.gz", "x:gz") as archive:
-            for path in sorted(root.iterdir()):
-                archive.add(path, path.name, filter=anonymous)
+    for folder, write in [(here, write_directory), (here / "clusters", write_cluster)]:
+        # Not in /tmp, which may be a tmpfs.
+        with tempfile.TemporaryDirectory(dir=here) as directory:
+            root = Path(directory)
+            expected = write(binary, root / "data")
+            (root / "expected.json").write_text(json.dumps(expected, indent=1))
+            with tarfile.open(folder / f"{name}.tar.gz", "x:gz") as archive:
+                for path in sorted(root.iterdir()):
+                    archive.add(path, path.name, filter=anonymous)
 
 
 if __name__ == "__main__":

@@ -65,9 +65,12 @@ fn a_single_node_grows_when_it_is_restarted_with_several_voters() {
 }
 
 #[test]
-fn the_directory_of_each_release_stays_single_until_it_is_told_to_grow() {
+fn a_directory_from_before_clusters_stays_single_until_it_is_told_to_grow() {
     for archive in releases::archives() {
         let (cluster, fixture) = (Cluster::new(), Fixture::unpack(&archive));
+        if fixture.expected["format"].as_u64() >= Some(6) {
+            continue;
+        }
         let settings = format!("{}\n{}", cluster.voters(2), releases::SETTINGS.join("\n"));
         let copy = Fixture::unpack(&archive);
         cluster.configure(1, BOTH, &format!("{settings}\nlog.dirs={}", copy.data.0.display()));

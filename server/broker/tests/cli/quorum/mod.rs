@@ -12,6 +12,7 @@ mod moving;
 pub(crate) mod nodes;
 mod operating;
 mod recover;
+mod releases;
 mod repairs;
 mod reserves;
 mod salvage;
