@@ -101,7 +101,7 @@ def parse_arguments() -> argparse.Namespace:
     test("manual", "the commands of the README and the guides, and all links", 3)
     test("quick", "a selection of all three", 1)
     test("migration", "the drill: from Apache Kafka to Corelog alone, and back", 3)
-    test("upgrade", "rolling upgrades from earlier commits, which it builds", 3)
+    test("upgrade", "rolling upgrades from earlier releases, which it builds", 3)
     return parser.parse_args()
 
 
@@ -215,7 +215,7 @@ def main() -> int:
     if chosen.command == "migration":
         drill.install(chosen.only)
     elif chosen.command == "upgrade":
-        upgrading.install()
+        upgrading.install(chosen.only)
     machine.enter_private_namespaces()
     chosen.arrangement = chosen.arrangement or list(ARRANGEMENTS)
     options = Options(chosen.corelog, chosen.dir, chosen.seed, chosen.controllers,

@@ -1,24 +1,28 @@
-"""Upgrades under the workload, from binaries that are built from earlier commits."""
+"""Upgrades under the workload, from binaries that are built from earlier releases."""
 
+import contextlib
 import dataclasses
 import functools
 import subprocess
+from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import Any
 
 from report import Report
 
 from . import CLIENTS, growing
-from .admin import ask, require, until
+from .admin import require, until
 from .launch import ARRANGEMENTS
-from .nodes import CorelogNode, Node
-from .operating import corelog
+from .nodes import CorelogNode, Node, kill_together
+from .operating import COMMAND_S, ask, command, corelog
 from .quorum import await_health
 from .stage import Options, Stage
 
-RELEASE = "fc2dec7"
-# No release has clusters yet. The first that does takes this commit's place.
-CLUSTERED = "7fd422d"
-UPGRADE, DOWNGRADE = 1, 2
+# 0.2.0, the last release, and 0.1.0, which has no clusters.
+RELEASE, SINGLE = "ce72bf86", "fc2dec7"
+RELEASE_LEVEL, NEWEST_LEVEL = 30, 33
+RAISE = f"feature upgrade metadata.version={NEWEST_LEVEL}"
+DENY_RANGE = "acl add --principal * --deny --host 192.0.2.0/24 --topic * --operation all"
 
 
 @functools.cache
@@ -30,52 +34,92 @@ def built(commit: str) -> Path:
 def restart(stage: Stage, node: Node, binary: Path, is_killed: bool = False) -> None:
     assert isinstance(node, CorelogNode)
     stage.note(f"{node} gets {binary}")
-    node.kill() if is_killed else node.stop()
+    if node.is_running:
+        node.kill() if is_killed else node.stop()
     node.binary = binary
     node.start()
     stage.check()
 
 
-def lead(stage: Stage, node: Node) -> None:
+@contextlib.contextmanager
+def leading(stage: Stage, node: Node) -> Iterator[None]:
     """Makes this node the leader of the quorum and of all partitions, for a while."""
     others = ",".join(str(one.id) for one in stage.cluster.nodes if one is not node)
     corelog(stage, f"config set broker all drained.nodes={others}")
     until(lambda: require(stage.admin.active_controller() is node, f"{node} does not lead"))
     stage.workload.await_progress()
+    yield
     corelog(stage, "config set broker all --unset drained.nodes")
     stage.check()
+
+
+def expect_refusal(stage: Stage, words: str, reason: str) -> None:
+    done = subprocess.run(command(stage, words), text=True, check=False, capture_output=True,
+                          timeout=COMMAND_S)
+    stage.note(f"corelog {words}: {done.stdout}{done.stderr}")
+    assert done.returncode == 1 and reason in done.stderr, f"corelog {words}: {done}"
+
+
+def expect_level(stage: Stage, level: int, supported: int) -> None:
+    """Each broker has this metadata.version, and all brokers support up to `supported`."""
+    for node in stage.cluster.brokers:
+        features = ask(stage, "feature list", node)["features"]
+        [found] = [one for one in features if one["name"] == "metadata.version"]
+        assert (found["level"], found["max_supported"]) == (level, supported), f"{node}: {found}"
 
 
 def roll(current: Path, stage: Stage) -> None:
     """Each binary leads the quorum and partitions while the other follows. One node rolls back."""
     (first, second, third), earlier = stage.cluster.nodes, stage.cluster.binary
+    stage.cluster.binary = current
     restart(stage, first, current)
-    lead(stage, first)
+    with leading(stage, first):
+        expect_refusal(stage, RAISE, "supports levels")
     change_feature(stage)
     restart(stage, first, earlier, is_killed=True)
     restart(stage, second, current, is_killed=True)
     restart(stage, third, current)
-    lead(stage, first)
+    with leading(stage, first):
+        expect_refusal(stage, RAISE, "choose a supported level")
+    with leading(stage, second):
+        expect_refusal(stage, RAISE, f"{first.id} supports levels")
+    expect_level(stage, RELEASE_LEVEL, RELEASE_LEVEL)
+    first.stop()
+    expect_refusal(stage, RAISE, f"{first.id} supports levels")
     restart(stage, first, current)
+    raise_level(stage)
     await_health(stage)
+
+
+def raise_level(stage: Stage) -> None:
+    """Only the operator's command raises metadata.version, and nothing lowers it."""
+    corelog(stage, f"{RAISE} --dry-run")
+    expect_level(stage, RELEASE_LEVEL, NEWEST_LEVEL)
+    expect_refusal(stage, DENY_RANGE, "UNSUPPORTED_VERSION")
+    corelog(stage, RAISE)
+    corelog(stage, DENY_RANGE)
+    expect_refusal(stage, f"feature downgrade metadata.version={RELEASE_LEVEL}", "could be lost")
+    stage.check()
+    expect_level(stage, NEWEST_LEVEL, NEWEST_LEVEL)
+    kill_together(stage.cluster.nodes)
+    for node in stage.cluster.nodes:
+        node.launch()
+    for node in stage.cluster.nodes:
+        node.await_ready()
+    stage.check()
+    expect_level(stage, NEWEST_LEVEL, NEWEST_LEVEL)
 
 
 def change_feature(stage: Stage) -> None:
     """A level rises only when every voter has said that it supports it."""
-    leader = stage.admin.active_controller()
+    leader, feature = stage.admin.active_controller(), "eligible.leader.replicas.version"
     absent = next(node for node in stage.cluster.controllers if node is not leader)
-
-    def update(level: int, kind: int) -> str:
-        updates = [{"feature": "eligible.leader.replicas.version", "max_version_level": level,
-                    "upgrade_type": kind}]
-        response = ask(leader, "UpdateFeatures", 2, timeout_ms=8000, feature_updates=updates)
-        return str(response.error_message) if response.error_code else ""
-
     absent.stop()
-    assert not (refusal := update(0, DOWNGRADE)), refusal
-    assert f"controller {absent.id} does not report" in (refusal := update(1, UPGRADE)), refusal
+    corelog(stage, f"feature downgrade {feature}=0")
+    expect_refusal(stage, f"feature upgrade {feature}=1", f"controller {absent.id} does not report")
     absent.start()
-    until(lambda: require(not (why := update(1, UPGRADE)), why))
+    stage.check()
+    corelog(stage, f"feature upgrade {feature}=1")
     stage.check()
 
 
@@ -89,20 +133,27 @@ def from_release(current: Path, stage: Stage) -> None:
     cluster.broker(1).start()
     stage.workload.await_progress()
     growing.from_single_node(stage)
+    expect_level(stage, RELEASE_LEVEL, NEWEST_LEVEL)
 
 
-def install() -> None:
-    for commit in (CLUSTERED, RELEASE):
-        built(commit)
+# The release, the test's name and body, and the arguments of its stage.
+TESTS: list[tuple[str, str, Callable[[Path, Stage], None], dict[str, Any]]] = [
+    (RELEASE, "rolling", roll, {"security": "SASL_SSL"}),
+    (RELEASE, "single-node", from_release, {"make": growing.SingleNode}),
+    (SINGLE, "single-node", from_release, {"make": growing.SingleNode}),
+]
+
+
+def install(only: str) -> None:
+    for commit, name, *_ in TESTS:
+        if Report(only).wants(f"upgrade/{commit}/{name}"):
+            built(commit)
 
 
 def run(report: Report, options: Options) -> None:
-    current, combined = options.binary.resolve(), ARRANGEMENTS["combined"]
-    earlier = dataclasses.replace(options, binary=built(CLUSTERED))
-    with Stage(report, earlier, f"upgrade/{CLUSTERED}", is_isolated=False, security="SASL_SSL",
-               **combined) as stage:
-        stage.test("rolling", functools.partial(roll, current))
-    earlier = dataclasses.replace(options, binary=built(RELEASE))
-    with Stage(report, earlier, f"upgrade/{RELEASE}", make=growing.SingleNode, is_isolated=False,
-               **combined) as stage:
-        stage.test("single-node", functools.partial(from_release, current))
+    for commit, name, body, arguments in TESTS:
+        if report.wants(f"upgrade/{commit}/{name}"):
+            earlier = dataclasses.replace(options, binary=built(commit))
+            with Stage(report, earlier, f"upgrade/{commit}", is_isolated=False, **arguments,
+                       **ARRANGEMENTS["combined"]) as stage:
+                stage.test(name, functools.partial(body, options.binary.resolve()))
