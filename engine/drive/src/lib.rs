@@ -3,7 +3,7 @@
 //!
 //! A run ([`run`](mod@run)) recovers the data directory (`storage`), then starts a thread for each
 //! core (`shard`) with helper threads beside it (`threads`). A shard's thread runs a loop and tasks
-//! (`runtime`), does I/O through its io_uring (`ring`) and serves clients (`connection`), within
+//! (`runtime`), does I/O through its ring (`ring`) and serves clients (`connection`), within
 //! budgets (`memory`). In a cluster it also connects to brokers and controllers (`peer`).
 
 mod clock;
@@ -33,7 +33,8 @@ pub use connection::service::{Answer, Execution, Response, Service, Session};
 pub use corelog_os::allocations::peak_heap_bytes;
 pub use corelog_os::cpu::CoreId;
 pub use corelog_os::memory::Memory as MachineMemory;
-pub use corelog_os::preflight::{Obstacle, directory_obstacle};
+pub use corelog_os::preflight::Obstacle;
+pub use corelog_os::ring::Backend;
 pub use error::RunError;
 pub use memory::budget::Charge;
 pub use memory::budgets::Payer;
@@ -42,16 +43,18 @@ pub use peer::link::{HandshakeStep, PeerLink};
 pub use peer::protocol::{PeerFuture, PeerProtocol, PeerSession};
 pub use recording::{Digest, RecordedCall, Recording, ShardRecording};
 pub use run::growth::Growth;
-pub use run::host::check_host;
+pub use run::host::{IoChoice, check_host};
 pub use run::metadata_copy::metadata_copy;
 pub use run::{Ready, run};
 pub use runtime::log_rate::LogRate;
 pub use settings::{
-    CoreSettings, LoginLimits, MetadataSource, Roles, Settings, ShardMemory, ShardSettings,
+    CoreSettings, DirectIo, LoginLimits, MetadataSource, Roles, Settings, ShardMemory,
+    ShardSettings,
 };
 pub use shard::handle::{PendingReply, ShardHandle};
 pub use shard::stop::Stop;
 pub use shard::usage::{MemoryUsage, Usage};
+pub use storage::directory::needs_buffering;
 pub use storage::format::{Formatted, format};
 pub use storage::identity::{Identity, LogDirectory, random_id};
 pub use storage::kept::find_kept;

@@ -1,8 +1,8 @@
 //! Reads the first bytes of what a fetch has found, for threads that serve no client.
 
 use std::io::{self, ErrorKind};
-use std::path::Path;
 
+use corelog_core::file::SegmentId;
 use corelog_core::log::Piece;
 use corelog_os::aligned::AlignedBuf;
 use corelog_os::file::{self, Access, Existence};
@@ -23,8 +23,9 @@ pub fn peek(identity: &Identity, pieces: &[Piece], most: usize) -> io::Result<Ve
             _ if len == 0 => {}
             Piece::Memory(memory) => bytes.extend(&memory[..len]),
             Piece::File { directory, segment, at, .. } => {
-                let layout = Layout::new(&identity.directories[usize::from(directory.0)].path);
-                bytes.extend(read(&layout.segment(*segment), *at, len)?);
+                let directory = &identity.directories[usize::from(directory.0)];
+                let layout = Layout::new(&directory.path).buffered(directory.is_buffered);
+                bytes.extend(read(&layout, *segment, *at, len)?);
             }
         }
     }
@@ -32,8 +33,12 @@ pub fn peek(identity: &Identity, pieces: &[Piece], most: usize) -> io::Result<Ve
 }
 
 /// Past the page cache: the kernel would read ahead into blocks that are being written.
-fn read(path: &Path, at: u64, len: usize) -> io::Result<Vec<u8>> {
-    let file = file::open(path, Access::ReadDirect, Existence::Present)?;
+fn read(layout: &Layout, segment: SegmentId, at: u64, len: usize) -> io::Result<Vec<u8>> {
+    let file = file::open(
+        &layout.segment(segment),
+        layout.access(Access::ReadDirect),
+        Existence::Present,
+    )?;
     let mut blocks = AlignedBuf::zeroed(aligned_len(at, len));
     let read = rustix::io::pread(&file, &mut blocks[..], block_start(at))?;
     let skipped = (at - block_start(at)) as usize;

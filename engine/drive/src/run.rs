@@ -22,7 +22,6 @@ use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_os::cpu::{allowed_cores, pin_current_thread};
 use corelog_os::file;
 use corelog_os::heap::{give_back_freed_memory, keep_freed_memory};
-use glommio::{ExecutorJoinHandle, Placement};
 
 use crate::clock::Clock;
 use crate::connection::accept::{self, ListeningSocket};
@@ -31,7 +30,7 @@ use crate::connection::registry::ConnectionLimit;
 use crate::connection::service::Service;
 use crate::error::{IoContext, RunError};
 use crate::runtime::mailbox::Mailbox;
-use crate::runtime::tasks::executor;
+use crate::runtime::tasks::Executor;
 use crate::settings::{Settings, ShardSettings};
 use crate::shard::handle::ShardHandle;
 use crate::shard::start::{RunContext, ShardParts, run_shard};
@@ -58,6 +57,8 @@ pub struct Ready {
     pub report: BootReport,
     /// From the call of [`run`] until now.
     pub took: Duration,
+    /// The I/O backend.
+    pub io: host::IoChoice,
 }
 
 /// Runs the broker until it has stopped; blocks the calling thread. `ready` is called once, when
@@ -76,7 +77,7 @@ pub fn run<S: Service>(
     check_cores(&settings)?;
     let most_shards = settings.shards(&settings.data_dirs).len();
     locality::separate_heaps(&settings, most_shards);
-    let descriptors = host::check(most_shards)?;
+    let (descriptors, io) = host::check(most_shards, settings.backend)?;
     let connections = descriptors.connections.min(settings.max_connections);
     let mut directories = DataDirectories::open(&settings)?;
     accept::check_free(&settings.listen)?;
@@ -91,6 +92,7 @@ pub fn run<S: Service>(
     let mailboxes = mailboxes(shards.len()).context("making eventfds for", "the shards")?;
     stop.set_shards(&mailboxes);
     let context = RunContext {
+        backend: io.backend,
         identity: Arc::new(identity.clone()),
         image,
         clock,
@@ -110,7 +112,7 @@ pub fn run<S: Service>(
     let ready = || {
         directories.usable[0].note_registered()?;
         give_back_freed_memory();
-        ready(&Ready { identity, addresses, report, took: clock.running() });
+        ready(&Ready { identity, addresses, report, took: clock.running(), io });
         Ok(())
     };
     run_shards(parts, &stop, ready, service)?;
@@ -166,12 +168,13 @@ fn helper_setup(
     shard: &ShardSetup,
 ) -> HelperSetup {
     let own = shard.directory();
-    let DataDirectory { lock, sweeper, .. } = &all[usize::from(own.0)];
+    let DataDirectory { lock, sweeper, layout, .. } = &all[usize::from(own.0)];
     HelperSetup {
+        backend: context.backend,
         layouts: Layouts { all: all.iter().map(|one| one.layout.clone()).collect(), own },
         lock: lock.clone(),
         sweeper: sweeper.clone(),
-        spares: match settings.recycles_segments {
+        spares: match settings.recycles_segments && !layout.is_buffered() {
             true => SpareLimits::of(&shard.limits, dirty_bytes(&context.shards, own)),
             false => SpareLimits::NONE,
         },
@@ -277,6 +280,10 @@ fn limits(
         limits.direct = DirectLimits::NOTHING;
         limits.journal_file_bytes = unscaled.take().unwrap_or(limits.journal_file_bytes);
     }
+    if directory.layout.is_buffered() {
+        // A failed writeback is reported to one sync of a descriptor, which may be the wrong one.
+        limits.commits_in_flight = 1;
+    }
     let (journal_file_bytes, of_metadata) =
         journal_size::file_bytes(directory, &limits, unscaled, shards);
     (ShardLimits { journal_file_bytes, ..limits }, of_metadata)
@@ -320,7 +327,7 @@ fn spawn<S: Service>(
     parts: ShardParts,
     service: impl Fn(ShardHandle) -> S + Send + 'static,
     started: Sender<Result<(), RunError>>,
-) -> Result<ExecutorJoinHandle<Result<(), RunError>>, RunError> {
+) -> Result<Executor<Result<(), RunError>>, RunError> {
     let ShardId(number) = parts.setup.id;
     let own = parts.context.shard(parts.setup.id);
     // The thread inherits this memory policy and this affinity. Glommio's own pinning reads the
@@ -331,15 +338,14 @@ fn spawn<S: Service>(
     if !own.is_floating {
         pin_current_thread(&[own.core]).context("pinning", &shard)?;
     }
-    let spawned = executor(Placement::Unbound, &format!("corelog-{number}"))
-        .spawn(move || run_shard(parts, service, started));
+    let (backend, name) = (parts.context.backend, format!("corelog-{number}"));
+    let spawned = Executor::spawn(backend, &name, move || run_shard(parts, service, started));
     if let Err(error) = pin_current_thread(&allowed) {
         tracing::warn!(%error, "the main thread stays on the core of {shard}");
     }
     spawned.map_err(executor_error)
 }
 
-fn executor_error(error: glommio::GlommioError<()>) -> RunError {
-    let error = io::Error::other(error.to_string());
+fn executor_error(error: io::Error) -> RunError {
     RunError::Io { path: "executor".into(), doing: "running an", error }
 }

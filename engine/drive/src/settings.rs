@@ -12,6 +12,7 @@ use corelog_core::log::LogConfig;
 use corelog_core::metadata::record::Broker;
 use corelog_core::metadata::registration::Registration;
 use corelog_os::cpu::CoreId;
+use corelog_os::ring::Backend;
 
 use crate::error::RunError;
 use crate::recording::Recording;
@@ -25,6 +26,17 @@ pub enum Roles {
     Broker,
     /// It has only the files of a cluster's controller.
     Controller,
+}
+
+/// Whether a data directory is written with O_DIRECT. Every sync is the same without.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DirectIo {
+    /// A directory without O_DIRECT is unusable.
+    Required,
+    /// A directory without O_DIRECT is written through the page cache.
+    Preferred,
+    /// Every directory is written through the page cache.
+    Never,
 }
 
 /// Everything that is chosen before a run. Numbers are taken as they are: whoever fills this in has
@@ -65,6 +77,10 @@ pub struct Settings {
     pub unscaled_journal_bytes: Option<u64>,
     /// Whether large runs are written over the files of deleted segments.
     pub recycles_segments: bool,
+    /// `None`: io_uring if the host allows it, or else epoll.
+    pub backend: Option<Backend>,
+    /// Applies to each directory.
+    pub direct_io: DirectIo,
     /// Bytes of requests, received or being received, that a shard holds at a time.
     pub request_bytes: u64,
     /// Bytes that a shard's requests being worked on, and their answers, hold at a time.

@@ -6,6 +6,7 @@ mod append_and_read;
 mod cores;
 mod damage;
 mod directory;
+mod fallback;
 mod frames;
 mod handoff;
 mod record;

@@ -14,6 +14,7 @@ use crate::common::service::FILE_BATCH;
 use crate::common::{Broker, eventually, settings};
 use corelog_core::id::{LeaderEpoch, Offset, TopicId, TopicPartition};
 use corelog_core::record::batch::stamp;
+use corelog_drive::{DirectIo, Settings};
 use corelog_os::file::{self, Access, Existence};
 use corelog_os::pagecache;
 
@@ -246,4 +247,22 @@ fn connections(address: SocketAddr) -> usize {
     };
     // The kernel may list one twice when others come and go meanwhile.
     table.lines().skip(1).filter_map(owned).collect::<BTreeSet<_>>().len()
+}
+
+#[test]
+fn without_direct_io_a_socket_holds_no_page_of_the_file() {
+    let dir = TestDir::new();
+    let broker = Broker::start(Settings { direct_io: DirectIo::Never, ..settings(dir.path(), 1) });
+    let (partition, bytes) = make_cold_file(&dir);
+    let mut client = Client::connect(broker.address());
+    for (at, len) in [(4095, 2), (12_345, 3 << 20), (LEN - 10, 10)] {
+        let sent = client.ask(&file_body(partition, 0, at as u64, len as u64)).expect("sent");
+        assert!(sent == bytes[at..at + len], "{at} {len}");
+    }
+    client.send(&file_body(partition, 0, 0, 4096));
+    let mut unread = [0; 4096];
+    eventually("the response arrives", || client.stream.peek(&mut unread).ok() == Some(4096));
+    let file = fs::File::options().write(true).open(segment(&dir, partition)).expect("a file");
+    file::write_all_at(&file, &[0xee; 4096], 0).expect("written");
+    assert!(client.receive().expect("sent") == bytes[..4096]);
 }

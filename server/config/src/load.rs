@@ -122,7 +122,7 @@ fn load_for(sources: &Sources, intent: Intent) -> Result<Loaded, Rejected> {
     let home = home.map(|(_, path)| path.clone()).filter(is_usable);
     let mut loader = Loader { settings, home, ..Loader::default() };
     if sources.mode == Mode::Dev {
-        loader.level(vec![dev_entry()], Names::Ours);
+        loader.level(dev_entries(), Names::Ours);
     }
     if let Some(file) = &sources.file {
         loader.file(file, sources);
@@ -142,9 +142,10 @@ fn load_for(sources: &Sources, intent: Intent) -> Result<Loaded, Rejected> {
     loader.finish(sources, intent)
 }
 
-fn dev_entry() -> Entry {
-    let name = "clamp.replication.factor".to_owned();
-    Entry { name, raw: Raw::Bool(true), origin: Origin::Dev }
+fn dev_entries() -> Vec<Entry> {
+    let entry = |name: &str, raw| Entry { name: name.to_owned(), raw, origin: Origin::Dev };
+    let direct_io = entry("io.direct", Raw::Plain("preferred".to_owned()));
+    vec![entry("clamp.replication.factor", Raw::Bool(true)), direct_io]
 }
 
 /// Which names a source may use.

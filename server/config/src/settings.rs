@@ -140,7 +140,9 @@ impl Settings {
         }
     }
 
-    pub(super) fn text(&self, name: &'static str) -> &str {
+    /// The value of a text or a choice that has a default.
+    #[must_use]
+    pub fn text(&self, name: &'static str) -> &str {
         match self.value(name) {
             Some(Value::Text(value)) => value,
             other => unreachable!("{name} is text with a default, not {other:?}"),

@@ -9,7 +9,7 @@ use corelog_host::core_list;
 use corelog_wire::uuid::Uuid;
 
 use super::refusal::Refusal;
-use super::storage;
+use super::{remedy, storage};
 
 /// Logs all of it.
 pub(super) fn log(ready: &Ready, settings: &Settings) {
@@ -48,6 +48,9 @@ fn log_those_in_use(ready: &Ready, settings: &Settings) {
             let cores = core_list::format(&cores);
             let numa = settings.disk_nodes.get(&directory.path);
             tracing::info!(%id, shards, metadata, %cores, numa, "data directory {path} is in use");
+        }
+        if directory.is_buffered {
+            tracing::warn!("{}", remedy::of_buffering(&directory.path));
         }
         let told = storage::look(&directory.path, &dirty, &settings.limits);
         if let Some(forgetful) = told.forgetful {

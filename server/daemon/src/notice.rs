@@ -512,7 +512,11 @@ mod tests {
     }
 
     fn check(notice: &Notice, severity: Severity, what: &str, remedy: &str) {
-        let directories = &["/a", "/b"].map(|path| LogDirectory { path: path.into(), id: [0; 16] });
+        let directories = &["/a", "/b"].map(|path| LogDirectory {
+            path: path.into(),
+            id: [0; 16],
+            is_buffered: false,
+        });
         let image = &Image::default();
         let names = Names { shard: ShardId(1), directory: DirectoryIndex(1), directories, image };
         let (found, words) = words(&names, notice);

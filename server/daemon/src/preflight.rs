@@ -26,6 +26,10 @@ pub struct Preflight {
     pub refusals: Vec<(Requirement, Refusal)>,
     /// The connections that the limit on open files allows; `None` after a refusal.
     pub connections: Option<usize>,
+    /// The name of the I/O backend; `None` if the host is refused.
+    pub backend: Option<&'static str>,
+    /// Why a start would fall back to epoll.
+    pub fallback: Option<Refusal>,
 }
 
 /// Checks this process's host for a broker with these settings. Like a start, it raises the soft
@@ -34,22 +38,33 @@ pub struct Preflight {
 pub fn preflight(config: &Config) -> Preflight {
     let of_settings = run_settings::of(config).err().into_iter().flatten();
     let mut refusals: Vec<_> = of_settings.map(|one| (Requirement::Settings, one)).collect();
-    let connections = corelog_drive::check_host(config.layout().shards);
-    match &connections {
+    let checked = corelog_drive::check_host(config.layout().shards, run_settings::backend(config));
+    match &checked {
         Ok(_) => {}
         Err(error @ RunError::Preflight(obstacles)) => {
             refusals.extend(obstacles.iter().map(requirement).zip(remedy::of_run(error, false)));
         }
         Err(other) => unreachable!("the check of the host fails only with obstacles: {other}"),
     }
-    Preflight { connections: connections.ok().filter(|_| refusals.is_empty()), refusals }
+    let (connections, io) = checked.ok().unzip();
+    Preflight {
+        connections: connections.filter(|_| refusals.is_empty()),
+        refusals,
+        backend: io.as_ref().map(|io| io.backend.name()),
+        fallback: io.as_ref().and_then(remedy::of_fallback),
+    }
 }
 
-/// Tests a direct write in an existing directory, as a start does, and removes the file.
-#[must_use]
-pub fn preflight_directory(directory: &Path) -> Option<Refusal> {
-    let obstacle = corelog_drive::directory_obstacle(directory)?;
-    remedy::of_run(&RunError::Preflight(vec![obstacle]), false).pop()
+/// Tests a write in an existing directory, as a start does, and removes the file. Returns a warning
+/// if a start would write the directory through the page cache.
+///
+/// # Errors
+/// Why a start cannot use the directory.
+pub fn preflight_directory(config: &Config, directory: &Path) -> Result<Option<Refusal>, Refusal> {
+    match corelog_drive::needs_buffering(directory, run_settings::direct_io(config)) {
+        Ok(is_buffered) => Ok(is_buffered.then(|| remedy::of_buffering(directory))),
+        Err(error) => Err(remedy::of_run(&error, false).remove(0)),
+    }
 }
 
 fn requirement(obstacle: &Obstacle) -> Requirement {

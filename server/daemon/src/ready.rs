@@ -60,11 +60,12 @@ mod tests {
     use std::time::Duration;
 
     use corelog_core::boot::BootReport;
-    use corelog_drive::{Identity, LogDirectory};
+    use corelog_drive::{Backend, Identity, IoChoice, LogDirectory};
 
     #[test]
     fn the_line_names_addresses_directories_cores_and_cluster() {
-        let directory = |path: &str, id| LogDirectory { path: path.into(), id: [id; 16] };
+        let directory =
+            |path: &str, id| LogDirectory { path: path.into(), id: [id; 16], is_buffered: false };
         let identity = Identity {
             cluster_id: "AQEBAQEBAQEBAQEBAQEBAQ".to_owned(),
             node_id: 1,
@@ -80,6 +81,7 @@ mod tests {
             addresses: addresses.iter().map(|text| text.parse().expect("an address")).collect(),
             report: BootReport::default(),
             took: Duration::ZERO,
+            io: IoChoice { backend: Backend::Epoll, obstacles: [].into() },
         };
         let line = ReadyLine::of_broker(&ready, &[0, 2]);
         assert_eq!(

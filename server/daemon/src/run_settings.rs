@@ -18,7 +18,7 @@ use corelog_core::metadata::image::{
     Address, GROUP_VERSION, GROUP_VERSIONS, TRANSACTION_VERSION, TRANSACTION_VERSIONS,
 };
 use corelog_core::metadata::registration::{Endpoint, Registration};
-use corelog_drive::{LoginLimits, Roles, Settings};
+use corelog_drive::{Backend, DirectIo, LoginLimits, Roles, Settings};
 use corelog_host::Host;
 use corelog_security::protocol::SecurityProtocol;
 
@@ -93,6 +93,8 @@ fn with(config: &Config, cores: Vec<usize>, listen: Vec<SocketAddr>) -> Settings
         data_dirs: config.data_dirs.clone(),
         unscaled_journal_bytes: config.journal.unscaled_file_bytes,
         recycles_segments: config.recycles_segments,
+        backend: backend(config),
+        direct_io: direct_io(config),
         lost_dirs: config.lost_dirs.clone(),
         cordoned_dirs: config.cordoned_dirs.clone(),
         cores,
@@ -129,6 +131,20 @@ fn with(config: &Config, cores: Vec<usize>, listen: Vec<SocketAddr>) -> Settings
         bootstrap: Vec::new(),
         record: None,
         metadata_source: None,
+    }
+}
+
+/// `None` for `auto`.
+pub(super) fn backend(config: &Config) -> Option<Backend> {
+    Backend::ALL.into_iter().find(|backend| backend.name() == config.settings().text("io.backend"))
+}
+
+pub(super) fn direct_io(config: &Config) -> DirectIo {
+    match config.settings().text("io.direct") {
+        "required" => DirectIo::Required,
+        "preferred" => DirectIo::Preferred,
+        "never" => DirectIo::Never,
+        other => unreachable!("the table of settings has no io.direct={other}"),
     }
 }
 

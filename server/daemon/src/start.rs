@@ -213,6 +213,10 @@ fn run(
     let (seen, stopping) = (settings.clone(), stop.clone());
     let ready = |ready: &Ready| {
         monitor.set_ready(ready);
+        match remedy::of_fallback(&ready.io) {
+            Some(fallback) => tracing::warn!("{fallback}"),
+            None => tracing::info!("the I/O backend is {}", ready.io.backend.name()),
+        }
         log_recovery(ready);
         directories::log(ready, &seen);
         if !wait_for_vote(monitor, &stopping, systemd) {

@@ -217,6 +217,7 @@ impl Monitor {
         DAMAGE_AT_START.store(ready.report.damage.len(), Ordering::Relaxed);
         let registered = self.registered.lock().unwrap_or_else(PoisonError::into_inner);
         self.shards.get_or_init(|| Shards {
+            backend: ready.io.backend.name(),
             identity: Arc::new(ready.identity.clone()),
             addresses: ready.addresses.clone(),
             queues: registered.values().cloned().collect(),
@@ -239,6 +240,7 @@ pub(crate) static DAMAGE_AT_START: AtomicUsize = AtomicUsize::new(0);
 
 /// The shards of a broker that has started.
 pub(super) struct Shards {
+    pub(super) backend: &'static str,
     pub(super) identity: Arc<Identity>,
     pub(super) addresses: Vec<SocketAddr>,
     queues: Vec<mpsc::Sender<Question>>,

@@ -12,7 +12,6 @@ use std::time::Duration;
 
 use corelog_os::ring::Readiness;
 use corelog_os::{SharedFd, net};
-use glommio::Task;
 use rustix::net::{Shutdown, shutdown};
 
 use crate::clock::Clock;
@@ -30,7 +29,7 @@ use crate::memory::budgets::Budgets;
 use crate::ring::ShardRing;
 use crate::runtime::log_rate::LogRate;
 use crate::runtime::mailbox::{Mailbox, MailboxMessage};
-use crate::runtime::tasks::Tasks;
+use crate::runtime::tasks::{Task, Tasks};
 use crate::runtime::timers::Timers;
 use crate::settings::ShardSettings;
 use crate::threads::bulk::BulkThread;
@@ -152,7 +151,7 @@ impl<S: Service> Acceptor<S> {
     }
 
     /// Starts the tasks that accept and that close silent connections. To be cancelled in the end.
-    pub(crate) fn start(self: &Rc<Self>) -> Vec<Task<()>> {
+    pub(crate) fn start(self: &Rc<Self>) -> Vec<Task> {
         let accept = |listener: &ListeningSocket| self.clone().accept_all(listener.clone());
         let mut tasks: Vec<_> =
             self.listeners.iter().map(accept).map(|task| self.tasks.spawn(task)).collect();

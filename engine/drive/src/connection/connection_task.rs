@@ -219,11 +219,11 @@ impl RequestReader<'_> {
     async fn prepare_move(&mut self, session: &impl Session, sender: &ResponseSender) -> bool {
         self.wait_watching_peer(self.responses.wait_below(1), sender).await;
         session.flush().await;
+        // Also without a poll: epoll would keep the socket registered on this shard.
+        let cancelled = sender.ring.borrow_mut().cancel_polls(sender.transport.socket().clone());
         // Only this poll outlasts a request. Its result is an error or a hang-up, which the next
         // receive reports too.
         if let Some(hang_up) = self.hang_up.take() {
-            let socket = sender.transport.socket().clone();
-            let cancelled = sender.ring.borrow_mut().cancel_polls(socket);
             let _ = (cancelled.await, hang_up.await);
         }
         !self.hung_up && !self.state.is_draining() && !self.state.is_abandoned()

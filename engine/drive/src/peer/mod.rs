@@ -25,7 +25,7 @@ use corelog_core::io::peer::{Channel, SendToPeer};
 use crate::clock::Clock;
 use crate::ring::ShardRing;
 use crate::runtime::mailbox::Mailbox;
-use crate::runtime::tasks::Tasks;
+use crate::runtime::tasks::{Task, Tasks};
 use crate::runtime::timers::Timers;
 use channel::{ChannelContext, ChannelTask, Inbox};
 use link::LinkContext;
@@ -45,7 +45,7 @@ struct OpenChannel {
     /// Owned here, since the executor drops a cancelled task only when it runs again. The future
     /// holds a socket and the ring, which holds the directory's lock.
     _future: Rc<TaskFuture>,
-    _task: glommio::Task<()>,
+    _task: Task,
 }
 
 /// A shard's channels. Dropping this closes their connections and abandons their requests.

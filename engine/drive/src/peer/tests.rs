@@ -12,8 +12,8 @@ use bytes::Bytes;
 use corelog_core::id::{DirectoryIndex, EffectId, ShardId};
 use corelog_core::io::peer::{Envelope, PeerError, PeerFailure, PeerRequest, PeerResponse};
 use corelog_core::metadata::image::Address;
+use corelog_os::ring::Backend;
 use corelog_os::{cpu, net};
-use glommio::Placement;
 
 use super::link::PeerLink;
 use super::protocol::{PeerFuture, PeerSession};
@@ -21,7 +21,7 @@ use super::resolver::Resolver;
 use super::*;
 use crate::runtime::mailbox::MailboxMessage;
 use crate::runtime::stall::StallDetector;
-use crate::runtime::tasks::executor;
+use crate::runtime::tasks::Executor;
 use crate::storage::layout::{Layout, Layouts};
 use crate::testdir::TestDir;
 
@@ -176,23 +176,27 @@ struct Rig {
     sent: u64,
 }
 
-fn with_rig(test: impl AsyncFnOnce(Rig) + Send + 'static) {
+fn with_rig(test: impl AsyncFnOnce(Rig) + Clone + Send + 'static) {
+    Backend::ALL.into_iter().for_each(|backend| with_rig_on(backend, test.clone()));
+}
+
+fn with_rig_on(backend: Backend, test: impl AsyncFnOnce(Rig) + Send + 'static) {
     let run = async move || {
         let dir = TestDir::new();
         let layouts = Layouts { all: [Layout::new(dir.path())].into(), own: DirectoryIndex(0) };
         let lock = Arc::new(OwnedFd::from(std::fs::File::open(dir.path()).unwrap()));
         let (mailbox, clock) = (Arc::new(Mailbox::new().unwrap()), Clock::start());
         let cores = cpu::allowed_cores().unwrap();
-        let ring = ShardRing::new(layouts, &lock, &cores, mailbox.clone(), 0, 1).unwrap();
+        let ring = ShardRing::new(backend, layouts, &lock, &cores, mailbox.clone(), 0, 1).unwrap();
         let ring = Rc::new(RefCell::new(ring));
         let detector = Rc::new(StallDetector::new(ShardId(0), clock));
-        let tasks = Rc::new(Tasks::new(mailbox.clone(), detector));
+        let tasks = Rc::new(Tasks::new(backend, mailbox.clone(), detector));
         let timers = Rc::new(Timers::new(clock));
         let peers =
             Peers::new(Some(Rc::new(Echo::default())), &ring, &tasks, &timers, clock, &mailbox);
         test(Rig { peers, ring, results: Vec::new(), sent: 0 }).await;
     };
-    executor(Placement::Unbound, "test").spawn(run).unwrap().join().unwrap();
+    Executor::spawn(backend, "test", run).unwrap().join().unwrap();
 }
 
 impl Rig {
@@ -434,6 +438,8 @@ fn retries_join_a_slow_lookup_and_other_channels_go_on() {
     static LOOKUPS: AtomicU32 = AtomicU32::new(0);
     static IS_RELEASED: AtomicBool = AtomicBool::new(false);
     with_rig(async |mut rig| {
+        LOOKUPS.store(0, Ordering::SeqCst);
+        IS_RELEASED.store(false, Ordering::SeqCst);
         rig.peers.context.resolver = Resolver::new(|_| {
             LOOKUPS.fetch_add(1, Ordering::SeqCst);
             while !IS_RELEASED.load(Ordering::SeqCst) {

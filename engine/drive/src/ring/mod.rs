@@ -1,4 +1,4 @@
-//! The io_uring of a shard: journal writes, segment reads, polls of sockets and of the shard's
+//! The ring of a shard: journal writes, segment reads, polls of sockets and of the shard's
 //! waker. The shard sleeps in it.
 //!
 //! The event loop and the tasks share it. They queue operations; the loop submits them together, at
@@ -17,7 +17,7 @@ use corelog_core::io::effect::{ReadFile, WriteJournal};
 use corelog_core::io::event::{Event, Outcome};
 use corelog_os::SharedFd;
 use corelog_os::cpu::CoreId;
-use corelog_os::ring::{Completion, Op, Readiness, Ring, WorkerLimits};
+use corelog_os::ring::{Backend, Completion, Op, Readiness, Ring, WorkerLimits};
 use corelog_os::timestamp::Timestamp;
 
 use crate::removed::Removals;
@@ -54,6 +54,8 @@ struct Journal {
 pub(crate) struct ShardRing {
     ring: Ring<RingOp>,
     journals: Vec<Option<Journal>>,
+    /// Whether the kernel takes journal writes without a worker.
+    writes_inline: bool,
     reads: SegmentReads,
     /// Taken from the ring and not handled yet.
     completed: VecDeque<Completion<RingOp>>,
@@ -65,6 +67,7 @@ impl ShardRing {
     /// complete. `reads` limits the bytes of read buffers in flight, and `open_files` the segment
     /// files that stay open for the next read.
     pub(crate) fn new(
+        backend: Backend,
         layouts: Layouts,
         lock: &SharedFd,
         cores: &[CoreId],
@@ -72,15 +75,16 @@ impl ShardRing {
         reads: usize,
         open_files: usize,
     ) -> io::Result<ShardRing> {
-        let mut ring = Ring::new(RING_ENTRIES)?;
+        let mut ring = Ring::new(backend, RING_ENTRIES)?;
         ring.hold(lock)?;
         ring.limit_workers(WORKERS)?;
         ring.place_workers(cores)?;
         let (journals, completed) = (Vec::new(), VecDeque::new());
+        let writes_inline = backend == Backend::IoUring && !layouts.own().is_buffered();
         let reads = SegmentReads::new(layouts, reads, open_files);
         let worker_warning = WorkerWarning::new();
-        ring.watch(mailbox.waker().descriptor());
-        Ok(ShardRing { ring, journals, reads, completed, worker_warning })
+        ring.watch(mailbox.waker().descriptor())?;
+        Ok(ShardRing { ring, journals, writes_inline, reads, completed, worker_warning })
     }
 
     /// Sets the file of a journal slot.
@@ -89,7 +93,8 @@ impl ShardRing {
         if self.journals.len() <= slot {
             self.journals.resize_with(slot + 1, || None);
         }
-        self.journals[slot] = Some(Journal { timestamp: Timestamp::of(&file), file });
+        let timestamp = self.writes_inline.then(|| Timestamp::of(&file)).flatten();
+        self.journals[slot] = Some(Journal { timestamp, file });
     }
 
     /// Queues the write of a commit.

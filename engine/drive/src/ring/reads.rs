@@ -123,7 +123,7 @@ impl SegmentReads {
         }
         join(self.opening.entry(key).or_default());
         let access = match key.1 {
-            FileKind::Direct => Access::ReadDirect,
+            FileKind::Direct => self.layouts.of(key.0).access(Access::ReadDirect),
             FileKind::Buffered => Access::Read,
         };
         let how = OpenHow { access, existence: Existence::Present };

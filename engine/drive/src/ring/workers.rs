@@ -1,4 +1,4 @@
-//! Tells the operator when the kernel cannot create an io_uring worker.
+//! Tells the operator when the kernel cannot create a worker for a ring.
 
 use corelog_os::ring::Ring;
 
@@ -30,8 +30,9 @@ impl WorkerWarning {
         if let Some(suppressed) = self.rate.admit(self.clock.instant()) {
             tracing::warn!(
                 suppressed,
-                "the kernel cannot create an io_uring worker, so disk I/O uses blocking system \
-                 calls and is slower: {REMEDY}"
+                "the kernel cannot create an {} worker, so disk I/O uses blocking system calls \
+                 and is slower: {REMEDY}",
+                ring.backend().name()
             );
         }
     }

@@ -1,7 +1,10 @@
 //! Checks the limits of the process, and divides its descriptors between shards and connections.
 
-use corelog_os::preflight::{self, Needs};
+use std::sync::Arc;
+
+use corelog_os::preflight::{self, Obstacle};
 use corelog_os::process::{Allowance, Limit};
+use corelog_os::ring::Backend;
 
 use crate::error::RunError;
 
@@ -17,6 +20,15 @@ const OF_CONNECTION: u64 = 2;
 
 /// A host that has not even so many connections to give is no host for a broker.
 const FEWEST_CONNECTIONS: u64 = 64;
+
+/// The I/O backend of a run.
+#[derive(Clone, Debug)]
+pub struct IoChoice {
+    /// Of all rings.
+    pub backend: Backend,
+    /// Why the run has fallen back to epoll; empty if it has not.
+    pub obstacles: Arc<[Obstacle]>,
+}
 
 /// How the descriptors of the process are used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,7 +52,10 @@ impl Descriptors {
 }
 
 /// Raises the soft limits to the hard ones, and checks that this many shards can run.
-pub(super) fn check(shards: usize) -> Result<Descriptors, RunError> {
+pub(super) fn check(
+    shards: usize,
+    wanted: Option<Backend>,
+) -> Result<(Descriptors, IoChoice), RunError> {
     // A limit that cannot be raised may still suffice.
     let raise = |limit: Limit| limit.raise().unwrap_or_else(|_| limit.current());
     raise(Limit::LockedMemory);
@@ -49,22 +64,30 @@ pub(super) fn check(shards: usize) -> Result<Descriptors, RunError> {
         Allowance::UpTo(files) => files,
     };
     let shards = shards as u64;
-    let obstacles = preflight::obstacles(Needs {
-        locked_memory: LOCKED_BYTES * shards,
-        open_files: OF_SHARD.0 * shards + FEWEST_CONNECTIONS * OF_CONNECTION,
-    });
-    match obstacles.is_empty() {
-        true => Ok(Descriptors::divide(open_files, shards)),
-        false => Err(RunError::Preflight(obstacles)),
+    let mut obstacles =
+        preflight::obstacles(OF_SHARD.0 * shards + FEWEST_CONNECTIONS * OF_CONNECTION);
+    // A seccomp filter may kill the process for a probe, so epoll makes none.
+    let mut of_io_uring = match wanted {
+        Some(Backend::Epoll) => Vec::new(),
+        _ => preflight::io_uring_obstacles(LOCKED_BYTES * shards),
+    };
+    if wanted == Some(Backend::IoUring) {
+        obstacles.append(&mut of_io_uring);
     }
+    if !obstacles.is_empty() {
+        return Err(RunError::Preflight(obstacles));
+    }
+    let possible = if of_io_uring.is_empty() { Backend::IoUring } else { Backend::Epoll };
+    let io = IoChoice { backend: wanted.unwrap_or(possible), obstacles: of_io_uring.into() };
+    Ok((Descriptors::divide(open_files, shards), io))
 }
 
-/// Makes the checks of a run with this many shards, and returns the connections that it could have.
+/// Makes the checks of a run with this many shards. Returns its most connections, and its backend.
 ///
 /// # Errors
 /// [`RunError::Preflight`], with all obstacles.
-pub fn check_host(shards: usize) -> Result<usize, RunError> {
-    check(shards).map(|descriptors| descriptors.connections)
+pub fn check_host(shards: usize, wanted: Option<Backend>) -> Result<(usize, IoChoice), RunError> {
+    check(shards, wanted).map(|(descriptors, io)| (descriptors.connections, io))
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! How a shard's tasks run and wait, and how threads wake each other.
 
+mod fifo;
 pub(crate) mod idle_poll;
 pub(crate) mod log_rate;
 pub(crate) mod mailbox;

@@ -10,22 +10,28 @@
 //!   Glommio's own waker would wake only glommio.
 //! - Glommio's preemption timer never fires: it would have glommio look at its own rings, and sleep
 //!   there. Tasks yield by themselves ([`Tasks::yield_if_needed`]).
+//!
+//! Without io_uring, [`fifo`] takes the place of glommio.
 
 use std::cell::Cell;
 use std::fmt;
 use std::future::Future;
+use std::io;
 use std::mem;
 use std::pin::Pin;
 use std::ptr;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
+use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use corelog_core::id::Instant;
+use corelog_os::ring::Backend;
 use futures_lite::future::yield_now;
-use glommio::{LocalExecutorBuilder, Placement, PoolPlacement};
+use glommio::{ExecutorJoinHandle, GlommioError, LocalExecutorBuilder, Placement, PoolPlacement};
 
+use crate::runtime::fifo;
 use crate::runtime::mailbox::{Mailbox, MailboxMessage};
 use crate::runtime::stall::StallDetector;
 
@@ -47,9 +53,69 @@ thread_local! {
     static MAILBOX: Cell<*const Mailbox> = const { Cell::new(ptr::null()) };
 }
 
-/// The executor of a shard's thread.
-pub(crate) fn executor(placement: Placement, name: &str) -> LocalExecutorBuilder {
-    LocalExecutorBuilder::new(placement)
+/// A thread with an executor.
+pub(crate) enum Executor<T: Send + 'static> {
+    Glommio(ExecutorJoinHandle<T>),
+    Fifo(JoinHandle<T>),
+}
+
+impl<T: Send + 'static> Executor<T> {
+    /// Starts a thread that runs `main`. The thread's name is `name` with a suffix.
+    pub(crate) fn spawn<F: Future<Output = T> + 'static>(
+        backend: Backend,
+        name: &str,
+        main: impl FnOnce() -> F + Send + 'static,
+    ) -> io::Result<Executor<T>> {
+        match backend {
+            Backend::IoUring => builder(name).spawn(main).map(Executor::Glommio).map_err(io_error),
+            Backend::Epoll => {
+                let thread = thread::Builder::new().name(format!("{name}-epoll"));
+                thread.spawn(move || fifo::run(main())).map(Executor::Fifo)
+            }
+        }
+    }
+
+    pub(crate) fn join(self) -> io::Result<T> {
+        match self {
+            Executor::Glommio(thread) => thread.join().map_err(io_error),
+            Executor::Fifo(thread) => {
+                thread.join().map_err(|_| io::Error::other("a task panicked"))
+            }
+        }
+    }
+}
+
+fn io_error(error: GlommioError<()>) -> io::Error {
+    io::Error::other(error.to_string())
+}
+
+/// The handle of a task. Dropping the handle cancels the task.
+#[must_use]
+pub(crate) enum Task {
+    Glommio(glommio::Task<()>),
+    Fifo(async_task::Task<()>),
+}
+
+impl Task {
+    /// Lets the task run to its end.
+    pub(crate) fn detach(self) {
+        match self {
+            Task::Glommio(task) => drop(task.detach()),
+            Task::Fifo(task) => task.detach(),
+        }
+    }
+
+    /// Cancels the task, and waits until its future is dropped.
+    pub(crate) async fn cancel(self) {
+        match self {
+            Task::Glommio(task) => task.cancel().await,
+            Task::Fifo(task) => task.cancel().await,
+        };
+    }
+}
+
+fn builder(name: &str) -> LocalExecutorBuilder {
+    LocalExecutorBuilder::new(Placement::Unbound)
         .name(name)
         .io_memory(EXECUTOR_MEMORY)
         .ring_depth(EXECUTOR_RING)
@@ -60,6 +126,7 @@ pub(crate) fn executor(placement: Placement, name: &str) -> LocalExecutorBuilder
 
 /// Starts a shard's tasks and counts their runs. Stays on the shard's thread.
 pub(crate) struct Tasks {
+    backend: Backend,
     mailbox: Arc<Mailbox>,
     stall_detector: Rc<StallDetector>,
     runs: Cell<u64>,
@@ -70,20 +137,25 @@ pub(crate) struct Tasks {
 
 impl Tasks {
     /// For the present thread, which has no others.
-    pub(crate) fn new(mailbox: Arc<Mailbox>, stall_detector: Rc<StallDetector>) -> Tasks {
+    pub(crate) fn new(
+        backend: Backend,
+        mailbox: Arc<Mailbox>,
+        stall_detector: Rc<StallDetector>,
+    ) -> Tasks {
         MAILBOX.set(Arc::as_ptr(&mailbox));
         let slice_start = Cell::new(stall_detector.now());
         let (runs, calls) = (Cell::new(0), Cell::new(0));
-        Tasks { mailbox, stall_detector, runs, calls, slice_start }
+        Tasks { backend, mailbox, stall_detector, runs, calls, slice_start }
     }
 
     /// Starts a task.
-    pub(crate) fn spawn(
-        self: &Rc<Self>,
-        future: impl Future<Output = ()> + 'static,
-    ) -> glommio::Task<()> {
+    pub(crate) fn spawn(self: &Rc<Self>, future: impl Future<Output = ()> + 'static) -> Task {
         let future = Box::pin(future);
-        glommio::spawn_local(CountedTask { tasks: self.clone(), waker: None, future })
+        let task = CountedTask { tasks: self.clone(), waker: None, future };
+        match self.backend {
+            Backend::IoUring => Task::Glommio(glommio::spawn_local(task)),
+            Backend::Epoll => Task::Fifo(fifo::spawn(task)),
+        }
     }
 
     /// Runs every task that is ready; whether there was one. For the event loop.
@@ -152,10 +224,10 @@ impl<F: Future<Output = ()>> Future for CountedTask<F> {
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         let this = &mut *self;
         this.tasks.runs.set(this.tasks.runs.get() + 1);
-        let is_current = |(own, _): &(Arc<TaskWaker>, Waker)| own.glommio.will_wake(cx.waker());
+        let is_current = |(own, _): &(Arc<TaskWaker>, Waker)| own.local.will_wake(cx.waker());
         if !this.waker.as_ref().is_some_and(is_current) {
             let mailbox = this.tasks.mailbox.clone();
-            let own = Arc::new(TaskWaker { mailbox, glommio: cx.waker().clone() });
+            let own = Arc::new(TaskWaker { mailbox, local: cx.waker().clone() });
             this.waker = Some((own.clone(), own.into()));
         }
         let (_, waker) = this.waker.as_ref().expect("it was just made");
@@ -170,7 +242,7 @@ impl<F: Future<Output = ()>> Future for CountedTask<F> {
 /// what other threads do to it waits until glommio sleeps.
 struct TaskWaker {
     mailbox: Arc<Mailbox>,
-    glommio: Waker,
+    local: Waker,
 }
 
 impl TaskWaker {
@@ -182,7 +254,7 @@ impl TaskWaker {
 impl Wake for TaskWaker {
     fn wake(self: Arc<Self>) {
         if self.is_on_shards_thread() {
-            self.glommio.wake_by_ref();
+            self.local.wake_by_ref();
         } else {
             let mailbox = self.mailbox.clone();
             mailbox.send(MailboxMessage::WakeTask(self.into()));
@@ -191,7 +263,7 @@ impl Wake for TaskWaker {
 
     fn wake_by_ref(self: &Arc<Self>) {
         if self.is_on_shards_thread() {
-            self.glommio.wake_by_ref();
+            self.local.wake_by_ref();
         } else {
             self.clone().wake();
         }
@@ -202,8 +274,8 @@ impl Drop for TaskWaker {
     fn drop(&mut self) {
         if !self.is_on_shards_thread() {
             // The task has ended; its memory is freed when the shard is awake anyway.
-            let glommio = mem::replace(&mut self.glommio, Waker::noop().clone());
-            self.mailbox.push(MailboxMessage::WakeTask(glommio));
+            let local = mem::replace(&mut self.local, Waker::noop().clone());
+            self.mailbox.push(MailboxMessage::WakeTask(local));
         }
     }
 }
@@ -215,24 +287,24 @@ mod tests {
     use crate::runtime::oneshot::{Sender, channel};
     use corelog_core::id::ShardId;
     use std::cell::RefCell;
-    use std::thread;
 
-    fn in_executor<T: Send + 'static>(test: impl AsyncFnOnce() -> T + Send + 'static) -> T {
-        let executor =
-            executor(Placement::Unbound, "test").spawn(move || async move { test().await });
-        executor.expect("an executor").join().expect("no panic")
+    fn in_executors(test: impl AsyncFnOnce(Backend) + Copy + Send + 'static) {
+        for backend in Backend::ALL {
+            let main = move || async move { test(backend).await };
+            Executor::spawn(backend, "test", main).expect("an executor").join().expect("no panic");
+        }
     }
 
-    fn tasks() -> (Rc<Tasks>, Arc<Mailbox>) {
+    fn tasks(backend: Backend) -> (Rc<Tasks>, Arc<Mailbox>) {
         let mailbox = Arc::new(Mailbox::new().expect("a mailbox"));
         let detector = Rc::new(StallDetector::new(ShardId(0), Clock::start()));
-        (Rc::new(Tasks::new(mailbox.clone(), detector)), mailbox)
+        (Rc::new(Tasks::new(backend, mailbox.clone(), detector)), mailbox)
     }
 
     #[test]
     fn the_loop_knows_when_no_task_is_ready() {
-        let turns = in_executor(async || {
-            let (tasks, _mailbox) = tasks();
+        in_executors(async |backend| {
+            let (tasks, _mailbox) = tasks(backend);
             let (sender, receiver) = channel();
             let sender = RefCell::new(Some(sender));
             // Both run to their first wait at once; then the second wakes the first.
@@ -248,15 +320,14 @@ mod tests {
             for _ in 0..5 {
                 turns.push(tasks.run_ready().await);
             }
-            turns
+            assert_eq!(turns, [true, true, false, false, false]);
         });
-        assert_eq!(turns, [true, true, false, false, false]);
     }
 
     #[test]
     fn a_wake_from_another_thread_comes_through_the_mailbox() {
-        let woken = in_executor(async || {
-            let (tasks, mailbox) = tasks();
+        in_executors(async |backend| {
+            let (tasks, mailbox) = tasks(backend);
             let (sender, receiver) = channel();
             let done = Rc::new(Cell::new(false));
             let set_done = done.clone();
@@ -272,22 +343,21 @@ mod tests {
                 other => panic!("{other:?}"),
             }
             assert!(tasks.run_ready().await);
-            done.get()
+            assert!(done.get());
         });
-        assert!(woken);
     }
 
     #[test]
     fn a_waker_that_another_thread_drops_last_comes_back() {
-        in_executor(async || {
-            let (tasks, mailbox) = tasks();
+        in_executors(async |backend| {
+            let (tasks, mailbox) = tasks(backend);
             let kept = Rc::new(RefCell::new(None));
             let keep = kept.clone();
             let task = std::future::poll_fn(move |cx| {
                 *keep.borrow_mut() = Some(cx.waker().clone());
                 Poll::Ready(())
             });
-            tasks.spawn(task).await;
+            tasks.spawn(task).detach();
             let waker = kept.take().expect("it has run");
             assert!(mailbox.is_empty());
             thread::spawn(move || drop(waker)).join().expect("no panic");

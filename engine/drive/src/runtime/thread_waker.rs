@@ -1,4 +1,4 @@
-//! Wakes a thread that sleeps in its io_uring, by an eventfd that the ring watches.
+//! Wakes a thread that sleeps in its ring, by an eventfd that the ring watches.
 //!
 //! Before it sleeps, a thread marks itself as sleeping and looks at its queues once more. Who adds
 //! to a queue calls [`ThreadWaker::wake`] afterwards. That costs a system call only if the thread

@@ -15,6 +15,8 @@ use corelog_core::metadata::Image;
 use corelog_core::shard::Shard;
 use corelog_core::shard::registration::Standing;
 use corelog_os::SharedFd;
+use corelog_os::ring::Backend;
+use futures_lite::future::yield_now;
 
 use crate::clock::Clock;
 use crate::connection::accept::{Acceptor, ListeningSocket, receive_buffer};
@@ -52,6 +54,7 @@ const LAST_ROUNDS: usize = 1000;
 /// What every shard starts with.
 #[derive(Clone)]
 pub(crate) struct RunContext {
+    pub(crate) backend: Backend,
     pub(crate) identity: Arc<Identity>,
     pub(crate) image: Arc<Image>,
     pub(crate) clock: Clock,
@@ -160,7 +163,7 @@ pub(crate) async fn run_shard<S: Service>(
         if connections.is_empty() {
             break;
         }
-        glommio::executor().yield_now().await;
+        yield_now().await;
     }
     match standing {
         Standing::Excluded(failure) => Err(RunError::Cluster(failure)),
@@ -220,7 +223,7 @@ fn prepare<S: Service>(
     let (clock, budgets) = (context.clock, context.budgets(&setup));
     let mailbox = context.mailboxes[usize::from(setup.id.0)].clone();
     let stall_detector = Rc::new(StallDetector::new(setup.id, clock));
-    let tasks = Rc::new(Tasks::new(mailbox, stall_detector.clone()));
+    let tasks = Rc::new(Tasks::new(context.backend, mailbox, stall_detector.clone()));
     let timers = Rc::new(Timers::new(clock));
     let state = shard_state(&context, &setup, &budgets, &helpers, &tasks, &timers);
     let service = Rc::new(service(ShardHandle::new(state.clone())));
@@ -325,7 +328,8 @@ fn open_ring(parts: &ShardParts) -> Result<ShardRing, RunError> {
     let (cores, layout) = (&context.shard(setup.id).helper_cores, layouts.own());
     let reads = context.fetch_memory(setup.id).reads;
     let mailbox = context.mailboxes[usize::from(setup.id.0)].clone();
-    let ring = ShardRing::new(layouts.clone(), lock, cores, mailbox, reads, context.open_files);
+    let RunContext { backend, open_files, .. } = *context;
+    let ring = ShardRing::new(backend, layouts.clone(), lock, cores, mailbox, reads, open_files);
     let mut ring = ring.context("making a ring for", layout.root())?;
     for slot in &setup.formatted {
         let journal = JournalFile { shard: setup.id, slot: slot.0 };

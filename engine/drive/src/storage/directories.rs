@@ -199,8 +199,11 @@ impl DataDirectories {
 
     pub(crate) fn identity(&self) -> Identity {
         let meta = &self.usable[0].meta;
-        let named =
-            |one: &DataDirectory| LogDirectory { path: one.path(), id: one.meta.directory_id };
+        let named = |one: &DataDirectory| LogDirectory {
+            path: one.path(),
+            id: one.meta.directory_id,
+            is_buffered: one.layout.is_buffered(),
+        };
         Identity {
             cluster_id: meta.cluster_id.clone(),
             node_id: meta.node_id,

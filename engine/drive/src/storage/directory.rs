@@ -12,11 +12,11 @@ use std::time::Duration;
 use corelog_os::SharedFd;
 use corelog_os::file::{self, Access, Existence};
 use corelog_os::lock::{LockError, Patience, lock_exclusive};
-use corelog_os::preflight::directory_obstacle;
+use corelog_os::preflight::{Obstacle, directory_obstacle};
 use corelog_os::process::is_alive;
 
 use crate::error::{IoContext, RunError};
-use crate::settings::{Roles, Settings};
+use crate::settings::{DirectIo, Roles, Settings};
 use crate::storage::identity::random_id;
 use crate::storage::layout::{Layout, parse_manifest};
 use crate::storage::meta_file::{self, Found};
@@ -59,9 +59,7 @@ impl DataDirectory {
     pub(crate) fn open(path: &Path, settings: &Settings) -> Result<DataDirectory, RunError> {
         let layout = Layout::new(path);
         fs::create_dir_all(layout.root()).context("creating", layout.root())?;
-        if let Some(obstacle) = directory_obstacle(path) {
-            return Err(RunError::Preflight(vec![obstacle]));
-        }
+        let layout = layout.buffered(needs_buffering(path, settings.direct_io)?);
         let lock = lock(&layout)?;
         let NextMeta { meta, is_fresh, may_salvage, is_restored, is_stale } =
             next_meta(&layout, settings)?;
@@ -112,6 +110,22 @@ impl DataDirectory {
             (0, false) => Ok(()),
             _ => self.begin(),
         }
+    }
+}
+
+/// Tests a write in an existing directory. Returns whether a run writes it through the page cache.
+///
+/// # Errors
+/// [`RunError::Preflight`], if a run cannot use the directory.
+pub fn needs_buffering(directory: &Path, direct_io: DirectIo) -> Result<bool, RunError> {
+    match directory_obstacle(directory) {
+        None => Ok(direct_io == DirectIo::Never),
+        Some(Obstacle::DirectWritesRefused { .. } | Obstacle::DirectWritesTooCoarse { .. })
+            if direct_io != DirectIo::Required =>
+        {
+            Ok(true)
+        }
+        Some(obstacle) => Err(RunError::Preflight(vec![obstacle])),
     }
 }
 

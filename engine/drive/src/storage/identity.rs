@@ -33,6 +33,8 @@ pub struct LogDirectory {
     pub path: PathBuf,
     /// `directory.id` of its `meta.properties`.
     pub id: [u8; 16],
+    /// Whether it is written through the page cache.
+    pub is_buffered: bool,
 }
 
 /// Random bytes from the kernel.

@@ -25,6 +25,7 @@ use corelog_core::file::{
     EntryFile, JournalFile, ManifestName, RescueFile, SegmentGeneration, SegmentId, SnapshotId,
 };
 use corelog_core::id::{DirectoryIndex, Offset, PartitionIndex, ShardId, TopicId, TopicPartition};
+use corelog_os::file::Access;
 
 /// Digits of a base offset in a file name, as Kafka pads them.
 const OFFSET_DIGITS: usize = 20;
@@ -33,11 +34,26 @@ const OFFSET_DIGITS: usize = 20;
 #[derive(Clone, Debug)]
 pub(crate) struct Layout {
     root: PathBuf,
+    is_buffered: bool,
 }
 
 impl Layout {
     pub(crate) fn new(root: &Path) -> Layout {
-        Layout { root: root.to_path_buf() }
+        Layout { root: root.to_path_buf(), is_buffered: false }
+    }
+
+    pub(crate) fn buffered(self, is_buffered: bool) -> Layout {
+        Layout { is_buffered, ..self }
+    }
+
+    /// Whether the directory's files are opened without O_DIRECT.
+    pub(crate) fn is_buffered(&self) -> bool {
+        self.is_buffered
+    }
+
+    /// What `access` becomes in this directory.
+    pub(crate) fn access(&self, access: Access) -> Access {
+        if self.is_buffered { access.buffered() } else { access }
     }
 
     pub(crate) fn root(&self) -> &Path {
@@ -144,6 +160,11 @@ pub(crate) struct Layouts {
 impl Layouts {
     pub(crate) fn own(&self) -> &Layout {
         &self.all[usize::from(self.own.0)]
+    }
+
+    /// The directory of a segment.
+    pub(crate) fn of(&self, (directory, _): SegmentFile) -> &Layout {
+        &self.all[usize::from(directory.0)]
     }
 
     pub(crate) fn segment(&self, (directory, segment): SegmentFile) -> PathBuf {

@@ -18,6 +18,7 @@ use corelog_core::io::event::Failure;
 use corelog_os::aligned::AlignedBuf;
 use corelog_os::file::{self, Access, Existence};
 use corelog_os::lock::{LockError, lock_exclusive};
+use corelog_os::pagecache;
 
 use crate::error::{IoContext, RunError};
 use crate::storage::aligned::{aligned_len, into_bytes};
@@ -275,12 +276,21 @@ impl RecoveryFiles<'_> {
         fs::read(self.layout.manifest(name)).map(Bytes::from)
     }
 
+    /// After a failed writeback the page cache has clean pages whose bytes the device lacks.
+    fn open_to_read(&self, path: &Path, access: Access) -> io::Result<OwnedFd> {
+        let file = file::open(path, self.layout.access(access), Existence::Present)?;
+        if self.layout.is_buffered() {
+            pagecache::evict(&file)?;
+        }
+        Ok(file)
+    }
+
     fn read_entries(&self, name: EntryFile, at: u64, len: u64) -> io::Result<Bytes> {
         if let Some(bytes) = self.read.get(name, at, len) {
             return Ok(bytes);
         }
         let path = self.layout.entries(name);
-        let file = file::open(&path, Access::ReadDirect, Existence::Present)?;
+        let file = self.open_to_read(&path, Access::ReadDirect)?;
         let mut buffer = AlignedBuf::zeroed(aligned_len(0, len as usize));
         let count = file::read_at(file, &mut buffer, at)?;
         let bytes = into_bytes(buffer, 0..count.min(len as usize));
@@ -291,7 +301,7 @@ impl RecoveryFiles<'_> {
     }
 
     fn read_segment(&self, segment: SegmentId, at: u64, len: u32) -> io::Result<Bytes> {
-        let file = file::open(&self.layout.segment(segment), Access::Read, Existence::Present)?;
+        let file = self.open_to_read(&self.layout.segment(segment), Access::Read)?;
         let mut bytes = vec![0; len as usize];
         let count = file::read_at(file, &mut bytes, at)?;
         bytes.truncate(count);

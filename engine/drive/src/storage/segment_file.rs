@@ -28,7 +28,7 @@ pub(crate) fn open(layout: &Layout, segment: SegmentId, at: u64) -> (io::Result<
 
 /// Opens a segment that is there.
 pub(crate) fn open_present(layout: &Layout, segment: SegmentId) -> io::Result<OwnedFd> {
-    file::open(&layout.segment(segment), Access::WriteDirect, Existence::Present)
+    file::open(&layout.segment(segment), layout.access(Access::WriteDirect), Existence::Present)
 }
 
 /// Opens a segment, or makes it, and its directory.
@@ -37,7 +37,7 @@ pub(crate) fn open_or_make(
     segment: SegmentId,
     access: Access,
 ) -> (io::Result<OwnedFd>, Names) {
-    let path = layout.segment(segment);
+    let (path, access) = (layout.segment(segment), layout.access(access));
     match file::open(&path, access, Existence::Present) {
         Err(error) if error.kind() == ErrorKind::NotFound => {
             // Another shard removes the topic's directory when its last partition there has left.

@@ -137,7 +137,7 @@ impl FilesThread {
 /// Opens a journal file for the shard's ring and locks it.
 pub(crate) fn open_journal(layout: &Layout, journal: JournalFile) -> io::Result<SharedFd> {
     let path = layout.journal(journal);
-    let file = file::open(&path, Access::WriteDurable, Existence::Present)?;
+    let file = file::open(&path, layout.access(Access::WriteDurable), Existence::Present)?;
     lock(&file)?;
     Ok(Arc::new(file))
 }
@@ -225,7 +225,7 @@ impl FilesWorker {
         let layout = &self.setup.layout;
         let journal = JournalFile { shard: self.setup.manifest.shard, slot };
         let path = layout.journal(journal);
-        let file = file::open(&path, Access::WriteDirect, Existence::Either)?;
+        let file = file::open(&path, layout.access(Access::WriteDirect), Existence::Either)?;
         let filled = file::truncate(&file, 0)
             .and_then(|()| file::zero_fill(&file, self.setup.journal_bytes, pause))
             .and_then(|()| sync_parent(&path));

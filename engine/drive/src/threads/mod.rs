@@ -19,6 +19,7 @@ use corelog_core::file::ManifestName;
 use corelog_core::id::ShardId;
 use corelog_os::SharedFd;
 use corelog_os::cpu::{CoreId, pin_current_thread, yield_to_others};
+use corelog_os::ring::Backend;
 
 use crate::clock::Clock;
 use crate::error::{IoContext, RunError};
@@ -35,6 +36,7 @@ use crate::threads::work::WorkThread;
 
 /// What the helper threads of a shard are started with.
 pub(crate) struct HelperSetup {
+    pub(crate) backend: Backend,
     pub(crate) layouts: Layouts,
     /// The directory's.
     pub(crate) lock: SharedFd,
@@ -115,6 +117,7 @@ impl HelperThreads {
     ) -> Result<HelperHandles, RunError> {
         let unsynced = Arc::new(UnsyncedFiles::default());
         let (bulk, thread) = BulkThread::start(BulkSetup {
+            backend: setup.backend,
             shard,
             layouts: setup.layouts.clone(),
             lock: setup.lock.clone(),

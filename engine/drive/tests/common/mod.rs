@@ -17,7 +17,7 @@ use std::time::Duration;
 use corelog_core::io::setup::ShardLimits;
 use corelog_core::log::LogConfig;
 use corelog_core::metadata::registration::Registration;
-use corelog_drive::{Ready, RunError, Settings, Stop, run};
+use corelog_drive::{DirectIo, Ready, RunError, Settings, Stop, run};
 
 use service::Tiny;
 
@@ -47,6 +47,8 @@ pub(crate) fn settings(dir: &Path, shards: usize) -> Settings {
             ..ShardLimits::small()
         },
         recycles_segments: true,
+        backend: None,
+        direct_io: DirectIo::Required,
         request_bytes: 32 << 20,
         work_bytes: 8 << 20,
         answer_bytes: 8 << 20,

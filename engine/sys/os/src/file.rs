@@ -30,6 +30,20 @@ pub enum Access {
     WriteDirect,
     /// Reading and writing past the page cache; each write durable when it completes.
     WriteDurable,
+    /// Reading and writing through the page cache; each write durable when it completes.
+    WriteThrough,
+}
+
+impl Access {
+    /// The same durability without O_DIRECT.
+    #[must_use]
+    pub fn buffered(self) -> Access {
+        match self {
+            Access::Read | Access::ReadDirect => Access::Read,
+            Access::Write | Access::WriteDirect => Access::Write,
+            Access::WriteDurable | Access::WriteThrough => Access::WriteThrough,
+        }
+    }
 }
 
 /// What an open expects to find.
@@ -65,6 +79,7 @@ impl OpenHow {
             Access::Write => OFlags::RDWR,
             Access::WriteDirect => OFlags::RDWR | OFlags::DIRECT,
             Access::WriteDurable => OFlags::RDWR | OFlags::DIRECT | DSYNC,
+            Access::WriteThrough => OFlags::RDWR | DSYNC,
         };
         let existence = match self.existence {
             Existence::Present => OFlags::empty(),
@@ -396,6 +411,7 @@ mod tests {
             (Access::Write, libc::O_RDWR),
             (Access::WriteDirect, libc::O_RDWR | libc::O_DIRECT),
             (Access::WriteDurable, libc::O_RDWR | libc::O_DIRECT | libc::O_DSYNC),
+            (Access::WriteDurable.buffered(), libc::O_RDWR | libc::O_DSYNC),
         ] {
             open(&dir.file("a"), Access::Write, Existence::Either).expect("create");
             for existence in [Existence::Present, Existence::Either] {

@@ -16,16 +16,7 @@ use crate::aligned::{AlignedBuf, BLOCK};
 use crate::cpu::{allowed_cores, pin_current_thread};
 use crate::file::{self, Access, DirectAlignment, Existence, OpenHow};
 use crate::process::{Allowance, Limit, may_lock_without_limit};
-use crate::ring::Ring;
-
-/// What the process is going to use.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Needs {
-    /// Bytes to be locked, or lent to io_uring.
-    pub locked_memory: u64,
-    /// Descriptors.
-    pub open_files: u64,
-}
+use crate::ring::{Backend, Ring};
 
 /// One reason why a start would fail, or fail later.
 #[derive(Debug)]
@@ -112,24 +103,26 @@ const OPERATIONS: [(u8, &str); 7] = [
     (opcode::AsyncCancel::CODE, "IORING_OP_ASYNC_CANCEL"),
 ];
 
-/// Everything in the way of a start on this host; empty when nothing is.
+/// Everything in the way of a start that needs so many descriptors, on either backend.
 #[must_use]
-pub fn obstacles(needs: Needs) -> Vec<Obstacle> {
-    let mut found = io_uring_obstacles();
+pub fn obstacles(open_files: u64) -> Vec<Obstacle> {
     // To the cores that the thread has already, which changes nothing.
     let pinned = allowed_cores().and_then(|cores| pin_current_thread(&cores));
-    found.extend(pinned.err().map(Obstacle::PinningDenied));
-    found.extend(locked_memory_obstacle(
-        needs.locked_memory,
-        Limit::LockedMemory.current(),
-        may_lock_without_limit(),
-    ));
-    found.extend(open_files_obstacle(needs.open_files, Limit::OpenFiles.current()));
+    let mut found = Vec::from_iter(pinned.err().map(Obstacle::PinningDenied));
+    found.extend(open_files_obstacle(open_files, Limit::OpenFiles.current()));
     found
 }
 
-fn io_uring_obstacles() -> Vec<Obstacle> {
-    let built = Ring::<()>::new(8);
+/// Everything in the way of io_uring with so many bytes of locked memory.
+#[must_use]
+pub fn io_uring_obstacles(locked_memory: u64) -> Vec<Obstacle> {
+    let (mut found, limit) = (ring_obstacles(), Limit::LockedMemory.current());
+    found.extend(locked_memory_obstacle(locked_memory, limit, may_lock_without_limit()));
+    found
+}
+
+fn ring_obstacles() -> Vec<Obstacle> {
+    let built = Ring::<()>::new(Backend::IoUring, 8);
     if let Err(error) = built {
         let plain = if IoUring::new(8).is_ok() { PlainRing::Works } else { PlainRing::Refused };
         return vec![refusal(error, plain, disabled_level())];
@@ -258,8 +251,8 @@ mod tests {
     #[test]
     fn a_usable_host_has_no_obstacles_and_keeps_no_traces() {
         let dir = TestDir::new();
-        let needs = Needs { locked_memory: 1 << 20, open_files: 64 };
-        let mut found = obstacles(needs);
+        let mut found = obstacles(64);
+        found.extend(io_uring_obstacles(1 << 20));
         found.extend(directory_obstacle(dir.path()));
         assert!(found.is_empty(), "{found:?}");
         assert!(file::names(dir.path()).expect("names").is_empty());

@@ -1,4 +1,4 @@
-//! An io_uring that owns what it lends to the kernel.
+//! A ring of operations, on io_uring or epoll, that owns what it lends to the kernel.
 //!
 //! [`Ring::submit`] moves an [`Op`], with its buffers and descriptors, and a payload of the
 //! caller's into the ring's table, and they come back together in a [`Completion`]. In between
@@ -6,53 +6,52 @@
 //! cancels what is in flight and waits for it first: to have it carried out, take its completions
 //! before.
 //!
-//! Nothing reaches the kernel before [`Ring::flush`] or [`Ring::wait`], and the kernel does nothing
-//! for the ring while its thread runs. It lives on the thread that made it, which sleeps in
-//! [`Ring::wait`]; to be woken by others it [watches](Ring::watch) an eventfd.
-//!
-//! The kernel gives an operation that would block to a worker thread. If it cannot create one, it
-//! cancels the operation before any I/O. That is no failure of the disk, so the ring then performs
-//! the operation itself, and blocks ([`Ring::worker_failures`]). It retries no other error.
+//! Nothing reaches the kernel before [`Ring::flush`] or [`Ring::wait`]. A ring lives on the thread
+//! that made it, which sleeps in [`Ring::wait`]; to be woken by others it [watches](Ring::watch) an
+//! eventfd.
 
 mod blocking;
+mod epoll;
 mod op;
+mod polls;
 mod table;
 #[cfg(test)]
 mod tests;
+mod uring;
 mod watch;
+mod workers;
 
-use std::collections::VecDeque;
 use std::io;
-use std::marker::PhantomData;
-use std::mem;
-use std::os::fd::{AsFd, AsRawFd, FromRawFd, OwnedFd};
+use std::os::fd::{AsFd, OwnedFd};
 use std::time::Duration;
-
-use io_uring::{EnterFlags, IoUring, cqueue, opcode, squeue, types};
 
 use crate::SharedFd;
 use crate::cpu::{self, CoreId};
+use epoll::Epoll;
 pub use op::{Op, Readiness};
-use table::{Held, Table};
-use watch::{WATCH, Watch};
+use uring::Uring;
 
-/// Marks entries whose completion concerns nobody: cancellations.
-const UNOWNED: u64 = u64::MAX;
-
-/// How long a dropped ring waits for the kernel without any progress, in rounds of [`DRAIN_ROUND`],
-/// before it rather leaks the memory than frees what may still be written.
-const DRAIN_ROUNDS: usize = 100;
-const DRAIN_ROUND: Duration = Duration::from_millis(100);
-
-/// Operations that bypass the kernel's ring after it has lacked a worker. The kernel takes about
-/// 30 ms to give up, which would be too slow for every operation.
-const BLOCKING_OPS: u32 = 256;
-
-/// How a sleep in the kernel ended.
+/// The kernel interface of a ring. Both give an operation the same result and durability.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Slept {
-    UntilWoken,
-    InVain,
+pub enum Backend {
+    /// The faster one.
+    IoUring,
+    /// epoll for polls, and threads for file operations.
+    Epoll,
+}
+
+impl Backend {
+    /// Both.
+    pub const ALL: [Backend; 2] = [Backend::IoUring, Backend::Epoll];
+
+    /// The name in settings, logs and metrics.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Backend::IoUring => "io_uring",
+            Backend::Epoll => "epoll",
+        }
+    }
 }
 
 /// What became of a submitted operation.
@@ -69,7 +68,7 @@ pub struct Completion<T> {
 }
 
 /// Limits on the kernel threads that carry out what would block. They hold for all rings of the
-/// thread together.
+/// thread together. On epoll, their sum limits the threads for reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WorkerLimits {
     /// For work on regular files, whose duration is bounded.
@@ -78,20 +77,13 @@ pub struct WorkerLimits {
     pub unbounded: u32,
 }
 
-/// An io_uring with its operations in flight; `T` is the caller's own per operation.
-pub struct Ring<T> {
-    uring: IoUring,
-    table: Table<T>,
-    /// Not yet in the submission queue.
-    queued: VecDeque<squeue::Entry>,
-    /// Completed, not yet handed out.
-    finished: VecDeque<Completion<T>>,
-    watch: Option<Watch>,
-    worker_failures: u64,
-    /// File operations that are still to be performed with blocking calls.
-    blocking_ops: u32,
-    /// The kernel accepts submissions from the thread that made the ring, and no other.
-    this_thread: PhantomData<*const ()>,
+/// A ring with its operations in flight; `T` is the caller's own per operation.
+pub struct Ring<T>(Inner<T>);
+
+#[allow(clippy::large_enum_variant, reason = "a thread has one ring")]
+enum Inner<T> {
+    Uring(Uring<T>),
+    Epoll(Epoll<T>),
 }
 
 impl<T> Ring<T> {
@@ -101,50 +93,45 @@ impl<T> Ring<T> {
     /// # Errors
     /// ENOSYS, EPERM, ENOMEM or EINVAL when the kernel has no such ring for this process; see
     /// [`preflight`](crate::preflight).
-    pub fn new(entries: u32) -> io::Result<Ring<T>> {
-        let mut builder = IoUring::builder();
-        builder.setup_single_issuer().setup_defer_taskrun().setup_taskrun_flag().setup_submit_all();
-        Ok(Ring {
-            uring: builder.build(entries)?,
-            table: Table::new(),
-            queued: VecDeque::new(),
-            finished: VecDeque::new(),
-            watch: None,
-            worker_failures: 0,
-            blocking_ops: 0,
-            this_thread: PhantomData,
-        })
+    pub fn new(backend: Backend, entries: u32) -> io::Result<Ring<T>> {
+        Ok(Ring(match backend {
+            Backend::IoUring => Inner::Uring(Uring::new(entries)?),
+            Backend::Epoll => Inner::Epoll(Epoll::new()?),
+        }))
     }
 
-    /// Operations submitted and not yet handed out by [`Ring::completions`].
-    #[cfg(test)]
-    fn in_flight(&self) -> usize {
-        self.table.len() + self.finished.len()
+    /// The backend of this ring.
+    #[must_use]
+    pub fn backend(&self) -> Backend {
+        match &self.0 {
+            Inner::Uring(_) => Backend::IoUring,
+            Inner::Epoll(_) => Backend::Epoll,
+        }
     }
 
     /// Takes an operation, to be handed to the kernel by the next [`Ring::flush`] or
     /// [`Ring::wait`]. Order among operations in flight is the kernel's choice.
     pub fn submit(&mut self, op: Op, payload: T) {
-        if self.blocking_ops > 0 && blocking::may_need_worker(&op) {
-            self.blocking_ops -= 1;
-            return self.finished.push_back(blocking::perform(op, payload));
+        match &mut self.0 {
+            Inner::Uring(uring) => uring.submit(op, payload),
+            Inner::Epoll(epoll) => epoll.submit(op, payload),
         }
-        let mut op = op;
-        let mut vectors = Vec::new();
-        let entry = op.entry(&mut vectors);
-        let number = self.table.insert(Held { op, payload, vectors });
-        self.queued.push_back(entry.user_data(number));
     }
 
     /// From now on a write to this eventfd ends the current [`Ring::wait`], or else the next one.
     /// It yields no completion, and the eventfd need not be read.
     ///
+    /// # Errors
+    /// Those of `epoll_ctl`.
+    ///
     /// # Panics
     /// If the ring watches one already.
-    pub fn watch(&mut self, eventfd: SharedFd) {
-        assert!(self.watch.is_none(), "a ring watches one eventfd");
-        let watch = self.watch.insert(Watch::new(eventfd));
-        self.queued.push_back(watch.entry());
+    pub fn watch(&mut self, eventfd: SharedFd) -> io::Result<()> {
+        match &mut self.0 {
+            Inner::Uring(uring) => uring.watch(eventfd),
+            Inner::Epoll(epoll) => epoll.watch(eventfd)?,
+        }
+        Ok(())
     }
 
     /// Hands what is queued to the kernel; a system call only if there is something.
@@ -155,13 +142,9 @@ impl<T> Ring<T> {
     /// # Errors
     /// When the kernel refuses and nothing in flight will free resources.
     pub fn flush(&mut self) -> io::Result<()> {
-        while self.fill_queue() > 0 {
-            if let Err(error) = self.uring.submit() {
-                let retry = self.after_refusal(error)?;
-                if !retry {
-                    break;
-                }
-            }
+        match &mut self.0 {
+            Inner::Uring(uring) => uring.flush()?,
+            Inner::Epoll(epoll) => epoll.flush(),
         }
         Ok(())
     }
@@ -173,65 +156,46 @@ impl<T> Ring<T> {
     /// # Errors
     /// As [`Ring::flush`].
     pub fn wait(&mut self, limit: Option<Duration>) -> io::Result<()> {
-        let slept = self.sleep(limit);
-        if let Some(watch) = &mut self.watch {
-            watch.is_woken = false;
+        match &mut self.0 {
+            Inner::Uring(uring) => uring.wait(limit),
+            Inner::Epoll(epoll) => epoll.wait(limit),
         }
-        slept.map(drop)
     }
 
-    fn sleep(&mut self, limit: Option<Duration>) -> io::Result<Slept> {
-        self.fill_queue();
-        if !self.queued.is_empty() {
-            self.flush()?;
-        }
-        self.reap();
-        let nothing_to_come = limit.is_none() && self.table.len() == 0 && self.watch.is_none();
-        let is_woken = self.watch.as_ref().is_some_and(|watch| watch.is_woken);
-        if nothing_to_come || is_woken || !self.finished.is_empty() {
-            return self.flush().map(|()| Slept::UntilWoken);
-        }
-        let slept = match self.submit_and_sleep(limit) {
-            Ok(_) => Slept::UntilWoken,
-            Err(error) if error.raw_os_error() == Some(libc::ETIME) => Slept::InVain,
-            Err(error) => self.after_refusal(error).map(|_| Slept::InVain)?,
-        };
-        self.reap();
-        Ok(slept)
-    }
-
-    /// What has completed. Reads memory shared with the kernel, and enters it only when the kernel
-    /// says that it keeps completions back. What is not taken is kept for the next call.
+    /// What has completed. What is not taken is kept for the next call. io_uring enters the kernel
+    /// only when the kernel keeps completions back; epoll does so if polls are pending.
     pub fn completions(&mut self) -> impl Iterator<Item = Completion<T>> + '_ {
-        self.reap();
-        std::iter::from_fn(|| self.finished.pop_front().map(|done| self.perform_if_unstarted(done)))
+        match &mut self.0 {
+            Inner::Uring(uring) => uring.reap(),
+            Inner::Epoll(epoll) => epoll.reap(),
+        }
+        std::iter::from_fn(|| match &mut self.0 {
+            Inner::Uring(uring) => uring.next_completion(),
+            Inner::Epoll(epoll) => epoll.finished.pop_front(),
+        })
     }
 
-    /// Operations that the kernel has cancelled because it could not create a worker.
+    /// How often no worker could be created. Without any worker, the ring's own thread blocks.
     #[must_use]
     pub fn worker_failures(&self) -> u64 {
-        self.worker_failures
-    }
-
-    /// The ring itself cancels file operations only when it is dropped, and no block device or
-    /// local file system fails with ECANCELED.
-    fn perform_if_unstarted(&mut self, done: Completion<T>) -> Completion<T> {
-        let code = done.result.as_ref().err().and_then(io::Error::raw_os_error);
-        if code != Some(libc::ECANCELED) || !blocking::may_need_worker(&done.op) {
-            return done;
+        match &self.0 {
+            Inner::Uring(uring) => uring.worker_failures(),
+            Inner::Epoll(epoll) => epoll.workers.failures(),
         }
-        self.worker_failures += 1;
-        self.blocking_ops = BLOCKING_OPS;
-        blocking::perform(done.op, done.payload)
     }
 
-    /// Limits the kernel's worker threads for this thread's rings.
+    /// Limits the worker threads for this thread's rings.
     ///
     /// # Errors
     /// What the kernel says.
     pub fn limit_workers(&self, limits: WorkerLimits) -> io::Result<()> {
-        let mut counts = [limits.bounded, limits.unbounded];
-        self.uring.submitter().register_iowq_max_workers(&mut counts)
+        match &self.0 {
+            Inner::Uring(uring) => uring.limit_workers(limits)?,
+            Inner::Epoll(epoll) => {
+                epoll.workers.limit_readers((limits.bounded + limits.unbounded) as usize)
+            }
+        }
+        Ok(())
     }
 
     /// Keeps an open file open for as long as the kernel works for this ring, also after the
@@ -241,149 +205,20 @@ impl<T> Ring<T> {
     /// # Errors
     /// What the kernel says.
     pub fn hold(&mut self, file: impl AsFd) -> io::Result<()> {
-        // A ring's table of files belongs to the ring and goes with it, behind its last operation.
-        self.uring.submitter().register_files(&[file.as_fd().as_raw_fd()])
+        match &mut self.0 {
+            Inner::Uring(uring) => uring.hold(file),
+            Inner::Epoll(epoll) => epoll.workers.hold(file.as_fd().try_clone_to_owned()?),
+        }
     }
 
-    /// Says on which cores the kernel's worker threads of this thread's rings may run.
+    /// Says on which cores the worker threads of this thread's rings may run.
     ///
     /// # Errors
     /// InvalidInput for a core number out of range, or what the kernel says.
     pub fn place_workers(&self, cores: &[CoreId]) -> io::Result<()> {
-        self.uring.submitter().register_iowq_aff(&cpu::kernel_mask(cores)?)
-    }
-
-    /// Moves queued entries into the submission queue as far as they fit; says how many it holds.
-    fn fill_queue(&mut self) -> usize {
-        let mut submission = self.uring.submission();
-        while !submission.is_full() {
-            let Some(entry) = self.queued.pop_front() else { break };
-            // SAFETY: all that the entry points to is in the table, which moves no heap memory and
-            // gives nothing back before the kernel has completed the operation.
-            let pushed = unsafe { submission.push(&entry) };
-            assert!(pushed.is_ok(), "the queue was not full");
+        match &self.0 {
+            Inner::Uring(uring) => uring.place_workers(cores),
+            Inner::Epoll(epoll) => cpu::kernel_mask(cores).map(|_| epoll.workers.place(cores)),
         }
-        submission.len()
-    }
-
-    /// After a failed submission: `Ok(true)` to try again now, `Ok(false)` to leave it queued.
-    fn after_refusal(&mut self, error: io::Error) -> io::Result<bool> {
-        match error.raw_os_error() {
-            Some(libc::EINTR) => Ok(true),
-            Some(libc::EAGAIN | libc::EBUSY) => {
-                let before = self.finished.len();
-                self.reap();
-                let unsent = self.queued.len() + self.uring.submission().len();
-                let held = self.table.len() + usize::from(self.watch.is_some());
-                match (self.finished.len() > before, held > unsent) {
-                    (true, _) => Ok(true),
-                    (false, true) => Ok(false),
-                    (false, false) => Err(error),
-                }
-            }
-            _ => Err(error),
-        }
-    }
-
-    fn submit_and_sleep(&self, limit: Option<Duration>) -> io::Result<usize> {
-        let Some(limit) = limit else { return self.uring.submit_and_wait(1) };
-        let limit = types::Timespec::from(limit);
-        let arguments = types::SubmitArgs::new().timespec(&limit);
-        self.uring.submitter().submit_with_args(1, &arguments)
-    }
-
-    /// Moves what the kernel has completed from its queue, and from behind its queue, to ours.
-    fn reap(&mut self) {
-        self.drain_queue();
-        while self.kernel_keeps_completions() && self.fetch_completions().is_ok() {
-            let before = self.finished.len();
-            self.drain_queue();
-            // The flag is raised after the work is queued, so it can be raised for work that has
-            // been done meanwhile, and then stays up until there is more.
-            if self.finished.len() == before {
-                break;
-            }
-        }
-    }
-
-    fn drain_queue(&mut self) {
-        for entry in self.uring.completion() {
-            if let Some(held) = self.table.take(entry.user_data()) {
-                self.finished.push_back(Completion::new(held, &entry));
-            } else if let (WATCH, Some(watch)) = (entry.user_data(), &mut self.watch) {
-                self.queued.extend(watch.complete(&entry));
-            }
-        }
-    }
-
-    fn kernel_keeps_completions(&mut self) -> bool {
-        let submission = self.uring.submission();
-        submission.taskrun() || submission.cq_overflow()
-    }
-
-    fn fetch_completions(&self) -> io::Result<usize> {
-        let flags = EnterFlags::GETEVENTS.bits();
-        // SAFETY: submits nothing and passes no argument; only runs what the kernel deferred.
-        unsafe { self.uring.submitter().enter::<libc::sigset_t>(0, 0, flags, None) }
-    }
-
-    /// Gives back what the kernel has never seen.
-    fn drop_queued(&mut self) {
-        for entry in mem::take(&mut self.queued) {
-            self.table.take(entry.get_user_data());
-        }
-    }
-
-    fn cancel_all(&mut self) {
-        let everything = types::CancelBuilder::any();
-        let entry = opcode::AsyncCancel2::new(everything).build();
-        self.queued.push_back(entry.user_data(UNOWNED));
-    }
-}
-
-impl<T> Drop for Ring<T> {
-    fn drop(&mut self) {
-        // The eventfd stays open meanwhile, and its cancelled poll is not renewed.
-        let _watch = self.watch.take();
-        self.drop_queued();
-        self.cancel_all();
-        let mut rounds = 0;
-        while self.table.len() > 0 && rounds < DRAIN_ROUNDS {
-            if !matches!(self.sleep(Some(DRAIN_ROUND)), Ok(Slept::UntilWoken)) {
-                rounds += 1;
-                self.cancel_all();
-            }
-            self.finished.clear();
-        }
-        if self.table.len() == 0 {
-            // What is held is free at once, and not when the kernel comes round to it.
-            let _ = self.uring.submitter().unregister_files();
-        }
-        mem::forget(mem::replace(&mut self.table, Table::new()));
-    }
-}
-
-impl<T> Completion<T> {
-    fn new(held: Held<T>, entry: &cqueue::Entry) -> Completion<T> {
-        let Held { op, payload, vectors } = held;
-        drop(vectors);
-        let result = match u32::try_from(entry.result()) {
-            Ok(count) => Ok(count),
-            Err(_) => Err(io::Error::from_raw_os_error(entry.result().wrapping_neg())),
-        };
-        match op {
-            Op::Open { .. } => Self::of_open(payload, op, result),
-            _ => Completion { payload, op, result, opened: None },
-        }
-    }
-
-    fn of_open(payload: T, op: Op, result: io::Result<u32>) -> Completion<T> {
-        // SAFETY: the kernel has just opened it for this operation, and nobody else knows it.
-        let own = |fd: u32| unsafe { OwnedFd::from_raw_fd(fd.cast_signed()) };
-        let (result, opened) = match result {
-            Ok(fd) => (Ok(0), Some(own(fd))),
-            Err(error) => (Err(error), None),
-        };
-        Completion { payload, op, result, opened }
     }
 }

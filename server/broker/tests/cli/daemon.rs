@@ -9,6 +9,7 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::broker::{BrokerProcess, Directory, run, start_command};
+use crate::large_hosts::wrapped;
 use crate::member::GroupMember;
 use crate::{printed, refused, text};
 
@@ -80,34 +81,15 @@ fn a_group_id_cannot_forge_a_log_line() {
     assert!(!log.contains("\n2026-01-01T00:00:00Z") && !log.contains('\u{1b}'), "{log}");
 }
 
-/// Runs a program under a seccomp filter that fails one system call: NUMBER ERRNO PROGRAM...
-const DENY: &str = r#"
-import ctypes, os, struct, sys
-LOAD, IF_EQUAL, RETURN, ERRNO, ALLOW = 0x20, 0x15, 0x06, 0x50000, 0x7FFF0000
-NO_NEW_PRIVS, SET_SECCOMP, FILTER = 38, 22, 2
-number, errno = map(int, sys.argv[1:3])
-steps = [(LOAD, 0, 0, 0), (IF_EQUAL, 0, 1, number), (RETURN, 0, 0, ERRNO | errno),
-         (RETURN, 0, 0, ALLOW)]
-code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
-program = ctypes.create_string_buffer(struct.pack("HP", len(steps), ctypes.addressof(code)))
-prctl = ctypes.CDLL(None).prctl
-prctl.argtypes = [ctypes.c_int] + [ctypes.c_ulong] * 4
-assert prctl(NO_NEW_PRIVS, 1, 0, 0, 0) == 0
-assert prctl(SET_SECCOMP, FILTER, ctypes.addressof(program), 0, 0) == 0
-os.execv(sys.argv[3], sys.argv[3:])
-"#;
+/// Runs a command under a seccomp filter.
+pub(crate) const SECCOMP: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/seccomp");
 
 const EPERM: u32 = 1;
 const ENOSYS: u32 = 38;
 
-fn run_denied(start: &Command, number: u32, errno: u32) -> Output {
-    let mut denied = Command::new("python3");
-    denied.args(["-c", DENY, &number.to_string(), &errno.to_string()]);
-    denied.arg(start.get_program()).args(start.get_args());
-    for (name, _) in start.get_envs() {
-        denied.env_remove(name);
-    }
-    run(denied, b"")
+fn run_denied(mut start: Command, number: u32, errno: u32) -> Output {
+    start.args(["--set", "io.backend=io_uring"]);
+    run(wrapped(&[SECCOMP, &format!("{number}:{errno}")], start), b"")
 }
 
 #[test]
@@ -124,7 +106,7 @@ fn a_denied_system_call_is_named_with_its_remedy() {
         (fsync, EPERM, "syncing "),
     ] {
         let directory = Directory::new();
-        let output = run_denied(&start_command(&directory, "127.0.0.1:0"), number, errno);
+        let output = run_denied(start_command(&directory, "127.0.0.1:0"), number, errno);
         let code = if number == set_affinity + 1 { 2 } else { 1 };
         refused(&output, code, &[said, "seccomp"]);
         let log = text(&output.stderr);
@@ -145,7 +127,7 @@ fn a_denied_listener_is_not_blamed_on_its_address() {
         let directory = Directory::new();
         let mut start = start_command(&directory, "127.0.0.1:0");
         start.args(["--set", &format!("http.listener={http}")]);
-        let output = run_denied(&start, number, errno);
+        let output = run_denied(start, number, errno);
         refused(&output, 1, &[said, "seccomp"]);
         assert!(!text(&output.stderr).contains("another address"), "{output:?}");
     }

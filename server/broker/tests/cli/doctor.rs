@@ -192,7 +192,12 @@ fn this_host_passes_and_keeps_no_trace() {
     let mut doctor = corelog();
     doctor.args(["doctor", "-o", "json", "--data-dir"]).arg(directory.0.join("new"));
     let report = json(run(doctor, b""));
-    expect(report["findings"].as_array().expect("findings"), "io_uring", "ok", "a ring works");
+    expect(
+        report["findings"].as_array().expect("findings"),
+        "io_uring",
+        "ok",
+        "backend is io_uring",
+    );
     assert_eq!(fs::read_dir(&directory.0).expect("it exists").count(), 0);
 }
 

@@ -60,7 +60,7 @@ fn batch(partition: i32, bytes: usize) -> Bytes {
 }
 
 /// Appends one batch to each partition.
-fn produce(broker: &BrokerProcess, topic: &str, partitions: Range<i32>, bytes: usize) {
+pub(crate) fn produce(broker: &BrokerProcess, topic: &str, partitions: Range<i32>, bytes: usize) {
     let data = |index| PartitionProduceData { index, records: Some(batch(index, bytes)) };
     let partition_data = partitions.map(data).collect();
     let topic = TopicProduceData { name: topic.to_owned().into(), partition_data, ..default() };
@@ -79,7 +79,12 @@ fn fetch_request(partition: i32, fetch_offset: i64, session_epoch: i32) -> Fetch
 }
 
 /// Checks that each partition of `t` has exactly `batches` batches, on a connection of its own.
-fn check_records(broker: &BrokerProcess, partitions: Range<i32>, batches: i64, bytes: usize) {
+pub(crate) fn check_records(
+    broker: &BrokerProcess,
+    partitions: Range<i32>,
+    batches: i64,
+    bytes: usize,
+) {
     /// The broker sets the fields before the checksum.
     const CHECKSUM_AT: usize = 17;
     for partition in partitions {
@@ -228,6 +233,10 @@ fn records_and_groups_survive_kills_and_restarts_with_64_and_128_shards() {
 
 #[test]
 fn a_broker_that_can_create_no_thread_keeps_serving() {
+    ["io_uring", "epoll"].into_iter().for_each(serve_without_threads);
+}
+
+fn serve_without_threads(backend: &str) {
     const SHARDS: i32 = 4;
     // The limit does not apply to root. The capability lets `nobody` use the build directory.
     let user: &[&str] = match geteuid().is_root() {
@@ -247,6 +256,7 @@ fn a_broker_that_can_create_no_thread_keeps_serving() {
     for batches in [2, 4] {
         let mut command = start_command(&directory, "127.0.0.1:0");
         command.args(["--set", &format!("shards.per.core={SHARDS}")]);
+        command.args(["--set", &format!("io.backend={backend}")]);
         let broker = BrokerProcess::spawn(wrapped(user, command));
         let mut limit = Command::new("prlimit");
         limit.args(["--nproc=1", "--pid", &broker.pid().to_string()]);
@@ -261,7 +271,8 @@ fn a_broker_that_can_create_no_thread_keeps_serving() {
         check_records(&broker, 0..SHARDS, batches, DIRECT);
         let (status, log) = broker.terminate();
         assert!(status.success() && !log.contains("ERROR"), "{log}");
-        let is_warning = |line: &str| line.contains("io_uring worker") && line.contains("TasksMax");
+        let is_warning =
+            |line: &str| line.contains(&format!("{backend} worker")) && line.contains("TasksMax");
         assert!(log.lines().any(is_warning), "{log}");
     }
 }

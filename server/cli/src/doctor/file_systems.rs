@@ -26,7 +26,7 @@ pub(super) fn check(deployment: &Deployment) -> Vec<Finding> {
     for (index, directory) in deployment.directories.iter().enumerate() {
         let (before, path) = (findings.len(), directory.path.display());
         if deployment.host.is_live() {
-            findings.extend(direct_write(directory));
+            findings.extend(direct_write(deployment, directory));
         }
         let Some(mount) = &directory.mount else {
             findings.push(Finding::unknown(CHECK, format!("no mount of {path} is visible")));
@@ -47,9 +47,12 @@ pub(super) fn check(deployment: &Deployment) -> Vec<Finding> {
 }
 
 /// The test write of a start. A missing directory is not created.
-fn direct_write(directory: &DataDirectory) -> Option<Finding> {
+fn direct_write(deployment: &Deployment, directory: &DataDirectory) -> Option<Finding> {
     let (path, tested) = (&directory.path, directory.nearest_existing());
-    let refusal = corelog_daemon::preflight_directory(tested)?;
+    let refusal = match corelog_daemon::preflight_directory(&deployment.config, tested) {
+        Ok(buffered) => return buffered.map(|it| Finding::warning(CHECK, it.what, it.remedy)),
+        Err(refusal) => refusal,
+    };
     let owner = path.metadata().map_or(0, |metadata| metadata.uid());
     let is_denied = access(tested, Access::WRITE_OK | Access::EXEC_OK) == Err(Errno::ACCESS);
     if is_denied && owner != 0 && owner != geteuid().as_raw() {

@@ -38,7 +38,9 @@ fn version(host: &Host) -> Finding {
         }
         Some(_) => Finding::warning(
             Check::Kernel,
-            format!("Linux {release} is older than 6.1, and works only with a backported io_uring"),
+            format!(
+                "Linux {release} is older than 6.1, is not tested, and may be limited to epoll"
+            ),
             "install Linux 6.1 or newer",
         ),
     }
@@ -56,8 +58,12 @@ fn preflight(deployment: &Deployment) -> Vec<Finding> {
         Finding::error(check, refusal)
     });
     let mut findings: Vec<Finding> = errors.collect();
+    findings.extend(found.backend.map(|backend| match found.fallback {
+        Some(why) => Finding::warning(Check::IoUring, why.what, why.remedy),
+        None => Finding::ok(Check::IoUring, format!("the I/O backend is {backend}")),
+    }));
     if findings.iter().all(|finding| finding.check != Check::IoUring) {
-        findings.push(Finding::ok(Check::IoUring, "a ring works, with all required operations"));
+        findings.push(Finding::unknown(Check::IoUring, "the limits allow no start"));
     }
     let shards = counted(deployment.config.layout().shards, "shard");
     findings.extend(found.connections.map(|connections| {

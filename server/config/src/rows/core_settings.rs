@@ -23,6 +23,16 @@ pub(crate) const SHARDS: &[Setting] = &[
         "Microseconds that a shard may poll before it sleeps, while requests keep coming. This \
          trades processor time for latency; 0 is never.",
     ),
+    row("io.backend", Kind::Choice(&["auto", "io_uring", "epoll"])).default("auto").doc(
+        "`auto` is io_uring where the host allows it; `io_uring` refuses to start elsewhere. \
+         There `auto` falls back to epoll and a thread pool, as under Docker's defaults. \
+         Durability and files are the same with both.",
+    ),
+    row("io.direct", Kind::Choice(&["required", "preferred", "never"])).default("required").doc(
+        "Whether data directories need O_DIRECT. With `preferred`, which `--dev` sets, a directory \
+         without O_DIRECT is written through the page cache; with `never`, every directory is. \
+         That is slower, and keeps every sync.",
+    ),
     row("shards.per.core", int(1, 128).of(Unit::Count)).default("1").doc(
         "The shards on each core, to test many shards on few cores. Each has the memory and the \
          journal of a core.",

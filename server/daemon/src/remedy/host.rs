@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use corelog_drive::Obstacle;
+use corelog_drive::{IoChoice, Obstacle};
 
 use super::system;
 use crate::refusal::Refusal;
@@ -12,7 +12,31 @@ const ALLOW_IO_URING: &str = "in a container, use a seccomp profile that allows 
                               io_uring_enter and io_uring_register, or `--security-opt \
                               seccomp=unconfined`; under systemd, add them to SystemCallFilter=";
 const OTHER_FILE_SYSTEM: &str = "choose a directory on a local ext4 or XFS file system with \
-                                 --data-dir; tmpfs and network file systems cannot be used";
+                                 --data-dir, or allow slower writes through the page cache with \
+                                 `io.direct=preferred`";
+
+/// Why a run is on epoll, unless the settings ask for that.
+pub(crate) fn of_fallback(io: &IoChoice) -> Option<Refusal> {
+    let all = io.obstacles.iter().map(of_obstacle);
+    let (causes, remedies): (Vec<_>, Vec<_>) = all.map(|one| (one.what, one.remedy)).unzip();
+    let (causes, remedies) = (causes.join("; "), remedies.join("; "));
+    (!io.obstacles.is_empty()).then(|| {
+        Refusal::new(
+            format!("the I/O backend is epoll, which is as durable but slower: {causes}"),
+            format!("set `io.backend=epoll` to accept that, or for io_uring: {remedies}"),
+        )
+    })
+}
+
+pub(crate) fn of_buffering(directory: &Path) -> Refusal {
+    Refusal::new(
+        format!(
+            "{} is written through the page cache, which keeps every sync but is slower",
+            directory.display()
+        ),
+        "for O_DIRECT, use a local ext4 or XFS file system and `io.direct=required`",
+    )
+}
 
 pub(super) fn of_obstacle(obstacle: &Obstacle) -> Refusal {
     match obstacle {

@@ -12,6 +12,7 @@ use corelog_drive::RunError;
 
 use super::refusal::Refusal;
 pub use cluster::word as shell_word;
+pub(super) use host::{of_buffering, of_fallback};
 pub(super) use system::listen_remedy;
 
 /// Why the broker did not start or could not go on; one refusal for each cause, at least one.

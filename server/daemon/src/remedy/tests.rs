@@ -42,7 +42,7 @@ fn hosts() {
         (Obstacle::IoUringTooOld, "too old", "Linux 6.1"),
         (Obstacle::OperationMissing { name: "IORING_OP_SPLICE" }, "_SPLICE", "Linux 6.1"),
         (Obstacle::IoUringFailed(os(12)), "Cannot allocate memory", "RLIMIT_MEMLOCK"),
-        (Obstacle::DirectWritesRefused { directory: "/d".into() }, "of /d does not", "tmpfs"),
+        (Obstacle::DirectWritesRefused { directory: "/d".into() }, "of /d does not", "io.direct"),
         (
             Obstacle::DirectoryUnusable { directory: "/d".into(), error: os(EACCES) },
             "/d: Permission denied",

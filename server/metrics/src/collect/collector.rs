@@ -40,6 +40,7 @@ pub struct NodeScrape {
 
 /// All that a scrape has found.
 pub struct Scrape {
+    pub(crate) backend: &'static str,
     pub problems: Vec<Problem>,
     pub(crate) findings: Findings,
     pub summary: Summary,
@@ -211,6 +212,7 @@ impl Collector {
         previous.averages = averages.clone();
         previous.request_times.advance(traffic.seconds, snapshots.iter().map(|one| &one.totals));
         Ok(Scrape {
+            backend: shards.backend,
             findings: self.findings().await,
             averages,
             request_times: previous.request_times.clone(),

@@ -19,6 +19,9 @@ pub(super) const FAMILIES: &[Family] = &[
         .help("Always 1; the labels say which node this is. `cluster` is empty without a broker.")
         .of(info)
         .of_node(info_without_broker),
+    gauge("corelog_io_backend_info", &["backend"])
+        .help("Always 1; `backend` is `io_uring`, or the slower `epoll`.")
+        .of(|s, out| out.add(&[&s.backend], 1)),
     gauge("corelog_uptime_seconds", &[])
         .help("Time since the start.")
         .of(|s, out| out.add(&[], s.summary.uptime_seconds)),

@@ -128,6 +128,7 @@ impl Loads {
             return Ok(file);
         }
         let access = if is_direct { Access::ReadDirect } else { Access::Read };
+        let access = self.layouts.of(segment).access(access);
         let file =
             Arc::new(file::open(&self.layouts.segment(segment), access, Existence::Present)?);
         // If this fails, the kernel only reads more than it should.

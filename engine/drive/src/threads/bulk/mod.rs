@@ -25,7 +25,7 @@ use corelog_core::io::effect::{ReadIndex, WriteSegment};
 use corelog_core::io::event::Outcome;
 use corelog_os::SharedFd;
 use corelog_os::cpu::{CoreId, pin_current_thread};
-use corelog_os::ring::{Completion, Ring, WorkerLimits};
+use corelog_os::ring::{Backend, Completion, Ring, WorkerLimits};
 use crossbeam_queue::SegQueue;
 
 use crate::clock::Clock;
@@ -59,6 +59,7 @@ const MAX_COMMANDS: usize = 64;
 
 /// What a bulk thread is started with.
 pub(crate) struct BulkSetup {
+    pub(crate) backend: Backend,
     pub(crate) shard: ShardId,
     pub(crate) layouts: Layouts,
     /// The directory's lock, which lasts as long as this thread's writes.
@@ -214,11 +215,11 @@ struct BulkWorker {
 impl BulkWorker {
     fn new(setup: BulkSetup, commands: BulkThread) -> io::Result<BulkWorker> {
         pin_current_thread(&setup.cores)?;
-        let mut ring = Ring::new(RING_ENTRIES)?;
+        let mut ring = Ring::new(setup.backend, RING_ENTRIES)?;
         ring.hold(&setup.lock)?;
         ring.limit_workers(WORKERS)?;
         ring.place_workers(&setup.cores)?;
-        ring.watch(commands.0.waker.descriptor());
+        ring.watch(commands.0.waker.descriptor())?;
         Ok(BulkWorker {
             loads: Loads::new(setup.layouts.clone(), setup.chunks, commands.0.verified.clone()),
             commands,
@@ -230,7 +231,7 @@ impl BulkWorker {
                 setup.clock,
                 setup.open_files,
             ),
-            transfers: Transfers::new(setup.pipes, setup.clock),
+            transfers: Transfers::new(setup.layouts.clone(), setup.pipes, setup.clock),
             clock: setup.clock,
             layout: setup.layouts.own().clone(),
             mailbox: setup.mailbox,
@@ -371,17 +372,22 @@ mod tests {
 
     #[test]
     fn both_rings_of_a_shard_hold_the_directorys_lock() {
+        Backend::ALL.into_iter().for_each(check_lock);
+    }
+
+    fn check_lock(backend: Backend) {
         let mailbox = Arc::new(Mailbox::new().expect("eventfd"));
         let cores = allowed_cores().expect("affinity");
         let only =
             |layout: &Layout| Layouts { all: [layout.clone()].into(), own: Default::default() };
         let ring = |layout: &Layout, lock: SharedFd| {
-            ShardRing::new(only(layout), &lock, &cores, mailbox.clone(), 1 << 20, 1)
+            ShardRing::new(backend, only(layout), &lock, &cores, mailbox.clone(), 1 << 20, 1)
                 .expect("a ring")
         };
         assert!(outlasts(ring, drop));
         let bulk = |layout: &Layout, lock: SharedFd| {
             BulkThread::start(BulkSetup {
+                backend,
                 shard: ShardId(0),
                 layouts: only(layout),
                 lock,

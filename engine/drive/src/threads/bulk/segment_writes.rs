@@ -317,6 +317,7 @@ mod tests {
     use corelog_core::journal::commit::Seq;
     use corelog_mem::SlabWriter;
     use corelog_os::event::EventFd;
+    use corelog_os::ring::Backend;
 
     use crate::testdir::TestDir;
 
@@ -391,115 +392,129 @@ mod tests {
 
     #[test]
     fn a_truncation_between_the_size_check_and_the_write_fails_the_write() {
-        const REACH: u64 = 8 * BLOCK as u64;
-        let rows = [(REACH, REACH + 4096), (4096, 4096), (0, 0)];
-        for durability in [Durability::AtBarrier, Durability::Durable(Seq(1))] {
-            for (left, size) in rows {
-                let dir = TestDir::new();
-                let (layout, mailbox) = (Layout::new(dir.path()), Mailbox::new().expect("eventfd"));
-                let file = segment_file::open(&layout, SEGMENT, 0).0.expect("a file");
-                std::fs::write(layout.segment(SEGMENT), [7; REACH as usize]).expect("written");
-                let mut segments =
-                    SegmentWrites::new(layout, mailbox.into(), Arc::default(), Clock::start(), 1);
-                let (mut ring, bytes) =
-                    (Ring::new(8).expect("a ring"), write_of(&[1]).pieces.into());
-                let (id, segment) = (EffectId(1), SEGMENT);
-                segments.start(
-                    WriteSegment { id, segment, at: REACH, bytes, durability, reach: REACH },
-                    &mut ring,
-                );
-                // The kernel gets the write only with the first wait.
-                file::truncate(&file, left).expect("truncated");
-                finish(&mut segments, &mut ring);
-                let has_failed = matches!(
-                    segments.mailbox.pop(),
-                    Some(MailboxMessage::EffectDone(_, Outcome::Failed(Failure::Short)))
-                );
-                assert_eq!(
-                    (has_failed, file::status(&file).expect("open").size),
-                    (left < REACH, size)
-                );
+        for backend in Backend::ALL {
+            const REACH: u64 = 8 * BLOCK as u64;
+            let rows = [(REACH, REACH + 4096), (4096, 4096), (0, 0)];
+            for durability in [Durability::AtBarrier, Durability::Durable(Seq(1))] {
+                for (left, size) in rows {
+                    let dir = TestDir::new();
+                    let (layout, mailbox) =
+                        (Layout::new(dir.path()), Mailbox::new().expect("eventfd"));
+                    let file = segment_file::open(&layout, SEGMENT, 0).0.expect("a file");
+                    std::fs::write(layout.segment(SEGMENT), [7; REACH as usize]).expect("written");
+                    let mut segments = SegmentWrites::new(
+                        layout,
+                        mailbox.into(),
+                        Arc::default(),
+                        Clock::start(),
+                        1,
+                    );
+                    let (mut ring, bytes) =
+                        (Ring::new(backend, 8).expect("a ring"), write_of(&[1]).pieces.into());
+                    let (id, segment) = (EffectId(1), SEGMENT);
+                    segments.start(
+                        WriteSegment { id, segment, at: REACH, bytes, durability, reach: REACH },
+                        &mut ring,
+                    );
+                    // The kernel gets the write only with the first wait.
+                    file::truncate(&file, left).expect("truncated");
+                    finish(&mut segments, &mut ring);
+                    let has_failed = matches!(
+                        segments.mailbox.pop(),
+                        Some(MailboxMessage::EffectDone(_, Outcome::Failed(Failure::Short)))
+                    );
+                    assert_eq!(
+                        (has_failed, file::status(&file).expect("open").size),
+                        (left < REACH, size)
+                    );
+                }
             }
         }
     }
 
     #[test]
     fn a_file_is_synced_for_one_write_at_a_time() {
-        let dir = TestDir::new();
-        let mailbox = Arc::new(Mailbox::new().expect("eventfd"));
-        let layout = Layout::new(dir.path());
-        let mut segments = SegmentWrites::new(layout, mailbox, Arc::default(), Clock::start(), 1);
-        let mut ring = Ring::new(8).expect("a ring");
-        for id in (0..3).map(EffectId) {
-            let write = SegmentWrite { id, then: Then::Sync, ..write_of(&[1]) };
-            segments.in_flight.push((id, SEGMENT, Durability::Durable(Seq(1))));
-            segments.complete(write, Ok(BLOCK as u32), &mut ring);
-        }
-        for left in (0..3).rev() {
-            assert_eq!(segments.syncing[&SEGMENT].len(), left, "all but one wait");
-            while segments.in_flight() > left {
-                ring.wait(None).expect("wait");
-                for done in ring.completions().collect::<Vec<_>>() {
-                    let BulkOp::Write(write) = done.payload else { panic!("only syncs") };
-                    segments.complete(write, done.result, &mut ring);
+        for backend in Backend::ALL {
+            let dir = TestDir::new();
+            let mailbox = Arc::new(Mailbox::new().expect("eventfd"));
+            let layout = Layout::new(dir.path());
+            let mut segments =
+                SegmentWrites::new(layout, mailbox, Arc::default(), Clock::start(), 1);
+            let mut ring = Ring::new(backend, 8).expect("a ring");
+            for id in (0..3).map(EffectId) {
+                let write = SegmentWrite { id, then: Then::Sync, ..write_of(&[1]) };
+                segments.in_flight.push((id, SEGMENT, Durability::Durable(Seq(1))));
+                segments.complete(write, Ok(BLOCK as u32), &mut ring);
+            }
+            for left in (0..3).rev() {
+                assert_eq!(segments.syncing[&SEGMENT].len(), left, "all but one wait");
+                while segments.in_flight() > left {
+                    ring.wait(None).expect("wait");
+                    for done in ring.completions().collect::<Vec<_>>() {
+                        let BulkOp::Write(write) = done.payload else { panic!("only syncs") };
+                        segments.complete(write, done.result, &mut ring);
+                    }
                 }
             }
+            assert!(segments.syncing.is_empty());
         }
-        assert!(segments.syncing.is_empty());
     }
 
     #[test]
     fn a_preallocated_write_is_its_own_sync_unless_another_is_under_way() {
-        // Preallocated blocks, writes, and an operation with its errno; then all operations
-        // (Durable write, plain Write, Sync) and the failure of the last write.
-        let rows = [
-            (1, 1, None, "D", None),
-            (0, 1, None, "SW", None),
-            (2, 2, None, "DSW", None),
-            (1, 1, Some(('D', 5)), "D", Some(Failure::Lost)),
-            (1, 1, Some(('D', 28)), "D", Some(Failure::Lost)),
-            (1, 1, Some(('D', 1)), "D", Some(Failure::Io(1))),
-            (0, 1, Some(('W', 5)), "W", Some(Failure::Io(5))),
-            (2, 2, Some(('S', 5)), "DSW", Some(Failure::Lost)),
-        ];
-        for (blocks, writes, failing, expected, expected_failure) in rows {
-            let dir = TestDir::new();
-            let (layout, mailbox) = (Layout::new(dir.path()), Mailbox::new().expect("eventfd"));
-            let file = segment_file::open(&layout, SEGMENT, 0).0.expect("a file");
-            file::truncate(&file, blocks * BLOCK as u64).expect("extended");
-            let mut segments =
-                SegmentWrites::new(layout, mailbox.into(), Arc::default(), Clock::start(), 1);
-            let (mut ring, mut kinds) = (Ring::new(8).expect("a ring"), Vec::new());
-            for number in 0..writes {
-                let (id, at) = (EffectId(number), number * BLOCK as u64);
-                let (bytes, durability) =
-                    (write_of(&[1]).pieces.into(), Durability::Durable(Seq(1)));
-                let write = WriteSegment { id, segment: SEGMENT, at, bytes, durability, reach: 0 };
-                segments.start(write, &mut ring);
-            }
-            while segments.in_flight() > 0 {
-                ring.wait(None).expect("wait");
-                for done in ring.completions().collect::<Vec<_>>() {
-                    let BulkOp::Write(write) = done.payload else { panic!("only writes") };
-                    let kind = match done.op {
-                        Op::WriteVectored { syncs: true, .. } => 'D',
-                        Op::WriteVectored { .. } => 'W',
-                        _ => 'S',
-                    };
-                    kinds.push(kind);
-                    let errno = failing.filter(|(failing, _)| *failing == kind);
-                    let error = errno.map(|(_, errno)| io::Error::from_raw_os_error(errno));
-                    segments.complete(write, error.map_or(done.result, Err), &mut ring);
+        for backend in Backend::ALL {
+            // Preallocated blocks, writes, and an operation with its errno; then all operations
+            // (Durable write, plain Write, Sync) and the failure of the last write.
+            let rows = [
+                (1, 1, None, "D", None),
+                (0, 1, None, "SW", None),
+                (2, 2, None, "DSW", None),
+                (1, 1, Some(('D', 5)), "D", Some(Failure::Lost)),
+                (1, 1, Some(('D', 28)), "D", Some(Failure::Lost)),
+                (1, 1, Some(('D', 1)), "D", Some(Failure::Io(1))),
+                (0, 1, Some(('W', 5)), "W", Some(Failure::Io(5))),
+                (2, 2, Some(('S', 5)), "DSW", Some(Failure::Lost)),
+            ];
+            for (blocks, writes, failing, expected, expected_failure) in rows {
+                let dir = TestDir::new();
+                let (layout, mailbox) = (Layout::new(dir.path()), Mailbox::new().expect("eventfd"));
+                let file = segment_file::open(&layout, SEGMENT, 0).0.expect("a file");
+                file::truncate(&file, blocks * BLOCK as u64).expect("extended");
+                let mut segments =
+                    SegmentWrites::new(layout, mailbox.into(), Arc::default(), Clock::start(), 1);
+                let (mut ring, mut kinds) = (Ring::new(backend, 8).expect("a ring"), Vec::new());
+                for number in 0..writes {
+                    let (id, at) = (EffectId(number), number * BLOCK as u64);
+                    let (bytes, durability) =
+                        (write_of(&[1]).pieces.into(), Durability::Durable(Seq(1)));
+                    let write =
+                        WriteSegment { id, segment: SEGMENT, at, bytes, durability, reach: 0 };
+                    segments.start(write, &mut ring);
                 }
+                while segments.in_flight() > 0 {
+                    ring.wait(None).expect("wait");
+                    for done in ring.completions().collect::<Vec<_>>() {
+                        let BulkOp::Write(write) = done.payload else { panic!("only writes") };
+                        let kind = match done.op {
+                            Op::WriteVectored { syncs: true, .. } => 'D',
+                            Op::WriteVectored { .. } => 'W',
+                            _ => 'S',
+                        };
+                        kinds.push(kind);
+                        let errno = failing.filter(|(failing, _)| *failing == kind);
+                        let error = errno.map(|(_, errno)| io::Error::from_raw_os_error(errno));
+                        segments.complete(write, error.map_or(done.result, Err), &mut ring);
+                    }
+                }
+                kinds.sort_unstable();
+                let failure = match std::iter::from_fn(|| segments.mailbox.pop()).last() {
+                    Some(MailboxMessage::EffectDone(_, Outcome::Failed(failure))) => Some(failure),
+                    Some(MailboxMessage::EffectDone(_, Outcome::Done)) => None,
+                    other => panic!("{other:?}"),
+                };
+                assert_eq!((&*String::from_iter(kinds), failure), (expected, expected_failure));
+                assert!(segments.syncing.is_empty());
             }
-            kinds.sort_unstable();
-            let failure = match std::iter::from_fn(|| segments.mailbox.pop()).last() {
-                Some(MailboxMessage::EffectDone(_, Outcome::Failed(failure))) => Some(failure),
-                Some(MailboxMessage::EffectDone(_, Outcome::Done)) => None,
-                other => panic!("{other:?}"),
-            };
-            assert_eq!((&*String::from_iter(kinds), failure), (expected, expected_failure));
-            assert!(segments.syncing.is_empty());
         }
     }
 
@@ -535,17 +550,20 @@ mod tests {
 
     #[test]
     fn a_new_name_is_noted_though_its_first_write_fails() {
-        let dir = TestDir::new();
-        let mailbox = Arc::new(Mailbox::new().expect("eventfd"));
-        let written = Arc::new(UnsyncedFiles::default());
-        let layout = Layout::new(dir.path());
-        let mut segments = SegmentWrites::new(layout, mailbox, written.clone(), Clock::start(), 1);
-        let mut ring = Ring::new(8).expect("a ring");
-        // Not a whole block: the kernel refuses it, in a file that is there by now.
-        write(&mut segments, &mut ring, BLOCK / 3);
-        assert!(!written.covers(SEGMENT));
-        write(&mut segments, &mut ring, BLOCK);
-        assert!(written.covers(SEGMENT));
-        assert_eq!(written.names(), Names::Changed);
+        for backend in Backend::ALL {
+            let dir = TestDir::new();
+            let mailbox = Arc::new(Mailbox::new().expect("eventfd"));
+            let written = Arc::new(UnsyncedFiles::default());
+            let layout = Layout::new(dir.path());
+            let mut segments =
+                SegmentWrites::new(layout, mailbox, written.clone(), Clock::start(), 1);
+            let mut ring = Ring::new(backend, 8).expect("a ring");
+            // Not a whole block: the kernel refuses it, in a file that is there by now.
+            write(&mut segments, &mut ring, BLOCK / 3);
+            assert!(!written.covers(SEGMENT));
+            write(&mut segments, &mut ring, BLOCK);
+            assert!(written.covers(SEGMENT));
+            assert_eq!(written.names(), Names::Changed);
+        }
     }
 }

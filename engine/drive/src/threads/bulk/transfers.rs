@@ -14,7 +14,7 @@ use corelog_core::id::Instant;
 use corelog_os::net::Rest;
 use corelog_os::ring::{Op, Readiness, Ring};
 use corelog_os::splice::{self, Progress};
-use corelog_os::{SharedFd, pagecache};
+use corelog_os::{SharedFd, file, pagecache};
 
 use super::BulkOp;
 use super::file_range::FileRange;
@@ -23,6 +23,7 @@ use super::pipes::{LARGE_BYTES, Pipe, Pipes};
 use super::progress::TransferProgress;
 use crate::clock::Clock;
 use crate::runtime::oneshot::Sender;
+use crate::storage::layout::Layouts;
 use crate::transport::Transport;
 
 /// Bytes of each page cache lookup, when the cache holds only part of a range.
@@ -30,6 +31,9 @@ const PROBE_BYTES: u32 = 128 << 10;
 
 /// Bytes that the kernel's workers read at a time.
 const READ_BYTES: usize = 512 << 10;
+
+/// Bytes that are copied at a time, where nothing is spliced.
+const COPY_BYTES: u64 = 128 << 10;
 
 /// Milliseconds that a pipe may wait for a socket that takes nothing.
 const PIPE_TIMEOUT_MS: u64 = 20;
@@ -127,6 +131,9 @@ impl ActiveTransfer {
 
 /// All transfers of a shard. A transfer is named by its place in `active`.
 pub(super) struct Transfers {
+    layouts: Layouts,
+    /// The buffer of [`copy`](Self::copy).
+    copied: Vec<u8>,
     active: Vec<Option<ActiveTransfer>>,
     free: Vec<usize>,
     /// Those that can take a step.
@@ -143,8 +150,10 @@ pub(super) struct Transfers {
 }
 
 impl Transfers {
-    pub(super) fn new(pool: Arc<Pipes>, clock: Clock) -> Transfers {
+    pub(super) fn new(layouts: Layouts, pool: Arc<Pipes>, clock: Clock) -> Transfers {
         Transfers {
+            layouts,
+            copied: Vec::new(),
             active: Vec::new(),
             free: Vec::new(),
             ready: VecDeque::new(),
@@ -319,7 +328,10 @@ impl Transfers {
         };
         let (cached, now) = (cached(file, range), self.clock.instant());
         if cached > 0 || now < transfer.reloaded_until {
-            return self.fill_pipe(number, cached, ring);
+            return match self.layouts.of(range.segment).is_buffered() {
+                true => self.copy(number, ring),
+                false => self.fill_pipe(number, cached, ring),
+            };
         }
         let rest = transfer.request.parts.iter().skip(1).map_while(|part| match part {
             TransferPart::Memory(bytes) => Some(bytes.clone()),
@@ -331,6 +343,24 @@ impl Transfers {
         let load = Load { range, rest: rest.collect(), has_memory: false };
         transfer.step = TransferStep::Filling;
         loads.start(load, Requester::Transfer(number), now);
+    }
+
+    /// Sends a copy of cached bytes, since a buffered write would change pages that a socket holds.
+    fn copy(&mut self, number: usize, ring: &mut Ring<BulkOp>) {
+        let transfer = self.active[number].as_ref().expect("the transfer is ready");
+        let Some(TransferPart::File { file, range }) = transfer.request.parts.front() else {
+            unreachable!("a file range is next");
+        };
+        self.copied.resize(range.len().min(COPY_BYTES) as usize, 0);
+        match file::read_at(file, &mut self.copied, range.at) {
+            Ok(0) => self.end(number, Err(TransferError::FileEnded)),
+            Ok(count) => {
+                let rest = transfer.rest(count as u64);
+                let sent = transfer.request.transport.send(&self.copied[..count], rest);
+                self.sent(number, sent, ring);
+            }
+            Err(error) => self.end(number, Err(TransferError::File(error))),
+        }
     }
 
     /// Fills a pipe, when one is free: at once if the page cache holds `cached` bytes.

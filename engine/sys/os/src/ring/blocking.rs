@@ -1,4 +1,4 @@
-//! Performs an operation with a blocking system call, for when the kernel cannot create a worker.
+//! Performs an operation with a blocking system call: on epoll, or if io_uring has no worker.
 
 use std::io::{self, IoSlice};
 use std::os::fd::OwnedFd;

@@ -78,7 +78,7 @@ pub enum Op {
         /// For what.
         until: Readiness,
     },
-    /// Cancels this ring's earlier operations on a descriptor, which complete with ECANCELED.
+    /// Cancels this ring's earlier polls of a descriptor, which complete with ECANCELED.
     /// Counts them.
     Cancel {
         /// Which descriptor.

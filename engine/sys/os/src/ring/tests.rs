@@ -17,6 +17,7 @@ use corelog_mem::{SlabSlice, SlabWriter};
 use rustix::io::write;
 use rustix::net::sockopt;
 
+use super::uring::BLOCKING_OPS;
 use super::*;
 use crate::SharedFd;
 use crate::aligned::{AlignedBuf, BLOCK};
@@ -65,13 +66,27 @@ fn code<T>(done: &Completion<T>) -> Option<i32> {
     done.result.as_ref().err().and_then(io::Error::raw_os_error)
 }
 
-fn ring<T>() -> Ring<T> {
-    Ring::new(8).expect("ring")
+fn ring<T>(backend: Backend) -> Ring<T> {
+    Ring::new(backend, 8).expect("ring")
 }
 
-#[test]
-fn direct_writes_are_read_back_and_buffers_return() {
-    let mut ring = ring();
+impl<T> Ring<T> {
+    /// Operations submitted and not yet handed out.
+    fn in_flight(&self) -> usize {
+        match &self.0 {
+            Inner::Uring(uring) => uring.table.len() + uring.finished.len(),
+            Inner::Epoll(epoll) => epoll.in_flight(),
+        }
+    }
+
+    fn uring(&mut self) -> &mut Uring<T> {
+        let Inner::Uring(uring) = &mut self.0 else { panic!("this ring is on epoll") };
+        uring
+    }
+}
+
+fn direct_writes_are_read_back_and_buffers_return(backend: Backend) {
+    let mut ring = ring(backend);
     let dir = TestDir::new();
     let file = shared(&dir.file("a"), Access::WriteDurable, Existence::Either);
     let from =
@@ -97,9 +112,8 @@ fn direct_writes_are_read_back_and_buffers_return() {
     assert_eq!(ring.in_flight(), 0);
 }
 
-#[test]
-fn short_counts_are_passed_on() {
-    let mut ring = ring();
+fn short_counts_are_passed_on(backend: Backend) {
+    let mut ring = ring(backend);
     let dir = TestDir::new();
     fs::write(dir.file("a"), vec![5; BLOCK + 100]).expect("write");
     let file = shared(&dir.file("a"), Access::ReadDirect, Existence::Present);
@@ -114,15 +128,18 @@ fn short_counts_are_passed_on() {
     assert_eq!(run(&mut ring, read(BLOCK as u64, BLOCK)).result.ok(), Some(100));
     assert_eq!(run(&mut ring, read(2 * BLOCK as u64, BLOCK)).result.ok(), Some(0));
 
+    if backend == Backend::Epoll {
+        // `pwrite` takes no pipe.
+        return;
+    }
     let pipe = PipePair::new(65_536).expect("pipe");
     let from = filled(1 << 20, 0);
     let done = run(&mut ring, Op::Write { file: pipe.write_end(), at: 0, from });
     assert_eq!(done.result.expect("write"), 65_536);
 }
 
-#[test]
-fn the_kernels_errors_surface() {
-    let mut ring = ring();
+fn the_kernels_errors_surface(backend: Backend) {
+    let mut ring = ring(backend);
     let dir = TestDir::new();
     fs::write(dir.file("a"), vec![5; BLOCK]).expect("write");
     let file = shared(&dir.file("a"), Access::ReadDirect, Existence::Present);
@@ -143,13 +160,13 @@ fn the_kernels_errors_surface() {
 /// The completion of an operation that the kernel has failed with `code`, without performing it.
 fn after_error(ring: &mut Ring<()>, op: Op, code: i32) -> Completion<()> {
     let result = Err(io::Error::from_raw_os_error(code));
-    ring.finished.push_back(Completion { payload: (), op, result, opened: None });
+    ring.uring().finished.push_back(Completion { payload: (), op, result, opened: None });
     next(ring)
 }
 
 #[test]
 fn every_file_operation_that_lacked_a_worker_is_performed() {
-    let (dir, mut ring) = (TestDir::new(), ring());
+    let (dir, mut ring) = (TestDir::new(), ring(Backend::IoUring));
     let mut cancelled = |op| {
         let done = after_error(&mut ring, op, libc::ECANCELED);
         (done.result.expect("performed") as usize, done.op, done.opened)
@@ -181,7 +198,7 @@ fn every_file_operation_that_lacked_a_worker_is_performed() {
 
 #[test]
 fn only_a_missing_worker_is_retried_and_the_ring_is_used_again_later() {
-    let (dir, mut ring) = (TestDir::new(), ring());
+    let (dir, mut ring) = (TestDir::new(), ring(Backend::IoUring));
     let file = shared(&dir.file("f"), Access::Write, Existence::Either);
     let write = |file: &SharedFd| Op::Write { file: file.clone(), at: 0, from: filled(BLOCK, 1) };
     for (op, error) in [
@@ -198,14 +215,13 @@ fn only_a_missing_worker_is_retried_and_the_ring_is_used_again_later() {
     assert_eq!(code(&after_error(&mut ring, write(&full), libc::ECANCELED)), Some(libc::ENOSPC));
     for number in 0..=BLOCKING_OPS {
         ring.submit(write(&file), ());
-        assert_eq!(ring.table.len(), usize::from(number == BLOCKING_OPS), "{number}");
+        assert_eq!(ring.uring().table.len(), usize::from(number == BLOCKING_OPS), "{number}");
         assert_eq!(next(&mut ring).result.ok(), Some(BLOCK as u32));
     }
 }
 
-#[test]
-fn files_are_opened() {
-    let mut ring = ring();
+fn files_are_opened(backend: Backend) {
+    let mut ring = ring(backend);
     let dir = TestDir::new();
     let path = || CString::new(dir.file("a").as_os_str().as_bytes()).expect("no zero byte");
     let how = OpenHow { access: Access::WriteDirect, existence: Existence::Either };
@@ -221,9 +237,8 @@ fn files_are_opened() {
     assert_eq!((code(&done), done.opened.is_none()), (Some(libc::ENOENT), true));
 }
 
-#[test]
-fn a_thousand_operations_pass_through_a_ring_of_eight() {
-    let mut ring = ring();
+fn a_thousand_operations_pass_through_a_ring_of_eight(backend: Backend) {
+    let mut ring = ring(backend);
     let dir = TestDir::new();
     let file = shared(&dir.file("a"), Access::WriteDirect, Existence::Either);
     zero_fill(&file, 1000 * BLOCK as u64, Duration::ZERO).expect("fill");
@@ -253,9 +268,8 @@ fn a_thousand_operations_pass_through_a_ring_of_eight() {
     }
 }
 
-#[test]
-fn completions_not_taken_are_kept() {
-    let mut ring = ring();
+fn completions_not_taken_are_kept(backend: Backend) {
+    let mut ring = ring(backend);
     for _ in 0..3 {
         ring.submit(poll_ready(), ());
     }
@@ -269,25 +283,21 @@ fn completions_not_taken_are_kept() {
     ring.wait(None).expect("returns at once: nothing to wait for");
 }
 
-#[test]
-fn what_is_finished_keeps_a_wait_from_sleeping() {
-    let mut ring = ring();
+fn what_is_finished_keeps_a_wait_from_sleeping(backend: Backend) {
+    let mut ring = ring(backend);
     let (ours, _theirs) = UnixStream::pair().expect("pair");
     ring.submit(Op::Poll { fd: Arc::new(ours.into()), until: Readiness::Readable }, ());
     ring.submit(poll_ready(), ());
     ring.submit(poll_ready(), ());
     next(&mut ring);
-    while ring.finished.is_empty() {
-        ring.reap();
-    }
+    ring.completions().take(0).for_each(drop);
     let deadline = Instant::now() + 60 * SECOND;
     ring.wait(Some(60 * SECOND)).expect("wait");
     assert!(Instant::now() < deadline, "it slept until its timeout");
 }
 
-#[test]
-fn a_loop_that_never_waits_gets_every_completion() {
-    let mut ring = ring();
+fn a_loop_that_never_waits_gets_every_completion(backend: Backend) {
+    let mut ring = ring(backend);
     let dir = TestDir::new();
     let file = shared(&dir.file("a"), Access::WriteDirect, Existence::Either);
     for number in 0..100 {
@@ -304,9 +314,8 @@ fn a_loop_that_never_waits_gets_every_completion() {
     }
 }
 
-#[test]
-fn waiting_ends_after_its_time() {
-    let mut ring = ring();
+fn waiting_ends_after_its_time(backend: Backend) {
+    let mut ring = ring(backend);
     let (ours, _theirs) = UnixStream::pair().expect("pair");
     ring.submit(Op::Poll { fd: Arc::new(ours.into()), until: Readiness::Readable }, ());
     let start = Instant::now();
@@ -315,9 +324,8 @@ fn waiting_ends_after_its_time() {
     assert_eq!((ring.completions().count(), ring.in_flight()), (0, 1));
 }
 
-#[test]
-fn a_poll_completes_when_another_thread_makes_it_ready() {
-    let mut ring = ring();
+fn a_poll_completes_when_another_thread_makes_it_ready(backend: Backend) {
+    let mut ring = ring(backend);
     let wake = EventFd::new().expect("eventfd");
     let notifier = wake.clone();
     ring.submit(Op::Poll { fd: wake.descriptor(), until: Readiness::Readable }, ());
@@ -342,14 +350,18 @@ fn a_poll_completes_when_another_thread_makes_it_ready() {
     assert_ne!(done.result.expect("ready") & libc::POLLHUP as u32, 0);
 }
 
-#[test]
-fn each_write_to_a_watched_eventfd_ends_one_wait() {
-    let (mut ring, wake) = (ring::<()>(), EventFd::new().expect("eventfd"));
-    ring.watch(wake.descriptor());
+fn each_write_to_a_watched_eventfd_ends_one_wait(backend: Backend) {
+    let (mut ring, wake) = (ring::<()>(backend), EventFd::new().expect("eventfd"));
+    ring.watch(wake.descriptor()).expect("watched");
+    let fd = EventFd::new().expect("eventfd").descriptor();
+    ring.submit(Op::Poll { fd, until: Readiness::Readable }, ());
     let is_woken = |ring: &mut Ring<()>| {
         ring.flush().expect("flush");
         ring.completions().for_each(drop);
-        ring.watch.as_ref().is_some_and(|watch| watch.is_woken)
+        match &ring.0 {
+            Inner::Uring(uring) => uring.watch.as_ref().is_some_and(|watch| watch.is_woken),
+            Inner::Epoll(epoll) => epoll.is_woken,
+        }
     };
     // 100 polls overflow the completion queue, which may end the multishot poll.
     for others in [0, 0, 100, 0, 0] {
@@ -368,9 +380,8 @@ fn each_write_to_a_watched_eventfd_ends_one_wait() {
     other.join().expect("no panic").expect("notify");
 }
 
-#[test]
-fn a_peer_that_hangs_up_is_noticed_behind_what_it_has_sent() {
-    let mut ring = ring();
+fn a_peer_that_hangs_up_is_noticed_behind_what_it_has_sent(backend: Backend) {
+    let mut ring = ring(backend);
     let (ours, mut theirs) = UnixStream::pair().expect("pair");
     ring.submit(Op::Poll { fd: Arc::new(ours.into()), until: Readiness::HungUp }, ());
     theirs.write_all(b"unread").expect("write");
@@ -387,13 +398,12 @@ fn payloads(count: usize) -> (Rc<()>, Vec<Rc<()>>) {
     (original, copies)
 }
 
-#[test]
-fn a_dropped_ring_waits_for_reads_in_flight() {
+fn a_dropped_ring_waits_for_reads_in_flight(backend: Backend) {
     let dir = TestDir::new();
     let file = shared(&dir.file("a"), Access::WriteDirect, Existence::Either);
     zero_fill(&file, 32 << 20, Duration::ZERO).expect("fill");
     let (original, copies) = payloads(32);
-    let mut ring = ring();
+    let mut ring = ring(backend);
     for (payload, number) in copies.into_iter().zip(0..) {
         let into = AlignedBuf::zeroed(1 << 20);
         let at = number << 20;
@@ -405,13 +415,12 @@ fn a_dropped_ring_waits_for_reads_in_flight() {
     assert_eq!((Rc::strong_count(&original), Arc::strong_count(&file)), (1, 1));
 }
 
-#[test]
-fn a_dropped_ring_cancels_what_would_never_end() {
+fn a_dropped_ring_cancels_what_would_never_end(backend: Backend) {
     let pipe = PipePair::new(65_536).expect("pipe");
     let (stuck, _reader) = UnixStream::pair().expect("pair");
     let stuck: SharedFd = Arc::new(stuck.into());
     let (original, mut copies) = payloads(3);
-    let mut ring = ring();
+    let mut ring = ring(backend);
     let mut submit = |op| ring.submit(op, copies.pop().expect("three"));
     submit(Op::Poll { fd: pipe.read_end(), until: Readiness::Readable });
     let read_end = Arc::clone(&stuck);
@@ -424,9 +433,8 @@ fn a_dropped_ring_cancels_what_would_never_end() {
     write(pipe.write_end().as_fd(), b"x").expect("nobody minds");
 }
 
-#[test]
-fn what_was_never_flushed_never_happens() {
-    let mut ring = ring();
+fn what_was_never_flushed_never_happens(backend: Backend) {
+    let mut ring = ring(backend);
     let pipe = PipePair::new(65_536).expect("pipe");
     let from = filled(BLOCK, 1);
     ring.submit(Op::Write { file: pipe.write_end(), at: 0, from }, ());
@@ -484,10 +492,9 @@ fn splice_all(ring: &mut Ring<()>, file: &SharedFd, socket: &SharedFd, pipe: &Pi
     blocked
 }
 
-#[test]
-fn a_megabyte_is_spliced_byte_for_byte_to_a_slow_reader() {
+fn a_megabyte_is_spliced_byte_for_byte_to_a_slow_reader(backend: Backend) {
     for access in [Access::Read, Access::ReadDirect] {
-        let mut ring = ring();
+        let mut ring = ring(backend);
         let dir = TestDir::new();
         let bytes = pattern(1 << 20);
         fs::write(dir.file("a"), &bytes).expect("write");
@@ -510,9 +517,8 @@ fn a_megabyte_is_spliced_byte_for_byte_to_a_slow_reader() {
     }
 }
 
-#[test]
-fn a_full_pipe_blocks_nothing() {
-    let mut ring = ring();
+fn a_full_pipe_blocks_nothing(backend: Backend) {
+    let mut ring = ring(backend);
     let dir = TestDir::new();
     fs::write(dir.file("a"), pattern(1 << 20)).expect("write");
     let file = shared(&dir.file("a"), Access::Read, Existence::Present);
@@ -529,25 +535,24 @@ fn a_full_pipe_blocks_nothing() {
 
 #[test]
 fn workers_are_limited_and_placed() {
-    let ring: Ring<()> = Ring::new(8).expect("ring");
+    let mut ring = ring::<()>(Backend::IoUring);
     ring.limit_workers(WorkerLimits { bounded: 2, unbounded: 4 }).expect("limits");
     let mut present = [0, 0];
-    ring.uring.submitter().register_iowq_max_workers(&mut present).expect("zeros only ask");
+    ring.uring().uring.submitter().register_iowq_max_workers(&mut present).expect("zeros only ask");
     assert_eq!(present, [2, 4]);
     ring.place_workers(&crate::cpu::allowed_cores().expect("cores")).expect("placed");
     let impossible = ring.place_workers(&[CoreId(1024)]).map_err(|e| e.kind());
     assert_eq!(impossible, Err(io::ErrorKind::InvalidInput));
 }
 
-#[test]
-fn a_lock_lasts_as_long_as_the_ring_that_holds_it() {
+fn a_lock_lasts_as_long_as_the_ring_that_holds_it(backend: Backend) {
     let dir = TestDir::new();
     let ours = open(&dir.file("lock"), Access::Write, Existence::Either).expect("open");
     let theirs = open(&dir.file("lock"), Access::Write, Existence::Present).expect("open");
     let once = Patience { tries: 1, pause: Duration::ZERO };
     let patient = Patience { tries: 500, pause: Duration::from_millis(10) };
     lock_exclusive(&ours, once).expect("free");
-    let mut ring = ring::<()>();
+    let mut ring = ring::<()>(backend);
     ring.hold(&ours).expect("held");
     ring.hold(&ours).expect_err("once for each ring");
     drop(ours);
@@ -555,4 +560,127 @@ fn a_lock_lasts_as_long_as_the_ring_that_holds_it() {
     drop(ring);
     // A process being started by a test beside this one holds copies for a moment.
     lock_exclusive(&theirs, patient).expect("free");
+}
+
+fn polls_of_one_socket_complete_separately_and_are_cancelled_together(backend: Backend) {
+    let mut ring = ring(backend);
+    let (ours, mut theirs) = UnixStream::pair().expect("pair");
+    let fd: SharedFd = Arc::new(ours.into());
+    let poll = |until| Op::Poll { fd: fd.clone(), until };
+    ring.submit(poll(Readiness::HungUp), "hung up");
+    ring.submit(poll(Readiness::Readable), "readable");
+    ring.submit(poll(Readiness::Writable), "writable");
+    assert_eq!(next(&mut ring).payload, "writable");
+    theirs.write_all(b"unread").expect("write");
+    assert_eq!(next(&mut ring).payload, "readable");
+    ring.submit(poll(Readiness::Readable), "still readable");
+    assert_eq!(next(&mut ring).payload, "still readable");
+    ring.submit(poll(Readiness::HungUp), "hung up");
+    ring.submit(Op::Cancel { fd: fd.clone() }, "cancel");
+    for _ in 0..3 {
+        let done = next(&mut ring);
+        match done.payload {
+            "cancel" => assert_eq!(done.result.ok(), Some(2)),
+            _ => assert_eq!(code(&done), Some(libc::ECANCELED)),
+        }
+    }
+    assert_eq!(Arc::strong_count(&fd), 1);
+    drop(theirs);
+    ring.wait(Some(Duration::from_millis(1))).expect("wait");
+    ring.submit(poll(Readiness::HungUp), "after the cancel");
+    assert_eq!((next(&mut ring).payload, ring.in_flight()), ("after the cancel", 0));
+}
+
+fn a_reused_descriptor_gets_no_event_of_its_former_socket(backend: Backend) {
+    let mut ring = ring(backend);
+    let [(former, former_peer), (new, mut peer)] = [(); 2].map(|()| UnixStream::pair().unwrap());
+    let mut fd: SharedFd = Arc::new(former.try_clone().expect("dup").into());
+    run(&mut ring, Op::Poll { fd: fd.clone(), until: Readiness::Writable });
+    rustix::io::dup2(new, Arc::get_mut(&mut fd).expect("released")).expect("dup2");
+    ring.submit(Op::Poll { fd, until: Readiness::Readable }, ());
+    drop(former_peer);
+    ring.wait(Some(Duration::from_millis(1))).expect("wait");
+    assert_eq!(ring.completions().count(), 0);
+    peer.write_all(b"x").expect("write");
+    assert_eq!(next(&mut ring).result.ok(), Some(libc::POLLIN as u32));
+}
+
+fn no_wake_up_of_a_worker_is_lost(backend: Backend) {
+    let (dir, mut ring) = (TestDir::new(), ring(backend));
+    let file = shared(&dir.file("a"), Access::Write, Existence::Either);
+    for round in 0..2_000 {
+        for _ in 0..=round % 5 {
+            ring.submit(Op::Write { file: file.clone(), at: 0, from: filled(BLOCK, 1) }, ());
+        }
+        while ring.in_flight() > 0 {
+            ring.wait(None).expect("wait");
+            ring.completions().for_each(|done| assert!(done.result.is_ok()));
+        }
+    }
+}
+
+#[test]
+fn blocked_readers_delay_no_write_and_keep_the_lock_past_the_start_of_a_drop() {
+    let (dir, mut ring) = (TestDir::new(), ring(Backend::Epoll));
+    ring.limit_workers(WorkerLimits { bounded: 1, unbounded: 0 }).expect("limits");
+    let lock = || open(&dir.file("lock"), Access::Write, Existence::Either).expect("open");
+    let (ours, theirs, once) = (lock(), lock(), Patience { tries: 1, pause: Duration::ZERO });
+    lock_exclusive(&ours, once).expect("free");
+    ring.hold(ours).expect("held");
+    // The open of a FIFO blocks until the FIFO has a writer.
+    let fifo = dir.file("fifo");
+    rustix::fs::mkfifoat(rustix::fs::CWD, &fifo, OpenHow::MODE).expect("a FIFO");
+    let path = CString::new(fifo.as_os_str().as_bytes()).expect("a path");
+    let how = OpenHow { access: Access::Read, existence: Existence::Present };
+    ring.submit(Op::Open { path, how }, "open");
+    let file = shared(&dir.file("a"), Access::WriteDurable, Existence::Either);
+    let into = AlignedBuf::zeroed(BLOCK);
+    ring.submit(Op::Read { file: file.clone(), at: 0, into, len: BLOCK }, "read");
+    ring.submit(Op::Write { file, at: 0, from: filled(BLOCK, 1) }, "write");
+    assert_eq!((next(&mut ring).payload, ring.in_flight()), ("write", 2));
+    while matches!(&ring.0, Inner::Epoll(epoll) if epoll.workers.busy() == 0) {
+        thread::yield_now();
+    }
+    let other = thread::spawn(move || {
+        thread::sleep(Duration::from_millis(20));
+        let is_held = lock_exclusive(&theirs, once).is_err();
+        (is_held, shared(&fifo, Access::Write, Existence::Present))
+    });
+    drop(ring);
+    assert!(other.join().expect("no panic").0);
+}
+
+macro_rules! on_both_backends {
+    ($($test:ident,)*) => {
+        mod on_io_uring {
+            $(#[test] fn $test() { super::$test(super::Backend::IoUring) })*
+        }
+        mod on_epoll {
+            $(#[test] fn $test() { super::$test(super::Backend::Epoll) })*
+        }
+    };
+}
+
+on_both_backends! {
+    direct_writes_are_read_back_and_buffers_return,
+    short_counts_are_passed_on,
+    the_kernels_errors_surface,
+    files_are_opened,
+    a_thousand_operations_pass_through_a_ring_of_eight,
+    completions_not_taken_are_kept,
+    what_is_finished_keeps_a_wait_from_sleeping,
+    a_loop_that_never_waits_gets_every_completion,
+    waiting_ends_after_its_time,
+    a_poll_completes_when_another_thread_makes_it_ready,
+    each_write_to_a_watched_eventfd_ends_one_wait,
+    a_peer_that_hangs_up_is_noticed_behind_what_it_has_sent,
+    a_dropped_ring_waits_for_reads_in_flight,
+    a_dropped_ring_cancels_what_would_never_end,
+    what_was_never_flushed_never_happens,
+    a_megabyte_is_spliced_byte_for_byte_to_a_slow_reader,
+    a_full_pipe_blocks_nothing,
+    a_lock_lasts_as_long_as_the_ring_that_holds_it,
+    polls_of_one_socket_complete_separately_and_are_cancelled_together,
+    a_reused_descriptor_gets_no_event_of_its_former_socket,
+    no_wake_up_of_a_worker_is_lost,
 }

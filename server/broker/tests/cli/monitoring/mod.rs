@@ -5,6 +5,7 @@ mod core_settings;
 mod cores;
 mod handoff;
 mod health;
+mod io_backend;
 mod lag;
 mod metrics;
 mod watched;
