@@ -34,11 +34,16 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     ),
     ("engine/sys/crc", &[], &["libc", "rustix"]),
     ("engine/sys/gss", &[], &["libc", "rustix"]),
+    ("engine/sys/pki", &[], &["libc", "rustix"]),
     ("engine/sys/mem", &[], &["libc", "io-uring"]),
     ("engine/sys/os", &["corelog-mem"], &["glommio", "tokio"]),
     ("engine/drive", &["corelog-core", "corelog-mem", "corelog-os"], &["corelog-wire", "tokio"]),
     ("server/wire", &[], &["glommio", "tokio", "rustix", "libc"]),
-    ("server/security", &["corelog-gss", "corelog-wire"], &["glommio", "io-uring", "tokio"]),
+    (
+        "server/security",
+        &["corelog-gss", "corelog-pki", "corelog-wire"],
+        &["glommio", "io-uring", "tokio"],
+    ),
     (
         "server/client",
         &["corelog-config", "corelog-security", "corelog-wire"],

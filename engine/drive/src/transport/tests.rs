@@ -2,7 +2,9 @@
 
 use std::os::unix::net::UnixStream;
 
-use rustls::pki_types::{PrivateKeyDer, ServerName};
+use openssl::asn1::Asn1Time;
+use openssl::x509::extension::SubjectAlternativeName;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, RootCertStore, ServerConfig, SupportedProtocolVersion};
 
@@ -20,16 +22,29 @@ fn settings<Config>(config: Config) -> TlsSettings<Config> {
     TlsSettings { config: Arc::new(config), explain: |error| format!("{error:?}") }
 }
 
+fn self_signed() -> (CertificateDer<'static>, PrivateKeyDer<'static>) {
+    let key = openssl::pkey::PKey::ec_gen("P-256").unwrap();
+    let mut new = openssl::x509::X509::builder().unwrap();
+    let names = SubjectAlternativeName::new().dns("broker").build(&new.x509v3_context(None, None));
+    new.set_version(2).unwrap();
+    new.set_not_before(&Asn1Time::from_unix(0).unwrap()).unwrap();
+    new.set_not_after(&Asn1Time::days_from_now(1).unwrap()).unwrap();
+    new.set_pubkey(&key).unwrap();
+    new.append_extension(names.unwrap()).unwrap();
+    new.sign(&key, openssl::hash::MessageDigest::sha256()).unwrap();
+    let key = PrivateKeyDer::Pkcs8(key.private_key_to_pkcs8().unwrap().into());
+    (new.build().to_der().unwrap().into(), key)
+}
+
 /// Both sides before the handshake. `fragment` bounds the client's records.
 fn pair(version: &'static SupportedProtocolVersion, host: &str, fragment: Option<usize>) -> Pair {
-    let issued = rcgen::generate_simple_self_signed(["broker".to_owned()]).unwrap();
-    let key = PrivateKeyDer::Pkcs8(issued.signing_key.serialize_der().into());
+    let (certificate, key) = self_signed();
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let server = ServerConfig::builder_with_provider(provider.clone());
     let server = server.with_protocol_versions(&[version]).unwrap().with_no_client_auth();
-    let server = server.with_single_cert(vec![issued.cert.der().clone()], key).unwrap();
+    let server = server.with_single_cert(vec![certificate.clone()], key).unwrap();
     let mut roots = RootCertStore::empty();
-    roots.add(issued.cert.der().clone()).unwrap();
+    roots.add(certificate).unwrap();
     let client = ClientConfig::builder_with_provider(provider).with_protocol_versions(&[version]);
     let mut client = client.unwrap().with_root_certificates(roots).with_no_client_auth();
     client.max_fragment_size = fragment;

@@ -1,18 +1,25 @@
 //! The client's side of TLS.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use rustls::client::Resumption;
+use rustls::ProtocolVersion::{TLSv1_2, TLSv1_3};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{ResolvesClientCert, Resumption};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::sign::SingleCertAndKey;
+use rustls::sign::CertifiedKey;
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
 
+use super::certificate::Peer;
+use super::explain::warn;
 use super::identity::Identity;
 use super::protocols::Protocols;
 use super::reload::{Commit, Expiry, Loaded, Reload, Reloadable, Slot};
+use super::server::{ClientAuth, client_auth};
 use super::source::Sources;
-use super::trust::{Peer, Trust};
+use super::trust::Trust;
+use super::watch::RevocationWatch;
+use super::{hosts, signature};
 use crate::properties::{Properties, SettingError};
 
 const CHANGE_IN_STEPS: &str = "add the new authority to the truststores of all nodes, then replace \
@@ -21,7 +28,12 @@ const IDENTIFICATION: &str = "ssl.endpoint.identification.algorithm";
 
 /// A client's trust, and its key if it has one.
 #[derive(Debug)]
-pub struct TlsClient(Slot<Arc<ClientConfig>>);
+pub struct TlsClient(Slot<Configs>);
+
+struct Configs {
+    client: Arc<ClientConfig>,
+    resolver: Arc<Resolver>,
+}
 
 impl TlsClient {
     /// Reads the stores. Without a truststore it trusts the system's authorities.
@@ -35,7 +47,13 @@ impl TlsClient {
     /// The configuration for a new connection.
     #[must_use]
     pub fn config(&self) -> Arc<ClientConfig> {
-        self.0.get().config.clone()
+        self.0.get().config.client.clone()
+    }
+
+    /// For a connection whose server has presented these certificates.
+    #[must_use]
+    pub fn watch(&self, peer: Option<&[CertificateDer<'_>]>) -> RevocationWatch {
+        self.0.trust.watch(Peer::Server, peer)
     }
 
     /// Reads everything again, and returns whether it has changed.
@@ -54,9 +72,8 @@ impl TlsClient {
         use CertificateError as E;
         let own = self.0.get();
         match own.verify_by(&own, Peer::Server) {
-            // Peers may have another truststore, and use the certificate only as a client's.
-            Ok(()) | Err((E::UnknownIssuer, _)) => Ok(()),
-            Err((E::InvalidPurpose | E::InvalidPurposeContext { .. }, _)) => Ok(()),
+            // Peers may have another truststore, and newer lists.
+            Ok(()) | Err((E::UnknownIssuer | E::ExpiredRevocationList, _)) => Ok(()),
             Err((E::ExpiredContext { .. } | E::NotValidYetContext { .. }, _)) => Ok(()),
             Err((_, error)) => Err(*error),
         }
@@ -72,11 +89,24 @@ impl Reloadable for TlsClient {
         reload: Reload,
     ) -> Result<Option<Commit<'_>>, SettingError> {
         self.0.prepare(properties, reload, |old, new| {
-            for peer in [Peer::Server, Peer::Client] {
+            // A broker's settings need not say that the controllers ask for certificates.
+            let was_asked = old.config.resolver.was_asked.load(Ordering::Relaxed);
+            new.config.resolver.was_asked.store(was_asked, Ordering::Relaxed);
+            let is_asked = was_asked || client_auth(properties) != Ok(ClientAuth::None);
+            for peer in [Peer::Server].into_iter().chain(is_asked.then_some(Peer::Client)) {
                 if old.verify_by(old, peer).is_err() {
                     continue;
                 }
-                new.verify_by(new, peer).map_err(|(_, error)| *error)?;
+                let [before, after] =
+                    [old, new].map(|one| Some(&one.identity.as_ref()?.chain_as(peer)[0].der));
+                match new.verify_by(new, peer) {
+                    // A refusal would keep the list's other entries from taking effect.
+                    Err((CertificateError::Revoked, error)) if before == after => {
+                        warn(error);
+                        continue;
+                    }
+                    verdict => verdict.map_err(|(_, error)| *error)?,
+                }
                 if reload == Reload::Request {
                     let both = new.verify_by(old, peer).and_then(|()| old.verify_by(new, peer));
                     both.map_err(|(_, error)| SettingError {
@@ -109,7 +139,7 @@ pub fn server_name(host: &str) -> Result<ServerName<'static>, String> {
         .map_err(|_| format!("{host:?} is neither a DNS name nor an IP address"))
 }
 
-fn load(sources: &Sources) -> Result<Loaded<Arc<ClientConfig>>, SettingError> {
+fn load(sources: &Sources) -> Result<Loaded<Configs>, SettingError> {
     let algorithm = sources.properties.get(IDENTIFICATION).unwrap_or("https");
     let checks_name = match algorithm.to_ascii_lowercase().as_str() {
         "https" | "ldaps" => true,
@@ -121,20 +151,37 @@ fn load(sources: &Sources) -> Result<Loaded<Arc<ClientConfig>>, SettingError> {
         }
     };
     let protocols = Protocols::of_client(sources.properties)?;
-    let (identity, trust) = (Identity::load(sources)?, Arc::new(Trust::load(sources)?));
+    let (identity, trust) =
+        (Identity::load(sources, Peer::Client)?, Arc::new(Trust::load(sources)?));
     let builder = ClientConfig::builder_with_provider(protocols.provider)
         .with_protocol_versions(&protocols.versions)
         .expect("each version has a suite")
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(Verifier { trust: trust.clone(), checks_name }));
-    let mut config = match &identity {
-        Some(own) => {
-            builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own.key.clone())))
-        }
-        None => builder.with_no_client_auth(),
-    };
+    let key = identity.as_ref().map(|own| own.key.clone());
+    let resolver = Arc::new(Resolver { key, was_asked: AtomicBool::new(false) });
+    let mut config = builder.with_client_cert_resolver(resolver.clone());
     config.resumption = Resumption::disabled();
-    Ok(Loaded { config: Arc::new(config), identity, trust: Some(trust) })
+    let config = Configs { client: Arc::new(config), resolver };
+    Ok(Loaded { config, identity, trust: Some(trust) })
+}
+
+#[derive(Debug)]
+struct Resolver {
+    key: Option<Arc<CertifiedKey>>,
+    /// Whether any server has asked for a certificate.
+    was_asked: AtomicBool,
+}
+
+impl ResolvesClientCert for Resolver {
+    fn resolve(&self, _hints: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
+        self.was_asked.store(true, Ordering::Relaxed);
+        self.key.clone()
+    }
+
+    fn has_certs(&self) -> bool {
+        self.key.is_some()
+    }
 }
 
 #[derive(Debug)]
@@ -150,11 +197,11 @@ impl ServerCertVerifier for Verifier {
         intermediates: &[CertificateDer<'_>],
         name: &ServerName<'_>,
         _ocsp: &[u8],
-        now: UnixTime,
+        _now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        self.trust.verify(Peer::Server, leaf, intermediates, now)?;
+        let path = self.trust.verify(Peer::Server, leaf, intermediates)?;
         if self.checks_name {
-            self.trust.verify_name(leaf, intermediates, name)?;
+            hosts::verify(&path, name, self.trust.is_public())?;
         }
         Ok(ServerCertVerified::assertion())
     }
@@ -165,7 +212,7 @@ impl ServerCertVerifier for Verifier {
         leaf: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.trust.verify_tls12(message, leaf, signed)
+        signature::verify(TLSv1_2, message, leaf, signed)
     }
 
     fn verify_tls13_signature(
@@ -174,10 +221,10 @@ impl ServerCertVerifier for Verifier {
         leaf: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.trust.verify_tls13(message, leaf, signed)
+        signature::verify(TLSv1_3, message, leaf, signed)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.trust.algorithms.supported_schemes()
+        signature::schemes()
     }
 }

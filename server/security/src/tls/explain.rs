@@ -2,16 +2,26 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
+use openssl::asn1::Asn1Time;
 use rustls::pki_types::UnixTime;
-use rustls::{AlertDescription, CertificateError, Error, InvalidMessage};
-use x509_parser::time::ASN1Time;
-
-use super::trust::NotDirectlySigned;
+use rustls::{AlertDescription, CertificateError, Error, InvalidMessage, OtherError};
 
 const RENEW: &str = "renew it, or correct the clock";
 const PROTOCOLS: &str = "compare ssl.enabled.protocols and ssl.cipher.suites on both sides";
+
+#[derive(Debug, thiserror::Error)]
+#[error("the certificate {fault}; {remedy}")]
+struct Refused {
+    fault: String,
+    remedy: &'static str,
+}
+
+/// An error for which rustls has no name. `fault` continues a sentence about the certificate.
+pub(super) fn refused(fault: impl Into<String>, remedy: &'static str) -> CertificateError {
+    CertificateError::Other(OtherError(Arc::new(Refused { fault: fault.into(), remedy })))
+}
 
 /// One line for an operator. Text from the peer is escaped.
 #[must_use]
@@ -43,7 +53,11 @@ fn remedy(alert: AlertDescription) -> &'static str {
     use AlertDescription as Alert;
     match alert {
         Alert::CertificateRequired => "it requires a client certificate: set ssl.keystore.location",
-        Alert::UnknownCA => "add the authority of this side's certificate to its truststore",
+        Alert::UnknownCA => {
+            "add the authority of this side's certificate to its truststore, and a current list \
+             to its revocation lists if it has any"
+        }
+        Alert::CertificateRevoked => "this side's certificate is revoked: replace it",
         Alert::CertificateExpired => "renew this side's certificate, or correct the clock",
         Alert::BadCertificate
         | Alert::CertificateUnknown
@@ -60,9 +74,14 @@ fn remedy(alert: AlertDescription) -> &'static str {
 /// The fault continues a sentence that starts with the certificate.
 pub(super) fn certificate(error: &CertificateError) -> (String, &'static str) {
     use CertificateError as E;
+    if let E::Other(other) = error
+        && let Some(Refused { fault, remedy }) = other.0.downcast_ref()
+    {
+        return (fault.clone(), remedy);
+    }
     match error {
         E::ExpiredContext { not_after, .. } => (format!("expired on {}", date(*not_after)), RENEW),
-        E::Expired => ("has expired before its start".to_owned(), RENEW),
+        E::Expired => ("has expired".to_owned(), RENEW),
         E::NotValidYetContext { not_before, .. } => {
             (format!("is not valid before {}", date(*not_before)), "wait, or correct the clock")
         }
@@ -79,26 +98,23 @@ pub(super) fn certificate(error: &CertificateError) -> (String, &'static str) {
             "connect by one of its names, or add the host to its subject alternative names",
         ),
         E::InvalidPurpose | E::InvalidPurposeContext { .. } => (
-            "has an extended key usage that excludes this use".to_owned(),
+            "has an extended key usage or a Netscape type that excludes this use".to_owned(),
             "issue it with serverAuth for a server, clientAuth for a client, and both for a node",
         ),
-        E::BadSignature
-        | E::UnsupportedSignatureAlgorithmContext { .. }
-        | E::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => (
-            "has a signature that is wrong, or uses SHA-1, DSA, P-521 or RSA below 2048 bits"
-                .to_owned(),
-            "check that the truststore has its authority and not another of the same name, or \
-             issue it again with SHA-256",
+        E::BadSignature => (
+            "has a signature that is wrong, or a key of an unsupported type or size".to_owned(),
+            "check that the truststore has its authority and not another of the same name",
         ),
-        E::Other(other) if other.0.is::<NotDirectlySigned>() => (
-            format!("is refused: {}", other.0),
-            "add its issuer to the truststore, or issue it as X.509 v3 with CA:FALSE",
+        E::Revoked => ("or an issuer is revoked".to_owned(), "issue a new one, for a new key"),
+        E::UnknownRevocationStatus => (
+            "or an issuer is covered by no revocation list".to_owned(),
+            "add a list of each authority in its chain to the file of ssl.crl.location",
         ),
-        other => (
-            format!("is refused: {other}"),
-            "issue it and its intermediate authorities as X.509 v3 without unusual critical \
-             extensions",
+        E::ExpiredRevocationList => (
+            "or an issuer is covered only by an expired revocation list".to_owned(),
+            "update the file of ssl.crl.location, or set ssl.crl.allow.expired=true",
         ),
+        other => (format!("is refused: {other}"), "issue it again"),
     }
 }
 
@@ -117,5 +133,5 @@ pub(super) fn warn(warning: impl Display) {
 
 fn date(time: UnixTime) -> String {
     let seconds = i64::try_from(time.as_secs()).unwrap_or(i64::MAX);
-    ASN1Time::from_timestamp(seconds).map_or_else(|_| seconds.to_string(), |date| date.to_string())
+    Asn1Time::from_unix(seconds).map_or_else(|_| seconds.to_string(), |date| date.to_string())
 }

@@ -2,15 +2,15 @@
 
 use std::sync::{Arc, PoisonError, RwLock};
 
-use rustls::pki_types::UnixTime;
-use rustls::{CertificateError, Error};
-use x509_parser::certificate::X509Certificate;
+use rustls::CertificateError;
 
+use super::certificate::{self, Certificate, Peer};
 use super::explain::warn;
 use super::identity::Identity;
 use super::source::{Fingerprint, Sources};
-use super::trust::{self, Peer, Trust};
-use super::{der, explain, subject};
+use super::trust::Trust;
+use super::watch::CurrentTrust;
+use super::{explain, hosts};
 use crate::properties::{Properties, SettingError};
 
 /// Puts a checked configuration into use.
@@ -47,9 +47,9 @@ pub trait Reloadable: Send + Sync {
 /// The end of a certificate's validity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expiry {
-    /// `keystore` or `truststore`.
+    /// `keystore`, `truststore`, or `crl` for a revocation list.
     pub store: &'static str,
-    /// The certificate's subject.
+    /// The certificate's subject, or the list's issuer.
     pub subject: String,
     /// Seconds since 1970.
     pub not_after: i64,
@@ -68,6 +68,7 @@ pub(super) struct Loaded<T> {
 /// The current generation.
 pub(super) struct Slot<T> {
     current: RwLock<(Fingerprint, Arc<Loaded<T>>)>,
+    pub(super) trust: Arc<CurrentTrust>,
     load: fn(&Sources) -> Result<Loaded<T>, SettingError>,
 }
 
@@ -85,7 +86,9 @@ impl<T> Slot<T> {
         let sources = Sources::read(properties)?;
         let loaded = load(&sources)?;
         loaded.warn_of_period();
-        Ok(Slot { current: RwLock::new((sources.fingerprint(), Arc::new(loaded))), load })
+        let trust = Arc::new(CurrentTrust::default());
+        trust.set(loaded.trust.clone());
+        Ok(Slot { current: RwLock::new((sources.fingerprint(), Arc::new(loaded))), trust, load })
     }
 
     pub(super) fn get(&self) -> Arc<Loaded<T>> {
@@ -114,6 +117,7 @@ impl<T> Slot<T> {
         }
         Ok(Some(Box::new(move || {
             let mut current = self.current.write().unwrap_or_else(PoisonError::into_inner);
+            self.trust.set(new.trust.clone());
             *current = (fingerprint, Arc::new(new));
         })))
     }
@@ -133,43 +137,45 @@ impl<T> Loaded<T> {
         peer: Peer,
     ) -> Result<(), (CertificateError, Box<SettingError>)> {
         let (Some(identity), Some(trust)) = (&self.identity, &other.trust) else { return Ok(()) };
-        let (leaf, rest) = identity.key.cert.split_first().expect("a chain has a certificate");
-        match trust.verify(peer, leaf, rest, UnixTime::now()) {
-            Err(Error::InvalidCertificate(error)) => {
-                let explained = refusal(identity, &identity.leaf(), &error);
-                Err((error, Box::new(explained)))
-            }
-            _ => Ok(()),
+        let (leaf, rest) = identity.chain_as(peer).split_first().expect("a chain has a leaf");
+        let rest = Vec::from_iter(rest.iter().map(|one| one.der.clone()));
+        match trust.verify(peer, &leaf.der, &rest) {
+            // The node need not serve this listener. If it does, its server checks the purpose.
+            Err(CertificateError::InvalidPurpose) if peer == Peer::Server => Ok(()),
+            Err(error) => Err((error.clone(), Box::new(refusal(identity, leaf, &error)))),
+            Ok(_) => Ok(()),
         }
     }
 
     pub(super) fn expiries(&self) -> Vec<Expiry> {
         let own: Vec<_> = self.identity.iter().flat_map(Identity::certificates).collect();
         let trusted = self.trust.iter().flat_map(|trust| &trust.certificates);
-        let trusted: Vec<_> = trusted.filter_map(|one| der::certificate(one)).collect();
-        let expiry = |store, one: &X509Certificate| Expiry {
+        let expiry = |store, one: &Certificate| Expiry {
             store,
-            subject: subject::of(one),
-            not_after: one.validity().not_after.timestamp(),
-            is_in_own_chain: store == "keystore" || own.iter().any(|c| subject::is_issuer(one, c)),
+            subject: one.subject.clone(),
+            not_after: certificate::seconds(one.x509.not_after()),
+            is_in_own_chain: store == "keystore" || own.iter().any(|c| one.is_issuer_of(c)),
         };
+        let lists = self.trust.iter().flat_map(|trust| &trust.revocations);
+        let lists = lists.flat_map(|all| all.next_updates()).map(|(issuer, not_after)| Expiry {
+            store: "crl",
+            subject: issuer.to_owned(),
+            not_after,
+            is_in_own_chain: false,
+        });
         let keystore = own.iter().map(|one| expiry("keystore", one));
-        keystore.chain(trusted.iter().map(|one| expiry("truststore", one))).collect()
+        keystore.chain(trusted.map(|one| expiry("truststore", one))).chain(lists).collect()
     }
 }
 
-fn refusal(identity: &Identity, one: &X509Certificate, error: &CertificateError) -> SettingError {
+pub(super) fn refusal(own: &Identity, one: &Certificate, error: &CertificateError) -> SettingError {
     let (fault, remedy) = explain::certificate(error);
-    let fault = format!("the certificate {:?} {fault}", subject::of(one));
-    SettingError::new(identity.setting, fault, remedy)
+    SettingError::new(own.setting, format!("the certificate {:?} {fault}", one.subject), remedy)
 }
 
 fn check_period(identity: &Identity) -> Result<(), SettingError> {
     let leaf = identity.leaf();
-    match trust::check_period(&leaf, UnixTime::now()) {
-        Err(Error::InvalidCertificate(error)) => Err(refusal(identity, &leaf, &error)),
-        _ => Ok(()),
-    }
+    certificate::check_period(&leaf.x509).map_err(|error| refusal(identity, leaf, &error))
 }
 
 /// A new certificate must be valid, and as in Kafka keep the subject and the host names.
@@ -194,14 +200,15 @@ fn check_successor(
         }
     };
     let (before, after) = (old.leaf(), new.leaf());
-    let (from, to) = (subject::of(&before), subject::of(&after));
-    if !from.eq_ignore_ascii_case(&to) {
+    let (from, to) = (&before.subject, &after.subject);
+    if !from.eq_ignore_ascii_case(to) {
         let fault = format!("the new certificate has the subject {to:?} instead of {from:?}");
         refuse_unless("ssl.allow.dn.changes", fault)?;
     }
-    let kept = subject::alternatives(&after);
-    if let Some(lost) = subject::alternatives(&before).iter().find(|name| !kept.contains(name)) {
-        let fault = format!("the new certificate lacks the name {:?}", lost.to_string());
+    let kept = Vec::from_iter(hosts::alternatives(after).iter().map(|name| name.whole));
+    if let Some(lost) = hosts::alternatives(before).iter().find(|name| !kept.contains(&name.whole))
+    {
+        let fault = format!("the new certificate lacks the name {:?}", hosts::print(lost));
         refuse_unless("ssl.allow.san.changes", fault)?;
     }
     Ok(())

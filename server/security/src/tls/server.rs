@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use rustls::ProtocolVersion::{TLSv1_2, TLSv1_3};
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
@@ -9,14 +10,16 @@ use rustls::server::{NoClientAuth, NoServerSessionStorage};
 use rustls::sign::SingleCertAndKey;
 use rustls::{DigitallySignedStruct, DistinguishedName, Error, ServerConfig, SignatureScheme};
 
+use super::certificate::{Fields, Peer};
 use super::explain::warn;
 use super::identity::Identity;
 use super::mapping::Mapping;
 use super::protocols::Protocols;
-use super::reload::{Commit, Expiry, Loaded, Reload, Reloadable, Slot};
+use super::reload::{Commit, Expiry, Loaded, Reload, Reloadable, Slot, refusal};
 use super::source::Sources;
-use super::trust::{Peer, Trust};
-use super::{der, store, subject};
+use super::trust::Trust;
+use super::watch::RevocationWatch;
+use super::{signature, store, subject};
 use crate::principal::Principal;
 use crate::properties::{Properties, SettingError};
 
@@ -85,11 +88,18 @@ impl TlsServer {
     /// No rule of `ssl.principal.mapping.rules` matches the subject.
     pub fn principal(&self, peer: Option<&[CertificateDer<'_>]>) -> Result<Principal, String> {
         let Some(leaf) = peer.and_then(<[_]>::first) else { return Ok(Principal::anonymous()) };
-        let subject = subject::of(&der::certificate(leaf).ok_or("the certificate is damaged")?);
+        let subject = Fields::parse(leaf).and_then(|fields| subject::print(fields.subject));
+        let subject = subject.ok_or("the certificate is damaged")?;
         let name = self.0.get().config.mapping.apply(&subject).ok_or_else(|| {
             format!("no rule of ssl.principal.mapping.rules matches {subject:?}; add one")
         })?;
         Ok(Principal::user(&name))
+    }
+
+    /// For a connection whose client has presented these certificates.
+    #[must_use]
+    pub fn watch(&self, peer: Option<&[CertificateDer<'_>]>) -> RevocationWatch {
+        self.0.trust.watch(Peer::Client, peer)
     }
 
     /// Reads everything again, and returns whether it has changed.
@@ -107,7 +117,13 @@ impl Reloadable for TlsServer {
         properties: &Properties,
         reload: Reload,
     ) -> Result<Option<Commit<'_>>, SettingError> {
-        self.0.prepare(properties, reload, |_, _| Ok(()))
+        self.0.prepare(properties, reload, |old, new| {
+            let [old, new] = [old, new].map(|one| one.identity.as_ref().expect("a server's key"));
+            match [old, new].map(|own| own.leaf().check_usage(Peer::Server)) {
+                [Ok(()), Err(error)] => Err(refusal(new, new.leaf(), &error)),
+                _ => Ok(()),
+            }
+        })
     }
 
     fn expiries(&self) -> Vec<Expiry> {
@@ -119,7 +135,7 @@ fn load(sources: &Sources) -> Result<Loaded<Configs>, SettingError> {
     let properties = sources.properties;
     let client_auth = client_auth(properties)?;
     let (mapping, protocols) = (Mapping::new(properties)?, Protocols::of_server(properties)?);
-    let identity = Identity::load(sources)?.ok_or_else(|| {
+    let identity = Identity::load(sources, Peer::Server)?.ok_or_else(|| {
         let remedy = "set it, or ssl.keystore.key and ssl.keystore.certificate.chain";
         SettingError::new("ssl.keystore.location", "a listener with TLS needs a key", remedy)
     })?;
@@ -141,7 +157,7 @@ fn load(sources: &Sources) -> Result<Loaded<Configs>, SettingError> {
             .expect("each version has a suite")
             .with_client_cert_verifier(verifier)
             .with_cert_resolver(Arc::new(SingleCertAndKey::from(identity.key.clone())));
-        // A resumed session would outlive the expiry of the client's certificate.
+        // A resumed session would outlive the expiry or revocation of the client's certificate.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
         config.ignore_client_order = !properties.list("ssl.cipher.suites").is_empty();
@@ -152,7 +168,7 @@ fn load(sources: &Sources) -> Result<Loaded<Configs>, SettingError> {
     Ok(Loaded { config, identity: Some(identity), trust })
 }
 
-fn client_auth(properties: &Properties) -> Result<ClientAuth, SettingError> {
+pub(super) fn client_auth(properties: &Properties) -> Result<ClientAuth, SettingError> {
     match properties.get(CLIENT_AUTH).unwrap_or("none").to_ascii_lowercase().as_str() {
         "none" => Ok(ClientAuth::None),
         "requested" => Ok(ClientAuth::Requested),
@@ -183,9 +199,9 @@ impl ClientCertVerifier for Verifier {
         &self,
         leaf: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
-        now: UnixTime,
+        _now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        self.trust.verify(Peer::Client, leaf, intermediates, now)?;
+        self.trust.verify(Peer::Client, leaf, intermediates)?;
         Ok(ClientCertVerified::assertion())
     }
 
@@ -195,7 +211,7 @@ impl ClientCertVerifier for Verifier {
         leaf: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.trust.verify_tls12(message, leaf, signed)
+        signature::verify(TLSv1_2, message, leaf, signed)
     }
 
     fn verify_tls13_signature(
@@ -204,10 +220,10 @@ impl ClientCertVerifier for Verifier {
         leaf: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.trust.verify_tls13(message, leaf, signed)
+        signature::verify(TLSv1_3, message, leaf, signed)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.trust.algorithms.supported_schemes()
+        signature::schemes()
     }
 }

@@ -22,6 +22,7 @@ const TRUST: &[&str] =
     &["ssl.truststore.certificates", "ssl.truststore.location", "ssl.ca.pem", "ssl.ca.location"];
 /// Names the store that counts if no truststore is set, as the JVM's default truststore does.
 pub const DEFAULT_TRUST: &str = "ssl.default.truststore.location";
+pub(super) const CRL: &str = "ssl.crl.location";
 
 /// A hash of the `ssl.*` settings and of the files that they name.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -60,6 +61,8 @@ pub(super) struct Sources<'a> {
     /// Present if the certificates are apart from the key.
     pub(super) chain: Option<Source>,
     pub(super) trust: Option<Source>,
+    /// Revocation lists.
+    pub(super) lists: Option<Source>,
 }
 
 impl Sources<'_> {
@@ -73,7 +76,7 @@ impl Sources<'_> {
             }
             own => own,
         };
-        Ok(Sources { properties, key, chain, trust })
+        Ok(Sources { properties, key, chain, trust, lists: Source::read(properties, &[CRL])? })
     }
 
     /// The authorities that are trusted for lack of a truststore, in words.
@@ -90,7 +93,7 @@ impl Sources<'_> {
     pub(super) fn fingerprint(&self) -> Fingerprint {
         let names = self.properties.names().filter(|name| name.starts_with("ssl."));
         let settings = names.flat_map(|name| [name, self.properties.get(name).unwrap_or_default()]);
-        let stores = [&self.key, &self.chain, &self.trust].into_iter().flatten();
+        let stores = [&self.key, &self.chain, &self.trust, &self.lists].into_iter().flatten();
         hash(settings.map(str::as_bytes).chain(stores.map(|store| &store.bytes[..])))
     }
 }
@@ -111,7 +114,10 @@ impl Source {
         }
         if value.contains("-----BEGIN") {
             let inline = if setting == DEFAULT_TRUST { TRUST[0] } else { names[0] };
-            let remedy = format!("name a file, or move the text to {inline}");
+            let remedy = match setting {
+                CRL => "name a file".to_owned(),
+                _ => format!("name a file, or move the text to {inline}"),
+            };
             return Err(SettingError::new(setting, "the value is PEM text, not a path", remedy));
         }
         let path = Path::new(value);

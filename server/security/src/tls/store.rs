@@ -1,18 +1,13 @@
 //! Reads keys and certificates from PEM, PKCS12 and JKS. The content decides the format.
 
-use std::cell::Cell;
-use std::io::{self, Read};
-
-use jks::common::{MAGIC, PRIVATE_KEY_TAG, TRUSTED_CERT_TAG, VERSION_01, WHITENER_MESSAGE};
-use jks::decoder::Decoder;
-use jks::{KeyStoreError, keyprotector};
-use p12_keystore::Pkcs12Archive;
-use p12_keystore::error::Error as Pkcs12Error;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use openssl::pkey::{PKey, Private};
 use zeroize::Zeroizing;
 
-use super::der::{self, EXPLICIT, INTEGER, OCTET_STRING, OID, SEQUENCE, encode};
+use super::certificate::Certificate;
+use super::der::{Element, INTEGER, SEQUENCE, encode};
+use super::jks::{self, Jks};
 use super::pem;
+use super::pkcs12::{self, Entry, Fault};
 use super::source::{DEFAULT_TRUST, Source};
 use crate::properties::{Properties, SettingError};
 
@@ -29,11 +24,11 @@ pub(super) enum Role {
 /// The entries of a store.
 #[derive(Default)]
 pub(super) struct Store {
-    pub(super) keys: Vec<PrivateKeyDer<'static>>,
+    pub(super) keys: Vec<PKey<Private>>,
     /// All certificates, in the store's order.
-    pub(super) certificates: Vec<CertificateDer<'static>>,
+    pub(super) certificates: Vec<Certificate>,
     /// Those that Java trusts: the entries for trust, and the certificate of each key.
-    pub(super) trusted: Vec<CertificateDer<'static>>,
+    pub(super) trusted: Vec<Certificate>,
 }
 
 pub(super) fn check_type(setting: &str, properties: &Properties) -> Result<(), SettingError> {
@@ -57,42 +52,23 @@ impl Store {
             Role::Truststore => ("ssl.truststore.type", "ssl.truststore.password"),
         };
         check_type(kind, p)?;
-        let reader = Reader { source, role, properties: p, password };
+        let mut reader = Reader { source, role, properties: p, password, store: Store::default() };
         let bytes = &source.bytes[..];
-        let store = match bytes {
+        match bytes {
             [] => Err(source.error("is empty", "copy the store again")),
-            _ if bytes.starts_with(&MAGIC.to_be_bytes()) => reader.jks(),
+            _ if bytes.starts_with(&jks::MAGIC) => reader.jks(),
             [0xce, 0xce, 0xce, 0xce, ..] => Err(source.error("is a JCEKS store", CONVERT)),
             [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => {
                 Err(source.error("is UTF-16 text", "save it as UTF-8"))
             }
-            _ if der::certificate(bytes).is_some() => Ok(Store::of_certificate(bytes)),
+            _ if Certificate::parse(bytes).is_some() => reader.add(bytes, true),
             [SEQUENCE, 0x80..=0x84, ..] => reader.pkcs12(),
             _ if bytes.windows(pem::BEGIN.len()).any(|w| w == pem::BEGIN.as_bytes()) => {
                 reader.pem()
             }
             _ => Err(source.error("is neither PEM, PKCS12 nor JKS", "use one of these formats")),
         }?;
-        match store.certificates.iter().position(|one| der::certificate(one).is_none()) {
-            None => Ok(store),
-            Some(index) => {
-                let fault = format!("has a damaged certificate (number {})", index + 1);
-                Err(source.error(fault, "export the certificate again"))
-            }
-        }
-    }
-
-    fn of_certificate(der: &[u8]) -> Store {
-        let mut store = Store::default();
-        store.add(der, true);
-        store
-    }
-
-    fn add(&mut self, der: &[u8], is_trusted: bool) {
-        self.certificates.push(der.to_vec().into());
-        if is_trusted {
-            self.trusted.push(der.to_vec().into());
-        }
+        Ok(reader.store)
     }
 }
 
@@ -102,9 +78,10 @@ struct Reader<'a> {
     properties: &'a Properties,
     /// The setting with the store's password.
     password: &'static str,
+    store: Store,
 }
 
-impl Reader<'_> {
+impl<'a> Reader<'a> {
     fn wrong_password(&self, setting: &str) -> SettingError {
         match self.properties.text(setting) {
             Some(_) => self.source.error(
@@ -116,160 +93,110 @@ impl Reader<'_> {
     }
 
     /// The key's password is the store's, unless it has its own.
-    fn key_password(&self) -> (&'static str, &str) {
+    fn key_password(&self) -> (&'static str, &'a str) {
         let is_set = |name: &&str| self.properties.text(name).is_some();
         let name = [KEY_PASSWORD, self.password].into_iter().find(is_set).unwrap_or(KEY_PASSWORD);
         (name, self.properties.get(name).unwrap_or_default())
     }
 
-    fn pem(&self) -> Result<Store, SettingError> {
-        let mut store = Store::default();
-        for pem::Block { label, der } in pem::blocks(self.source)? {
-            let key = match label.as_str() {
-                "CERTIFICATE" | "X509 CERTIFICATE" => {
-                    store.add(&der, true);
-                    continue;
-                }
-                _ if self.role == Role::Truststore => continue,
-                "PRIVATE KEY" => PrivateKeyDer::Pkcs8(der.to_vec().into()),
-                "RSA PRIVATE KEY" => PrivateKeyDer::Pkcs1(der.to_vec().into()),
-                "EC PRIVATE KEY" => PrivateKeyDer::Sec1(der.to_vec().into()),
-                "ENCRYPTED PRIVATE KEY" => self.decrypt(&der)?,
-                _ => continue,
-            };
-            store.keys.push(key);
-        }
-        Ok(store)
+    fn add(&mut self, der: &[u8], is_trusted: bool) -> Result<(), SettingError> {
+        let certificate = Certificate::parse(der).ok_or_else(|| {
+            let number = self.store.certificates.len() + 1;
+            let fault = format!("has a damaged certificate (number {number})");
+            self.source.error(fault, "export the certificate again")
+        })?;
+        self.store.trusted.extend(is_trusted.then(|| certificate.clone()));
+        self.store.certificates.push(certificate);
+        Ok(())
     }
 
-    /// Keys for Java are mostly encrypted with PKCS12's own ciphers, which the library offers only
-    /// for an archive. So the key is put into one.
-    fn decrypt(&self, key: &[u8]) -> Result<PrivateKeyDer<'static>, SettingError> {
-        const DATA: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01";
-        const SHROUDED_KEY: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x0c\x0a\x01\x02";
-        let typed = |oid: &[u8], value: &[u8]| {
-            encode(SEQUENCE, &[&encode(OID, &[oid]), &encode(EXPLICIT, &[value])])
+    fn add_key(&mut self, der: &[u8]) -> Result<(), SettingError> {
+        let key = match Element::parse(der).and_then(Element::fields).as_deref() {
+            // OpenSSL 3.0 refuses the second version of PKCS#8, which appends the public key.
+            Some([_, algorithm, key, ..]) if algorithm.tag == SEQUENCE => {
+                let first = encode(SEQUENCE, &[&[INTEGER, 1, 0], algorithm.whole, key.whole]);
+                PKey::private_key_from_pkcs8(&Zeroizing::new(first))
+            }
+            _ => PKey::private_key_from_der(der),
         };
-        let list = |item: &[u8]| typed(DATA, &encode(OCTET_STRING, &[&encode(SEQUENCE, &[item])]));
-        let content = list(&list(&typed(SHROUDED_KEY, key)));
-        let archive = encode(SEQUENCE, &[&encode(INTEGER, &[&[3]]), &content]);
-        let (setting, password) = self.key_password();
-        match Pkcs12Archive::from_pkcs12(&archive, password) {
-            Ok(Pkcs12Archive { keys, .. }) if !keys.is_empty() => {
-                Ok(PrivateKeyDer::Pkcs8(keys[0].key.as_der().to_vec().into()))
-            }
-            Err(Pkcs12Error::UnsupportedEncryptionScheme | Pkcs12Error::InvalidParameters) => {
-                let remedy = "convert it with `openssl pkcs8 -topk8 -v2 aes-256-cbc`";
-                Err(self.source.error("has a key with an unsupported encryption", remedy))
-            }
-            _ => Err(self.wrong_password(setting)),
-        }
+        let fault = "has a key that is damaged or of an unknown type";
+        self.store.keys.push(key.map_err(|_| self.source.error(fault, "export the key again"))?);
+        Ok(())
     }
 
-    fn pkcs12(&self) -> Result<Store, SettingError> {
-        let password = self.properties.get(self.password).unwrap_or_default();
-        let archive = Pkcs12Archive::from_pkcs12(&self.source.bytes, password);
-        let archive = archive.map_err(|error| match error {
-            Pkcs12Error::MacError(_) => self.wrong_password(self.password),
-            Pkcs12Error::UnpadError | Pkcs12Error::Pkcs5Error(_) => self.source.error(
-                "has an entry that the store's password does not open",
-                format!("correct {}, and give the key the same password", self.password),
-            ),
-            error => self.source.error(
-                format!("cannot be read as PKCS12: {error}"),
+    fn add_encrypted_key(&mut self, der: &[u8]) -> Result<(), SettingError> {
+        let (setting, password) = self.key_password();
+        let key = pkcs12::decrypt_key(der, password).map_err(|fault| self.error(fault, setting))?;
+        self.add_key(&key)
+    }
+
+    fn error(&self, fault: Fault, password: &str) -> SettingError {
+        match fault {
+            Fault::Password => self.wrong_password(password),
+            Fault::Damaged => self.source.error(
+                "cannot be read as PKCS12 or PKCS#8",
                 "copy it again, or write it again with `openssl pkcs12 -export`",
             ),
-        })?;
-        // OpenSSL before 3.2 cannot mark a certificate as trusted.
-        let is_unmarked = archive.keys.is_empty() && !archive.certs.iter().any(|bag| bag.trusted);
-        let mut store = Store::default();
-        for bag in &archive.certs {
-            store.add(bag.cert.as_der(), is_unmarked || bag.trusted || bag.local_key_id.is_some());
+            Fault::Encryption => self.source.error(
+                "has an unsupported encryption, or over 8 million iterations",
+                "encrypt it with AES, or for RC2 and DES install OpenSSL's legacy provider",
+            ),
         }
-        let keys = archive.keys.iter().map(|bag| bag.key.as_der().to_vec());
-        store.keys = keys.map(|key| PrivateKeyDer::Pkcs8(key.into())).collect();
-        Ok(store)
     }
 
-    fn jks(&self) -> Result<Store, SettingError> {
-        let password = self.properties.text(self.password);
-        if password.is_none() && self.role == Role::Keystore {
+    fn pem(&mut self) -> Result<(), SettingError> {
+        for pem::Block { label, der } in pem::blocks(self.source)? {
+            match label.as_str() {
+                "CERTIFICATE" | "X509 CERTIFICATE" => self.add(&der, true)?,
+                _ if self.role == Role::Truststore => {}
+                "PRIVATE KEY" | "RSA PRIVATE KEY" | "EC PRIVATE KEY" => self.add_key(&der)?,
+                "ENCRYPTED PRIVATE KEY" => self.add_encrypted_key(&der)?,
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn pkcs12(&mut self) -> Result<(), SettingError> {
+        let password = self.properties.get(self.password).unwrap_or_default();
+        let entries = pkcs12::entries(&self.source.bytes, password);
+        let entries = entries.map_err(|fault| self.error(fault, self.password))?;
+        // OpenSSL before 3.2 cannot mark a certificate as trusted.
+        let is_unmarked =
+            entries.iter().all(|one| matches!(one, Entry::Certificate { is_trusted: false, .. }));
+        entries.into_iter().try_for_each(|entry| match entry {
+            Entry::Certificate { der, is_trusted, has_key } => {
+                self.add(&der, is_unmarked || is_trusted || has_key)
+            }
+            _ if self.role == Role::Truststore => Ok(()),
+            Entry::Key(der) => self.add_key(&der),
+            Entry::EncryptedKey(der) => match pkcs12::decrypt_key(&der, password) {
+                Ok(key) => self.add_key(&key),
+                Err(_) => self.add_encrypted_key(&der),
+            },
+        })
+    }
+
+    fn jks(&mut self) -> Result<(), SettingError> {
+        let (source, is_keystore) = (self.source, self.role == Role::Keystore);
+        let damaged = || source.error("is a JKS store that is cut off or damaged", "copy it again");
+        let store = Jks::parse(&source.bytes).ok_or_else(damaged)?;
+        // As in Java, a truststore's digest is checked only if there is a password.
+        if self.properties.text(self.password).map_or(is_keystore, |own| !store.has_password(own)) {
             return Err(self.wrong_password(self.password));
         }
-        let (mut store, keys) = decode_jks(&self.source.bytes, password).map_err(|e| match e {
-            KeyStoreError::InvalidDigest => self.wrong_password(self.password),
-            _ => self.source.error("is a JKS store that is cut off or damaged", "copy it again"),
-        })?;
+        store.certificates.iter().try_for_each(|(der, is_first)| self.add(der, *is_first))?;
+        if !is_keystore || store.keys.is_empty() {
+            return Ok(());
+        }
         let (setting, password) = self.key_password();
-        for key in keys.iter().filter(|_| self.role == Role::Keystore) {
-            // The library indexes the key without checks.
-            let is_whole = der::field(key, 0).is_some_and(|algorithm| algorithm.len() >= 12)
-                && der::field(key, 1).is_some();
-            let key =
-                is_whole.then(|| keyprotector::decrypt(key, &utf16(password), <[u8]>::to_vec));
-            store.keys.extend(key.and_then(Result::ok).map(|key| PrivateKeyDer::Pkcs8(key.into())));
+        for key in store.keys.iter().filter_map(|key| jks::decrypt_key(key, password)) {
+            self.add_key(&key)?;
         }
-        if self.role == Role::Keystore && store.keys.is_empty() && !keys.is_empty() {
+        if self.store.keys.is_empty() {
             let fault = format!("has a key that {setting} does not open");
-            return Err(self.source.error(fault, format!("set {KEY_PASSWORD} to its password")));
+            return Err(source.error(fault, format!("set {KEY_PASSWORD} to its password")));
         }
-        Ok(store)
+        Ok(())
     }
-}
-
-/// The certificates and the encrypted keys. Without a password the digest is not checked, as in
-/// Java. The library's own loop needs a password, and allocates by the counts in the file.
-fn decode_jks(bytes: &[u8], password: Option<&str>) -> jks::Result<(Store, Vec<Vec<u8>>)> {
-    let rest = Cell::new(bytes);
-    let mut reader = Rest(&rest);
-    let mut decoder = Decoder::new(&mut reader);
-    // A length, then bytes: the first version's framing of a certificate.
-    let read_bytes = |decoder: &mut Decoder<Rest>| match rest.get().split_first_chunk() {
-        Some((length, after)) if u32::from_be_bytes(*length) as usize <= after.len() => {
-            Ok(decoder.read_certificate(VERSION_01)?.content)
-        }
-        _ => Err(KeyStoreError::InvalidEntry),
-    };
-    decoder.update_digest(&utf16(password.unwrap_or_default()));
-    decoder.update_digest(WHITENER_MESSAGE);
-    let (_magic, version) = (decoder.read_u32()?, decoder.read_u32()?);
-    let (mut store, mut keys) = (Store::default(), Vec::new());
-    for _ in 0..decoder.read_u32()? {
-        let (tag, _alias, _date) =
-            (decoder.read_u32()?, decoder.read_string()?, decoder.read_u64()?);
-        let certificates = match tag {
-            PRIVATE_KEY_TAG => {
-                keys.push(read_bytes(&mut decoder)?);
-                decoder.read_u32()?
-            }
-            TRUSTED_CERT_TAG => 1,
-            other => return Err(KeyStoreError::UnknownEntryTag(other)),
-        };
-        for index in 0..certificates {
-            if version != VERSION_01 {
-                let _type = decoder.read_string()?;
-            }
-            store.add(&read_bytes(&mut decoder)?, index == 0);
-        }
-    }
-    match decoder.verify_digest() {
-        Err(KeyStoreError::InvalidDigest) if password.is_none() => Ok((store, keys)),
-        verified => verified.map(|()| (store, keys)),
-    }
-}
-
-/// A reader whose unread bytes can be inspected.
-struct Rest<'a>(&'a Cell<&'a [u8]>);
-
-impl Read for Rest<'_> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let mut rest = self.0.get();
-        let count = rest.read(buffer)?;
-        self.0.set(rest);
-        Ok(count)
-    }
-}
-
-fn utf16(password: &str) -> Zeroizing<Vec<u8>> {
-    Zeroizing::new(password.encode_utf16().flat_map(u16::to_be_bytes).collect())
 }

@@ -1,16 +1,18 @@
-//! The names in a certificate: its subject as Java's `X500Principal.getName` prints it (RFC 2253),
-//! and its host names.
+//! Distinguished names as Java's `X500Principal.getName` prints them (RFC 2253).
 
-use x509_parser::asn1_rs::{Any, Tag};
-use x509_parser::certificate::X509Certificate;
-use x509_parser::extensions::GeneralName;
-use x509_parser::x509::{AttributeTypeAndValue, X509Name};
+use super::der::{self, Element};
 
-use super::der;
+const COMMON_NAME: &str = "2.5.4.3";
+const UTF8_STRING: u8 = 12;
+const PRINTABLE_STRING: u8 = 19;
+const T61_STRING: u8 = 20;
+const IA5_STRING: u8 = 22;
+const GENERAL_STRING: u8 = 27;
+const BMP_STRING: u8 = 30;
 
 /// Other attributes are printed as `OID=#hex`.
 const KEYWORDS: [(&str, &str); 9] = [
-    ("2.5.4.3", "CN"),
+    (COMMON_NAME, "CN"),
     ("2.5.4.6", "C"),
     ("2.5.4.7", "L"),
     ("2.5.4.8", "ST"),
@@ -21,58 +23,38 @@ const KEYWORDS: [(&str, &str); 9] = [
     ("0.9.2342.19200300.100.1.25", "DC"),
 ];
 
-/// The subject.
-pub(super) fn of(certificate: &X509Certificate) -> String {
-    print(certificate.subject())
-}
-
-/// Whether `child` names `parent` as its issuer, in any string encoding. No signature is checked.
-pub(super) fn is_issuer(parent: &X509Certificate, child: &X509Certificate) -> bool {
-    of(parent).eq_ignore_ascii_case(&print(child.issuer()))
-}
-
-/// The subject's alternative names.
-pub(super) fn alternatives<'a>(certificate: &'a X509Certificate) -> &'a [GeneralName<'a>] {
-    match certificate.subject_alternative_name() {
-        Ok(Some(names)) => &names.value.general_names,
-        _ => &[],
-    }
-}
-
 /// The most specific common name.
-pub(super) fn common_name(certificate: &X509Certificate) -> Option<String> {
-    text(certificate.subject().iter_common_name().last()?.attr_value())
+pub(super) fn common_name(name: Element) -> Option<String> {
+    let mut attributes = name.fields()?.into_iter().filter_map(Element::fields).flatten();
+    text(attributes.rfind(|one| one.has_type(COMMON_NAME))?.at(&[1])?)
 }
 
-fn print(name: &X509Name) -> String {
-    let parts = name.iter_rdn().map(|rdn| rdn.iter().map(attribute).collect::<Vec<_>>().join("+"));
-    let mut parts: Vec<String> = parts.collect();
-    parts.reverse();
-    parts.join(",")
+/// `None` if the name is damaged.
+pub(super) fn print(name: Element) -> Option<String> {
+    let part = |set: Element| {
+        Some(set.fields()?.into_iter().map(attribute).collect::<Option<Vec<_>>>()?.join("+"))
+    };
+    Some(name.fields()?.into_iter().rev().map(part).collect::<Option<Vec<_>>>()?.join(","))
 }
 
-fn attribute(attribute: &AttributeTypeAndValue) -> String {
-    let (oid, value) = (attribute.attr_type().to_id_string(), attribute.attr_value());
+fn attribute(attribute: Element) -> Option<String> {
+    let (oid, value) = (attribute.at(&[0])?.oid()?, attribute.at(&[1])?);
     let keyword = KEYWORDS.iter().find(|(known, _)| *known == oid).map(|(_, keyword)| *keyword);
     if let Some((keyword, text)) = keyword.zip(text(value)) {
-        return format!("{keyword}={}", escape(&text));
+        return Some(format!("{keyword}={}", escape(&text)));
     }
-    let header = &value.header;
-    let tag = (header.class() as u8) << 6 | u8::from(header.is_constructed()) << 5;
-    let element = der::encode(tag | header.tag().0 as u8, &[value.data]);
+    let element = der::encode(value.tag, &[value.content]);
     let hex: Vec<String> = element.iter().map(|byte| format!("{byte:02x}")).collect();
-    format!("{}=#{}", keyword.unwrap_or(&oid), hex.concat())
+    Some(format!("{}=#{}", keyword.unwrap_or(&oid), hex.concat()))
 }
 
-fn text(value: &Any) -> Option<String> {
-    let utf8 = str::from_utf8(value.data).ok().map(str::to_owned);
-    match value.header.tag() {
-        Tag::Utf8String | Tag::PrintableString | Tag::Ia5String | Tag::GeneralString => utf8,
-        Tag::T61String => {
-            utf8.or_else(|| Some(value.data.iter().map(|b| char::from(*b)).collect()))
-        }
-        Tag::BmpString => {
-            let (units, rest) = value.data.as_chunks::<2>();
+fn text(value: Element) -> Option<String> {
+    let utf8 = str::from_utf8(value.content).ok().map(str::to_owned);
+    match value.tag {
+        UTF8_STRING | PRINTABLE_STRING | IA5_STRING | GENERAL_STRING => utf8,
+        T61_STRING => utf8.or_else(|| Some(value.content.iter().map(|b| char::from(*b)).collect())),
+        BMP_STRING => {
+            let (units, rest) = value.content.as_chunks::<2>();
             let units: Vec<u16> = units.iter().map(|unit| u16::from_be_bytes(*unit)).collect();
             String::from_utf16(&units).ok().filter(|_| rest.is_empty())
         }

@@ -216,17 +216,17 @@ fn certificates_that_java_accepts_are_verified_in_both_roles_and_versions() {
             ("ca-leaf.pem", "ca.pem", "ok ", "User:CN=ca-leaf"),
             ("other-san.pem", "ca.pem", "not for the host \"localhost\"", "User:CN=localhost"),
             ("server-only.pem", "ca.pem", "ok ", "extended key usage"),
-            ("server-only.pem", "server-only.pem", "ok ", "extended key usage"),
-            ("v1-indirect.pem", "ca.pem", "signed directly", "signed directly"),
+            ("server-only.pem", "server-only.pem", "ok ", "User:CN=server-only"),
+            ("v1-indirect.pem", "ca.pem", "ok ", "User:CN=localhost"),
             ("sha1.pem", "ca.pem", "SHA-1", "SHA-1"),
             ("v1.pem", "no-san.crt.pem", unknown, unknown),
             // A trusted certificate that is no authority has signed these.
             ("forged-v1.pem", "no-san.crt.pem", unknown, unknown),
             ("forged-v3.pem", "no-san.crt.pem", unknown, unknown),
             // The common name must not evade name constraints.
-            ("outside.pem", "ca.pem", "not for the host", "User:CN=localhost"),
+            ("outside.pem", "ca.pem", "name constraints", "name constraints"),
             ("outside.pem", "constrained.crt.pem", "not for the host", "User:CN=localhost"),
-            ("outside-v1.pem", "constrained.crt.pem", unknown, unknown),
+            ("outside-v1.pem", "constrained.crt.pem", "not for the host", "User:CN=localhost"),
         ] {
             let version = format!("enabled.protocols={version}");
             check(&format!("key={file} {version}"), &format!("trust={trust}"), as_server);
@@ -241,7 +241,10 @@ fn a_certificate_without_its_key_is_refused() {
     let identity = |file: &str| {
         let properties = settings(&format!("key={file}"));
         let sources = source::Sources::read(&properties).expect("a fixture");
-        identity::Identity::load(&sources).expect("valid").expect("set").key
+        identity::Identity::load(&sources, certificate::Peer::Client)
+            .expect("valid")
+            .expect("set")
+            .key
     };
     let stolen = CertifiedKey::new(identity("v1.pem").cert.clone(), identity("v3.pem").key.clone());
     for version in ["TLSv1.2", "TLSv1.3"] {
@@ -391,7 +394,7 @@ fn a_node_is_asked_to_change_its_authority_only_in_steps() {
 
 #[test]
 fn a_node_checks_the_form_of_its_own_certificate() {
-    for (file, is_accepted) in [("v1.pem", true), ("v1-indirect.pem", false), ("sha1.pem", false)] {
+    for (file, is_accepted) in [("v1.pem", true), ("outside.pem", false), ("sha1.pem", false)] {
         let client = TlsClient::new(&settings(&format!("key={file} trust=ca.pem"))).expect("valid");
         assert_eq!(client.check_own_certificate().is_ok(), is_accepted, "{file}");
     }

@@ -1,310 +1,224 @@
-//! Verifies a peer's certificate against the truststore.
+//! Verifies a peer's certificates against the truststore. OpenSSL validates the path.
 //!
-//! webpki validates paths. Three forms that it refuses are common around Kafka, and are accepted
-//! here without a path: a certificate that is itself in the truststore, and an X.509 v1 or CA
-//! certificate that a trusted authority has signed directly.
+//! The aim is Java's verdict. `tests/chains/make.sh` has the cases, and marks those that differ.
 
-use std::sync::Arc;
+use corelog_pki::{Refusal, Validator, has_signed};
+use openssl::nid::Nid;
+use openssl::x509::{X509, X509Ref};
+use rustls::pki_types::CertificateDer;
+use rustls::{CertificateError, DistinguishedName};
 
-use rustls::client::danger::HandshakeSignatureValid;
-use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::ring::default_provider;
-use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls13_signature_with_raw_key};
-use rustls::pki_types::{
-    CertificateDer, ServerName, SignatureVerificationAlgorithm, SubjectPublicKeyInfoDer, UnixTime,
-};
-use rustls::server::danger::ClientCertVerifier;
-use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
-use rustls::{
-    CertificateError, DigitallySignedStruct, DistinguishedName, Error, OtherError, RootCertStore,
-};
-use x509_parser::certificate::X509Certificate;
-use x509_parser::extensions::{GeneralName, ParsedExtension};
-use x509_parser::x509::X509Version;
-
+use super::certificate::{Certificate, Peer, check_period};
+use super::explain::refused;
+use super::hosts;
+use super::revocation::Revocations;
 use super::source::Sources;
 use super::store::{Role, Store};
-use super::{der, subject};
 use crate::properties::SettingError;
 
 /// The bytes of authorities' names that a server sends. Java refuses a message above 32 KiB.
 const MAX_HINT_BYTES: usize = 24 << 10;
-
-/// The role in which a peer presents its certificate.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Peer {
-    Server,
-    Client,
-}
-
-/// A certificate that neither webpki nor the exceptions accept.
-#[derive(Debug, thiserror::Error)]
-#[error("it is an X.509 v1 or CA certificate that no trusted authority has signed directly")]
-pub(super) struct NotDirectlySigned;
+/// The certificates that a peer may send. Java allows 10.
+const MAX_CHAIN: usize = 16;
 
 pub(super) struct Trust {
     /// The whole truststore. Empty if the system's authorities are used.
-    pub(super) certificates: Vec<CertificateDer<'static>>,
-    pub(super) algorithms: WebPkiSupportedAlgorithms,
+    pub(super) certificates: Vec<Certificate>,
     /// The subjects that a server names when it asks for a certificate.
     pub(super) hints: Vec<DistinguishedName>,
-    /// The certificates that may sign others.
-    roots: Arc<RootCertStore>,
-    /// Those of them that may sign v1 and CA certificates: no name constraints apply.
-    issuers: Vec<(Vec<u8>, SubjectPublicKeyInfoDer<'static>)>,
-    /// `None` without roots.
-    clients: Option<Arc<dyn ClientCertVerifier>>,
+    pub(super) revocations: Option<Revocations>,
+    /// Whether a list names an authority of the truststore, which peers need not send.
+    pub(super) has_revoked_anchor: bool,
+    /// OpenSSL tries only one path, so each authority has its own validator.
+    anchors: Vec<(Certificate, Validator)>,
 }
 
 impl std::fmt::Debug for Trust {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Trust({} authorities)", self.roots.len())
+        write!(f, "Trust({} authorities)", self.anchors.len())
     }
 }
 
 impl Trust {
     pub(super) fn load(sources: &Sources) -> Result<Trust, SettingError> {
-        let Some(source) = &sources.trust else {
-            let mut roots = RootCertStore::empty();
-            roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-            if roots.is_empty() {
-                let fault = "it is not set, and the system has no trusted certificates";
-                let remedy = "set it, or install the package ca-certificates";
-                return Err(SettingError::new("ssl.truststore.location", fault, remedy));
-            }
-            return Ok(Trust::new(roots, Vec::new()));
+        let revocations = Revocations::load(sources)?;
+        let trusted = trusted(sources)?;
+        let anchor = |one: &Certificate| {
+            let lists = revocations.as_ref().map(|all| all.under(one));
+            (one.clone(), Validator::new(&one.x509, lists).expect("OpenSSL has memory"))
         };
-        let certificates = Store::read(source, Role::Truststore, sources.properties)?.trusted;
-        if certificates.is_empty() {
-            return Err(source.error("has no trusted certificate", "add that of the authority"));
-        }
-        let mut roots = RootCertStore::empty();
-        let authorities = certificates.iter().filter(|one| is_authority(one));
-        roots.add_parsable_certificates(authorities.cloned());
-        Ok(Trust::new(roots, certificates))
-    }
-
-    fn new(roots: RootCertStore, certificates: Vec<CertificateDer<'static>>) -> Trust {
-        let (mut hints, mut issuers) = (Vec::new(), Vec::new());
-        for one in certificates.iter().filter_map(|one| der::certificate(one)) {
-            let name = one.subject().as_raw().to_vec();
-            hints.push(DistinguishedName::from(name.clone()));
-            if is_authority(one.as_raw()) && !is_constrained(&one) {
-                issuers.push((name, one.public_key().raw.to_vec().into()));
-            }
-        }
+        let anchors = trusted.iter().filter(|one| one.is_authority()).map(anchor).collect();
+        let certificates = if sources.trust.is_some() { trusted } else { Vec::new() };
+        let names = certificates.iter().map(|one| one.fields().subject.whole.to_vec());
+        let mut hints = Vec::from_iter(names.map(DistinguishedName::from));
         if hints.iter().map(|name| name.as_ref().len() + 2).sum::<usize>() > MAX_HINT_BYTES {
             hints.clear();
         }
-        let (roots, provider) = (Arc::new(roots), Arc::new(default_provider()));
-        let algorithms = provider.signature_verification_algorithms;
-        let clients = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider);
-        Trust { certificates, algorithms, hints, roots, issuers, clients: clients.build().ok() }
+        let has_revoked_anchor = revocations.as_ref().is_some_and(|lists| {
+            certificates.iter().any(|one| one.is_authority() && lists.name(one))
+        });
+        Ok(Trust { certificates, hints, revocations, has_revoked_anchor, anchors })
     }
 
-    /// Verifies everything but the host name.
+    /// Whether the system's authorities are used.
+    pub(super) fn is_public(&self) -> bool {
+        self.certificates.is_empty()
+    }
+
+    /// Verifies everything but the host name. Returns the path from the leaf to the truststore.
     pub(super) fn verify(
         &self,
         peer: Peer,
         leaf: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        now: UnixTime,
-    ) -> Result<(), Error> {
-        let parsed = parse(leaf)?;
-        if self.certificates.iter().any(|trusted| trusted[..] == leaf[..]) {
-            return check_alone(&parsed, peer, now);
+        others: &[CertificateDer<'_>],
+    ) -> Result<Vec<Certificate>, CertificateError> {
+        if others.len() >= MAX_CHAIN {
+            let fault = format!("comes in a chain of more than {MAX_CHAIN}");
+            return Err(refused(fault, "remove unused certificates from the keystore"));
         }
-        if parsed.version() != X509Version::V3 || parsed.is_ca() {
-            self.check_directly_signed(&parsed, intermediates)?;
-            return check_alone(&parsed, peer, now);
+        if let Some(trusted) = self.certificates.iter().find(|one| one.der[..] == leaf[..]) {
+            check_period(&trusted.x509)?;
+            return self.check_not_listed(trusted).map(|()| vec![trusted.clone()]);
         }
-        match (peer, &self.clients) {
-            (_, None) => Err(CertificateError::UnknownIssuer.into()),
-            (Peer::Client, Some(all)) => all.verify_client_cert(leaf, intermediates, now).map(drop),
-            (Peer::Server, Some(_)) => {
-                let (leaf, all) = (ParsedCertificate::try_from(leaf)?, self.algorithms.all);
-                verify_server_cert_signed_by_trust_anchor(
-                    &leaf,
-                    &self.roots,
-                    intermediates,
-                    now,
-                    all,
-                )
+        let sent = [&leaf[..]].into_iter().chain(others.iter().map(|one| &one[..]));
+        let sent: Option<Vec<_>> = sent.map(Certificate::parse).collect();
+        let sent = sent.ok_or(CertificateError::BadEncoding)?;
+        let mut error = CertificateError::UnknownIssuer;
+        for (anchor, validator) in &self.anchors {
+            if !sent.iter().any(|one| anchor.is_issuer_of(one)) {
+                continue;
+            }
+            let path = self.path(anchor, validator, &sent);
+            match path.and_then(|path| self.check_path(peer, &path).map(|()| path)) {
+                Ok(path) => return Ok(path),
+                Err(next) if relevance(&next) > relevance(&error) => error = next,
+                Err(_) => {}
             }
         }
+        Err(error)
     }
 
-    fn check_directly_signed(
+    fn path(
         &self,
-        leaf: &X509Certificate,
-        intermediates: &[CertificateDer<'_>],
-    ) -> Result<(), Error> {
-        let is_trusted = |name: &[u8]| self.issuers.iter().any(|(known, _)| known == name);
-        let (signed, signature) = (leaf.tbs_certificate.as_ref(), &leaf.signature_value.data[..]);
-        let mut keys = self.issuers.iter().filter(|(name, _)| name == leaf.issuer().as_raw());
-        if keys.any(|(_, key)| is_signed(key, self.algorithms.all, signed, signature)) {
-            return Ok(());
-        }
-        let mut intermediates = intermediates.iter().filter_map(|one| der::certificate(one));
-        Err(if is_trusted(leaf.issuer().as_raw()) {
-            CertificateError::BadSignature.into()
-        } else if intermediates.any(|one| is_trusted(one.issuer().as_raw())) {
-            CertificateError::Other(OtherError(Arc::new(NotDirectlySigned))).into()
-        } else {
-            CertificateError::UnknownIssuer.into()
-        })
-    }
-
-    /// Like Java, takes the common name of a certificate that has no DNS name. Not so under the
-    /// system's authorities or under name constraints, which do not cover the common name.
-    pub(super) fn verify_name(
-        &self,
-        leaf: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        name: &ServerName<'_>,
-    ) -> Result<(), Error> {
-        let parsed = parse(leaf)?;
-        let alternatives = subject::alternatives(&parsed);
-        let has_dns_name = alternatives.iter().any(|one| matches!(one, GeneralName::DNSName(_)));
-        let common_name = subject::common_name(&parsed);
-        if let (ServerName::DnsName(host), Some(pattern), false) =
-            (name, &common_name, has_dns_name)
-            && matches_host(pattern, host.as_ref())
-            && self.allows_common_name(leaf, intermediates)
-        {
-            return Ok(());
-        }
-        if alternatives.is_empty() {
-            let presented = common_name.iter().map(|name| format!("CN={name}")).collect();
-            let expected = name.to_owned();
-            return Err(CertificateError::NotValidForNameContext { expected, presented }.into());
-        }
-        verify_server_name(&ParsedCertificate::try_from(leaf)?, name)
-    }
-
-    fn allows_common_name(&self, leaf: &[u8], intermediates: &[CertificateDer<'_>]) -> bool {
-        let sent = intermediates.iter().map(|one| &one[..]).chain([leaf]);
-        let sent: Vec<_> = sent.filter_map(der::certificate).collect();
-        let mut trusted = self.certificates.iter().filter_map(|one| der::certificate(one));
-        let constrains = |root: X509Certificate| {
-            is_constrained(&root) && sent.iter().any(|one| subject::is_issuer(&root, one))
+        anchor: &Certificate,
+        validator: &Validator,
+        sent: &[Certificate],
+    ) -> Result<Vec<Certificate>, CertificateError> {
+        let leaf = &sent[0];
+        let known = |x509: &X509| sent.iter().chain([anchor]).find(|one| one.x509 == *x509);
+        let outcome = match validator.validate(&leaf.x509, &descendants(anchor, &sent[1..])) {
+            Err(Refusal::UnknownIssuer) if has_signed(&anchor.x509, &leaf.x509) => {
+                self.validate_namesake(anchor, leaf)
+            }
+            outcome => outcome,
         };
-        !self.certificates.is_empty()
-            && sent.len() == intermediates.len() + 1
-            && !sent.iter().any(is_constrained)
-            && !trusted.any(constrains)
+        let path = outcome.map_err(|refusal| match refusal {
+            Refusal::UnknownIssuer if anchor.is_issuer_of(leaf) => CertificateError::BadSignature,
+            Refusal::UnknownIssuer => CertificateError::UnknownIssuer,
+            Refusal::Period(one) => check_period(&one).err().unwrap_or(CertificateError::Expired),
+            Refusal::Weak => refused(
+                "or an issuer uses MD5, SHA-1 or RSA below 2048 bits",
+                "issue it again with SHA-256 and a longer key",
+            ),
+            Refusal::Revoked => CertificateError::Revoked,
+            Refusal::NoList => CertificateError::UnknownRevocationStatus,
+            Refusal::ExpiredList => CertificateError::ExpiredRevocationList,
+            Refusal::Other(why, one) => {
+                let subject = &one.as_ref().and_then(known).unwrap_or(leaf).subject;
+                let fault = format!("is refused at {subject:?}: {why}");
+                refused(fault, "compare that certificate's extensions with those of its issuers")
+            }
+        })?;
+        let path: Option<_> = path.iter().map(|one| known(one).cloned()).collect();
+        path.ok_or(CertificateError::BadEncoding)
     }
 
-    /// Verifies a TLS 1.2 handshake's signature. rustls's own function refuses a v1 certificate.
-    pub(super) fn verify_tls12(
+    /// OpenSSL takes a leaf with its issuer's subject for self-signed, and looks for no path. The
+    /// same answers to the prompts of `openssl req` and `keytool` give such a leaf.
+    fn validate_namesake(
         &self,
-        message: &[u8],
-        leaf: &[u8],
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        let key = SubjectPublicKeyInfoDer::from(parse(leaf)?.public_key().raw.to_vec());
-        let mut schemes = self.algorithms.mapping.iter().filter(|one| one.0 == signed.scheme);
-        match schemes
-            .any(|(_, algorithms)| is_signed(&key, algorithms, message, signed.signature()))
+        anchor: &Certificate,
+        leaf: &Certificate,
+    ) -> Result<Vec<X509>, Refusal> {
+        if self.revocations.is_some() || anchor.extension(hosts::NAME_CONSTRAINTS).is_some() {
+            return Err(Refusal::Other("it needs a subject other than its issuer's", None));
+        }
+        let algorithms = leaf.x509.signature_algorithm().object().nid().signature_algorithms();
+        // EdDSA and RSA-PSS name no digest here.
+        let strong = [Nid::SHA256, Nid::SHA384, Nid::SHA512, Nid::UNDEF];
+        if !algorithms.is_some_and(|used| strong.contains(&used.digest))
+            || anchor.x509.public_key()?.security_bits() < super::signature::MIN_SECURITY_BITS
         {
-            true => Ok(HandshakeSignatureValid::assertion()),
-            false => Err(CertificateError::BadSignature.into()),
+            return Err(Refusal::Weak);
+        }
+        Validator::new(&leaf.x509, None)?.validate(&leaf.x509, &[])?;
+        Ok(vec![leaf.x509.clone(), anchor.x509.clone()])
+    }
+
+    /// The rules beyond RFC 5280. The purpose comes last, since some callers overlook that error.
+    fn check_path(&self, peer: Peer, path: &[Certificate]) -> Result<(), CertificateError> {
+        let [leaf, between @ .., anchor] = path else {
+            return Err(CertificateError::UnknownIssuer);
+        };
+        self.check_not_listed(anchor)?;
+        hosts::check_common_name(leaf, between)?;
+        if between.iter().chain([leaf]).any(Certificate::has_critical_policy_qualifier) {
+            let fault = "or an issuer has critical policies with a qualifier";
+            return Err(refused(fault, "issue it with policies that are not critical"));
+        }
+        leaf.check_usage(peer)?;
+        // Public authorities delegate to others for mail or code alone.
+        match self.is_public() && !between.iter().all(|one| one.has_purpose(peer)) {
+            true => Err(CertificateError::InvalidPurpose),
+            false => Ok(()),
         }
     }
 
-    /// The same for TLS 1.3.
-    pub(super) fn verify_tls13(
-        &self,
-        message: &[u8],
-        leaf: &[u8],
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        let key = SubjectPublicKeyInfoDer::from(parse(leaf)?.public_key().raw.to_vec());
-        verify_tls13_signature_with_raw_key(message, &key, signed, &self.algorithms)
-    }
-}
-
-fn parse(certificate: &[u8]) -> Result<X509Certificate<'_>, Error> {
-    der::certificate(certificate).ok_or(Error::InvalidCertificate(CertificateError::BadEncoding))
-}
-
-/// webpki lets any trusted certificate sign others. Then a client whose own certificate is in the
-/// truststore could issue itself any name.
-fn is_authority(certificate: &[u8]) -> bool {
-    der::certificate(certificate).is_some_and(|one| match one.version() {
-        X509Version::V3 => {
-            let usage = one.key_usage();
-            one.is_ca() && usage.is_ok_and(|usage| usage.is_none_or(|u| u.value.key_cert_sign()))
-        }
-        _ => one.subject().as_raw() == one.issuer().as_raw(),
-    })
-}
-
-fn is_constrained(certificate: &X509Certificate) -> bool {
-    !matches!(certificate.name_constraints(), Ok(None))
-}
-
-fn is_signed(
-    key: &SubjectPublicKeyInfoDer<'_>,
-    algorithms: &[&dyn SignatureVerificationAlgorithm],
-    message: &[u8],
-    signature: &[u8],
-) -> bool {
-    webpki::RawPublicKeyEntity::try_from(key).is_ok_and(|key| {
-        algorithms.iter().any(|one| key.verify_signature(*one, message, signature).is_ok())
-    })
-}
-
-/// The checks of a certificate that involve no issuer.
-fn check_alone(leaf: &X509Certificate, peer: Peer, now: UnixTime) -> Result<(), Error> {
-    check_period(leaf, now)?;
-    for extension in leaf.extensions() {
-        match extension.parsed_extension() {
-            ParsedExtension::ExtendedKeyUsage(usage) => {
-                let fits = if peer == Peer::Server { usage.server_auth } else { usage.client_auth };
-                if !fits && !usage.any {
-                    return Err(CertificateError::InvalidPurpose.into());
-                }
-            }
-            ParsedExtension::BasicConstraints(_)
-            | ParsedExtension::KeyUsage(_)
-            | ParsedExtension::SubjectAlternativeName(_) => {}
-            ParsedExtension::NameConstraints(_) => {
-                return Err(CertificateError::UnhandledCriticalExtension.into());
-            }
-            ParsedExtension::ParseError { .. } => return Err(CertificateError::BadEncoding.into()),
-            _ if extension.critical => {
-                return Err(CertificateError::UnhandledCriticalExtension.into());
-            }
-            _ => {}
+    /// A certificate in the truststore needs no revocation list, but one that names it counts.
+    fn check_not_listed(&self, trusted: &Certificate) -> Result<(), CertificateError> {
+        match &self.revocations {
+            Some(lists) if lists.name(trusted) => Err(CertificateError::Revoked),
+            _ => Ok(()),
         }
     }
-    Ok(())
 }
 
-/// Refuses a certificate that has expired or is not valid yet.
-pub(super) fn check_period(certificate: &X509Certificate, time: UnixTime) -> Result<(), Error> {
-    let validity = certificate.validity();
-    let [not_before, not_after] = [validity.not_before, validity.not_after].map(|limit| {
-        let seconds = u64::try_from(limit.timestamp()).unwrap_or(0);
-        UnixTime::since_unix_epoch(std::time::Duration::from_secs(seconds))
-    });
-    if time < not_before {
-        return Err(CertificateError::NotValidYetContext { time, not_before }.into());
-    }
-    if time > not_after {
-        return Err(CertificateError::ExpiredContext { time, not_after }.into());
-    }
-    Ok(())
-}
-
-/// A wildcard stands for the whole first label.
-fn matches_host(pattern: &str, host: &str) -> bool {
-    let host = host.trim_end_matches('.');
-    match (pattern.strip_prefix("*."), host.split_once('.')) {
-        (Some(domain), Some((_, rest))) => {
-            domain.contains('.') && domain.eq_ignore_ascii_case(rest)
+fn trusted(sources: &Sources) -> Result<Vec<Certificate>, SettingError> {
+    let (all, error) = match &sources.trust {
+        Some(source) => (
+            Store::read(source, Role::Truststore, sources.properties)?.trusted,
+            source.error("has no trusted certificate", "add that of the authority"),
+        ),
+        None => {
+            let system = rustls_native_certs::load_native_certs().certs;
+            let fault = "it is not set, and the system has no trusted certificates";
+            let remedy = "set it, or install the package ca-certificates";
+            let error = SettingError::new("ssl.truststore.location", fault, remedy);
+            (system.iter().filter_map(|one| Certificate::parse(one)).collect(), error)
         }
-        _ => pattern.eq_ignore_ascii_case(host),
+    };
+    if all.is_empty() { Err(error) } else { Ok(all) }
+}
+
+/// The certificates whose signatures lead to the anchor. A cross-signed authority's other
+/// certificate would lead OpenSSL astray, and a stranger's key could be slow on purpose.
+fn descendants<'a>(anchor: &'a Certificate, sent: &'a [Certificate]) -> Vec<&'a X509Ref> {
+    let mut rest: Vec<&X509Ref> =
+        sent.iter().filter(|one| one.der != anchor.der).map(|one| &*one.x509).collect();
+    let (mut found, mut next) = (vec![&*anchor.x509], 0);
+    while let Some(&issuer) = found.get(next) {
+        found.extend(rest.extract_if(.., |child| has_signed(issuer, child)));
+        next += 1;
+    }
+    found.split_off(1)
+}
+
+/// Of the errors under several anchors, that of the path which came furthest is reported.
+fn relevance(error: &CertificateError) -> u8 {
+    match error {
+        CertificateError::UnknownIssuer => 0,
+        CertificateError::BadSignature => 1,
+        CertificateError::Revoked | CertificateError::InvalidPurpose => 3,
+        _ => 2,
     }
 }
