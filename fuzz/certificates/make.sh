@@ -39,7 +39,7 @@ cat "$work/ca.crt" "$work/pinned.crt" > trust.pem
 issue v1 client alice ca
 issue ca-leaf client alice ca "$authority"
 issue chain client alice middle "$leaf"
-issue v1-indirect client admin middle
+issue v1-indirect client alice middle
 issue v1-expired client admin ca '' -1
 issue signed-by-pinned client admin pinned
 issue server-only client admin ca "$authority\nextendedKeyUsage=serverAuth"

@@ -15,7 +15,8 @@ use corelog_security::tls::rustls::sign::{CertifiedKey, SigningKey, SingleCertAn
 use corelog_security::tls::rustls::{ClientConnection, Connection, ServerConnection};
 use corelog_security::tls::{TlsClient, TlsServer, explain, server_name};
 
-const VALID: [&[u8]; 4] = [
+const VALID: [&[u8]; 5] = [
+    include_bytes!("../seeds/subject/v1-indirect"),
     include_bytes!("../seeds/subject/v1"),
     include_bytes!("../seeds/subject/ca-leaf"),
     include_bytes!("../seeds/subject/pinned"),

@@ -41,3 +41,21 @@ tests:
               summary: a has refused a new keystore or truststore
               description: Its log says why. It keeps the old one until it restarts.
       - {alertname: CorelogCertificateRefused, eval_time: 7m, exp_alerts: []}
+
+  - name: a revocation list alerts six hours before it expires, until it is replaced
+    interval: 1m
+    input_series:
+      - series: corelog_tls_certificate_expiry_timestamp_seconds{instance="a", store="crl"}
+        values: 21630 21630 90000
+      - series: corelog_tls_certificate_expiry_timestamp_seconds{instance="b", store="truststore"}
+        values: 0 0 0
+    alert_rule_test:
+      - {alertname: CorelogRevocationListExpires, eval_time: 0m, exp_alerts: []}
+      - alertname: CorelogRevocationListExpires
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {instance: a, severity: critical}
+            exp_annotations:
+              summary: A revocation list of a expires within six hours, or has expired
+              description: An expired list refuses new connections. Replace the file; it is reloaded.
+      - {alertname: CorelogRevocationListExpires, eval_time: 2m, exp_alerts: []}

@@ -154,6 +154,7 @@ pub fn java_properties(options: &str) -> impl DoubleEndedIterator<Item = (&'stat
                 return Some(("ssl.default.truststore.password", value));
             }
             "javax.net.ssl.trustStore" => "ssl.default.truststore.location",
+            "com.sun.net.ssl.checkRevocation" => "ssl.crl.required",
             "javax.net.ssl.trustStoreType" => "ssl.default.truststore.type",
             _ if property.starts_with("java.") => names::row(property)?.name,
             _ => return None,

@@ -7,6 +7,7 @@ use corelog_drive::{AuthQueue, Close, Response};
 use corelog_metrics::monitor::LoginEvent;
 use corelog_security::endpoint::ListenerSecurity;
 use corelog_security::session::{Authenticator, Reply, Route, printable};
+use corelog_security::tls::RevocationWatch;
 use corelog_security::tls::rustls::pki_types::CertificateDer;
 
 use crate::broker::Broker;
@@ -18,6 +19,8 @@ pub(crate) struct Authentication {
     /// Only on a listener with SASL.
     sasl: Option<Box<Authenticator>>,
     is_authenticated: bool,
+    /// Only on a listener without SASL.
+    watch: RevocationWatch,
     /// Closes the connection once its responses have left.
     refusal: Option<Close>,
 }
@@ -45,7 +48,8 @@ pub(crate) fn failed(client: &Client, event: LoginEvent, why: &str) -> Close {
 impl Authentication {
     /// For a new connection.
     pub(crate) fn new(broker: &Broker, client: &Client) -> Authentication {
-        let mut new = Authentication { sasl: None, is_authenticated: false, refusal: None };
+        let watch = RevocationWatch::default();
+        let mut new = Authentication { sasl: None, is_authenticated: false, watch, refusal: None };
         if !client.protocol.uses_tls() {
             new.refusal = new.begin(broker, client, None).err();
         }
@@ -66,6 +70,7 @@ impl Authentication {
                 client.set_principal(principal);
                 client.meter.login(LoginEvent::Succeeded);
                 self.is_authenticated = true;
+                self.watch = authenticator.into_watch();
             }
             None => self.sasl = Some(Box::new(authenticator)),
         }
@@ -95,6 +100,7 @@ impl Authentication {
         client: &Client,
         frame: &[u8],
     ) -> Result<Receiver, Close> {
+        self.watch.check().map_err(|why| failed(client, LoginEvent::Failed, &why))?;
         let Some(sasl) = &mut self.sasl else {
             assert!(self.is_authenticated, "a frame before the TLS handshake");
             return Ok(Receiver::Handler);

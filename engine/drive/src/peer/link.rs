@@ -12,7 +12,7 @@ use corelog_core::io::peer::PeerFailure;
 use corelog_os::net::{self, Rest};
 use corelog_os::ring::Readiness;
 use rustls::ClientConfig;
-use rustls::pki_types::ServerName;
+use rustls::pki_types::{CertificateDer, ServerName};
 
 use crate::ring::ShardRing;
 use crate::runtime::oneshot::Receiver;
@@ -114,6 +114,12 @@ impl PeerLink {
             };
             PeerFailure::Unreachable(why.into())
         })
+    }
+
+    /// The certificates that the peer has presented in the TLS handshake.
+    #[must_use]
+    pub fn peer_certificates(&self) -> Option<Vec<CertificateDer<'static>>> {
+        self.transport.tls()?.peer_certificates().map(<[_]>::to_vec)
     }
 
     /// Sends the pieces of a request, and returns the response's frame without its header.

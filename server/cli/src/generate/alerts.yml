@@ -220,6 +220,13 @@ groups:
           summary: 'A certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
           description: 'Its metrics name the certificate. Replace the file; it is reloaded.'
 
+      - alert: CorelogRevocationListExpires
+        expr: min by (instance) (corelog_tls_certificate_expiry_timestamp_seconds{store="crl"}) - time() < 6 * 3600
+        labels: {severity: critical}
+        annotations:
+          summary: 'A revocation list of {{ $labels.instance }} expires within six hours, or has expired'
+          description: 'An expired list refuses new connections. Replace the file; it is reloaded.'
+
       - alert: CorelogCertificateRefused
         expr: corelog_tls_refused_listeners > 0
         for: 5m

@@ -92,6 +92,17 @@ pub(crate) const TLS: &[Setting] = &[
     reloaded(secret("ssl.truststore.password")).doc("The password of a PKCS12 or JKS truststore."),
     reloaded(secret("ssl.truststore.certificates"))
         .doc("The trusted certificates as PEM text, instead of a file."),
+    file("ssl.crl.location").doc(
+        "A file of revocation lists, which is reloaded like the stores. Each authority in a \
+         peer's chain then needs a current list.",
+    ),
+    row("ssl.crl.allow.expired", Kind::Bool)
+        .default("false")
+        .doc("Whether an expired revocation list stays in use, instead of refusing its peers."),
+    row("ssl.crl.required", Kind::Bool).default("false").doc(
+        "Stops the start if certificates would be verified without `ssl.crl.location`. \
+         `-Dcom.sun.net.ssl.checkRevocation` in `KAFKA_OPTS` sets it too.",
+    ),
     text("ssl.client.auth").default("none").doc(
         "Whether client certificates are `required`, `requested` or `none`. SASL_SSL listeners \
          and the HTTP listener take it only with their prefix.",

@@ -17,6 +17,7 @@ pub(super) struct PeerSecurity {
     shard: ShardHandle,
     client: ClientSecurity,
     queue: AuthQueue,
+    watch: tls::RevocationWatch,
     client_id: String,
     /// When the next request needs a login first; `None` if it never does.
     login_at: Option<Instant>,
@@ -34,20 +35,25 @@ impl PeerSecurity {
             Some(_) => (node.to_brokers.clone(), AuthQueue::Brokers),
         };
         let login_at = client.sasl.as_ref().map(|_| Instant(0));
-        PeerSecurity { shard: shard.clone(), client, queue, client_id: client_id.into(), login_at }
+        let (shard, watch) = (shard.clone(), tls::RevocationWatch::default());
+        PeerSecurity { shard, client, queue, watch, client_id: client_id.into(), login_at }
     }
 
     /// Performs the TLS handshake, if the protocol has one, and verifies the peer's host name.
-    pub(super) async fn start_tls(&self, link: &mut PeerLink) -> Result<(), PeerFailure> {
+    pub(super) async fn start_tls(&mut self, link: &mut PeerLink) -> Result<(), PeerFailure> {
         let Some(client) = &self.client.tls else { return Ok(()) };
         let name = tls::server_name(link.host());
         let name = name.map_err(|why| PeerFailure::Unreachable(why.into()))?;
         let settings = TlsSettings { config: client.config(), explain: tls::explain };
-        link.start_tls(settings, name, |step| self.shard.authenticate(self.queue, step)).await
+        link.start_tls(settings, name, |step| self.shard.authenticate(self.queue, step)).await?;
+        self.watch = client.watch(link.peer_certificates().as_deref());
+        Ok(())
     }
 
     /// Logs in if the connection has not yet, or if its session is about to expire (KIP-368).
+    /// Fails once the peer's certificate is revoked.
     pub(super) async fn keep_logged_in(&mut self, link: &mut PeerLink) -> Result<(), PeerFailure> {
+        self.watch.check().map_err(|why| PeerFailure::Unreachable(why.into()))?;
         if self.login_at.is_some_and(|at| at <= self.shard.instant()) {
             self.login_at = Box::pin(self.log_in(link)).await.map_err(|why| self.failure(&why))?;
         }

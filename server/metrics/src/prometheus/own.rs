@@ -199,7 +199,7 @@ pub(super) const FAMILIES: &[Family] = &[
         .help("Lines that the audit log has left out because of its rate limits.")
         .of_node(|_, out| out.add(&[], SUPPRESSED.load(Ordering::Relaxed))),
     gauge("corelog_tls_certificate_expiry_timestamp_seconds", &["listener", "store", "subject"])
-        .help("When a certificate in a keystore or truststore expires, as Unix time.")
+        .help("When a certificate in a store, or a revocation list, expires, as Unix time.")
         .of_node(expiries),
     gauge("corelog_tls_expiry_seconds", &[])
         .help("Time until an own certificate or one of its issuers expires; +Inf without TLS.")

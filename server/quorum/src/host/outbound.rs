@@ -13,7 +13,7 @@ use bytes::Bytes;
 use corelog_core::metadata::image::Address;
 use corelog_security::endpoint::ClientSecurity;
 use corelog_security::session::{Login, LoginStep};
-use corelog_security::tls::server_name;
+use corelog_security::tls::{RevocationWatch, server_name};
 use futures_util::FutureExt;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
@@ -80,6 +80,7 @@ struct Target {
 /// An authenticated connection without a request in flight.
 struct Session {
     stream: Stream,
+    watch: RevocationWatch,
     /// When it must authenticate again (KIP-368).
     renewal: Option<Instant>,
     /// Whether its peer has passed a challenge.
@@ -159,7 +160,9 @@ impl Connector {
         }
         let Some(identity) = self.identity.clone() else {
             let stream: Stream = Box::new(self.resolver.connect(address).await?);
-            return Ok(Outbound::new(target, Session { stream, renewal: None, is_proven: false }));
+            let watch = RevocationWatch::default();
+            let session = Session { stream, watch, renewal: None, is_proven: false };
+            return Ok(Outbound::new(target, session));
         };
         if let Some(login) = target.logins.take_over() {
             return login.await.map_err(other)?;
@@ -180,16 +183,18 @@ impl Connector {
 
 impl Identity {
     async fn open(&self, socket: TcpStream, host: &str) -> io::Result<Session> {
+        let mut watch = RevocationWatch::default();
         let mut stream: Stream = match &self.security.tls {
             None => Box::new(socket),
             Some(tls) => {
                 let name = server_name(host).map_err(denied)?;
                 let stream = TlsConnector::from(tls.config()).connect(name, socket).await?;
+                watch = tls.watch(stream.get_ref().1.peer_certificates());
                 Box::new(TlsStream::from(stream))
             }
         };
         let renewal = self.log_in(&mut stream, host).await?;
-        Ok(Session { stream, renewal, is_proven: false })
+        Ok(Session { stream, watch, renewal, is_proven: false })
     }
 
     /// Returns the time of the next login, if the session has an end.
@@ -251,6 +256,7 @@ impl Target {
         mut session: Session,
         frame: Bytes,
     ) -> io::Result<(Session, Bytes)> {
+        session.watch.check().map_err(denied)?;
         if let Some(identity) = &self.identity
             && session.renewal.is_some_and(|at| at <= Instant::now())
         {

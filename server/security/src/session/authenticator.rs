@@ -28,6 +28,7 @@ use super::{failure, printable, without_prefix};
 use crate::endpoint::ListenerSecurity;
 use crate::principal::Principal;
 use crate::sasl::{AuthError, Credentials, Mechanism, SaslServer, ServerExchange, ServerStep};
+use crate::tls::RevocationWatch;
 
 /// ApiVersions requests before the handshake. A client repeats one whose version is refused.
 const MAX_VERSIONS_REQUESTS: u8 = 3;
@@ -82,6 +83,7 @@ struct Tokens {
 /// The authentication of one accepted connection, of any protocol.
 pub struct Authenticator {
     sasl: Option<Arc<SaslServer>>,
+    watch: RevocationWatch,
     state: State,
     principal: Option<Principal>,
     /// The mechanism of the first login.
@@ -111,7 +113,22 @@ impl Authenticator {
             (None, None) => (State::Authenticated, Some(Principal::anonymous())),
         };
         let sasl = listener.sasl.clone();
-        Ok(Self { sasl, state, principal, mechanism: None, expiry_ms: None, renewed_ms: None })
+        let watch = listener.tls.as_ref().map(|tls| tls.watch(peer)).unwrap_or_default();
+        Ok(Self {
+            sasl,
+            watch,
+            state,
+            principal,
+            mechanism: None,
+            expiry_ms: None,
+            renewed_ms: None,
+        })
+    }
+
+    /// Without SASL, its check is all that [`Authenticator::route`] does.
+    #[must_use]
+    pub fn into_watch(self) -> RevocationWatch {
+        self.watch
     }
 
     /// `None` until the first login has completed.
@@ -143,6 +160,9 @@ impl Authenticator {
 
     /// Decides on the next frame. It reads only the API key.
     pub fn route(&mut self, frame: &[u8], now_ms: i64) -> Route {
+        if let Err(why) = self.watch.check() {
+            return self.close(why);
+        }
         let key = frame.first_chunk().map(|key| i16::from_be_bytes(*key));
         let api = key.and_then(ApiKey::from_i16);
         match (&self.state, api) {

@@ -68,3 +68,14 @@ store -genkeypair -keyalg RSA -dname CN=localhost -validity $days -keystore keyt
     -storetype JKS -keypass key-secret
 store -importcert -file ca.pem -keystore trust.p12
 store -importcert -file ca.pem -keystore trust.jks -storetype JKS
+
+# A client's key, then a server's.
+openssl req -x509 -newkey ec -pkeyopt $curve -nodes -keyout - -subj /CN=client-only -days $days \
+    -addext extendedKeyUsage=clientAuth > client-only.pem
+export_store -in client-only.pem -name client -out two-keys.p12
+export_store -in server-only.pem -name server -out "$work/server.p12"
+keytool -importkeystore -srckeystore "$work/server.p12" -srcstorepass store-secret \
+    -destkeystore two-keys.p12 -deststorepass store-secret
+export_store -in v3.pem -keypbe NONE -certpbe NONE -nomac -out bare.p12
+export_store -in v3.pem -legacy -passout pass: -out empty.p12
+export_store -in v3.pem -legacy -passout pass:gehéim -out accent.p12

@@ -344,6 +344,34 @@ fn mutual_tls_and_acls_cover_replication_forwarding_transactions_and_failover() 
 }
 
 #[test]
+fn a_revocation_ends_the_open_links_between_nodes() {
+    let until = std::time::SystemTime::now() + Duration::from_secs(3600);
+    // Node 1 is a controller. Only the judge, by default the leader, learns of the revocation.
+    for (role, client_auth, judge) in
+        [("broker", "required", Some(1)), ("broker", "none", Some(2)), ("controller", "none", None)]
+    {
+        let nodes = Nodes::new();
+        let publish = |node: u16, revoked: &[&str]| {
+            nodes.site.write(&format!("{node}.crl"), &nodes.site.authority.revoke(revoked, until))
+        };
+        let voters = nodes.cluster.voters(if role == "broker" { 1 } else { 2 });
+        let running = [(1, "controller"), (2, role)].map(|(node, role)| {
+            let asks = format!("listener.name.controller.ssl.client.auth={client_auth}");
+            let lists = format!("ssl.crl.location={}", publish(node, &[]));
+            nodes.configure(node, role, &format!("{voters}\n{asks}\n{lists}"));
+            nodes.launch(node)
+        });
+        if role == "broker" {
+            eventually(|| nodes.ask(ADMIN, 2, "topic list", ""));
+        }
+        let judge = judge.unwrap_or_else(|| leader(&nodes.quorum((Ssl, CONTROLLER), |_| true)));
+        let other = fs::read_to_string(nodes.site.path(&format!("{}.pem", 3 - judge)));
+        publish(judge, &[&other.expect("written")]);
+        running[usize::from(judge) - 1].logs("certificate or an issuer is revoked");
+    }
+}
+
+#[test]
 fn a_controller_logs_a_change_even_if_its_client_hangs_up() {
     let nodes = Nodes::new();
     let [controller, _broker] = nodes.launch_pair("");

@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::symlink;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use corelog_client::Stream;
 use corelog_security::protocol::SecurityProtocol::Ssl;
@@ -152,6 +152,26 @@ fn the_first_connection_after_a_restart_meets_the_stores_of_the_dynamic_configs(
     let restarted = site.start(&[Ssl], &["node.id=1"]);
     assert!(restarted.try_connect(Ssl, old).is_err(), "the removed authority is trusted");
     assert!(presents(restarted.try_stream(Ssl, new).expect("a connection"), &renamed));
+}
+
+#[test]
+fn revocation_in_kafka_opts_needs_lists_and_these_close_open_connections() {
+    let (site, until) = (Site::new(), SystemTime::now() + Duration::from_secs(3600));
+    let mut command = site.command(&[Ssl], &[]);
+    command.env("KAFKA_OPTS", "-Dcom.sun.net.ssl.checkRevocation=true");
+    let refusal = String::from_utf8(crate::broker::run(command, b"").stderr).expect("UTF-8");
+    assert!(refusal.contains("KAFKA_OPTS") && refusal.contains("ssl.crl.location"), "{refusal}");
+    let lists =
+        format!("ssl.crl.location={}", site.write("crl", &site.authority.revoke(&[], until)));
+    let secured = site.start(&[Ssl], &[&lists]);
+    let (site, request) = (&secured.site, IncrementalAlterConfigsRequest::default());
+    let alice = site.client(Ssl, "alice");
+    let mut open =
+        [secured.try_connect(Ssl, alice.clone()).expect("valid"), secured.connect("bob")];
+    let certificate = fs::read_to_string(site.path("alice.pem")).expect("written");
+    site.write("crl", &site.authority.revoke(&[&certificate], until));
+    wait_until(|| secured.try_connect(Ssl, alice.clone()).is_err());
+    assert_eq!(open.each_mut().map(|one| one.call(&request).is_ok()), [false, true]);
 }
 
 fn swap_files(secured: &Secured) {

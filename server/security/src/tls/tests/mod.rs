@@ -1,6 +1,9 @@
 //! Handshakes in memory, with each kind of store and certificate. `tests/stores/make.sh` has made
 //! the files.
 
+mod chains;
+mod lists;
+
 use std::fs;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -17,6 +20,32 @@ use crate::properties::Properties;
 
 const STORES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stores");
 const DAY: Duration = Duration::from_secs(24 * 3600);
+
+/// A temporary directory.
+struct Files(std::path::PathBuf);
+
+impl Files {
+    fn new(name: &str) -> Files {
+        let path = std::env::temp_dir().join(format!("corelog-tls-{name}-{}", std::process::id()));
+        fs::create_dir_all(&path).expect("writable");
+        Files(path)
+    }
+
+    fn path(&self, name: &str) -> String {
+        self.0.join(name).display().to_string()
+    }
+
+    fn write(&self, name: &str, bytes: impl AsRef<[u8]>) -> String {
+        fs::write(self.path(name), bytes).expect("writable");
+        self.path(name)
+    }
+}
+
+impl Drop for Files {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.0);
+    }
+}
 
 /// From words such as `key=v3.pem client.auth=required`.
 fn settings(words: &str) -> Properties {
@@ -128,6 +157,10 @@ fn stores_of_each_format_open_or_are_refused_by_their_cause() {
         ("key=pbe.pem key.password=key-secret", "ok "),
         ("key=openssl.p12 keystore.password=store-secret", "ok "),
         ("key=legacy.p12 keystore.password=store-secret keystore.type=pkcs12", "ok "),
+        ("key=openssl.p12 keystore.password=store-secret key.password=unused", "ok "),
+        ("key=accent.p12 keystore.password=gehéim", "ok "),
+        ("key=empty.p12", "ok "),
+        ("key=bare.p12", "ok "),
         ("key=aes.pem", "needs a password; set ssl.key.password"),
         ("key=pbe.pem key.password=bad-secret", "correct ssl.key.password"),
         ("key=openssl.p12 keystore.password=bad-secret", "correct ssl.keystore.password"),
@@ -168,6 +201,17 @@ fn stores_of_each_format_open_or_are_refused_by_their_cause() {
 }
 
 #[test]
+fn of_two_keys_each_side_takes_the_one_for_its_usage() {
+    let both = "key=two-keys.p12 keystore.password=store-secret client.auth=required";
+    let server = format!("{both} trust=client-only.pem");
+    check(&server, &format!("{both} trust=ca.pem"), "User:CN=client-only");
+    // As a truststore it vouches for the certificates of its keys, and not for their issuers.
+    let client = "trust=two-keys.p12 truststore.password=store-secret";
+    check("key=server-only.pem", client, "ok ");
+    check("key=v3.pem", client, "not from a trusted authority");
+}
+
+#[test]
 fn pem_is_read_as_people_save_it() {
     let text = fs::read_to_string(format!("{STORES}/v3.pem")).expect("a fixture");
     let mut blocks: Vec<_> = text.split("-----BEGIN").skip(1).collect();
@@ -189,18 +233,22 @@ fn pem_is_read_as_people_save_it() {
 }
 
 #[test]
-fn a_cut_or_damaged_jks_store_is_an_error() {
-    let whole = fs::read(format!("{STORES}/keytool.jks")).expect("a fixture");
+fn a_cut_or_damaged_store_is_an_error() {
     let passwords = settings("keystore.password=store-secret key.password=key-secret");
     let opens = |bytes: Vec<u8>| {
         let source = Source { setting: "", path: None, bytes: bytes.into() };
         Store::read(&source, Role::Keystore, &passwords).is_ok()
     };
-    assert!(opens(whole.clone()));
-    for place in (0..whole.len()).step_by(7) {
-        let mut damaged = whole.clone();
-        damaged[place] ^= 0x10;
-        assert!(!opens(damaged) && !opens(whole[..place].to_vec()), "{place}");
+    // Without a MAC some damage goes unnoticed, but all of it reaches the parser.
+    for (file, has_mac) in [("keytool.jks", true), ("bare.p12", false)] {
+        let whole = fs::read(format!("{STORES}/{file}")).expect("a fixture");
+        assert!(opens(whole.clone()));
+        for place in (0..whole.len()).step_by(7) {
+            let mut damaged = whole.clone();
+            damaged[place] ^= 0x10;
+            assert!(!(opens(damaged) && has_mac), "{file} {place}");
+            assert!(!opens(whole[..place].to_vec()), "{file} {place}");
+        }
     }
 }
 
@@ -257,6 +305,16 @@ fn a_certificate_without_its_key_is_refused() {
         let error = shake_with(&server, client, "localhost").expect_err("refused");
         assert!(error.contains("signature that is wrong"), "{error}");
     }
+}
+
+#[test]
+fn a_chain_has_at_most_16_certificates() {
+    let properties = settings("key=v1.pem trust=ca.pem");
+    let trust = trust::Trust::load(&source::Sources::read(&properties).expect("a fixture"));
+    let trust = trust.expect("valid");
+    let chain = vec![trust.certificates[0].der.clone(); 16];
+    let accepts = |more| trust.verify(certificate::Peer::Client, &chain[0], &chain[..more]).is_ok();
+    assert!(accepts(15) && !accepts(16));
 }
 
 #[test]
