@@ -16,7 +16,21 @@ use corelog_tests::sim::rng::Rng;
 
 const PRINCIPALS: [&str; 5] = ["User:a", "User:b", "Group:a", "Group:*", "User:*"];
 const ADDRESSES: [&str; 4] = ["10.0.0.1", "10.0.0.2", "::1", "::ffff:10.0.0.1"];
-const HOSTS: [&str; 7] = ["*", "*", "*", "10.0.0.1", "::1", "0:0:0:0:0:0:0:1", "10.0.0.0/8"];
+const HOSTS: [&str; 13] = [
+    "*",
+    "*",
+    "*",
+    "*",
+    "010.0.0.3/31",
+    "0.0.0.0/0",
+    "10.0.0.1/33",
+    "::/64",
+    "::ffff:10.0.0.0/104",
+    "10.0.0.1",
+    "::1",
+    "0:0:0:0:0:0:0:1",
+    "10.0.0.0/8",
+];
 /// With prefixes of the name that `authorizeByResourceType` tries first.
 const NAMES: [&str; 11] = ["*", "a", "ab", "abc", "abd", "b", "é", "éa", "h", "hard", "hardcode"];
 const QUESTIONS: usize = 12;

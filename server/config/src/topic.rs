@@ -24,6 +24,8 @@ pub struct TopicConfig {
     pub compaction: Compaction,
     /// The largest record batch, in bytes.
     pub max_message_bytes: u32,
+    /// The largest record of a compressed batch, decompressed.
+    pub max_record_bytes: u32,
     /// Which timestamps records have.
     pub timestamps: Timestamps,
     /// With `acks=all`, refuse while fewer replicas are in sync.
@@ -223,6 +225,7 @@ impl TopicValues<'_> {
             compression: self.compression(),
             compaction: self.compaction(),
             max_message_bytes: self.count32("max.message.bytes"),
+            max_record_bytes: self.count32("max.decompressed.message.bytes"),
             timestamps: self.timestamps(),
             min_insync_replicas: self.count32("min.insync.replicas"),
             segment: Segment {

@@ -69,6 +69,7 @@ impl Limit {
     pub(crate) fn of_batch(invalid: &Invalid) -> Option<Limit> {
         match invalid {
             Invalid::TooLarge { .. } => Some(Limit::BatchSize),
+            Invalid::RecordTooLarge { .. } => Some(Limit::BatchExpansion),
             Invalid::Records(RecordsError::Decompress(error)) => match error {
                 DecompressError::TooLarge { .. } => Some(Limit::BatchExpansion),
                 DecompressError::WindowTooLarge | DecompressError::TooManyEmptyStreams => {

@@ -33,6 +33,7 @@ impl KnownTopic {
         let compacted = matches!(self.config.cleanup, Cleanup::Compact | Cleanup::CompactAndDelete);
         Rules {
             max_batch_bytes: self.config.max_message_bytes as usize,
+            max_record_bytes: self.config.max_record_bytes as usize,
             timestamps: match self.config.timestamps {
                 Timestamps::LogAppendTime => TimestampRule::LogAppend,
                 Timestamps::CreateTime { before_max_ms, after_max_ms } => TimestampRule::Create {

@@ -402,6 +402,7 @@ pub(crate) fn invalid(invalid: &Invalid) -> ApiError {
         | Invalid::BaseOffset(_)
         | Invalid::Header(_)
         | Invalid::Records(_)
+        | Invalid::RecordTooLarge { .. }
         | Invalid::Rejected(_) => ErrorCode::InvalidRecord,
         Invalid::Frame(_) | Invalid::Crc { .. } => ErrorCode::CorruptMessage,
         Invalid::ZstdNotAllowed | Invalid::UnknownCodec(_) => ErrorCode::UnsupportedCompressionType,

@@ -315,7 +315,7 @@ apis! { $
     16 ListGroups 0..=5, flexible 3, list_groups::{ListGroupsRequest, ListGroupsResponse};
     17 SaslHandshake 0..=1, flexible 32767,
         sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse}, both;
-    18 ApiVersions 0..=4, flexible 3, api_versions::{ApiVersionsRequest, ApiVersionsResponse}, both;
+    18 ApiVersions 0..=5, flexible 3, api_versions::{ApiVersionsRequest, ApiVersionsResponse}, both;
     19 CreateTopics 2..=7, flexible 5,
         create_topics::{CreateTopicsRequest, CreateTopicsResponse}, both;
     20 DeleteTopics 1..=6, flexible 4,
@@ -333,7 +333,7 @@ apis! { $
     26 EndTxn 0..=5, flexible 3, end_txn::{EndTxnRequest, EndTxnResponse};
     27 WriteTxnMarkers 1..=2, flexible 1,
         write_txn_markers::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
-    28 TxnOffsetCommit 0..=5, flexible 3,
+    28 TxnOffsetCommit 0..=6, flexible 3,
         txn_offset_commit::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
     29 DescribeAcls 1..=3, flexible 2, acls::{DescribeAclsRequest, DescribeAclsResponse}, both;
     30 CreateAcls 1..=3, flexible 2, acls::{CreateAclsRequest, CreateAclsResponse}, both;
@@ -358,7 +358,7 @@ apis! { $
         delegation_tokens::{ExpireDelegationTokenRequest, ExpireDelegationTokenResponse}, both;
     41 DescribeDelegationToken 1..=3, flexible 2,
         delegation_tokens::{DescribeDelegationTokenRequest, DescribeDelegationTokenResponse};
-    42 DeleteGroups 0..=2, flexible 2,
+    42 DeleteGroups 0..=3, flexible 2,
         delete_groups::{DeleteGroupsRequest, DeleteGroupsResponse};
     43 ElectLeaders 0..=2, flexible 2,
         elect_leaders::{ElectLeadersRequest, ElectLeadersResponse}, both;
@@ -455,7 +455,8 @@ apis! { $
     91 AlterShareGroupOffsets;
     92 DeleteShareGroupOffsets;
     93 StreamsGroupTopologyDescriptionUpdate;
-    94 UnregisterController;
+    94 UnregisterController 0..=0, flexible 0,
+        unregister_controller::{UnregisterControllerRequest, UnregisterControllerResponse}, both;
 }
 
 #[cfg(test)]

@@ -25,8 +25,12 @@ const NOT_IN_ORACLE: &[(ApiKey, i16)] = &[
     (ApiKey::ListOffsets, 11),
     (ApiKey::OffsetCommit, 10),
     (ApiKey::OffsetFetch, 10),
+    (ApiKey::ApiVersions, 5),
     (ApiKey::WriteTxnMarkers, 2),
+    (ApiKey::TxnOffsetCommit, 6),
     (ApiKey::DescribeLogDirs, 5),
+    (ApiKey::DeleteGroups, 3),
+    (ApiKey::UnregisterController, 0),
     (ApiKey::BrokerHeartbeat, 2),
     (ApiKey::AddRaftVoter, 1),
 ];
@@ -73,6 +77,9 @@ const OURS: &[&str] = &[
     "is_cordoned",
     "ack_when_committed",
 ];
+
+/// Fields of versions that the oracle lacks, whose names other messages have too.
+const NEWER_FIELDS: &[(&str, &str)] = &[("ApiVersionsRequest", "node_id")];
 
 type TheirKey = theirs::ApiKey;
 
@@ -167,7 +174,8 @@ fn check<M: Message>(version: i16, theirs: Option<&dyn Fn(Bytes) -> Theirs>) {
             continue;
         }
         let mut values = printed_values(&debug);
-        values.retain(|field, _| !OURS.contains(field));
+        values
+            .retain(|field, _| !OURS.contains(field) && !NEWER_FIELDS.contains(&(M::NAME, *field)));
         let mut their_values = printed_values(&their_debug);
         // Fields of versions that we do not serve.
         their_values.retain(|field, _| debug.contains(&format!(" {field}: ")));
@@ -183,12 +191,13 @@ struct Compare {
 
 impl EachApi for Compare {
     fn api<R: Request>(&mut self) {
-        let key = TheirKey::try_from(R::API as i16).unwrap();
-        let known = key.valid_versions();
         for version in R::SERVED.min..=R::SERVED.max {
             // The oracle lists some versions of requests that it cannot read.
             let lacking = NOT_IN_ORACLE.contains(&(R::API, version));
-            if (known.min..=known.max).contains(&version) && !lacking {
+            if let Ok(key) = TheirKey::try_from(R::API as i16)
+                && (key.valid_versions().min..=key.valid_versions().max).contains(&version)
+                && !lacking
+            {
                 check::<R>(version, Some(&|bytes| their_request(key, bytes, version)));
                 check::<R::Response>(version, Some(&|bytes| their_response(key, bytes, version)));
                 self.compared += 1;
@@ -228,6 +237,9 @@ struct CompareHeaders;
 
 impl EachApi for CompareHeaders {
     fn api<R: Request>(&mut self) {
+        if TheirKey::try_from(R::API as i16).is_err() {
+            return assert!(NOT_IN_ORACLE.contains(&(R::API, 0)));
+        }
         for version in R::SERVED.min..=R::SERVED.max {
             request_header::<R>(version, Some("me"));
             request_header::<R>(version, None);

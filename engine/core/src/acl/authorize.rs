@@ -106,7 +106,7 @@ impl Acls {
         if policy.super_users.contains(subject.principal) {
             return Decision::SuperUser;
         }
-        let keys = subject.keys(Hashed::new);
+        let (keys, address) = (subject.keys(Hashed::new), self.address_for_ranges(subject.host));
         let (literal, wildcard) =
             (Pattern::new(of, Literal, name), Pattern::new(of, Literal, WILDCARD));
         let (mut has_acls, mut allow) = (false, None);
@@ -120,6 +120,14 @@ impl Acls {
                         Permission::Deny => return Decision::Acl(acl),
                         Permission::Allow => allow = allow.or(Some(acl)),
                     }
+                }
+            }
+            let Some(address) = address else { continue };
+            let rules = self.range_rules(address, subject.principal, of, Some(pattern));
+            for acl in rules.filter(|acl| acl.covers(operation)) {
+                match acl.permission {
+                    Permission::Deny => return Decision::Acl(acl),
+                    Permission::Allow => allow = allow.or(Some(acl)),
                 }
             }
         }
@@ -143,14 +151,30 @@ impl Acls {
         if self.authorize(policy, subject, operation, of, PROBE).is_allowed() {
             return true;
         }
-        let keys = subject.keys(Hashed::new);
+        let (keys, address) = (subject.keys(Hashed::new), self.address_for_ranges(subject.host));
+        let denies = |acl: &Acl| acl.permission == Permission::Deny && acl.covers(operation);
         let is_denied = |pattern: Pattern<'_>| {
             let scopes = keys.iter().zip(self.scopes(pattern).into_iter().flatten());
             let keys = scopes.filter(|(_, acls)| **acls > 0).map(|(key, _)| *key);
             let mut rules = keys.flat_map(|(principal, host)| self.rules(pattern, principal, host));
-            rules.any(|entry| entry.0.permission == Permission::Deny && entry.0.covers(operation))
+            rules.any(|entry| denies(&entry.0))
+                || address.is_some_and(|at| {
+                    self.range_rules(at, subject.principal, of, Some(pattern)).any(denies)
+                })
         };
-        let has_allow = |(principal, host): (&str, &str), operation: Operation| {
+        // The ALLOWs come by name, so the prefix that overrides one often overrides the next.
+        let mut denied: Option<String> = None;
+        let mut holds = |allow: &Acl| match (allow.pattern_type, &*allow.resource_name) {
+            (Literal, WILDCARD) => true,
+            (_, name) if denied.as_deref().is_some_and(|prefix| name.starts_with(prefix)) => false,
+            (Literal, name) if is_denied(Pattern::new(of, Literal, name)) => false,
+            (Literal | Prefixed, name) => {
+                let prefix = self.prefixes(of, name).find(|one| is_denied(*one));
+                denied = prefix.map(|one| one.name.to_owned());
+                denied.is_none()
+            }
+        };
+        let mut has_allow = |(principal, host): (&str, &str), operation: Operation| {
             let filter = AclFilter {
                 principal: Some(principal.to_owned()),
                 host: Some(host.to_owned()),
@@ -159,21 +183,17 @@ impl Acls {
                 permission: Some(Permission::Allow),
                 ..AclFilter::default()
             };
-            // The ALLOWs come by name, so the prefix that overrides one often overrides the next.
-            let mut denied: Option<&str> = None;
-            self.matching(&filter).any(|allow| match (allow.pattern_type, &*allow.resource_name) {
-                (Literal, WILDCARD) => true,
-                (_, name) if denied.is_some_and(|prefix| name.starts_with(prefix)) => false,
-                (Literal, name) if is_denied(Pattern::new(of, Literal, name)) => false,
-                (Literal | Prefixed, name) => {
-                    denied =
-                        self.prefixes(of, name).find(|one| is_denied(*one)).map(|one| one.name);
-                    denied.is_none()
-                }
-            })
+            self.matching(&filter).any(&mut holds)
+        };
+        let is_allow = |acl: &&Acl| {
+            acl.permission == Permission::Allow
+                && [operation, Operation::All].contains(&acl.operation)
         };
         let mut keys = subject.keys(|text| text).into_iter();
         !is_denied(Pattern::new(of, Literal, WILDCARD))
-            && keys.any(|key| has_allow(key, operation) || has_allow(key, Operation::All))
+            && (keys.any(|key| has_allow(key, operation) || has_allow(key, Operation::All))
+                || address.is_some_and(|at| {
+                    self.range_rules(at, subject.principal, of, None).filter(is_allow).any(holds)
+                }))
     }
 }

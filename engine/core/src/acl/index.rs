@@ -1,6 +1,7 @@
 //! A set of ACLs. A decision costs a few hash lookups for each pattern that applies to the
 //! resource, and at most one for each length of prefixes, however many ACLs there are.
 
+use core::net::IpAddr;
 use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{BuildHasher, Hasher};
@@ -9,16 +10,20 @@ use std::sync::Arc;
 use foldhash::fast::FixedState;
 
 use crate::acl::filter::{AclFilter, PatternFilter};
-use crate::acl::model::{Acl, PatternType, ResourceType, WILDCARD, WILDCARD_PRINCIPAL};
+use crate::acl::model::{
+    Acl, AclId, PatternType, Permission, ResourceType, WILDCARD, WILDCARD_PRINCIPAL,
+};
+use crate::acl::range::{HOST_RANGES_SINCE, Ranges};
 use crate::acl::table::Table;
 use crate::sorted::Sorted;
 
-/// The id of an ACL's record.
-pub type AclId = [u8; 16];
-
 /// ACLs with their ids. Clones share almost everything, also after a change.
 #[derive(Clone, Default)]
-pub struct Acls(Option<Arc<Index>>);
+pub struct Acls {
+    index: Option<Arc<Index>>,
+    /// See [`Acls::set_metadata_version`].
+    ranges_only_deny: bool,
+}
 
 type Entry = Arc<(Acl, AclId)>;
 
@@ -31,6 +36,7 @@ struct Index {
     patterns: Table<[u32; 4]>,
     /// The ACLs that share a pattern, a principal and a host. No list is empty.
     rules: Table<Arc<[Entry]>>,
+    ranges: Ranges,
     /// By resource type, in ascending order.
     lengths: [Vec<PrefixLength>; ResourceType::User as usize + 1],
     /// The exclusive or of the hashes of all entries.
@@ -145,6 +151,7 @@ impl Index {
     /// Adds an entry to the tables, or removes it from them.
     fn update(&mut self, entry: &Entry, is_added: bool) {
         self.fingerprint ^= FixedState::default().hash_one(entry);
+        self.ranges.update(entry, is_added);
         let (acl, pattern) = (&entry.0, Pattern::of(&entry.0));
         let mut scopes = self.patterns.remove(pattern.hash, |_| true).unwrap_or_default();
         let count = &mut scopes[scope(acl)];
@@ -181,7 +188,7 @@ impl Acls {
     /// The number of ACLs.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.0.as_ref().map_or(0, |index| index.all.len())
+        self.index.as_ref().map_or(0, |index| index.all.len())
     }
 
     /// Whether there is no ACL.
@@ -190,10 +197,18 @@ impl Acls {
         self.len() == 0
     }
 
-    /// A hash of all ACLs and their ids; 0 if there are none.
+    /// Below [`HOST_RANGES_SINCE`] an ALLOW for a range grants nothing. Older releases have stored
+    /// such ACLs without effect, and a new binary alone must not widen access. A DENY always holds.
+    pub fn set_metadata_version(&mut self, level: i16) {
+        self.ranges_only_deny = level < HOST_RANGES_SINCE;
+    }
+
+    /// A hash of all ACLs, their ids and the effect of ranges; 0 if there are none.
     #[must_use]
     pub fn fingerprint(&self) -> u64 {
-        self.0.as_ref().map_or(0, |index| index.fingerprint)
+        self.index.as_ref().map_or(0, |index| {
+            index.fingerprint ^ u64::from(self.ranges_only_deny && !index.ranges.is_empty())
+        })
     }
 
     /// All ACLs, by principal and host.
@@ -204,7 +219,9 @@ impl Acls {
     /// Whether exactly this ACL exists.
     #[must_use]
     pub fn contains(&self, acl: &Acl) -> bool {
-        self.0.as_ref().is_some_and(|index| index.all.get(|other| order(&other.0, acl)).is_some())
+        self.index
+            .as_ref()
+            .is_some_and(|index| index.all.get(|other| order(&other.0, acl)).is_some())
     }
 
     /// The ACLs that a filter selects.
@@ -215,11 +232,12 @@ impl Acls {
     /// A superset of them, with their ids: all ACLs, unless the filter names a principal.
     pub(crate) fn candidates(&self, filter: &AclFilter) -> impl Iterator<Item = &(Acl, AclId)> {
         let place = move |entry: &Entry| leading_order(&entry.0, filter);
-        self.0.iter().flat_map(move |index| index.all.range(place)).map(Arc::as_ref)
+        self.index.iter().flat_map(move |index| index.all.range(place)).map(Arc::as_ref)
     }
 
     pub(crate) fn insert(&mut self, id: AclId, acl: Acl) {
-        let (index, entry) = (Arc::make_mut(self.0.get_or_insert_default()), Arc::new((acl, id)));
+        let (index, entry) =
+            (Arc::make_mut(self.index.get_or_insert_default()), Arc::new((acl, id)));
         if index.all.insert(entry.clone(), |other| order(&other.0, &entry.0).then(other.1.cmp(&id)))
         {
             index.update(&entry, true);
@@ -227,7 +245,7 @@ impl Acls {
     }
 
     pub(crate) fn remove(&mut self, id: AclId, acl: &Acl) {
-        let Some(index) = self.0.as_mut().map(Arc::make_mut) else { return };
+        let Some(index) = self.index.as_mut().map(Arc::make_mut) else { return };
         if let Some(entry) = index.all.remove(|other| order(&other.0, acl).then(other.1.cmp(&id))) {
             index.update(&entry, false);
         }
@@ -235,7 +253,7 @@ impl Acls {
 
     /// The numbers of a pattern's ACLs by [`scope`]; `None` if it has none.
     pub(super) fn scopes(&self, pattern: Pattern<'_>) -> Option<&[u32; 4]> {
-        self.0.as_ref()?.patterns.get(pattern.hash, |_| true)
+        self.index.as_ref()?.patterns.get(pattern.hash, |_| true)
     }
 
     /// The ACLs with exactly this pattern, principal and host.
@@ -246,8 +264,30 @@ impl Acls {
         host: Hashed<'_>,
     ) -> &[Entry] {
         let (hash, is_wanted) = pattern.rules(principal, host);
-        let found = self.0.as_ref().and_then(|index| index.rules.get(hash, is_wanted));
+        let found = self.index.as_ref().and_then(|index| index.rules.get(hash, is_wanted));
         found.map_or(&[], |rules| &rules[..])
+    }
+
+    /// The address of a host, if any ACL has a range.
+    pub(super) fn address_for_ranges(&self, host: &str) -> Option<IpAddr> {
+        self.index.as_ref().filter(|index| !index.ranges.is_empty()).and_then(|_| host.parse().ok())
+    }
+
+    /// The ACLs in force that apply to a principal through a range with its address: those of one
+    /// pattern, or of all patterns of the type.
+    pub(super) fn range_rules<'a>(
+        &'a self,
+        address: IpAddr,
+        principal: &str,
+        of: ResourceType,
+        pattern: Option<Pattern<'_>>,
+    ) -> impl Iterator<Item = &'a Acl> {
+        let pattern = pattern.map(|pattern| (pattern.pattern_type, pattern.name));
+        let found = self.index.iter().flat_map(move |index| {
+            let principals = [principal, WILDCARD_PRINCIPAL].into_iter();
+            principals.flat_map(move |principal| index.ranges.find(address, principal, of, pattern))
+        });
+        found.filter(move |acl| acl.permission == Permission::Deny || !self.ranges_only_deny)
     }
 
     /// The prefixes of a name that an ACL may have, the longest first.
@@ -256,7 +296,7 @@ impl Acls {
         of: ResourceType,
         name: &'a str,
     ) -> impl Iterator<Item = Pattern<'a>> {
-        let lengths = self.0.as_ref().map_or(&[][..], |index| &index.lengths[of as usize][..]);
+        let lengths = self.index.as_ref().map_or(&[][..], |index| &index.lengths[of as usize][..]);
         let lengths = &lengths[..lengths.partition_point(|one| one.len <= name.len())];
         let is_possible =
             move |one: &&PrefixLength| one.endings & ending(&name.as_bytes()[..one.len]) != 0;
@@ -266,7 +306,7 @@ impl Acls {
     }
 
     fn entries(&self) -> impl Iterator<Item = &Entry> {
-        self.0.iter().flat_map(|index| index.all.iter())
+        self.index.iter().flat_map(|index| index.all.iter())
     }
 }
 

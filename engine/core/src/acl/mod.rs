@@ -3,6 +3,7 @@
 //! - `model`: an ACL and its codes
 //! - `filter`: the filters of DescribeAcls and DeleteAcls
 //! - `table`: a hash table that is cheap to clone
+//! - `range`: hosts that are CIDR ranges
 //! - `index`: a set of ACLs
 //! - `authorize`: the decisions
 
@@ -10,6 +11,7 @@ mod authorize;
 mod filter;
 mod index;
 mod model;
+mod range;
 mod table;
 
 #[cfg(test)]
@@ -17,8 +19,9 @@ mod tests;
 
 pub use authorize::{Decision, Policy, Subject, host_text};
 pub use filter::{AclFilter, PatternFilter};
-pub use index::{AclId, Acls};
+pub use index::Acls;
 pub use model::{
-    ANY, Acl, CLUSTER, Operation, PatternType, Permission, ResourceType, WILDCARD,
+    ANY, Acl, AclId, CLUSTER, Operation, PatternType, Permission, ResourceType, WILDCARD,
     WILDCARD_PRINCIPAL,
 };
+pub use range::{HOST_RANGES_SINCE, HostRange};

@@ -11,6 +11,9 @@ pub const WILDCARD_PRINCIPAL: &str = "User:*";
 /// The code with which a filter accepts every value of a field.
 pub const ANY: i8 = 1;
 
+/// The id of an ACL's record.
+pub type AclId = [u8; 16];
+
 macro_rules! codes {
     ($(#[$doc:meta])* $type:ident { $($variant:ident = $code:literal $name:literal,)* }) => {
         $(#[$doc])*
@@ -137,7 +140,7 @@ pub struct Acl {
     pub pattern_type: PatternType,
     /// `Type:name`, or [`WILDCARD_PRINCIPAL`].
     pub principal: String,
-    /// The client's address, or [`WILDCARD`].
+    /// The client's address, a CIDR range, or [`WILDCARD`].
     pub host: String,
     /// The operation.
     pub operation: Operation,

@@ -71,7 +71,11 @@ fn super_users_pass_a_deny_and_others_need_an_acl() {
 
 #[test]
 fn some_resource_is_allowed_unless_denials_cover_every_allow() {
-    let rows: [(&[&str], bool); 10] = [
+    let rows: [(&[&str], bool); 14] = [
+        (&["+ * 10.0.0.0/8 WRITE a"], true),
+        (&["+ ann 11.0.0.0/8 WRITE a", "+ ann 10.0.0.0/8 READ a"], false),
+        (&["+ ann * WRITE ab", "- ann 10.0.0.0/8 WRITE a~"], false),
+        (&["+ ann 10.0.0.0/24 ALL a", "- * 10.0.0.0/8 WRITE *"], false),
         (&[], false),
         (&["+ ann * WRITE a"], true),
         (&["+ ann * READ a", "+ bob * WRITE a", "+ ann 10.0.0.2 WRITE a"], false),
@@ -122,8 +126,35 @@ fn addresses_are_written_as_by_java() {
     }
 }
 
+#[test]
+fn a_range_has_the_addresses_of_its_family_and_prefix() {
+    for (range, host, is_inside) in [
+        ("10.1.0.0/16", "10.1.0.0", true),
+        ("10.1.0.0/16", "10.1.255.255", true),
+        ("10.1.0.0/16", "10.2.0.0", false),
+        ("010.1.9.9/16", "::ffff:10.1.0.1", true),
+        ("10.1.0.1/32", "10.1.0.1", true),
+        ("10.1.0.1/33", "10.1.0.1", false),
+        ("0.0.0.0/0", "200.0.0.1", true),
+        ("0.0.0.0/0", "::1", false),
+        ("::/0", "10.0.0.1", false),
+        ("::/0", "ff00::1", true),
+        ("[::1]/128", "::1", true),
+        ("2001:DB8::/33", "2001:db8:7fff::1", true),
+        ("2001:DB8::/33", "2001:db8:8000::1", false),
+    ] {
+        let subject = Subject { host: &host_text(host.parse().expect("an address")), ..ANN };
+        let allows = |texts: &[&str]| {
+            acls(texts).authorize(&Policy::default(), subject, Read, Topic, "t").is_allowed()
+        };
+        let (allow, deny) = (format!("+ ann {range} READ t"), format!("- * {range} ALL *"));
+        let found = (allows(&[&allow]), allows(&[&deny, "+ ann * READ t"]));
+        assert_eq!(found, (is_inside, !is_inside), "{range} {host}");
+    }
+}
+
 fn any_acl() -> impl Strategy<Value = Acl> {
-    r"[+-] (ann|bob|\*) (\*|10\.0\.0\.[12]) (ALL|READ|DESCRIBE) (\*|[aé]{1,3})~?"
+    r"[+-] (ann|bob|\*) (\*|10\.0\.0\.[12](/3[01])?) (ALL|READ|DESCRIBE) (\*|[aé]{1,3})~?"
         .prop_map(|text| acl(&text))
 }
 
@@ -135,7 +166,8 @@ fn scan(all: &[&Acl], operation: Operation, name: &str) -> Option<bool> {
     let has = |permission| {
         applying.iter().any(|acl| {
             [ANN.principal, WILDCARD_PRINCIPAL].contains(&acl.principal.as_str())
-                && [ANN.host, WILDCARD].contains(&acl.host.as_str())
+                && [ANN.host, WILDCARD, "10.0.0.1/30", "10.0.0.1/31", "10.0.0.2/30"]
+                    .contains(&acl.host.as_str())
                 && acl.covers(operation)
                 && acl.permission == permission
         })

@@ -317,7 +317,7 @@ pub struct CommitRequest {
     pub generation: Generation,
     /// How long the offsets are kept, up to version 4.
     pub retention_ms: Option<u64>,
-    /// Whether a missing group is told as such (from version 9), or as an old generation.
+    /// Whether a missing group and a stale epoch are told as such, or as an old generation.
     pub knows_not_found: bool,
     /// The transaction with which they count, if not at once.
     pub within: Option<Within>,

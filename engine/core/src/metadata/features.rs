@@ -53,6 +53,8 @@ pub(crate) fn check(
         level if !levels.contains(&level) => Err(FeatureFault::Unsupported(levels)),
         level if level > now && update.is_downgrade => Err(FeatureFault::Higher(now)),
         level if level < now && !update.is_downgrade => Err(FeatureFault::Lower(now)),
+        // Level 31 has changed no record.
+        30 if now == 31 && update.name == METADATA_VERSION => Ok(()),
         level if level < now && update.name == METADATA_VERSION => Err(FeatureFault::LosesMetadata),
         _ => Ok(()),
     }

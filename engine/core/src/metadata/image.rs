@@ -47,8 +47,8 @@ pub const TRANSACTION_VERSION: &str = "transaction.version";
 pub const TRANSACTION_VERSIONS: RangeInclusive<i16> = 0..=2;
 /// The feature that the quorum keeps for itself; the metadata log has no say in it.
 pub const KRAFT_VERSION: &str = "kraft.version";
-/// Levels of `metadata.version` that can be read: Kafka 3.3 to 4.3.
-pub const METADATA_VERSIONS: RangeInclusive<i16> = 7..=30;
+/// Levels of `metadata.version` that can be read: Kafka 3.3 to 4.4.
+pub const METADATA_VERSIONS: RangeInclusive<i16> = 7..=33;
 
 /// The cluster's metadata at one point of the log.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -441,6 +441,8 @@ impl Image {
     fn replay_feature(&mut self, name: &str, level: i16) -> Result<(), ReplayError> {
         if name == METADATA_VERSION && !METADATA_VERSIONS.contains(&level) {
             return Err(ReplayError::MetadataVersion(level));
+        } else if name == METADATA_VERSION {
+            self.kept.acls.set_metadata_version(level);
         }
         match (name, level) {
             (KRAFT_VERSION, _) => {}

@@ -2,7 +2,7 @@
 //! (three unsigned varints), then the body in a flexible format. Facts: Kafka's
 //! `metadata/src/main/resources/common/metadata` and `AbstractApiMessageSerde`.
 //!
-//! Read are all types and versions up to `metadata.version` 30 (Kafka 4.3), written are the
+//! Read are all types and versions up to `metadata.version` 33 (Kafka 4.4), written are the
 //! versions of that level. `table` has them all; those that the broker goes by have types too.
 
 mod any;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::id::BrokerEpoch;
 use crate::metadata::Record;
 use crate::metadata::image::{Address, RegisteredBroker};
-use crate::metadata::record::{DirectoryId, Value};
+use crate::metadata::record::{BrokerId, DirectoryId, Value};
 use crate::quorum::admin;
 use crate::quorum::request::BrokerRegistration;
 use crate::quorum::settings::CORELOG_VERSION;
@@ -90,6 +90,10 @@ pub(super) fn register_controller(own: &Voter, protocols: &[i16], incarnation: [
         ("features", Value::List(features.collect())),
     ];
     Record::of_type("register_controller", fields)
+}
+
+pub(super) fn unregister_controller(id: BrokerId) -> Record {
+    Record::of_type("unregister_controller", vec![("controller_id", Value::Int(id.0.into()))])
 }
 
 fn identity(broker: &RegisteredBroker) -> Vec<(&'static str, Value)> {

@@ -42,6 +42,8 @@ pub enum Request {
     Reassign(Reassignments),
     /// UnregisterBroker.
     Unregister(BrokerId),
+    /// UnregisterController.
+    UnregisterController(BrokerId),
     /// The active controller's newest image, once that is committed.
     Image,
     /// DescribeQuorum.
@@ -77,6 +79,8 @@ pub enum Response {
     Reassign(Vec<Result<(), Refused>>),
     /// The broker is not registered any more.
     Unregister,
+    /// The controller is not registered any more.
+    UnregisterController,
     /// The image.
     Image(Arc<Image>),
     /// The leader's view.
@@ -116,6 +120,7 @@ impl From<PeerError> for Refused {
 pub enum ControllerError {
     /// One that brokers get too.
     Peer(PeerError),
+    ControllerIdNotRegistered,
     DuplicateVoter,
     ElectionNotNeeded,
     EligibleLeadersNotAvailable,

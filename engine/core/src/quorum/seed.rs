@@ -6,7 +6,9 @@ use bytes::Bytes;
 
 use crate::file::SnapshotId;
 use crate::id::{BrokerEpoch, LeaderEpoch, Offset, ProducerId, Timestamp};
-use crate::metadata::image::{GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION, TRANSACTION_VERSION};
+use crate::metadata::image::{
+    GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSIONS, TRANSACTION_VERSION,
+};
 use crate::metadata::record::BrokerId;
 use crate::metadata::snapshot::Snapshot;
 use crate::metadata::{Image, Record};
@@ -18,8 +20,12 @@ use crate::quorum::voters::VoterSet;
 use crate::quorum::{admin, control, records};
 
 /// The features that are on in a new cluster. `metadata.version` must be its first record.
-const DEFAULT_LEVELS: [(&str, i16); 4] =
-    [(METADATA_VERSION, 30), (ELR_VERSION, 1), (GROUP_VERSION, 1), (TRANSACTION_VERSION, 2)];
+const DEFAULT_LEVELS: [(&str, i16); 4] = [
+    (METADATA_VERSION, *METADATA_VERSIONS.end()),
+    (ELR_VERSION, 1),
+    (GROUP_VERSION, 1),
+    (TRANSACTION_VERSION, 2),
+];
 
 /// Offsets and producer ids that a survivor may have missed.
 const OFFSET_LEAP: i64 = 1_000_000_000;

@@ -39,6 +39,8 @@ pub struct Rules {
     pub zstd_allowed: bool,
     /// The most bytes the records may decompress to. Bounds the time a hostile batch takes.
     pub max_decompressed: u64,
+    /// `max.decompressed.message.bytes`: the largest record of a compressed batch.
+    pub max_record_bytes: usize,
 }
 
 /// Records may always expand to so many bytes.
@@ -70,6 +72,7 @@ impl Default for Rules {
             compacted: false,
             zstd_allowed: true,
             max_decompressed: MAX_DECOMPRESSED,
+            max_record_bytes: usize::MAX,
         }
     }
 }
@@ -134,6 +137,13 @@ pub enum Invalid {
     /// The batch exceeds `max.message.bytes`. `MESSAGE_TOO_LARGE`.
     TooLarge {
         /// The batch's size in bytes.
+        size: usize,
+        /// The largest that is allowed.
+        max: usize,
+    },
+    /// A compressed record exceeds `max.decompressed.message.bytes`. `INVALID_RECORD`.
+    RecordTooLarge {
+        /// The record's decompressed size in bytes.
         size: usize,
         /// The largest that is allowed.
         max: usize,
@@ -303,9 +313,10 @@ fn check_records(
     let mut rejected = Vec::new();
     let mut by_timestamp = false;
     let most = EXPANDED.max(batch.len() as u64 * EXPANSION).min(rules.max_decompressed);
-    let misplaced = walk(header, batch, most, Strictness::Strict, |record| {
-        if i64::from(record.offset_delta) != i64::from(record.index) {
-            return ControlFlow::Break(record.index);
+    let max = if header.codec() == Ok(Codec::None) { usize::MAX } else { rules.max_record_bytes };
+    let refused = walk(header, batch, most, Strictness::Strict, |record| {
+        if i64::from(record.offset_delta) != i64::from(record.index) || record.len > max {
+            return ControlFlow::Break((record.index, record.len));
         }
         let timestamp = header.timestamp_of(record.timestamp_delta);
         latest = latest.max(timestamp);
@@ -317,8 +328,9 @@ fn check_records(
         }
         ControlFlow::Continue(())
     });
-    match misplaced.map_err(Invalid::Records)? {
-        Some(index) => {
+    match refused.map_err(Invalid::Records)? {
+        Some((_, size)) if size > max => Err(Invalid::RecordTooLarge { size, max }),
+        Some((index, _)) => {
             let fault = RecordFault::OffsetDelta;
             Err(Invalid::Records(RecordsError::Record { index, fault }))
         }
@@ -367,6 +379,9 @@ impl fmt::Display for Invalid {
             Invalid::BaseOffset(offset) => write!(f, "base offset is {offset}, should be 0"),
             Invalid::TooLarge { size, max } => {
                 write!(f, "batch of {size} bytes exceeds the largest allowed, {max}")
+            }
+            Invalid::RecordTooLarge { size, max } => {
+                write!(f, "a record of {size} bytes exceeds max.decompressed.message.bytes, {max}")
             }
             Invalid::Crc { stored, computed } => {
                 write!(f, "CRC is {stored:08x}, but the bytes have {computed:08x}")

@@ -19,6 +19,8 @@ const WINDOW_MIN: usize = 1 << 10;
 pub(super) struct Facts {
     /// The record's place in the batch.
     pub(super) index: u32,
+    /// Its uncompressed bytes, without the length in front.
+    pub(super) len: usize,
     pub(super) offset_delta: i32,
     pub(super) timestamp_delta: i64,
     pub(super) has_key: bool,
@@ -155,10 +157,12 @@ impl Payload for Window<'_> {
 
 #[inline]
 fn facts(index: u32, body: &mut impl Source) -> Result<Facts, ParseError> {
+    let len = body.remaining();
     let fields = parse::fields(body)?;
     parse::finish(body, fields.header_count)?;
     Ok(Facts {
         index,
+        len,
         offset_delta: fields.offset_delta,
         timestamp_delta: fields.timestamp_delta,
         has_key: fields.key.is_some(),

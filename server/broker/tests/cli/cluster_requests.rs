@@ -25,6 +25,7 @@ use corelog_wire::messages::list_partition_reassignments::{
     ListPartitionReassignmentsRequest, ListPartitionReassignmentsTopics,
 };
 use corelog_wire::messages::unregister_broker::UnregisterBrokerRequest;
+use corelog_wire::messages::unregister_controller::UnregisterControllerRequest;
 use corelog_wire::text::Str;
 
 use crate::answers::Asker;
@@ -72,6 +73,7 @@ fn administration(asker: &mut Asker, names: &[Str]) {
     for level in [-1, 0, 1] {
         asker.ask_all(&features::update(&[("group", level, 1)]));
         asker.ask_all(&UnregisterBrokerRequest { broker_id: level.into() });
+        asker.ask_all(&UnregisterControllerRequest { controller_id: level.into() });
     }
     asker.ask_all(&DescribeAclsRequest::default());
     asker.ask_all(&CreateAclsRequest { creations: vec![Default::default()] });

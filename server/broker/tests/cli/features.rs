@@ -44,7 +44,7 @@ fn features_change_together_and_stay_so() {
         (("transaction", 1, UP), "ask for a downgrade"),
         (("transaction", 3, UP), "0 to 2"),
         (("transaction", 2, 9), "1 upgrades"),
-        (("metadata", 29, DOWN), "leave it"),
+        (("metadata", 30, DOWN), "leave it"),
         (("share", 1, UP), "0 to 0"),
         (("other", 0, UP), "unknown"),
     ] {
@@ -52,8 +52,8 @@ fn features_change_together_and_stay_so() {
         assert_eq!(response.error_code, ErrorCode::InvalidUpdateVersion, "{other:?}");
         assert!(response.error_message.expect("why").contains(remedy), "{other:?}");
     }
-    let lower = update(&[("group", 0, DOWN), ("transaction", 1, DOWN), ("metadata", 30, UP)]);
-    for (validate_only, expected) in [(true, &[1, 30, 2][..]), (false, &[30, 1])] {
+    let lower = update(&[("group", 0, DOWN), ("transaction", 1, DOWN), ("metadata", 33, UP)]);
+    for (validate_only, expected) in [(true, &[1, 33, 2][..]), (false, &[33, 1])] {
         let request = UpdateFeaturesRequest { validate_only, ..lower.clone() };
         assert_eq!(connection.call(1, &request).results.len(), 3);
         assert_eq!(levels(&mut connection), expected);
@@ -62,7 +62,7 @@ fn features_change_together_and_stay_so() {
 
     let broker = BrokerProcess::start(&directory);
     let mut connection = RawConnection::open(broker.address());
-    for (way, expected) in [(DOWN, &[30, 1][..]), (UP, &[1, 30, 1])] {
+    for (way, expected) in [(DOWN, &[33, 1][..]), (UP, &[1, 33, 1])] {
         connection.call(2, &update(&[("group", 1, way)]));
         assert_eq!(levels(&mut connection), expected);
     }

@@ -132,7 +132,11 @@ impl Producer {
             group_id: GROUP.into(),
             producer_id: self.identity.producer_id,
             producer_epoch: self.identity.producer_epoch,
-            topics: vec![TxnOffsetCommitRequestTopic { name: "t".into(), partitions }],
+            topics: vec![TxnOffsetCommitRequestTopic {
+                name: "t".into(),
+                partitions,
+                ..Default::default()
+            }],
             ..Default::default()
         };
         self.connection.call(version, &request).topics[0].partitions[0].error_code

@@ -85,6 +85,7 @@ fn commit_offsets(asker: &mut Asker, names: &[Str], (id, producer_id, producer_e
     let topics = names.iter().map(|name| TxnOffsetCommitRequestTopic {
         name: name.clone(),
         partitions: vec![partition(0), partition(9)],
+        ..Default::default()
     });
     let topics: Vec<_> = topics.collect();
     for group_id in names {

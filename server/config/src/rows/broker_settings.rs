@@ -13,7 +13,7 @@ use crate::setting::{
     UpdateMode, int, long, row,
 };
 
-const LEVEL_30: Effect = Effect::Later("it is always 30");
+const STORED: Effect = Effect::Later("the level is stored in the cluster's metadata");
 
 /// On the port that the JMX exporter usually has beside Kafka.
 pub const DEFAULT_HTTP_LISTENER: &str = "127.0.0.1:9404";
@@ -205,6 +205,7 @@ const TOPIC_DEFAULTS: &[Setting] = &[
     default_of("local.retention.bytes", "log.local.retention.bytes"),
     default_of("local.retention.ms", "log.local.retention.ms"),
     default_of("max.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"),
+    default_of("max.decompressed.message.bytes", "max.decompressed.message.bytes"),
     default_of("max.message.bytes", "message.max.bytes"),
     default_of("message.timestamp.after.max.ms", "log.message.timestamp.after.max.ms"),
     default_of("message.timestamp.before.max.ms", "log.message.timestamp.before.max.ms"),
@@ -213,6 +214,8 @@ const TOPIC_DEFAULTS: &[Setting] = &[
     default_of("min.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms"),
     default_of("min.insync.replicas", "min.insync.replicas"),
     default_of("preallocate", "log.preallocate"),
+    default_of("remote.copy.lag.bytes", "log.remote.copy.lag.bytes"),
+    default_of("remote.copy.lag.ms", "log.remote.copy.lag.ms"),
     default_of("retention.bytes", "log.retention.bytes"),
     weaker("retention.ms", "log.retention.ms", long(1, LONG_MAX).or_negative().of(Unit::Millis))
         .live(),
@@ -431,8 +434,8 @@ const OPERATION: &[Setting] = &[
     row("telemetry.series.max", int(0, 1_000_000).of(Unit::Count))
         .default("10000")
         .doc("How many series in `/metrics` all clients together may push; one client 1,000."),
-    row("feature.metadata.version", int(7, 30).of(Unit::Count)).default("30").effect(LEVEL_30).doc(
-        "The level of Kafka's `metadata.version` feature that clients are told; 30 is Kafka 4.3.",
+    row("feature.metadata.version", int(7, 33).of(Unit::Count)).default("33").effect(STORED).doc(
+        "The level of Kafka's `metadata.version` feature that clients are told; 33 is Kafka 4.4.",
     ),
     row("record.path", Kind::Text(Form::Path)).effect(Effect::Later("only tests record")).doc(
         "For finding bugs: write every event that reaches a core to files that begin with this \

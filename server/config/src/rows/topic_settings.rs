@@ -1,4 +1,4 @@
-//! The rows for topics: every topic setting of Kafka 4.3 with its type, bounds and default, and
+//! The rows for topics: every topic setting of Kafka 4.4 with its type, bounds and default, and
 //! ours. The broker-wide defaults in `broker_settings` take type, bounds and text from here.
 
 use crate::setting::{
@@ -58,6 +58,10 @@ pub(crate) const TOPIC: &[Setting] = &[
     )
     .default("1d")
     .doc("How long a compacted topic keeps the marker of a deleted key."),
+    topic_row("errors.deadletterqueue.group.enable", Kind::Bool, &[])
+        .default("false")
+        .effect(Effect::Later("there are no share groups"))
+        .doc("Share groups may use the topic as their dead-letter queue."),
     topic_row(
         "file.delete.delay.ms",
         long(0, LONG_MAX).of(Unit::Millis),
@@ -124,6 +128,16 @@ pub(crate) const TOPIC: &[Setting] = &[
     )
     .default("9223372036854775807")
     .doc("A record is compacted at the latest after this time."),
+    topic_row(
+        "max.decompressed.message.bytes",
+        int(1, INT_MAX - 8).of(Unit::Bytes),
+        &[same("max.decompressed.message.bytes")],
+    )
+    .default("2147483639")
+    .doc(
+        "The largest record, once decompressed, that a producer may send in a compressed batch. \
+         Larger records that are already stored are still compacted and searched.",
+    ),
     topic_row("max.message.bytes", int(0, INT_MAX).of(Unit::Bytes), &[same("message.max.bytes")])
         .default("1048588")
         .doc(
@@ -184,6 +198,22 @@ pub(crate) const TOPIC: &[Setting] = &[
         .default("false")
         .effect(Effect::Never("segments are preallocated in steps, and only for large batches"))
         .doc("Reserve a segment's full size on the disk when it is created."),
+    topic_row(
+        "remote.copy.lag.bytes",
+        long(-1, LONG_MAX).of(Unit::Bytes),
+        &[same("log.remote.copy.lag.bytes")],
+    )
+    .default("-1")
+    .effect(NO_TIERS)
+    .doc("A segment is copied to tiered storage once so many bytes follow it."),
+    topic_row(
+        "remote.copy.lag.ms",
+        long(-1, LONG_MAX).of(Unit::Millis),
+        &[same("log.remote.copy.lag.ms")],
+    )
+    .default("0")
+    .effect(NO_TIERS)
+    .doc("A segment is copied to tiered storage at this age."),
     topic_row("remote.log.copy.disable", Kind::Bool, &[])
         .default("false")
         .effect(NO_TIERS)

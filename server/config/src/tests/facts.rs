@@ -1,4 +1,4 @@
-//! The table against itself and against Kafka 4.3.
+//! The table against itself and against Kafka 4.4.
 
 use std::collections::BTreeSet;
 
@@ -118,7 +118,7 @@ fn a_secret_is_never_shown() {
     assert_eq!(wrong.to_string(), "password = (hidden): expected true or false");
 }
 
-/// Name, type and default of every topic setting of Kafka 4.3 that is not internal to Kafka.
+/// Name, type and default of every topic setting of Kafka 4.4 that is not internal to Kafka.
 const KAFKA_TOPIC: &[(&str, &str, &str)] = &[
     ("cleanup.policy", "List", "delete"),
     ("compression.gzip.level", "Int", "-1"),
@@ -126,6 +126,7 @@ const KAFKA_TOPIC: &[(&str, &str, &str)] = &[
     ("compression.type", "String", "producer"),
     ("compression.zstd.level", "Int", "3"),
     ("delete.retention.ms", "Long", "86400000"),
+    ("errors.deadletterqueue.group.enable", "Boolean", "false"),
     ("file.delete.delay.ms", "Long", "60000"),
     ("flush.messages", "Long", "9223372036854775807"),
     ("flush.ms", "Long", "9223372036854775807"),
@@ -135,6 +136,7 @@ const KAFKA_TOPIC: &[(&str, &str, &str)] = &[
     ("local.retention.bytes", "Long", "-2"),
     ("local.retention.ms", "Long", "-2"),
     ("max.compaction.lag.ms", "Long", "9223372036854775807"),
+    ("max.decompressed.message.bytes", "Int", "2147483639"),
     ("max.message.bytes", "Int", "1048588"),
     ("message.timestamp.after.max.ms", "Long", "3600000"),
     ("message.timestamp.before.max.ms", "Long", "9223372036854775807"),
@@ -143,6 +145,8 @@ const KAFKA_TOPIC: &[(&str, &str, &str)] = &[
     ("min.compaction.lag.ms", "Long", "0"),
     ("min.insync.replicas", "Int", "1"),
     ("preallocate", "Boolean", "false"),
+    ("remote.copy.lag.bytes", "Long", "-1"),
+    ("remote.copy.lag.ms", "Long", "0"),
     ("remote.log.copy.disable", "Boolean", "false"),
     ("remote.log.delete.on.disable", "Boolean", "false"),
     ("remote.storage.enable", "Boolean", "false"),

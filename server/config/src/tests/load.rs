@@ -33,7 +33,7 @@ fn nothing_written_is_the_defaults() {
     assert_eq!((config.journal.file_bytes, config.journal.files), (32 << 20, 4));
     assert_eq!(config.topics.too_many_replicas, TooManyReplicas::Refuse);
     assert_eq!(config.log_level, LogLevel::Info);
-    assert_eq!(config.metadata_version, 30);
+    assert_eq!(config.metadata_version, 33);
     assert_eq!(config.record_path, None);
     let memory = config.memory;
     let classes = [memory.requests, memory.dirty, memory.tail, memory.fetches, memory.indexes];

@@ -25,6 +25,7 @@ fn a_topic_that_sets_nothing() {
             delete_retention_ms: 86_400_000,
         },
         max_message_bytes: 1_048_588,
+        max_record_bytes: 2_147_483_639,
         timestamps: Timestamps::CreateTime {
             before_max_ms: i64::MAX as u64,
             after_max_ms: 3_600_000,
@@ -74,6 +75,7 @@ fn its_own_settings_count() {
             delete_retention_ms: 3,
         },
         max_message_bytes: 4,
+        max_record_bytes: 2_147_483_639,
         timestamps: Timestamps::LogAppendTime,
         min_insync_replicas: 2,
         segment: Segment { bytes: 1 << 20, ms: 5, jitter_ms: 6 },
@@ -121,10 +123,10 @@ fn the_first_synonym_that_is_set_counts() {
     assert_eq!((segment.ms, segment.jitter_ms), (3_600_000, 7_200_000));
 }
 
-/// The values at the edges of what Kafka 4.3 allows, and the first ones outside.
+/// The values at the edges of what Kafka 4.4 allows, and the first ones outside.
 #[test]
 fn kafkas_bounds() {
-    let table: [(&str, &[&str], &[&str]); 26] = [
+    let table: [(&str, &[&str], &[&str]); 29] = [
         (
             "cleanup.policy",
             &["", "delete", "compact,delete", "delete,delete", " compact, delete"],
@@ -145,6 +147,9 @@ fn kafkas_bounds() {
         ),
         ("index.interval.bytes", &["0", "2147483647"], &["-1", "2147483648"]),
         ("local.retention.bytes", &["-2"], &["-3"]),
+        ("max.decompressed.message.bytes", &["1", "2147483639"], &["0", "2147483640"]),
+        ("remote.copy.lag.bytes", &["-1"], &["-2"]),
+        ("remote.copy.lag.ms", &["-1"], &["-2"]),
         ("local.retention.ms", &["-2"], &["-3"]),
         ("max.compaction.lag.ms", &["1"], &["0"]),
         ("max.message.bytes", &["0", " 100 ", "+1"], &["-1", "1.0", "1e3", "1MiB", ""]),

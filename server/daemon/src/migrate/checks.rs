@@ -110,7 +110,7 @@ impl Facts<'_> {
         self.election.winner.image.committed()
     }
 
-    /// Kafka 4.3 supports all levels that Corelog's controllers do, so both directions are alike.
+    /// Kafka 4.4 supports all levels that Corelog's controllers do, so both directions are alike.
     fn features(&self) -> Vec<Refusal> {
         let unsupported = self.image().features().iter().filter_map(|(name, level)| {
             let known = controller_features().find(|(known, _)| known == name);
@@ -120,7 +120,8 @@ impl Facts<'_> {
                 Refusal::new(
                     format!("{name} is {level}, which Corelog's controllers do not support"),
                     format!(
-                        "under Kafka 4.3, run `kafka-features.sh {verb} --feature {name}={wanted}`"
+                        "under Kafka 4.3 or newer, run `kafka-features.sh {verb} --feature \
+                         {name}={wanted}`"
                     ),
                 )
             })

@@ -65,7 +65,7 @@ impl Source {
         let log = replay(&files)?.finish(id, epoch, &voters).map_err(|BrokerId(voter)| {
             Refusal::new(
                 format!("voter {voter} has no registration in {}", files.display()),
-                "run every voter with Kafka 4.3 and its metadata.version first",
+                "run every voter with Kafka 4.3 or 4.4 and its metadata.version first",
             )
         })?;
         let fenced_for =

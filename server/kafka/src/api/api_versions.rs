@@ -25,16 +25,22 @@ use crate::response::ResponseHeader;
 /// Clients of earlier versions fail on a feature whose lowest level is 0 (KAFKA-17011).
 pub(crate) const LEVEL_ZERO_FROM: i16 = 4;
 
+/// The first version that names the client's software.
+const SOFTWARE_FROM: i16 = 3;
+
 impl Handler for ApiVersionsRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
-        let named = is_software_name(&self.client_software_name)
-            && is_software_name(&self.client_software_version);
-        if call.header.version >= 3 {
-            if !named {
-                let error_code = ErrorCode::InvalidRequest;
-                let refused = ApiVersionsResponse { error_code, ..ApiVersionsResponse::default() };
-                return call.respond(refused).await;
-            }
+        let refused = |error_code| ApiVersionsResponse { error_code, ..Default::default() };
+        if !is_valid(&self, call.header.version) {
+            return call.respond(refused(ErrorCode::InvalidRequest)).await;
+        }
+        // The client's metadata has given this address to another broker (KIP-1242).
+        let is_other =
+            |id: &str| *id != *call.broker.cluster_id() || self.node_id != call.broker.id();
+        if self.cluster_id.as_deref().is_some_and(is_other) {
+            return call.respond(refused(ErrorCode::RebootstrapRequired)).await;
+        }
+        if call.header.version >= SOFTWARE_FROM {
             call.client.set_software(&self.client_software_name, &self.client_software_version);
         }
         let mut response = answer(&call.broker);
@@ -60,9 +66,16 @@ pub(crate) fn identify(
     }
 }
 
+/// Whether a request names its software, and the cluster and the node together or not at all.
+pub(crate) fn is_valid(request: &ApiVersionsRequest, version: i16) -> bool {
+    let is_named = is_software_name(&request.client_software_name)
+        && is_software_name(&request.client_software_version);
+    (is_named || version < SOFTWARE_FROM) && request.cluster_id.is_none() == (request.node_id == -1)
+}
+
 /// Kafka's rule for client software names and versions: letters, digits, `-` and `.`, with a letter
 /// or digit at both ends.
-pub(crate) fn is_software_name(text: &str) -> bool {
+fn is_software_name(text: &str) -> bool {
     let inner = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '.';
     let end = |c: Option<char>| c.is_some_and(|c| c.is_ascii_alphanumeric());
     text.chars().all(inner) && end(text.chars().next()) && end(text.chars().next_back())

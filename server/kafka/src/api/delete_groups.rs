@@ -33,8 +33,7 @@ impl Handler for DeleteGroupsRequest {
             for (group_id, pending) in names.iter().cloned().zip(pending) {
                 broker.shard.yield_if_needed().await;
                 let Some(pending) = pending else {
-                    let error_code = ErrorCode::GroupAuthorizationFailed;
-                    results.push(DeletableGroupResult { group_id, error_code });
+                    results.push(outcome(group_id, ErrorCode::GroupAuthorizationFailed));
                     continue;
                 };
                 let result = match pending.await {
@@ -45,13 +44,18 @@ impl Handler for DeleteGroupsRequest {
                 if result.is_ok() {
                     access.audit_change(format_args!("deleted group {group_id}"));
                 }
-                let error_code = translate::group_result(result);
-                results.push(DeletableGroupResult { group_id, error_code });
+                results.push(outcome(group_id, translate::group_result(result)));
             }
         }
         broker.shard.free(names).await;
         call.respond(DeleteGroupsResponse { results, ..DeleteGroupsResponse::default() }).await
     }
+}
+
+fn outcome(group_id: Str, error_code: ErrorCode) -> DeletableGroupResult {
+    let error_message =
+        (error_code != ErrorCode::None).then(|| Str::from_static(error_code.message()));
+    DeletableGroupResult { group_id, error_code, error_message }
 }
 
 /// Each name once: as in Kafka, a repeated one is answered once.

@@ -54,6 +54,7 @@ mod sasl_handshake;
 mod sync_group;
 mod txn_offset_commit;
 mod unregister_broker;
+mod unregister_controller;
 pub(crate) mod update_features;
 mod write_txn_markers;
 

@@ -459,6 +459,7 @@ impl From<&Invalid> for RefusedBatch {
                 | Invalid::UnknownCodec(_)
                 | Invalid::Header(_)
                 | Invalid::Records(_)
+                | Invalid::RecordTooLarge { .. }
                 | Invalid::Rejected(_)
                 | Invalid::RejectedTimestamp(_)
         );

@@ -10,7 +10,6 @@ use corelog_wire::messages::txn_offset_commit::{
     TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitResponse,
     TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
 };
-use corelog_wire::uuid::Uuid;
 
 use crate::api::Handler;
 use crate::authorization::Denial;
@@ -24,6 +23,9 @@ const LOADING_FROM: i16 = 2;
 const ABORTABLE_FROM: i16 = 4;
 /// From this version on nobody has said before that the transaction commits offsets.
 const ADDS_FROM: i16 = 5;
+/// From this version on topics have ids, and a missing group and a stale epoch have their own
+/// errors (KIP-1319).
+const IDS_FROM: i16 = 6;
 
 impl Handler for TxnOffsetCommitRequest {
     const DENIAL: Option<Denial<Self>> = Some(Denial {
@@ -48,6 +50,7 @@ fn refuse(request: TxnOffsetCommitRequest, error_code: ErrorCode) -> TxnOffsetCo
     };
     let topics = request.topics.into_iter().map(|topic| TxnOffsetCommitResponseTopic {
         name: topic.name,
+        topic_id: topic.topic_id,
         partitions: topic.partitions.iter().map(partition).collect(),
     });
     TxnOffsetCommitResponse { topics: topics.collect(), ..TxnOffsetCommitResponse::default() }
@@ -59,7 +62,10 @@ async fn commit(call: &Call, request: &TxnOffsetCommitRequest) -> TxnOffsetCommi
     let mut topics = Vec::with_capacity(request.topics.len());
     for topic in &request.topics {
         broker.shard.yield_if_needed().await;
-        let found = call.find_topic(Operation::Read, &image, Uuid::ZERO, &topic.name);
+        let found = match topic.topic_id.is_zero() && version >= IDS_FROM {
+            true => Err(ErrorCode::UnknownTopicId),
+            false => call.find_topic(Operation::Read, &image, topic.topic_id, &topic.name),
+        };
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for partition in &topic.partitions {
             broker.shard.yield_if_needed().await;
@@ -74,14 +80,15 @@ async fn commit(call: &Call, request: &TxnOffsetCommitRequest) -> TxnOffsetCommi
             let partition_index = partition.partition_index;
             partitions.push(TxnOffsetCommitResponsePartition { partition_index, error_code });
         }
-        topics.push(TxnOffsetCommitResponseTopic { name: topic.name.clone(), partitions });
+        let (name, topic_id) = (topic.name.clone(), topic.topic_id);
+        topics.push(TxnOffsetCommitResponseTopic { name, topic_id, partitions });
     }
     if wanted.is_empty() {
         return TxnOffsetCommitResponse { topics, ..TxnOffsetCommitResponse::default() };
     }
     let codes = match within(version, request) {
         Ok(within) => {
-            let commit = commit_request(request, within);
+            let commit = commit_request(version, request, within);
             let results = offsets::commit(broker, &request.group_id, &commit, wanted).await;
             results.into_iter().map(translate::group_result).collect()
         }
@@ -116,14 +123,14 @@ fn within(version: i16, request: &TxnOffsetCommitRequest) -> Result<Within, Erro
     })
 }
 
-fn commit_request(request: &TxnOffsetCommitRequest, within: Within) -> CommitRequest {
+fn commit_request(version: i16, request: &TxnOffsetCommitRequest, within: Within) -> CommitRequest {
     CommitRequest {
         group: (*request.group_id).into(),
         member: (*request.member_id).into(),
         instance: request.group_instance_id.as_deref().map(Into::into),
         generation: Generation(request.generation_id),
         retention_ms: None,
-        knows_not_found: false,
+        knows_not_found: version >= IDS_FROM,
         within: Some(within),
         offsets: Vec::new(),
     }

@@ -92,12 +92,13 @@ pub(super) const fn row(api: ApiKey) -> Row {
         | A::ListPartitionReassignments => request(&[(Describe, Cluster)]),
         A::CreateAcls | A::DeleteAcls | A::AlterUserScramCredentials | A::AlterReplicaLogDirs
         | A::ElectLeaders | A::AlterPartitionReassignments | A::UpdateFeatures | A::UnregisterBroker
-        | A::AddRaftVoter | A::RemoveRaftVoter => request(&[(Alter, Cluster)]),
+        | A::UnregisterController | A::AddRaftVoter
+        | A::RemoveRaftVoter => request(&[(Alter, Cluster)]),
         A::AlterPartition | A::Envelope | A::FetchSnapshot | A::BrokerRegistration
         | A::BrokerHeartbeat | A::AllocateProducerIds | A::AssignReplicasToDirs => BETWEEN_NODES,
         A::LeaderAndIsr | A::StopReplica | A::UpdateMetadata | A::ControlledShutdown | A::Vote
         | A::BeginQuorumEpoch | A::EndQuorumEpoch | A::ControllerRegistration | A::UpdateRaftVoter
-        | A::UnregisterController | A::ShareGroupHeartbeat | A::ShareGroupDescribe | A::ShareFetch
+        | A::ShareGroupHeartbeat | A::ShareGroupDescribe | A::ShareFetch
         | A::ShareAcknowledge | A::InitializeShareGroupState | A::ReadShareGroupState
         | A::WriteShareGroupState | A::DeleteShareGroupState | A::ReadShareGroupStateSummary
         | A::DescribeShareGroupOffsets | A::AlterShareGroupOffsets | A::DeleteShareGroupOffsets

@@ -10,7 +10,7 @@ use corelog_wire::messages::sasl_authenticate::{
 };
 use corelog_wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 
-use crate::api::api_versions::{LEVEL_ZERO_FROM, finalized, identify, is_software_name, supported};
+use crate::api::api_versions::{LEVEL_ZERO_FROM, finalized, identify, is_valid, supported};
 use crate::api::sasl_authenticate::outside_login;
 use crate::controller::call::{ControllerCall, ControllerHandler};
 use crate::translate::ApiError;
@@ -18,14 +18,9 @@ use crate::translate::ApiError;
 /// The private API of the voters, which the listener serves itself.
 const QUORUM_API: ApiVersion = ApiVersion { api_key: 32_000, min_version: 0, max_version: 0 };
 
-/// The first version that names the client's software.
-const SOFTWARE_FROM: i16 = 3;
-
 impl ControllerHandler for ApiVersionsRequest {
     async fn answer(&self, call: &ControllerCall) -> Result<ApiVersionsResponse, ApiError> {
-        let is_named = is_software_name(&self.client_software_name)
-            && is_software_name(&self.client_software_version);
-        if call.version >= SOFTWARE_FROM && !is_named {
+        if !is_valid(self, call.version) {
             return Err(ErrorCode::InvalidRequest.into());
         }
         let served = |api: &ApiKey| Some(row(*api, api.served_by_controller()?));

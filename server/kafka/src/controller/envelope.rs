@@ -40,6 +40,7 @@ const FORWARDABLE: &[ApiKey] = &[
     ApiKey::AllocateProducerIds,
     ApiKey::AddRaftVoter,
     ApiKey::RemoveRaftVoter,
+    ApiKey::UnregisterController,
 ];
 
 impl Dispatch for EnvelopeRequest {

@@ -21,7 +21,7 @@ use corelog_wire::messages::create_topics::CreateTopicsRequest;
 use corelog_wire::messages::{
     acls, alter_client_quotas, alter_partition_reassignments, create_partitions, delete_topics,
     describe_quorum, elect_leaders, list_partition_reassignments, unregister_broker,
-    update_features,
+    unregister_controller, update_features,
 };
 
 use crate::admission::UndecodedRequest;
@@ -86,6 +86,7 @@ fn route(api: ApiKey) -> Option<fn(UndecodedRequest) -> Response> {
         ApiKey::AlterClientQuotas => whole::<alter_client_quotas::AlterClientQuotasRequest>,
         ApiKey::UpdateFeatures => whole::<update_features::UpdateFeaturesRequest>,
         ApiKey::UnregisterBroker => whole::<unregister_broker::UnregisterBrokerRequest>,
+        ApiKey::UnregisterController => whole::<unregister_controller::UnregisterControllerRequest>,
         ApiKey::DescribeQuorum => whole::<describe_quorum::DescribeQuorumRequest>,
         _ => return None,
     })

@@ -29,6 +29,9 @@ use corelog_wire::messages::list_partition_reassignments::{
 use corelog_wire::messages::unregister_broker::{
     UnregisterBrokerRequest, UnregisterBrokerResponse,
 };
+use corelog_wire::messages::unregister_controller::{
+    UnregisterControllerRequest, UnregisterControllerResponse,
+};
 use corelog_wire::messages::update_features::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 use corelog_wire::uuid::Uuid;
 
@@ -127,6 +130,12 @@ impl Refuse for AlterClientQuotasRequest {
 impl Refuse for UpdateFeaturesRequest {
     fn refuse(self, error: ApiError) -> UpdateFeaturesResponse {
         failed!(UpdateFeaturesResponse, error)
+    }
+}
+
+impl Refuse for UnregisterControllerRequest {
+    fn refuse(self, error: ApiError) -> UnregisterControllerResponse {
+        failed!(UnregisterControllerResponse, error)
     }
 }
 

@@ -138,6 +138,7 @@ impl Session {
             client_software_name: Str::from_static("corelog"),
             client_software_version: Str::from_static(env!("CARGO_PKG_VERSION")),
             sender_cluster_id: Some(self.sender.cluster_id.clone()),
+            ..ApiVersionsRequest::default()
         })?;
         let frame = link.round_trip(request, VERSIONS_BYTES).await?;
         header.check(&frame)?;

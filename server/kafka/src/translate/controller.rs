@@ -17,6 +17,7 @@ pub(crate) fn refused(refused: &Refused) -> ApiError {
 fn code(error: ControllerError) -> ErrorCode {
     match error {
         ControllerError::Peer(error) => peer_code(error),
+        ControllerError::ControllerIdNotRegistered => ErrorCode::ControllerIdNotRegistered,
         ControllerError::DuplicateVoter => ErrorCode::DuplicateVoter,
         ControllerError::ElectionNotNeeded => ErrorCode::ElectionNotNeeded,
         ControllerError::EligibleLeadersNotAvailable => ErrorCode::EligibleLeadersNotAvailable,

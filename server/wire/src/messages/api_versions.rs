@@ -11,6 +11,8 @@ messages! {
     struct ApiVersionsRequest {
         client_software_name: Str [3..],
         client_software_version: Str [3..],
+        cluster_id: Option<Str> [5..],
+        node_id: i32 [5..] = -1,
         // Ours: a broker asks its peer for its identity.
         32_030 => sender_cluster_id: Option<Str> [3..],
     }

@@ -19,5 +19,6 @@ messages! {
     struct DeletableGroupResult {
         group_id: Str,
         error_code: ErrorCode,
+        error_message: Option<Str> [3..],
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::error_code::ErrorCode;
 use crate::text::Str;
+use crate::uuid::Uuid;
 
 messages! {
     /// Where a group is to go on then.
@@ -18,7 +19,8 @@ messages! {
 
     /// The partitions of one topic.
     struct TxnOffsetCommitRequestTopic {
-        name: Str,
+        name: Str [..=5],
+        topic_id: Uuid [6..],
         partitions: Vec<TxnOffsetCommitRequestPartition>,
     }
 
@@ -38,7 +40,8 @@ messages! {
 
     /// One topic's partitions.
     struct TxnOffsetCommitResponseTopic {
-        name: Str,
+        name: Str [..=5],
+        topic_id: Uuid [6..],
         partitions: Vec<TxnOffsetCommitResponsePartition>,
     }
 

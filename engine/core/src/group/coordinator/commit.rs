@@ -62,7 +62,7 @@ fn may_commit(
             let knows_epochs = request.knows_not_found || request.within.is_some();
             let result = group.may_commit(member, epoch, knows_epochs, partitions);
             result.map_err(|error| match error {
-                GroupError::StaleMemberEpoch if request.within.is_some() => {
+                GroupError::StaleMemberEpoch if !request.knows_not_found => {
                     GroupError::IllegalGeneration
                 }
                 error => error,

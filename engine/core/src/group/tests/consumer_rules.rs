@@ -72,6 +72,11 @@ fn a_preferred_assignor_is_used_when_most_want_it() {
     assert_eq!(described.assignor, "range");
     let of_a: Vec<i32> = described.members[0].target.iter().map(|(_, index)| index).collect();
     assert_eq!(of_a, [0, 0]);
+    // Another assignor alone raises the group's epoch.
+    let beat = ConsumerHeartbeat { assignor: Some("uniform".into()), ..prefer(&b) };
+    world.hear(&mut b, beat).expect("a member");
+    let after = world.described().expect("a group");
+    assert_eq!((after.assignor, after.epoch), ("uniform", described.epoch.next()));
 }
 
 /// KIP-1251: an epoch of before is good enough for what the member has had since then.
@@ -108,9 +113,11 @@ fn commits_are_taken_from_members_that_have_the_partition() {
             Err(GroupError::StaleMemberEpoch) => Err(GroupError::IllegalGeneration),
             same => same,
         };
-        let told = world.commit(within(by(member, epoch, partition))).map(|_| ());
+        let old = CommitRequest { knows_not_found: false, ..by(member, epoch, partition) };
+        let told = world.commit(within(old)).map(|_| ());
         assert_eq!(told, expected, "{member} {epoch} {partition} in a transaction");
     }
+    assert_eq!(world.commit(within(by("a", 99, 0))), Err(GroupError::StaleMemberEpoch));
     let old = CommitRequest { knows_not_found: false, ..by("a", 3, 0) };
     assert_eq!(world.commit(old), Err(GroupError::UnsupportedVersion));
     let fetch = |member: &str, epoch: i32| {

@@ -30,7 +30,7 @@ pub(super) struct Kept {
     brokers: Arc<BTreeMap<BrokerId, Arc<RegisteredBroker>>>,
     controllers: Arc<BTreeMap<BrokerId, RegisteredController>>,
     /// The ACLs and the tokens among `records`, parsed, and the number of SCRAM credentials.
-    acls: Acls,
+    pub(super) acls: Acls,
     tokens: Sorted<Arc<DelegationToken>>,
     pub(super) credentials: usize,
 }
@@ -82,6 +82,8 @@ impl Kept {
         let Some(record) = self.records.remove(place(key, about)) else { return };
         if key == REGISTER_BROKER.key {
             self.parse_broker(broker_id(about));
+        } else if key == REGISTER_CONTROLLER {
+            Arc::make_mut(&mut self.controllers).remove(&RegisteredController::of(&record).id);
         } else if key == ACCESS_CONTROL_ENTRY {
             acls::parse(&record).into_iter().for_each(|(id, acl)| self.acls.remove(id, &acl));
         } else if key == DELEGATION_TOKEN {
@@ -206,7 +208,7 @@ impl Image {
         self.kept.tokens.len()
     }
 
-    /// A registered controller. Registrations stay when a controller leaves the quorum.
+    /// A registered controller. It stays registered when it leaves the quorum.
     #[must_use]
     pub fn controller(&self, id: BrokerId) -> Option<&RegisteredController> {
         self.kept.controllers.get(&id)
@@ -217,12 +219,11 @@ impl Image {
         self.kept.controllers.values()
     }
 
-    /// This image without those registrations, which no record removes.
+    /// This image without those registrations.
     pub(crate) fn without_controllers(mut self) -> Image {
         for record in Vec::from_iter(self.kept.of_type(REGISTER_CONTROLLER).cloned()) {
             self.kept.forget(REGISTER_CONTROLLER, &record);
         }
-        self.kept.controllers = Arc::default();
         self
     }
 }

@@ -1,4 +1,4 @@
-//! Every type of record of `metadata.version` 30: its fields in all versions, and what it does.
+//! Every type of record of `metadata.version` 33: its fields in all versions, and what it does.
 
 use Kind::{Bool, Bytes, Float, Int8, Int16, Int32, Int64, List, Struct, Text, Uint16, Uuid};
 
@@ -241,4 +241,7 @@ pub(super) static TYPES: &[RecordType] = &[
         field("features", FEATURES),
     ]),
     row(28, "clear_elr", 0, Action::ClearEligibleLeaders, &[field("topic_name", Text)]),
+    row(29, "unregister_controller", 0, Action::Forget(REGISTER_CONTROLLER), &[
+        identity("controller_id", Int32),
+    ]),
 ];

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::acl::{Acl, AclFilter, AclId, CLUSTER, ResourceType};
+use crate::acl::{Acl, AclFilter, AclId, CLUSTER, HOST_RANGES_SINCE, HostRange, ResourceType};
 use crate::metadata::image::{Image, acl_record};
 use crate::metadata::record::{MAX_STRING, Record, Value};
 use crate::metadata::registration::NO_AUTHORIZER;
@@ -31,6 +31,7 @@ pub(super) fn create(
     let (mut records, mut new) = (Vec::new(), BTreeSet::new());
     let results = all.iter().map(|acl| {
         check(acl)?;
+        check_host(image, &acl.host)?;
         if !image.acls().contains(acl) && !new.contains(acl) {
             if image.acls().len() + new.len() >= MAX_ACLS {
                 return Err(Limit(MAX_ACLS, "ACLs", "replace some by prefixed ones"));
@@ -72,6 +73,19 @@ fn check(acl: &Acl) -> Result<(), SecurityRefusal> {
     } else {
         return Ok(());
     }))
+}
+
+fn check_host(image: &Image, host: &str) -> Result<(), SecurityRefusal> {
+    if host.is_empty() {
+        Err(InvalidAcl("the host is empty; give an address, a CIDR range, or * for all"))
+    } else if !host.contains('/') {
+        Ok(())
+    } else if image.metadata_version() < Some(HOST_RANGES_SINCE) {
+        Err(SecurityRefusal::MetadataVersion(HOST_RANGES_SINCE))
+    } else {
+        let why = "the host is no CIDR range; write it as 10.1.0.0/16 or 2001:db8::/32";
+        HostRange::parse(host).map(drop).ok_or(InvalidAcl(why))
+    }
 }
 
 pub(super) fn delete(

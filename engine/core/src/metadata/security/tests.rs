@@ -71,6 +71,41 @@ fn valid_acls_are_created_once_and_deleted_by_filters() {
 }
 
 #[test]
+fn a_new_range_must_be_valid_and_needs_its_metadata_version() {
+    let result = |level, host: &str| {
+        create(&mut image(level), vec![Acl { host: host.into(), ..acl("t") }]).expect("results")[0]
+    };
+    for host in ["10.0.0.0/8", "::/0"] {
+        assert_eq!(
+            [31, 32].map(|at| result(at, host)),
+            [Err(Refused::MetadataVersion(32)), Ok(())]
+        );
+    }
+    for host in ["", "/", "10/8", "10.0.0.0/8 ", "10.0.0.256/8", "::/129", "::ffff:1.2.3.4/104"] {
+        assert!(matches!(result(32, host), Err(InvalidAcl(_))), "{host}");
+    }
+}
+
+#[test]
+fn a_stored_range_denies_at_every_level_and_allows_once_the_level_is_raised() {
+    let ranged = |permission, name| Acl { permission, host: "10.0.0.0/8".into(), ..acl(name) };
+    let stored = [ranged(Permission::Allow, "a"), ranged(Permission::Deny, "d"), acl("d")];
+    let mut image = image(30);
+    (1..).zip(&stored).for_each(|(id, acl)| image.replay(&acl_record([id; 16], acl)).unwrap());
+    let (policy, version) = (Policy::default(), image.acls_version());
+    let ann = Subject { principal: "User:ann", host: "10.0.0.1" };
+    for (level, allows) in [(30, false), (31, false), (32, true)] {
+        image.replay(&Record::FeatureLevel { name: METADATA_VERSION.into(), level }).unwrap();
+        create(&mut image, Vec::new()).expect("a snapshot");
+        let (acls, read, topic) = (image.acls(), Operation::Read, ResourceType::Topic);
+        let found = ["a", "d"].map(|t| acls.authorize(&policy, ann, read, topic, t).is_allowed());
+        assert_eq!(found, [allows, false], "{level}");
+        assert_eq!(acls.authorize_any(&policy, ann, read, topic), allows, "{level}");
+        assert_eq!(image.acls_version() != version, allows, "{level}");
+    }
+}
+
+#[test]
 fn acls_have_limits() {
     let mut image = image(30);
     let numbered = |range: std::ops::Range<u8>| Vec::from_iter(range.map(|n| acl(&n.to_string())));

@@ -29,7 +29,7 @@ fn a_registration_follows_the_missing_features_and_its_offset_is_the_broker_epoc
         let mut controller = Controller::new(BROKER, image(&before));
         let after = controller.replay(&controller.decide(&command).records).unwrap().image;
         assert_eq!((after.broker_epoch(BROKER.id), after.version()), (epoch, epoch as u64 + 1));
-        assert_eq!(after.metadata_version(), Some(30));
+        assert_eq!(after.metadata_version(), Some(if before.is_empty() { 33 } else { 30 }));
         assert_eq!(after.features().get("group.version").copied(), level);
         assert_eq!(controller.decide(&command).records, [], "it registers once");
     }

@@ -173,7 +173,7 @@ fn a_record_that_contradicts_others_is_refused_and_changes_nothing() {
             producer_ids(5),
             ReplayError::ProducerIdsGivenTwice { current: ProducerId(5), next: ProducerId(5) },
         ),
-        (feature(METADATA_VERSION, 31), ReplayError::MetadataVersion(31)),
+        (feature(METADATA_VERSION, 34), ReplayError::MetadataVersion(34)),
         (feature(METADATA_VERSION, 0), ReplayError::MetadataVersion(0)),
         (empty(25), ReplayError::Transaction),
         (Record::decode(&[&[1, 7, 0][..], &[0; 13]].concat()).unwrap(), ReplayError::NotRegistered),
@@ -228,9 +228,9 @@ fn a_log_is_loaded_up_to_the_record_that_is_wrong() {
 
 #[test]
 fn an_unknown_type_or_version_ends_the_load_with_a_sentence() {
-    for (key, version) in [(6, 0), (29, 0), (0, 5), (20, 1)] {
+    for (key, version) in [(6, 0), (30, 0), (0, 5), (20, 1)] {
         let error = Image::default().load([(Offset(0), [1, key, version, 0])]).unwrap_err();
-        let words = format!("version {version} of record type {key} is not of metadata.version 30");
+        let words = format!("version {version} of record type {key} is not of metadata.version 33");
         assert!(error.to_string().contains(&words), "{error}");
     }
 }
@@ -239,9 +239,9 @@ fn an_unknown_type_or_version_ends_the_load_with_a_sentence() {
 fn a_fresh_log_begins_with_the_metadata_version() {
     let features = [("b.version", 2), ("off.version", 0), ("a.version", 1), (METADATA_VERSION, 9)];
     let expected =
-        [feature(METADATA_VERSION, 30), feature("a.version", 1), feature("b.version", 2)];
+        [feature(METADATA_VERSION, 33), feature("a.version", 1), feature("b.version", 2)];
     assert_eq!(Controller::bootstrap(&features), expected);
-    assert_eq!(image(&expected).metadata_version(), Some(30));
+    assert_eq!(image(&expected).metadata_version(), Some(33));
     let older = image(&[feature(METADATA_VERSION, 29), feature("a.version", 1)]);
     assert_eq!(Controller::missing_features(&features, &older), [feature("b.version", 2)]);
 }

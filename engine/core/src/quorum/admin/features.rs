@@ -17,14 +17,17 @@ use crate::quorum::settings::{KRAFT_LEVEL, MIN_ISR};
 /// would not do: a voter registers only when it leads, and may run another release since.
 pub(crate) type VoterFeatures<'a> = [(BrokerId, Option<&'a Features>)];
 
-/// The features that a controller can finalize, with their levels. It writes only the newest
-/// versions of the records, so `metadata.version` has one level.
+/// The lowest `metadata.version` with the versions of the records that a controller writes.
+const OLDEST_WRITTEN: i16 = 30;
+
+/// The features that a controller can finalize, with their levels.
 pub fn controller_features() -> impl Iterator<Item = (&'static str, RangeInclusive<i16>)> {
     cluster_features().map(|(name, levels)| match name {
-        METADATA_VERSION => (name, *levels.end()..=*levels.end()),
+        METADATA_VERSION => (name, OLDEST_WRITTEN..=*levels.end()),
         KRAFT_VERSION => (name, KRAFT_LEVEL..=KRAFT_LEVEL),
         // Only brokers implement these groups, and a Corelog broker refuses to join then.
-        "share.version" | "streams.version" => (name, 0..=1),
+        "share.version" => (name, 0..=2),
+        "streams.version" => (name, 0..=1),
         _ => (name, levels),
     })
 }

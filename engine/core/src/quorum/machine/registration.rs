@@ -1,4 +1,4 @@
-//! Decides the registrations of brokers, and their removal (KIP-631).
+//! Decides the registrations of brokers, and the removal of brokers and controllers (KIP-631).
 
 use std::collections::BTreeSet;
 
@@ -26,6 +26,9 @@ const FIRST_DIRECTORY_ID: u128 = 100;
 
 /// Kafka's numbers of security protocols. A Java broker stops at a record with any other.
 const SECURITY_PROTOCOLS: std::ops::RangeInclusive<i16> = 0..=3;
+
+/// The first `metadata.version` with `UnregisterControllerRecord`: 4.4-IV2.
+const UNREGISTER_CONTROLLER_SINCE: i16 = 33;
 
 fn refused(error: PeerError, message: impl Into<String>) -> Refused {
     Refused::new(ControllerError::Peer(error), message)
@@ -169,5 +172,25 @@ pub(super) fn unregister(draft: &mut Draft<'_>, id: BrokerId) -> Result<(), Refu
     partitions::remove_broker(draft, id, Departure::Unclean);
     draft.write(record);
     draft.notice(ControllerNotice::Broker(id, BrokerNotice::Unregistered));
+    Ok(())
+}
+
+/// Forgets a controller (KIP-1312). A voter keeps its vote, and registers again when it leads.
+pub(super) fn unregister_controller(
+    draft: &mut Draft<'_>,
+    id: BrokerId,
+    active: BrokerId,
+) -> Result<(), Refused> {
+    if id == active {
+        let why = format!("controller {} is the active one; remove it from the voters first", id.0);
+        return Err(refused(PeerError::InvalidRequest, why));
+    } else if draft.image().metadata_version() < Some(UNREGISTER_CONTROLLER_SINCE) {
+        let why = format!("raise {METADATA_VERSION} to {UNREGISTER_CONTROLLER_SINCE} first");
+        return Err(refused(PeerError::UnsupportedVersion, why));
+    } else if draft.image().controller(id).is_none() {
+        let why = format!("controller {} is not registered", id.0);
+        return Err(Refused::new(ControllerError::ControllerIdNotRegistered, why));
+    }
+    draft.write(records::unregister_controller(id));
     Ok(())
 }

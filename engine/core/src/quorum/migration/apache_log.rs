@@ -33,6 +33,9 @@ impl ApacheLog {
             voters = control::last_voters(&header, batch)?.or(voters);
             rest = &rest[batch.len()..];
         }
+        // Since Kafka 4.4 the snapshot at offset 0 has this voter's bootstrap records. Only those
+        // of the first leader count, and that leader has copied them to the log.
+        let image = if image.version() == 0 { Image::default() } else { image };
         Ok(ApacheLog { image, epoch: id.epoch.0, voters })
     }
 

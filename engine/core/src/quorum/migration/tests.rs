@@ -105,3 +105,24 @@ fn a_segment_may_end_in_a_torn_write_and_have_no_other_damage() {
         assert_eq!(found.as_deref(), expected.map(|count| &voters[..count]), "{name}");
     }
 }
+
+#[test]
+fn the_bootstrap_snapshot_gives_its_voters_and_no_metadata() {
+    let mut image = Image::default();
+    image.replay(&records::feature_level("share.version", 2)).unwrap();
+    let voters = [voter(1, 1)];
+    let metadata = Seed::new(image, LeaderEpoch(0), NOW).metadata;
+    let id = crate::file::SnapshotId { end: Offset(0), ..metadata.id };
+    let ours = QuorumSnapshot { metadata, voters: voters[..].into() }.encode().unwrap();
+    // Kafka's footer, which does not name an offset, replaces the last batch.
+    let (header, _) = crate::metadata::batch::first(&ours).unwrap();
+    let (last, _) = crate::metadata::batch::first(&ours[header.total_len()..]).unwrap();
+    let mut footer = BatchBuilder::new(Codec::None).control();
+    let (key, value) = (Some(&[0, 0, 0, 4][..]), Some(&[0, 0, 0][..]));
+    footer.append(NewRecord { timestamp: NOW, key, value, headers: &[] });
+    let footer = footer.base_offset(last.base_offset.plus(1)).build().unwrap();
+    let file = [&ours[..header.total_len() + last.total_len()], &footer[..]].concat();
+    let log =
+        ApacheLog::of_snapshot(id, &file).unwrap().finish(voters[0].id, id.epoch, &[]).unwrap();
+    assert_eq!((log.image, &log.voters[..]), (Image::default(), &voters[..]));
+}

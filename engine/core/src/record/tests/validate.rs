@@ -351,3 +351,19 @@ fn producer_fields_are_told() {
     };
     assert_eq!(validated.header.producer(), Some(producer));
 }
+
+#[test]
+fn each_record_of_a_compressed_batch_has_a_size_limit() {
+    let rules = Rules { max_record_bytes: 50, ..Rules::default() };
+    for codec in [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
+        for size in [50, 51] {
+            let mut builder = BatchBuilder::new(codec);
+            builder.append(record(0, None, &[0; 40]));
+            // The other fields take six bytes.
+            builder.append(record(0, None, &vec![0; size - 6]));
+            let is_refused = size > 50 && codec != Codec::None;
+            let expected = is_refused.then_some(Invalid::RecordTooLarge { size, max: 50 });
+            assert_eq!(validate(&builder.build().unwrap(), &rules, NOW).err(), expected);
+        }
+    }
+}

@@ -106,9 +106,9 @@ fn feature(facts: &Facts, name: &str, level: i16) -> Option<Finding> {
             format!("use a release of Corelog that supports Kafka {}", release(level))
         }
         _ if level < min => format!(
-            "once all Java nodes run Kafka {}, run `{tool} upgrade --feature {word}={max}`; that \
-             cannot be undone",
-            release(max)
+            "once all Java nodes run Kafka {} or newer, run `{tool} upgrade --feature \
+             {word}={min}`; that cannot be undone",
+            release(min)
         ),
         _ if max == 0 => format!("if no client needs it, run `{tool} disable --feature {word}`"),
         _ => format!("if no client needs it, run `{tool} downgrade --feature {word}={max}`"),

@@ -135,6 +135,7 @@ pub(super) fn release(level: i16) -> &'static str {
         26..=27 => "4.1",
         28..=29 => "4.2",
         30 => "4.3",
-        _ => "4.4 or newer",
+        31..=33 => "4.4",
+        _ => "4.5 or newer",
     }
 }

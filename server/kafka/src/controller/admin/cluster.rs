@@ -1,4 +1,4 @@
-//! Changes of the whole cluster: AlterClientQuotas, UpdateFeatures and UnregisterBroker.
+//! Changes of the whole cluster: quotas, features, and the removal of registrations.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,6 +11,9 @@ use corelog_wire::messages::alter_client_quotas::{
 };
 use corelog_wire::messages::unregister_broker::{
     UnregisterBrokerRequest, UnregisterBrokerResponse,
+};
+use corelog_wire::messages::unregister_controller::{
+    UnregisterControllerRequest, UnregisterControllerResponse,
 };
 use corelog_wire::messages::update_features::{
     UpdatableFeatureResult, UpdateFeaturesRequest, UpdateFeaturesResponse,
@@ -93,6 +96,21 @@ impl ControllerHandler for UnregisterBrokerRequest {
     }
 
     fn refusal(self, error: ApiError) -> UnregisterBrokerResponse {
+        self.refuse(error)
+    }
+}
+
+impl ControllerHandler for UnregisterControllerRequest {
+    async fn answer(
+        &self,
+        call: &ControllerCall,
+    ) -> Result<UnregisterControllerResponse, ApiError> {
+        call.ask(Request::UnregisterController(BrokerId(self.controller_id))).await?;
+        call.access().audit_change(format_args!("unregistered controller {}", self.controller_id));
+        Ok(UnregisterControllerResponse::default())
+    }
+
+    fn refusal(self, error: ApiError) -> UnregisterControllerResponse {
         self.refuse(error)
     }
 }

@@ -41,7 +41,7 @@ fn api_versions_lists_a_controllers_apis_and_features() {
     assert_eq!(response.finalized_features_epoch, 0);
     for (version, has_level_zero) in [(3, false), (4, true)] {
         let supported = front.call(version, &named("java")).supported_features;
-        assert!(supported.iter().any(|one| one.name == METADATA_VERSION && one.max_version == 30));
+        assert!(supported.iter().any(|one| one.name == METADATA_VERSION && one.max_version == 33));
         assert_eq!(supported.iter().any(|one| one.min_version == 0), has_level_zero);
     }
     assert_eq!(front.call(3, &named("a b")).error_code, ErrorCode::InvalidRequest);

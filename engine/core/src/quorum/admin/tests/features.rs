@@ -2,11 +2,13 @@
 
 use super::{Cluster, State, broker_config, broker_record, controller_record, ids, shown};
 use crate::metadata::command::*;
+use crate::metadata::image::{Features, METADATA_VERSION};
 use crate::metadata::record::BrokerId;
 use crate::metadata::refusal::FeatureFault;
-use crate::quorum::admin::enable_elr;
+use crate::quorum::admin::{enable_elr, features};
 use crate::quorum::draft::Draft;
 use crate::quorum::partitions::ELR_VERSION;
+use crate::quorum::records::feature_level;
 use crate::quorum::settings::CORELOG_VERSION;
 use crate::quorum::settings::MIN_ISR;
 
@@ -34,9 +36,9 @@ fn a_level_needs_the_support_of_every_registered_broker_and_of_no_former_voter()
         (vec![(TRANSACTIONS, 3, false)], Err(Unsupported(0..=2))),
         (vec![("group.version", 0, false)], Err(Lower(1))),
         (vec![(TRANSACTIONS, 1, true)], Err(Higher(0))),
-        (vec![("kraft.version", 1, false), ("metadata.version", 30, false)], Ok(0)),
+        (vec![("kraft.version", 1, false), ("metadata.version", 33, false)], Ok(0)),
         (vec![("kraft.version", 0, true)], Err(Unsupported(1..=1))),
-        (vec![("metadata.version", 29, true)], Err(Unsupported(30..=30))),
+        (vec![("metadata.version", 29, true)], Err(Unsupported(30..=33))),
         (vec![(CORELOG_VERSION, 1, false)], Err(Unknown)),
     ] {
         let mut cluster = Cluster::without_racks(&[State::Active]);
@@ -50,6 +52,36 @@ fn a_level_needs_the_support_of_every_registered_broker_and_of_no_former_voter()
         assert!(result.is_ok() || records.is_empty(), "{updates:?}");
         let found = result.map(|()| records.len()).map_err(|refusal| refusal.fault);
         assert_eq!(found, expected, "{updates:?}");
+    }
+}
+
+#[test]
+fn the_metadata_version_rises_only_when_every_node_supports_it() {
+    use FeatureFault::*;
+    // The present and the wanted level; the newest of a fenced broker, and of the other voter.
+    for (now, level, broker, voter, expected) in [
+        (30, 33, 33, Some(33), Ok(())),
+        (30, 31, 30, Some(33), Err(Broker(BrokerId(5), 7..=30))),
+        (30, 33, 33, Some(30), Err(Controller(BrokerId(9), 30..=30))),
+        (30, 33, 33, None, Err(SilentVoter(BrokerId(9)))),
+        (30, 34, 34, Some(34), Err(Unsupported(30..=33))),
+        (31, 30, 33, Some(33), Ok(())),
+        (32, 31, 33, Some(33), Err(LosesMetadata)),
+        (33, 30, 33, Some(33), Err(LosesMetadata)),
+    ] {
+        let mut cluster = Cluster::without_racks(&[State::Active]);
+        cluster.replay([
+            feature_level(METADATA_VERSION, now),
+            broker_record(5, None, State::Fenced, &vec![(METADATA_VERSION, 7..=broker)]),
+        ]);
+        let voter = voter.map(|max| Features::from([(METADATA_VERSION.into(), 30..=max)]));
+        let update =
+            FeatureUpdate { name: METADATA_VERSION.into(), level, is_downgrade: level < now };
+        let draft = Draft::new(&cluster.settings, cluster.image.clone());
+        let (records, result) =
+            features::decide(&draft, &[update], &[(BrokerId(9), voter.as_ref())]);
+        assert_eq!(records.len(), usize::from(expected.is_ok()));
+        assert_eq!(result.map_err(|refusal| refusal.fault), expected, "{now} to {level}");
     }
 }
 

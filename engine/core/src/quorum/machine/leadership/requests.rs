@@ -77,6 +77,11 @@ impl Leadership {
                 let result = self.decide(cx, |draft, _| registration::unregister(draft, id));
                 result.map(|()| self.sessions.remove(id)).map(|()| Response::Unregister)
             }
+            Request::UnregisterController(id) => {
+                let own = cx.node.own.id.node;
+                self.decide(cx, |draft, _| registration::unregister_controller(draft, id, own))
+                    .map(|()| Response::UnregisterController)
+            }
             Request::Admin(command) => self.admin(&command, &[], cx),
             Request::AdminWithFeatures(command, reports) => self.admin(&command, &reports, cx),
             Request::Image => Ok(Response::Image(self.pipeline.image().clone())),

@@ -1,6 +1,7 @@
 //! Changes of the voters, their description, and the hand-over of a drained leader.
 
 use super::*;
+use crate::quorum::records;
 use crate::quorum::request::{ReplicaProgress, VoterChange};
 use crate::quorum::settings::DRAINED_NODES;
 
@@ -165,5 +166,25 @@ fn a_higher_feature_level_needs_a_report_from_every_voter() {
         let is_set = rig.image().features().get(name).copied().unwrap_or(0) == level;
         assert_eq!(is_set, expected.is_none());
         assert_eq!(result.err().map(|refusal| refusal.fault), expected, "{name} {highest:?}");
+    }
+}
+
+#[test]
+fn a_controller_other_than_the_active_one_can_be_unregistered_at_level_33() {
+    for (level, node, expected) in [
+        (33, 4, None),
+        (32, 4, Some(ControllerError::Peer(PeerError::UnsupportedVersion))),
+        (33, 1, Some(ControllerError::Peer(PeerError::InvalidRequest))),
+        (33, 5, Some(ControllerError::ControllerIdNotRegistered)),
+    ] {
+        let mut image = Image::default();
+        image.replay(&records::feature_level("metadata.version", level)).unwrap();
+        image.replay(&records::register_controller(&voter(4), &[0], [4; 16])).unwrap();
+        let mut rig = Rig::seeded(Seed::new(image, LeaderEpoch(1), Timestamp(1)), settings());
+        rig.lead();
+        rig.commit();
+        assert_eq!(error(rig.call(Request::UnregisterController(BrokerId(node)))), expected);
+        assert_eq!(rig.image().controller(BrokerId(4)).is_some(), expected.is_some());
+        assert_eq!(rig.image().metadata_version(), Some(level));
     }
 }

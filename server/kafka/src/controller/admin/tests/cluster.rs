@@ -42,7 +42,7 @@ fn a_feature_is_updated_or_refused_as_a_whole() {
         ("transaction.version", 2, 1, true, (Code::None, None)),
         ("transaction.version", 2, 9, false, (INVALID, None)),
         ("eligible.leader.replicas.version", 0, 2, false, (Code::None, None)),
-        ("metadata.version", 29, 3, false, (INVALID, Some(30))),
+        ("metadata.version", 29, 3, false, (INVALID, Some(33))),
     ] {
         let cluster = Cluster::with("");
         let (name, allow_downgrade) = (feature.into(), false);
