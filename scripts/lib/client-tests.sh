@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Installs what tests/clients needs into its cache, each part only when its pins changed.
-# Usage: client-tests.sh CACHE PART...     parts: jars java go python kcat ecosystem old-kafka
+# Usage: client-tests.sh CACHE PART...
+# Parts: jars reference-jars java go python kcat ecosystem old-kafka
 set -euo pipefail
 
 clients=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../tests/clients" && pwd)
@@ -29,19 +30,25 @@ fetch_jars() {
     stamped
 }
 
-# compile NAME DIR: the Java files of DIR, into the cache's folder NAME.
+# compile NAME DIR [JARS]: the Java files of DIR, into the cache's folder NAME.
 compile() {
-    install_jars
+    local jars=${3:-jars}
+    "install_$jars"
     need javac
-    current "$1" "$2"/*.java "$clients/java/pom.xml" && return
+    current "$1" "$2"/*.java "$cache/$jars.stamp" && return
     javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC -Xlint:all,-processing,-classfile \
-        -cp "$cache/jars/*" -d "$cache/$1" "$2"/*.java >&2
+        -cp "$cache/$jars/*" -d "$cache/$1" "$2"/*.java >&2
     stamped
 }
 
 install_jars() { fetch_jars jars "$clients/java"; }
 
-install_java() { compile java "$clients/java"; }
+install_reference-jars() { fetch_jars reference-jars "$clients/reference"; }
+
+install_java() {
+    compile java "$clients/java"
+    compile reference-java "$clients/reference" reference-jars
+}
 
 install_ecosystem() {
     fetch_jars ecosystem-jars "$clients/ecosystem/java"

@@ -37,7 +37,7 @@ from . import (
 )
 from .launch import ARRANGEMENTS, NO_REBALANCE, Arrangement, Cluster, install
 from .migration import drill
-from .nodes import CorelogNode, kill_all
+from .nodes import JARS, NEWEST_KAFKA, CorelogNode, kill_all
 from .stage import Options, Stage
 
 # The short form: faults and scenarios of each arrangement. Scenarios joined by + share one check.
@@ -100,7 +100,9 @@ def parse_arguments() -> argparse.Namespace:
     cuts.add_argument("--rounds", type=int, default=QUICK_POWER_CUTS)
     test("manual", "the commands of the README and the guides, and all links", 3)
     test("quick", "a selection of all three", 1)
-    test("migration", "the drill: from Apache Kafka to Corelog alone, and back", 3)
+    migration = test("migration", "the drill: from Apache Kafka to Corelog alone, and back", 3)
+    migration.add_argument("--kafka", choices=JARS, default=NEWEST_KAFKA,
+                           help="the release of the Java nodes, tools and Streams application")
     test("upgrade", "rolling upgrades from earlier releases, which it builds", 3)
     return parser.parse_args()
 
@@ -226,7 +228,7 @@ def main() -> int:
     selftest.run(report)
     run = {"faults": run_faults, "scenarios": run_scenarios, "power": run_power,
            "manual": lambda *_: manual.run(report, options),
-           "quick": run_quick, "migration": lambda *_: drill.run(report, options),
+           "quick": run_quick, "migration": lambda *_: drill.run(report, options, chosen.kafka),
            "upgrade": lambda *_: upgrading.run(report, options)}[chosen.command]
     try:
         run(report, options, chosen)

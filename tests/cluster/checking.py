@@ -69,7 +69,7 @@ def expect(stage: Stage, *expected: tuple[str, str, str], user: str = ADMIN) -> 
 
 
 def expect_denied(cluster: Cluster, node: Node, topic: str) -> None:
-    """The broker enforces the ACLs against a user who has none that allows anything."""
+    """The broker enforces the ACLs against a user whom they allow nothing."""
     assert cluster.security
     with connect(node, tls=cluster.security.context(STRANGER)) as link:
         found, = ask(node, "Metadata", 9, over=link, topics=[{"name": topic}],

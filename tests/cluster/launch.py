@@ -16,6 +16,7 @@ from . import CACHE, CLIENTS
 from .nodes import (
     ARCHIVE,
     JVM,
+    USUAL_KAFKA,
     ApacheController,
     CorelogBroker,
     CorelogController,
@@ -104,6 +105,7 @@ class Cluster:
     disks of Apache's controllers are not replaceable. With `is_standalone` only the first one is a
     voter. With `has_broker_listener` brokers reach each other on a listener of their own. With
     `security` they do too, by that protocol; clients need certificates, and ACLs are on.
+    `kafka` is the release of the Java nodes and tools.
     """
 
     def __init__(
@@ -112,13 +114,15 @@ class Cluster:
             settings: Settings | None = None, corelog_settings: Settings | None = None,
             controller_settings: Settings | None = None, features: Sequence[str] = FEATURES,
             is_isolated: bool = False, is_static: bool = False, is_standalone: bool = False,
-            has_broker_listener: bool = False, security: str | None = None) -> None:
+            has_broker_listener: bool = False, security: str | None = None,
+            kafka: str = USUAL_KAFKA) -> None:
         self.binary, self.directory = Path(binary).resolve(), Path(directory).resolve()
         self.kinds, self.quorum_size, self.features = kinds, controllers, features
         self.settings, self.corelog_settings = settings or {}, corelog_settings or {}
         self.controller_settings, self.is_isolated = controller_settings or {}, is_isolated
         self.is_static, self.is_standalone = is_static, is_standalone
-        self.controller_kind = controller_kind
+        self.controller_kind, self.kafka = controller_kind, kafka
+        self.admits_java = "java" in kinds
         self.has_broker_listener = has_broker_listener or security is not None
         self.security = Security(self.directory / "security", security) if security else None
         self.id = random_id()
@@ -127,7 +131,7 @@ class Cluster:
         self.non_voters: set[Node] = set()
         self.brokers: list[Node] = []
         self.tool_host = Peer(
-            "tools", [*java("256m", "warn"), "ToolHost"], self.directory / "tools.log", None)
+            "tools", [*java("256m", "warn", kafka), "ToolHost"], self.directory / "tools.log", None)
 
     def __enter__(self) -> Self:
         try:
@@ -283,6 +287,8 @@ class Cluster:
         }
 
     def configure(self, node: Node) -> None:
+        if self.kafka != USUAL_KAFKA:
+            node.jvm = java("256m", "info", self.kafka)
         node.settings = self.wiring(node) | ({} if self.is_combined else TIMEOUTS)
         if node in self.brokers:
             node.settings |= BROKERS | {"broker.rack": f"rack-{node.id}"}
@@ -305,6 +311,9 @@ class Cluster:
             node.write_properties()
             self.tool("kafka.tools.StorageTool", "format", "--cluster-id", self.id, "--config",
                       str(node.properties), *([] if self.is_static else quorum), *features)
+        elif self.admits_java and self.kafka == USUAL_KAFKA:
+            # These brokers do not support the default metadata.version.
+            node.format(self.id, *([] if self.is_static else quorum), "--release-version", "4.3")
         elif not self.is_static:
             node.format(self.id, *quorum)
 

@@ -34,6 +34,10 @@ JVM = [
     "-Dorg.slf4j.simpleLogger.showDateTime=true",
     "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS"]
 
+# The cache's folder with the jars of each release of Kafka. The archive is that of the usual one.
+USUAL_KAFKA, NEWEST_KAFKA = "4.3.1", "4.4.0"
+JARS = {USUAL_KAFKA: "jars", NEWEST_KAFKA: "reference-jars"}
+
 LAUNCHED: list[subprocess.Popen[bytes]] = []
 
 
@@ -43,12 +47,12 @@ def kill_all() -> None:
         process.kill()
 
 
-def java(heap: str, log_level: str) -> list[str]:
+def java(heap: str, log_level: str, kafka: str = USUAL_KAFKA) -> list[str]:
     """The command of a JVM with Kafka's jars and the classes of tests/clients/java."""
+    archive = [f"-XX:SharedArchiveFile={ARCHIVE}"] if kafka == USUAL_KAFKA else []
     return [
-        *JVM, f"-Xmx{heap}", f"-XX:SharedArchiveFile={ARCHIVE}",
-        f"-Dorg.slf4j.simpleLogger.defaultLogLevel={log_level}",
-        "-cp", f"{CACHE}/jars/*:{CACHE}/java"]
+        *JVM, f"-Xmx{heap}", *archive, f"-Dorg.slf4j.simpleLogger.defaultLogLevel={log_level}",
+        "-cp", f"{CACHE}/{JARS[kafka]}/*:{CACHE}/java"]
 
 
 def random_id() -> str:

@@ -15,7 +15,7 @@ from .faults import OUTAGE_S, serve_without
 from .joining import FEATURES
 from .launch import ARRANGEMENTS, COMBINED, CORELOGS
 from .metadata import MetadataLog
-from .nodes import Node, kill_together
+from .nodes import NEWEST_KAFKA, Node, kill_together
 from .operating import COMMAND_S, command, corelog
 from .scenarios import LEADER_ELECTION, REASSIGN, expect_numbers, send, send_all, tool
 from .stage import Options, Stage
@@ -146,7 +146,7 @@ def features(stage: Stage) -> None:
             printed = route(stage, FEATURES, "describe")
             levels = dict(re.findall(r"Feature: (\S+).*FinalizedVersionLevel: (\S+)", printed))
             found = levels["group.version"], levels["metadata.version"]
-            require(found == (str(level), "4.3-IV0"), printed)
+            require(found == (str(level), "4.4-IV2"), printed)
 
         for route in ROUTES:
             until(lambda route=route: attempt(route))
@@ -162,6 +162,25 @@ def features(stage: Stage) -> None:
         "--bootstrap-server", stage.cluster.bootstrap, "upgrade", "--feature", "group.version=9"])
     assert code != 0 and "group.version" in printed, printed
     await_level(1)
+
+
+def unregister_controller(stage: Stage) -> None:
+    """A former leader is registered. Every broker replays the record that removes it."""
+    former = next(node for node in stage.cluster.voters
+                  if node.id == stage.admin.quorum().leader_id)
+
+    def expect(text: str) -> None:
+        _, printed, _ = stage.cluster.tool_host.call("run", main=CLUSTER, input="", arguments=[
+            "unregister-controller", "--bootstrap-server", stage.cluster.bootstrap,
+            "--id", str(former.id)])
+        assert text in printed, printed
+
+    expect("is the active one")
+    former.stop()
+    until(lambda: require(stage.admin.quorum().leader_id != former.id, "no new leader"))
+    former.start()
+    expect("no longer registered")
+    expect("is not registered")
 
 
 def unregister(stage: Stage) -> None:
@@ -276,8 +295,9 @@ def run(report: Report, options: Options, arrangement: str) -> None:
         for name, body in SCENARIOS.items():
             stage.test(name, body)
     with Stage(report, options, f"{arrangement}/tools", is_loaded=False, is_isolated=False,
-               **ARRANGEMENTS[arrangement]) as stage:
-        for body in (features, unregister, forced_election, listed_reassignment):
+               kafka=NEWEST_KAFKA, **ARRANGEMENTS[arrangement]) as stage:
+        for body in (features, unregister, unregister_controller, forced_election,
+                     listed_reassignment):
             stage.test(body.__name__.replace("_", "-"), body)
     if arrangement == "combined":
         with Stage(report, options, "combined/voters", is_isolated=False, kinds=CORELOGS,

@@ -1,5 +1,5 @@
 //! Random ACLs and questions, each with Corelog's answer, for
-//! `tests/clients/java/AclDecisions.java` to compare with Kafka's authorizer.
+//! `tests/clients/reference/AclDecisions.java` to compare with Kafka's authorizer.
 //!
 //! A case is a line of words, and a word is a list with commas that begins with its kind. Its
 //! codes are Kafka's, and `?` is null.

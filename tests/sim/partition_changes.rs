@@ -1,5 +1,5 @@
 //! Random inputs of the controller's change builder, each with the record that it builds, for
-//! `tests/clients/java/PartitionChanges.java` to compare with Kafka's.
+//! `tests/clients/reference/PartitionChanges.java` to compare with Kafka's.
 //!
 //! A case is a line of `name=value` words. Lists have commas, and records are hexadecimal.
 

@@ -10,7 +10,7 @@ import struct
 import uuid
 import zipfile
 
-JARS = pathlib.Path(__file__).resolve().parent.parent / ".cache/jars"
+JARS = pathlib.Path(__file__).resolve().parent.parent / ".cache/reference-jars"
 NUMBERS = {"bool": ">?", "int8": ">b", "int16": ">h", "uint16": ">H", "int32": ">i", "int64": ">q",
            "float64": ">d"}
 NO_ID = uuid.UUID(int=0)

@@ -15,7 +15,8 @@ NO_DIRECTORY = "A" * 22
 
 def failures(corelog, cache, data):
     """`data` has the directories of both."""
-    java = ["java", "-Dfile.encoding=UTF-8", "-cp", f"{cache}/java:{cache}/jars/*"]
+    java = ["java", "-Dfile.encoding=UTF-8",
+            "-cp", f"{cache}/reference-java:{cache}/reference-jars/*"]
     theirs = data / "kafka/logs/__cluster_metadata-0"
     ours = data / "corelog/topics/AAAAAAAAAAAAAAAAAAAAAQ/0"
     log, snapshot = sorted(ours.glob("*.log")), max(ours.glob("*.checkpoint"))

@@ -27,6 +27,8 @@ def brokers():
     yield record("unregister_broker", brokerId=7, brokerEpoch=17)
     for is_ready in (False, True):
         yield record("register_controller", controllerId=1, zkMigrationReady=is_ready, **NODE)
+    yield record("register_controller", controllerId=2, zkMigrationReady=False, **NODE)
+    yield record("unregister_controller", controllerId=2)
 
 
 def topic(name, topic_id):
@@ -68,7 +70,7 @@ def settings():
 
 
 ALL = [
-    record("feature_level", name="metadata.version", featureLevel=30),
+    record("feature_level", name="metadata.version", featureLevel=33),
     record("feature_level", name="eligible.leader.replicas.version", featureLevel=1),
     *(record("feature_level", name="group.version", featureLevel=level) for level in (1, 0)),
     *brokers(), *security(), *settings(),

@@ -47,7 +47,7 @@ func (f *franz) missing(ctx context.Context, r request) (map[string]int16, error
 // kversion's own list of keys that it passes over, which SkipKeys replaces.
 var notCompared = []int16{4, 5, 6, 7, 27, 56, 57, 58, 67, 71, 72}
 
-// guess is the version that kversion takes the broker for by the APIs that it serves. What 4.3 has
+// guess is the version that kversion takes the broker for by the APIs that it serves. What 4.4 has
 // and the broker does not serve is passed over: kversion compares whole tables, and names the
 // release before the first API that is missing.
 func (f *franz) guess(ctx context.Context) (string, error) {
@@ -57,7 +57,7 @@ func (f *franz) guess(ctx context.Context) (string, error) {
 	}
 	served := kversion.FromApiVersionsResponse(answer.(*kmsg.ApiVersionsResponse))
 	passed := notCompared
-	kversion.V4_3_0().EachMaxKeyVersion(func(key, _ int16) {
+	kversion.V4_4_0().EachMaxKeyVersion(func(key, _ int16) {
 		if !served.HasKey(key) {
 			passed = append(passed, key)
 		}

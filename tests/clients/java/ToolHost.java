@@ -10,11 +10,13 @@ import java.io.OutputStream;
 import java.io.PrintStream;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
+import java.lang.reflect.Proxy;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
-import org.apache.kafka.common.utils.Exit;
+import java.util.function.BiConsumer;
+import java.util.stream.Stream;
 import org.slf4j.LoggerFactory;
 
 /**
@@ -51,17 +53,34 @@ public final class ToolHost {
         Runtime.getRuntime().halt(0);
     }
 
+    /** Calls a setter of Kafka's Exit, which is in another package since 4.4. */
+    private static void intercept(String setter, BiConsumer<Object, Object> with) throws Exception {
+        Class<?> exit;
+        try {
+            exit = Class.forName("org.apache.kafka.common.utils.internals.Exit");
+        } catch (ClassNotFoundException older) {
+            exit = Class.forName("org.apache.kafka.common.utils.Exit");
+        }
+        Method method = Stream.of(exit.getMethods())
+            .filter(one -> one.getName().equals(setter)).findAny().orElseThrow();
+        method.invoke(null, Proxy.newProxyInstance(
+            exit.getClassLoader(), method.getParameterTypes(), (proxy, called, arguments) -> {
+                with.accept(arguments[0], arguments[1]);
+                return null;
+            }));
+    }
+
     private static int run(JsonNode request) throws Exception {
         Method main = Class.forName(request.get("main").asText()).getMethod("main", String[].class);
         Object arguments = JSON.treeToValue(request.get("arguments"), String[].class);
         System.setIn(new ByteArrayInputStream(request.get("input").asText().getBytes(UTF_8)));
         CompletableFuture<Integer> status = new CompletableFuture<>();
-        Exit.setExitProcedure((code, message) -> {
-            status.complete(code);
+        intercept("setExitProcedure", (code, message) -> {
+            status.complete((Integer) code);
             new CompletableFuture<Void>().join(); // for ever: a tool would catch what is thrown
         });
         List<Runnable> hooks = new ArrayList<>();
-        Exit.setShutdownHookAdder((name, hook) -> hooks.add(hook));
+        intercept("setShutdownHookAdder", (name, hook) -> hooks.add((Runnable) hook));
         new Thread(() -> {
             try {
                 main.invoke(null, arguments);

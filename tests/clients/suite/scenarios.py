@@ -242,8 +242,8 @@ def raw_requests_to_what_is_missing(client, topic):
 
 @scenario(partitions=0, client="franz-go")
 def version_guess(client, topic):
-    """Every API that is served goes as far as in Kafka 4.3; what is not served hides that."""
-    expect(client.call("guess"), "v4.3", "kversion's guess from the APIs that are served")
+    """Every API that is served goes as far as in Kafka 4.4; what is not served hides that."""
+    expect(client.call("guess"), "v4.4", "kversion's guess from the APIs that are served")
 
 
 @scenario(partitions=0, client="franz-go")

@@ -4,7 +4,7 @@ import json
 import subprocess
 
 from broker import HERE
-from tools import checked
+from tools import JVM, checked
 
 NAME = "settings/all-of-kafka"
 WITHOUT_DEFAULT = {"node.id": "1", "process.roles": "broker", "log.dirs": "data"}
@@ -15,8 +15,9 @@ SECURITY = ("ssl.", "sasl.", "principal.builder.class")
 STORES = ("ssl.keystore.", "ssl.key.password", "ssl.truststore.")
 
 
-def all_of_kafka(binary, tools, directory):
-    kafkas = [line.split(" ", 2) for line in checked([*tools.java, "SettingNames"]).splitlines()]
+def all_of_kafka(binary, directory):
+    java = [*JVM, "-cp", f"{HERE}/.cache/reference-java:{HERE}/.cache/reference-jars/*"]
+    kafkas = [line.split(" ", 2) for line in checked([*java, "SettingNames"]).splitlines()]
     assert len(kafkas) > 300, kafkas
     file = directory / "defaults.properties"
     file.write_text("".join(f"{name}={WITHOUT_DEFAULT.get(name, value)}\n"

@@ -145,8 +145,9 @@ class Applications:
             "state.dir": site.directory / "streams"}
         with open(self.log, "wb") as log:
             self.streams = subprocess.Popen(
-                [*java("192m", "warn"), "WordCount", site.bootstrap, "streams", WORDS, COUNTS,
-                 *(f"{name}={value}" for name, value in settings.items())], stdout=log, stderr=log)
+                [*java("192m", "warn", site.kafka), "WordCount", site.bootstrap, "streams", WORDS,
+                 COUNTS, *(f"{name}={value}" for name, value in settings.items())],
+                stdout=log, stderr=log)
         LAUNCHED.append(self.streams)
         for client in self.clients:
             client.start()

@@ -6,7 +6,7 @@ from typing import Any
 from report import Report, say
 
 from ..launch import COMBINED
-from ..nodes import CorelogNode
+from ..nodes import USUAL_KAFKA, CorelogNode
 from ..stage import Options, Stage
 from . import zookeeper
 from .controllers import Handover
@@ -20,7 +20,8 @@ ROUNDS: dict[str, tuple[dict[str, Any], bool]] = {
     "faults-dynamic": ({}, True),
     "faults-static": ({"is_static": True}, True),
     "faults-combined": ({"controller_kind": COMBINED}, True),
-    "kafka-3.9": ({"is_static": True, "is_old": True}, False),
+    "kafka-4.3": ({"is_static": True, "controller_kind": COMBINED, "kafka": USUAL_KAFKA}, False),
+    "kafka-3.9": ({"is_static": True, "is_old": True, "kafka": USUAL_KAFKA}, False),
 }
 ZOOKEEPER = "migration/kafka-3.9/zookeeper"
 
@@ -56,10 +57,10 @@ def install(only: str) -> None:
         install_old_kafka()
 
 
-def run(report: Report, options: Options) -> None:
+def run(report: Report, options: Options, kafka: str) -> None:
     report.test(ZOOKEEPER, functools.partial(zookeeper.check, options))
     staged = functools.partial(Stage, report, options, make=Site, is_loaded=False,
-                               is_isolated=False, settings={}, controllers=3)
+                               is_isolated=False, settings={}, controllers=3, kafka=kafka)
     for name, (arguments, has_faults) in ROUNDS.items():
         with staged(f"migration/{name}", **arguments) as stage:
             stage.test("drill", functools.partial(drill, has_faults), is_checked=False)

@@ -55,7 +55,7 @@ class Site(Cluster):
         super().__init__(binary, directory, (kind,) * 3, features=(), has_broker_listener=True,
                          **more)
         self.security = ScramSecurity(self.directory / "security", "SASL_SSL")
-        self.is_old = is_old
+        self.is_old, self.admits_java = is_old, True
         self.user_ports = {node_id: free_port() for node_id in range(1, 10)}
 
     @property
@@ -112,6 +112,7 @@ class Site(Cluster):
                 new = CorelogController(old.id, self.directory / f"migrated-{old.id}", self.binary)
                 new.settings = old.settings | {
                     "http.listener": f"{new.host}:{old.controller_port + 1}"}
+            new.jvm = old.jvm
             new.port = new.controller_port = old.controller_port
             new.settings["log.dirs"] = new.data
             if isinstance(new, ApacheController):

@@ -4,10 +4,13 @@ import re
 
 from ..admin import GROUP, Admin, ask, require, until
 from ..client import INDEXES, LEDGER
+from ..nodes import NEWEST_KAFKA, USUAL_KAFKA
 from ..security import ADMIN, CLIENT, STRANGER
 from .site import MECHANISM, Site
 
-CONFIGS, ACLS = "kafka.admin.ConfigCommand", "org.apache.kafka.tools.AclCommand"
+CONFIGS = {USUAL_KAFKA: "kafka.admin.ConfigCommand",
+           NEWEST_KAFKA: "org.apache.kafka.tools.ConfigCommand"}
+ACLS = "org.apache.kafka.tools.AclCommand"
 TOKENS = "org.apache.kafka.tools.DelegationTokenCommand"
 IDLE_GROUP = "idle"
 
@@ -23,9 +26,14 @@ def plant(site: Site) -> None:
             (f"--user {STRANGER}", "producer_byte_rate=1024"),
             ("--client batch", "consumer_byte_rate=2048"),
             ("--broker-defaults", "log.retention.ms=864000000")]:
-        tool(site, CONFIGS, f"--alter {entity} --add-config {config}")
+        tool(site, CONFIGS[site.kafka], f"--alter {entity} --add-config {config}")
     tool(site, ACLS, f"--add --deny-principal User:{STRANGER} --operation Read --topic led "
                      "--resource-pattern-type prefixed")
+    if site.kafka == NEWEST_KAFKA:
+        # Only the range keeps the stranger from the ledger.
+        for rule in (f"--deny-principal User:{STRANGER} --deny-host 127.0.0.0/8",
+                     f"--allow-principal User:{STRANGER}"):
+            tool(site, ACLS, f"--add {rule} --operation All --topic {LEDGER}")
     tool(site, TOKENS, "--create --max-life-time-period -1")
 
 
@@ -45,7 +53,7 @@ def describe(site: Site, admin: Admin) -> set[str]:
     broker, facts, heading = admin.any_broker(), set(), ""
     entities = ["--entity-type topics", "--entity-type users", "--entity-type clients",
                 "--broker-defaults"]
-    printed = [tool(site, CONFIGS, f"--describe {entity}") for entity in entities]
+    printed = [tool(site, CONFIGS[site.kafka], f"--describe {entity}") for entity in entities]
     printed += [tool(site, ACLS, "--list"),
                 tool(site, TOKENS, f"--describe --owner-principal User:{ADMIN}")]
     for line in filter(str.strip, "\n".join(printed).splitlines()):

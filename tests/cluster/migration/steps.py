@@ -13,7 +13,7 @@ from ..admin import require, until
 from ..checking import expect_denied
 from ..client import LEDGER
 from ..joining import FEATURES
-from ..nodes import LAUNCHED, Node
+from ..nodes import LAUNCHED, NEWEST_KAFKA, Node
 from ..stage import Stage
 from . import state
 from .applications import Applications
@@ -99,15 +99,18 @@ class Operator:
             assert stops == {("stops_controllers", "metadata_version")}, found
             assert ("differs", "default") in found, found
         elif not self.site.has_own_controllers:
-            assert "share.version" in json.dumps(self.run(CHECK, UNHEALTHY))
+            stops = [one["message"].split()[0] for one in self.run(CHECK, UNHEALTHY)["findings"]
+                     if one["impact"] != "differs"]
+            assert sorted(stops) == ["share.version", "streams.version"], stops
             state.tool(self.site, FEATURES,
                        "disable --feature share.version --feature streams.version")
             self.applications.await_progress()
             self.run(CHECK)
 
     def restore_features(self) -> None:
+        share = 2 if self.site.kafka == NEWEST_KAFKA else 1
         state.tool(self.site, FEATURES,
-                   "upgrade --feature share.version=1 --feature streams.version=1")
+                   f"upgrade --feature share.version={share} --feature streams.version=1")
         self.applications.await_progress()
 
     def await_health(self) -> None:

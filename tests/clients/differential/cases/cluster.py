@@ -12,6 +12,13 @@ def api_versions(b):
         for field in request:
             for value in ("", "a b", "-a"):
                 b.ask(f"{field}='{value}'", request | {field: value})
+    if b.version >= 5:
+        own = b.call("DescribeCluster", 0)["ClusterId"]
+        for label, cluster in (("own", own), ("other", "other"), ("empty", ""), ("no", None)):
+            for node in (-2, -1, 1, 2):
+                answer = b.call(b.api, b.version, **request, ClusterId=cluster, NodeId=node)
+                b.note(f"{label} cluster, node {node}",
+                       answer if answer["ErrorCode"] else dict(ErrorCode=0))
 
 
 @cases("SaslHandshake")
@@ -107,6 +114,12 @@ def unregister_broker(b):
     b.vary(dict(BrokerId=7))  # not the broker itself: Kafka would do it
 
 
+@cases("UnregisterController")
+def unregister_controller(b):
+    b.vary(dict(ControllerId=7))
+    b.ask("active", dict(ControllerId=1))
+
+
 @cases("UpdateFeatures")
 def update_features(b):
     def update(feature, level, **more):
@@ -115,12 +128,14 @@ def update_features(b):
 
     b.vary(update("group.version", 1))
     b.ask("timeout 0", update("group.version", 1), timeoutMs=0)
-    for level in (1, 29, 30, 99):
+    for level in (1, 29, 30, 33, 34):
         b.ask(f"metadata.version {level}", update("metadata.version", level))
     if b.version >= 1:
         for feature, level in (("group.version", 0), ("transaction.version", 1), ("none", 0),
                                ("metadata.version", 7)):
             b.ask(f"downgrade {feature}", update(feature, level, UpgradeType=2))
+        for level in (30, 32):
+            b.ask(f"downgrade to {level}", update("metadata.version", level, UpgradeType=2))
 
 
 @cases("AlterPartitionReassignments")

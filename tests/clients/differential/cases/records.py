@@ -53,6 +53,11 @@ def produce_records(b):
         b.ask(case, produce(b, name, records))
     for ms in SHORT_MS:
         b.ask(f"timeout {ms}", produce(b, stamped, batch()), TimeoutMs=ms)
+    capped = topic(b, "capped", configs={"max.decompressed.message.bytes": "50"})
+    for codec in (0, GZIP):
+        for size in (44, 45):
+            records = batch([b"a" * size] * 2, key=None, attributes=codec)
+            b.ask(f"values of {size} bytes, codec {codec}", produce(b, capped, records))
     b.ask("no key", produce(b, compacted, batch(key=None)))
     b.ask("append time", produce(b, stamped, batch()))
     b.ask("internal", request, TopicData=[

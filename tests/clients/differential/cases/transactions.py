@@ -1,6 +1,15 @@
 """Requests of transactions."""
 
-from cases.steps import LONG_MS, add_partition, offsets_of, producer, stable_member, topic, write
+from cases.steps import (
+    LONG_MS,
+    add_partition,
+    consumer,
+    offsets_of,
+    producer,
+    stable_member,
+    topic,
+    write,
+)
 from interview import cases
 
 
@@ -66,13 +75,22 @@ def end_txn(b):
 @cases("TxnOffsetCommit")
 def txn_offset_commit(b):
     owner, group = producer(b), b.name("group")
-    topics = [dict(Name="read", Partitions=[dict(CommittedOffset=3)])]
+    topics = [dict(Name="read", TopicId=b.ids["read"], Partitions=[dict(CommittedOffset=3)])]
     request = owner | dict(GroupId=group, Topics=topics)
     b.ask("not added", request)
     b.call("AddOffsetsToTxn", 3, **owner, GroupId=group)
     b.ask("added", request)
     b.note("fetched while open", offsets_of(b, group))
-    b.vary(request | stable_member(b) if b.version >= 3 else request)
+    if b.version < 3:
+        b.vary(request)
+    else:
+        classic, modern = stable_member(b), consumer(b)
+        classic["GenerationIdOrMemberEpoch"] = classic.pop("GenerationId")
+        b.vary(request | classic)
+        epoch = modern.pop("MemberEpoch")
+        for step in (-1, 0, 1):
+            b.ask(f"member epoch {step:+}", request | modern,
+                  GenerationIdOrMemberEpoch=epoch + step)
     b.call("EndTxn", 4, **owner, Committed=True)
     b.note("fetched", offsets_of(b, group))
 

@@ -223,7 +223,7 @@ case(
     lambda r: dict(
         TransactionalId=r.name("open"),
         GroupId=r.name("offsets"),
-        Topics=r.topics("Name", Partitions=[dict(PartitionIndex=9)]),
+        Topics=r.topics("Name", has_id=True, Partitions=[dict(PartitionIndex=9)]),
         **NOBODY,
     ),
 )
@@ -285,11 +285,17 @@ fixed("AlterClientQuotas", Entries=[QUOTA], ValidateOnly=True)
 FEATURE = dict(Feature="group.version", MaxVersionLevel=1)
 fixed("UpdateFeatures", FeatureUpdates=[FEATURE], ValidateOnly=True)
 fixed("UnregisterBroker", BrokerId=99)
+fixed("UnregisterController", ControllerId=99)
 fixed("AlterUserScramCredentials", Deletions=[dict(Name="missing", Mechanism=1)])
 ACL = dict(
     ResourceType=2, ResourceName="t", Principal="User:a", Host="*", Operation=3, PermissionType=3
 )
 fixed("CreateAcls", Creations=[ACL])
+HOSTS = ["", "/", "10.0.0.0/8", "010.0.0.1/08", "10.0.0.0/008", "10.0.0.0/33", "10.0.0.256/8",
+         "10/8", "10.0.0.0/+8", "10.0.0.0/8 ", "::/0", "::/+8", "::/129", "[::1]/128",
+         "fe80::1%1/64", "::ffff:10.0.0.0/104", "::10.0.0.0/104"]
+for host in HOSTS:
+    fixed("CreateAcls", f"host '{host}'", range(3, 100), Creations=[ACL | dict(Host=host)])
 fixed("DeleteAcls", Filters=[ANY_ACL | dict(PrincipalFilter="User:missing")])
 # The renewer's type is invalid, so no token is created.
 RENEWERS = [dict(PrincipalType="Group", PrincipalName="a")]
