@@ -7,14 +7,16 @@ use std::process::ExitCode;
 
 use clap::Args;
 use corelog_core::acl::{
-    Acls, CLUSTER, Decision, Operation, Policy, ResourceType, Subject, WILDCARD, host_text,
+    Acls, CLUSTER, Decision, HostRange, Operation, Policy, ResourceType, Subject, WILDCARD,
+    host_text,
 };
+use corelog_core::metadata::image::METADATA_VERSION;
 use corelog_wire::error_code::ErrorCode;
 use serde::Serialize;
 
 use super::binding::{self, Row, check_operation, describe, table};
 use super::suspect;
-use crate::client::{ClientArguments, Cluster, Config, Resource};
+use crate::client::{ClientArguments, Cluster, Config, Resource, feature_levels};
 use crate::escape::Escaped;
 use crate::failure::Failure;
 use crate::output::print;
@@ -108,7 +110,10 @@ pub(super) fn run(
     let explanation = match cluster.retrying(|cluster| describe(cluster.any()?)) {
         Ok(acls) => {
             suspect::warn(&acls);
-            question.explain(&Acls::from_iter(acls), &settings(&mut cluster)?)
+            let mut acls = Acls::from_iter(acls);
+            let levels = cluster.retrying(|cluster| feature_levels(cluster.any()?))?;
+            acls.set_metadata_version(levels.get(METADATA_VERSION).copied().unwrap_or(0));
+            question.explain(&acls, &settings(&mut cluster)?)
         }
         Err(failure) if failure.has_code(ErrorCode::SecurityDisabled) => question.unrestricted(),
         Err(failure) => return Err(failure),
@@ -161,7 +166,8 @@ impl Question {
         };
         let (kind, name) = &self.resource;
         let decide = |host: &str| {
-            let subject = Subject { principal: &self.user, host };
+            let first = HostRange::parse(host).map(|range| host_text(range.first()));
+            let subject = Subject { principal: &self.user, host: first.as_deref().unwrap_or(host) };
             acls.authorize(&policy, subject, self.operation, *kind, name)
         };
         let decision = decide(&self.host.map_or_else(|| WILDCARD.to_owned(), host_text));
@@ -238,6 +244,7 @@ mod tests {
             "--principal a --topic t --prefixed --operation read",
             "--principal * --topic top --operation all --deny --host 10.0.0.1",
             "--principal a --user-principal User:b --operation create-tokens",
+            "--principal a --topic tip --operation read --deny --host 10.1.0.0/16",
         ]));
         let known = |allows| Settings {
             super_users: Some(["User:root".to_owned()].into()),
@@ -249,6 +256,8 @@ mod tests {
             ("a describe topic:tea", &closed, true, "PREFIXED  User:a     *     READ"),
             ("a read topic:top --host 10.0.0.1", &closed, false, "10.0.0.1  ALL        DENY"),
             ("a read topic:top", &hidden, true, "it is denied from 10.0.0.1"),
+            ("a read topic:tip --host 10.1.2.3", &closed, false, "10.1.0.0/16"),
+            ("a read topic:tip", &closed, true, "it is denied from 10.1.0.0/16"),
             ("a create-tokens user:b", &closed, true, "on USER `User:b`"),
             ("a create-tokens user:User:b", &closed, true, "on USER `User:b`"),
             ("a write topic:tea", &open, false, "none of them allows it"),

@@ -1,8 +1,6 @@
 //! ACLs that a broker stores, but that do not match what their author meant.
 
-use std::net::IpAddr;
-
-use corelog_core::acl::{Acl, PatternType, ResourceType, WILDCARD, host_text};
+use corelog_core::acl::{Acl, HostRange, PatternType, ResourceType, WILDCARD, host_text};
 use corelog_core::metadata::name::{self as topic_name, NameFault};
 
 use crate::output::counted;
@@ -57,15 +55,7 @@ fn of_resource(acl: &Acl) -> Option<String> {
 fn of_host(host: &str) -> Option<String> {
     match host.parse().map(host_text) {
         Ok(text) => (text != host).then(|| format!("brokers write this address as {text}")),
-        Err(_) if host == WILDCARD || is_range(host) => None,
+        Err(_) if host == WILDCARD || HostRange::parse(host).is_some() => None,
         Err(_) => Some("expected an IP address, or a range such as 10.0.0.0/8".to_owned()),
-    }
-}
-
-fn is_range(host: &str) -> bool {
-    let Some((address, bits)) = host.split_once('/') else { return false };
-    match (address.parse::<IpAddr>(), bits.parse::<u8>()) {
-        (Ok(address), Ok(bits)) => bits <= if address.is_ipv4() { 32 } else { 128 },
-        _ => false,
     }
 }
