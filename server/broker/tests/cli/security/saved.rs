@@ -28,6 +28,11 @@ fn a_deny_from_a_saved_list_denies_or_is_refused() {
         printed(deny(&["remove"], row));
         assert!(may_read(), "{row:?}");
     }
+    for (host, is_denied) in [("127.0.0.0/8\r", true), ("192.0.2.0/24", false)] {
+        printed(deny(&["add", "--host", host], "bob,payroll"));
+        assert_eq!(may_read(), !is_denied, "{host:?}");
+        printed(deny(&["remove", "--host", host], "bob,payroll"));
+    }
     let wrong = ["bob,payroll,orders", "user:bob,payroll", "\"bob\",payroll", " ,payroll"];
     wrong.iter().for_each(|row| refused(&deny(&["add"], row), 2, &["may never match"]));
 
