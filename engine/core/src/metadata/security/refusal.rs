@@ -52,7 +52,7 @@ impl fmt::Display for SecurityRefusal {
             }
             Self::Limit(max, unit, remedy) => write!(f, "the limit is {max} {unit}; {remedy}"),
             Self::MetadataVersion(level) => {
-                write!(f, "this needs metadata.version {level}; upgrade it with kafka-features")
+                write!(f, "this needs metadata.version {level}; see `corelog feature upgrade`")
             }
             Self::UserTwice => {
                 f.write_str("the request changes this user twice; send one request for each change")
