@@ -56,7 +56,7 @@ enum Stage {
 #[derive(Debug)]
 pub(crate) struct ActiveController {
     controller: Controller,
-    /// Directories that have not failed.
+    /// Directories for partitions that have not failed.
     usable: Vec<DirectoryId>,
     /// Shards that lack disk space, with their directories.
     full: BTreeMap<ShardId, DirectoryId>,
@@ -85,6 +85,9 @@ impl ActiveController {
     pub(crate) fn start(&mut self, cx: &mut Context<'_>) {
         let image = self.controller.image().clone();
         self.lost.retain(|id| image.directories().contains_key(id) && !self.usable.contains(id));
+        if self.usable.len() > 1 {
+            self.usable.retain(|id| Some(*id) != cx.placement.dedicated_directory());
+        }
         for lost in std::mem::take(&mut self.lost) {
             let all = image.topics().flat_map(|topic| topic.partitions_from(0));
             let its = all.filter(|partition| image.directory(*partition) == Some(lost));

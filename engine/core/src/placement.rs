@@ -136,6 +136,11 @@ impl Placement {
         &self.directories
     }
 
+    /// The directory in use that is only for the metadata.
+    pub(crate) fn dedicated_directory(&self) -> Option<DirectoryId> {
+        self.map.dedicated().map(|index| self.directories[usize::from(index.0)])
+    }
+
     /// All shards.
     pub fn shards(&self) -> impl ExactSizeIterator<Item = ShardId> + use<> {
         (0..self.map.shards()).map(ShardId)
@@ -246,7 +251,7 @@ impl Placement {
     ) -> ShardId {
         // Of a topic's partitions a directory has about one in so many.
         let shards = self.map.shards_of(directory);
-        shards[turn(partition) as usize / self.directories.len() % shards.len()]
+        shards[turn(partition) as usize / self.map.spread() % shards.len()]
     }
 }
 
@@ -331,6 +336,19 @@ mod tests {
             }
             assert_eq!(counts, expected);
         }
+    }
+
+    #[test]
+    fn a_dedicated_metadata_directory_leaves_no_shard_without_a_partition() {
+        let (metadata, data) = (DirectoryIndex::METADATA, DirectoryIndex(1));
+        let shards = [(0, metadata)].into_iter().chain((0..4).map(|core| (core, data)));
+        let map = ShardMap::new(shards.collect(), 2).with_dedicated(Some(metadata));
+        let ids = [DirectoryId([1; 16]), DirectoryId([2; 16])].into();
+        let all = Placement::new(BrokerId(1), 5, ids, Arc::default()).mapped(Some(map.into()));
+        let at = |index| TopicPartition { topic: TopicId([9; 16]), index: PartitionIndex(index) };
+        let mut owners = [0, 1, 2, 3].map(|index| all.owner_in(data, at(index)).0);
+        owners.sort_unstable();
+        assert_eq!(owners, [1, 2, 3, 4]);
     }
 
     #[test]

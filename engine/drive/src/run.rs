@@ -251,7 +251,7 @@ fn plan(
         start: meta.start,
         settled: meta.settled,
         incarnations: shards.iter().map(|_| Incarnation(random())).collect(),
-        shard_map: Some(shards::map_of(&shards, all.len())),
+        shard_map: Some(shards::map_of(settings, &shards, all)),
         limits: ShardLimits { tail_bytes, ..limits },
         metadata_journal_bytes,
         defaults: settings.defaults.clone(),

@@ -46,6 +46,8 @@ pub struct Settings {
     /// The directories that everything is stored in; created when they are missing. Not empty. The
     /// first of the first start has the metadata.
     pub data_dirs: Vec<PathBuf>,
+    /// The entry of `data_dirs` that is only for the metadata. `cordoned_dirs` has it too.
+    pub dedicated_metadata_dir: Option<PathBuf>,
     /// Ids of directories that will not come back: their partitions begin anew, empty.
     pub lost_dirs: Vec<[u8; 16]>,
     /// The absolute paths in the static `cordoned.log.dirs`.

@@ -56,7 +56,7 @@ struct ControllerFlags {
     /// Wait to be added to an existing quorum
     #[arg(short = 'N', long, group = "quorum")]
     no_initial_controllers: bool,
-    /// The metadata version of a new cluster; only 4.3. No effect without a controller
+    /// The metadata version of a new cluster; 4.3 if lower. No effect without a controller
     #[arg(short, long, value_name = "VERSION")]
     release_version: Option<String>,
     /// A feature's level in a new cluster; may be repeated. No effect without a controller
@@ -142,19 +142,17 @@ pub(super) fn run(arguments: FormatArguments) -> Result<ExitCode, Failure> {
         ));
     }
     let is_new = corelog_daemon::takes_credentials(&config);
-    let formatted = match corelog_daemon::format(
-        &config,
-        &cluster_id,
-        ignore_formatted,
-        &voter,
-        &credentials,
-    ) {
+    let done = corelog_daemon::format(&config, &cluster_id, ignore_formatted, &voter, &credentials);
+    let formatted = match done {
         Ok(formatted) => formatted,
         Err(messages) => {
             messages.iter().for_each(print_error);
             return Ok(ExitCode::FAILURE);
         }
     };
+    for warning in voter.warnings(&config).iter().filter(|_| is_new) {
+        progress::note(format_args!("warning: {}", Escaped(warning)));
+    }
     if !is_new && !credentials.is_empty() {
         print_error(
             "warning: --add-scram has no effect on a node that was formatted before, or that is \

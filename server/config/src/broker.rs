@@ -287,7 +287,7 @@ impl Config {
             rack: s.optional_text("broker.rack"),
             listeners,
             connections: connections(s, memory),
-            data_dirs: form::directories(s.text("data.dir")).unwrap_or_default(),
+            data_dirs: s.layout.directories.clone(),
             cordoned_dirs: cordon::of(s).unwrap_or_default(),
             recycles_segments: s.bool("log.segment.recycle"),
             lost_dirs: s.list("lost.log.dirs").iter().filter_map(|text| form::id(text)).collect(),

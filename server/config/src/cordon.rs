@@ -20,7 +20,9 @@ pub(super) fn directories(settings: &Settings, items: &[String]) -> Result<Vec<P
     items.iter().map(known).collect()
 }
 
-/// Those of the settings.
+/// Those of the settings, and a directory that is only for the metadata.
 pub(super) fn of(settings: &Settings) -> Result<Vec<PathBuf>, String> {
-    directories(settings, settings.list(NAME))
+    let mut all = directories(settings, settings.list(NAME))?;
+    all.extend(settings.layout.dedicated_metadata_dir.clone());
+    Ok(all)
 }

@@ -59,6 +59,9 @@ pub enum CoreFault {
     /// A core's directory cannot be added to the others.
     #[error("{} is within or around another data directory, or beyond the 256th", .0.display())]
     DirectoryOverlaps(PathBuf),
+    /// Two directories of a controller have metadata.
+    #[error("both `metadata.log.dir` and {} have a controller's files", .0.display())]
+    MetadataTwice(PathBuf),
     /// More than [`MAX_SHARDS`].
     #[error("`cores` and `shards.per.core` give {0} shards")]
     TooManyShards(usize),
@@ -87,6 +90,10 @@ impl CoreFault {
                 "add it to a core.N.data.dir, or leave one core without that setting".to_owned()
             }
             CoreFault::DirectoryOverlaps(_) => "choose a separate directory".to_owned(),
+            CoreFault::MetadataTwice(other) => format!(
+                "put the current files into `metadata.log.dir`, and leave none in {}",
+                other.display()
+            ),
             CoreFault::TooManyShards(_) => {
                 format!("lower one of them to get at most {MAX_SHARDS}")
             }

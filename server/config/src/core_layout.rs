@@ -17,6 +17,11 @@ pub struct CoreLayout {
     /// Set if `cores=all` gives fewer cores than the affinity mask has. The shards are then not
     /// pinned: every container of a host would choose the same cores.
     pub limit: Option<CoreLimit>,
+    /// `metadata.log.dir`, if it is in use and not among `log.dirs`. No core lists it, so it has a
+    /// shard of its own.
+    pub dedicated_metadata_dir: Option<PathBuf>,
+    /// The directories of all shards.
+    pub(super) directories: Vec<PathBuf>,
     /// The per-core settings, each with the cores for which it is in effect.
     pub(super) entries: Vec<CoreEntry>,
 }

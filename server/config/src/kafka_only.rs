@@ -43,8 +43,8 @@ pub(super) const IGNORED: &[Ignored] = &[
                 eligible.leader.replicas.enable",
     },
     Ignored {
-        why: "the metadata log is in the first data directory",
-        names: "metadata.log.dir metadata.log.segment.min.bytes \
+        why: "they are for tests of Kafka's metadata log",
+        names: "metadata.log.segment.min.bytes \
                 internal.metadata.log.segment.bytes \
                 internal.metadata.max.batch.size.in.bytes internal.metadata.delete.delay.millis",
     },

@@ -54,6 +54,7 @@ mod cordon;
 pub mod core_fault;
 pub mod listener;
 pub mod memory;
+mod metadata_directory;
 mod metadata_log;
 mod mode;
 pub use mode::Alone;

@@ -12,6 +12,7 @@ use super::cluster;
 use super::controller::QUORUM_DIRECTORY;
 use super::form;
 use super::listener;
+use super::metadata_directory;
 use super::notice::{Detail, Notice};
 use super::origin::Origin;
 use super::roles::{self, CLUSTER_WIDE, ROLES, SERVERS, VOTERS};
@@ -56,7 +57,8 @@ impl Owner {
 
     /// Growth changes only the directory with the metadata, so a cluster's outranks the others.
     fn of_all(settings: &Settings) -> Owner {
-        let directories = form::directories(settings.text("data.dir")).unwrap_or_default();
+        let mut directories = form::directories(settings.text("data.dir")).unwrap_or_default();
+        directories.extend(metadata_directory::configured(settings));
         let rank = |owner: &Owner| match owner {
             Owner::Cluster => 0,
             Owner::EarlierRelease(_) => 1,

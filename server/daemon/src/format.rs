@@ -1,5 +1,6 @@
 //! Formats the data directories of checked settings, as `kafka-storage format` does.
 
+mod release;
 mod scram;
 mod voter;
 
@@ -7,7 +8,6 @@ use std::path::PathBuf;
 
 use corelog_config::broker::Config;
 use corelog_config::controller::QUORUM_DIRECTORY;
-use corelog_core::id::TopicId;
 use corelog_core::metadata::image::StoredCredential;
 use corelog_core::metadata::record::DirectoryId;
 use corelog_drive::{Formatted, Settings, random_id};
@@ -118,7 +118,7 @@ fn format_quorum(
 fn check_id(config: &Config, id: &str) -> Result<(), Refusal> {
     let is_valid = match config.cluster {
         Some(_) => probe::is_storable(id),
-        None => TopicId::parse(id).is_some(),
+        None => voter::parse_uuid(id).is_some(),
     };
     if !is_valid {
         let remedy = "give the controllers' id, or one as `corelog random-uuid` prints it";

@@ -91,6 +91,7 @@ fn with(config: &Config, cores: Vec<usize>, listen: Vec<SocketAddr>) -> Settings
     let memory = cores::shard_memory(config, config.memory);
     Settings {
         data_dirs: config.data_dirs.clone(),
+        dedicated_metadata_dir: config.layout().dedicated_metadata_dir.clone(),
         unscaled_journal_bytes: config.journal.unscaled_file_bytes,
         recycles_segments: config.recycles_segments,
         backend: backend(config),

@@ -100,6 +100,8 @@ impl Node {
             clients.iter().flat_map(|client| &client.sasl).for_each(|sasl| sasl.prepare());
         }
         control::start(config, monitor.clone(), &self.security)?;
+        corelog_drive::replace_metadata_directory(&settings)
+            .map_err(|error| remedy::of_run(&error, true))?;
         if let Some(own) = &config.controller {
             return self.run_voter(own, settings);
         }

@@ -237,6 +237,9 @@ impl Directories {
                 .any(|one| one == "*" || Path::new(one) == Path::new(path))
         };
         let all = placement.directories().iter().zip(&self.setup.paths);
-        all.filter(|(_, path)| is_named(path)).map(|(id, _)| *id).collect()
+        let dedicated = placement.dedicated_directory();
+        all.filter(|(id, path)| is_named(path) || Some(**id) == dedicated)
+            .map(|(id, _)| *id)
+            .collect()
     }
 }

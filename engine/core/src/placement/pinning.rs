@@ -14,7 +14,7 @@ impl Placement {
         }
         let pinned = pins.of(partition.topic).and_then(|cores| {
             let count = self.shards_on(directory, cores).count();
-            self.shards_on(directory, cores).nth(spread(partition, count, self.directories.len())?)
+            self.shards_on(directory, cores).nth(spread(partition, count, self.map.spread())?)
         });
         if let Some(shard) = pinned {
             return shard;

@@ -11,6 +11,7 @@ pub struct ShardMap {
     shards: Vec<(u16, DirectoryIndex)>,
     /// By directory index; each list is ascending.
     by_directory: Vec<Arc<[ShardId]>>,
+    dedicated: Option<DirectoryIndex>,
 }
 
 impl ShardMap {
@@ -27,7 +28,26 @@ impl ShardMap {
             lists[usize::from(directory.0)].push(ShardId(id as u16));
         }
         assert!(lists.iter().all(|list| !list.is_empty()), "a directory has no shard: {lists:?}");
-        ShardMap { shards, by_directory: lists.into_iter().map(Arc::from).collect() }
+        ShardMap {
+            shards,
+            by_directory: lists.into_iter().map(Arc::from).collect(),
+            dedicated: None,
+        }
+    }
+
+    /// The same with a directory that is only for the metadata.
+    #[must_use]
+    pub fn with_dedicated(self, dedicated: Option<DirectoryIndex>) -> ShardMap {
+        ShardMap { dedicated, ..self }
+    }
+
+    pub(super) fn dedicated(&self) -> Option<DirectoryIndex> {
+        self.dedicated
+    }
+
+    /// The number of directories over which a topic's partitions are spread.
+    pub(super) fn spread(&self) -> usize {
+        (self.directories() - usize::from(self.dedicated.is_some())).max(1)
     }
 
     /// Shard n is on core n, and the shards go round the directories.

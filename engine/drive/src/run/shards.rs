@@ -8,6 +8,7 @@ use corelog_core::placement::{ShardMap, Slot, assign};
 use corelog_os::cpu::CoreId;
 
 use crate::settings::{CoreSettings, Settings, ShardSettings};
+use crate::storage::directory::DataDirectory;
 
 impl Settings {
     /// The shards of a run on these directories, by shard id. The first has the metadata.
@@ -55,7 +56,13 @@ impl Settings {
 }
 
 /// The engine's view of these shards.
-pub(super) fn map_of(shards: &[ShardSettings], directories: usize) -> Arc<ShardMap> {
+pub(super) fn map_of(
+    settings: &Settings,
+    shards: &[ShardSettings],
+    directories: &[DataDirectory],
+) -> Arc<ShardMap> {
     let pairs = shards.iter().map(|shard| (shard.core.0, shard.directory)).collect();
-    Arc::new(ShardMap::new(pairs, directories))
+    let is_dedicated = |one: &DataDirectory| Some(one.path()) == settings.dedicated_metadata_dir;
+    let dedicated = directories.iter().position(is_dedicated).map(|at| DirectoryIndex(at as u16));
+    Arc::new(ShardMap::new(pairs, directories.len()).with_dedicated(dedicated))
 }

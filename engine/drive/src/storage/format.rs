@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::error::RunError;
 use crate::settings::Settings;
 use crate::storage::directories::{DataDirectories, is_of_disk};
-use crate::storage::directory::{next_meta, rank};
+use crate::storage::directory::{DataDirectory, next_meta, rank};
 use crate::storage::layout::Layout;
 use crate::storage::meta_file::{self, Found};
 use crate::storage::meta_properties::{MetaProperties, spelled};
@@ -81,12 +81,36 @@ impl Formatted {
     }
 }
 
+/// If a cluster's broker has lost its metadata and their dedicated directory is empty, formats that
+/// directory like the surviving ones. It is the first of them, so the salvage chooses it.
+///
+/// # Errors
+/// The directory is in use, or its `meta.properties` cannot be written.
+pub fn replace_metadata_directory(settings: &Settings) -> Result<Option<Formatted>, RunError> {
+    let Some(path) = &settings.dedicated_metadata_dir else { return Ok(None) };
+    // Whoever opens the directories next reports their errors.
+    let heir = Formatted::with_metadata(settings).ok().flatten().filter(|one| !one.has_metadata);
+    let Some(Found::Intact(survivor) | Found::Copy(survivor)) =
+        heir.map(|one| meta_file::read(&Layout::new(&one.path)))
+    else {
+        return Ok(None);
+    };
+    let mut directory = match DataDirectory::open(path, settings) {
+        Ok(directory) if directory.is_fresh => directory,
+        Err(error) if !is_of_disk(&error) => return Err(error),
+        _ => return Ok(None),
+    };
+    directory.meta = MetaProperties { directory_id: directory.meta.directory_id, ..survivor };
+    directory.begin()?;
+    Ok(Some(Formatted::of(directory.path(), &directory.meta)))
+}
+
 /// Formats the directories of `settings` that have no `meta.properties`, and returns them.
 ///
 /// # Errors
 /// A directory is in use, cannot be written, or belongs to another cluster or broker.
 pub fn format(settings: &Settings) -> Result<Vec<Formatted>, RunError> {
-    let mut formatted = Vec::new();
+    let mut formatted = Vec::from_iter(replace_metadata_directory(settings)?);
     for directory in &mut DataDirectories::open_all(settings)?.usable {
         if directory.is_fresh {
             directory.meta.start = 0;

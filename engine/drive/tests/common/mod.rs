@@ -27,6 +27,7 @@ pub(crate) fn settings(dir: &Path, shards: usize) -> Settings {
     Settings {
         data_dirs: vec![dir.to_path_buf()],
         lost_dirs: Vec::new(),
+        dedicated_metadata_dir: None,
         cordoned_dirs: Vec::new(),
         cores: (0..shards).map(|shard| usize::from(cores[shard % cores.len()].0)).collect(),
         per_core: BTreeMap::new(),

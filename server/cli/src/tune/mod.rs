@@ -124,7 +124,10 @@ fn tune(arguments: &TuneArguments) -> Result<Tuned, Stop> {
     }
     sources.flags = Flags::default();
     sources.file = Some(given.file());
-    let deployment = Deployment::load(&arguments.deployment.root.host, &sources)?;
+    let mut deployment = Deployment::load(&arguments.deployment.root.host, &sources)?;
+    // A core that lists the metadata's own directory would put partitions there.
+    let dedicated = deployment.config.layout().dedicated_metadata_dir.as_ref();
+    deployment.directories.retain(|one| Some(&one.path) != dedicated);
     if !deployment.has_shards() {
         let why = "this node is only a controller, and has no shards to tune";
         return Err(Failure::Declined(why.to_owned()).into());
@@ -166,7 +169,9 @@ fn given_document(arguments: &DeploymentArguments, sources: &Sources) -> Result<
     };
     let with = |flags| load(&Sources { file: Some(document.file()), flags, ..sources.clone() });
     let (flagged, unflagged) = (with(sources.flags.clone())?.config, with(Flags::default()).ok());
-    let directories = flagged.data_dirs.iter().map(|path| path.to_string_lossy());
+    let dedicated = flagged.layout().dedicated_metadata_dir.as_ref();
+    let listed = flagged.data_dirs.iter().filter(|path| Some(*path) != dedicated);
+    let directories = listed.map(|path| path.to_string_lossy());
     let directories = arguments.data_dir.as_ref().map(|_| Vec::from_iter(directories).join(","));
     for (name, flag, value) in
         [("cores", "--cores", arguments.cores.clone()), ("data.dir", "--data-dir", directories)]

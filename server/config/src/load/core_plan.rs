@@ -19,13 +19,13 @@ use crate::problem::Problem;
 use crate::rows::core_settings::{CoreEntry, CoreKey};
 use crate::settings::{Assigned, Settings};
 use crate::value::Value;
-use crate::{form, paths};
+use crate::{form, metadata_directory, paths};
 
 const DATA_DIR: &str = "data.dir";
 const MEMORY: &str = "memory.per.core";
 const SHARDS_PER_CORE: &str = "shards.per.core";
 
-/// Gives `settings` their layout. Returns a warning about the shards' memory, if there is one.
+/// Gives `settings` their layout. Returns warnings about the directories and the shards' memory.
 ///
 /// # Errors
 /// The entries do not fit `cores` or `data.dir`.
@@ -33,7 +33,7 @@ pub(super) fn resolve(
     settings: &mut Settings,
     mut entries: Vec<CoreEntry>,
     machine: &Machine,
-) -> Result<Option<Notice>, Vec<Problem>> {
+) -> Result<Vec<Notice>, Vec<Problem>> {
     entries.sort_by_key(|entry| (entry.cores[0], entry.key));
     let shards_per_core = settings.count32(SHARDS_PER_CORE) as usize;
     let has_default_memory = settings.origin(MEMORY) == Origin::Default;
@@ -51,7 +51,10 @@ pub(super) fn resolve(
     }
     let core = |number: &u16| core_config(*number, &entries, settings, machine);
     let cores: Vec<CoreConfig> = numbers.iter().map(core).collect();
-    let directories = merge_directories(settings, &entries, &cores)?;
+    let listed = merge_directories(settings, &entries, &cores)?;
+    let found = metadata_directory::resolve(settings, listed)
+        .map_err(|fault| vec![Problem::from((settings.origin(metadata_directory::NAME), fault))])?;
+    let (directories, dedicated_metadata_dir) = (found.all, found.dedicated);
     let own_memory = shard_memory(&cores, shards_per_core, &directories);
     let (shards, assigned) = (own_memory.len(), own_memory.iter().flatten().sum::<u64>());
     Journal::scale_default(settings, shards);
@@ -60,8 +63,16 @@ pub(super) fn resolve(
         settings.assign_default(MEMORY, bytes);
     }
     let notice = memory_warning(settings, &entries, (cores.len(), &own_memory), machine);
-    settings.layout = Arc::new(CoreLayout { cores, shards_per_core, shards, limit, entries });
-    Ok(notice)
+    settings.layout = Arc::new(CoreLayout {
+        cores,
+        shards_per_core,
+        shards,
+        limit,
+        dedicated_metadata_dir,
+        directories,
+        entries,
+    });
+    Ok(found.warning.into_iter().chain(notice).collect())
 }
 
 /// Warns if the shards' memory exceeds the machine's, if `core.N.memory` leaves the other shards

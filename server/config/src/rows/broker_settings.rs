@@ -42,8 +42,8 @@ const MACHINE: &[Setting] = &[
         .aliases(&["log.dirs", "log.dir"])
         .default("./corelog-data")
         .doc(
-            "The directories that hold everything Corelog writes, one for each disk. The one that \
-             is first at the very first start has the metadata for good: without it there is no \
+            "The directories that hold everything Corelog writes, one for each disk. The first \
+             start puts the metadata into `metadata.log.dir`, without which a single node cannot \
              start. Any other that fails, or is left out, takes only its own partitions offline. \
              A new partition goes to the working one that has the fewest.",
         ),

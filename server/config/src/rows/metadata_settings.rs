@@ -1,8 +1,15 @@
 //! The rows for the metadata log and its snapshots.
 
-use crate::setting::{INT_MAX, LONG_MAX, MIB, Setting, Unit, int, long, row};
+use crate::setting::{Form, INT_MAX, Kind, LONG_MAX, MIB, Setting, Unit, int, long, row};
 
 pub(crate) const METADATA: &[Setting] = &[
+    row("metadata.log.dir", Kind::Text(Form::File)).doc(
+        "The directory of the metadata log and of a controller's files; unset, the first of \
+         `log.dirs`. If `log.dirs` does not have it, it gets no partitions, a broker runs one \
+         more shard for it, and a node that is only a controller uses no other directory. \
+         Metadata that exist in another directory stay there, with a warning that says how to \
+         move them.",
+    ),
     row("metadata.log.max.record.bytes.between.snapshots", long(1, LONG_MAX).of(Unit::Bytes))
         .default("20MiB")
         .doc("A snapshot is written when the log has grown by this much; a start reads that part."),

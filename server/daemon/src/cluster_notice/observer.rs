@@ -33,7 +33,7 @@ pub(super) fn words(_image: &Image, notice: &ObserverNotice) -> (Severity, Refus
         }
         ObserverNotice::NoRoom { ms } => {
             let what = format!("new metadata have found no disk space for {} s", ms / 1_000);
-            (Severity::Error, what, "free space in the first data directory")
+            (Severity::Error, what, "free space in the metadata directory")
         }
         ObserverNotice::RequestFails { api, controller, failure, ms } => {
             let what = format!(

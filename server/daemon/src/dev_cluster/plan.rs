@@ -57,10 +57,7 @@ pub(super) fn nodes(
             "leave out the other listeners, directories or controllers",
         ));
     };
-    if base.layout().has_core_settings() {
-        let fact = "--nodes needs settings without core.N.*, since it divides the cores itself";
-        return Err(Refusal::new(fact, "leave them out"));
-    }
+    check_divisible(base)?;
     let ports = [listener.bind.port, listener.advertised.port];
     if ports.iter().any(|port| !(1..u16::MAX - CONTROLLER_PORTS - count).contains(port)) {
         let fact = "--nodes needs fixed ports, up to 100 above those of the nodes' listeners";
@@ -102,6 +99,15 @@ pub(super) fn nodes(
         Ok(Node { id, address, http, directory, text })
     };
     (0..count).map(node).collect()
+}
+
+fn check_divisible(base: &Config) -> Result<(), Refusal> {
+    let has_metadata_dir = base.settings().origin("metadata.log.dir") != Origin::Default;
+    if base.layout().has_core_settings() || has_metadata_dir {
+        let fact = "--nodes needs settings without core.N.* and metadata.log.dir: it chooses those";
+        return Err(Refusal::new(fact, "leave them out"));
+    }
+    Ok(())
 }
 
 /// The name and the protocol of the nodes' listener. Their controllers use that protocol too.

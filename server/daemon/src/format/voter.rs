@@ -1,17 +1,18 @@
 //! The flags of `kafka-storage format` that concern a controller.
 
+use base64::Engine;
+use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use corelog_config::broker::Config;
 use corelog_config::parse_voter;
-use corelog_core::id::TopicId;
 use corelog_core::metadata::image::{Address, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSIONS};
 use corelog_core::metadata::record::BrokerId;
+use corelog_core::quorum::admin::controller_features;
 use corelog_core::quorum::seed::Seed;
 use corelog_quorum::{Founding, Options};
 
+use super::release;
 use crate::controller;
 use crate::refusal::Refusal;
-
-/// The release of the only `metadata.version` that a controller writes.
-const RELEASE: &str = "4.3";
 
 /// The flag that says how a controller gets its first quorum.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,8 +68,40 @@ impl VoterFlags {
         }
     }
 
-    /// The levels of the features that can be chosen.
+    /// The levels with which a new cluster begins, where the flags choose them.
     pub(super) fn features(&self, options: &Options) -> Result<Vec<(String, i16)>, Refusal> {
+        let mut levels = self.requested()?;
+        for (name, level) in &mut levels {
+            if (name.as_str(), *level) == (KRAFT_VERSION, 0) && options.voters.is_empty() {
+                let fact = format!("{KRAFT_VERSION} 0 needs controller.quorum.voters");
+                return Err(Refusal::new(fact, "leave that --feature out"));
+            }
+            *level = raised(name, *level).unwrap_or(*level);
+        }
+        match Seed::new_cluster(&options.controller, &levels, controller::now()) {
+            Ok(_) => Ok(levels),
+            Err(why) => Err(Refusal::new(why, "correct --feature")),
+        }
+    }
+
+    /// A warning for each requested level that a node with these settings does not get.
+    #[must_use]
+    pub fn warnings(&self, config: &Config) -> Vec<String> {
+        let warning = |(name, level): (String, i16)| {
+            if config.cluster.is_none() {
+                return Some(format!("{name}={level} is not applied: this is a single node"));
+            }
+            let least = raised(&name, level).filter(|_| config.controller.is_some())?;
+            let kafka = if name == KRAFT_VERSION { "3.9" } else { release::name(least) };
+            Some(format!(
+                "a new cluster gets {name} {least}, the lowest of Corelog's controllers, instead \
+                 of {level}; Java brokers need at least Kafka {kafka}"
+            ))
+        };
+        self.requested().unwrap_or_default().into_iter().filter_map(warning).collect()
+    }
+
+    fn requested(&self) -> Result<Vec<(String, i16)>, Refusal> {
         let mut levels: Vec<(String, i16)> = Vec::new();
         for text in &self.features {
             let pair =
@@ -83,44 +116,46 @@ impl VoterFlags {
                 ))?,
             }
         }
-        self.check_release(levels.iter().any(|(name, _)| name == METADATA_VERSION))?;
-        for (fixed, only) in [(METADATA_VERSION, *METADATA_VERSIONS.end()), (KRAFT_VERSION, 1)] {
-            let given = levels.extract_if(.., |(name, _)| name == fixed).next();
-            if let Some((_, level)) = given.filter(|(_, level)| *level != only) {
-                let fact = format!("Corelog's controllers have {fixed} {only}, not {level}");
-                return Err(Refusal::new(fact, "leave that --feature out"));
-            }
-        }
-        match Seed::new_cluster(&options.controller, &levels, controller::now()) {
-            Ok(_) => Ok(levels),
-            Err(why) => Err(Refusal::new(why, "correct --feature")),
-        }
-    }
-
-    fn check_release(&self, has_feature: bool) -> Result<(), Refusal> {
-        let Some(release) = &self.release_version else { return Ok(()) };
-        if has_feature {
+        let Some(text) = &self.release_version else { return Ok(levels) };
+        if levels.iter().any(|(name, _)| name == METADATA_VERSION) {
             let fact = format!("both --release-version and --feature set {METADATA_VERSION}");
             return Err(Refusal::new(fact, "give only --release-version"));
         }
-        match release.strip_prefix(RELEASE) {
-            Some(rest) if matches!(rest, "" | "-IV0") || rest.starts_with('.') => Ok(()),
-            _ => Err(Refusal::new(
-                format!("Corelog's controllers write the metadata of {RELEASE}, not {release:?}"),
-                format!("leave --release-version out; Java brokers need at least Kafka {RELEASE}"),
-            )),
-        }
+        let Some(level) = release::level(text).filter(|it| METADATA_VERSIONS.contains(it)) else {
+            let (first, last) = METADATA_VERSIONS.into_inner();
+            return Err(Refusal::new(
+                format!("--release-version {text:?} is not a known release of Kafka"),
+                format!("give one from {} to {}", release::name(first), release::name(last)),
+            ));
+        };
+        levels.push((METADATA_VERSION.to_owned(), level));
+        Ok(levels)
     }
+}
+
+/// The controllers' lowest level of a feature, if `level` is a lower one that Kafka has.
+fn raised(name: &str, level: i16) -> Option<i16> {
+    let least = *controller_features().find(|(other, _)| *other == name)?.1.start();
+    let of_kafka = if name == METADATA_VERSION { *METADATA_VERSIONS.start() } else { 0 };
+    (of_kafka..least).contains(&level).then_some(least)
+}
+
+/// Reads an id as Kafka does, which ignores padding and the last character's four spare bits.
+pub(super) fn parse_uuid(text: &str) -> Option<[u8; 16]> {
+    let lenient = GeneralPurposeConfig::new()
+        .with_decode_allow_trailing_bits(true)
+        .with_decode_padding_mode(DecodePaddingMode::Indifferent);
+    GeneralPurpose::new(&base64::alphabet::URL_SAFE, lenient).decode(text).ok()?.try_into().ok()
 }
 
 fn initial_controllers(list: &str) -> Result<Vec<(BrokerId, Address, [u8; 16])>, Refusal> {
     let mut all: Vec<(BrokerId, Address, [u8; 16])> = Vec::new();
     for item in list.split(',').map(str::trim).filter(|item| !item.is_empty()) {
         let parts = item.rsplit_once(':');
-        let parsed = parts.and_then(|(voter, id)| parse_voter(voter).zip(TopicId::parse(id)));
+        let parsed = parts.and_then(|(voter, id)| parse_voter(voter).zip(parse_uuid(id)));
         // Kafka reserves the first hundred directory ids.
-        let parsed = parsed.filter(|(_, id)| u128::from_be_bytes(id.0) >= 100);
-        let Some(((node, address), TopicId(id))) = parsed else {
+        let parsed = parsed.filter(|(_, id)| u128::from_be_bytes(*id) >= 100);
+        let Some(((node, address), id)) = parsed else {
             return Err(Refusal::new(
                 format!("--initial-controllers has {item:?}, which is not id@host:port:directory"),
                 "`corelog random-uuid` prints a directory id",

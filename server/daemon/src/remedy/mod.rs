@@ -72,8 +72,8 @@ fn of_directory(error: &RunError) -> Refusal {
         }
         RunError::NoMetadataDirectory { wanted, .. } => format!(
             "mount or repair the directory whose meta.properties has directory.id={wanted}, and \
-             name it in `log.dirs`; there is no start without it. If it is lost, a cluster's \
-             broker starts with `lost.log.dirs={wanted}`, which loses the partitions in it that \
+             name it in `log.dirs` or `metadata.log.dir`. If it is lost, a cluster's broker \
+             starts with `lost.log.dirs={wanted}`, which loses the partitions in it that \
              have no other replica"
         ),
         RunError::SameDirectory { .. } => {

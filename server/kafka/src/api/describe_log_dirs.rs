@@ -63,7 +63,8 @@ impl Handler for DescribeLogDirsRequest {
         let (chosen, charge) = broker.shard.offload(choose).await;
         let call = Call { charge, ..call };
         let logs = broker.describe(&chosen.partitions).await;
-        let directories = broker.directories().await;
+        let mut directories = broker.directories().await;
+        let dedicated = broker.config.layout().dedicated_metadata_dir.clone();
         let mut verified = None;
         if let Some(range) = &self.verify {
             let failed = |error_code| VerifiedRange { error_code, ..VerifiedRange::default() };
@@ -77,6 +78,11 @@ impl Handler for DescribeLogDirsRequest {
         }
         call.respond_offloaded(move || {
             let mut topics = by_directory(chosen, logs, self.include_retention, self.include_cores);
+            // Kafka lists only `log.dirs`, but partitions may have moved along with the metadata.
+            directories.retain(|one| {
+                Some(&one.path) != dedicated.as_ref()
+                    || one.online.is_none_or(|index| topics.contains_key(&index))
+            });
             let result = |Directory { path, online, is_cordoned }| match online {
                 Some(index) => DescribeLogDirsResult {
                     is_cordoned,

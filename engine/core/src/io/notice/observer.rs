@@ -90,7 +90,7 @@ impl ObserverFailure {
                 "restore the controllers' metadata log; if they were formatted again on purpose, \
                  start this broker with empty data directories"
             }
-            ObserverFailure::Unwritten(_) => "check the disk of the first data directory",
+            ObserverFailure::Unwritten(_) => "check the disk of the metadata directory",
         }
     }
 }

@@ -8,6 +8,7 @@ mod growth;
 mod handoff;
 mod late_requests;
 mod links;
+mod metadata_directory;
 mod moving;
 pub(crate) mod nodes;
 mod operating;

@@ -31,7 +31,7 @@ fn cluster() -> (Cluster, [BrokerProcess; 4]) {
 }
 
 /// Overwrites the files of `to` in place, as a block device's snapshot keeps their inodes.
-fn copy(from: &Path, to: &Path) {
+pub(super) fn copy(from: &Path, to: &Path) {
     let status = Command::new("cp").arg("-aT").args([from, to]).status();
     assert!(status.expect("cp runs").success());
 }

@@ -17,13 +17,14 @@ use super::report::Finding;
 use super::report::Impact::{Differs, StopsBrokers, StopsControllers};
 
 /// A new node gets values of its own for these.
-const IDENTITY: [&str; 9] = [
+const IDENTITY: [&str; 10] = [
     ROLES,
     VOTERS,
     SERVERS,
     "cluster.id",
     "node.id",
     "data.dir",
+    "metadata.log.dir",
     "cordoned.log.dirs",
     "lost.log.dirs",
     "java.security.auth.login.config",
