@@ -1,9 +1,11 @@
-# Corelog needs io_uring, which Docker's default seccomp profile denies. docs/install.md has details.
-#
 #   docker build --tag corelog --build-arg BUILD_COMMIT=$(git rev-parse --short HEAD) .
-#   docker run --security-opt seccomp=packaging/seccomp.json --volume corelog:/var/lib/corelog \
-#     --publish 127.0.0.1:9092:9092 --env CORELOG_ADVERTISED_LISTENERS=127.0.0.1:9092 corelog
+#   docker run --volume corelog:/var/lib/corelog --publish 127.0.0.1:9092:9092 \
+#     --env CORELOG_ADVERTISED_LISTENERS=127.0.0.1:9092 corelog
+#
+# Docker denies io_uring, so the broker runs on epoll. For io_uring, which is faster, add
+# --security-opt seccomp=packaging/seccomp.json --ulimit memlock=-1.
 
+# This image has libssl-dev and pkg-config.
 FROM rust:1.95.0-bookworm AS build
 WORKDIR /src
 COPY . .
@@ -13,9 +15,16 @@ RUN cargo build --profile=lto --locked --package corelog --package corelog-bench
     && install -D --strip --target-directory /out target/lto/corelog target/lto/corelog-bench
 
 FROM debian:bookworm-slim
+RUN apt-get update \
+    && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends \
+        ca-certificates libgssapi-krb5-2 libssl3 \
+    && rm -rf /var/lib/apt/lists/*
 RUN groupadd --gid 9092 corelog \
     && useradd --uid 9092 --gid corelog --home-dir /var/lib/corelog --shell /usr/sbin/nologin corelog \
     && install -d -o corelog -g corelog -m 0750 /var/lib/corelog
+# Compose files for Kafka's images mount their volumes here. A new volume gets this owner.
+RUN install -d -o corelog -g corelog -m 0750 /var/lib/kafka /var/lib/kafka/data /bitnami \
+    /bitnami/kafka /kafka /tmp/kraft-combined-logs
 COPY --from=build /out/ /usr/bin/
 COPY packaging/container.toml /etc/corelog/corelog.toml
 COPY LICENSE /usr/share/doc/corelog/

@@ -85,7 +85,8 @@ def deb_installs_its_files_and_starts_nothing():
     assert "systemctl enable --now corelog" in install_deb()
     check_files("/usr", "/usr/lib/debug/usr/bin")
     assert Path("/usr/share/zsh/vendor-completions/_corelog").exists()
-    assert "libc6 (>= " in run("dpkg-query", "--show", "--showformat=${Depends}", "corelog")
+    needs = run("dpkg-query", "--show", "--showformat=${Depends} ${Recommends}", "corelog")
+    assert all(name in needs for name in ("libc6 (>= ", "libssl3", "ca-certificates")), needs
     assert str(CONFIG) in run("dpkg-query", "--show", "--showformat=${Conffiles}", "corelog")
     assert (DATA.owner(), DATA.stat().st_mode & 0o777) == ("corelog", 0o750)
     assert not data_files()
