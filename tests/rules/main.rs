@@ -201,6 +201,8 @@ const CLOCKS: &[&str] = &[
     "server/client/src/stream.rs",
     // When a client's OAuth token is due for renewal.
     "server/security/src/sasl/oauth/token.rs",
+    // The deadline of a request to an identity provider, over its redirects.
+    "server/security/src/sasl/oauth/http.rs",
     // The audit log's rate limit, which shards, work threads and the controller share.
     "server/kafka/src/authorization/audit.rs",
     // The quorum's threads.

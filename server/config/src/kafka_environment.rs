@@ -150,6 +150,18 @@ pub fn java_properties(options: &str) -> impl DoubleEndedIterator<Item = (&'stat
         let bare = if option.starts_with(QUOTES) { option.trim_matches(QUOTES) } else { option };
         let (property, value) = bare.strip_prefix("-D")?.split_once('=')?;
         let name = match property {
+            "org.apache.kafka.sasl.oauthbearer.allowed.urls" => {
+                return Some(("sasl.oauthbearer.allowed.urls", value.trim_matches(QUOTES)));
+            }
+            "https.proxyHost" => "sasl.oauthbearer.https.proxy.host",
+            "https.proxyPort" => "sasl.oauthbearer.https.proxy.port",
+            "http.proxyHost" => "sasl.oauthbearer.http.proxy.host",
+            "http.proxyPort" => "sasl.oauthbearer.http.proxy.port",
+            "proxyHost" => "sasl.oauthbearer.proxy.host",
+            "proxyPort" => "sasl.oauthbearer.proxy.port",
+            "socksProxyHost" => "sasl.oauthbearer.socks.proxy.host",
+            "socksProxyPort" => "sasl.oauthbearer.socks.proxy.port",
+            "http.nonProxyHosts" => "sasl.oauthbearer.non.proxy.hosts",
             "javax.net.ssl.trustStorePassword" => {
                 return Some(("ssl.default.truststore.password", value));
             }

@@ -182,10 +182,16 @@ pub(crate) const SASL: &[Setting] = &[
     millis("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", 0)
         .default("10s")
         .doc("The longest such pause."),
-    text("sasl.oauthbearer.expected.issuer").doc("The `iss` claim of tokens. It is required."),
+    text("sasl.oauthbearer.expected.issuer").doc("The `iss` claim of tokens."),
     list("sasl.oauthbearer.expected.audience")
         .default("")
-        .doc("A token's `aud` claim must have one of these. It is required."),
+        .doc("A token's `aud` claim must have one of these."),
+    row("sasl.oauthbearer.allow.unverified.issuer", Kind::Bool)
+        .default("false")
+        .doc("Whether the expected issuer may be unset, which accepts tokens of any issuer."),
+    row("sasl.oauthbearer.allow.unverified.audience", Kind::Bool)
+        .default("false")
+        .doc("Whether the expected audience may be unset, which accepts other services' tokens."),
     row("sasl.oauthbearer.clock.skew.seconds", int(0, INT_MAX).of(Unit::Count))
         .default("30")
         .doc("The tolerance for the times in a token."),
@@ -201,6 +207,28 @@ pub(crate) const SASL: &[Setting] = &[
     text("sasl.oauthbearer.client.credentials.client.id").doc("The node's client id there."),
     secret("sasl.oauthbearer.client.credentials.client.secret").doc("Its client secret."),
     text("sasl.oauthbearer.scope").doc("The scope that it asks for."),
+    text("sasl.oauthbearer.allowed.urls").doc(
+        "If set, the only URLs of keys and tokens, separated by commas. An `http:` URL of another \
+         machine must be listed. `-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls` sets it too.",
+    ),
+    text("sasl.oauthbearer.https.proxy.host")
+        .doc("The HTTP proxy for `https:` URLs of keys and tokens, or `-Dhttps.proxyHost`."),
+    text("sasl.oauthbearer.https.proxy.port")
+        .doc("Its port, or `-Dhttps.proxyPort`; otherwise 443."),
+    text("sasl.oauthbearer.http.proxy.host")
+        .doc("The HTTP proxy for `http:` URLs, or `-Dhttp.proxyHost`."),
+    text("sasl.oauthbearer.http.proxy.port").doc("Its port, or `-Dhttp.proxyPort`; otherwise 80."),
+    text("sasl.oauthbearer.proxy.host")
+        .doc("The HTTP proxy for a scheme without its own, or `-DproxyHost`."),
+    text("sasl.oauthbearer.proxy.port").doc("Its port, or `-DproxyPort`."),
+    text("sasl.oauthbearer.socks.proxy.host")
+        .doc("The SOCKS 5 proxy where no HTTP proxy is set, or `-DsocksProxyHost`."),
+    text("sasl.oauthbearer.socks.proxy.port")
+        .doc("Its port, or `-DsocksProxyPort`; otherwise 1080."),
+    text("sasl.oauthbearer.non.proxy.hosts").doc(
+        "Hosts that need no proxy, or `-Dhttp.nonProxyHosts`: separated by vertical bars, with an \
+         optional `*` at either end. Loopback needs none, unless the value is empty.",
+    ),
     timeout("sasl.login.connect.timeout.ms").doc("The longest wait to connect to these URLs."),
     timeout("sasl.login.read.timeout.ms").doc("The longest wait for their response."),
     millis("sasl.login.retry.backoff.ms", 0)

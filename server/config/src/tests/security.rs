@@ -118,6 +118,23 @@ fn every_source_sets_a_listeners_own_settings() {
 }
 
 #[test]
+fn the_jvms_options_for_an_identity_provider_reach_the_listener() {
+    for (property, name, value) in [
+        ("https.proxyHost", "https.proxy.host", "p"),
+        ("http.proxyPort", "http.proxy.port", "3128"),
+        ("socksProxyHost", "socks.proxy.host", "s"),
+        ("http.nonProxyHosts", "non.proxy.hosts", "*.a|b"),
+        ("http.nonProxyHosts", "non.proxy.hosts", ""),
+        ("org.apache.kafka.sasl.oauthbearer.allowed.urls", "allowed.urls", "file:/k,http://a/?b=c"),
+    ] {
+        let option = format!("-D{property}={value}");
+        let outcome = loaded((None, &[("KAFKA_OPTS", &option)], &["listeners=SASL_SSL://:1"]));
+        let own = &accepted(outcome).config.security.listeners[0].properties;
+        assert_eq!(own.get(&format!("sasl.oauthbearer.{name}")), Some(value), "{option}");
+    }
+}
+
+#[test]
 fn the_jvms_truststore_options_set_the_default_truststore() {
     let options = "-Djavax.net.ssl.trustStore=/old '-Djavax.net.ssl.trustStore=/t' \
                    -Djavax.net.ssl.trustStorePassword==hunter2' -Djavax.net.ssl.trustStoreType=jks";

@@ -67,7 +67,7 @@ impl SaslServer {
         enabled(properties).into_iter().try_for_each(|name| {
             let own = properties.with_prefix(&format!("{}.", name.to_ascii_lowercase()));
             match settings::mechanism(ENABLED, name)? {
-                Mechanism::OauthBearer => oauth::required(&own).map(drop),
+                Mechanism::OauthBearer => oauth::check(&own),
                 Mechanism::Gssapi => kerberos::Rules::new(&own, String::new()).map(drop),
                 _ => Ok(()),
             }

@@ -17,6 +17,9 @@ const OAUTH: [&str; 3] = [
 
 /// A valid value in place of a hidden one whose absence would be a fault.
 pub(super) fn stand_in(name: &str) -> Option<&'static str> {
+    if name.contains("sasl.oauthbearer.allow.unverified.") {
+        return Some("true");
+    }
     OAUTH.iter().any(|known| name.ends_with(known)).then_some("https://hidden.invalid/")
 }
 

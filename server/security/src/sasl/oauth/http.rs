@@ -1,25 +1,26 @@
 //! Reads a document of the identity provider from a file or over HTTPS.
 
 use std::fmt;
-use std::io::{self, Read, Write};
 use std::net::IpAddr;
-use std::time::Duration;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
-use rustls::{ClientConnection, StreamOwned};
 use ureq::http::{Response, Uri};
-use ureq::unversioned::resolver::DefaultResolver;
-use ureq::unversioned::transport::{
-    Buffers, ConnectionDetails, Connector, LazyBuffers, NextTimeout, TcpConnector, Transport,
-    TransportAdapter,
-};
+use ureq::unversioned::transport::{Connector, TcpConnector};
 use ureq::{Agent, Body};
 use zeroize::Zeroizing;
 
+use super::proxy::{Proxy, host, is_https, port};
+use super::route::Route;
 use crate::properties::{Properties, SettingError};
+use crate::sasl::quoted;
 use crate::sasl::settings::{MAX_DOCUMENT_BYTES, Settings, read_file};
 use crate::tls::{self, TlsClient};
 
-/// For a whole request, unless `sasl.login.*.timeout.ms` add up to more.
+const ALLOWED: &str = "sasl.oauthbearer.allowed.urls";
+/// Java's default.
+const MAX_REDIRECTS: usize = 20;
+/// For a request with its redirects, unless `sasl.login.*.timeout.ms` add up to more.
 const TIMEOUT_MS: u64 = 10_000;
 /// The prefix of the only TLS settings of a node that also apply to the identity provider.
 const DEFAULT_TRUSTSTORE: &str = "ssl.default.truststore.";
@@ -27,7 +28,24 @@ const DEFAULT_TRUSTSTORE: &str = "ssl.default.truststore.";
 /// A checked URL. `Display` omits its query.
 pub(super) enum Location {
     File(String),
-    Http(Box<Uri>, Agent),
+    Http(Box<Endpoint>),
+}
+
+/// An `https:` or `http:` URL.
+pub(super) struct Endpoint {
+    url: Uri,
+    /// Whether `sasl.oauthbearer.allowed.urls` has it, so that `http:` may leave this machine.
+    is_listed: bool,
+    route: Route,
+    timeout: Duration,
+}
+
+/// The parts of a request for a token.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Grant<'a> {
+    pub(super) authorization: Option<&'a str>,
+    /// Without fields, the method is GET.
+    pub(super) form: &'a [(&'a str, &'a str)],
 }
 
 impl Location {
@@ -37,37 +55,26 @@ impl Location {
         url: &str,
         settings: &Settings,
     ) -> Result<Location, SettingError> {
+        let allowed = settings.properties.list(ALLOWED);
+        let is_listed = allowed.contains(&url);
+        if !is_listed && !allowed.is_empty() {
+            let remedy = format!("add it there, or to -Dorg.apache.kafka.{ALLOWED} in KAFKA_OPTS");
+            return Err(SettingError::new(name, format!("the URL is not in {ALLOWED}"), remedy));
+        }
         if let Some(path) = url.strip_prefix("file:") {
             let path = path.strip_prefix("//").unwrap_or(path);
             return Ok(Location::File(path.replace("%20", " ")));
         }
-        let error = |fault: &str| SettingError::new(name, fault, "use an https: or a file: URL");
-        let uri: Uri = url.parse().map_err(|_| error("this is not a URL"))?;
-        if uri.authority().is_some_and(|authority| authority.as_str().contains('@')) {
-            return Err(error("the URL contains a user name"));
-        }
-        let is_loopback = host(&uri).eq_ignore_ascii_case("localhost")
-            || host(&uri).parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
+        let url = parse(url, is_listed).map_err(|fault| {
+            let remedy = format!("use an https: or a file: URL, or list an http: URL in {ALLOWED}");
+            SettingError::new(name, fault, remedy)
+        })?;
         let timeout = |name| settings.properties.parse(name, 0_u32).map(u64::from);
         let ms = timeout("sasl.login.connect.timeout.ms")? + timeout("sasl.login.read.timeout.ms")?;
-        let config = Agent::config_builder()
-            .timeout_global(Some(Duration::from_millis(ms.max(TIMEOUT_MS))))
-            .http_status_as_error(false)
-            .max_redirects(0)
-            .max_idle_connections(0)
-            .proxy(None)
-            .user_agent("corelog")
-            .build();
-        let (tcp, resolver) = (TcpConnector::default(), DefaultResolver::default());
-        let agent = match uri.scheme_str() {
-            Some("https") => {
-                Agent::with_parts(config, ().chain(tcp).chain(trust(settings)?), resolver)
-            }
-            Some("http") if is_loopback => Agent::with_parts(config, tcp, resolver),
-            Some("http") => return Err(error("http: is allowed only for a loopback address")),
-            _ => return Err(error("the URL's scheme is not supported")),
-        };
-        Ok(Location::Http(Box::new(uri), agent))
+        let timeout = Duration::from_millis(ms.max(TIMEOUT_MS));
+        let tls = is_https(&url).then(|| trust(settings)).transpose()?;
+        let route = Route { proxy: Proxy::of(&settings.properties, &url)?, tls };
+        Ok(Location::Http(Box::new(Endpoint { url, is_listed, route, timeout })))
     }
 
     pub(super) fn is_file(&self) -> bool {
@@ -77,7 +84,7 @@ impl Location {
     pub(super) fn get(&self) -> Result<Zeroizing<String>, String> {
         match self {
             Location::File(path) => read_file(path).map_err(|error| error.to_string()),
-            Location::Http(uri, agent) => match read(agent.get(&**uri).call())? {
+            Location::Http(endpoint) => match endpoint.call(Grant::default())? {
                 (200, body) => Ok(body),
                 (status, _) => Err(bad_status(status)),
             },
@@ -89,116 +96,155 @@ impl fmt::Display for Location {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Location::File(path) => f.write_str(path),
-            Location::Http(uri, _) => {
-                f.write_str(uri.to_string().split('?').next().unwrap_or_default())
-            }
+            Location::Http(endpoint) => f.write_str(&without_query(&endpoint.url)),
         }
     }
 }
 
-/// The status and the body.
-pub(super) fn read(
-    response: Result<Response<Body>, ureq::Error>,
-) -> Result<(u16, Zeroizing<String>), String> {
-    let explain = |error: ureq::Error| match &error {
-        ureq::Error::BodyExceedsLimit(_) => "the response is larger than 4 MiB".to_owned(),
-        ureq::Error::Io(cause) => {
-            let of_tls = cause.get_ref().and_then(|cause| cause.downcast_ref::<rustls::Error>());
-            of_tls.map_or_else(|| cause.to_string(), tls::explain)
+impl Endpoint {
+    /// The status and the body, after any redirects.
+    pub(super) fn call(&self, mut grant: Grant) -> Result<(u16, Zeroizing<String>), String> {
+        let (mut url, start) = (self.url.clone(), Instant::now());
+        for _ in 0..=MAX_REDIRECTS {
+            let mut route = self.route.clone();
+            route.proxy.take_if(|proxy| !proxy.serves(&url));
+            let failed = |error: ureq::Error| self.explain(&error, &url, &route);
+            let left = self.timeout.saturating_sub(start.elapsed());
+            let mut response = send(&url, &route, grant, left).map_err(failed)?;
+            let status = response.status().as_u16();
+            let target = response.headers().get("location").and_then(|it| it.to_str().ok());
+            let Some(target) = target.filter(|_| matches!(status, 300..=303 | 307 | 308)) else {
+                let body = response.body_mut().with_config().limit(MAX_DOCUMENT_BYTES);
+                return Ok((status, Zeroizing::new(body.read_to_string().map_err(failed)?)));
+            };
+            url = self.redirect(&url, target, grant.authorization.is_some())?;
+            if status < 307 {
+                grant.form = &[];
+            }
         }
-        _ => error.to_string(),
-    };
-    let mut response = response.map_err(explain)?;
-    let body = response.body_mut().with_config().limit(MAX_DOCUMENT_BYTES).read_to_string();
-    Ok((response.status().as_u16(), Zeroizing::new(body.map_err(explain)?)))
+        Err(format!("there are more than {MAX_REDIRECTS} redirects"))
+    }
+
+    /// As in Java, a redirect keeps its scheme, and a secret goes to no other host or port.
+    pub(super) fn redirect(&self, from: &Uri, to: &str, has_secret: bool) -> Result<Uri, String> {
+        let to = parse(&resolve(from, to), self.is_listed || is_https(from));
+        let to = to.map_err(|fault| format!("a redirect is not followed: {fault}"))?;
+        let is_same = host(&to).eq_ignore_ascii_case(host(from)) && port(&to) == port(from);
+        let fault = match to.scheme() == from.scheme() {
+            false => "changes the scheme",
+            true if has_secret && !is_same => "would take the client secret to another server",
+            true => return Ok(to),
+        };
+        let to = quoted(&without_query(&to));
+        Err(format!("the redirect to {to} {fault}; configure that URL if you trust it"))
+    }
+
+    fn explain(&self, error: &ureq::Error, url: &Uri, route: &Route) -> String {
+        let mut why = match error {
+            ureq::Error::BodyExceedsLimit(_) => "the response is larger than 4 MiB".to_owned(),
+            ureq::Error::Io(cause) => {
+                let of_tls = cause.get_ref().and_then(|it| it.downcast_ref::<rustls::Error>());
+                of_tls.map_or_else(|| cause.to_string(), tls::explain)
+            }
+            _ => error.to_string(),
+        };
+        if let Some(proxy) = route.proxy.as_ref().and_then(|proxy| proxy.address.authority()) {
+            why = format!("through the proxy {proxy}: {why}");
+        }
+        if *url != self.url {
+            why = format!("after a redirect to {}: {why}", quoted(&without_query(url)));
+        }
+        why
+    }
+}
+
+fn send(
+    url: &Uri,
+    route: &Route,
+    grant: Grant,
+    timeout: Duration,
+) -> Result<Response<Body>, ureq::Error> {
+    let config = Agent::config_builder()
+        .timeout_global(Some(timeout))
+        .http_status_as_error(false)
+        .max_redirects(0)
+        .max_idle_connections(0)
+        .proxy(None)
+        .user_agent("corelog")
+        .accept(if grant.authorization.is_some() { "application/json" } else { "*/*" })
+        .build();
+    let connector = ().chain(TcpConnector::default()).chain(route.clone());
+    let agent = Agent::with_parts(config, connector, route.clone());
+    match (grant.authorization, grant.form) {
+        (None, _) => agent.get(url).call(),
+        (Some(secret), []) => agent.get(url).header("Authorization", secret).call(),
+        (Some(secret), form) => {
+            agent.post(url).header("Authorization", secret).send_form(form.iter().copied())
+        }
+    }
+}
+
+fn parse(url: &str, allows_http: bool) -> Result<Uri, &'static str> {
+    let url: Uri = url.parse().map_err(|_| "this is not a URL")?;
+    if url.authority().is_some_and(|authority| authority.as_str().contains('@')) {
+        return Err("the URL contains a user name");
+    }
+    let is_loopback = host(&url).eq_ignore_ascii_case("localhost")
+        || host(&url).parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
+    match url.scheme_str() {
+        Some("http") if !is_loopback && !allows_http => {
+            Err("http: to another machine lets the network read and replace keys and tokens")
+        }
+        Some("http" | "https") => Ok(url),
+        _ => Err("the URL's scheme is not supported"),
+    }
+}
+
+/// The URL that a reference means at `base` (RFC 3986, 5.2).
+fn resolve(base: &Uri, reference: &str) -> String {
+    let (path, query) = reference.split_at(reference.find(['?', '#']).unwrap_or(reference.len()));
+    let scheme = base.scheme_str().expect("a checked URL has a scheme");
+    if path.split('/').next().is_some_and(|first| first.contains(':')) {
+        return reference.to_owned();
+    } else if path.starts_with("//") {
+        return format!("{scheme}:{reference}");
+    }
+    let mut merged = if path.starts_with('/') { "/" } else { base.path() }.to_owned();
+    let cut_last = |path: &mut String| path.truncate(path.rfind('/').map_or(0, |at| at + 1));
+    for segment in path.trim_start_matches('/').split_inclusive('/') {
+        cut_last(&mut merged);
+        match segment.trim_end_matches('/') {
+            ".." if merged != "/" => {
+                merged.pop();
+                cut_last(&mut merged);
+            }
+            "." | ".." => {}
+            _ => merged += segment,
+        }
+    }
+    format!("{scheme}://{}{merged}{query}", base.authority().expect("a checked URL has a host"))
+}
+
+fn without_query(url: &Uri) -> String {
+    url.to_string().split('?').next().unwrap_or_default().to_owned()
 }
 
 pub(super) fn bad_status(status: u16) -> String {
-    let note = if (300..400).contains(&status) { ", and redirects are not followed" } else { "" };
-    format!("the HTTP status is {status}{note}")
+    format!("the HTTP status is {status}")
 }
 
-fn host(uri: &Uri) -> &str {
-    uri.host().unwrap_or_default().trim_matches(['[', ']'])
-}
-
-fn trust(settings: &Settings) -> Result<TlsConnector, SettingError> {
+fn trust(settings: &Settings) -> Result<Arc<TlsClient>, SettingError> {
     let options = settings.module().into_iter().flat_map(|module| module.prefixed("ssl."));
     let options = options.map(|(name, value)| (format!("ssl.{name}"), value.clone()));
     let mut options: Properties = options.collect();
     for name in settings.properties.names().filter(|name| name.starts_with(DEFAULT_TRUSTSTORE)) {
         options.set(name, settings.properties.get(name).unwrap_or_default());
     }
-    TlsClient::new(&options).map(TlsConnector).map_err(|error| {
+    TlsClient::new(&options).map(Arc::new).map_err(|error| {
         if error.setting.starts_with(DEFAULT_TRUSTSTORE) {
             return error;
         }
         let fault = format!("the login module's option {}: {}", error.setting, error.fault);
         SettingError::new(&settings.source, fault, error.remedy)
     })
-}
-
-/// Gives `ureq` our TLS client, which reads Java's keystores.
-#[derive(Debug)]
-struct TlsConnector(TlsClient);
-
-impl<T: Transport> Connector<T> for TlsConnector {
-    type Out = TlsTransport;
-
-    fn connect(
-        &self,
-        details: &ConnectionDetails,
-        socket: Option<T>,
-    ) -> Result<Option<TlsTransport>, ureq::Error> {
-        let socket: Box<dyn Transport> = Box::new(socket.ok_or(ureq::Error::ConnectionFailed)?);
-        let name = tls::server_name(host(details.uri)).map_err(ureq::Error::BadUri)?;
-        let connection = ClientConnection::new(self.0.config(), name).map_err(io::Error::other)?;
-        let socket = TransportAdapter::new(socket, details.current_time.clone());
-        let config = details.config;
-        let buffers = LazyBuffers::new(config.input_buffer_size(), config.output_buffer_size());
-        Ok(Some(TlsTransport { stream: StreamOwned::new(connection, socket), buffers }))
-    }
-}
-
-/// The first write performs the handshake.
-struct TlsTransport {
-    stream: StreamOwned<ClientConnection, TransportAdapter>,
-    buffers: LazyBuffers,
-}
-
-impl Transport for TlsTransport {
-    fn buffers(&mut self) -> &mut dyn Buffers {
-        &mut self.buffers
-    }
-
-    fn transmit_output(&mut self, amount: usize, timeout: NextTimeout) -> Result<(), ureq::Error> {
-        self.stream.sock.set_timeout(timeout);
-        self.stream.write_all(&self.buffers.output()[..amount])?;
-        Ok(self.stream.flush()?)
-    }
-
-    fn await_input(&mut self, timeout: NextTimeout) -> Result<bool, ureq::Error> {
-        self.stream.sock.set_timeout(timeout);
-        let amount = match self.stream.read(self.buffers.input_append_buf()) {
-            // Many servers omit close_notify. A truncated document fails as JSON.
-            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => 0,
-            other => other?,
-        };
-        self.buffers.input_appended(amount);
-        Ok(amount > 0)
-    }
-
-    fn is_open(&mut self) -> bool {
-        self.stream.sock.get_mut().is_open()
-    }
-
-    fn is_tls(&self) -> bool {
-        true
-    }
-}
-
-impl fmt::Debug for TlsTransport {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("TlsTransport")
-    }
 }

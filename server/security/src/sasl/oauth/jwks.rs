@@ -5,42 +5,14 @@ use std::sync::{Arc, PoisonError, RwLock, Weak};
 use std::thread;
 use std::time::Duration;
 
-use jsonwebtoken::jwk::{Jwk, KeyAlgorithm, KeyOperations, PublicKeyUse};
-use jsonwebtoken::{AlgorithmFamily, DecodingKey, Header};
 use serde_json::Value;
 
 use super::http::Location;
+use super::key::Key;
 use crate::properties::SettingError;
 use crate::sasl::settings::Settings;
 
 pub(super) const URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
-
-/// A public key for signatures.
-pub(super) struct Key {
-    id: Option<String>,
-    algorithm: Option<KeyAlgorithm>,
-    pub(super) key: DecodingKey,
-}
-
-impl Key {
-    /// `None` for a shared secret, a key for encryption, or an unknown type.
-    fn parse(json: &Value) -> Option<Key> {
-        let jwk: Jwk = serde_json::from_value(json.clone()).ok()?;
-        let key = DecodingKey::from_jwk(&jwk).ok()?;
-        let common = jwk.common;
-        let verifies = key.family() != AlgorithmFamily::Hmac
-            && common.public_key_use.is_none_or(|purpose| purpose == PublicKeyUse::Signature)
-            && common.key_operations.is_none_or(|all| all.contains(&KeyOperations::Verify));
-        verifies.then_some(Key { id: common.key_id, algorithm: common.key_algorithm, key })
-    }
-
-    /// Whether it may have signed a token with this header.
-    pub(super) fn fits(&self, header: &Header) -> bool {
-        (header.kid.is_none() || header.kid == self.id)
-            && header.alg.family() == self.key.family()
-            && self.algorithm.is_none_or(|own| own == KeyAlgorithm::from(header.alg))
-    }
-}
 
 type Shared = RwLock<Arc<[Key]>>;
 
@@ -68,7 +40,7 @@ impl KeySet {
         };
         let loaded = refresher.load();
         if refresher.location.is_file() {
-            let remedy = "name a JWKS file with an RSA, P-256, P-384 or Ed25519 key";
+            let remedy = "name a JWKS file with an EC or EdDSA key, or RSA of at least 2,048 bits";
             let error = |fault: &str| {
                 SettingError::new(URL, format!("{}: {fault}", refresher.location), remedy)
             };

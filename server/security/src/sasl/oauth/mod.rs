@@ -1,21 +1,26 @@
 //! OAUTHBEARER (RFC 7628): the server's checks of a client's message and of its JWT's claims.
 
+mod claims;
 mod http;
 mod jwks;
-mod signature;
+mod jws;
+mod key;
+mod proxy;
+mod route;
 #[cfg(test)]
 mod tests;
 mod token;
 
-use jsonwebtoken::errors::ErrorKind;
-use jsonwebtoken::{AlgorithmFamily, Validation};
 use serde_json::Value;
 
 use super::settings::Settings;
 use super::{AuthError, Mechanism, ServerStep, is_extension, quoted, split_gs2_header};
 use crate::principal::Principal;
 use crate::properties::{Properties, SettingError};
+use claims::ClaimRules;
 use jwks::KeySet;
+use jws::Jws;
+use key::Key;
 pub(super) use token::{TokenSource, basic_header};
 
 /// Ends each field of the client's message. Alone, it acknowledges an error.
@@ -28,51 +33,29 @@ const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;
 /// Accepts the JWTs of one issuer.
 pub(super) struct Validator {
     keys: KeySet,
-    /// The issuer and the audiences. Times are checked here, against the caller's clock.
-    validation: Validation,
-    skew_ms: i64,
-    subject_claim: String,
-    scope_claim: String,
+    rules: ClaimRules,
 }
 
-/// The URL of the JWKS, the issuer and the audiences.
-pub(super) fn required(properties: &Properties) -> Result<(&str, &str, Vec<&str>), SettingError> {
-    let required = |name: &str, value: &str| {
-        SettingError::new(name, "OAUTHBEARER requires it", format!("set it to {value}"))
-    };
+/// Checks the settings that need no file.
+pub(super) fn check(properties: &Properties) -> Result<(), SettingError> {
+    jwks_url(properties)?;
+    ClaimRules::new(properties).map(drop)
+}
+
+fn jwks_url(properties: &Properties) -> Result<&str, SettingError> {
+    let remedy = "set it to the https: or file: URL of the JWKS";
     let url = properties.text(jwks::URL);
-    let url = url.ok_or_else(|| required(jwks::URL, "the https: or file: URL of the JWKS"))?;
-    let name = "sasl.oauthbearer.expected.issuer";
-    let issuer = properties.text(name).ok_or_else(|| required(name, "the tokens' iss claim"))?;
-    let name = "sasl.oauthbearer.expected.audience";
-    let audiences = properties.list(name);
-    if audiences.is_empty() {
-        return Err(required(name, "the aud claim of the tokens for this cluster"));
-    }
-    Ok((url, issuer, audiences))
+    url.ok_or_else(|| SettingError::new(jwks::URL, "OAUTHBEARER requires it", remedy))
 }
 
 impl Validator {
     pub(super) fn new(settings: &Settings) -> Result<Validator, SettingError> {
-        let properties = &settings.properties;
-        let (url, issuer, audiences) = required(properties)?;
-        let mut validation = Validation { validate_exp: false, ..Validation::default() };
-        validation.set_required_spec_claims(&["iss", "aud"]);
-        validation.set_issuer(&[issuer]);
-        validation.set_audience(&audiences);
-        let skew: u32 = properties.parse("sasl.oauthbearer.clock.skew.seconds", 30)?;
-        let claim = |name: &str| {
-            let setting = format!("sasl.oauthbearer.{name}.claim.name");
-            properties.text(&setting).unwrap_or(name).to_owned()
-        };
-        signature::install();
-        Ok(Validator {
-            keys: KeySet::start(url, settings)?,
-            validation,
-            skew_ms: i64::from(skew) * 1000,
-            subject_claim: claim("sub"),
-            scope_claim: claim("scope"),
-        })
+        let url = jwks_url(&settings.properties)?;
+        let rules = ClaimRules::new(&settings.properties)?;
+        for (claim, setting) in rules.unverified() {
+            tracing::warn!("OAUTHBEARER accepts tokens with any {claim} claim; set {setting}");
+        }
+        Ok(Validator { keys: KeySet::start(url, settings)?, rules })
     }
 
     /// Takes the client's message. A refused token gives a challenge, and the error that follows.
@@ -97,91 +80,36 @@ impl Validator {
 
     /// The subject and the expiry of a valid token.
     pub(super) fn check(&self, token: &str, now_ms: i64) -> Result<(Principal, i64), AuthError> {
-        let checked = self.verify(token).and_then(|claims| self.check_claims(&claims, now_ms));
+        let checked = self.verify(token).and_then(|claims| self.rules.check(&claims, now_ms));
         checked.map_err(|cause| AuthError {
             for_client: INVALID_TOKEN.to_owned(),
             for_log: format!("OAUTHBEARER: {cause}"),
         })
     }
 
-    /// The claims, if the signature, the issuer and the audience are right.
+    /// The claims, if the signature is right.
     fn verify(&self, token: &str) -> Result<Value, String> {
         if token.len() > MAX_TOKEN_BYTES {
             return Err("the token is longer than the limit of 64 KiB".to_owned());
         }
-        let header = jsonwebtoken::decode_header(token).ok();
-        let Some(header) = header.filter(|header| header.alg.family() != AlgorithmFamily::Hmac)
-        else {
-            return Err("the token is no JWT with a supported public-key signature".to_owned());
-        };
-        let mut validation = self.validation.clone();
-        validation.algorithms = vec![header.alg];
+        let token = Jws::parse(token).ok_or("the token is no well-formed JWT")?;
         let keys = self.keys.current();
-        let id = quoted(header.kid.as_deref().unwrap_or_default());
-        let mut cause = format!("the JWKS has no {:?} key with the token's id {id}", header.alg);
-        if keys.is_empty() {
-            cause = format!("no key has been loaded from {}", jwks::URL);
+        let fitting = Key::select(&keys, &token.header);
+        if !fitting.iter().any(|key| key.has_signed(&token)) {
+            self.keys.refresh_soon();
+            let [algorithm, id] =
+                ["alg", "kid"].map(|name| quoted(token.header[name].as_str().unwrap_or_default()));
+            return Err(match (keys.len(), fitting.len()) {
+                (0, _) => format!("no key has been loaded from {}", jwks::URL),
+                (_, 0) => format!("the JWKS has no public key for {algorithm} with the id {id}"),
+                _ => format!("the token's signature is not that of the key {id}"),
+            });
         }
-        for key in keys.iter().filter(|key| key.fits(&header)) {
-            match jsonwebtoken::decode::<Value>(token, &key.key, &validation) {
-                Ok(decoded) => return Ok(decoded.claims),
-                Err(error) if matches!(error.kind(), ErrorKind::InvalidSignature) => {
-                    cause = format!("the token's signature is not that of the key {id}");
-                }
-                Err(error) => return Err(explain(error.kind(), token)),
-            }
+        if token.is_nested() {
+            return self.verify(&token.payload);
         }
-        self.keys.refresh_soon();
-        Err(cause)
-    }
-
-    fn check_claims(&self, claims: &Value, now_ms: i64) -> Result<(Principal, i64), String> {
-        let subject = claims[&self.subject_claim].as_str().map(str::trim);
-        let subject = subject.filter(|subject| !subject.is_empty());
-        let subject =
-            subject.ok_or_else(|| format!("the token has no {} claim", self.subject_claim))?;
-        let fault = |fault: String| format!("the token of {} {fault}", quoted(subject));
-        let time = |name: &str| {
-            time_ms(&claims[name]).ok_or_else(|| fault(format!("has no valid {name} claim")))
-        };
-        let expiry_ms = time("exp")?;
-        time("iat")?;
-        let late_ms = now_ms.saturating_sub(expiry_ms);
-        if late_ms >= self.skew_ms {
-            return Err(fault(format!("expired {} s ago", late_ms / 1000)));
-        }
-        if !claims["nbf"].is_null() && time("nbf")?.saturating_sub(now_ms) > self.skew_ms {
-            return Err(fault("is not valid yet; compare the clocks".to_owned()));
-        }
-        let is_blank = |scope: &Value| scope.as_str().is_none_or(|scope| scope.trim().is_empty());
-        if claims[&self.scope_claim].as_array().is_some_and(|scopes| scopes.iter().any(is_blank)) {
-            return Err(fault(format!("has a malformed {} claim", self.scope_claim)));
-        }
-        Ok((Principal::user(subject), expiry_ms))
-    }
-}
-
-/// A claim in seconds since the epoch, as milliseconds.
-fn time_ms(claim: &Value) -> Option<i64> {
-    claim.as_f64().filter(|seconds| *seconds >= 0.0).map(|seconds| (seconds * 1000.0) as i64)
-}
-
-/// The cause of a refusal. The library's own messages may quote any part of the token.
-fn explain(error: &ErrorKind, token: &str) -> String {
-    let unexpected = |claim: &str, setting: &str| {
-        let claims = jsonwebtoken::dangerous::insecure_decode_claims::<Value>(token);
-        let value = claims.map(|claims| match &claims[claim] {
-            Value::String(text) => quoted(text),
-            other => quoted(&other.to_string()),
-        });
-        let value = value.unwrap_or_default();
-        format!("the token's {claim} claim {value} is not sasl.oauthbearer.expected.{setting}")
-    };
-    match error {
-        ErrorKind::InvalidIssuer => unexpected("iss", "issuer"),
-        ErrorKind::InvalidAudience => unexpected("aud", "audience"),
-        ErrorKind::MissingRequiredClaim(claim) => format!("the token has no {claim} claim"),
-        _ => "the token is malformed".to_owned(),
+        let claims = jws::object(&token.payload);
+        claims.ok_or_else(|| "the token's claims are no JSON object with unique names".to_owned())
     }
 }
 

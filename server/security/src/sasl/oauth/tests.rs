@@ -1,5 +1,8 @@
 //! Tests of OAUTHBEARER with an identity provider on loopback.
 
+mod routes;
+mod verdicts;
+
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::sync::{Arc, Mutex};
@@ -81,6 +84,8 @@ fn settings(pairs: &[(&str, &str)]) -> Settings {
 #[derive(Clone, Default)]
 struct Provider {
     response: Arc<Mutex<String>>,
+    /// Replaces the response once.
+    redirect: Arc<Mutex<Option<String>>>,
     requests: Arc<Mutex<Vec<String>>>,
 }
 
@@ -109,7 +114,8 @@ impl Provider {
         let length = request.lines().find_map(|line| line.strip_prefix("content-length: "));
         let length = length.map_or(0, |length| length.parse().unwrap());
         stream.by_ref().take(length).read_to_string(&mut request)?;
-        let response = self.response.lock().unwrap().clone();
+        let redirect = self.redirect.lock().unwrap().take();
+        let response = redirect.unwrap_or_else(|| self.response.lock().unwrap().clone());
         self.requests.lock().unwrap().push(request);
         stream.get_mut().write_all(response.as_bytes())?;
         stream.get_mut().flush()
@@ -139,7 +145,10 @@ fn the_claims_decide() {
     let cases = [
         (json!({}), "User:alice"),
         (json!({"aud": ["x", "kafka"], "scope": "a b", "sub": " bob "}), "User:bob"),
-        (json!({"exp": 1471, "nbf": 1530, "scope": ["a"]}), "User:alice"),
+        (json!({"exp": 1471, "scope": ["a"]}), "User:alice"),
+        (json!({"nbf": 1530.9}), "User:alice"),
+        (json!({"exp": 1471, "nbf": 1530}), "exp claim before"),
+        (json!({"iss": ["idp"]}), "iss claim is not a string"),
         (json!({"exp": 1470}), "expired 30 s ago"),
         (json!({"nbf": 1531}), "not valid yet"),
         (json!({"nbf": "soon"}), "no valid nbf"),
@@ -170,7 +179,9 @@ fn cve_2026_33557_only_a_signature_by_a_listed_public_key_counts() {
     (encrypts["use"], other_algorithm["alg"]) = (json!("enc"), json!("ES256"));
     let public = key(1).public_key().as_ref().to_vec();
     let shared = json!({"kty": "oct", "kid": "1", "k": encode(&public)});
-    let keys = json!({"keys": [shared, {"kty": "new"}, jwk(1), encrypts, other_algorithm]});
+    let mut twin = jwk(5);
+    twin["kid"] = json!("4");
+    let keys = json!({"keys": [shared, {"kty": "new"}, jwk(1), encrypts, other_algorithm, twin]});
     let server = listener_with(&keys.to_string(), &[]);
     let none = json!({});
     let by = |id: u8| move |text: &[u8]| encode(key(id).sign(text));
@@ -271,18 +282,17 @@ fn cve_2026_110985_keys_issuer_and_audience_are_required() {
 }
 
 #[test]
-fn cve_2025_27817_only_the_configured_url_is_read() {
+fn cve_2025_27817_no_other_file_or_scheme_is_read() {
     // `new` only checks a URL, and connects to nothing.
     for url in ["http://idp.invalid/keys", "ftp://localhost/k", "https://u:hunter2@localhost", "k"]
     {
         let error = Location::new("url", url, &settings(&[])).err().expect(url);
         assert!(!error.to_string().contains("hunter2"));
     }
-    let ((provider, url), (target, target_url)) = (Provider::start(None), Provider::start(None));
+    let ((provider, url), directory) = (Provider::start(None), Directory::new());
     let location = Location::new("url", &url, &settings(&[])).unwrap();
-    provider.answer(&format!("302 Found\r\nlocation: {target_url}"), "");
-    assert!(location.get().unwrap_err().contains("redirects are not followed"));
-    assert_eq!(target.count(), 0);
+    provider.answer(&format!("302 Found\r\nlocation: file:{}", directory.write("k", "k")), "");
+    assert!(location.get().unwrap_err().contains("a redirect is not followed"));
     provider.answer("200 OK", &" ".repeat(5 << 20));
     assert!(location.get().unwrap_err().contains("larger than 4 MiB"));
 }
@@ -415,5 +425,18 @@ fn a_client_logs_in_with_the_current_token_of_a_file() {
         directory.write("token", content);
         let text = login(&server, &client).map_or_else(|e| e.for_log, |(who, _)| who.to_string());
         assert!(text.contains(expected) && !text.contains("hunter2"), "{text}");
+    }
+}
+
+#[test]
+fn the_refusal_of_a_missing_issuer_or_audience_names_the_setting_that_allows_it() {
+    for claim in ["issuer", "audience"] {
+        let expected = format!("sasl.oauthbearer.expected.{claim}");
+        let waiver = format!("sasl.oauthbearer.allow.unverified.{claim}");
+        assert!(listener("file:k", &[(&expected, "")]).unwrap_err().remedy.contains(&waiver));
+        listener_with(
+            include_str!("tests/jwks-padded.json"),
+            &[(&expected, ""), (&waiver, "true")],
+        );
     }
 }

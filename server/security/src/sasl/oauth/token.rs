@@ -9,11 +9,10 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
-use ureq::Agent;
-use ureq::http::Uri;
 
-use super::http::{self, Location};
-use super::{SEPARATOR, is_field, is_token, time_ms};
+use super::http::{self, Endpoint, Grant, Location};
+use super::jws::{self, Jws};
+use super::{SEPARATOR, is_field, is_token};
 use crate::properties::SettingError;
 use crate::sasl::quoted;
 use crate::sasl::settings::Settings;
@@ -144,15 +143,13 @@ impl TokenSource {
     }
 
     pub(super) fn renew_if_due(&self, clock: &dyn Fn() -> i64) {
-        let Location::Http(uri, agent) = &self.location else {
-            unreachable!("a file is not cached")
-        };
+        let Location::Http(endpoint) = &self.location else { unreachable!("a file is not cached") };
         let _turn = self.requesting.lock().unwrap_or_else(PoisonError::into_inner);
         let started_ms = clock();
         if started_ms < self.lock().refresh_ms {
             return;
         }
-        let response = self.request(uri, agent);
+        let response = self.request(endpoint);
         let (now_ms, mut cache) = (clock(), self.lock());
         match response.and_then(|response| self.entry(&response, now_ms)) {
             Ok(fresh) => {
@@ -174,12 +171,11 @@ impl TokenSource {
         }
     }
 
-    fn request(&self, uri: &Uri, agent: &Agent) -> Result<Value, String> {
+    fn request(&self, endpoint: &Endpoint) -> Result<Value, String> {
         let mut form = vec![("grant_type", "client_credentials")];
         form.extend(self.scope.as_deref().map(|scope| ("scope", scope)));
-        let request = agent.post(uri).header("Accept", "application/json");
-        let request = request.header("Authorization", self.authorization.expose());
-        let (status, body) = http::read(request.send_form(form))?;
+        let authorization = Some(self.authorization.expose());
+        let (status, body) = endpoint.call(Grant { authorization, form: &form })?;
         let json: Value = serde_json::from_str(&body).unwrap_or_default();
         match (status, json["error"].as_str()) {
             (200 | 201, _) => Ok(json),
@@ -191,8 +187,8 @@ impl TokenSource {
     fn entry(&self, response: &Value, now_ms: i64) -> Result<Cache, String> {
         let token = response["access_token"].as_str().or_else(|| response["id_token"].as_str());
         let token = checked(token.ok_or("the response has no access_token")?)?;
-        let claims = jsonwebtoken::dangerous::insecure_decode_claims::<Value>(token.expose());
-        let expiry_ms = claims.ok().and_then(|claims| time_ms(&claims["exp"]));
+        let claims = Jws::parse(token.expose()).and_then(|token| jws::object(&token.payload));
+        let expiry_ms = claims.and_then(|claims| time_ms(&claims["exp"]));
         let lifetime_ms = expiry_ms.map(|expiry_ms| expiry_ms.saturating_sub(now_ms));
         let lifetime_ms = lifetime_ms.or_else(|| time_ms(&response["expires_in"]));
         let lifetime_ms = lifetime_ms.unwrap_or(DEFAULT_LIFETIME_MS);
@@ -241,6 +237,11 @@ fn form_encoded(text: &str) -> String {
         _ => format!("%{byte:02X}"),
     };
     text.bytes().map(encode).collect()
+}
+
+/// A number of seconds, as milliseconds.
+fn time_ms(seconds: &Value) -> Option<i64> {
+    seconds.as_f64().filter(|seconds| *seconds >= 0.0).map(|seconds| (seconds * 1000.0) as i64)
 }
 
 fn now_ms() -> i64 {
