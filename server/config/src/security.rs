@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use corelog_core::acl::Policy;
 use corelog_security::endpoint::EndpointSettings;
+use corelog_security::nodes::NodePrincipals;
 use corelog_security::properties::{Properties, SettingError};
 use corelog_security::protocol::SecurityProtocol;
 use corelog_security::secret::Secret;
@@ -25,6 +26,7 @@ pub const HTTP: &str = "HTTP";
 
 const AUTHORIZER: &str = "authorizer.class.name";
 pub(super) const CLIENT_AUTH: &str = "ssl.client.auth";
+const NODE_PRINCIPALS: &str = "node.principals";
 const JAAS: &str = "sasl.jaas.config";
 const MAX_RECEIVE: &str = "sasl.server.max.receive.size";
 pub(super) const BROKER_MECHANISM: &str = "sasl.mechanism.inter.broker.protocol";
@@ -45,6 +47,8 @@ pub struct SecurityConfig {
     pub to_controllers: EndpointSettings,
     /// `None` if everything is allowed.
     pub authorizer: Option<Arc<Policy>>,
+    /// The principals that may act under each node id.
+    pub nodes: NodePrincipals,
     /// `None` if delegation tokens are off.
     pub tokens: Option<TokenConfig>,
     /// The deadline for TLS and SASL together.
@@ -121,6 +125,8 @@ impl SecurityConfig {
             to_brokers: to_brokers(s),
             to_controllers: to_controllers(s),
             authorizer: policy(s).map(Arc::new),
+            // A malformed value is among the `review::faults`, which prevent a start.
+            nodes: NodePrincipals::parse(&s.exposed(NODE_PRINCIPALS)).unwrap_or_default(),
             tokens: tokens(s),
             authentication_timeout_ms: s.count("connection.authentication.timeout.ms"),
             failed_authentication_delay_ms: s.count("connection.failed.authentication.delay.ms"),

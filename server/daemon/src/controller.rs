@@ -243,6 +243,7 @@ fn security_of(config: &Config, loaded: &NodeSecurity) -> Security {
         listeners: loaded.controller_listeners.clone(),
         client: loaded.to_controllers.clone(),
         has_authorizer: settings.authorizer.is_some(),
+        nodes: settings.nodes.clone(),
         authentication_timeout: Duration::from_millis(settings.authentication_timeout_ms),
         failure_delay: Duration::from_millis(settings.failed_authentication_delay_ms),
         max_unauthenticated_bytes: settings.max_unauthenticated_bytes as usize,
@@ -303,6 +304,10 @@ impl Front for KafkaFront {
 
     fn authorize_voter(&self, peer: &Peer) -> Result<(), String> {
         self.service.authorize_voter(peer.address, &peer.principal)
+    }
+
+    fn authorize_node(&self, peer: &Peer, node: BrokerId) -> Result<(), String> {
+        self.service.authorize_node(peer.address, &peer.principal, node.0)
     }
 
     fn credentials(&self) -> Box<dyn Credentials> {

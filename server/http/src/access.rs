@@ -33,8 +33,9 @@ pub struct Access {
     pub monitor: Arc<Monitor>,
     /// Reads the credentials in the metadata.
     pub credentials: fn(Arc<Image>) -> Box<dyn Credentials>,
-    /// Writes the authorizer's denial of a principal at an address to the audit log.
-    pub audit_denial: fn(&str, IpAddr, &Decision<'_>),
+    /// Writes the authorizer's denial of a principal at an address to the audit log. There is no
+    /// decision before the ACLs are loaded.
+    pub audit_denial: fn(&str, IpAddr, Option<&Decision<'_>>),
     /// The deadline of a TLS handshake.
     pub handshake_timeout: Duration,
     /// The delay of the response to wrong credentials.
@@ -84,6 +85,7 @@ impl Access {
         let policy =
             self.policy.as_ref().filter(|p| !p.super_users.contains(principal.as_str()))?;
         let Some(image) = image.filter(|_| has_acls) else {
+            (self.audit_denial)(principal.as_str(), peer.address.ip(), None);
             let text = "the ACLs are not loaded yet; wait, or ask as a super user\n";
             return Some((StatusCode::SERVICE_UNAVAILABLE, text).into_response());
         };
@@ -93,7 +95,7 @@ impl Access {
         let decision = image.acls().authorize(policy, subject, operation, resource, CLUSTER);
         (!decision.is_allowed()).then(|| {
             let name = principal.as_str();
-            (self.audit_denial)(name, peer.address.ip(), &decision);
+            (self.audit_denial)(name, peer.address.ip(), Some(&decision));
             forbid(peer, &format!("{name:?} lacks DESCRIBE on the cluster; see `corelog acl add`"))
         })
     }

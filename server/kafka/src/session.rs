@@ -250,8 +250,9 @@ impl ClientConnection {
         }
     }
 
-    fn is_registered(&self, id: BrokerId) -> bool {
-        self.broker.image().broker(id).is_some()
+    fn may_be_broker(&self, id: BrokerId) -> bool {
+        let is_bound = || self.broker.config.security.nodes.allows(&self.client.principal(), id.0);
+        self.broker.image().broker(id).is_some() && (!self.is_authenticated() || is_bound())
     }
 
     /// The reserves need the right ClusterAction. Before a login only ApiVersions is served, one
@@ -264,7 +265,7 @@ impl ClientConnection {
     /// The broker for a request.
     fn broker_for(&mut self, header: &RequestHeader, body: &[u8]) -> Rc<Broker> {
         let Some(views) = &self.for_peers else { return self.broker.clone() };
-        let payer = self.granted(payer::of_request(header, body, |id| self.is_registered(id)));
+        let payer = self.granted(payer::of_request(header, body, |id| self.may_be_broker(id)));
         if self.is_authenticated() {
             self.payer = payer;
         }
@@ -315,7 +316,7 @@ impl Session for ClientConnection {
 
     fn reserve_for(&self, head: &[u8]) -> Option<Payer> {
         self.for_peers.as_ref()?;
-        let payer = self.granted(payer::of_head(head, |id| self.is_registered(id)));
+        let payer = self.granted(payer::of_head(head, |id| self.may_be_broker(id)));
         (payer != Payer::Clients).then_some(payer)
     }
 

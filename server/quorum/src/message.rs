@@ -50,6 +50,16 @@ variants!(Message: 0 => Status(a), 1 => Raft(a, b), 2 => Challenge(a), 3 => Proo
 
 pub(crate) type Nonce = [u8; 16];
 
+/// Begins a nonce that names its challenger. The nonces of earlier releases are all random.
+const NAMED: &[u8] = b"node";
+
+/// A nonce that no other node can put into a challenge of its own, to have it proved.
+pub(crate) fn named_nonce(mut random: Nonce, challenger: BrokerId) -> Nonce {
+    random[..4].copy_from_slice(NAMED);
+    random[4..8].copy_from_slice(&challenger.0.to_be_bytes());
+    random
+}
+
 /// A nonce, and the node to return it to.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Challenge {
@@ -144,6 +154,19 @@ impl Message {
         seal(out)
     }
 
+    /// The node id under which a request is sent. Entries are not decoded.
+    pub(crate) fn sender(frame: &Bytes) -> Option<BrokerId> {
+        if let Some(envelope) = Envelope::peek(frame.clone()) {
+            return Some(envelope.from.0.node);
+        }
+        match Message::of_frame(frame.clone()).1.ok()? {
+            Message::Raft(envelope, _) => Some(envelope.from.0.node),
+            Message::Status(Some((voter, _))) | Message::Join(voter, _) => Some(voter.id.node),
+            Message::Challenge(challenge) => Some(challenge.node),
+            Message::Status(None) | Message::Proof(_) => None,
+        }
+    }
+
     /// The correlation id of a request, and its message.
     pub(crate) fn of_frame(frame: Bytes) -> (i32, Decoded<Message>) {
         let (correlation, version) = take_header(&mut frame.clone()).unwrap_or((0, VERSION));
@@ -154,6 +177,10 @@ impl Message {
             let message = Message::decode(body)?;
             if let Message::Raft(envelope, rpc) = &message {
                 rpc.check(envelope)?;
+            }
+            if let Message::Challenge(Challenge { nonce, node, .. }) = &message {
+                let is_own = !nonce.starts_with(NAMED) || *nonce == named_nonce(*nonce, *node);
+                require(is_own, "its nonce is that of another node")?;
             }
             Ok(message)
         };
@@ -239,6 +266,14 @@ impl Reply {
     pub(crate) fn deny(mut prefix: Bytes, why: &str) -> Bytes {
         let (correlation, _) = take_header(&mut prefix).unwrap_or((0, VERSION));
         Reply::refused(format!("{DENIED}{why}")).frame(correlation)
+    }
+
+    /// The node id that a response claims.
+    pub(crate) fn sender(frame: &Bytes) -> Option<BrokerId> {
+        match <(i32, Reply)>::decode(unseal(frame.clone()).ok()?).ok()? {
+            (_, Reply::Status(status)) => Some(status.voter.id.node),
+            _ => None,
+        }
     }
 
     /// The reason in a response of [`deny`](Self::deny).

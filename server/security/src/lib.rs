@@ -5,6 +5,7 @@
 //! in Kafka's frames. Authorization is in the engine's core.
 
 pub mod endpoint;
+pub mod nodes;
 mod pattern;
 pub mod principal;
 pub mod properties;

@@ -25,6 +25,10 @@ pub(crate) const ACCESS: &[Setting] = &[
     text("super.users").doc(
         "Principals that may do everything, separated by semicolons: `User:admin;User:CN=n1`.",
     ),
+    text("node.principals").doc(
+        "Binds node ids to principals: `1=User:CN=a;2-4=User:b;*=User:CN=n{id}`. If it is set, no \
+         other principal may act under a node id, not even a super user. It needs the authorizer.",
+    ),
     row("allow.everyone.if.no.acl.found", Kind::Bool)
         .default("false")
         .doc("Whether a resource without any ACL is open to all principals."),

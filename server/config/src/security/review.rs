@@ -1,6 +1,7 @@
 //! Finds security settings that contradict each other or have no effect.
 
 use corelog_security::endpoint::EndpointSettings;
+use corelog_security::nodes::NodePrincipals;
 use corelog_security::principal::Principal;
 use corelog_security::properties::SettingError;
 use corelog_security::protocol::SecurityProtocol;
@@ -62,6 +63,9 @@ pub(crate) fn faults(s: &Settings) -> Vec<Problem> {
         let remedy = "write it as in User:admin;User:CN=broker1".to_owned();
         add(&[SUPER_USERS], "a principal has no type".to_owned(), remedy);
     }
+    if let Some((fault, remedy)) = node_principals_fault(s) {
+        add(&[super::NODE_PRINCIPALS], fault, remedy.to_owned());
+    }
     let all = in_use(s);
     let map = s.text(MAP).to_ascii_uppercase();
     let maps_secured =
@@ -79,6 +83,23 @@ pub(crate) fn faults(s: &Settings) -> Vec<Problem> {
         }
     }
     faults
+}
+
+fn node_principals_fault(s: &Settings) -> Option<(String, &'static str)> {
+    let nodes = match NodePrincipals::parse(&s.exposed(super::NODE_PRINCIPALS)) {
+        Ok(nodes) if nodes == NodePrincipals::default() => return None,
+        Ok(nodes) => nodes,
+        Err(position) => {
+            let remedy = "write it as in 1=User:CN=a;2-4=User:b;*=User:CN=n{id}";
+            return Some((format!("entry {position} is not IDS=User:NAME"), remedy));
+        }
+    };
+    if !roles::has_authorizer(s) {
+        return Some(("it needs an authorizer".to_owned(), "set authorizer.class.name"));
+    }
+    let own = i32::try_from(s.number("node.id")).ok().filter(|_| roles::is_in_cluster(s))?;
+    let remedy = "list every broker and controller, on all nodes";
+    (!nodes.admits(own)).then(|| (format!("it lacks this node's id {own}"), remedy))
 }
 
 fn is_plain(endpoint: &EndpointSettings) -> bool {

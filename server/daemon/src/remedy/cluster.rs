@@ -33,7 +33,8 @@ pub(super) fn of_failure(failure: &ClusterFailure) -> Refusal {
         ClusterFailure::Features(controller, features) => of_features(controller, features),
         ClusterFailure::Refused(_, PeerError::ClusterAuthorizationFailed) => {
             "allow this broker's principal the operation ClusterAction, for example through the \
-             controllers' `super.users`; without authentication it is User:ANONYMOUS"
+             controllers' `super.users`, and check any `node.principals` there; without \
+             authentication it is User:ANONYMOUS"
                 .to_owned()
         }
         ClusterFailure::Refused(..) => "the log of that controller has the reason".to_owned(),

@@ -53,6 +53,11 @@ impl Handler for FetchRequest {
 
     /// Waits for records up to the client's deadline, but not while others wait for memory.
     async fn handle(mut self, mut call: Call) -> Result<Answer, Close> {
+        // Before the session is touched: its parked partitions are fetched under the replica id.
+        if let Err(error) = call.check_replica_id(replica_id::of_fetch(call.header.version, &self))
+        {
+            return Box::pin(refuse(call, self, error)).await;
+        }
         let begun = FetchContext::begin(&mut call, &mut self).await;
         call.broker.shard.free(mem::take(&mut self.forgotten_topics_data)).await;
         let mut context = match begun {
@@ -107,6 +112,21 @@ impl Handler for FetchRequest {
             false => shard.offload(finish).await,
         }
     }
+}
+
+/// Answers every partition with an error, outside of any session.
+async fn refuse(call: Call, request: FetchRequest, error: ErrorCode) -> Result<Answer, Close> {
+    let respond = move || {
+        let topics = request.topics.into_iter().map(|wanted| FetchableTopicResponse {
+            partitions: wanted.partitions.iter().map(|it| failed(it.partition, error)).collect(),
+            topic: wanted.topic,
+            topic_id: wanted.topic_id,
+        });
+        drop(request.forgotten_topics_data);
+        FetchResponse { responses: topics.collect(), ..FetchResponse::default() }
+    };
+    let response = call.broker.shard.offload(respond).await;
+    call.respond(response).await
 }
 
 /// Answers without partitions.

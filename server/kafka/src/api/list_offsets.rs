@@ -51,9 +51,11 @@ async fn draft(call: &Call, request: &ListOffsetsRequest) -> (ListOffsetsDraft, 
     // Kafka applies the isolation level to consumers only.
     let isolation =
         if reader == LookupReader::Consumer { isolation } else { Isolation::ReadUncommitted };
+    let claim = call.check_replica_id(request.replica_id);
     for wanted in &request.topics {
         broker.shard.yield_if_needed().await;
         let topic = call.find_topic(Operation::Describe, &image, Uuid::ZERO, &wanted.name).cloned();
+        let topic = claim.and(topic);
         let is_denied = matches!(topic, Err(ErrorCode::TopicAuthorizationFailed));
         let mut partitions = Vec::with_capacity(wanted.partitions.len());
         for partition in &wanted.partitions {

@@ -40,6 +40,7 @@ impl Handler for OffsetForLeaderEpochRequest {
 async fn draft(call: &Call, request: OffsetForLeaderEpochRequest) -> (EpochEndsDraft, Vec<Lookup>) {
     let broker = &call.broker;
     let is_broker = authorization::is_broker(broker, &call.client);
+    let claim = call.check_replica_id(request.replica_id);
     // Allocated at once: growing a very long list is a long step.
     let count = request.topics.iter().map(|topic| topic.partitions.len()).sum();
     let mut lookups = Vec::with_capacity(count);
@@ -53,6 +54,7 @@ async fn draft(call: &Call, request: OffsetForLeaderEpochRequest) -> (EpochEndsD
             true => found,
             false => call.authorized(Operation::Describe, found, &wanted.topic),
         };
+        let topic = claim.and(topic);
         let mut partitions = Vec::with_capacity(wanted.partitions.len());
         for requested in &wanted.partitions {
             broker.shard.yield_if_needed().await;

@@ -74,7 +74,7 @@ impl Access {
         self.check_row(operation, kind);
         let decision = self.decide(operation, kind, name);
         let Some(denial) = decision.filter(|decision| !decision.is_allowed()) else { return true };
-        audit::denied(&self.source(), (operation, kind), name, &denial);
+        audit::denied(&self.source(), Some(((operation, kind), name)), &denial);
         false
     }
 

@@ -12,8 +12,13 @@ use std::time::{Duration, Instant};
 
 use corelog_core::acl::{CLUSTER, Decision, Operation, ResourceType};
 use corelog_metrics::audit::{DENIALS, SUPPRESSED};
+use corelog_security::principal::Principal;
+use corelog_wire::api::ApiKey;
 
 use super::table::Right;
+
+/// The reason for every denial by a node that has yet to load its ACLs.
+pub(crate) const NOT_LOADED: &str = "the ACLs are not loaded yet, so only super.users are served";
 
 /// Principals are hashed to so many windows.
 const WINDOWS: usize = 64;
@@ -73,8 +78,8 @@ pub(super) struct Source<'a> {
     pub(super) api: &'static str,
 }
 
-/// Counts and logs a denial.
-pub(super) fn denied(source: &Source, (operation, kind): Right, name: &str, why: &Decision<'_>) {
+/// Counts and logs a denial, of a right on a named resource or of a whole request.
+pub(super) fn denied(source: &Source, of: Option<(Right, &str)>, why: &dyn Display) {
     DENIALS.fetch_add(1, Ordering::Relaxed);
     let principal = source.principal;
     let Some(suppressed) = DENIAL_LIMIT.admit(principal, Instant::now()) else { return };
@@ -84,9 +89,9 @@ pub(super) fn denied(source: &Source, (operation, kind): Right, name: &str, why:
         principal = cut(principal, NAME_BYTES),
         host = %source.address,
         api = %source.api,
-        ?operation,
-        resource_type = ?kind,
-        resource = cut(name, NAME_BYTES),
+        operation = of.map(|((operation, _), _)| tracing::field::debug(operation)),
+        resource_type = of.map(|((_, kind), _)| tracing::field::debug(kind)),
+        resource = of.map(|(_, name)| cut(name, NAME_BYTES)),
         reason = cut(&reason, CHANGE_BYTES),
         suppressed,
         "audit: denied"
@@ -94,9 +99,17 @@ pub(super) fn denied(source: &Source, (operation, kind): Right, name: &str, why:
 }
 
 /// Counts and logs the denial of Describe on the cluster to a client of the HTTP listener.
-pub fn audit_http_denial(principal: &str, address: IpAddr, why: &Decision<'_>) {
+/// There is no decision before the ACLs are loaded.
+pub fn audit_http_denial(principal: &str, address: IpAddr, why: Option<&Decision<'_>>) {
     let source = Source { principal, address: address.to_canonical(), api: "HTTP" };
-    denied(&source, (Operation::Describe, ResourceType::Cluster), CLUSTER, why);
+    let why = why.map_or_else(|| NOT_LOADED.to_owned(), Decision::to_string);
+    denied(&source, Some(((Operation::Describe, ResourceType::Cluster), CLUSTER)), &why);
+}
+
+/// Counts and logs the denial of a request for a reason other than the ACLs.
+pub(crate) fn audit_denial((principal, address): (&Principal, IpAddr), api: ApiKey, why: &str) {
+    let (principal, address) = (principal.as_str(), address.to_canonical());
+    denied(&Source { principal, address, api: api.name() }, None, &why);
 }
 
 /// Logs an admin change.

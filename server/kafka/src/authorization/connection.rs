@@ -11,6 +11,7 @@ use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
 use super::access::{Access, Authorizer};
+use super::audit::audit_denial;
 use crate::broker::Broker;
 use crate::call::Call;
 use crate::client::Client;
@@ -69,6 +70,19 @@ impl Call {
     pub(crate) fn allows_cluster_action(&self) -> bool {
         is_broker(&self.broker, &self.client)
             || self.access().allows_cluster(Operation::ClusterAction)
+    }
+
+    /// Checks a request's replica id against `node.principals`. A negative one names no node. A
+    /// denial goes to the audit log, and has the error of a follower without ClusterAction.
+    pub(crate) fn check_replica_id(&self, id: i32) -> Result<(), ErrorCode> {
+        if id < 0 || !self.has_authorizer() {
+            return Ok(());
+        }
+        let principal = self.client.principal();
+        self.broker.config.security.nodes.check(&principal, id).map_err(|why| {
+            audit_denial((&principal, self.client.peer.ip()), self.meter.api(), &why);
+            ErrorCode::TopicAuthorizationFailed
+        })
     }
 
     /// The result of a search for a topic, if the client has a right on it. A missing topic is

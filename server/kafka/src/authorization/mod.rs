@@ -15,6 +15,7 @@ use corelog_wire::api::Request;
 use crate::translate::ApiError;
 pub(crate) use access::Access;
 pub use audit::audit_http_denial;
+pub(crate) use audit::{NOT_LOADED, audit_denial};
 pub(crate) use connection::is_broker;
 
 /// The parts of the check of a whole request that depend on its API.

@@ -13,7 +13,7 @@ use corelog_security::session::printable;
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 
-use crate::authorization::Access;
+use crate::authorization::{Access, NOT_LOADED, audit_denial};
 use crate::translate::ApiError;
 
 /// A controller's metadata, without a request to its machine.
@@ -44,10 +44,16 @@ impl Committed {
     }
 
     /// Sends a peer whose rights are not known yet to another controller. A denial would be final.
-    pub(super) fn check_loaded(&self, policy: &Policy, who: &Principal) -> Result<(), ApiError> {
-        if self.is_loaded || policy.super_users.contains(who.as_str()) {
+    pub(super) fn check_loaded(
+        &self,
+        policy: &Policy,
+        who: (&Principal, IpAddr),
+        api: ApiKey,
+    ) -> Result<(), ApiError> {
+        if self.is_loaded || policy.super_users.contains(who.0.as_str()) {
             return Ok(());
         }
+        audit_denial(who, api, NOT_LOADED);
         let why = "This controller has not loaded its ACLs, and serves only super.users until its \
                    quorum has a leader.";
         Err(ApiError::new(ErrorCode::NotController, why))
@@ -59,9 +65,9 @@ impl Committed {
         policy: &Arc<Policy>,
         (principal, address): (&Principal, IpAddr),
     ) -> Result<(), String> {
-        let is_loaded = self.is_loaded;
+        let is_loaded = self.check_loaded(policy, (principal, address), ApiKey::Vote).is_ok();
         let access = self.access(Some(policy), (principal, address), ApiKey::Vote);
-        if access.allows_cluster(Operation::ClusterAction) {
+        if is_loaded && access.allows_cluster(Operation::ClusterAction) {
             return Ok(());
         }
         let (name, remedy) =

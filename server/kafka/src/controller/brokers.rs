@@ -33,6 +33,10 @@ const SECURITY_PROTOCOLS: RangeInclusive<i16> = 0..=3;
 const MAX_FEATURES: usize = 64;
 
 impl ControllerHandler for BrokerRegistrationRequest {
+    fn sender(&self, _: i16) -> Option<i32> {
+        Some(self.broker_id)
+    }
+
     async fn answer(&self, call: &ControllerCall) -> Result<BrokerRegistrationResponse, ApiError> {
         call.check_cluster_id(Some(&self.cluster_id))?;
         if self.is_migrating_zk_broker {
@@ -129,6 +133,10 @@ fn directories(ids: &[Uuid]) -> Vec<DirectoryId> {
 }
 
 impl ControllerHandler for BrokerHeartbeatRequest {
+    fn sender(&self, _: i16) -> Option<i32> {
+        Some(self.broker_id)
+    }
+
     async fn answer(&self, call: &ControllerCall) -> Result<BrokerHeartbeatResponse, ApiError> {
         let heartbeat = Heartbeat {
             epoch: BrokerEpoch(self.broker_epoch),
@@ -158,6 +166,10 @@ impl ControllerHandler for BrokerHeartbeatRequest {
 }
 
 impl ControllerHandler for AllocateProducerIdsRequest {
+    fn sender(&self, _: i16) -> Option<i32> {
+        Some(self.broker_id)
+    }
+
     async fn answer(&self, call: &ControllerCall) -> Result<AllocateProducerIdsResponse, ApiError> {
         let (broker, epoch) = (BrokerId(self.broker_id), BrokerEpoch(self.broker_epoch));
         match call.ask(Request::AllocateProducerIds(broker, epoch)).await? {

@@ -19,7 +19,7 @@ use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::text::Str;
 
-use crate::authorization::Access;
+use crate::authorization::{Access, audit_denial};
 use crate::controller::access::Committed;
 use crate::limits::{Limit, LogLimit};
 use crate::quotas::controller::ControllerLimits;
@@ -83,6 +83,7 @@ pub(super) struct ControllerCall {
     pub(super) client_id: Str,
     /// The other end of the connection.
     pub(super) peer: SocketAddr,
+    pub(super) peer_principal: Principal,
     /// The client's principal and address; those in the envelope for a forwarded request.
     pub(super) principal: Principal,
     pub(super) address: IpAddr,
@@ -114,8 +115,18 @@ impl ControllerCall {
         ) {
             return Ok(());
         }
-        self.quorum.committed().check_loaded(policy, &self.principal)?;
+        self.quorum.committed().check_loaded(policy, (&self.principal, self.address), self.api)?;
         self.access().check_controller_request()
+    }
+
+    /// Checks the node id under which the request was sent; a negative one names no node. The
+    /// principal of the connection counts, since a broker can put any into an envelope.
+    pub(super) fn authorize_node(&self, node: Option<i32>) -> Result<(), ApiError> {
+        let Some(node @ 0..) = node else { return Ok(()) };
+        self.config.security.nodes.check(&self.peer_principal, node).map_err(|why| {
+            audit_denial((&self.peer_principal, self.peer.ip()), self.api, &why);
+            ErrorCode::ClusterAuthorizationFailed.into()
+        })
     }
 
     /// Asks the controller. An admin change takes effect even if the peer closes the connection, so
@@ -183,6 +194,11 @@ pub(super) trait ControllerHandler: corelog_wire::api::Request {
         &self,
         call: &ControllerCall,
     ) -> impl Future<Output = Result<Self::Response, ApiError>> + Send;
+
+    /// The node id that the sender claims as its own, if the API has one.
+    fn sender(&self, _version: i16) -> Option<i32> {
+        None
+    }
 
     /// The response that refuses the whole request.
     fn refusal(self, error: ApiError) -> Self::Response;

@@ -73,7 +73,9 @@ impl<R: ControllerHandler + Sync> Dispatch for R {
             let Exchange { call, correlation_id, log } = exchange;
             let request: R = decode(&mut body, call.version)?;
             let excess = check_elements(R::API, body.spent().elements)?;
-            let result = match (call.authorize(), excess) {
+            let sender = request.sender(call.version);
+            let authorized = call.authorize().and_then(|()| call.authorize_node(sender));
+            let result = match (authorized, excess) {
                 (Err(denial), _) => Err(denial),
                 (Ok(()), Some(why)) => {
                     Err(call.refuse(Limit::RequestElements, ErrorCode::PolicyViolation, why))

@@ -18,13 +18,11 @@ use corelog_wire::messages::shared::{LeaderIdAndEpoch, NodeEndpoint};
 use corelog_wire::uuid::Uuid;
 
 use crate::controller::call::{ControllerCall, ControllerHandler};
+use crate::replica_id;
 use crate::translate::ApiError;
 use crate::translate::controller::peer_code;
 
 const METADATA: Uuid = Uuid(TopicId::METADATA.0);
-
-/// The first version of Fetch that has the replica's id in `replica_state` (KIP-903).
-const REPLICA_STATE_FROM: i16 = 15;
 
 /// The first version of Fetch whose refusal is not repeated for each partition.
 const ONLY_TOP_LEVEL_FROM: i16 = 13;
@@ -33,6 +31,10 @@ const ONLY_TOP_LEVEL_FROM: i16 = 13;
 const MAX_BYTES: i32 = 8 << 20;
 
 impl ControllerHandler for FetchRequest {
+    fn sender(&self, version: i16) -> Option<i32> {
+        Some(replica_id::of_fetch(version, self))
+    }
+
     async fn answer(&self, call: &ControllerCall) -> Result<FetchResponse, ApiError> {
         call.check_cluster_id(self.cluster_id.as_deref())?;
         let topic = only(&self.topics)?;
@@ -47,10 +49,7 @@ impl ControllerHandler for FetchRequest {
             let status = call.status().await?;
             return Ok(fetched(call, &status.leader, Err(PeerError::InvalidRequest)));
         }
-        let replica = match call.version >= REPLICA_STATE_FROM {
-            true => self.replica_state.replica_id,
-            false => self.replica_id,
-        };
+        let replica = replica_id::of_fetch(call.version, self);
         let fetch = MetadataFetch {
             epoch: LeaderEpoch(part.current_leader_epoch),
             offset: Offset(part.fetch_offset),
@@ -134,6 +133,10 @@ fn fetched(
 }
 
 impl ControllerHandler for FetchSnapshotRequest {
+    fn sender(&self, _: i16) -> Option<i32> {
+        Some(self.replica_id)
+    }
+
     async fn answer(&self, call: &ControllerCall) -> Result<FetchSnapshotResponse, ApiError> {
         call.check_cluster_id(self.cluster_id.as_deref())?;
         let topic = only(&self.topics)?;

@@ -39,6 +39,7 @@ pub use call::{Pending, Quorum};
 use dispatch::{Exchange, Failure, dispatch, encode};
 use refusal_log::RefusalLog;
 
+use crate::authorization::audit_denial;
 use crate::quotas::controller::ControllerLimits;
 
 /// The Kafka front of a controller.
@@ -77,6 +78,20 @@ impl ControllerService {
         Ok(())
     }
 
+    /// Checks that a peer may send a request of the quorum under a node id.
+    ///
+    /// # Errors
+    /// The cause.
+    pub fn authorize_node(
+        &self,
+        peer: SocketAddr,
+        principal: &Principal,
+        node: i32,
+    ) -> Result<(), String> {
+        let checked = self.config.security.nodes.check(principal, node);
+        checked.inspect_err(|why| audit_denial((principal, peer.ip()), ApiKey::Vote, why))
+    }
+
     /// The response to a request on the listener at this position. Neither frame has its length.
     /// When `closed` completes, the request is cancelled, unless it has begun a change that the
     /// audit log must report.
@@ -106,6 +121,7 @@ impl ControllerService {
             version: header.version,
             client_id: header.client_id,
             peer,
+            peer_principal: principal.clone(),
             principal,
             address: peer.ip(),
             is_forwarded: false,

@@ -26,6 +26,10 @@ pub(super) fn partition(topic: Uuid, index: i32) -> TopicPartition {
 }
 
 impl ControllerHandler for AlterPartitionRequest {
+    fn sender(&self, _: i16) -> Option<i32> {
+        Some(self.broker_id)
+    }
+
     async fn answer(&self, call: &ControllerCall) -> Result<AlterPartitionResponse, ApiError> {
         let mut changes = Vec::new();
         for topic in &self.topics {
@@ -91,6 +95,10 @@ fn changed(index: i32, result: Result<CommittedIsr, PeerError>) -> alter::Partit
 }
 
 impl ControllerHandler for AssignReplicasToDirsRequest {
+    fn sender(&self, _: i16) -> Option<i32> {
+        Some(self.broker_id)
+    }
+
     async fn answer(&self, call: &ControllerCall) -> Result<Self::Response, ApiError> {
         let mut replicas = Vec::new();
         for directory in &self.directories {

@@ -11,7 +11,7 @@
 //! ```
 //!
 //! A peer without rights cannot have a third node prove for it, since that node authorizes the
-//! challenge too.
+//! challenge too. The principal of the proof decides under which node ids the peer may respond.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -19,10 +19,13 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use bytes::Bytes;
+use corelog_core::metadata::record::BrokerId;
+use corelog_security::nodes::NodePrincipals;
+use corelog_security::principal::Principal;
 
 use super::random::random;
 use super::stream::denied;
-use crate::message::{Challenge, Message, Nonce, Reply};
+use crate::message::{Challenge, Message, Nonce, Reply, named_nonce};
 use crate::options::Options;
 use crate::platform::lock;
 
@@ -33,8 +36,22 @@ pub(super) const CHALLENGE_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) struct Challenger {
     /// Each challenge is this one with its own nonce.
     template: Challenge,
-    /// The nonce of each [`Pending`], and whether it has returned.
-    nonces: Mutex<BTreeMap<Nonce, bool>>,
+    /// The nonce of each [`Pending`], and the principal that has returned it.
+    nonces: Mutex<BTreeMap<Nonce, Option<Principal>>>,
+    nodes: NodePrincipals,
+}
+
+/// A peer that has passed a challenge.
+pub(super) struct Proven {
+    principal: Principal,
+    nodes: NodePrincipals,
+}
+
+impl Proven {
+    /// Checks that the peer may be the node that a request is for, or that a response names.
+    pub(super) fn check(&self, node: Option<BrokerId>) -> io::Result<()> {
+        node.map_or(Ok(()), |node| self.nodes.check(&self.principal, node.0).map_err(denied))
+    }
 }
 
 /// A challenge in progress. Dropping it forgets the nonce.
@@ -44,24 +61,24 @@ pub(super) struct Pending<'a> {
 }
 
 impl Challenger {
-    pub(super) fn new(options: &Options) -> Challenger {
+    pub(super) fn new(options: &Options, nodes: NodePrincipals) -> Challenger {
         let (node, endpoints) = (options.node, options.endpoints.clone());
         let template = Challenge { nonce: [0; 16], node, endpoints, listed: options.listed(node) };
-        Challenger { template, nonces: Mutex::default() }
+        Challenger { template, nonces: Mutex::default(), nodes }
     }
 
     pub(super) fn begin(&self) -> Pending<'_> {
-        let nonce = random();
-        let earlier = lock(&self.nonces).insert(nonce, false);
+        let nonce = named_nonce(random(), self.template.node);
+        let earlier = lock(&self.nonces).insert(nonce, None);
         assert!(earlier.is_none(), "random nonces differ");
         Pending { challenger: self, nonce }
     }
 
     /// Takes the proof of an authorized peer. Returns whether its nonce is awaited.
-    pub(super) fn accept(&self, nonce: Nonce) -> bool {
+    pub(super) fn accept(&self, nonce: Nonce, principal: &Principal) -> bool {
         let mut nonces = lock(&self.nonces);
-        let Some(has_returned) = nonces.get_mut(&nonce) else { return false };
-        *has_returned = true;
+        let Some(prover) = nonces.get_mut(&nonce) else { return false };
+        *prover = Some(principal.clone());
         true
     }
 }
@@ -73,9 +90,9 @@ impl Pending<'_> {
     }
 
     /// Only the proof counts. The response just explains a missing one.
-    pub(super) fn check(&self, response: Bytes) -> io::Result<()> {
-        if lock(&self.challenger.nonces).get(&self.nonce) == Some(&true) {
-            return Ok(());
+    pub(super) fn check(&self, response: Bytes) -> io::Result<Proven> {
+        if let Some(Some(principal)) = lock(&self.challenger.nonces).get(&self.nonce).cloned() {
+            return Ok(Proven { principal, nodes: self.challenger.nodes.clone() });
         }
         let why = match Reply::of_frame(response, 0) {
             Ok(Reply::Refused(why)) => why.replace(char::is_control, " "),

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::io::ConnectionId;
 use corelog_security::principal::Principal;
 use corelog_security::sasl::Credentials;
@@ -29,6 +30,12 @@ pub trait Front: Send + Sync {
     /// # Errors
     /// The cause and the remedy, for the logs of both nodes.
     fn authorize_voter(&self, peer: &Peer) -> Result<(), String>;
+
+    /// Checks that a peer may send such a request under this node id.
+    ///
+    /// # Errors
+    /// The cause, for the logs of both nodes.
+    fn authorize_node(&self, peer: &Peer, node: BrokerId) -> Result<(), String>;
 
     /// The current SCRAM credentials and delegation tokens.
     fn credentials(&self) -> Box<dyn Credentials>;

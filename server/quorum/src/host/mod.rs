@@ -263,7 +263,8 @@ pub fn start(
         runtime: worker.runtime.clone(),
     });
     let (metadata, has_sasl) = (Arc::<Mutex<Metadata>>::default(), security.has_sasl_listener());
-    let challenger = security.has_authorizer.then(|| Challenger::new(&options));
+    let challenger =
+        security.has_authorizer.then(|| Challenger::new(&options, security.nodes.clone()));
     let connector = Arc::new(Connector::new(identity, challenger));
     let system = Arc::new(System {
         quorum: quorum.runtime.clone(),

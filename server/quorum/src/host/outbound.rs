@@ -22,10 +22,10 @@ use tokio::time::{sleep, timeout};
 use tokio_rustls::{TlsConnector, TlsStream};
 
 use super::attempts::Attempts;
-use super::challenge::{CHALLENGE_TIMEOUT, Challenger};
+use super::challenge::{CHALLENGE_TIMEOUT, Challenger, Proven};
 use super::sockets::{Resolver, other};
 use super::stream::{SAME_PROTOCOL, Stream, call, denied, tls_failure};
-use crate::message::Reply;
+use crate::message::{Envelope, Reply};
 use crate::platform::{Boxed, Connection, Exchange, NetworkError, lock};
 
 /// The logins in progress at one address, its challenges, and its idle connections.
@@ -83,8 +83,8 @@ struct Session {
     watch: RevocationWatch,
     /// When it must authenticate again (KIP-368).
     renewal: Option<Instant>,
-    /// Whether its peer has passed a challenge.
-    is_proven: bool,
+    /// Its peer, once that has passed a challenge.
+    proven: Option<Proven>,
 }
 
 /// A connection that this node has opened.
@@ -137,7 +137,7 @@ impl Connector {
             return challenge.await.map_err(other)?;
         }
         let mut outbound = self.open(address).await?;
-        if outbound.session.as_ref().is_some_and(|session| session.is_proven) {
+        if outbound.session.as_ref().is_some_and(|session| session.proven.is_some()) {
             return Ok(outbound);
         }
         let turn = target.challenges.turn().await;
@@ -161,7 +161,7 @@ impl Connector {
         let Some(identity) = self.identity.clone() else {
             let stream: Stream = Box::new(self.resolver.connect(address).await?);
             let watch = RevocationWatch::default();
-            let session = Session { stream, watch, renewal: None, is_proven: false };
+            let session = Session { stream, watch, renewal: None, proven: None };
             return Ok(Outbound::new(target, session));
         };
         if let Some(login) = target.logins.take_over() {
@@ -194,7 +194,7 @@ impl Identity {
             }
         };
         let renewal = self.log_in(&mut stream, host).await?;
-        Ok(Session { stream, watch, renewal, is_proven: false })
+        Ok(Session { stream, watch, renewal, proven: None })
     }
 
     /// Returns the time of the next login, if the session has an end.
@@ -225,7 +225,9 @@ impl Target {
     /// The latest idle connection of this kind that its peer has not closed.
     fn take_idle(&self, is_proven: bool) -> Option<Session> {
         let mut idle = lock(&self.idle);
-        while let Some(at) = idle.iter().rposition(|(_, session)| session.is_proven == is_proven) {
+        while let Some(at) =
+            idle.iter().rposition(|(_, session)| session.proven.is_some() == is_proven)
+        {
             let (_, mut session) = idle.remove(at).expect("it was just found");
             if session.stream.read(&mut [0]).now_or_never().is_none() {
                 return Some(session);
@@ -236,7 +238,7 @@ impl Target {
 
     /// Keeps a connection for the next request, if it has cost a login or a challenge.
     fn keep(self: &Arc<Self>, session: Session) {
-        let is_costly = self.identity.is_some() || session.is_proven;
+        let is_costly = self.identity.is_some() || session.proven.is_some();
         let Some(keeper) = self.keeper.as_ref().filter(|_| is_costly) else { return };
         let mut idle = lock(&self.idle);
         if idle.len() == PER_ADDRESS {
@@ -262,7 +264,13 @@ impl Target {
         {
             session.renewal = identity.log_in(&mut session.stream, &self.address.host).await?;
         }
+        if let Some(peer) = &session.proven {
+            peer.check(Envelope::peek(frame.clone()).map(|envelope| envelope.to.0.node))?;
+        }
         let response = call(&mut session.stream, frame).await?;
+        if let Some(peer) = &session.proven {
+            peer.check(Reply::sender(&response))?;
+        }
         match Reply::denial(&response) {
             Some(why) => Err(denied(why)),
             None => Ok((session, response)),
@@ -299,8 +307,9 @@ impl Outbound {
         let pending = challenger.begin();
         let response = timeout(CHALLENGE_TIMEOUT, self.call(pending.frame())).await;
         let late = || format!("no response to a challenge in {} s", CHALLENGE_TIMEOUT.as_secs());
-        pending.check(response.map_err(|_| io::Error::other(late()))??)?;
-        self.session.as_mut().expect("a call that succeeds keeps its session").is_proven = true;
+        let proven = pending.check(response.map_err(|_| io::Error::other(late()))??)?;
+        self.session.as_mut().expect("a call that succeeds keeps its session").proven =
+            Some(proven);
         Ok(())
     }
 

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use corelog_security::endpoint::{ClientSecurity, ListenerSecurity};
+use corelog_security::nodes::NodePrincipals;
 use corelog_security::protocol::SecurityProtocol;
 
 /// How a controller authenticates its peers and itself. The default is PLAINTEXT.
@@ -14,6 +15,8 @@ pub struct Security {
     pub client: ClientSecurity,
     /// Whether requests are authorized, which needs the committed metadata.
     pub has_authorizer: bool,
+    /// The principals that may respond under each node id.
+    pub nodes: NodePrincipals,
     /// The time for TLS and SASL together.
     pub authentication_timeout: Duration,
     /// The time before the response to a failed login.

@@ -46,7 +46,7 @@ impl Drop for Abandoned {
 }
 
 /// Echoes a frame, except that it fails at "fail", never answers "wait", and answers "who" with the
-/// principal. Every principal but `User:stranger` may vote.
+/// principal. Every principal but `User:stranger` may vote, under any node id but 66.
 struct Echo(mpsc::Sender<()>);
 
 impl Front for Echo {
@@ -74,6 +74,10 @@ impl Front for Echo {
     fn authorize_voter(&self, peer: &Peer) -> Result<(), String> {
         let is_stranger = peer.principal.name().ends_with("stranger");
         if is_stranger { Err("it is a stranger".to_owned()) } else { Ok(()) }
+    }
+
+    fn authorize_node(&self, _: &Peer, node: BrokerId) -> Result<(), String> {
+        if node.0 == 66 { Err("it is not node 66".to_owned()) } else { Ok(()) }
     }
 
     fn credentials(&self) -> Box<dyn Credentials> {

@@ -1,5 +1,7 @@
 //! Security between the nodes of a cluster.
 
+mod node_ids;
+
 use std::fs::{self, File};
 use std::path::PathBuf;
 use std::process::{Child, Output, Stdio};
@@ -42,6 +44,7 @@ use crate::transactions::numbered;
 const CONTROLLER: u16 = 100;
 const SECOND: u16 = 200;
 const COMBINED: &str = "broker,controller";
+const NOT_LOADED: &str = "reason=\"the ACLs are not loaded yet";
 const AUTHORIZER: &str = "\
     authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
     super.users=User:node;User:admin";
@@ -454,6 +457,10 @@ fn a_controllers_http_listener_takes_no_acls_from_an_old_snapshot() {
     let alone = nodes.launch(1);
     alone.logs("waiting for a leader of the quorum, without");
     assert_eq!(["alice", ADMIN].map(status), [503, 200]);
+    alone.logs(&format!("resource=\"kafka-cluster\" {NOT_LOADED}"));
+    let alice = nodes.site.client(Ssl, "alice");
+    nodes.call(&alice, CONTROLLER + 1, &BrokerRegistrationRequest::default());
+    alone.logs(&format!("api=BrokerRegistration {NOT_LOADED}"));
     let _other = nodes.launch(2);
     until("the ACLs", || (status("alice") == 200).then_some(()));
 }
@@ -530,6 +537,8 @@ fn a_node_with_a_wrong_certificate_or_without_cluster_action_cannot_vote_or_regi
         second.logs(of_second);
         if name == "stranger" {
             first.logs("User:stranger is not a super user");
+            first.logs(&format!("api=Vote {NOT_LOADED}"));
+            assert!(!first.log().contains("the resource has no ACL"), "{}", first.log());
         }
         assert!(!first.log().contains("formed the controller quorum"), "{}", first.log());
         assert!(!second.log().contains("joined the controller quorum"), "{}", second.log());

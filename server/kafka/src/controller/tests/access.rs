@@ -3,9 +3,16 @@
 use corelog_core::acl::{Acl, CLUSTER, Operation, PatternType, Permission, ResourceType};
 use corelog_core::metadata::image::acl_record;
 use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::allocate_producer_ids::{
+    AllocateProducerIdsRequest, AllocateProducerIdsResponse,
+};
+use corelog_wire::messages::alter_partition::AlterPartitionRequest;
 use corelog_wire::messages::api_versions::ApiVersionsRequest;
+use corelog_wire::messages::assign_replicas_to_dirs::AssignReplicasToDirsRequest;
 use corelog_wire::messages::broker_heartbeat::BrokerHeartbeatRequest;
-use corelog_wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
+use corelog_wire::messages::broker_registration::BrokerRegistrationRequest;
+use corelog_wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic, ReplicaState};
+use corelog_wire::messages::fetch_snapshot::FetchSnapshotRequest;
 use corelog_wire::messages::unregister_broker::{
     UnregisterBrokerRequest, UnregisterBrokerResponse,
 };
@@ -136,5 +143,42 @@ fn only_an_audited_change_outlasts_its_connection() {
         // The controller then drops the change if it is still waiting.
         let told = front.quorum.disconnected.lock().unwrap().len();
         assert_eq!((response.is_ok(), told), (finishes, usize::from(finishes)));
+    }
+}
+
+#[test]
+fn every_request_under_a_node_id_needs_the_principal_of_that_node() {
+    let settings = format!("{AUTHORIZER}\nnode.principals=0-6=User:other;7=User:root");
+    let decide = Box::new(|_: &Request| Err(PeerError::BrokerIdNotRegistered.into()));
+    let mut front = Front::configured(&settings, Some("cluster"), decide);
+    front.quorum.committed.lock().unwrap().is_loaded = true;
+    front.principal = Principal::user("root");
+    macro_rules! code {
+        ($version:literal, $request:ident, $field:ident: $value:expr) => {
+            front.call($version, &$request { $field: $value, ..Default::default() }).error_code
+        };
+    }
+    for (id, is_denied) in [(6, true), (8, true), (7, false)] {
+        let forwarded = AllocateProducerIdsRequest { broker_id: id, ..Default::default() };
+        let envelope = EnvelopeRequest {
+            request_data: frame(0, 8, &forwarded),
+            request_principal: Some(encode_principal(&Principal::user("other"))),
+            client_host_address: vec![10, 0, 0, 1].into(),
+        };
+        let inner = front.call(0, &envelope).response_data.unwrap();
+        let state = ReplicaState { replica_id: id, replica_epoch: 1 };
+        let codes = [
+            code!(3, BrokerRegistrationRequest, broker_id: id),
+            code!(1, BrokerHeartbeatRequest, broker_id: id),
+            code!(0, AllocateProducerIdsRequest, broker_id: id),
+            code!(3, AlterPartitionRequest, broker_id: id),
+            code!(0, AssignReplicasToDirsRequest, broker_id: id),
+            code!(13, FetchRequest, replica_id: id),
+            code!(17, FetchRequest, replica_state: state),
+            code!(0, FetchSnapshotRequest, replica_id: id),
+            decode_response::<AllocateProducerIdsResponse>(inner, 0).unwrap().1.error_code,
+        ];
+        assert!(codes.iter().all(|code| (*code == Denied) == is_denied), "{id}: {codes:?}");
+        assert_eq!(front.received().is_empty(), is_denied);
     }
 }

@@ -16,7 +16,7 @@ use crate::host::admission::Eviction;
 use crate::host::front::Peer;
 use crate::host::stream::{SAME_PROTOCOL, Stream, TLS_HANDSHAKE, write_frame};
 use crate::host::system::wall;
-use crate::message::{API_KEY, Challenge, MAX_REQUEST_BYTES, Reply};
+use crate::message::{API_KEY, Challenge, MAX_REQUEST_BYTES, Message, Reply};
 
 impl Server {
     /// Whether a request with these first bytes gets its connection a voter's slot. A challenge
@@ -148,9 +148,8 @@ impl Inbound<'_> {
         timeout(FRAME_TIMEOUT, self.fill(prefix)).await.map_err(too_slow)??;
         let is_private = self.buffer[..prefix].starts_with(&API_KEY.to_be_bytes());
         if is_private && let Err(why) = self.server.service.authorize_voter(&self.peer) {
-            let denial = Reply::deny(Bytes::copy_from_slice(&self.buffer[..prefix]), &why);
-            drop(timeout(FRAME_TIMEOUT, write_frame(&mut self.stream, denial)).await);
-            return Err(End::Refused(Cause::Authorization, why));
+            let request = Bytes::copy_from_slice(&self.buffer[..prefix]);
+            return Err(self.deny(request, why).await);
         }
         if is_private
             && !self.is_voter
@@ -200,6 +199,11 @@ impl Inbound<'_> {
             Route::Authenticate => return self.sasl_step(frame).await,
             Route::Serve if head.is_private => {
                 let (server, peer) = (self.server, self.peer.clone());
+                if let Some(node) = Message::sender(&frame)
+                    && let Err(why) = server.service.authorize_node(&peer, node)
+                {
+                    return Err(self.deny(frame, why).await);
+                }
                 tokio::select! {
                     biased;
                     response = server.respond(&peer, frame) => response,
@@ -209,6 +213,12 @@ impl Inbound<'_> {
             Route::Serve => self.call_service(frame).await?,
         };
         self.send(response.ok_or(End::Closed)?).await
+    }
+
+    /// Tells the sender of a request of the quorum why its connection ends.
+    async fn deny(&mut self, request: Bytes, why: String) -> End {
+        drop(self.send(Reply::deny(request, &why)).await);
+        End::Refused(Cause::Authorization, why)
     }
 
     async fn send(&mut self, frame: Bytes) -> Result<(), End> {

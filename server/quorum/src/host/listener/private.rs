@@ -37,7 +37,9 @@ impl Server {
             }
             Ok(Message::Proof(nonce)) => {
                 let reply = match &self.connector.challenger {
-                    Some(challenger) if challenger.accept(nonce) => Reply::Accepted,
+                    Some(challenger) if challenger.accept(nonce, &peer.principal) => {
+                        Reply::Accepted
+                    }
                     _ => Reply::refused("it awaits no such proof"),
                 };
                 return Some(reply.frame(correlation));

@@ -2,14 +2,18 @@
 
 use std::collections::BTreeSet;
 
+use corelog_core::quorum::forming::QuorumId;
+use corelog_security::nodes::NodePrincipals;
+use corelog_security::principal::Principal;
 use corelog_security::tls::authority::Authority;
 use futures_util::FutureExt;
 use tokio::task::JoinHandle;
 
 use super::security::NODE;
 use super::*;
-use crate::message::Challenge;
+use crate::message::{Challenge, Envelope, Rpc, named_nonce};
 use crate::platform::{Connection, NetworkError};
+use crate::types::{NodeId, Vote};
 
 use SecurityProtocol::{Plaintext, SaslPlaintext, Ssl};
 
@@ -103,7 +107,8 @@ fn one_connection_serves_callers_that_give_up_during_its_challenge_or_their_requ
     let cluster = Cluster::new("impatient", 2);
     let listener = stand_in(cluster.addresses[1]);
     let address = cluster.options(1).endpoints.remove(0).1;
-    let connector = Arc::new(Connector::new(None, Some(Challenger::new(&cluster.options(0)))));
+    let challenger = Challenger::new(&cluster.options(0), NodePrincipals::default());
+    let connector = Arc::new(Connector::new(None, Some(challenger)));
     let send = |frame: &'static str| -> JoinHandle<Result<Bytes, NetworkError>> {
         let (connector, address) = (connector.clone(), address.clone());
         cluster.caller.runtime.spawn(async move {
@@ -122,7 +127,7 @@ fn one_connection_serves_callers_that_give_up_during_its_challenge_or_their_requ
     let Ok(Message::Challenge(Challenge { nonce, .. })) = message else { panic!("{message:?}") };
     give_up(first);
     let second = send("second");
-    assert!(connector.challenger.as_ref().unwrap().accept(nonce));
+    assert!(connector.challenger.as_ref().unwrap().accept(nonce, &Principal::anonymous()));
     assert_eq!(exchange(&mut stream, &Reply::Accepted.frame(correlation)).unwrap(), b"second");
 
     give_up(second);
@@ -171,5 +176,54 @@ fn an_anonymous_peer_names_no_address_for_a_sasl_login() {
                 assert!(named.accept().is_err(), "{message:?}");
             }
         }
+    }
+}
+
+fn ballot(from: NodeId, to: NodeId) -> Message {
+    let envelope = Envelope { cluster_id: "c".into(), quorum: QuorumId([1; 16]), from, to };
+    Message::Raft(envelope, Rpc::PreVote(Vote::new(1, from), None))
+}
+
+#[test]
+fn every_request_that_names_its_sender_needs_the_right_to_that_node_id() {
+    let mut cluster = Cluster::new("senders", 2);
+    cluster.start(0);
+    let (node, id): (_, NodeId) = (BrokerId(66), 66.into());
+    let voter = Voter { id: id.0, endpoints: cluster.options(1).endpoints };
+    let challenge = |nonce, node| {
+        let endpoints = voter.endpoints.clone();
+        Message::Challenge(Challenge { nonce, node, endpoints, listed: None })
+    };
+    for (message, words) in [
+        (ballot(id, 1.into()), "not node 66"),
+        (Message::Status(Some((voter.clone(), None))), "not node 66"),
+        (Message::Join(voter.clone(), true), "not node 66"),
+        (challenge([0; 16], node), "not node 66"),
+        (challenge(named_nonce([0; 16], node), BrokerId(7)), "that of another node"),
+    ] {
+        let reply = exchange(&mut cluster.connect(), &message.frame(1)).unwrap();
+        let reply = Reply::of_frame(reply.into(), 1).unwrap();
+        assert!(matches!(&reply, Reply::Refused(why) if why.contains(words)), "{reply:?}");
+    }
+}
+
+#[test]
+fn a_request_goes_only_to_a_peer_with_the_principal_of_its_addressee() {
+    let cluster = Cluster::new("addressees", 2);
+    let listener = stand_in(cluster.addresses[1]);
+    for (prover, is_sent) in [("n3", false), ("n2", true)] {
+        let nodes = NodePrincipals::parse("*=User:n{id}").unwrap();
+        let connector = Connector::new(None, Some(Challenger::new(&cluster.options(0), nodes)));
+        let challenger = connector.challenger.clone().unwrap();
+        let address = cluster.options(1).endpoints.remove(0).1;
+        cluster.caller.runtime.spawn(async move {
+            let mut outbound = connector.connect(&address).await?;
+            outbound.exchange(ballot(1.into(), 2.into()).frame(1)).await
+        });
+        let mut stream = accept(&listener);
+        let (correlation, first) = Message::of_frame(response(&mut stream).unwrap().into());
+        let Ok(Message::Challenge(Challenge { nonce, .. })) = first else { panic!("{first:?}") };
+        assert!(challenger.accept(nonce, &Principal::user(prover)));
+        assert_eq!(exchange(&mut stream, &Reply::Accepted.frame(correlation)).is_some(), is_sent);
     }
 }

@@ -50,6 +50,7 @@ impl Cluster {
             listeners: vec![ListenerSecurity::load(settings).unwrap()],
             client: ClientSecurity::load(settings).unwrap(),
             has_authorizer: true,
+            nodes: Default::default(),
             authentication_timeout: PATIENCE,
             failure_delay: Duration::from_millis(1),
             max_unauthenticated_bytes: MAX_LOGIN_BYTES,

@@ -154,6 +154,7 @@ impl Cluster {
         let state = State { image: three_brokers(), ..State::default() };
         let quorum = Arc::new(FakeQuorum(Mutex::new(state)));
         let call = ControllerCall {
+            peer_principal: Principal::anonymous(),
             config: Arc::new(config(settings)),
             quorum: quorum.clone(),
             connection: ConnectionId(1),
