@@ -84,6 +84,20 @@ impl<R> Pending<R> {
 impl Connection {
     /// Connects to `HOST:PORT`, asks for the versions it serves, and logs in.
     pub fn open(address: &str, options: Options) -> Result<Connection, ClientError> {
+        let Some(sasl) = &options.security.sasl else {
+            return Connection::log_in(address, options);
+        };
+        sasl.try_readings(
+            |reading| {
+                let mut options = options.clone();
+                options.security.sasl = Some(reading.clone());
+                Connection::log_in(address, options)
+            },
+            |error| matches!(error, ClientError::Authentication { .. }),
+        )
+    }
+
+    fn log_in(address: &str, options: Options) -> Result<Connection, ClientError> {
         let mut connection = Connection::start(address, options)?;
         let response = connection.api_versions()?;
         (connection.served, connection.features) = (response.api_keys, response.supported_features);

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::jaas::Module;
 use super::scram::{self, random_nonce};
@@ -15,6 +16,10 @@ use crate::secret::Secret;
 pub struct SaslClient {
     mechanism: Mechanism,
     identity: Identity,
+    /// The same credentials as Java reads them, if they differ.
+    as_java: Option<Arc<SaslClient>>,
+    /// Whether a server has accepted only those.
+    prefers_java: AtomicBool,
 }
 
 enum Identity {
@@ -38,7 +43,34 @@ impl SaslClient {
             Mechanism::Gssapi => Identity::Kerberos(kerberos::Initiator::new(&settings)?),
             _ => password(&settings)?,
         };
-        Ok(SaslClient { mechanism, identity })
+        let client = |identity, as_java| SaslClient {
+            mechanism,
+            identity,
+            as_java,
+            prefers_java: AtomicBool::new(false),
+        };
+        let as_java = as_java_reads(&identity, &settings).map(|it| Arc::new(client(it, None)));
+        Ok(client(identity, as_java))
+    }
+
+    /// Calls `log_in`. After a refusal of credentials that are not ASCII it tries the other
+    /// reading of their file, UTF-8 or Java's Latin-1, and remembers the one that works.
+    ///
+    /// # Errors
+    /// That of the last attempt.
+    pub fn try_readings<T, E>(
+        self: &Arc<Self>,
+        log_in: impl Fn(&Arc<SaslClient>) -> Result<T, E>,
+        is_refusal: impl Fn(&E) -> bool,
+    ) -> Result<T, E> {
+        let Some(as_java) = &self.as_java else { return log_in(self) };
+        let prefers_java = self.prefers_java.load(Ordering::Relaxed);
+        let (first, second) = if prefers_java { (as_java, self) } else { (self, as_java) };
+        match log_in(first) {
+            Err(error) if is_refusal(&error) => log_in(second)
+                .inspect(|_| self.prefers_java.store(!prefers_java, Ordering::Relaxed)),
+            result => result,
+        }
     }
 
     /// The mechanism of its logins.
@@ -79,6 +111,14 @@ impl SaslClient {
     pub fn begin(self: &Arc<Self>, host: &str) -> ClientExchange {
         ClientExchange { client: self.clone(), host: host.to_owned(), state: State::New }
     }
+}
+
+fn as_java_reads(identity: &Identity, settings: &Settings) -> Option<Identity> {
+    let Identity::Password { user, password, is_token } = identity else { return None };
+    let name = settings.as_java_reads(user).expose().to_owned();
+    let secret = settings.as_java_reads(password.expose());
+    let differs = name != *user || secret != *password;
+    differs.then_some(Identity::Password { user: name, password: secret, is_token: *is_token })
 }
 
 /// From librdkafka's settings, or else from a module for passwords, preferably the mechanism's own.

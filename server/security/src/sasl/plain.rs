@@ -10,9 +10,16 @@ use super::{AuthError, Mechanism, ServerStep, quoted};
 use crate::principal::Principal;
 use crate::properties::SettingError;
 
-/// The hash of each user's password, so that a comparison's time does not reveal its length.
+/// The users, each under its name and under Java's reading of that name.
 #[derive(Default)]
-pub(super) struct Users(BTreeMap<String, Digest>);
+pub(super) struct Users(BTreeMap<String, User>);
+
+#[derive(Clone)]
+struct User {
+    name: String,
+    /// Of the password and of Java's reading of it. A comparison's time reveals no length.
+    hashes: [Digest; 2],
+}
 
 impl Users {
     pub(super) fn new(settings: &Settings) -> Result<Users, SettingError> {
@@ -24,8 +31,12 @@ impl Users {
         let mut users = BTreeMap::new();
         let modules = settings.modules.iter().filter(|module| module.class == PLAIN_MODULE);
         for (name, password) in modules.flat_map(|module| module.prefixed("user_")) {
-            let hash = digest(&SHA256, password.expose().as_bytes());
-            users.entry(name.to_owned()).or_insert(hash);
+            let hashes = [password, &settings.as_java_reads(password.expose())]
+                .map(|reading| digest(&SHA256, reading.expose().as_bytes()));
+            users.entry(name.to_owned()).or_insert(User { name: name.to_owned(), hashes });
+        }
+        for user in users.clone().into_values() {
+            users.entry(settings.as_java_reads(&user.name).expose().to_owned()).or_insert(user);
         }
         if users.is_empty() {
             let setting = &settings.source;
@@ -37,9 +48,13 @@ impl Users {
     pub(super) fn check(&self, user: &str, password: &str) -> Result<Principal, AuthError> {
         let given = digest(&SHA256, password.as_bytes());
         let known = self.0.get(user);
-        let is_equal = bool::from(known.unwrap_or(&given).as_ref().ct_eq(given.as_ref()));
+        let hashes = known.map_or([given; 2], |known| known.hashes);
+        let [as_written, as_java] = hashes.map(|hash| hash.as_ref().ct_eq(given.as_ref()));
+        let is_equal = bool::from(as_written | as_java);
         let cause = match known {
-            Some(_) if is_equal && !password.is_empty() => return Ok(Principal::user(user)),
+            Some(User { name, .. }) if is_equal && !password.is_empty() => {
+                return Ok(Principal::user(name.as_str()));
+            }
             Some(_) => "wrong password for user",
             None => "unknown user",
         };

@@ -9,6 +9,7 @@ use super::Mechanism;
 use super::jaas::{self, Module};
 use crate::endpoint::EndpointSettings;
 use crate::properties::{Properties, SettingError};
+use crate::secret::Secret;
 
 const JAAS: &str = "sasl.jaas.config";
 const JAAS_FILE: &str = "java.security.auth.login.config";
@@ -128,6 +129,14 @@ impl Settings {
             Mechanism::ScramSha256 | Mechanism::ScramSha512 => SCRAM_MODULE,
             Mechanism::OauthBearer => OAUTH_MODULE,
             Mechanism::Gssapi => KERBEROS_MODULE,
+        }
+    }
+
+    /// An option's text as Java reads it from a UTF-8 file: as Latin-1, except from a JAAS file.
+    pub(super) fn as_java_reads(&self, text: &str) -> Secret {
+        match self.source == JAAS_FILE {
+            true => text.into(),
+            false => String::from_iter(text.bytes().map(char::from)).into(),
         }
     }
 
