@@ -70,6 +70,9 @@ fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     socket.set_reuseaddr(true)?;
     socket.set_keepalive(true)?;
+    if address.is_ipv6() {
+        rustix::net::sockopt::set_ipv6_v6only(&socket, false)?;
+    }
     socket.bind(address)?;
     socket.listen(BACKLOG)
 }
@@ -78,10 +81,11 @@ async fn accept(listener: TcpListener, router: Router, access: Arc<Access>) {
     let grace = if access.security.tls.is_some() { TLS_GRACE } else { GRACE };
     let mut open = Vec::new();
     loop {
-        let Ok((socket, peer)) = listener.accept().await else {
+        let Ok((socket, mut peer)) = listener.accept().await else {
             sleep(PAUSE).await;
             continue;
         };
+        peer.set_ip(peer.ip().to_canonical());
         make_room(&mut open).await;
         let has_asked = Arc::new(AtomicBool::new(false));
         let connection = Connection {

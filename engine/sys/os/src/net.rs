@@ -74,6 +74,10 @@ fn socket_for(address: SocketAddr) -> io::Result<OwnedFd> {
     };
     let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
     let socket = socket_with(family, SocketType::STREAM, flags, None)?;
+    if address.is_ipv6() {
+        // As in Java, whatever net.ipv6.bindv6only says.
+        sockopt::set_ipv6_v6only(&socket, false)?;
+    }
     sockopt::set_socket_reuseaddr(&socket, true)?;
     Ok(socket)
 }
@@ -223,7 +227,10 @@ pub fn local_address(socket: impl AsFd) -> io::Result<SocketAddr> {
 
 fn internet_address(address: Option<SocketAddrAny>) -> io::Result<SocketAddr> {
     let address = address.ok_or(io::ErrorKind::NotConnected)?;
-    Ok(SocketAddr::try_from(address)?)
+    let mut address = SocketAddr::try_from(address)?;
+    // An IPv6 socket shows an IPv4 peer as ::ffff:a.b.c.d.
+    address.set_ip(address.ip().to_canonical());
+    Ok(address)
 }
 
 #[cfg(test)]

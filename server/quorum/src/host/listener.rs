@@ -79,6 +79,9 @@ pub(super) fn bind(address: SocketAddr) -> Result<TcpListener, QuorumError> {
     let listen = || {
         let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
         socket.set_reuseaddr(true)?;
+        if address.is_ipv6() {
+            rustix::net::sockopt::set_ipv6_v6only(&socket, false)?;
+        }
         socket.bind(address)?;
         socket.listen(1024)
     };
@@ -197,7 +200,8 @@ impl Server {
                 accepted = socket.accept() => accepted,
             };
             match accepted {
-                Ok((stream, address)) => {
+                Ok((stream, mut address)) => {
+                    address.set_ip(address.ip().to_canonical());
                     let connection = ConnectionId(self.connections.fetch_add(1, Ordering::Relaxed));
                     let principal = Principal::anonymous();
                     let peer = Peer { connection, address, listener, principal };
