@@ -24,7 +24,7 @@ RUN groupadd --gid 9092 corelog \
     && install -d -o corelog -g corelog -m 0750 /var/lib/corelog
 # Compose files for Kafka's images mount their volumes here. A new volume gets this owner.
 RUN install -d -o corelog -g corelog -m 0750 /var/lib/kafka /var/lib/kafka/data /bitnami \
-    /bitnami/kafka /kafka /tmp/kraft-combined-logs
+    /bitnami/kafka /bitnami/kafka/data /kafka /tmp/kraft-combined-logs /tmp/kafka-logs
 COPY --from=build /out/ /usr/bin/
 COPY packaging/container.toml /etc/corelog/corelog.toml
 COPY LICENSE /usr/share/doc/corelog/

@@ -7,12 +7,13 @@ import contextlib
 import http.client
 import re
 import signal
+import socket
 import sys
 import time
 from pathlib import Path
 
 import yaml
-from common import DEADLINE, Skipped, consume, produce, run_tests
+from common import DEADLINE, Skipped, consume, produce, run, run_tests
 from runtime import CHECKOUT, Container, Image, Spec, announce, isolate, stop
 from sandbox import wait_until
 
@@ -195,10 +196,7 @@ def bitnami_and_a_sole_voter_each_make_one_cluster():
 
 def bitnami_with_sasl_serves_nobody_without_a_login():
     with foreign("bitnami-sasl") as [node]:
-        node.start()
-        if not node.ready():
-            assert node.process.returncode == 2 and "KAFKA_CLIENT_USERS" in node.log()
-            return
+        start(node)
         command = "corelog topic list --bootstrap n1:9092"
         login = "--security-protocol SASL_PLAINTEXT --sasl-mechanism PLAIN --sasl-user app"
         eventually(node, f"env CORELOG_SASL_PASSWORD=example {command} {login}")
@@ -228,6 +226,33 @@ def listeners_that_are_only_advertised_are_opened():
         produce("host", CORELOG)
 
 
+def every_address_has_both_families_and_ipv4_rules_still_match():
+    environment = {
+        "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://127.0.0.1:9092",
+        "KAFKA_AUTHORIZER_CLASS_NAME": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND": "true",
+        "KAFKA_MAX_CONNECTIONS_PER_IP_OVERRIDES": "192.0.2.1:0",
+    }
+    for option in "bindv6only", "conf/all/disable_ipv6":
+        with created([Spec("n", "n", environment, [])]) as [node]:
+            switch = Path("/proc/sys/net/ipv6", option)
+            if switch.exists():
+                run("nsenter", f"--net=/run/netns/{node.link}", "tee", switch, input="1")
+            start(node)
+            eventually(node, "corelog topic create guarded")
+            acl = "corelog acl add --principal * --operation all --topic guarded"
+            eventually(node, acl)
+            eventually(node, f"{acl} --deny --host 127.0.0.1")
+            assert "guarded" not in eventually(node, "corelog topic list")
+            if switch.exists() and option == "bindv6only":
+                assert "guarded" in eventually(node, "corelog topic list --bootstrap [::1]:9092")
+                assert node.execute("bash", "-c", ": </dev/tcp/::1/9404")[0] == 0
+            socket.create_connection((node.address, 9404), DEADLINE).close()
+            with socket.create_connection((node.address, 9092), DEADLINE) as limited:
+                assert limited.recv(1) == b""
+            assert "::ffff:" not in node.log()
+
+
 TESTS = [
     image_has_its_user_libraries_and_authorities,
     compose_files_serve_the_host_and_other_services_and_keep_their_data,
@@ -237,6 +262,7 @@ TESTS = [
     replicas_under_zookeeper_are_refused,
     confluents_volume_gets_the_records,
     listeners_that_are_only_advertised_are_opened,
+    every_address_has_both_families_and_ipv4_rules_still_match,
 ]
 
 # Process 1 ignores a signal that has no handler. Its exit ends every container.

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
-use corelog_config::load::{CONFIG_FILE_VARIABLE, Flags, load, load_voter};
+use corelog_config::load::{CONFIG_FILE_VARIABLE, Flags, load_to_format, load_voter};
 use corelog_core::id::TopicId;
 use corelog_daemon::{QuorumFlag, VoterFlags};
 use serde::Serialize;
@@ -124,7 +124,7 @@ pub(super) fn run(arguments: FormatArguments) -> Result<ExitCode, Failure> {
     let flags = Flags { set, data_dir, ..Flags::default() };
     let sources = start::read_sources(config.as_deref(), flags);
     let voter = VoterFlags::from(voter);
-    let load = if voter.quorum.is_some() { load_voter } else { load };
+    let load = if voter.quorum.is_some() { load_voter } else { load_to_format };
     let config = match load_resolved(|| load(&sources.clone()?), start::refuse, for_format) {
         Ok(loaded) => loaded.config,
         Err(code) => return Ok(code),

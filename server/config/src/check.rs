@@ -7,7 +7,6 @@ use super::load::Loaded;
 use super::notice::{Detail, Notice};
 use super::origin::Source;
 use super::problem::Rejected;
-use super::security_names as names;
 use super::setting::Setting;
 use super::table;
 
@@ -62,7 +61,7 @@ fn values(loaded: &Loaded) -> Vec<Effective> {
         source: entry.origin.to_string(),
     });
     let of_listeners = loaded.config.settings().written().filter_map(|(name, assigned)| {
-        let value = names::prefixed(name)?.shown(&assigned.value);
+        let value = table::find_prefixed(name)?.shown(&assigned.value);
         Some(Effective { name: name.to_owned(), value, source: assigned.origin.to_string() })
     });
     table::broker()

@@ -15,7 +15,6 @@ use super::fixed::FIXED;
 use super::origin::Source;
 use super::roles;
 use super::rows::core_settings::CoreEntry;
-use super::security_names as names;
 use super::setting::{Scope, Setting, UpdateMode};
 use super::settings::Settings;
 use super::table;
@@ -81,10 +80,11 @@ pub fn describe_broker(config: &Config) -> Vec<ConfigEntry> {
         }
     }
     let fixed = FIXED.iter().filter(|row| !(is_controller && roles::is_for_controllers(row.0)));
+    let fixed = fixed.filter(|row| settings.origin(row.0).source() >= Source::Static);
     entries.extend(fixed.map(|&(name, config_type, value, why)| ConfigEntry {
         name: name.into(),
         value: Some(value.to_owned()),
-        read_only: true,
+        read_only: table::find_dynamic(name).is_none_or(|row| row.change == UpdateMode::AtStart),
         source: Source::Default,
         sensitive: false,
         synonyms: vec![SynonymValue {
@@ -96,17 +96,19 @@ pub fn describe_broker(config: &Config) -> Vec<ConfigEntry> {
         documentation: why.to_owned(),
     }));
     entries.extend(config.layout().entries.iter().map(core_entry));
-    entries.extend(
-        settings.written().filter_map(|(name, it)| listener_entry(settings, name, &it.value)),
-    );
+    entries
+        .extend(settings.written().filter_map(|(name, it)| extra_entry(settings, name, &it.value)));
     entries.sort_by(|one, other| one.name.cmp(&other.name));
     entries
 }
 
-/// A setting with the prefix of a listener. The setting without it is its synonym.
-fn listener_entry(settings: &Settings, name: &str, value: &Value) -> Option<ConfigEntry> {
-    let (setting, name) = (names::prefixed(name)?, Cow::from(name.to_owned()));
-    let own = [Source::DynamicBroker, Source::Static].into_iter().filter_map(|source| {
+/// A setting that is described only while it is set: an ignored dynamic config, or one with the
+/// prefix of a listener, whose synonym is the setting without the prefix.
+fn extra_entry(settings: &Settings, name: &str, value: &Value) -> Option<ConfigEntry> {
+    let setting = table::find_dynamic(name).filter(|_| table::find_broker(name).is_none())?;
+    let name = Cow::from(name.to_owned());
+    let layers = [Source::DynamicBroker, Source::DynamicDefault, Source::Static];
+    let own = layers.into_iter().filter(|_| name != setting.name).filter_map(|source| {
         let value = setting.shown(&settings.at(&name, source)?.value);
         Some(SynonymValue { name: name.clone(), value, source })
     });
@@ -134,6 +136,12 @@ pub fn describe_cluster(config: &Config) -> Vec<ConfigEntry> {
             entries.push(entry(setting, setting.name, Some(&assigned.value), synonyms));
         }
     }
+    entries.extend(settings.written().filter_map(|(name, _)| {
+        let source = Source::DynamicDefault;
+        let mut entry = extra_entry(settings, name, &settings.at(name, source)?.value)?;
+        entry.synonyms.retain(|synonym| synonym.source == source);
+        Some(ConfigEntry { source, ..entry })
+    }));
     entries.sort_by(|one, other| one.name.cmp(&other.name));
     entries
 }

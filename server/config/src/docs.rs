@@ -1,9 +1,11 @@
 //! The table as a page of the documentation, `docs/reference/settings.md`.
 
 use super::fixed::FIXED;
+use super::kafka_environment::JVM_VARIABLES;
 use super::kafka_only;
+use super::rows::ignored_settings::ALTERABLE;
 use super::setting::{Scope, Setting};
-use super::table;
+use super::{container, image_variables, jvm, table};
 
 const INTRODUCTION: &str = "\
 # Settings
@@ -34,7 +36,7 @@ a table or a value in quotes; otherwise as properties. A leading `~` in a path i
 
 In a `KAFKA_*` name, `_` is a dot, `__` an underscore and `___` a hyphen. The variables are read
 like lines of a `server.properties`, and `corelog config check` shows which ones count. Those for
-the JVM (`KAFKA_HEAP_OPTS`), for clients and from Kubernetes are ignored, also with `--strict`.
+clients and from Kubernetes are ignored, also with `--strict`.
 Beside a `KAFKA_*` setting of a broker, `CLUSTER_ID` is `cluster.id` and `KAFKA_LOG4J_ROOT_LOGLEVEL`
 is `log.level`. If no source sets `listeners`, those in `KAFKA_ADVERTISED_LISTENERS` are opened on
 every address. Three kinds of variables are ignored with a warning: an empty one whose setting needs
@@ -45,9 +47,11 @@ if the directory that it would replace has some.
 As in Apache's and Confluent's images, `KAFKA_SSL_KEYSTORE_FILENAME` and
 `KAFKA_SSL_TRUSTSTORE_FILENAME` name stores in `/etc/kafka/secrets`, and
 `KAFKA_SSL_KEYSTORE_CREDENTIALS`, `KAFKA_SSL_KEY_CREDENTIALS` and `KAFKA_SSL_TRUSTSTORE_CREDENTIALS`
-name files there that hold the passwords. Bitnami's `KAFKA_CFG_*` variables are not read: remove
-the `CFG_`. One that is a security setting, or names a protocol with TLS or SASL, prevents the start
-of a node that has TLS, SASL or an authorizer. Any other node starts unsecured, with a warning.
+name files there that hold the passwords. Bitnami's `KAFKA_CFG_X` is read as `KAFKA_X`. If both are
+set, `KAFKA_X` counts, and the two must agree on listeners, controllers and security. With roles or
+listeners in Bitnami's variables, internal topics have one replica by default, as in that image.
+The images' [other variables](#variables-of-kafkas-images) and [JVM options](#jvm-options) are
+listed below.
 
 A `server.properties` may have `config.providers`: variables of Kafka's providers for the
 environment, for files and for directories are filled in. One that cannot be is refused, unless its
@@ -65,8 +69,10 @@ secured listener; on other nodes it is a warning. An unknown authorizer always p
 *At start* settings are read when the broker starts. *Live* ones are Kafka's dynamic configs:
 `kafka-configs.sh --alter --entity-type brokers` sets them with `--entity-default` or
 `--entity-name`. They are in effect when that returns, also for topics that exist, and after a
-restart. *Live per listener* ones need a listener's prefix and `--entity-name`. Any other name is
-refused there, also one that Kafka would store and ignore. Loggers, quotas and features are in
+restart. *Live per listener* ones need a listener's prefix and `--entity-name`. *Live per broker*
+ones need `--entity-name`. Ignored settings can be altered if Kafka allows that. Any other name is
+refused, except as a default of a cluster, whose Java brokers may know it. Loggers,
+quotas and features are in
 `administration.md`.
 ";
 
@@ -105,7 +111,9 @@ const REFUSED: &str = "
 ## Kafka's settings that are refused
 
 The broker does not start with these, because their absence would be missed. A node that is only a
-broker just warns of the two policies, which Apache's controllers apply.
+broker just warns of the two policies, which Apache's controllers apply. A single node with
+`zookeeper.connect` warns that it runs alone. In empty directories it does not start if a
+replication factor or a minimum of in-sync replicas is above 1.
 ";
 
 const DESCRIBED: &str = "
@@ -113,6 +121,24 @@ const DESCRIBED: &str = "
 
 Tools read these of the ignored and the refused ones, so DescribeConfigs has them, read-only, with
 what is true here.
+";
+
+const IMAGES: &str = "
+## Variables of Kafka's images
+
+These count beside a variable that only a broker has. Beside a `KAFKA_CFG_*` variable,
+`KAFKA_CLUSTER_ID` is `cluster.id`, and `X_FILE` names a file with the value of `X`.
+
+| variables | verdict | |
+|---|---|---|
+";
+
+const JVM: &str = "
+## JVM options
+
+A `-D` option that a setting above names is honoured. For any other option the first matching row
+counts, and one without a row is ignored. Variables without `KAFKA_` are read only beside a
+`server.properties` or a broker's `KAFKA_*` variables. The variables, weakest first:
 ";
 
 /// The page.
@@ -138,17 +164,47 @@ pub(super) fn markdown() -> String {
         let names: Vec<String> = group.names().map(code).collect();
         page.push_str(&format!("| {} | {} |\n", names.join(", "), group.why));
     }
+    let alterable = codes(ALTERABLE.iter().map(|row| row.name));
+    page.push_str(&format!("\nThese can be altered, and are described while set: {alterable}.\n"));
     page.push_str(REFUSED);
     page.push_str("\n| name | why |\n|---|---|\n");
     for (name, why) in kafka_only::refused() {
         page.push_str(&format!("| {} | {why} |\n", code(name)));
+    }
+    for (name, values, why) in kafka_only::REFUSED_VALUES {
+        page.push_str(&format!("| `{name}`, if it is {} | {why} |\n", codes(values.split(' '))));
     }
     page.push_str(DESCRIBED);
     page.push_str("\n| name | value | why |\n|---|---|---|\n");
     for (name, _, value, why) in FIXED {
         page.push_str(&format!("| {} | {} | {why} |\n", code(name), shown(Some(value))));
     }
+    page + &images()
+}
+
+fn images() -> String {
+    let mut page = IMAGES.to_owned();
+    for (verdict, why, names) in image_variables::VARIABLES {
+        let (names, verdict) = (codes(names.split(' ')), format!("{verdict:?}").to_lowercase());
+        page.push_str(&format!("| {names} | {verdict} | {why} |\n"));
+    }
+    page.push_str(&format!(
+        "\nIn Corelog's image, a new node without `log.dirs` keeps its data on the first writable \
+         mount among {}. A start warns of such a mount that gets no data. It refuses these files \
+         unless `CORELOG_CONFIG` names one: {}.\n{JVM}{}.\n\n| options | verdict | why |\n\
+         |---|---|---|\n",
+        codes(container::VOLUMES.map(|(point, _)| point)),
+        codes(container::FILES),
+        codes(JVM_VARIABLES),
+    ));
+    for (stops, why, names) in jvm::OPTIONS {
+        page.push_str(&format!("| {} | {} | {why} |\n", codes(names.split(' ')), stops.name()));
+    }
     page
+}
+
+fn codes<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
+    Vec::from_iter(names.into_iter().map(code)).join(", ")
 }
 
 fn broker_line(setting: &Setting) -> String {

@@ -54,7 +54,7 @@ impl Config {
         }
     }
 
-    /// As in Kafka, only the keystore and the truststore of one listener of one broker can change.
+    /// Only one broker's settings can change: a listener's stores, and those without an effect.
     fn parse_security(
         &self,
         row: &'static Setting,
@@ -67,17 +67,16 @@ impl Config {
         let endpoints = all.listeners.iter().chain(&all.controller_listeners);
         let endpoints = endpoints.chain([&all.http, &all.to_controllers]);
         let mut with_tls = endpoints.filter(|one| one.protocol.uses_tls());
-        if row.change != UpdateMode::PerListener {
+        let is_store = row.change == UpdateMode::PerListener;
+        if !is_store && row.change != UpdateMode::PerBroker {
             return Err(Wrong::NotLive(row.name));
-        } else if !with_tls.any(|one| name == names::prefix(&one.listener) + row.name) {
+        } else if is_store && !with_tls.any(|one| name == names::prefix(&one.listener) + row.name) {
             let remedy = format!("name one in lower case: listener.name.LISTENER.{}", row.name);
             return Err(refusal("it names no TLS listener of this broker", &remedy));
         } else if *origin == Origin::DynamicDefault {
             return Err(Wrong::PerBroker(row.name));
         }
-        let raw = Raw::Plain(text.to_owned());
-        row.parse(&raw, Dialect::Digits)
-            .map_err(|invalid| Wrong::bad_value(row, name, &raw, invalid))
+        value(row, name, text)
     }
 
     fn layered(&self, all: &Entries, this: &Entries) -> (Settings, Vec<Problem>) {
@@ -102,7 +101,10 @@ impl Config {
                     {
                         problems.push(Problem { origin, wrong: Wrong::ClusterWide(name) });
                     }
-                    Ok((name, value)) => settings.assign(name, Assigned { value, origin }),
+                    Ok((row, value)) => {
+                        let key = table::find_key(name).map_or(row.into(), |(key, _)| key);
+                        settings.assign(key, Assigned { value, origin });
+                    }
                     Err(wrong) => problems.push(Problem { origin, wrong }),
                 }
             }
@@ -112,7 +114,7 @@ impl Config {
 }
 
 fn parse(settings: &Settings, name: &str, text: &str) -> Result<(&'static str, Value), Wrong> {
-    let setting = table::find_broker(name).ok_or_else(|| unknown(names::redact(name), text))?;
+    let setting = table::find_dynamic(name).ok_or_else(|| unknown(names::redact(name), text))?;
     if setting.change == UpdateMode::AtStart {
         return Err(match setting.effect {
             Effect::Later(why) | Effect::Never(why) => Wrong::Refused { name: name.into(), why },
@@ -122,10 +124,7 @@ fn parse(settings: &Settings, name: &str, text: &str) -> Result<(&'static str, V
     if CLUSTER_WIDE.contains(&name) && !roles::is_in_cluster(settings) {
         return Err(Wrong::Refused { name: name.into(), why: "this is a single node" });
     }
-    let raw = Raw::Plain(text.to_owned());
-    let value = setting
-        .parse(&raw, Dialect::Digits)
-        .map_err(|invalid| Wrong::bad_value(setting, name, &raw, invalid))?;
+    let value = value(setting, name, text)?;
     let buffer = largest_buffer(name, Memory::of(settings).total);
     match value {
         Value::Number(bytes) if buffer.is_some_and(|most| bytes.unsigned_abs() > most) => {
@@ -137,6 +136,14 @@ fn parse(settings: &Settings, name: &str, text: &str) -> Result<(&'static str, V
         }
         value => Ok((setting.name, value)),
     }
+}
+
+fn value(row: &'static Setting, name: &str, text: &str) -> Result<Value, Wrong> {
+    if let Some(why) = kafka_only::refusal(row.name, text) {
+        return Err(Wrong::Refused { name: name.to_owned(), why });
+    }
+    let raw = Raw::Plain(text.to_owned());
+    row.parse(&raw, Dialect::Digits).map_err(|invalid| Wrong::bad_value(row, name, &raw, invalid))
 }
 
 fn unknown(name: String, text: &str) -> Wrong {

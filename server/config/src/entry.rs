@@ -13,3 +13,11 @@ pub(super) struct Entry {
     /// Where it was written.
     pub(super) origin: Origin,
 }
+
+impl Entry {
+    /// The setting `name`, from an environment variable.
+    pub(super) fn of_variable(variable: &str, name: &str, text: &str) -> Entry {
+        let origin = Origin::Environment(variable.to_owned());
+        Entry { name: name.to_owned(), raw: Raw::Plain(text.to_owned()), origin }
+    }
+}

@@ -1,4 +1,4 @@
-//! `KAFKA_*` variables, read as the apache/kafka image reads them.
+//! `KAFKA_*` variables, read as Kafka's container images read them.
 //!
 //! Clients, scripts and Kubernetes use the same prefix, so a variable that may not be meant for the
 //! broker never prevents a start.
@@ -9,26 +9,26 @@ use super::notice::{Detail, Notice};
 use super::origin::Origin;
 use super::security_names as names;
 use super::value::{Dialect, Raw};
-use super::{images, paths, table};
+use super::{bitnami, image_variables, paths, table};
 
 const PREFIX: &str = "KAFKA_";
 const ADVERTISED: &str = "KAFKA_ADVERTISED_LISTENERS";
 const CLUSTER_ID: &str = "CLUSTER_ID";
 const LOG_LEVEL: &str = "KAFKA_LOG4J_ROOT_LOGLEVEL";
 
-/// Variables for Kafka's scripts and its JVM. They are no settings.
-const EXCLUDED: [&str; 11] = [
-    "KAFKA_GC_LOG_OPTS",
+/// The variables whose options reach Kafka's JVM, weakest first.
+pub(super) const JVM_VARIABLES: [&str; 11] = [
+    "JAVA_TOOL_OPTIONS",
+    "JDK_JAVA_OPTIONS",
     "KAFKA_HEAP_OPTS",
-    "KAFKA_HOME",
-    "KAFKA_JMX_HOSTNAME",
-    "KAFKA_JMX_OPTS",
     "KAFKA_JVM_PERFORMANCE_OPTS",
-    "KAFKA_LOG4J_LOGGERS",
+    "KAFKA_GC_LOG_OPTS",
+    "KAFKA_JMX_OPTS",
     "KAFKA_LOG4J_OPTS",
     "KAFKA_OPTS",
-    "KAFKA_TOOLS_LOG4J_LOGLEVEL",
-    "KAFKA_VERSION",
+    "STRIMZI_JAVA_SYSTEM_PROPERTIES",
+    "EXTRA_ARGS",
+    "_JAVA_OPTIONS",
 ];
 
 /// Settings of Corelog alone whose `KAFKA_*` names other programs use for their own purposes.
@@ -52,21 +52,18 @@ pub(super) fn read(environment: &[(String, String)]) -> (Vec<Entry>, Vec<Notice>
     let (mut entries, mut notices) = (Vec::new(), Vec::new());
     let mut for_image = Vec::new();
     for (variable, text) in environment {
-        let entry = |name: &str, text: &str| Entry {
-            name: name.to_owned(),
-            raw: Raw::Plain(text.to_owned()),
-            origin: Origin::Environment(variable.clone()),
-        };
-        match variable.strip_prefix(PREFIX) {
+        let entry = |name: &str, text: &str| Entry::of_variable(variable, name, text);
+        match variable.strip_prefix(bitnami::PREFIX).or(variable.strip_prefix(PREFIX)) {
             _ if variable == CLUSTER_ID => for_image.push(entry("cluster.id", text)),
             _ if variable == LOG_LEVEL => for_image.push(entry("log.level", &text.to_lowercase())),
-            _ if images::handles(variable, text) => {}
-            Some("OPTS") => {
-                entries.extend(java_properties(text).map(|(name, text)| entry(name, text)))
-            }
+            _ if image_variables::verdict(variable).is_some() => {}
+            _ if JVM_VARIABLES.contains(&variable.as_str()) => {}
+            Some("CLUSTER_ID")
+                if bitnami::is_used(environment) && variable == "KAFKA_CLUSTER_ID" => {}
             Some("LISTENERS" | "PROCESS_ROLES") if text.is_empty() => {}
-            Some(rest) if !EXCLUDED.contains(&variable.as_str()) && !is_service_link(rest) => {
-                let entry = entry(&setting_name(rest), text);
+            Some(rest) if !is_service_link(rest) => {
+                let entry =
+                    entry(&bitnami::rename(variable, setting_name(rest), environment), text);
                 match ignored(&entry) {
                     Some(notice) => notices.push(notice),
                     None => entries.push(entry),
@@ -76,7 +73,10 @@ pub(super) fn read(environment: &[(String, String)]) -> (Vec<Entry>, Vec<Notice>
         }
     }
     // Without a broker's own setting beside it, `CLUSTER_ID` is that of some other cluster.
-    if entries.iter().any(|entry| is_only_of_brokers(&entry.name)) {
+    let brokers = || entries.iter().filter(|entry| is_only_of_brokers(&entry.name));
+    if brokers().next().is_some() {
+        // Bitnami's image has other names for these.
+        for_image.retain(|_| brokers().any(|entry| !bitnami::is_origin(&entry.origin)));
         for entry in for_image {
             match invalid(&entry) {
                 Some(notice) => notices.push(notice),
@@ -89,6 +89,11 @@ pub(super) fn read(environment: &[(String, String)]) -> (Vec<Entry>, Vec<Notice>
         notices.extend(shared.map(|entry| Notice::warning(entry.origin, &entry.name, why.clone())));
     }
     (entries, notices)
+}
+
+/// Whether the entries of an environment are meant for a broker.
+pub(super) fn is_of_broker(entries: &[Entry]) -> bool {
+    entries.iter().any(|entry| is_only_of_brokers(&entry.name) || entry.name == "zookeeper.connect")
 }
 
 /// The warning for `listeners` that come from `default_listeners`.
@@ -121,14 +126,15 @@ fn is_of_client(variable: &str) -> bool {
 
 /// The image's default of `listeners`: the advertised ones, on every address.
 pub(super) fn default_listeners(entries: &[Entry]) -> Option<Entry> {
-    let advertised = entries.iter().find(|entry| entry.name == "advertised.listeners")?;
+    let origin = Origin::Environment(ADVERTISED.to_owned());
+    let advertised = entries.iter().find(|entry| entry.origin == origin)?;
     let on_every_address = |listener: &str| {
         let ((name, _), (_, port)) = (listener.split_once("://")?, listener.rsplit_once(':')?);
         Some(format!("{name}://0.0.0.0:{port}"))
     };
     let listeners: Vec<String> =
         advertised.raw.to_string().split(',').map(on_every_address).collect::<Option<_>>()?;
-    let (raw, origin) = (Raw::Plain(listeners.join(",")), advertised.origin.clone());
+    let raw = Raw::Plain(listeners.join(","));
     Some(Entry { name: "listeners".to_owned(), raw, origin })
 }
 
@@ -139,7 +145,7 @@ fn setting_name(rest: &str) -> String {
 
 /// The name of a listener's own setting, from a variable without its prefix.
 pub(super) fn prefixed(rest: &str) -> Option<String> {
-    Some(setting_name(rest)).filter(|name| names::prefixed(name).is_some())
+    Some(setting_name(rest)).filter(|name| table::find_prefixed(name).is_some())
 }
 
 /// The settings among the `-D` options of a JVM. It also takes a JAAS file as a URL, and after a

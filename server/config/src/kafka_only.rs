@@ -4,6 +4,8 @@
 
 use std::sync::LazyLock;
 
+use super::patterns::is_among;
+
 /// What happens with a setting that only Kafka has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Unsupported {
@@ -51,7 +53,8 @@ pub(super) const IGNORED: &[Ignored] = &[
     Ignored {
         why: "each core runs one thread, `cores` says which",
         names: "num.replica.alter.log.dirs.threads group.coordinator.threads \
-                group.coordinator.background.threads share.coordinator.threads",
+                group.coordinator.background.threads share.coordinator.threads \
+                group.consumer.assignor.offload.enable",
     },
     Ignored {
         why: "the kernel sizes socket buffers by itself",
@@ -92,20 +95,11 @@ pub(super) const IGNORED: &[Ignored] = &[
         why: "patterns are looked up as soon as there are other topics",
         names: "group.consumer.regex.refresh.interval.ms",
     },
-    Ignored {
-        why: "streams groups are not served",
-        names: "group.streams.session.timeout.ms \
-                group.streams.min.session.timeout.ms group.streams.max.session.timeout.ms \
-                group.streams.heartbeat.interval.ms group.streams.min.heartbeat.interval.ms \
-                group.streams.max.heartbeat.interval.ms group.streams.max.size \
-                group.streams.num.standby.replicas group.streams.max.standby.replicas \
-                group.streams.initial.rebalance.delay.ms group.streams.assignment.interval.ms \
-                group.streams.min.assignment.interval.ms \
-                group.streams.max.assignment.interval.ms",
-    },
+    Ignored { why: "streams groups are not served", names: "group.streams." },
     Ignored {
         why: "there are no share groups yet",
-        names: "group.share. share.coordinator.state.topic.num.partitions \
+        names: "group.share. errors.deadletterqueue. \
+                share.coordinator.state.topic.num.partitions \
                 share.coordinator.state.topic.replication.factor \
                 share.coordinator.state.topic.min.isr \
                 share.coordinator.state.topic.segment.bytes \
@@ -135,7 +129,7 @@ pub(super) const IGNORED: &[Ignored] = &[
         names: "transaction.two.phase.commit.enable",
     },
     Ignored {
-        why: "there is no tiered storage",
+        why: "there is no tiered storage, and a topic that asks for it is refused",
         names: "remote.log.storage.system.enable remote.log.storage.manager.class.name \
                 remote.log.storage.manager.class.path remote.log.storage.manager.impl.prefix \
                 remote.log.metadata.manager.class.name remote.log.metadata.manager.class.path \
@@ -194,14 +188,14 @@ pub(super) const IGNORED: &[Ignored] = &[
         why: "it is for a plug-in, or for another distribution of Kafka",
         names: "confluent. strimzi. cruise.control. kafka.timeline. kafka.ganglia. \
                 kafka.graphite. external.kafka. prometheus.metrics.reporter. \
-                client.quota.callback.static.",
+                client.quota.callback.static. enable.fips",
     },
     Ignored {
-        why: "only a `server.properties` has providers, and all that it names may be read",
+        why: "only the node's own file and variables use providers, and all they name may be read",
         names: "config.providers config.providers.",
     },
     Ignored {
-        why: "a listener has only its own settings of TLS and SASL, and the broker's limits",
+        why: "a listener's own settings are those of TLS and SASL, and two limits of connections",
         names: "listener.name.",
     },
     Ignored {
@@ -230,27 +224,32 @@ const REPLACED: [(&str, &str); 10] = [
 ];
 
 /// Settings whose effect would be missed.
-const REFUSED: [(&str, &str); 3] = [
+const REFUSED: [(&str, &str); 6] = [
     ("create.topic.policy.class.name", "no Java class is loaded to check new topics"),
     ("alter.config.policy.class.name", "no Java class is loaded to check changed settings"),
     ("client.quota.callback.class", "no Java class is loaded to limit clients"),
+    ("broker.interceptor.class", "no Java class is loaded to intercept requests"),
+    ("confluent.log.placement.constraints", "replicas are placed by `broker.rack` alone"),
+    (
+        "confluent.security.event.router.config",
+        "the audit log goes to the node's log, not to topics",
+    ),
 ];
 
-/// The ignored settings that Java brokers take from the cluster's dynamic defaults.
-const CLUSTER_WIDE: &str = "log.cleaner.io.buffer.load.factor metric.reporters config.providers \
-    transaction.partition.verification.enable follower.fetch.last.tiered.offset.enable \
-    group.coordinator.cached.buffer.max.bytes share.coordinator.cached.buffer.max.bytes \
-    group.streams.assignment.interval.ms remote.log.index.file.cache.total.size.bytes \
-    remote.fetch.max.wait.ms remote.list.offsets.request.timeout.ms remote.log.reader.threads \
-    remote.log.manager.copy.max.bytes.per.second remote.log.manager.fetch.max.bytes.per.second \
-    remote.log.manager.copier.thread.pool.size remote.log.manager.expiration.thread.pool.size \
-    remote.log.manager.follower.thread.pool.size";
+/// Settings without an effect, the values whose effect would be missed, and why. The values are in
+/// lower case, and `*` stands for any text.
+pub(super) const REFUSED_VALUES: [(&str, &str, &str); 5] = [
+    ("log.cleaner.threads", "0", "only `log.cleaner.enable=false` turns compaction off"),
+    ("zookeeper.metadata.migration.enable", "true", "only Kafka 3.9 migrates from ZooKeeper"),
+    ("confluent.tier.enable", "true", "there is no tiered storage"),
+    ("enable.fips", "true", "there is no FIPS mode"),
+    ("ssl.provider", "*fips sunpkcs11*", "there is no FIPS mode and no PKCS #11"),
+];
 
-/// Whether Kafka has this setting, but refuses it as a dynamic default of the cluster.
-pub(super) fn is_not_cluster_wide(name: &str) -> bool {
-    let is_known =
-        name.starts_with("ssl.") || name.starts_with("sasl.") || names().any(|known| known == name);
-    is_known && CLUSTER_WIDE.split_ascii_whitespace().all(|dynamic| dynamic != name)
+/// Why this value of a setting without an effect is refused.
+pub(super) fn refusal(name: &str, value: &str) -> Option<&'static str> {
+    let (_, values, why) = REFUSED_VALUES.into_iter().find(|row| row.0 == name)?;
+    is_among(values, &value.trim().to_ascii_lowercase()).then_some(why)
 }
 
 /// Whether a refused setting names a class that only Kafka's controllers load.
@@ -261,6 +260,9 @@ pub(super) fn is_policy(name: &str) -> bool {
 /// What happens with `name = value`; `None` if Kafka does not have it either.
 pub(super) fn unsupported(name: &str, value: &str) -> Option<Unsupported> {
     let value = value.trim();
+    if let Some(why) = refusal(name, value) {
+        return Some(Unsupported::Refused(why));
+    }
     if let Some((_, why)) = REFUSED.iter().find(|(refused, _)| *refused == name) {
         return Some(match value.is_empty() {
             true => Unsupported::Ignored("it is empty"),
@@ -306,7 +308,7 @@ mod tests {
             ("queued.max.requests", "8", Some(true)),
             ("sasl.mechanism", "x", Some(true)),
             ("ssl.", "x", None),
-            ("listener.name.internal.max.connections", "x", Some(true)),
+            ("listener.name.internal.num.io.threads", "x", Some(true)),
             ("client.quota.callback.class", "", Some(true)),
             ("client.quota.callback.class", "a.B", Some(false)),
             ("queued.max.request", "8", None),

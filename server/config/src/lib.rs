@@ -7,8 +7,7 @@
 //!
 //! `load` reads the static sources and checks every entry against the table; what comes out is a
 //! `broker::Config`, the parsed settings. No other module reads a file of settings or the
-//! environment, and only `file`, `paths`, `mode`, `host_names`, `providers`, `images` and `keys` do
-//! I/O. A topic's settings are the broker's defaults with the topic's own entries over them
+//! environment. A topic's settings are the broker's defaults with the topic's own entries over them
 //! (`topic::TopicConfig`), a group's likewise (`group`).
 
 #![allow(missing_docs, reason = "public only to the other crates of the server")]
@@ -31,19 +30,25 @@ pub mod notice;
 pub mod origin;
 pub mod settings;
 
+mod bitnami;
+mod container;
 mod core_names;
 mod entry;
 mod file;
 mod host_names;
+mod image_variables;
 mod images;
+mod jvm;
 mod kafka_environment;
 pub use kafka_environment::java_properties;
 pub use providers::BLANK;
 mod kafka_only;
 mod paths;
+mod patterns;
 mod properties;
 mod providers;
 mod toml_file;
+mod wurstmeister;
 
 pub mod batch_limit;
 mod cluster;

@@ -3,6 +3,7 @@
 
 mod core_entries;
 mod core_plan;
+mod environment;
 pub(crate) mod security;
 
 use std::collections::BTreeMap;
@@ -114,6 +115,14 @@ pub fn load_voter(sources: &Sources) -> Result<Loaded, Rejected> {
     load_for(sources, Intent::Voter)
 }
 
+/// As [`load`], for `corelog format`: a node that lists itself as the only voter founds a cluster.
+///
+/// # Errors
+/// As for [`load`].
+pub fn load_to_format(sources: &Sources) -> Result<Loaded, Rejected> {
+    load_for(sources, Intent::Format)
+}
+
 fn load_for(sources: &Sources, intent: Intent) -> Result<Loaded, Rejected> {
     let settings = Settings::defaults();
     let home = sources.environment.iter().find(|(name, _)| name == "HOME");
@@ -132,6 +141,7 @@ fn load_for(sources: &Sources, intent: Intent) -> Result<Loaded, Rejected> {
     loader.level(entries, Names::Ours);
     let entries = loader.flags(&sources.flags);
     loader.level(entries, Names::Ours);
+    loader.derive_as_images();
     let listeners = loader.settings.origin("listeners");
     loader.notices.extend(kafka_environment::opened_everywhere(listeners));
     loader.resolve_cores(&sources.machine);
@@ -184,6 +194,7 @@ struct Loader {
     provided: Vec<Origin>,
     /// The config providers of the file.
     providers: crate::providers::Declarations,
+    context: environment::Context,
 }
 
 impl Loader {
@@ -197,6 +208,8 @@ impl Loader {
                 };
                 let (mut entries, problems) = properties::parse(&file.path, &file.text);
                 security::hide_strays(&mut entries);
+                self.context.is_kafkas = true;
+                self.notices.extend(security::not_ascii(&entries, &file.text));
                 self.provide(&mut entries, &sources.environment);
                 ((entries, problems), names)
             }
@@ -207,29 +220,6 @@ impl Loader {
         };
         self.problems.extend(problems);
         self.level(entries, names);
-    }
-
-    /// The image appends these to the file, so they replace its values, with exceptions: its
-    /// `log.dirs` outranks `log.dir`, a directory with data is not left for one without, and its
-    /// listeners are not opened on more addresses.
-    fn kafka_environment(&mut self, environment: &[(String, String)]) {
-        let (mut entries, notices) = kafka_environment::read(environment);
-        self.notices.extend(notices);
-        self.provide(&mut entries, environment);
-        self.image_variables(&mut entries, environment);
-        if self.settings.origin("data.dir") != Origin::Default {
-            entries.retain(|entry| !self.is_outranked(entry));
-        }
-        entries.retain(|entry| {
-            let notice = kafka_environment::hides_data(entry, self.settings.text("data.dir"));
-            notice.map(|notice| self.notices.push(notice)).is_none()
-        });
-        if self.settings.origin("listeners") == Origin::Default
-            && entries.iter().all(|entry| entry.name != "listeners")
-        {
-            entries.extend(kafka_environment::default_listeners(&entries));
-        }
-        self.level(entries, Names::Any);
     }
 
     /// Takes over the entries of one source, which is stronger than those before it.
@@ -288,6 +278,9 @@ impl Loader {
         let Entry { name, raw, origin } = entry;
         let value = setting.parse(raw, Dialect::Suffixes);
         let value = value.map_err(|invalid| Wrong::bad_value(setting, name, raw, invalid))?;
+        if let Some(why) = kafka_only::refusal(setting.name, &raw.to_string()) {
+            return Err(Wrong::Refused { name: name.clone(), why });
+        }
         let is_role = |role: &String| role == "broker" || role == "controller";
         if name == ROLES && matches!(&value, Value::List(all) if !all.iter().any(is_role)) {
             return Err(Wrong::NoRole(value.to_string()));
@@ -317,6 +310,9 @@ impl Loader {
     fn no_setting(&mut self, entry: Entry, names: Names) {
         let Entry { name, raw, origin } = entry;
         let name = redact(&name);
+        if name == mode::ZOOKEEPER && !raw.to_string().trim().is_empty() {
+            self.context.zookeeper = Some(origin.clone());
+        }
         let wrong = match kafka_only::unsupported(&name, &raw.to_string()) {
             Some(Unsupported::Ignored(why)) if names.is_for_kafka() => {
                 let (misspelt, why) =
@@ -398,7 +394,7 @@ impl Loader {
     }
 
     fn finish(mut self, sources: &Sources, intent: Intent) -> Result<Loaded, Rejected> {
-        let alone = mode::choose(&mut self.settings, intent, &mut self.notices);
+        let alone = self.choose_mode(intent);
         for (name, problem) in std::mem::take(&mut self.cluster_problems) {
             match mode::ignores(&self.settings, name) {
                 true => self.notices.push(mode::ignored(problem.origin, name)),

@@ -3,11 +3,12 @@
 
 use std::fs;
 use std::io::ErrorKind;
-use std::net::{SocketAddr, ToSocketAddrs, UdpSocket};
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs, UdpSocket};
 use std::path::{Path, PathBuf};
 
 use corelog_core::metadata::image::Address;
 
+use super::bitnami;
 use super::cluster;
 use super::controller::QUORUM_DIRECTORY;
 use super::form;
@@ -15,15 +16,31 @@ use super::listener;
 use super::metadata_directory;
 use super::notice::{Detail, Notice};
 use super::origin::Origin;
+use super::problem::{Problem, Wrong};
 use super::roles::{self, CLUSTER_WIDE, ROLES, SERVERS, VOTERS};
 use super::rows::cluster_settings::{CLUSTER, CLUSTER_DEFAULTS, CONTROLLER};
-use super::settings::Settings;
+use super::settings::{Assigned, Settings};
+use super::value::Value;
+
+pub(super) const ZOOKEEPER: &str = "zookeeper.connect";
+const CLAMP: &str = "clamp.replication.factor";
+
+/// A value above 1 in one of these needs several brokers.
+const REPLICAS: [&str; 5] = [
+    "default.replication.factor",
+    "min.insync.replicas",
+    "offsets.topic.replication.factor",
+    "transaction.state.log.replication.factor",
+    "transaction.state.log.min.isr",
+];
 
 /// Whether the operator has asked for a voter, with `corelog format` or `corelog cluster grow`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Intent {
     /// The settings and the directories decide.
     Start,
+    /// The same, but a lone voter in empty directories always founds a cluster.
+    Format,
     /// The directories do not keep it a single node.
     Voter,
 }
@@ -98,13 +115,15 @@ pub(super) fn choose(
     notices: &mut Vec<Notice>,
 ) -> Option<Alone> {
     let choice = decide(settings, intent);
-    let mut added = Vec::new();
+    let mut added = Vec::from_iter(keep_node_id(settings, &choice));
     if let Choice::Single(Some(why)) | Choice::Kept(why) = &choice {
         let why = format!("this runs as a single node{why}");
         added.push(Notice::warning(settings.origin(ROLES), ROLES, why));
     }
     let mut unused = Vec::from(CLUSTER_WIDE);
     match choice {
+        // That image keeps the single replicas of Kafka's sample file.
+        Choice::Cluster if bitnami::has_defaults(settings) => {}
         Choice::Cluster => {
             CLUSTER_DEFAULTS.iter().for_each(|(name, value)| settings.assign_default(name, *value));
         }
@@ -113,7 +132,12 @@ pub(super) fn choose(
     if choice != Choice::Cluster || !roles::has(settings, "controller") {
         unused.extend(CONTROLLER.iter().map(|row| row.name));
     }
-    let unassign = |name| Some(ignored(settings.unassign(name)?.origin, name));
+    let unassign = |name| {
+        let Assigned { value, origin } = settings.unassign(name)?;
+        let notice = ignored(origin, name);
+        let lacks_replicas = REPLICAS.contains(&name) && value != Value::Number(1);
+        Some(if lacks_replicas { Notice { detail: Detail::Warning, ..notice } } else { notice })
+    };
     added.extend(unused.into_iter().filter_map(unassign));
     let line = |notice: &Notice| match notice.origin {
         Origin::File { line, .. } => (0, line),
@@ -131,12 +155,28 @@ pub(super) fn choose(
 }
 
 fn decide(settings: &Settings, intent: Intent) -> Choice {
+    let owner = Owner::of_all(settings);
+    let is_bitnamis = |name: &&str| bitnami::is_origin(&settings.origin(name));
+    let is_new_to_releases = [ROLES, VOTERS, SERVERS].iter().any(is_bitnamis);
+    match (by_roles(settings, intent, owner.clone()), owner) {
+        (Choice::Cluster, Owner::EarlierRelease(path) | Owner::SingleNode(path))
+            if is_new_to_releases && intent != Intent::Voter =>
+        {
+            Choice::Kept(single_nodes(&path))
+        }
+        (choice, _) => choice,
+    }
+}
+
+fn by_roles(settings: &Settings, intent: Intent, owner: Owner) -> Choice {
     if !roles::has(settings, "broker") {
         return Choice::Cluster;
     }
     let is_combined = roles::has(settings, "controller");
     if !is_combined && settings.list(ROLES).len() > 1 {
-        return Choice::Single(None);
+        // A cluster's node refuses the unknown role.
+        let is_new_member = owner == Owner::Nobody && roles::lists_controllers(settings);
+        return if is_new_member { Choice::Cluster } else { Choice::Single(None) };
     }
     if !roles::lists_controllers(settings) {
         let remedy = format!("; to join a cluster, set {SERVERS}");
@@ -154,22 +194,83 @@ fn decide(settings: &Settings, intent: Intent) -> Choice {
             path.display()
         ))
     };
-    match Owner::of_all(settings) {
+    let is_founder = !has_others && expects_brokers(settings, intent);
+    match owner {
         Owner::EarlierRelease(path) if !is_combined => {
             earlier(&path, "to join the cluster, use an empty directory")
         }
         Owner::Cluster => Choice::Cluster,
         _ if !is_combined || intent == Intent::Voter => Choice::Cluster,
+        Owner::Nobody if is_founder => Choice::Cluster,
+        Owner::EarlierRelease(path) | Owner::SingleNode(path) if is_founder => {
+            Choice::Single(Some(single_nodes(&path)))
+        }
         Owner::Nobody if !has_others && may_join(settings) => by_machine(settings),
         _ if !has_others && lists_another_server(settings) => Choice::Single(Some(JOIN.to_owned())),
         _ if !has_others => Choice::Single(None),
         Owner::Nobody => Choice::Cluster,
         Owner::SingleNode(_) if has_several_voters => Choice::Cluster,
         Owner::EarlierRelease(path) => earlier(&path, GROW),
-        Owner::SingleNode(path) => {
-            Choice::Kept(format!(", since {} is a single node's; {GROW}", path.display()))
+        Owner::SingleNode(path) => Choice::Kept(single_nodes(&path)),
+    }
+}
+
+fn single_nodes(path: &Path) -> String {
+    format!(", since {} is a single node's; {GROW}", path.display())
+}
+
+/// Whether brokers may join a node that lists no voter but itself. Kafka's samples for one node
+/// list a loopback address, and ask for one replica.
+fn expects_brokers(settings: &Settings, intent: Intent) -> bool {
+    let Some((_, Address { host, .. })) = cluster::voters(settings).pop() else { return false };
+    let is_local = &*host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
+    has_controller_listener(settings)
+        && settings.origin("node.id") != Origin::Default
+        && settings.origin(CLAMP) != Origin::Dev
+        && (intent == Intent::Format || !is_local || wants_replicas(settings).is_some())
+}
+
+/// The setting or variable that asks for several replicas.
+fn wants_replicas(settings: &Settings) -> Option<&'static str> {
+    let of_topics = settings.initial.topics.iter().any(|topic| topic.replicas > 1);
+    let name = REPLICAS.into_iter().find(|name| settings.number(name) > 1);
+    name.or(of_topics.then_some("KAFKA_CREATE_TOPICS")).filter(|_| !settings.bool(CLAMP))
+}
+
+/// Before the choice: the verdict on `zookeeper.connect`, should this be a single node.
+pub(super) fn without_zookeeper(s: &Settings, origin: Origin) -> Result<Notice, Box<Problem>> {
+    let remedy = "for a cluster, give each node its own node.id, process.roles=broker,controller, \
+                  a listener CONTROLLER://:9093 and the same \
+                  controller.quorum.voters=1@HOST1:9093,2@HOST2:9093,3@HOST3:9093; for a single \
+                  node, remove zookeeper.connect";
+    match wants_replicas(s).filter(|_| Owner::of_all(s) == Owner::Nobody) {
+        Some(name) => {
+            let fault = format!(
+                "Corelog has no ZooKeeper mode, so this node would run alone, but {name} needs \
+                 several brokers"
+            );
+            Err(Box::new(Problem { origin, wrong: Wrong::Unusable { fault, remedy } }))
+        }
+        None => {
+            let why = format!("Corelog has no ZooKeeper mode, so this node runs alone; {remedy}");
+            Ok(Notice::warning(origin, ZOOKEEPER, why))
         }
     }
+}
+
+/// Releases that ignored Bitnami's variables gave a single node's directory another node id.
+fn keep_node_id(settings: &mut Settings, choice: &Choice) -> Option<Notice> {
+    let origin = Some(settings.origin("node.id")).filter(bitnami::is_origin)?;
+    let (Owner::EarlierRelease(path) | Owner::SingleNode(path)) = Owner::of_all(settings) else {
+        return None;
+    };
+    let meta = fs::read_to_string(path.join("meta.properties")).ok()?;
+    let id: i64 = meta.lines().find_map(|line| line.strip_prefix("node.id="))?.parse().ok()?;
+    (*choice != Choice::Cluster && id != settings.number("node.id")).then(|| {
+        settings.assign("node.id", Assigned { value: Value::Number(id), origin: origin.clone() });
+        let why = format!("ignored: {} has the data of the single node {id}", path.display());
+        Notice::warning(origin, "node.id", why)
+    })
 }
 
 /// Whether a bootstrap server seems not to be this node, as it is in Kafka's stock file.
@@ -185,9 +286,13 @@ fn lists_another_server(settings: &Settings) -> bool {
 
 /// Whether the node lists such a server, and has the listener that a voter needs.
 fn may_join(settings: &Settings) -> bool {
+    has_controller_listener(settings) && lists_another_server(settings)
+}
+
+fn has_controller_listener(settings: &Settings) -> bool {
     let (own, names) =
         (listener::specs(settings, "listeners"), listener::controller_names(settings));
-    own.iter().any(|spec| names.contains(&spec.name)) && lists_another_server(settings)
+    own.iter().any(|spec| names.contains(&spec.name))
 }
 
 /// Joins the only bootstrap server if that is on another machine. A wiped voter with such a file

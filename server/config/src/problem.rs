@@ -98,6 +98,14 @@ pub enum Wrong {
         /// Why not.
         why: &'static str,
     },
+    /// A variable, a mount or a setting that asks for more than this node would do.
+    #[error("{fault}")]
+    Unusable {
+        /// What is wrong.
+        fault: String,
+        /// What to do.
+        remedy: &'static str,
+    },
     /// A Java class whose behaviour is not built in.
     #[error("`{name}` cannot be honoured: it names a Java class, and none is loaded")]
     JavaClass {
@@ -218,6 +226,7 @@ impl Wrong {
                 format!("set its default for all topics: `{name}`")
             }
             Wrong::TopicKey { instead: None, .. } => "set it on the topic".to_owned(),
+            Wrong::Unusable { remedy, .. } => (*remedy).to_owned(),
             Wrong::Replaced { instead, .. } => (*instead).to_owned(),
             Wrong::KafkaOnly { .. } | Wrong::Refused { .. } => "remove it".to_owned(),
             Wrong::JavaClass { known: [], .. } => "remove it".to_owned(),

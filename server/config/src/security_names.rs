@@ -43,7 +43,8 @@ pub fn is_secret(name: &str) -> bool {
 /// Whether this is a security setting that cannot be a dynamic config.
 #[must_use]
 pub fn is_static(name: &str) -> bool {
-    row(name).is_some() || prefixed(name).is_some_and(|row| row.change == UpdateMode::AtStart)
+    row(name).is_some_and(|row| row.change != UpdateMode::PerBroker)
+        || prefixed(name).is_some_and(|row| row.change == UpdateMode::AtStart)
 }
 
 /// `text` up to the end of the first name of a secret in it: a wrong separator or a stray

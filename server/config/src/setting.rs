@@ -194,6 +194,8 @@ pub enum UpdateMode {
     Live,
     /// At once, with the prefix of a listener and for one broker; otherwise at the next start.
     PerListener,
+    /// At once, for one broker, with or without the prefix of a listener.
+    PerBroker,
 }
 
 impl UpdateMode {
@@ -202,6 +204,7 @@ impl UpdateMode {
         match self {
             UpdateMode::AtStart => "at start",
             UpdateMode::Live => "live",
+            UpdateMode::PerBroker => "live per broker",
             UpdateMode::PerListener => "live per listener",
         }
     }
@@ -268,6 +271,10 @@ impl Setting {
 
     pub(super) const fn live(self) -> Setting {
         Setting { change: UpdateMode::Live, ..self }
+    }
+
+    pub(super) const fn per_broker(self) -> Setting {
+        Setting { change: UpdateMode::PerBroker, ..self }
     }
 
     pub(super) const fn effect(self, effect: Effect) -> Setting {

@@ -7,10 +7,12 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use corelog_security::secret::Secret;
+
 use super::core_layout::CoreLayout;
 use super::origin::{Origin, Source};
-use super::table;
 use super::value::Value;
+use super::{security_names, table};
 
 /// A value and where it was written.
 #[derive(Clone, Debug, PartialEq)]
@@ -27,13 +29,33 @@ pub struct Settings {
     assigned: BTreeMap<Cow<'static, str>, BTreeMap<Source, Assigned>>,
     /// Empty until all static sources are read.
     pub(super) layout: Arc<CoreLayout>,
+    /// From the variables of Kafka's images.
+    pub initial: Initial,
+}
+
+/// The users and topics with which a node begins.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Initial {
+    /// Names and passwords, for new metadata. The last password of a name counts.
+    pub scram_users: Vec<(String, Secret)>,
+    /// Created at each start, unless they exist.
+    pub topics: Vec<InitialTopic>,
+}
+
+/// An item of `KAFKA_CREATE_TOPICS`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct InitialTopic {
+    pub name: String,
+    pub partitions: i32,
+    pub replicas: i16,
+    pub cleanup_policy: Option<String>,
 }
 
 impl Settings {
     /// The table's defaults.
     #[must_use]
     pub fn defaults() -> Settings {
-        let mut settings = Settings { assigned: BTreeMap::new(), layout: Arc::default() };
+        let mut settings = Settings::default();
         for row in table::broker() {
             if let Some(value) = row.default_value() {
                 settings.assign(row.name, Assigned { value, origin: Origin::Default });
@@ -95,6 +117,23 @@ impl Settings {
     #[must_use]
     pub fn origin(&self, name: &str) -> Origin {
         self.effective(name).map_or(Origin::Default, |assigned| assigned.origin.clone())
+    }
+
+    /// A listener's own `max.connections`, and its `max.connection.creation.rate`.
+    #[must_use]
+    pub fn listener_limits(&self, listener: &str) -> [Option<u32>; 2] {
+        ["max.connections", "max.connection.creation.rate"].map(|name| {
+            match self.value(&(security_names::prefix(listener) + name))? {
+                Value::Number(limit) => u32::try_from(*limit).ok(),
+                other => unreachable!("{name} is a number, not {other:?}"),
+            }
+        })
+    }
+
+    /// `socket.ipv6.enable`
+    #[must_use]
+    pub fn allows_ipv6(&self) -> bool {
+        self.bool("socket.ipv6.enable")
     }
 
     fn value(&self, name: &str) -> Option<&Value> {

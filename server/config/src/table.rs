@@ -3,9 +3,11 @@
 use std::borrow::Cow;
 
 use super::kafka_only;
+use super::patterns::is_among;
 use super::rows::broker_settings::BROKER;
 use super::rows::core_settings::CORE;
 use super::rows::group_settings::GROUP;
+use super::rows::ignored_settings::ALTERABLE;
 use super::rows::topic_settings::TOPIC;
 use super::security_names as names;
 use super::setting::{self, Effect, Setting, UpdateMode};
@@ -39,9 +41,12 @@ pub fn core() -> impl Iterator<Item = &'static Setting> {
 /// Whether a cluster-wide config means nothing to Corelog, but may to the cluster's Java brokers.
 #[must_use]
 pub fn is_for_java_brokers(name: &str) -> bool {
-    match find_broker(name) {
+    match find_dynamic(name) {
         _ if names::find(name).is_some() => false,
-        None => !kafka_only::is_not_cluster_wide(name),
+        None => {
+            !is_among("ssl.* sasl.* group.streams.* group.share.*", name)
+                && kafka_only::names().all(|known| known != name)
+        }
         Some(setting) => {
             setting.change == UpdateMode::AtStart
                 && matches!(setting.effect, Effect::Later(_) | Effect::Never(_))
@@ -58,8 +63,21 @@ pub fn find_broker(name: &str) -> Option<&'static Setting> {
 /// The same, also with the prefix of a listener, and the name under which its value is kept.
 #[must_use]
 pub fn find_key(name: &str) -> Option<(Cow<'static, str>, &'static Setting)> {
-    let prefixed = || Some((name.to_owned().into(), names::prefixed(name)?));
+    let prefixed = || Some((name.to_owned().into(), find_prefixed(name)?));
     find_broker(name).map(|row| (row.name.into(), row)).or_else(prefixed)
+}
+
+/// The row of a setting with the prefix of a listener.
+pub(super) fn find_prefixed(name: &str) -> Option<&'static Setting> {
+    const LIMITS: &str = "max.connections max.connection.creation.rate num.network.threads";
+    let (_, bare) = name.strip_prefix("listener.name.")?.split_once('.')?;
+    if is_among(LIMITS, bare) { find_broker(bare) } else { names::prefixed(name) }
+}
+
+/// The row of a dynamic broker config, which may be one that only Kafka applies.
+#[must_use]
+pub fn find_dynamic(name: &str) -> Option<&'static Setting> {
+    find_key(name).map(|(_, row)| row).or_else(|| ALTERABLE.iter().find(|row| row.name == name))
 }
 
 /// The topic setting of this name.

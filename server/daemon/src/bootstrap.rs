@@ -11,10 +11,11 @@ use corelog_config::broker::Config;
 use corelog_core::file::SnapshotId;
 use corelog_core::id::{LeaderEpoch, Offset, Timestamp};
 use corelog_core::metadata::image::StoredCredential;
+use corelog_core::metadata::security::check_credential;
 use corelog_core::metadata::snapshot::{self, Snapshot};
 use corelog_core::metadata::{Image, Record};
 use corelog_drive::Formatted;
-use corelog_security::sasl::scram::{ScramCredential, ScramMechanism};
+use corelog_security::sasl::scram::{self, ScramCredential, ScramMechanism};
 
 use crate::refusal::Refusal;
 
@@ -66,8 +67,26 @@ fn replace(directory: &Path, bytes: &[u8]) -> io::Result<()> {
     File::open(directory)?.sync_all()
 }
 
-/// The records of the credentials, from the first data directory that has the file.
+/// The records of the credentials: those of an image's variables, then those of the file.
 pub(crate) fn read(config: &Config) -> Result<Vec<Record>, Refusal> {
+    let mut records = Vec::new();
+    for (user, password) in &config.settings().initial.scram_users {
+        for hash in [ScramMechanism::Sha256, ScramMechanism::Sha512] {
+            let (salt, iterations) = (scram::random_salt(), scram::MIN_ITERATIONS);
+            let keys = ScramCredential::from_password(hash, password.expose(), &salt, iterations);
+            let credential = stored(user, hash, keys);
+            check_credential(&credential).map_err(|why| {
+                Refusal::new(format!("the user {user:?}: {why}"), "correct its KAFKA_* variable")
+            })?;
+            records.push(credential.record());
+        }
+    }
+    records.extend(read_file(config)?);
+    Ok(records)
+}
+
+/// From the first data directory that has the file.
+fn read_file(config: &Config) -> Result<Vec<Record>, Refusal> {
     // A directory that cannot be read at all is reported, or tolerated, when it is opened.
     let mut paths = config.data_dirs.iter().map(|directory| directory.join(FILE));
     let Some(path) = paths.find(|path| path.exists()) else { return Ok(Vec::new()) };

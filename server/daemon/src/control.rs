@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::refusal::Refusal;
 use super::remedy::listen_remedy;
+use super::run_settings::any_address;
 use corelog_config::broker::Config;
 use corelog_config::origin::Origin;
 use corelog_http::Access;
@@ -23,7 +24,10 @@ pub(super) fn start(
     monitor: Arc<Monitor>,
     security: &NodeSecurity,
 ) -> Result<(), Refusal> {
-    let Some(address) = config.http_listener else { return Ok(()) };
+    let Some(mut address) = config.http_listener else { return Ok(()) };
+    if address.is_ipv4() && address.ip().is_unspecified() {
+        address.set_ip(any_address(config));
+    }
     let access = Access {
         security: security.http.clone(),
         policy: config.security.authorizer.clone(),

@@ -93,7 +93,7 @@ impl Controller {
         let (path, mut options) = (home.quorum(), options(config, home.meta.as_ref()));
         options.controller.bootstrap = crate::bootstrap::read(config)?;
         let listeners = Listeners {
-            addresses: run_settings::bound(&own.listeners)?,
+            addresses: run_settings::bound(config, &own.listeners)?,
             max_frame_bytes: config.connections.request_max_bytes as usize,
             security: security_of(config, security),
         };

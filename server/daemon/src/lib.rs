@@ -33,6 +33,7 @@ pub use start::start;
 mod control;
 mod controller;
 mod directories;
+mod initial_topics;
 mod join;
 mod ownership;
 mod probe;

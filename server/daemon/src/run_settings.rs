@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -32,9 +32,6 @@ use corelog_config::topic::{self, Cleanup, TopicConfig};
 /// Journal writes of a core that can be in flight together. The next commit gathers meanwhile.
 const COMMITS_IN_FLIGHT: usize = 3;
 
-/// Exists where the kernel speaks IPv6.
-const IPV6: &str = "/proc/net/if_inet6";
-
 /// The settings for this machine.
 ///
 /// # Errors
@@ -46,20 +43,24 @@ pub(super) fn of(config: &Config) -> Result<Settings, Vec<Refusal>> {
             "allow sched_getaffinity in the seccomp profile of the container or the systemd unit",
         )]
     })?;
-    let settings = assemble(config, &allowed, any_address(), &Host::at(Path::new("/")))?;
+    let settings = assemble(config, &allowed, any_address(config), &Host::at(Path::new("/")))?;
     Ok(Settings { bootstrap: crate::bootstrap::read(config)?, ..settings })
 }
 
-fn any_address() -> IpAddr {
-    match fs::exists(IPV6).unwrap_or(false) {
+/// The address that stands for all others. A kernel or a sandbox may lack IPv6.
+pub(super) fn any_address(config: &Config) -> IpAddr {
+    match config.settings().allows_ipv6() && UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)).is_ok() {
         true => IpAddr::V6(Ipv6Addr::UNSPECIFIED),
         false => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
     }
 }
 
 /// The addresses that these listeners bind.
-pub(super) fn bound(listeners: &[Listener]) -> Result<Vec<SocketAddr>, Vec<Refusal>> {
-    let (addresses, refusals) = addresses(listeners, any_address());
+pub(super) fn bound(
+    config: &Config,
+    listeners: &[Listener],
+) -> Result<Vec<SocketAddr>, Vec<Refusal>> {
+    let (addresses, refusals) = addresses(config, listeners, any_address(config));
     if refusals.is_empty() { Ok(addresses) } else { Err(refusals) }
 }
 
@@ -69,7 +70,7 @@ pub(super) fn assemble(
     any: IpAddr,
     host: &Host,
 ) -> Result<Settings, Vec<Refusal>> {
-    let (listen, mut refusals) = addresses(&config.listeners, any);
+    let (listen, mut refusals) = addresses(config, &config.listeners, any);
     refusals.extend(cores::check(config.layout(), allowed));
     if !refusals.is_empty() {
         return Err(refusals);
@@ -180,11 +181,19 @@ fn is_uuid(text: &str) -> bool {
     id.is_some()
 }
 
-fn addresses(listeners: &[Listener], any: IpAddr) -> (Vec<SocketAddr>, Vec<Refusal>) {
+fn addresses(
+    config: &Config,
+    listeners: &[Listener],
+    any: IpAddr,
+) -> (Vec<SocketAddr>, Vec<Refusal>) {
     let mut refusals = Vec::new();
     let mut addresses = Vec::new();
     for listener in listeners {
-        match address(&listener.bind, any) {
+        let all = config.controller.iter().flat_map(|own| &own.listeners).chain(&config.listeners);
+        let port = listener.bind.port;
+        // An IPv6 listener may have the same port.
+        let is_shared = port != 0 && all.filter(|other| other.bind.port == port).count() > 1;
+        match address(&listener.bind, if is_shared { Ipv4Addr::UNSPECIFIED.into() } else { any }) {
             Ok(address) => addresses.push(address),
             Err(error) => refusals.push(Refusal::new(
                 format!("listener {} cannot be opened: {}: {error}", listener.name, listener.bind),
@@ -197,7 +206,7 @@ fn addresses(listeners: &[Listener], any: IpAddr) -> (Vec<SocketAddr>, Vec<Refus
 
 /// The first address of a name, IPv4 before IPv6, as Java looks it up.
 fn address(bind: &Address, any: IpAddr) -> io::Result<SocketAddr> {
-    if bind.host.is_empty() {
+    if matches!(&*bind.host, "" | "0.0.0.0") {
         return Ok(SocketAddr::new(any, bind.port));
     }
     let found: Vec<SocketAddr> = (&*bind.host, bind.port).to_socket_addrs()?.collect();
@@ -357,6 +366,19 @@ mod tests {
         assert_eq!(settings.defaults.segment_bytes, 2 << 20);
         assert_eq!(settings.defaults.segment_ms, 3_600_000);
         assert_eq!(settings.defaults.acknowledge, Acknowledge::Durable);
+    }
+
+    #[test]
+    fn every_address_includes_ipv6_where_that_is_possible() {
+        let ipv4 = any_address(&config("socket.ipv6.enable=false"));
+        for (listeners, any, expected) in [
+            ("PLAINTEXT://0.0.0.0:1,SSL://:2", ANY, "[[::]:1, [::]:2]"),
+            ("PLAINTEXT://0.0.0.0:1,SSL://:2", ipv4, "[0.0.0.0:1, 0.0.0.0:2]"),
+            ("PLAINTEXT://0.0.0.0:1,SSL://[::1]:1", ANY, "[0.0.0.0:1, [::1]:1]"),
+        ] {
+            let config = config(&format!("listeners={listeners}"));
+            assert_eq!(format!("{:?}", addresses(&config, &config.listeners, any).0), expected);
+        }
     }
 
     /// The engine reads dynamic configs from the metadata itself, and has to agree with the table.

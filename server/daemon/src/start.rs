@@ -16,8 +16,8 @@ use super::ready::ReadyLine;
 use super::refusal::{FAILED, MISCONFIGURED, Refusal, refuse};
 use super::systemd::Systemd;
 use super::{
-    control, cores, directories, grow, join, logging, panic_hook, reload, remedy, run_settings,
-    salvage, signals,
+    control, cores, directories, grow, initial_topics, join, logging, panic_hook, reload, remedy,
+    run_settings, salvage, signals,
 };
 use corelog_config::Alone;
 use corelog_config::broker::Config;
@@ -170,7 +170,8 @@ impl Node {
             self.security.clone(),
             self.restore.clone(),
         );
-        let ended = run(settings, stop.clone(), monitor, systemd, self.dev.as_ref(), service);
+        let ended =
+            run(config, settings, stop.clone(), monitor, systemd, self.dev.as_ref(), service);
         match ended {
             Ok(()) | Err(RunError::Stopped) => Ok(()),
             Err(error) => Err(remedy::of_run(&error, config.cluster.is_some())),
@@ -193,7 +194,7 @@ impl Node {
             let (commit, node) = (version::commit(), settings.node_id);
             tracing::info!(version = version::VERSION, commit, node, "ready");
             let line = ReadyLine {
-                addresses: &run_settings::bound(&own.listeners)?,
+                addresses: &run_settings::bound(&self.config, &own.listeners)?,
                 directories: vec![&home.directory],
                 cores: &cores::allowed_cores().unwrap_or_default(),
                 cluster_id: settings.cluster_id.as_deref().expect("the node is identified"),
@@ -205,6 +206,7 @@ impl Node {
 }
 
 fn run(
+    config: &Config,
     settings: Settings,
     stop: Stop,
     monitor: &Monitor,
@@ -229,6 +231,7 @@ fn run(
         if let Some((dev, addresses)) = &dev {
             dev.add_admin(addresses, &stopping);
         }
+        initial_topics::create(config, &ready.addresses, &stopping);
         ReadyLine::of_broker(ready, &cores).announce(systemd);
         if let Some((dev, [address])) = &dev {
             // The node runs whether or not anybody reads this.
@@ -400,7 +403,7 @@ mod tests {
         let monitor = Monitor::new(Stop::new());
         let listeners = vec![Default::default(); config.listeners.len()];
         let service = corelog_kafka::service(
-            Arc::new(config),
+            Arc::new(config.clone()),
             monitor.clone(),
             crate::notice::log,
             Arc::new(NodeSecurity { listeners, ..NodeSecurity::default() }),
@@ -411,7 +414,8 @@ mod tests {
             service(shard)
         };
         let systemd = Systemd::start(monitor.clone(), Stop::new());
-        run(settings, Stop::new(), &monitor, &systemd, None, Arc::new(broken)).expect("it goes on");
+        run(&config, settings, Stop::new(), &monitor, &systemd, None, Arc::new(broken))
+            .expect("it goes on");
     }
 
     fn backwards() -> Append {

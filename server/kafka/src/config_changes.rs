@@ -207,14 +207,14 @@ pub(crate) async fn check_in_cluster(
 
 /// The answer has no place for it, so the log says it, as of the settings of a start.
 fn warn_of_no_effect(changes: &Changes) {
-    let is_set = |name: &str| match changes {
-        Changes::Some(some) => some.iter().any(|(of, op)| of == name && *op != AlterOp::Delete),
-        Changes::All(all) => all.iter().any(|(of, _)| of == name),
+    let names: Vec<&String> = match changes {
+        Changes::Some(some) => {
+            some.iter().filter(|(_, op)| *op != AlterOp::Delete).map(|(name, _)| name).collect()
+        }
+        Changes::All(all) => all.iter().map(|(name, _)| name).collect(),
     };
-    for setting in table::broker() {
-        if let Effect::Later(why) | Effect::Never(why) = setting.effect
-            && is_set(setting.name)
-        {
+    for setting in names.into_iter().filter_map(|name| table::find_dynamic(name)) {
+        if let Effect::Later(why) | Effect::Never(why) = setting.effect {
             tracing::warn!("the dynamic config {} has no effect: {why}", setting.name);
         }
     }
@@ -434,7 +434,7 @@ fn broker_alteration(
     changes: &Changes,
 ) -> Result<Alteration, ApiError> {
     let from = image.broker_configs(id);
-    let to = after(table::find_broker, &from, changes)?;
+    let to = after(table::find_dynamic, &from, changes)?;
     let accepts = |name: &str, value: &str| config.accepts_dynamic(name, value);
     let stored = |id| counting(&image.broker_configs(id), &Changes::Some(Vec::new()), accepts);
     let (all, this) = match id {

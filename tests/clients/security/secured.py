@@ -128,6 +128,8 @@ class Secured:
         self.log, data = CACHE / f"security-{name}.log", directory / name
         self.log.write_text("")
         settings = realm.settings(self.ports, data) | (changes or {})
+        if corelog and not changes:  # A formatted voter would not be a single node.
+            del settings["controller.quorum.voters"]
         config = write_properties(directory / f"{name}.properties", settings)
         password = realm.passwords["salted"]
         users = [("--add-scram", f"{m}=[name=salted,password={password}]") for m in MECHANISMS[1:3]]

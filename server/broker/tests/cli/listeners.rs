@@ -38,3 +38,23 @@ fn a_request_that_memory_does_not_take_is_told_of_in_one_line() {
     let lines: Vec<_> = log.lines().filter(|line| line.contains("50000000 bytes")).collect();
     assert!(matches!(lines[..], [line] if line.contains("memory.per.core")), "{log}");
 }
+
+#[test]
+fn a_listeners_own_limits_spare_the_other_listeners() {
+    let directory = Directory::new();
+    let settings = [
+        "listener.security.protocol.map=FEW:PLAINTEXT,SLOW:PLAINTEXT,OTHER:PLAINTEXT",
+        "listener.name.few.max.connections=1",
+        "listener.name.slow.max.connection.creation.rate=1",
+    ];
+    let listen = "FEW://127.0.0.1:0,SLOW://127.0.0.1:0,OTHER://127.0.0.1:0";
+    let broker = BrokerProcess::start_on(&directory, listen, &settings);
+    let addresses = Vec::from_iter(broker.line.trim_start_matches("corelog ready on ").split(','));
+    let mut open = Vec::new();
+    for (address, others, is_served) in [(0, 1, false), (1, 100, false), (2, 100, true)] {
+        open.extend((0..others).map(|_| RawConnection::open(addresses[address])));
+        let mut last = RawConnection::open(addresses[address]);
+        last.send("test", 12, &MetadataRequest::default());
+        assert_eq!(last.receive::<MetadataRequest>(12).is_some(), is_served, "{address}");
+    }
+}

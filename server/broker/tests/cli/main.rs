@@ -21,6 +21,7 @@ mod formats;
 mod groups;
 mod input;
 mod joining;
+mod kafka_files;
 mod large_batches;
 mod large_hosts;
 mod limits;

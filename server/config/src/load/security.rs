@@ -37,7 +37,7 @@ impl Loader {
         }
     }
 
-    /// Adds the stores that the variables of Kafka's images name, and the faults of Bitnami's.
+    /// Adds the stores that the variables of Kafka's images name.
     pub(super) fn image_variables(
         &mut self,
         entries: &mut Vec<Entry>,
@@ -45,7 +45,7 @@ impl Loader {
     ) {
         let (notices, faults) = images::add_stores(entries, environment, images::SECRETS);
         self.notices.extend(notices);
-        let faults = faults.into_iter().chain(images::bitnami_faults(environment));
+        let faults = faults.into_iter();
         self.security_problems.extend(faults.map(|(name, problem)| (name.to_owned(), problem)));
     }
 
@@ -106,11 +106,7 @@ impl Loader {
             if optional.as_deref().is_some_and(applies) {
                 closing.get_or_insert_with(|| format!("see {}", problem.origin));
             }
-            let outcome = match images::is_of_bitnami(&problem.origin) {
-                true => "ignored, and this node is not secured",
-                false => "ignored, since no secured listener needs it",
-            };
-            let why = format!("{outcome}: {}", problem.wrong);
+            let why = format!("ignored, since no secured listener needs it: {}", problem.wrong);
             self.notices.push(Notice::warning(problem.origin, &name, why));
         }
         closing
@@ -136,6 +132,17 @@ pub(super) fn hide_strays(entries: &mut [Entry]) {
             false => follows_secret = names::is_secret(name),
         }
     }
+}
+
+/// Warnings of the secrets in a properties file that Java may read differently.
+pub(super) fn not_ascii(entries: &[Entry], text: &str) -> Vec<Notice> {
+    let why = "is not ASCII, and Java reads a UTF-8 file as Latin-1. PLAIN accepts both readings \
+               of a user's password; in other secrets that Java shares, write \\uXXXX on both \
+               sides";
+    let is_written = |c: char| !c.is_ascii() && text.contains(c);
+    let secrets = entries.iter().filter(|entry| names::is_secret(&entry.name));
+    let found = secrets.filter(|entry| entry.raw.to_string().contains(is_written));
+    found.map(|entry| Notice::warning(entry.origin.clone(), &entry.name, why.to_owned())).collect()
 }
 
 /// The first line of a properties file whose name may be a part of a secret, or of a PEM file.

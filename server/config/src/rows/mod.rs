@@ -4,6 +4,7 @@ pub(crate) mod broker_settings;
 pub(crate) mod cluster_settings;
 pub(crate) mod core_settings;
 pub(crate) mod group_settings;
+pub(crate) mod ignored_settings;
 pub(crate) mod metadata_settings;
 pub(crate) mod network_settings;
 pub(crate) mod security_settings;

@@ -14,8 +14,8 @@ pub(crate) const NETWORK: &[Setting] = &[
     row("broker.rack", Kind::Text(Form::Any))
         .doc("Where this broker stands; consumers that know their own rack prefer brokers in it."),
     row("listeners", Kind::List(Form::Listener)).default("PLAINTEXT://127.0.0.1:9092").doc(
-        "The addresses to listen on: `NAME://host:port`, or `host:port`. An empty host is every \
-         address of the machine, port 0 a free port.",
+        "The addresses to listen on: `NAME://host:port`, or `host:port`. An empty host or \
+         `0.0.0.0` is every IPv4 and IPv6 address of the machine, port 0 a free port.",
     ),
     row("advertised.listeners", Kind::List(Form::Listener)).doc(
         "The addresses that clients are told to connect to, by listener name. A listener that is \
@@ -34,15 +34,23 @@ pub(crate) const NETWORK: &[Setting] = &[
         "The listener for other brokers. If it is all that a single node secures, a fault in \
          its settings leaves it closed and does not prevent the start.",
     ),
+    row("socket.ipv6.enable", Kind::Bool).default("true").doc(
+        "Whether an empty host and `0.0.0.0` include IPv6, also in `http.listener`. \
+         `-Djava.net.preferIPv4Stack=true` in `KAFKA_OPTS` turns it off too.",
+    ),
+    row("container.defaults", Kind::Bool).default("false").doc(
+        "Marks the file of Corelog's image. Its `listeners` and `data.dir` then yield to the \
+         variables and volumes of Kafka's images.",
+    ),
     row("socket.request.max.bytes", int(1, INT_MAX).of(Unit::Bytes)).default("100MiB").doc(
         "The largest request. Unless it is set, it is at least 1 MiB more than `message.max.bytes` \
          is at the start. A core never accepts one that is larger than its share for requests \
          (`memory.share.requests`).",
     ),
-    row("max.connections", int(0, INT_MAX).of(Unit::Count))
-        .default("2147483647")
-        .live()
-        .doc("How many client connections the broker serves; further ones are closed."),
+    row("max.connections", int(0, INT_MAX).of(Unit::Count)).default("2147483647").live().doc(
+        "How many client connections the broker serves; further ones are closed. With the prefix \
+         of a listener it is a further limit for that listener.",
+    ),
     row("max.connections.per.ip", int(0, INT_MAX).of(Unit::Count))
         .default("2147483647")
         .live()
@@ -56,7 +64,8 @@ pub(crate) const NETWORK: &[Setting] = &[
         .live()
         .doc(
             "New connections a second, over ten seconds. Further ones wait for their turn, or are \
-             closed if that is more than ten seconds away. 0 counts as 1.",
+             closed if that is more than ten seconds away. 0 counts as 1. A listener may have a \
+             further limit, with its prefix.",
         ),
     row("connections.handoff.enable", Kind::Bool).default("true").doc(
         "Whether a connection moves to the core that owns most of its traffic, and leaves cores \

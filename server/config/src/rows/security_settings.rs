@@ -130,10 +130,21 @@ pub(crate) const TLS: &[Setting] = &[
         .doc("Whether a reloaded certificate may lack host names of the previous one."),
     class("ssl.engine.factory.class", classes!["ssl.DefaultSslEngineFactory"])
         .doc("The class that sets up TLS."),
-    text("ssl.provider").effect(RUSTLS).doc("Java's provider of TLS."),
-    text("ssl.keymanager.algorithm").default("SunX509").effect(RUSTLS).doc("Java's key manager."),
-    text("ssl.trustmanager.algorithm").default("PKIX").effect(RUSTLS).doc("Java's trust manager."),
-    text("ssl.secure.random.implementation").effect(RUSTLS).doc("Java's random numbers."),
+    text("ssl.provider").effect(RUSTLS).per_broker().doc("Java's provider of TLS."),
+    text("ssl.keymanager.algorithm")
+        .default("SunX509")
+        .effect(RUSTLS)
+        .per_broker()
+        .doc("Java's key manager."),
+    text("ssl.trustmanager.algorithm")
+        .default("PKIX")
+        .effect(RUSTLS)
+        .per_broker()
+        .doc("Java's trust manager."),
+    text("ssl.secure.random.implementation")
+        .effect(RUSTLS)
+        .per_broker()
+        .doc("Java's random numbers."),
 ];
 
 /// A listener may override these, also for one mechanism.
@@ -168,12 +179,18 @@ pub(crate) const SASL: &[Setting] = &[
     text("sasl.kerberos.kinit.cmd")
         .default("/usr/bin/kinit")
         .effect(ON_DEMAND)
+        .per_broker()
         .doc("The program that renews tickets."),
-    fraction("sasl.kerberos.ticket.renew.window.factor", "0.8").doc("When a ticket is renewed."),
-    fraction("sasl.kerberos.ticket.renew.jitter", "0.05").doc("The variation of that time."),
+    fraction("sasl.kerberos.ticket.renew.window.factor", "0.8")
+        .per_broker()
+        .doc("When a ticket is renewed."),
+    fraction("sasl.kerberos.ticket.renew.jitter", "0.05")
+        .per_broker()
+        .doc("The variation of that time."),
     millis("sasl.kerberos.min.time.before.relogin", 0)
         .default("1m")
         .effect(ON_DEMAND)
+        .per_broker()
         .doc("The least time between two renewals."),
     text("sasl.oauthbearer.jwks.endpoint.url")
         .doc("The `https:` or `file:` URL of the keys that sign tokens."),
@@ -246,14 +263,18 @@ pub(crate) const SASL: &[Setting] = &[
     fraction("sasl.login.refresh.window.factor", "0.8")
         .effect(Effect::Full)
         .doc("The part of its lifetime after which a node's token is renewed."),
-    fraction("sasl.login.refresh.window.jitter", "0.05").doc("The variation of that time."),
+    fraction("sasl.login.refresh.window.jitter", "0.05")
+        .per_broker()
+        .doc("The variation of that time."),
     row("sasl.login.refresh.min.period.seconds", short(0).of(Unit::Count))
         .default("60")
         .effect(ON_DEMAND)
+        .per_broker()
         .doc("The least time before a renewal."),
     row("sasl.login.refresh.buffer.seconds", short(0).of(Unit::Count))
         .default("300")
         .effect(ON_DEMAND)
+        .per_broker()
         .doc("The least time between a renewal and the expiry."),
     assertion(text("sasl.oauthbearer.assertion.algorithm")).default("RS256"),
     assertion(text("sasl.oauthbearer.assertion.claim.aud")),

@@ -96,11 +96,11 @@ fn only_a_single_node_refuses_a_policy_class() {
 }
 
 #[test]
-fn static_and_security_settings_are_not_stored_for_java_brokers() {
+fn only_unknown_settings_are_stored_unchecked_for_java_brokers() {
     let table = [
-        ("transaction.partition.verification.enable", true),
-        ("remote.fetch.max.wait.ms", true),
-        ("listener.name.clients.max.connections", true),
+        ("transaction.partition.verification.enable", false),
+        ("remote.fetch.max.wait.ms", false),
+        ("listener.name.clients.max.connections", false),
         ("a.plugin.setting", true),
         ("auto.leader.rebalance.enable", false),
         ("socket.send.buffer.bytes", false),

@@ -11,6 +11,8 @@ use super::{accepted, loaded, map, properties, refused, sources, toml};
 const NODE: &str = "node.id=1\nlisteners=PLAINTEXT://:9092,CONTROLLER://:9093\n";
 const THREE: &str = "controller.quorum.voters=1@a:9093,2@b:9093,3@c:9093";
 const OWN: &str = "controller.quorum.voters=1@a:9093";
+const LOCAL: &str = "controller.quorum.voters=1@localhost:9093";
+const TWICE: &str = "controller.quorum.voters=1@[::1]:9093\noffsets.topic.replication.factor=2";
 const OTHER: &str = "controller.quorum.voters=2@b:9093";
 const STOCK: &str = "controller.quorum.bootstrap.servers=localhost:9093";
 const DYNAMIC: &str = "controller.quorum.bootstrap.servers=a:9093,b:9093";
@@ -55,13 +57,15 @@ fn settings_and_directories_choose_the_kind_of_node() {
     let table = [
         (both, "", "single single single single single single single"),
         (both, STOCK, "single single single combined combined combined combined"),
-        (both, OWN, "single single single combined combined combined combined"),
+        (both, OWN, "combined single single combined combined combined combined"),
+        (both, TWICE, "combined single single combined combined combined combined"),
+        (both, LOCAL, "single single single combined combined combined combined"),
         (both, OTHER, "combined kept kept combined combined combined combined"),
         (both, DYNAMIC, "combined kept kept combined combined combined combined"),
         (both, THREE, "combined kept combined combined combined combined combined"),
         ("broker", OTHER, "broker kept broker broker broker broker kept"),
         ("broker", "", "single single single single single single single"),
-        ("broker,other", THREE, "single single single single single single single"),
+        ("broker,other", THREE, "refused single single single single single single"),
     ];
     for (roles, controllers, expected) in table {
         let kind_in = |names: &[&str], as_voter: bool| {
@@ -69,9 +73,11 @@ fn settings_and_directories_choose_the_kind_of_node() {
             let paths = paths.join(",");
             let text = format!("process.roles={roles}\n{NODE}{controllers}\nlog.dirs={paths}");
             let from = sources((Some(("s.properties", &text)), &[], &[]));
-            let found = accepted(if as_voter { load_voter(&from) } else { load(&from) });
+            let found = if as_voter { load_voter(&from) } else { load(&from) };
+            let Ok(found) = found else { return "refused" };
             let names_grow = found.notices.iter().any(|one| one.why.contains("cluster grow"));
-            assert_eq!(names_grow, kind(&found) == "kept" && roles == both, "{text}");
+            let stays = if [OWN, TWICE].contains(&controllers) { "single" } else { "kept" };
+            assert_eq!(names_grow, kind(&found) == stays && roles == both, "{text}");
             kind(&found)
         };
         let mut found = Vec::from(directories.map(|(name, ..)| kind_in(&[name], false)));

@@ -5,8 +5,11 @@ use std::fs;
 use super::super::table;
 use super::{loaded, properties, toml, value};
 
+/// Strimzi's key comes from a provider that only Java has, so a file stands in for it.
 fn file(name: &str) -> String {
-    fs::read_to_string(format!("src/tests/files/{name}.properties")).expect(name)
+    let text = fs::read_to_string(format!("src/tests/files/{name}.properties")).expect(name);
+    text.replace("strimzisecrets:kafka/c-pool-2:c-pool-2.key", "strimzidir:src/tests/files:rack.id")
+        .replace("${strimzienv:CERTS_STORE_PASSWORD}", "secret")
 }
 
 #[test]
@@ -16,7 +19,12 @@ fn each_line_has_an_effect_or_a_notice() {
         ("apache-image", 1, "localhost:9092 broker:19092", "/tmp/kraft-combined-logs"),
         ("confluent", 1, "broker:29092 localhost:9092", "/var/lib/kafka/data"),
         ("bitnami", 0, "kafka-0.headless:9092 kafka-0.headless:9094", "/bitnami/kafka/data"),
-        ("strimzi", 2, "c-pool-2.brokers:9092", "/var/lib/kafka/data-0/kafka-log2"),
+        (
+            "strimzi",
+            2,
+            "c-pool-2.brokers:9091 c-pool-2.brokers:9092",
+            "/var/lib/kafka/data-0/kafka-log2",
+        ),
     ] {
         let text = file(name);
         let found = properties(&text);

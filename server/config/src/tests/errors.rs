@@ -195,7 +195,7 @@ const IGNORED: &str = "confluent.license.topic=x strimzi.x=1 kafka.timeline.metr
     delegation.token.master.key=x eligible.leader.replicas.enable=true \
     group.coordinator.new.enable=true group.share.enable=true \
     metadata.log.segment.min.bytes=1 replica.lag.max.messages=4000 quota.producer.default=1 \
-    quota.consumer.default=1 zookeeper.connect=z:2181";
+    quota.consumer.default=1 zookeeper.set.acl=true";
 
 #[test]
 fn what_is_ignored_is_one_line() {
@@ -210,7 +210,7 @@ fn what_is_ignored_is_one_line() {
             "s.properties: settings that Corelog has no use for are ignored, 20 of them: \
              confluent.license.topic, strimzi.x,"
         ));
-        assert!(line.ends_with("zookeeper.connect; `corelog config check s.properties` says why"));
+        assert!(line.ends_with("zookeeper.set.acl; `corelog config check s.properties` says why"));
     }
 }
 

@@ -84,8 +84,7 @@ fn security_variables_of_images_work_or_are_refused() {
     let keys = "KAFKA_SSL_KEYSTORE_FILENAME=a KAFKA_SSL_KEYSTORE_LOCATION=/b";
     let trust = "KAFKA_SSL_TRUSTSTORE_FILENAME=a KAFKA_SSL_TRUSTSTORE_LOCATION=/b";
     let asks = "KAFKA_ADVERTISED_LISTENERS=SSL://k:7 KAFKA_SSL_CLIENT_AUTH=required";
-    let (secrets, bitnami) = ("store.location = /etc/kafka/secrets/a  (", "Bitnami's image");
-    let open = "ignored, and this node is not secured";
+    let secrets = "store.location = /etc/kafka/secrets/a  (";
     // Variables, words of the report, and whether the node starts.
     let table = [
         (tls, "KAFKA_SSL_TRUSTSTORE_FILENAME=a", secrets, true),
@@ -95,19 +94,14 @@ fn security_variables_of_images_work_or_are_refused() {
         (asks, trust, secrets, true),
         (tls, "KAFKA_SSL_TRUSTSTORE_FILENAME=a KAFKA_SSL_TRUSTSTORE_LOCATION=", secrets, true),
         (tls, "KAFKA_SSL_KEY_CREDENTIALS=hunter2", "in /etc/kafka/secrets cannot be read", false),
-        ("", "KAFKA_SSL_KEY_CREDENTIALS=hunter2", "no secured listener needs it", true),
-        (tls, "KAFKA_CFG_AUTHORIZER_CLASS_NAME=a.B", "to KAFKA_AUTHORIZER_CLASS_NAME", false),
-        (tls, "KAFKA_CFG_LISTENERS=A://:1,SASL_SSL://:2", bitnami, false),
-        (tls, "KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP=A:PLAINTEXT,B:ssl", bitnami, false),
-        // Earlier releases started with these.
-        ("", "KAFKA_CFG_AUTHORIZER_CLASS_NAME=a.B", open, true),
-        ("", "KAFKA_CFG_LISTENERS=A://:1,SASL_SSL://:2", open, true),
-        ("", "KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP=A:PLAINTEXT,B:ssl", open, true),
+        ("", "KAFKA_SSL_KEY_CREDENTIALS=hunter2", "ignored, as by Kafka's image", true),
+        ("", "KAFKA_CFG_AUTHORIZER_CLASS_NAME=a.B", "cannot be honoured", false),
+        ("", "KAFKA_CFG_LISTENERS=SASL_SSL://:2", "listeners = SASL_SSL://:2", true),
         ("", "KAFKA_OPTS=-Djavax.net.ssl.trustStore=/missing", "location = /missing", true),
-        (tls, "KAFKA_CFG_LISTENER_NAME_SSL_SSL_KEY_PASSWORD=hunter2", bitnami, false),
-        ("", "KAFKA_CFG_SSL_CLIENT_AUTH=required", bitnami, true),
+        (tls, "KAFKA_CFG_LISTENER_NAME_SSL_SSL_KEY_PASSWORD=hunter2", "word = (hidden)", true),
+        (asks, "KAFKA_CFG_SSL_CLIENT_AUTH=none", "is set to something else", false),
         (asks, "KAFKA_CFG_SSL_CLIENT_AUTH=required", "ssl.client.auth = required", true),
-        ("", "KAFKA_CFG_LISTENERS=PLAINTEXT://ssl:1", "KAFKA_CFG_LISTENERS: ", true),
+        ("", "KAFKA_CFG_LISTENERS=PLAINTEXT://ssl:1", "KAFKA_CFG_LISTENERS)", true),
     ];
     for (base, more, words, starts) in table {
         let environment = format!("{base} {more}");

@@ -1,7 +1,9 @@
 //! Tests of the whole path from sources to what is shown, by what they look at.
 
+mod audit;
 mod bounds;
 mod cluster;
+mod compose;
 mod controller;
 mod cores;
 mod describe;

@@ -1,4 +1,4 @@
-//! Counts the open connections of the whole broker, and of each address.
+//! Counts the open connections of the whole broker, of each listener, and of each address.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -13,11 +13,20 @@ pub(super) struct OpenConnections(Arc<Mutex<Counts>>);
 #[derive(Default)]
 struct Counts {
     all: u32,
+    by_listener: BTreeMap<usize, u32>,
     by_address: BTreeMap<IpAddr, u32>,
 }
 
+/// A listener's own limits.
+#[derive(Clone, Copy)]
+pub(super) struct ListenerLimits {
+    pub(super) index: usize,
+    pub(super) max: Option<u32>,
+    pub(super) per_second: Option<u32>,
+}
+
 /// A connection counts until this is dropped.
-pub(super) struct Counted(Arc<Mutex<Counts>>, IpAddr);
+pub(super) struct Counted(Arc<Mutex<Counts>>, IpAddr, usize);
 
 impl OpenConnections {
     /// Counts one more, or says why there is no room for it.
@@ -25,6 +34,7 @@ impl OpenConnections {
         &self,
         address: IpAddr,
         limits: &Connections,
+        listener: ListenerLimits,
     ) -> Result<Counted, &'static str> {
         let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let own = counts.by_address.get(&address).copied().unwrap_or(0);
@@ -36,9 +46,14 @@ impl OpenConnections {
         if counts.all >= limits.max {
             return Err("there are as many as max.connections allows");
         }
+        let open = counts.by_listener.entry(listener.index).or_default();
+        if listener.max.is_some_and(|max| *open >= max.max(address.is_loopback().into())) {
+            return Err("its listener has as many as its own max.connections allows");
+        }
+        *open += 1;
         counts.all += 1;
         counts.by_address.insert(address, own + 1);
-        Ok(Counted(self.0.clone(), address))
+        Ok(Counted(self.0.clone(), address, listener.index))
     }
 }
 
@@ -46,6 +61,7 @@ impl Drop for Counted {
     fn drop(&mut self) {
         let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         counts.all -= 1;
+        *counts.by_listener.get_mut(&self.2).expect("the connection was counted") -= 1;
         if let Some(own @ 2..) = counts.by_address.remove(&self.1) {
             counts.by_address.insert(self.1, own - 1);
         }

@@ -14,7 +14,7 @@ use corelog_security::principal::Principal;
 use crate::broker::Broker;
 use crate::quotas::bucket::Bucket;
 use crate::quotas::buckets::Buckets;
-use crate::quotas::connections::Counted;
+use crate::quotas::connections::{Counted, ListenerLimits};
 use crate::quotas::entity;
 use crate::quotas::kind::QuotaKind;
 use corelog_config::broker::Connections;
@@ -93,7 +93,10 @@ impl Throttle {
         let limits = &config.connections;
         let unlimited =
             is_protected.then(|| Connections { max: u32::MAX, per_second: None, ..limits.clone() });
-        throttle.hold = throttle.connect(address, unlimited.as_ref().unwrap_or(limits)).into();
+        let index = context.listener.index;
+        let [max, per_second] = config.settings().listener_limits(&config.listeners[index].name);
+        let own = ListenerLimits { index, max, per_second };
+        throttle.hold = throttle.connect(address, unlimited.as_ref().unwrap_or(limits), own).into();
         throttle
     }
 
@@ -141,10 +144,15 @@ impl Throttle {
 
     /// Counts the connection. As in Kafka, one that is beyond its address's quota is held without
     /// an answer until there is room for another, and closed then.
-    fn connect(&mut self, address: IpAddr, limits: &Connections) -> Option<Hold> {
+    fn connect(
+        &mut self,
+        address: IpAddr,
+        limits: &Connections,
+        own: ListenerLimits,
+    ) -> Option<Hold> {
         let (image, kind, now) = (self.shard.image(), QuotaKind::Connections, self.shard.instant());
         let refuse = |ms, why| Some(Hold { until: now.plus_ms(ms), refusal: Some(why) });
-        match self.shared.connections.add(address, limits) {
+        match self.shared.connections.add(address, limits, own) {
             Ok(counted) => self.counted.set(Some(counted)),
             Err(why) => return refuse(0, why),
         }
@@ -157,12 +165,16 @@ impl Throttle {
                 ms => return refuse(ms, "its address is beyond its connection_creation_rate"),
             }
         }
-        let bucket = self.shared.get(kind, limits.per_second?.into(), (), now);
-        if bucket.debt_ms(now) > LONGEST_HOLD_MS {
+        let rates = [(limits.per_second, None), (own.per_second, Some(own.index))];
+        let buckets = rates.map(|(rate, listener)| {
+            Some(self.shared.get(kind, rate?.max(1).into(), listener, now))
+        });
+        let debt_ms = || buckets.iter().flatten().map(|bucket| bucket.debt_ms(now)).max();
+        if debt_ms()? > LONGEST_HOLD_MS {
             return refuse(0, "too many wait because of max.connection.creation.rate");
         }
-        bucket.take(1, now);
-        Some(Hold { until: now.plus_ms(bucket.debt_ms(now)), refusal: None })
+        buckets.iter().flatten().for_each(|bucket| bucket.take(1, now));
+        Some(Hold { until: now.plus_ms(debt_ms()?), refusal: None })
     }
 
     /// Makes the quotas of this principal's name count from the next request on.
