@@ -22,7 +22,8 @@ const ALLOWED: &str = "sasl.oauthbearer.allowed.urls";
 const MAX_REDIRECTS: usize = 20;
 /// For a request with its redirects, unless `sasl.login.*.timeout.ms` add up to more.
 const TIMEOUT_MS: u64 = 10_000;
-/// The prefix of the only TLS settings of a node that also apply to the identity provider.
+/// The prefixes of the only TLS settings of a node that also apply to the identity provider.
+const INHERITED: [&str; 2] = [DEFAULT_TRUSTSTORE, "ssl.crl.required"];
 const DEFAULT_TRUSTSTORE: &str = "ssl.default.truststore.";
 
 /// A checked URL. `Display` omits its query.
@@ -37,6 +38,7 @@ pub(super) struct Endpoint {
     /// Whether `sasl.oauthbearer.allowed.urls` has it, so that `http:` may leave this machine.
     is_listed: bool,
     route: Route,
+    tls_options: Properties,
     timeout: Duration,
 }
 
@@ -72,9 +74,10 @@ impl Location {
         let timeout = |name| settings.properties.parse(name, 0_u32).map(u64::from);
         let ms = timeout("sasl.login.connect.timeout.ms")? + timeout("sasl.login.read.timeout.ms")?;
         let timeout = Duration::from_millis(ms.max(TIMEOUT_MS));
-        let tls = is_https(&url).then(|| trust(settings)).transpose()?;
+        let tls_options = tls_options(settings);
+        let tls = is_https(&url).then(|| trust(settings, &tls_options)).transpose()?;
         let route = Route { proxy: Proxy::of(&settings.properties, &url)?, tls };
-        Ok(Location::Http(Box::new(Endpoint { url, is_listed, route, timeout })))
+        Ok(Location::Http(Box::new(Endpoint { url, is_listed, route, tls_options, timeout })))
     }
 
     pub(super) fn is_file(&self) -> bool {
@@ -104,6 +107,9 @@ impl fmt::Display for Location {
 impl Endpoint {
     /// The status and the body, after any redirects.
     pub(super) fn call(&self, mut grant: Grant) -> Result<(u16, Zeroizing<String>), String> {
+        if let Some(Err(error)) = self.route.tls.as_ref().map(|tls| tls.reload(&self.tls_options)) {
+            tracing::warn!("the old certificates for the identity provider stay in use: {error}");
+        }
         let (mut url, start) = (self.url.clone(), Instant::now());
         for _ in 0..=MAX_REDIRECTS {
             let mut route = self.route.clone();
@@ -233,14 +239,19 @@ pub(super) fn bad_status(status: u16) -> String {
     format!("the HTTP status is {status}")
 }
 
-fn trust(settings: &Settings) -> Result<Arc<TlsClient>, SettingError> {
-    let options = settings.module().into_iter().flat_map(|module| module.prefixed("ssl."));
-    let options = options.map(|(name, value)| (format!("ssl.{name}"), value.clone()));
-    let mut options: Properties = options.collect();
-    for name in settings.properties.names().filter(|name| name.starts_with(DEFAULT_TRUSTSTORE)) {
-        options.set(name, settings.properties.get(name).unwrap_or_default());
+fn tls_options(settings: &Settings) -> Properties {
+    let (mut options, node) = (Properties::default(), &settings.properties);
+    for name in node.names().filter(|name| INHERITED.iter().any(|it| name.starts_with(it))) {
+        options.set(name, node.get(name).unwrap_or_default());
     }
-    TlsClient::new(&options).map(Arc::new).map_err(|error| {
+    for (name, value) in settings.module().into_iter().flat_map(|module| module.prefixed("ssl.")) {
+        options.set(format!("ssl.{name}"), value.clone());
+    }
+    options
+}
+
+fn trust(settings: &Settings, options: &Properties) -> Result<Arc<TlsClient>, SettingError> {
+    TlsClient::new(options).map(Arc::new).map_err(|error| {
         if error.setting.starts_with(DEFAULT_TRUSTSTORE) {
             return error;
         }

@@ -298,7 +298,7 @@ fn cve_2025_27817_no_other_file_or_scheme_is_read() {
 }
 
 #[test]
-fn https_trusts_the_login_modules_truststore() {
+fn https_uses_the_login_modules_truststore_and_revocation_lists() {
     let (directory, authority) = (Directory::new(), Authority::new("idp"));
     let serve = |host: &str| {
         let keystore = directory.write(host, authority.issue("idp", &[host]).keystore());
@@ -317,6 +317,25 @@ fn https_trusts_the_login_modules_truststore() {
     assert_eq!(*get(&url, &authority).unwrap(), "keys");
     assert!(get(&url, &Authority::new("foreign")).is_err());
     assert!(get(&serve("other.invalid"), &authority).is_err());
+    let (trust, until) = (
+        directory.write("trust", authority.certificate()),
+        std::time::SystemTime::now() + Duration::from_secs(3600),
+    );
+    let with_revocation = |more: &str| {
+        let module = format!("{MODULE} ssl.truststore.location='{trust}' {more};");
+        Location::new(
+            "url",
+            &url,
+            &settings(&[("sasl.jaas.config", &module), ("ssl.crl.required", "true")]),
+        )
+    };
+    assert!(with_revocation("").is_err());
+    let lists = directory.write("crl", authority.revoke(&[], until));
+    let location = with_revocation(&format!("ssl.crl.location='{lists}'")).unwrap();
+    assert_eq!(*location.get().unwrap(), "keys");
+    let served = std::fs::read_to_string(std::path::Path::new(&lists).with_file_name("127.0.0.1"));
+    directory.write("crl", authority.revoke(&[&served.unwrap()], until));
+    assert!(location.get().unwrap_err().contains("is revoked"));
 }
 
 #[test]
