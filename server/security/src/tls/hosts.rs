@@ -81,21 +81,21 @@ fn matches(pattern: &str, host: &str, is_public: bool) -> bool {
 /// Applies the constraints of intermediate authorities to a common name that could be a host's.
 /// OpenSSL would pass over a name without a dot, such as `admin`.
 pub(super) fn check_common_name(
-    leaf: &Certificate,
+    one: &Certificate,
     issuers: &[Certificate],
 ) -> Result<(), CertificateError> {
-    let Some(name) = subject::common_name(leaf.fields().subject) else { return Ok(()) };
+    let Some(name) = subject::common_name(one.fields().subject) else { return Ok(()) };
     let is_label = |label: &str| {
         label.starts_with(|c: char| c.is_ascii_alphanumeric())
             && label.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
     };
     let (tag, host) = encode(&name);
     let counts = (tag == ADDRESS || name.split('.').all(is_label))
-        && alternatives(leaf).iter().all(|other| other.tag != tag);
+        && alternatives(one).iter().all(|other| other.tag != tag);
     match issuers.iter().find(|issuer| counts && !permits(issuer, tag, &host)) {
         None => Ok(()),
         Some(issuer) => Err(refused(
-            format!("has a common name outside the name constraints of {:?}", issuer.subject),
+            format!("is refused: {name:?} is outside the name constraints of {:?}", issuer.subject),
             "issue it with a permitted common name or alternative name",
         )),
     }

@@ -162,6 +162,9 @@ impl Trust {
         };
         self.check_not_listed(anchor)?;
         hosts::check_common_name(leaf, between)?;
+        for (index, issuer) in between.iter().enumerate().filter(|(_, it)| !it.is_issuer_of(it)) {
+            hosts::check_common_name(issuer, &between[index + 1..])?;
+        }
         if between.iter().chain([leaf]).any(Certificate::has_critical_policy_qualifier) {
             let fault = "or an issuer has critical policies with a qualifier";
             return Err(refused(fault, "issue it with policies that are not critical"));

@@ -169,6 +169,8 @@ leaf refused refused label dns /CN=admin $end
 leaf refused refused suffix dns /CN=badexample.com $end
 leaf refused refused excluded dns /CN=x.B.example.com ''
 leaf refused refused outside dns $cn $dns,DNS:other.com
+issue label-ca lower dns /CN=lower $ca
+leaf refused refused of-label-ca label-ca $cn $dns
 under ok ip middle root "$permitted;IP:10.0.0.0/255.0.0.0"
 leaf ok refused ip-inside ip /CN=10.1.2.3 $end
 leaf refused refused ip-outside ip /CN=11.1.2.3 $end
