@@ -40,7 +40,9 @@ impl Source {
             if line.ends_with(';') || line.ends_with('}') {
                 continue;
             }
-            let end = body.iter().position(|line| **line == close);
+            let parameters_end = format!("{indent})");
+            let ends_declaration = |it: &str| it.starts_with(&parameters_end) && it.ends_with(';');
+            let end = body.iter().position(|line| **line == close || ends_declaration(line));
             found.push((name.to_owned(), end.unwrap_or(0) + 1));
         }
         found
