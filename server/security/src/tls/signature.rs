@@ -129,10 +129,7 @@ impl Key {
 
 impl SigningKey for Key {
     fn choose_scheme(&self, offered: &[Code]) -> Option<Box<dyn Signer>> {
-        // rustls removes the schemes of RSA-PSS keys from a client's offer.
-        let is_hidden = self.0.id() == Id::RSA_PSS && offered.contains(&Code::RSA_PSS_SHA256);
-        let scheme = self.1.iter().find(|scheme| offered.contains(&scheme.0));
-        let scheme = scheme.or(self.1.first().filter(|_| is_hidden))?;
+        let scheme = self.1.iter().find(|scheme| offered.contains(&scheme.0))?;
         Some(Box::new(Key(self.0.clone(), vec![*scheme])))
     }
 

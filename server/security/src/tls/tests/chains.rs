@@ -46,6 +46,10 @@ fn shake_with_openssl(files: &Files, key: &str, version: &str) -> Result<(), Str
     client.set_certificate_chain_file(&key).expect("a certificate");
     client.set_private_key_file(&key, SslFiletype::PEM).expect("a key");
     client.set_ca_file(&trust).expect("an authority");
+    // The system's configuration may leave some out.
+    let schemes = "ECDSA+SHA256:ECDSA+SHA384:ECDSA+SHA512:ed25519:ed448:RSA+SHA256:\
+                   rsa_pss_rsae_sha256:rsa_pss_pss_sha256";
+    client.set_sigalgs_list(schemes).expect("known schemes");
     client.set_verify(SslVerifyMode::PEER);
     let client = Ssl::new(&client.build()).expect("a client");
     let (mut ours, theirs) = UnixStream::pair().expect("sockets");
@@ -77,10 +81,11 @@ fn generated_chains_get_javas_verdict() {
         wrong.extend((!is_expected).then(|| format!("{line}: {ours:?}; Java: {java}")));
     }
     for key in ["p384", "p521", "rsa", "rsa-pss", "ed25519", "ed448"] {
-        // rustls has no suite of TLS 1.2 for a server with Ed448.
-        for version in ["TLSv1.3"].into_iter().chain((key != "ed448").then_some("TLSv1.2")) {
-            let error = shake_with_openssl(&files, key, version).err();
-            wrong.extend(error.map(|error| format!("{key} {version}: {error}")));
+        for version in ["TLSv1.2", "TLSv1.3"] {
+            // rustls negotiates these two only in TLS 1.3.
+            let works = version == "TLSv1.3" || !["rsa-pss", "ed448"].contains(&key);
+            let end = shake_with_openssl(&files, key, version);
+            wrong.extend((end.is_ok() != works).then(|| format!("{key} {version}: {end:?}")));
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
