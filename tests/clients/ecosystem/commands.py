@@ -10,17 +10,20 @@ import subprocess
 
 import known
 import scene
+from clients import CACHE
 from outputs import comparable
 from peer import Peer
 from programs import JAVA, LOGS, PATIENCE_S, Program, installed
 from report import expect, say
 from scenarios import START_MS
+from tools import JVM
 
 HERE = pathlib.Path(__file__).resolve().parent
 PACKAGE = "org.apache.kafka.tools."
 # The class behind each of Kafka's scripts: those that are given the broker, and the others.
-TOOLS = {"configs": "kafka.admin.ConfigCommand"} | {name: PACKAGE + main for name, main in {
+TOOLS = {name: PACKAGE + main for name, main in {
     "acls": "AclCommand", "broker-api-versions": "BrokerApiVersionsCommand",
+    "configs": "ConfigCommand",
     "client-metrics": "ClientMetricsCommand", "console-consumer": "consumer.ConsoleConsumer",
     "console-producer": "ConsoleProducer", "consumer-groups": "consumer.group.ConsumerGroupCommand",
     "consumer-perf-test": "ConsumerPerformance", "delegation-tokens": "DelegationTokenCommand",
@@ -45,7 +48,8 @@ class Command:
 
 
 def run_all(report, clusters):
-    host = clusters.corelog.own(Peer("tools", [*JAVA, "ToolHost"], LOGS / "tools.log", None))
+    java = [*JVM, "-cp", f"{CACHE}/java:{CACHE}/reference-jars/*"]
+    host = clusters.corelog.own(Peer("tools", [*java, "ToolHost"], LOGS / "tools.log", None))
     for script in ("tools", "rpk"):
         for section, commands in sections(HERE / f"{script}.txt"):
             name = f"{script}/{section}"

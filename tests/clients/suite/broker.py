@@ -11,7 +11,7 @@ import sys
 import time
 
 HERE = pathlib.Path(__file__).resolve().parent.parent
-START_S = 60
+START_S = 120
 READY = "corelog ready on"
 # Below the ephemeral range, so that no connection takes the port of a broker that is down, and
 # below the ports of tests/live.
