@@ -146,6 +146,7 @@ leaf ok refused namesake root '/CN=CA root' ''
 leaf ok ok v3-namesake root '/CN=CA root' $dns
 leaf refused refused expired-namesake root '/CN=CA root' '' -days -1
 leaf stricter refused sha1-namesake root '/CN=CA root' '' -sha1
+leaf stricter refused middle-namesake middle '/CN=CA middle' ''
 expect ok client namesake,root root
 
 # Keys and signatures
@@ -176,6 +177,8 @@ leaf ok refused ip-inside ip /CN=10.1.2.3 $end
 leaf refused refused ip-outside ip /CN=11.1.2.3 $end
 under refused directory middle root "$permitted;dirName:name|[name]|O=Corp"
 leaf ok ok in-directory directory /O=Corp$cn $dns
+under ok email middle root "$permitted;email:example.com"
+leaf stricter stricter email-outside email $cn/emailAddress=a@other.com $dns
 under ok uri middle root "$permitted;URI:example.com"
 leaf ok ok uri-inside uri $cn $dns,URI:spiffe://example.com/a
 leaf refused refused uri-outside uri $cn $dns,URI:spiffe://other.com/a
