@@ -11,7 +11,7 @@ REPLACED = (
     ("", UUID, "ID"),
     ("", r"helper-\d+", "CLIENT"),
     ("", r'(TopicId: |Cluster ?I[Dd]: |"topicId":"|"directoryId": ")[\w-]+', r"\1ID"),
-    ("", r"\b\d{13}\b|\d{4}-\d\d-\d\d[ T][\d:.]+", "TIME"),
+    ("", r"(?<!\.)\b\d{13}\b|\d{4}-\d\d-\d\d[ T][\d:.]+", "TIME"),
     ("consumer-groups", r" \S{22} /127", " ID /127"),
     ("transactions describe ", r"TIME \d+", "TIME DURATION"),
     ("--formatter ", r'(\("key"|Processed)', r"\n\1"),
