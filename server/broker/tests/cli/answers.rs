@@ -26,6 +26,10 @@ const NOT_IN_ORACLE: &[(ApiKey, i16)] = &[
     (ApiKey::OffsetFetch, 10),
     (ApiKey::WriteTxnMarkers, 2),
     (ApiKey::DescribeLogDirs, 5),
+    (ApiKey::ApiVersions, 5),
+    (ApiKey::TxnOffsetCommit, 6),
+    (ApiKey::DeleteGroups, 3),
+    (ApiKey::UnregisterController, 0),
 ];
 
 /// A client that asks and looks at the answers.
