@@ -32,7 +32,7 @@ fn api_versions_lists_a_controllers_apis_and_features() {
     let keys: Vec<_> = response.api_keys.iter().map(|row| row.api_key).collect();
     let expected = [
         1, 17, 18, 19, 20, 29, 30, 31, 32, 33, 36, 37, 38, 39, 40, 43, 44, 45, 46, 49, 51, 55, 56,
-        57, 58, 59, 60, 62, 63, 64, 67, 73, 80, 81, 32_000,
+        57, 58, 59, 60, 62, 63, 64, 67, 73, 80, 81, 94, 32_000,
     ];
     assert_eq!(keys, expected);
     let finalized = response.finalized_features.iter();
@@ -53,7 +53,7 @@ fn an_unknown_version_of_api_versions_is_answered_in_version_0() {
     let response = Front::standby().respond(Bytes::from_static(b"\0\x12\0\x63\0\0\0\x07")).unwrap();
     let expected = ApiVersionsResponse {
         error_code: ErrorCode::UnsupportedVersion,
-        api_keys: vec![ApiVersion { api_key: 18, min_version: 0, max_version: 4 }],
+        api_keys: vec![ApiVersion { api_key: 18, min_version: 0, max_version: 5 }],
         ..Default::default()
     };
     assert_eq!(decode_response(response, 0), Ok((7, expected)));

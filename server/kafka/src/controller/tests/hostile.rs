@@ -62,5 +62,5 @@ fn any_body_gets_a_response_or_closes_the_connection() {
     let mut attack = Attack { front: Front::new(Some("cluster"), Box::new(decide)), apis: 0 };
     each_api(&mut attack);
     each_sent_api(&mut attack);
-    assert_eq!(attack.apis, 34);
+    assert_eq!(attack.apis, 35);
 }

@@ -27,7 +27,7 @@ fn a_peer_with_an_older_api_versions_is_asked_again_and_a_newer_one_gets_our_hig
             .then(asked, &ApiVersionsResponse { api_keys: row(67, 9), ..Default::default() })
             .then(0, &block());
         assert!(script.run(ALLOCATE).is_ok());
-        assert_eq!(script.headers(), [(18, 4, 0), (18, asked, 1), (67, 0, 2)]);
+        assert_eq!(script.headers(), [(18, 5, 0), (18, asked, 1), (67, 0, 2)]);
     }
 }
 
