@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use corelog_pki::Lists;
+use corelog_pki::{Lists, has_signed};
 use openssl::x509::{CrlStatus, X509Crl};
 use rustls::pki_types::UnixTime;
 
@@ -47,6 +47,14 @@ impl List {
         }
         Some(List { crl, issuer, serials: serials.collect::<Option<_>>()?, is_delta })
     }
+
+    fn names(&self, one: &Certificate) -> bool {
+        matches!(self.crl.get_by_cert(&one.x509), CrlStatus::Revoked(_))
+    }
+
+    fn is_signed_by(&self, issuer: &Certificate) -> bool {
+        issuer.x509.public_key().and_then(|key| self.crl.verify(&key)).unwrap_or(false)
+    }
 }
 
 impl Revocations {
@@ -85,17 +93,33 @@ impl Revocations {
 
     /// The lists for paths to `anchor`: all but those of another authority with the same name.
     pub(super) fn under(&self, anchor: &Certificate) -> Lists<'_> {
-        let all = self.lists.iter().map(|list| &*list.crl).filter(|crl| {
-            !anchor.has_name(crl.issuer_name())
-                || anchor.x509.public_key().and_then(|key| crl.verify(&key)).unwrap_or(false)
-        });
+        let fits =
+            |list: &&List| !anchor.has_name(list.crl.issuer_name()) || list.is_signed_by(anchor);
+        let all = self.lists.iter().filter(fits).map(|list| &*list.crl);
         Lists { all: all.collect(), allows_expired: self.allows_expired }
     }
 
-    /// Whether a list has this issuer and serial number. A root may share both with a leaf.
-    pub(super) fn name(&self, one: &Certificate) -> bool {
-        let names = |list: &List| matches!(list.crl.get_by_cert(&one.x509), CrlStatus::Revoked(_));
-        !one.is_issuer_of(one) && self.lists.iter().any(names)
+    /// Whether any list of `issuer` names the certificate. OpenSSL reads only one of those lists.
+    pub(super) fn is_revoked_by(&self, one: &Certificate, issuer: &Certificate) -> bool {
+        self.lists.iter().any(|list| list.names(one) && list.is_signed_by(issuer))
+    }
+
+    /// The certificates of a truststore that a list names, or whose issuers there are all revoked.
+    pub(super) fn revoked_among(&self, trusted: &[Certificate]) -> Vec<Certificate> {
+        // A root may share its issuer and serial number with a leaf.
+        let is_named = |one: &Certificate| {
+            !one.is_issuer_of(one) && self.lists.iter().any(|list| list.names(one))
+        };
+        let (mut revoked, mut rest): (Vec<_>, Vec<_>) = trusted.iter().cloned().partition(is_named);
+        let has_issuer = |one: &Certificate, among: &[Certificate]| {
+            among.iter().any(|issuer| has_signed(&issuer.x509, &one.x509))
+        };
+        while let Some(index) =
+            rest.iter().position(|one| has_issuer(one, &revoked) && !has_issuer(one, &rest))
+        {
+            revoked.push(rest.swap_remove(index));
+        }
+        revoked
     }
 
     /// Whether a list of any issuer has this certificate's serial number. It takes a microsecond.

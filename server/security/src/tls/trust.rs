@@ -29,6 +29,8 @@ pub(super) struct Trust {
     pub(super) revocations: Option<Revocations>,
     /// Whether a list names an authority of the truststore, which peers need not send.
     pub(super) has_revoked_anchor: bool,
+    /// The trusted certificates that are revoked.
+    revoked: Vec<Certificate>,
     /// OpenSSL tries only one path, so each authority has its own validator.
     anchors: Vec<(Certificate, Validator)>,
 }
@@ -48,16 +50,15 @@ impl Trust {
             (one.clone(), Validator::new(&one.x509, lists).expect("OpenSSL has memory"))
         };
         let anchors = trusted.iter().filter(|one| one.is_authority()).map(anchor).collect();
+        let revoked = revocations.as_ref().map_or_else(Vec::new, |all| all.revoked_among(&trusted));
         let certificates = if sources.trust.is_some() { trusted } else { Vec::new() };
         let names = certificates.iter().map(|one| one.fields().subject.whole.to_vec());
         let mut hints = Vec::from_iter(names.map(DistinguishedName::from));
         if hints.iter().map(|name| name.as_ref().len() + 2).sum::<usize>() > MAX_HINT_BYTES {
             hints.clear();
         }
-        let has_revoked_anchor = revocations.as_ref().is_some_and(|lists| {
-            certificates.iter().any(|one| one.is_authority() && lists.name(one))
-        });
-        Ok(Trust { certificates, hints, revocations, has_revoked_anchor, anchors })
+        let has_revoked_anchor = revoked.iter().any(Certificate::is_authority);
+        Ok(Trust { certificates, hints, revocations, has_revoked_anchor, revoked, anchors })
     }
 
     /// Whether the system's authorities are used.
@@ -161,6 +162,11 @@ impl Trust {
             return Err(CertificateError::UnknownIssuer);
         };
         self.check_not_listed(anchor)?;
+        if let Some(lists) = &self.revocations
+            && path.windows(2).any(|pair| lists.is_revoked_by(&pair[0], &pair[1]))
+        {
+            return Err(CertificateError::Revoked);
+        }
         hosts::check_common_name(leaf, between)?;
         for (index, issuer) in between.iter().enumerate().filter(|(_, it)| !it.is_issuer_of(it)) {
             hosts::check_common_name(issuer, &between[index + 1..])?;
@@ -179,9 +185,9 @@ impl Trust {
 
     /// A certificate in the truststore needs no revocation list, but one that names it counts.
     fn check_not_listed(&self, trusted: &Certificate) -> Result<(), CertificateError> {
-        match &self.revocations {
-            Some(lists) if lists.name(trusted) => Err(CertificateError::Revoked),
-            _ => Ok(()),
+        match self.revoked.iter().any(|one| one.der == trusted.der) {
+            true => Err(CertificateError::Revoked),
+            false => Ok(()),
         }
     }
 }

@@ -209,6 +209,7 @@ expect refused 10.1.2.3 ip-inside,ip root
 list root root v1
 list twin twin ''
 list middle middle v1-indirect
+list lower lower ''
 list no-middle root middle
 list expired root '' -crl_lastupdate 200101000000Z -crl_nextupdate 200201000000Z
 for kind in odd delta cas; do
@@ -230,5 +231,7 @@ expect refused client of-middle,middle root middle
 expect refused client v1-indirect,middle root root,middle
 expect refused client of-middle,middle root no-middle,middle
 expect stricter client of-middle root,middle no-middle,middle
+expect stricter client of-lower root,middle,lower no-middle,middle,lower
+expect ok client of-lower middle,renewed,lower no-middle,lower
 expect stricter client v1 v1 root
 expect stricter client namesake root root

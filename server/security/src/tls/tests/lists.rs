@@ -11,7 +11,10 @@ fn lists_are_read_as_people_save_them_or_refused() {
     let [list, expired] =
         [now + DAY, now - DAY].map(|at| authority.revoke(&[&own.certificate], at));
     let der = X509Crl::from_pem(list.as_bytes()).and_then(|list| list.to_der()).expect("valid");
-    let rows: [(Vec<u8>, &str, &str); 10] = [
+    let empty = authority.revoke(&[], now + DAY);
+    let rows: [(Vec<u8>, &str, &str); 12] = [
+        (format!("{empty}{list}").into(), "false", "is revoked"),
+        (format!("{list}{empty}").into(), "false", "is revoked"),
         (der.clone(), "false", "is revoked"),
         (format!("\u{feff}{}", list.replace('\n', "\r\n")).into(), "false", "is revoked"),
         (expired.into(), "true", "is revoked"),
