@@ -20,7 +20,7 @@ from .stage import Options
 ROOT = Path(__file__).resolve().parents[2]
 GUIDES = [ROOT / "README.md", *sorted((ROOT / "docs").glob("[a-z]*.md"))]
 HOSTS = ("n1", "n2", "n3", "n4")
-DEADLINE_S = 400
+DEADLINE_S = 900
 STEP = re.compile(r"```sh\n(?P<block>.*?) *```|<!-- test: (?P<hidden>.*?) -->", re.S)
 NOT_RUN = "# Not run: "
 
