@@ -32,7 +32,8 @@ impl HostRange {
             return range.filter(|_| address.to_canonical().is_ipv6());
         }
         let octets: Option<Vec<u8>> = address.split('.').map(decimal).collect();
-        HostRange::around(<[u8; 4]>::try_from(octets?).ok()?.into(), decimal(prefix_len)?)
+        let prefix_len = decimal(prefix_len).filter(|_| prefix_len.len() <= 2)?;
+        HostRange::around(<[u8; 4]>::try_from(octets?).ok()?.into(), prefix_len)
     }
 
     /// The lowest address.
