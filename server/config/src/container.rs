@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use super::controller::QUORUM_DIRECTORY;
+use super::entry::Entry;
 use super::image_variables::{Environment, value};
 use super::notice::Notice;
 use super::origin::Origin;
@@ -36,26 +37,34 @@ pub(super) const FILES: [&str; 5] = [
     "/opt/kafka/custom-config/server.config",
 ];
 
-/// The writable mounts among `VOLUMES`.
+/// The mounts among `VOLUMES` that are writable or have data. A disk error may leave a volume
+/// read-only, and the node must not start empty elsewhere.
 #[derive(Default)]
 pub(super) struct Volumes(Vec<(&'static str, &'static str)>);
 
 impl Volumes {
     pub(super) fn find() -> Volumes {
-        Volumes::parse(&String::from_utf8_lossy(&fs::read("/proc/self/mounts").unwrap_or_default()))
+        let mounts = fs::read("/proc/self/mounts").unwrap_or_default();
+        Volumes::parse(&String::from_utf8_lossy(&mounts), &VOLUMES)
     }
 
-    pub(super) fn parse(mounts: &str) -> Volumes {
-        let is_mounted = |point: &str| {
+    pub(super) fn parse(mounts: &str, known: &[(&'static str, &'static str)]) -> Volumes {
+        let is_mounted = |point: &str, directory: &str| {
+            let counts =
+                |mode: &str| mode.starts_with("rw") || paths::with_data(directory).is_some();
             let mut lines = mounts.lines().map(|line| Vec::from_iter(line.split(' ')));
-            lines.any(|it| it.len() > 3 && it[1] == point && it[3].starts_with("rw"))
+            lines.any(|it| it.len() > 3 && it[1] == point && counts(it[3]))
         };
-        Volumes(VOLUMES.into_iter().filter(|(point, _)| is_mounted(point)).collect())
+        Volumes(known.iter().copied().filter(|it| is_mounted(it.0, it.1)).collect())
     }
 
-    /// Moves the image's `data.dir` to a volume, unless the directory has data. Returns whether
-    /// it did.
-    pub(super) fn adopt(&self, settings: &mut Settings) -> bool {
+    /// Moves the image's `data.dir` to a volume, unless that directory or the `log.dir` of
+    /// `entries` has data. Returns whether the setting moved.
+    pub(super) fn adopt(&self, settings: &mut Settings, entries: &[Entry]) -> bool {
+        let mut named = entries.iter().filter(|entry| entry.name == "log.dir");
+        if named.any(|entry| paths::with_data(&entry.raw.to_string()).is_some()) {
+            return false;
+        }
         let used = self.0.iter().find(|(_, directory)| paths::with_data(directory).is_some());
         let is_empty = ["meta.properties", "topics", QUORUM_DIRECTORY]
             .iter()

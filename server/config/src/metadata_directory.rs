@@ -31,8 +31,9 @@ enum Contents {
     /// No file of Corelog's.
     Nothing,
     Partitions,
-    /// Also a directory that cannot be read, and so may have the metadata.
     Metadata,
+    /// The directory may have the metadata, or belong to Kafka's user.
+    Unreadable,
 }
 
 impl Contents {
@@ -43,7 +44,7 @@ impl Contents {
                 Err(error) if error.kind() == ErrorKind::NotFound || !directory.is_dir() => {
                     continue;
                 }
-                Err(_) => return Contents::Metadata,
+                Err(_) => return Contents::Unreadable,
             };
             let text = String::from_utf8_lossy(&bytes);
             let value = |key: &str| text.lines().find_map(|line| line.strip_prefix(key));
@@ -78,9 +79,12 @@ pub(super) fn resolve(
     let real = |path: &Path| fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
     let listed = all.iter().find(|path| real(path) == real(&wanted)).cloned();
     let (is_listed, wanted) = (listed.is_some(), listed.unwrap_or(wanted));
-    let holder =
-        all.iter().find(|path| **path != wanted && Contents::of(path) == Contents::Metadata);
+    let other = |kind| all.iter().find(|path| **path != wanted && Contents::of(path) == kind);
     let (contents, has_broker) = (Contents::of(&wanted), roles::has(settings, "broker"));
+    let holder = match contents {
+        Contents::Metadata | Contents::Unreadable => other(Contents::Metadata),
+        _ => other(Contents::Metadata).or_else(|| other(Contents::Unreadable)),
+    };
     let warning = match (holder, contents) {
         // A broker tells from the numbers of its starts which directory is current.
         (Some(holder), Contents::Metadata) if !has_broker && !is_listed => {
@@ -93,7 +97,7 @@ pub(super) fn resolve(
             Some(Notice::warning(settings.origin(NAME), NAME, why))
         }
     };
-    if warning.is_some() && (is_listed || !has_broker || contents == Contents::Nothing) {
+    if warning.is_some() && (is_listed || !has_broker || contents != Contents::Partitions) {
         return Ok(Directories { all, dedicated: None, warning });
     }
     // As in Kafka, a controller alone has no use for `log.dirs`.

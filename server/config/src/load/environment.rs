@@ -44,7 +44,8 @@ impl Loader {
             self.context.volumes = Volumes::find();
             self.problems.extend(container::unread_files(&environment));
         }
-        if self.context.volumes.adopt(&mut self.settings) || !self.is_default("data.dir") {
+        if self.context.volumes.adopt(&mut self.settings, &entries) || !self.is_default("data.dir")
+        {
             entries.retain(|entry| !self.is_outranked(entry));
         }
         entries.retain(|entry| {

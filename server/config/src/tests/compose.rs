@@ -1,11 +1,13 @@
 //! The environments of compose files for Kafka's images, over the file of Corelog's image.
 
 use std::fs;
+use std::path::PathBuf;
 
 use corelog_security::sasl::NoCredentials;
 use corelog_security::tls::authority::Authority;
 
-use super::super::container::Volumes;
+use super::super::container::{VOLUMES, Volumes};
+use super::super::entry::Entry;
 use super::super::load::Loaded;
 use super::super::problem::Rejected;
 use super::super::{check, keys};
@@ -94,6 +96,24 @@ fn a_single_nodes_directory_opens_with_the_variables_that_its_release_ignored() 
 }
 
 #[test]
+fn an_unreadable_directory_does_not_displace_the_metadata() {
+    const CONTROLLER: &str = "NODE_ID=1 PROCESS_ROLES=controller LISTENERS=CONTROLLER://:9093 \
+        CONTROLLER_LISTENER_NAMES=CONTROLLER CONTROLLER_QUORUM_VOTERS=1@n1:9093";
+    let (used, unreadable) = (Directory::new("with-metadata"), Directory::new("unreadable-meta"));
+    used.write("meta.properties", "corelog.format=6\nnode.id=1\n");
+    fs::create_dir_all(format!("{}/meta.properties", unreadable.0)).unwrap();
+    for (node, data, wanted) in [
+        ("NODE_ID=1", &used, &unreadable),
+        (CONTROLLER, &used, &unreadable),
+        (CONTROLLER, &unreadable, &used),
+    ] {
+        let setting = format!("METADATA_LOG_DIR={}", wanted.0);
+        let config = accepted(service(&data.0, &[node, &setting])).config;
+        assert_eq!(config.data_dirs, [PathBuf::from(&used.0)], "{node} {setting}");
+    }
+}
+
+#[test]
 fn bitnamis_mounted_files_are_used() {
     let files = Directory::new("bitnami");
     fs::create_dir_all(format!("{}/certs", files.0)).unwrap();
@@ -124,15 +144,22 @@ fn bitnamis_mounted_files_are_used() {
 fn a_volume_gets_the_data_of_a_new_node_or_a_warning() {
     let used = Directory::new("volume");
     used.write("meta.properties", "corelog.format=6\n");
-    for (data, mount, expected, warnings) in [
-        ("/nowhere", "/var/lib/kafka/data ext4 rw", "/var/lib/kafka/data", 0),
-        ("/nowhere", "/bitnami xfs rw,noatime", "/bitnami/kafka/data", 0),
-        ("/nowhere", "/kafka ext4 ro", "/nowhere", 0),
-        (&*used.0, "/var/lib/kafka/data ext4 rw", &*used.0, 1),
+    let mut known = Vec::from(VOLUMES);
+    let used: &'static str = used.0.clone().leak();
+    known.push((used, used));
+    let read_only = format!("{used} ext4 ro");
+    for (data, log_dir, mount, expected, warnings) in [
+        ("/nowhere", "/a", "/var/lib/kafka/data ext4 rw", "/var/lib/kafka/data", 0),
+        ("/nowhere", "/a", "/bitnami xfs rw,noatime", "/bitnami/kafka/data", 0),
+        ("/nowhere", "/a", "/kafka ext4 ro", "/nowhere", 0),
+        ("/nowhere", "/a", &*read_only, used, 0),
+        ("/nowhere", used, "/kafka ext4 rw", "/nowhere", 1),
+        (used, "/a", "/var/lib/kafka/data ext4 rw", used, 1),
     ] {
         let mut settings = toml(&IMAGE.replace("/var/lib/corelog", data)).settings().clone();
-        let volumes = Volumes::parse(&format!("overlay / overlay rw 0 0\n/dev/a {mount} 0 0\n"));
-        volumes.adopt(&mut settings);
+        let mounts = format!("overlay / overlay rw 0 0\n/dev/a {mount} 0 0\n");
+        let volumes = Volumes::parse(&mounts, &known);
+        volumes.adopt(&mut settings, &[Entry::of_variable("KAFKA_LOG_DIR", "log.dir", log_dir)]);
         assert_eq!(
             (settings.text("data.dir"), volumes.unused(&settings).len()),
             (expected, warnings)
