@@ -96,7 +96,7 @@ struct Stranger<'a> {
 impl EachApi for Stranger<'_> {
     fn api<R: Request>(&mut self) {
         let (name, address) = (format!("{GROUP}{}", R::API), self.address);
-        if name.contains(&self.options.only) && (self.options.long || FEW.contains(&R::API)) {
+        if self.options.runs(&name, FEW.contains(&R::API)) {
             self.report.test(&name, || self.site.guard(|site| denied::<R>(site, address)));
         }
     }

@@ -36,6 +36,8 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 /// Bytes of a request that is too wide, whatever is asked, and of one that is answered.
 const WIDEST: usize = 8 << 20;
 const NARROW: usize = 32 << 10;
+/// Without `--long`, the seed chooses one API in so many for the widest requests.
+const ONE_API_IN: u64 = 8;
 /// The last version of Produce and Fetch that names topics.
 const BY_NAME: i16 = 12;
 /// The same where each element is a question of its own to the engine.
@@ -167,21 +169,23 @@ pub(crate) fn test_wide(report: &mut Report, options: &Options) {
         Ok(String::new())
     });
     if let Some(mut site) = started {
-        each_api(&mut Widest { site: &mut site, report, only });
+        each_api(&mut Widest { site: &mut site, report, options });
     }
 }
 
 struct Widest<'a> {
     site: &'a mut Site,
     report: &'a mut Report,
-    only: &'a str,
+    options: &'a Options,
 }
 
 impl EachApi for Widest<'_> {
     fn api<R: Request>(&mut self) {
         let name = format!("heavy/wide/{}", R::API);
+        let is_sampled = [ApiKey::Produce, ApiKey::Fetch, ApiKey::Metadata].contains(&R::API)
+            || R::API as u64 % ONE_API_IN == self.options.seed % ONE_API_IN;
         // Topics that are made stay.
-        if name.contains(self.only) && R::API != ApiKey::CreateTopics {
+        if self.options.runs(&name, is_sampled) && R::API != ApiKey::CreateTopics {
             self.report.test(&name, || self.site.guard(widest::<R>));
         }
     }

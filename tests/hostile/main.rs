@@ -48,9 +48,16 @@ struct Options {
     /// Also fail on latency, on resident size and on a single stall; needs an idle machine
     #[arg(long)]
     timings: bool,
-    /// Send every API in authorized/, not only a few
+    /// Repeat the wide requests for every API and version, not for a sample
     #[arg(long)]
     long: bool,
+}
+
+impl Options {
+    /// Whether to run one repetition of a test. Those that `--only` names need not be sampled.
+    fn runs(&self, name: &str, is_sampled: bool) -> bool {
+        name.contains(&self.only) && (is_sampled || self.long || !self.only.is_empty())
+    }
 }
 
 fn seed_of_now() -> u64 {

@@ -55,7 +55,7 @@ pub(crate) fn test(report: &mut Report, options: &Options) {
         Ok(String::new())
     });
     let Some((mut site, quiet)) = started else { return };
-    each_api(&mut Flooder { site: &mut site, quiet, report, only });
+    each_api(&mut Flooder { site: &mut site, quiet, report, options });
     drop(site);
     for (name, attack) in [
         ("memory/one-group-again-and-again", one_group as fn(&Site) -> Outcome),
@@ -72,14 +72,14 @@ struct Flooder<'a> {
     site: &'a mut Site,
     quiet: Place,
     report: &'a mut Report,
-    only: &'a str,
+    options: &'a Options,
 }
 
 impl EachApi for Flooder<'_> {
     fn api<R: Request>(&mut self) {
         for version in R::SERVED.min..=R::SERVED.max {
             let name = format!("memory/{}-{version}", R::API);
-            if name.contains(self.only) {
+            if self.options.runs(&name, version == R::SERVED.max) {
                 let quiet = self.quiet;
                 let flood = |site: &Site| {
                     let shapes = wide::shapes::<R>(version, TOPIC)?;
