@@ -1,9 +1,7 @@
-//! The functions of OpenSSL for certificates and keystores that the `openssl` crate does not bind.
+//! The functions of OpenSSL for certificates that the `openssl` crate does not bind.
 
-mod password;
 mod validator;
 
-pub use password::{decrypt, has_valid_mac};
 pub use validator::{Lists, Refusal, Validator, has_signed};
 
 /// Most functions of OpenSSL return 1 for success.

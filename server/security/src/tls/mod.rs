@@ -1,7 +1,7 @@
 //! Configurations for rustls from Kafka's `ssl.*` settings. `docs/reference/tls.md` describes them.
 //!
 //! ```text
-//! settings ── source (files) ── store (pem, pkcs12, jks) ── identity, trust ── server, client
+//! settings ── source (files) ── store (pem) ── identity, trust ── server, client
 //! ```
 
 pub mod authority;
@@ -11,10 +11,8 @@ mod der;
 mod explain;
 mod hosts;
 mod identity;
-mod jks;
 mod mapping;
 mod pem;
-mod pkcs12;
 mod protocols;
 mod reload;
 mod revocation;

@@ -1,13 +1,19 @@
 //! Reads keys and certificates from PEM, PKCS12 and JKS. The content decides the format.
 
+use std::cell::Cell;
+use std::io::{self, Read};
+
+use jks::common::{MAGIC, PRIVATE_KEY_TAG, TRUSTED_CERT_TAG, VERSION_01, WHITENER_MESSAGE};
+use jks::decoder::Decoder;
+use jks::{KeyStoreError, keyprotector};
 use openssl::pkey::{PKey, Private};
+use p12_keystore::Pkcs12Archive;
+use p12_keystore::error::Error as Pkcs12Error;
 use zeroize::Zeroizing;
 
 use super::certificate::Certificate;
-use super::der::{Element, INTEGER, SEQUENCE, encode};
-use super::jks::{self, Jks};
+use super::der::{EXPLICIT, Element, INTEGER, OCTET_STRING, OID, SEQUENCE, encode};
 use super::pem;
-use super::pkcs12::{self, Entry, Fault};
 use super::source::{DEFAULT_TRUST, Source};
 use crate::properties::{Properties, SettingError};
 
@@ -56,7 +62,7 @@ impl Store {
         let bytes = &source.bytes[..];
         match bytes {
             [] => Err(source.error("is empty", "copy the store again")),
-            _ if bytes.starts_with(&jks::MAGIC) => reader.jks(),
+            _ if bytes.starts_with(&MAGIC.to_be_bytes()) => reader.jks(),
             [0xce, 0xce, 0xce, 0xce, ..] => Err(source.error("is a JCEKS store", CONVERT)),
             [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => {
                 Err(source.error("is UTF-16 text", "save it as UTF-8"))
@@ -124,23 +130,27 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    fn add_encrypted_key(&mut self, der: &[u8]) -> Result<(), SettingError> {
+    /// Keys for Java are mostly encrypted with PKCS12's own ciphers, which the library offers only
+    /// for an archive. So the key is put into one.
+    fn add_encrypted_key(&mut self, key: &[u8]) -> Result<(), SettingError> {
+        const DATA: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01";
+        const SHROUDED_KEY: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x0c\x0a\x01\x02";
+        let typed = |oid: &[u8], value: &[u8]| {
+            encode(SEQUENCE, &[&encode(OID, &[oid]), &encode(EXPLICIT, &[value])])
+        };
+        let list = |item: &[u8]| typed(DATA, &encode(OCTET_STRING, &[&encode(SEQUENCE, &[item])]));
+        let content = list(&list(&typed(SHROUDED_KEY, key)));
+        let archive = encode(SEQUENCE, &[&encode(INTEGER, &[&[3]]), &content]);
         let (setting, password) = self.key_password();
-        let key = pkcs12::decrypt_key(der, password).map_err(|fault| self.error(fault, setting))?;
-        self.add_key(&key)
-    }
-
-    fn error(&self, fault: Fault, password: &str) -> SettingError {
-        match fault {
-            Fault::Password => self.wrong_password(password),
-            Fault::Damaged => self.source.error(
-                "cannot be read as PKCS12 or PKCS#8",
-                "copy it again, or write it again with `openssl pkcs12 -export`",
-            ),
-            Fault::Encryption => self.source.error(
-                "has an unsupported encryption, or over 8 million iterations",
-                "encrypt it with AES, or for RC2 and DES install OpenSSL's legacy provider",
-            ),
+        match Pkcs12Archive::from_pkcs12(&archive, password) {
+            Ok(Pkcs12Archive { keys, .. }) if !keys.is_empty() => {
+                self.add_key(keys[0].key.as_der())
+            }
+            Err(Pkcs12Error::UnsupportedEncryptionScheme | Pkcs12Error::InvalidParameters) => {
+                let remedy = "convert it with `openssl pkcs8 -topk8 -v2 aes-256-cbc`";
+                Err(self.source.error("has a key with an unsupported encryption", remedy))
+            }
+            _ => Err(self.wrong_password(setting)),
         }
     }
 
@@ -159,44 +169,121 @@ impl<'a> Reader<'a> {
 
     fn pkcs12(&mut self) -> Result<(), SettingError> {
         let password = self.properties.get(self.password).unwrap_or_default();
-        let entries = pkcs12::entries(&self.source.bytes, password);
-        let entries = entries.map_err(|fault| self.error(fault, self.password))?;
+        let archive = Pkcs12Archive::from_pkcs12(&self.source.bytes, password);
+        let archive = archive.map_err(|error| match error {
+            Pkcs12Error::MacError(_) => self.wrong_password(self.password),
+            Pkcs12Error::UnpadError | Pkcs12Error::Pkcs5Error(_) => self.source.error(
+                "has an entry that the store's password does not open",
+                format!("correct {}, and give the key the same password", self.password),
+            ),
+            error => self.source.error(
+                format!("cannot be read as PKCS12: {error}"),
+                "copy it again, or write it again with `openssl pkcs12 -export`",
+            ),
+        })?;
         // OpenSSL before 3.2 cannot mark a certificate as trusted.
-        let is_unmarked =
-            entries.iter().all(|one| matches!(one, Entry::Certificate { is_trusted: false, .. }));
-        entries.into_iter().try_for_each(|entry| match entry {
-            Entry::Certificate { der, is_trusted, has_key } => {
-                self.add(&der, is_unmarked || is_trusted || has_key)
+        let is_unmarked = archive.keys.is_empty() && !archive.certs.iter().any(|bag| bag.trusted);
+        for bag in &archive.certs {
+            self.add(bag.cert.as_der(), is_unmarked || bag.trusted || bag.local_key_id.is_some())?;
+        }
+        match self.role {
+            Role::Keystore => {
+                archive.keys.iter().try_for_each(|bag| self.add_key(bag.key.as_der()))
             }
-            _ if self.role == Role::Truststore => Ok(()),
-            Entry::Key(der) => self.add_key(&der),
-            Entry::EncryptedKey(der) => match pkcs12::decrypt_key(&der, password) {
-                Ok(key) => self.add_key(&key),
-                Err(_) => self.add_encrypted_key(&der),
-            },
-        })
+            Role::Truststore => Ok(()),
+        }
     }
 
     fn jks(&mut self) -> Result<(), SettingError> {
-        let (source, is_keystore) = (self.source, self.role == Role::Keystore);
-        let damaged = || source.error("is a JKS store that is cut off or damaged", "copy it again");
-        let store = Jks::parse(&source.bytes).ok_or_else(damaged)?;
-        // As in Java, a truststore's digest is checked only if there is a password.
-        if self.properties.text(self.password).map_or(is_keystore, |own| !store.has_password(own)) {
+        let password = self.properties.text(self.password);
+        if password.is_none() && self.role == Role::Keystore {
             return Err(self.wrong_password(self.password));
         }
-        store.certificates.iter().try_for_each(|(der, is_first)| self.add(der, *is_first))?;
-        if !is_keystore || store.keys.is_empty() {
+        let (certificates, keys) =
+            decode_jks(&self.source.bytes, password).map_err(|e| match e {
+                KeyStoreError::InvalidDigest => self.wrong_password(self.password),
+                _ => {
+                    self.source.error("is a JKS store that is cut off or damaged", "copy it again")
+                }
+            })?;
+        certificates.iter().try_for_each(|(der, is_first)| self.add(der, *is_first))?;
+        if self.role == Role::Truststore {
             return Ok(());
         }
         let (setting, password) = self.key_password();
-        for key in store.keys.iter().filter_map(|key| jks::decrypt_key(key, password)) {
-            self.add_key(&key)?;
+        for key in &keys {
+            // The library indexes the key without checks.
+            let fields = Element::parse(key).and_then(Element::fields).unwrap_or_default();
+            if matches!(fields[..], [algorithm, _] if algorithm.whole.len() >= 14)
+                && let Ok(key) = keyprotector::decrypt(key, &utf16(password), <[u8]>::to_vec)
+            {
+                self.add_key(&Zeroizing::new(key))?;
+            }
         }
-        if self.store.keys.is_empty() {
+        if self.store.keys.is_empty() && !keys.is_empty() {
             let fault = format!("has a key that {setting} does not open");
-            return Err(source.error(fault, format!("set {KEY_PASSWORD} to its password")));
+            return Err(self.source.error(fault, format!("set {KEY_PASSWORD} to its password")));
         }
         Ok(())
     }
+}
+
+/// The certificates, with whether each is the first of its entry, and the encrypted keys.
+type JksEntries = (Vec<(Vec<u8>, bool)>, Vec<Vec<u8>>);
+
+/// Without a password the digest is not checked, as in Java.
+/// The library's own loop needs a password, and allocates by the counts in the file.
+fn decode_jks(bytes: &[u8], password: Option<&str>) -> jks::Result<JksEntries> {
+    let rest = Cell::new(bytes);
+    let mut reader = Rest(&rest);
+    let mut decoder = Decoder::new(&mut reader);
+    // A length, then bytes: the first version's framing of a certificate.
+    let read_bytes = |decoder: &mut Decoder<Rest>| match rest.get().split_first_chunk() {
+        Some((length, after)) if u32::from_be_bytes(*length) as usize <= after.len() => {
+            Ok(decoder.read_certificate(VERSION_01)?.content)
+        }
+        _ => Err(KeyStoreError::InvalidEntry),
+    };
+    decoder.update_digest(&utf16(password.unwrap_or_default()));
+    decoder.update_digest(WHITENER_MESSAGE);
+    let (_magic, version) = (decoder.read_u32()?, decoder.read_u32()?);
+    let (mut store, mut keys) = (Vec::new(), Vec::new());
+    for _ in 0..decoder.read_u32()? {
+        let (tag, _alias, _date) =
+            (decoder.read_u32()?, decoder.read_string()?, decoder.read_u64()?);
+        let certificates = match tag {
+            PRIVATE_KEY_TAG => {
+                keys.push(read_bytes(&mut decoder)?);
+                decoder.read_u32()?
+            }
+            TRUSTED_CERT_TAG => 1,
+            other => return Err(KeyStoreError::UnknownEntryTag(other)),
+        };
+        for index in 0..certificates {
+            if version != VERSION_01 {
+                let _type = decoder.read_string()?;
+            }
+            store.push((read_bytes(&mut decoder)?, index == 0));
+        }
+    }
+    match decoder.verify_digest() {
+        Err(KeyStoreError::InvalidDigest) if password.is_none() => Ok((store, keys)),
+        verified => verified.map(|()| (store, keys)),
+    }
+}
+
+/// A reader whose unread bytes can be inspected.
+struct Rest<'a>(&'a Cell<&'a [u8]>);
+
+impl Read for Rest<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let mut rest = self.0.get();
+        let count = rest.read(buffer)?;
+        self.0.set(rest);
+        Ok(count)
+    }
+}
+
+fn utf16(password: &str) -> Zeroizing<Vec<u8>> {
+    Zeroizing::new(password.encode_utf16().flat_map(u16::to_be_bytes).collect())
 }
