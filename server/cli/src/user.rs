@@ -114,11 +114,11 @@ impl Target {
         names::correct(&mut self.name, |name| names::trim(name).to_owned());
     }
 
-    /// Refuses a name that the user's ACLs would not match, and warns of an unlikely one.
+    /// Refuses an empty name, and warns of an unlikely one.
     fn check_name(&self) -> Result<(), Failure> {
         let name = &self.name;
         let Some(flaw) = names::user_flaw(name) else { return Ok(()) };
-        if name.is_empty() || names::has_type(name) {
+        if name.is_empty() {
             return Err(Failure::Usage(format!(
                 "user {name:?}: {flaw}; give the login name alone"
             )));

@@ -7,7 +7,7 @@ use corelog_core::acl::{Acl, CLUSTER, Operation, PatternType, Permission, Resour
 use super::binding::{self, check_operation};
 use super::suspect;
 use crate::failure::Failure;
-use crate::names;
+use crate::{names, progress};
 
 #[derive(Debug, Args)]
 pub(super) struct Selection {
@@ -116,13 +116,18 @@ impl Selection {
         }
         acls.sort_by_cached_key(binding::Row::new);
         acls.dedup();
-        match acls.iter().find_map(suspect::reason).filter(|_| !self.verbatim) {
-            Some(why) => Err(Failure::Usage(format!(
-                "no ACL was added, since one may never match: {why}; if the name is right, add \
-                 --verbatim"
-            ))),
-            None => Ok(acls),
+        for acl in acls.iter().filter(|_| !self.verbatim) {
+            match suspect::reason(acl) {
+                Some(why) if suspect::is_certain(acl) => {
+                    return Err(Failure::Usage(format!(
+                        "no ACL was added, since one would never match: {why}"
+                    )));
+                }
+                Some(why) => progress::note(format_args!("warning: an ACL may never match: {why}")),
+                None => {}
+            }
         }
+        Ok(acls)
     }
 
     fn check(&self) -> Result<(), Failure> {
@@ -277,16 +282,10 @@ pub(super) mod tests {
             ("--topic t --operation read --host 10.0.0.0/33", "an IP address"),
             ("--topic t --operation read --host 10.0.0.*", "an IP address"),
             ("--topic t --operation read --principal user:b", "write `User:b`"),
-            ("--topic t --operation read --principal urn:b", "write `User:urn:b`"),
-            ("--topic t --operation read --principal User:User:b", "`User:` counts"),
-            ("--topic t --operation read --principal b,c", "a list"),
             ("--topic t --operation read --suspect", "--verbatim adds"),
             ("--topic t,u --operation read", "a list"),
             ("--topic a/b --operation read", "cannot be part of a topic name"),
             ("--topic . --operation read", "cannot be named"),
-            ("--group \"g\" --operation read", "quotes"),
-            ("--group g* --operation read", "--prefixed and a prefix"),
-            ("--transactional-id * --prefixed --operation write", "--prefixed and a prefix"),
             ("--topic t* --operation read", "--prefixed and a prefix"),
             ("--topic * --prefixed --operation read", "--prefixed and a prefix"),
             ("--user-principal b --operation create-tokens", "write `User:b`"),
@@ -296,6 +295,21 @@ pub(super) mod tests {
         ] {
             let error = parse(&format!("--principal a {flags}")).acls().expect_err(flags);
             assert!(error.to_string().contains(words), "{flags}: {error}");
+        }
+    }
+
+    #[test]
+    fn an_odd_name_that_can_match_is_added_as_suspect() {
+        for (flags, words) in [
+            ("--topic t --operation read --principal urn:b", "write `User:urn:b`"),
+            ("--topic t --operation read --principal User:User:b", "`User:` counts"),
+            ("--topic t --operation read --principal b,c", "a list"),
+            ("--group \"g\" --operation read", "quotes"),
+            ("--group g* --operation read", "--prefixed and a prefix"),
+            ("--transactional-id * --prefixed --operation write", "--prefixed and a prefix"),
+        ] {
+            let acls = added(&[&format!("--principal a {flags}")]);
+            assert!(acls.iter().find_map(suspect::reason).expect(flags).contains(words), "{flags}");
         }
     }
 

@@ -16,6 +16,22 @@ pub(super) fn reason(acl: &Acl) -> Option<String> {
     parts.into_iter().find_map(|(part, text, flaw)| Some(format!("{part} {text:?}: {}", flaw?)))
 }
 
+/// Whether no request can match a suspect ACL. Users and groups may have any name, and plug-ins of
+/// Kafka add types of principals.
+pub(super) fn is_certain(acl: &Acl) -> bool {
+    let has_wrong_type = |name: &str| names::has_type(name) && !name.starts_with("User:");
+    let name = &acl.resource_name;
+    let is_checkable = match acl.resource_type {
+        ResourceType::Topic => true,
+        ResourceType::User => !name.contains(':') || has_wrong_type(name),
+        _ => false,
+    };
+    acl.principal == "User:"
+        || has_wrong_type(&acl.principal)
+        || of_host(&acl.host).is_some()
+        || (is_checkable && of_resource(acl).is_some())
+}
+
 /// Warns if some of these ACLs are suspect.
 pub(super) fn warn(acls: &[Acl]) {
     let count = acls.iter().filter_map(reason).count();

@@ -34,7 +34,9 @@ fn a_deny_from_a_saved_list_denies_or_is_refused() {
         printed(deny(&["remove", "--host", host], "bob,payroll"));
     }
     let wrong = ["bob,payroll,orders", "user:bob,payroll", "\"bob\",payroll", " ,payroll"];
-    wrong.iter().for_each(|row| refused(&deny(&["add"], row), 2, &["may never match"]));
+    for (row, status) in wrong.iter().zip([2, 2, 0, 2]) {
+        refused(&deny(&["add"], row), status, &["never match"]);
+    }
 
     // As an earlier release has stored them, beside the intended ACL.
     for row in wrong.iter().chain(&["bob,payroll\r", "bob ,payroll", "bob,payroll"]) {
@@ -81,7 +83,7 @@ fn a_saved_name_and_password_log_in_or_get_a_warning() {
         refused(&added, 0, &[warning]);
         assert!(added.stderr.is_empty() == warning.is_empty() && logs_in(login), "{saved:?}");
     }
-    refused(&add("User:eve", "example"), 2, &["the login name alone"]);
+    refused(&add("User:eve", "example"), 0, &["warning", "`User:` counts"]);
 
     let upsertions = vec![ScramCredentialUpsertion {
         name: "eve ".into(),
