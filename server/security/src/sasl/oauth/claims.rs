@@ -73,8 +73,11 @@ impl ClaimRules {
         let fault = |fault: String| format!("the token of {} {fault}", quoted(subject));
         let expiry_ms = self.check_times(claims, now_ms / 1000).map_err(fault)?;
         let mut seen = BTreeSet::new();
-        let mut scopes = items(&claims[&self.scope_claim]).iter();
-        if !scopes.all(|scope| name(scope).is_some_and(|scope| seen.insert(scope))) {
+        let scope = &claims[&self.scope_claim];
+        // Providers write an empty text for a client without scopes. Release 0.2.0 accepts that.
+        if scope.as_str() != Some("")
+            && !items(scope).iter().all(|scope| name(scope).is_some_and(|scope| seen.insert(scope)))
+        {
             let claim = &self.scope_claim;
             return Err(fault(format!(
                 "has a malformed {claim} claim: empty, repeated or no text"
