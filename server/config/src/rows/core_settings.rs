@@ -24,9 +24,8 @@ pub(crate) const SHARDS: &[Setting] = &[
          trades processor time for latency; 0 is never.",
     ),
     row("io.backend", Kind::Choice(&["auto", "io_uring", "epoll"])).default("auto").doc(
-        "`auto` is io_uring where the host allows it; `io_uring` refuses to start elsewhere. \
-         There `auto` falls back to epoll and a thread pool, as under Docker's defaults. \
-         Durability and files are the same with both.",
+        "Where the host denies io_uring, `auto` falls back to epoll and `io_uring` refuses to \
+         start. Durability and files are the same with both.",
     ),
     row("io.direct", Kind::Choice(&["required", "preferred", "never"])).default("required").doc(
         "Whether data directories need O_DIRECT. With `preferred`, which `--dev` sets, a directory \

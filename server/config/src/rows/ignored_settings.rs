@@ -2,8 +2,8 @@
 
 use crate::setting::{Effect, Form, INT_MAX, Kind, LONG_MAX, Setting, Unit, int, long, row};
 
+/// Without `config.providers`: a client would expect its variables to be filled in.
 pub(crate) const ALTERABLE: &[Setting] = &[
-    ignored("config.providers", Kind::List(Form::Any)),
     ignored("errors.deadletterqueue.auto.create.topics.enable", Kind::Bool),
     ignored("errors.deadletterqueue.topic.name.prefix", Kind::Text(Form::Free)),
     ignored("follower.fetch.last.tiered.offset.enable", Kind::Bool),

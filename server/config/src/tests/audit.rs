@@ -42,6 +42,7 @@ fn every_setting_has_its_recorded_verdict() {
 fn settings_without_an_effect_are_altered_as_in_kafka() {
     let (config, none) = (toml(""), map(&[]));
     for [name, mode, _] in settings().filter(|it| ["harmless", "guarded"].contains(&it[2])) {
+        let mode = if name == "config.providers" { "static" } else { mode };
         let text = match table::find_dynamic(name) {
             Some(row) if row.default.is_some() => row.default_value().unwrap().to_string(),
             Some(row) if row.kind == Kind::Bool => "false".to_owned(),
