@@ -36,6 +36,7 @@ impl Loader {
         self.notices.extend(notices);
         self.context.has_broker_variables = kafka_environment::is_of_broker(&entries);
         self.context.is_kafkas |= self.context.has_broker_variables;
+        self.keep_log_dir(&mut entries);
         self.drop_twins(&mut entries);
         entries.extend(jvm::entries(&environment, self.context.is_kafkas));
         self.provide(&mut entries, &environment);
@@ -53,10 +54,33 @@ impl Loader {
             notice.map(|notice| self.notices.push(notice)).is_none()
         });
         if self.is_default("listeners") && entries.iter().all(|entry| entry.name != "listeners") {
-            entries.extend(kafka_environment::default_listeners(&entries));
+            let derived = kafka_environment::default_listeners(&entries);
+            entries.extend(derived.filter(|it| !self.is_port_mapping(it, &environment)));
         }
         self.level(entries, Names::Any);
         self.context.environment = environment;
+    }
+
+    /// In the image, a lone advertised PLAINTEXT port is one that Docker maps to 9092. A file for
+    /// ZooKeeper was written for another image, which opens the advertised port.
+    fn is_port_mapping(&self, derived: &Entry, environment: &Environment) -> bool {
+        let listeners = derived.raw.to_string();
+        self.settings.bool(container::DEFAULTS)
+            && listeners.starts_with("PLAINTEXT://")
+            && !listeners.contains(',')
+            && environment.iter().all(|(name, _)| name != "KAFKA_ZOOKEEPER_CONNECT")
+    }
+
+    /// Release 0.2.0 ignores Bitnami's variables, so they must not hide data in `KAFKA_LOG_DIR`.
+    fn keep_log_dir(&mut self, entries: &mut Vec<Entry>) {
+        let is_plain = |it: &&Entry| it.name == "log.dir" && !bitnami::is_origin(&it.origin);
+        if let Some(used) = entries.iter().find(is_plain).map(|it| it.raw.to_string()) {
+            entries.retain(|entry| {
+                let notice = kafka_environment::hides_data(entry, &used);
+                let notice = notice.filter(|_| bitnami::is_origin(&entry.origin));
+                notice.map(|notice| self.notices.push(notice)).is_none()
+            });
+        }
     }
 
     /// Whether a setting has the default of the table or of Corelog's image.

@@ -62,6 +62,8 @@ const REPORTS: &[(&[&str], &str, bool)] = &[
     (&[ZOOKEEPER, "ADVERTISED_HOST_NAME=k PORT=7"], "d.listeners = PLAINTEXT://k:7 ", true),
     (&[ZOOKEEPER, "HOST_NAME=::1 PORT=tcp://a:1"], "listeners = PLAINTEXT://[::1]:9092 ", true),
     (&["ADVERTISED_LISTENERS=PLAINTEXT://k:1,SSL://k:2"], "0.0.0.0:1,SSL://0.0.0.0:2 ", true),
+    (&[ZOOKEEPER, "ADVERTISED_LISTENERS=PLAINTEXT://k:1"], "PLAINTEXT://0.0.0.0:1 ", true),
+    (&["ADVERTISED_LISTENERS=PLAINTEXT://k:1"], "PLAINTEXT://:9092 ", true),
     (&["LOG_DIR=/a"], "data.dir = /a ", true),
     (&["PROCESS_ROLES=broker,controler", THREE], "which is not a role", false),
 ];
@@ -93,6 +95,8 @@ fn a_single_nodes_directory_opens_with_the_variables_that_its_release_ignored() 
             assert!(notices.iter().any(|one| one.why.contains(" runs a")), "{notices:?}");
         }
     }
+    let both = [("KAFKA_LOG_DIR", &*data.0), ("KAFKA_CFG_LOG_DIRS", "/nowhere")];
+    assert_eq!(accepted(loaded((None, &both, &[]))).config.data_dirs, [PathBuf::from(&data.0)]);
 }
 
 #[test]
