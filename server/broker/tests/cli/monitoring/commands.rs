@@ -66,11 +66,20 @@ fn metrics_with_damage() -> String {
     scraped.0
 }
 
+fn metrics_with_certificates() -> String {
+    let directory = Directory::new();
+    let stores = concat!(env!("CARGO_MANIFEST_DIR"), "/../security/tests/stores");
+    let keystore = format!("ssl.keystore.location={stores}/v3.pem");
+    let settings = ["listener.security.protocol.map=PLAINTEXT:SSL", &keystore];
+    Watched::start(&directory, &settings).scrape().0
+}
+
 #[test]
 fn dashboard_and_alerts_read_only_series_that_there_are() {
     let directory = Directory::new();
     let mut scraped = used(&directory).0.scrape();
     scraped.0 += &metrics_with_damage();
+    scraped.0 += &metrics_with_certificates();
     let [dashboard, alerts] = ["dashboard", "alerts"].map(|what| {
         let mut command = corelog();
         command.args(["generate", what]);
