@@ -228,6 +228,7 @@ def listeners_that_are_only_advertised_are_opened():
 
 def every_address_has_both_families_and_ipv4_rules_still_match():
     environment = {
+        "KAFKA_LISTENERS": "PLAINTEXT://0.0.0.0:9092",
         "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://127.0.0.1:9092",
         "KAFKA_AUTHORIZER_CLASS_NAME": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         "KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND": "true",
@@ -251,6 +252,7 @@ def every_address_has_both_families_and_ipv4_rules_still_match():
             with socket.create_connection((node.address, 9092), DEADLINE) as limited:
                 assert limited.recv(1) == b""
             assert "::ffff:" not in node.log()
+            assert "corelog ready on 0.0.0.0:9092," in node.log()
 
 
 TESTS = [

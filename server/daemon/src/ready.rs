@@ -2,14 +2,25 @@
 
 use std::fmt;
 use std::io::{self, Write};
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 
+use corelog_config::listener::Listener;
 use corelog_drive::Ready;
 
 use super::cores::comma_separated;
 use super::run_settings::resolved;
 use super::systemd::Systemd;
+
+/// The bound addresses for the line. `0.0.0.0` stays as configured, though its socket is on `[::]`.
+pub(super) fn shown_addresses(listeners: &[Listener], bound: &[SocketAddr]) -> Vec<SocketAddr> {
+    assert_eq!(listeners.len(), bound.len(), "each listener has one address");
+    let shown = |(listener, address): (&Listener, &SocketAddr)| match &*listener.bind.host {
+        "0.0.0.0" => (Ipv4Addr::UNSPECIFIED, address.port()).into(),
+        _ => *address,
+    };
+    listeners.iter().zip(bound).map(shown).collect()
+}
 
 /// `corelog ready on ADDRESS[,ADDRESS...], data in DIR[,DIR...], cores N[,N...], cluster ID`,
 /// with the directories that are in use.

@@ -12,7 +12,7 @@ use super::controller::Controller;
 use super::dev_security::DevSecurity;
 use super::ownership::{self, Home};
 use super::probe::retry_pause;
-use super::ready::ReadyLine;
+use super::ready::{ReadyLine, shown_addresses};
 use super::refusal::{FAILED, MISCONFIGURED, Refusal, refuse};
 use super::systemd::Systemd;
 use super::{
@@ -193,8 +193,9 @@ impl Node {
         {
             let (commit, node) = (version::commit(), settings.node_id);
             tracing::info!(version = version::VERSION, commit, node, "ready");
+            let bound = run_settings::bound(&self.config, &own.listeners)?;
             let line = ReadyLine {
-                addresses: &run_settings::bound(&self.config, &own.listeners)?,
+                addresses: &shown_addresses(&own.listeners, &bound),
                 directories: vec![&home.directory],
                 cores: &cores::allowed_cores().unwrap_or_default(),
                 cluster_id: settings.cluster_id.as_deref().expect("the node is identified"),
@@ -232,7 +233,8 @@ fn run(
             dev.add_admin(addresses, &stopping);
         }
         initial_topics::create(config, &ready.addresses, &stopping);
-        ReadyLine::of_broker(ready, &cores).announce(systemd);
+        let addresses = &shown_addresses(&config.listeners, &ready.addresses);
+        ReadyLine { addresses, ..ReadyLine::of_broker(ready, &cores) }.announce(systemd);
         if let Some((dev, [address])) = &dev {
             // The node runs whether or not anybody reads this.
             let _ = dev.announce(address, &mut io::stdout().lock());
