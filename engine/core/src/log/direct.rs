@@ -8,13 +8,13 @@
 
 use std::collections::VecDeque;
 
-use corelog_mem::{BLOCK, align_up};
+use corelog_mem::BLOCK;
 
-use crate::file::SegmentId;
 use crate::id::TopicPartition;
 use crate::journal::entry::{EntryKind, Reference};
 use crate::limits::DirectLimits;
 use crate::little_endian::length_of;
+use crate::log::room::Room;
 use crate::log::{Flushing, Journaling, Log, SegmentWrite};
 use crate::position::{Boundary, Position};
 
@@ -24,44 +24,24 @@ const MOST: u64 = 4 << 20;
 /// Runs of one log that are under way at a time: one is written while the one before it is synced.
 const UNDER_WAY: usize = 2;
 
-/// Room on the disk for what is to be written to a segment.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Allocation {
-    /// Which segment.
-    pub segment: SegmentId,
-    /// Up to this position.
-    pub until: u64,
-    /// Bytes that its file has at least; if there are any, it is there.
-    pub reach: u64,
-    /// Whether its name is known to be durable.
-    pub is_named: bool,
-}
-
 /// What was written, and may be.
 #[derive(Debug, Default)]
 pub(super) struct Direct {
-    /// Up to here the file of a segment has room, and a name that is durable.
-    room: Position,
+    pub(super) room: Room,
     /// Blocks that commits refer to and that do not count as flushed yet, ascending.
     ranges: VecDeque<Range>,
 }
 
-impl Direct {
-    fn has_room_to(&self, until: Position) -> bool {
-        self.room.segment == until.segment && self.room.at >= until.at
-    }
-}
-
 #[derive(Clone, Copy, Debug)]
-struct Range {
+pub(super) struct Range {
     from: Position,
-    to: Position,
+    pub(super) to: Position,
 }
 
 /// The next run: the entry starts at `start`, ends at `to`, and leaves out `range`.
-struct Run {
+pub(super) struct Run {
     start: Position,
-    range: Range,
+    pub(super) range: Range,
     to: Boundary,
 }
 
@@ -70,7 +50,7 @@ impl Log {
     pub(super) fn direct_entry(&self, end: Boundary, limits: DirectLimits) -> Option<Journaling> {
         let run = self.next_run(end, limits)?;
         let Run { start, range: Range { from, to: until }, to } = run;
-        if !self.direct.has_room_to(until) {
+        if !self.direct.room.reaches(until) {
             return None;
         }
         let (bytes, checksum) = (self.tail.slices(from, until), self.checksum(from, until));
@@ -91,7 +71,7 @@ impl Log {
         Some(Journaling { head, pieces, boundary: to, write })
     }
 
-    fn next_run(&self, end: Boundary, limits: DirectLimits) -> Option<Run> {
+    pub(super) fn next_run(&self, end: Boundary, limits: DirectLimits) -> Option<Run> {
         let journaled = self.watermarks.journaled();
         let start = self.journal_from.block_start();
         let is_short = end.position.at - start.at < limits.least;
@@ -157,45 +137,6 @@ impl Log {
         self.direct.ranges.clear();
     }
 
-    /// Bytes that the file of a segment has at least, or somebody has cut it.
-    fn reach(&self, segment: SegmentId) -> u64 {
-        let flushed = self.watermarks.flushed();
-        if flushed.segment == segment.base { flushed.at } else { 0 }
-    }
-
-    /// The room that a segment should be given: the next run is large, and there is none for it, or
-    /// little behind it. As much as the segment has, to a point, so that small ones keep little.
-    #[must_use]
-    pub fn wants_room(&self, limits: DirectLimits) -> Option<Allocation> {
-        let end = self.segment_boundary(self.watermarks.journaled());
-        let next = self.next_run(end, limits)?.range.to;
-        // No further than the segment will go.
-        let most = align_up(self.config.segment_bytes as usize) as u64;
-        let ahead = |bytes: u64| next.plus(bytes).at.min(most).max(next.at);
-        let room = self.direct.room;
-        let is_named = room.segment == next.segment && room.at > 0;
-        let more = limits.room.min(next.at);
-        let has_room = is_named && room.at >= ahead(more / 2);
-        let segment = self.segment_id(next.segment);
-        let until = align_up(ahead(more) as usize) as u64;
-        // Preallocation must not fill a file with zeros that another process has truncated.
-        let reach = self.reach(segment).max(if is_named { room.at } else { 0 });
-        (!has_room).then_some(Allocation { segment, until, reach, is_named })
-    }
-
-    /// Whether what is to be journaled next belongs to this segment.
-    #[must_use]
-    pub fn goes_on_in(&self, segment: SegmentId) -> bool {
-        self.segment_id(self.watermarks.journaled().segment) == segment
-    }
-
-    /// A segment's file has room up to there, if it still matters.
-    pub fn set_room(&mut self, segment: SegmentId, until: u64) {
-        if self.goes_on_in(segment) {
-            self.direct.room = Position { segment: segment.base, at: until };
-        }
-    }
-
     /// Bytes of payload that the next entry needs at least.
     #[must_use]
     pub fn least_payload(&self, limits: DirectLimits) -> u64 {
@@ -207,7 +148,7 @@ impl Log {
     pub fn has_room(&self, limits: DirectLimits) -> bool {
         let end = self.segment_boundary(self.watermarks.journaled());
         let run = self.next_run(end, limits);
-        run.is_some_and(|run| self.direct.has_room_to(run.range.to))
+        run.is_some_and(|run| self.direct.room.reaches(run.range.to))
     }
 }
 
@@ -219,7 +160,8 @@ mod tests {
     use crate::id::{LeaderEpoch, Now, PartitionIndex, TopicId};
     use crate::journal::commit::Seq;
     use crate::log::{
-        Finish, LogConfig, LogImage, ManifestEntry, ManifestUpdate, Offsets, PreparedAppend,
+        Allocation, Finish, LogConfig, LogImage, ManifestEntry, ManifestUpdate, Offsets,
+        PreparedAppend,
     };
     use crate::position::LogVersion;
     use crate::record::compress::Codec;

@@ -55,6 +55,7 @@ mod removal;
 mod repair;
 mod retention;
 mod retention_report;
+mod room;
 mod route;
 mod steady_time;
 mod suspects;
