@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use corelog_core::id::EffectId;
 use corelog_core::io::effect::{ReadFile, WriteJournal};
-use corelog_core::io::event::{Event, Outcome};
+use corelog_core::io::event::Event;
 use corelog_os::SharedFd;
 use corelog_os::cpu::CoreId;
 use corelog_os::ring::{Backend, Completion, Op, Readiness, Ring, WorkerLimits};
@@ -23,8 +23,9 @@ use corelog_os::timestamp::Timestamp;
 use crate::removed::Removals;
 use crate::runtime::mailbox::Mailbox;
 use crate::runtime::oneshot::{Receiver, Sender, channel};
-use crate::storage::failure::{NOT_WHOLE, failure};
-use crate::storage::layout::{Layouts, SegmentFile};
+use crate::storage::failure::journal_outcome;
+use crate::storage::layout::{Layout, Layouts, SegmentFile};
+use crate::storage::shared_flush::{SharedCommit, UnsyncedJournal};
 use reads::{FileKind, ReadError};
 use reads::{Opening, SegmentRead, SegmentReads};
 use workers::WorkerWarning;
@@ -48,12 +49,14 @@ struct Journal {
     file: SharedFd,
     /// Present where a stale timestamp sends a write to a kernel worker.
     timestamp: Option<Timestamp>,
+    unsynced: Option<UnsyncedJournal>,
 }
 
 /// A shard's ring. Stays on the shard's thread.
 pub(crate) struct ShardRing {
     ring: Ring<RingOp>,
     journals: Vec<Option<Journal>>,
+    layout: Layout,
     /// Whether the kernel takes journal writes without a worker.
     writes_inline: bool,
     reads: SegmentReads,
@@ -81,10 +84,11 @@ impl ShardRing {
         ring.place_workers(cores)?;
         let (journals, completed) = (Vec::new(), VecDeque::new());
         let writes_inline = backend == Backend::IoUring && !layouts.own().is_buffered();
+        let layout = layouts.own().clone();
         let reads = SegmentReads::new(layouts, reads, open_files);
         let worker_warning = WorkerWarning::new();
         ring.watch(mailbox.waker().descriptor())?;
-        Ok(ShardRing { ring, journals, writes_inline, reads, completed, worker_warning })
+        Ok(ShardRing { layout, ring, journals, writes_inline, reads, completed, worker_warning })
     }
 
     /// Sets the file of a journal slot.
@@ -94,7 +98,17 @@ impl ShardRing {
             self.journals.resize_with(slot + 1, || None);
         }
         let timestamp = self.writes_inline.then(|| Timestamp::of(&file)).flatten();
-        self.journals[slot] = Some(Journal { timestamp, file });
+        let unsynced = UnsyncedJournal::of(&self.layout, &file);
+        self.journals[slot] = Some(Journal { file, timestamp, unsynced });
+    }
+
+    /// Takes a turn's commits if they can share a flush with their runs.
+    pub(crate) fn take_shared(&self, commits: &mut Vec<WriteJournal>) -> Option<Vec<SharedCommit>> {
+        let file = |write: &WriteJournal| {
+            self.journals[usize::from(write.slot)].as_ref()?.unsynced.clone()
+        };
+        let files: Vec<_> = commits.iter().map(file).collect::<Option<_>>()?;
+        Some(commits.drain(..).zip(files).collect())
     }
 
     /// Queues the write of a commit.
@@ -207,19 +221,11 @@ impl ShardRing {
     }
 }
 
-/// Anything but a whole write is a failure.
-fn journal_outcome(result: io::Result<u32>, len: usize) -> Outcome {
-    match result {
-        Ok(count) if count as usize == len => Outcome::Done,
-        Ok(_) => Outcome::Failed(NOT_WHOLE),
-        Err(error) => Outcome::Failed(failure(&error)),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use corelog_core::io::event::Failure;
+    use crate::storage::failure::NOT_WHOLE;
+    use corelog_core::io::event::{Failure, Outcome};
 
     #[test]
     fn a_commit_is_written_whole_or_has_failed() {

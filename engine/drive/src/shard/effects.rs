@@ -6,7 +6,7 @@ use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use corelog_core::io::effect::{Effects, FileAction};
+use corelog_core::io::effect::{Durability, Effects, FileAction, WriteSegment};
 use corelog_core::io::job::Job;
 
 use crate::connection::service::Service;
@@ -35,11 +35,19 @@ impl<S: Service> EffectHandler<S> {
     /// When the kernel takes no operations any more.
     pub(crate) fn perform(&self, effects: &mut Effects) -> io::Result<()> {
         let mut ring = self.ring.borrow_mut();
+        let is_run = |write: &WriteSegment| write.durability != Durability::AtBarrier;
+        let has_runs = effects.segments.iter().any(is_run);
+        let shared = has_runs.then(|| ring.take_shared(&mut effects.journal)).flatten();
         if !effects.journal.is_empty() {
             effects.journal.drain(..).for_each(|write| ring.write_journal(write));
             ring.flush()?;
         }
         let wakes_bulk = !effects.segments.is_empty() || !effects.indexes.is_empty();
+        // A shard that goes offline may have begun runs without their commit.
+        if let Some(commits) = shared.filter(|commits| !commits.is_empty()) {
+            let runs = effects.segments.extract_if(.., |write| is_run(write)).collect();
+            self.helpers.bulk.commit(commits, runs);
+        }
         effects.segments.drain(..).for_each(|write| self.helpers.bulk.write(write));
         let removed =
             BTreeSet::from_iter(effects.files.iter().filter_map(|one| removed_by(&one.action)));

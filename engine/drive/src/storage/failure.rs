@@ -45,6 +45,15 @@ pub(crate) fn outcome(result: io::Result<()>) -> Outcome {
     }
 }
 
+/// Anything but a whole write of a commit is a failure.
+pub(crate) fn journal_outcome(result: io::Result<u32>, len: usize) -> Outcome {
+    match result {
+        Ok(count) if count as usize == len => Outcome::Done,
+        Ok(_) => Outcome::Failed(NOT_WHOLE),
+        Err(error) => Outcome::Failed(failure(&error)),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

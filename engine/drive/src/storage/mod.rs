@@ -21,6 +21,7 @@ pub(crate) mod replace;
 pub(crate) mod reserve;
 mod salvage;
 pub(crate) mod segment_file;
+pub(crate) mod shared_flush;
 pub(crate) mod spares;
 pub(crate) mod spliced;
 pub(crate) mod sweep;

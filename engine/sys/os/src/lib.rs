@@ -14,6 +14,7 @@ pub mod ring;
 pub mod event;
 pub mod splice;
 
+pub mod extents;
 pub mod file;
 pub mod heap;
 pub mod lock;

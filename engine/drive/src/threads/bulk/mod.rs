@@ -4,7 +4,9 @@
 
 mod chunk_reads;
 pub(crate) mod file_range;
+mod flush_groups;
 pub(crate) mod loads;
+mod overwrites;
 pub(crate) mod pipes;
 pub(crate) mod progress;
 mod read_ahead;
@@ -20,7 +22,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use bytes::Bytes;
-use corelog_core::id::{Instant, ShardId};
+use corelog_core::id::{EffectId, Instant, ShardId};
 use corelog_core::io::effect::{ReadIndex, WriteSegment};
 use corelog_core::io::event::Outcome;
 use corelog_os::SharedFd;
@@ -35,8 +37,9 @@ use crate::ring::workers::WorkerWarning;
 use crate::runtime::mailbox::{Mailbox, MailboxMessage};
 use crate::runtime::oneshot::{Receiver, Sender, channel};
 use crate::runtime::thread_waker::ThreadWaker;
-use crate::storage::failure::failure;
+use crate::storage::failure::{failure, journal_outcome};
 use crate::storage::layout::{Layout, Layouts};
+use crate::storage::shared_flush::SharedCommit;
 use crate::storage::unsynced::UnsyncedFiles;
 use crate::threads::abort::AbortOnPanic;
 use chunk_reads::ReadId;
@@ -50,9 +53,9 @@ use verified::VerifiedRanges;
 /// Entries of the ring's submission queue; more may be in flight.
 const RING_ENTRIES: u32 = 64;
 
-/// Kernel threads for this thread's ring: extending writes of as many segments as the core has in
-/// flight, and as many splices.
-const WORKERS: WorkerLimits = WorkerLimits { bounded: 4, unbounded: 8 };
+/// Kernel threads for this thread's ring: extending writes of segments, the syncs of a commit, and
+/// splices.
+const WORKERS: WorkerLimits = WorkerLimits { bounded: 12, unbounded: 8 };
 
 /// Commands taken before completions are looked at again.
 const MAX_COMMANDS: usize = 64;
@@ -78,6 +81,7 @@ pub(crate) struct BulkSetup {
 
 enum BulkCommand {
     Write(WriteSegment),
+    Commit(Vec<SharedCommit>, Vec<WriteSegment>),
     Transfer(Transfer),
     Load(Load, Sender<LoadResult>),
     ReadIndex(ReadIndex),
@@ -138,6 +142,11 @@ impl BulkThread {
         self.0.queue.push(BulkCommand::Write(write));
     }
 
+    /// The same for commits that share a flush with their runs.
+    pub(crate) fn commit(&self, commits: Vec<SharedCommit>, runs: Vec<WriteSegment>) {
+        self.0.queue.push(BulkCommand::Commit(commits, runs));
+    }
+
     /// Queues a read. [`wake`](Self::wake) has to follow the last command.
     pub(crate) fn read_index(&self, read: ReadIndex) {
         self.0.queue.push(BulkCommand::ReadIndex(read));
@@ -191,6 +200,10 @@ impl BulkThread {
 /// What an operation in flight is for.
 enum BulkOp {
     Write(SegmentWrite),
+    /// The write of a commit of so many bytes.
+    Commit(EffectId, usize),
+    /// A sync of a shared flush.
+    Sync,
     /// The next step of a transfer, by its number.
     Transfer(usize),
     /// A read for loads.
@@ -253,6 +266,7 @@ impl BulkWorker {
             }
             let now = self.clock.instant();
             self.complete();
+            self.segments.flush(&mut self.ring);
             self.segments.wake_shard();
             self.transfers.expire(now);
             self.transfers.advance(&mut self.loads, &mut self.ring);
@@ -266,6 +280,9 @@ impl BulkWorker {
     fn perform(&mut self, command: BulkCommand) {
         match command {
             BulkCommand::Write(write) => self.segments.start(write, &mut self.ring),
+            BulkCommand::Commit(commits, runs) => {
+                self.segments.commit(commits, runs, &mut self.ring)
+            }
             BulkCommand::Transfer(transfer) => self.transfers.start(transfer),
             BulkCommand::Load(load, task) => {
                 self.loads.start(load, Requester::Task(task), self.clock.instant());
@@ -302,6 +319,11 @@ impl BulkWorker {
                     drop(op);
                     self.segments.complete(write, result, &mut self.ring);
                 }
+                BulkOp::Commit(id, len) => {
+                    drop(op);
+                    self.segments.commit_written(id, journal_outcome(result, len));
+                }
+                BulkOp::Sync => self.segments.synced(&result),
                 BulkOp::Transfer(number) => {
                     // With the operation goes its hold on the pipe.
                     drop(op);

@@ -7,14 +7,17 @@ use std::sync::Arc;
 
 use corelog_core::file::SegmentId;
 use corelog_core::id::{EffectId, Instant};
-use corelog_core::io::effect::{Durability, WriteSegment};
+use corelog_core::io::effect::{Durability, WriteJournal, WriteSegment};
 use corelog_core::io::event::{Failure, Outcome};
 use corelog_mem::{BLOCK, SlabSlice};
 use corelog_os::SharedFd;
+use corelog_os::extents::Device;
 use corelog_os::file::{self, Status};
 use corelog_os::ring::{Op, Ring};
 
 use super::BulkOp;
+use super::flush_groups::FlushGroups;
+use super::overwrites::{Overwrite, Overwrites};
 use crate::clock::Clock;
 use crate::removed::Removed;
 use crate::runtime::mailbox::{Mailbox, MailboxMessage};
@@ -23,6 +26,7 @@ use crate::storage::failure::{NOT_WHOLE, failure};
 use crate::storage::fd_cache::FdCache;
 use crate::storage::layout::Layout;
 use crate::storage::segment_file;
+use crate::storage::shared_flush::SharedCommit;
 use crate::storage::unsynced::{Names, UnsyncedFiles};
 
 /// The kernel takes no more pieces in one call.
@@ -44,6 +48,8 @@ pub(super) struct SegmentWrite {
     then: Then,
     /// Bytes that the file had before, if it had no holes; else 0.
     dense: u64,
+    /// Set if a shared flush need not sync the file.
+    overwrite: Option<Overwrite>,
 }
 
 /// What follows the last piece of a write.
@@ -58,6 +64,8 @@ enum Then {
     /// Nothing: the write is its own sync (RWF_DSYNC), which needs no kernel worker. It is within
     /// the preallocated size: before Linux 6.7 ext4 may lose a size that such a write has extended.
     Durable,
+    /// The flush that the write shares with its commit.
+    Share,
 }
 
 /// All segment writes of a shard.
@@ -72,6 +80,8 @@ pub(super) struct SegmentWrites {
     /// Segments that are being synced, each with the writes that wait for a sync of their own. One
     /// at a time: of two syncs of a descriptor only one is told of a failure.
     syncing: BTreeMap<SegmentId, VecDeque<SegmentWrite>>,
+    groups: FlushGroups,
+    overwrites: Overwrites,
     /// When a write was last started.
     started: Instant,
     clock: Clock,
@@ -95,6 +105,8 @@ impl SegmentWrites {
             in_flight,
             needs_wake,
             syncing,
+            groups: FlushGroups::default(),
+            overwrites: Overwrites::default(),
             started,
             clock,
         }
@@ -106,7 +118,7 @@ impl SegmentWrites {
     }
 
     pub(super) fn in_flight(&self) -> usize {
-        self.in_flight.len()
+        self.in_flight.len() + usize::from(!self.groups.is_empty())
     }
 
     pub(super) fn is_writing(&self, removed: Removed) -> bool {
@@ -115,9 +127,67 @@ impl SegmentWrites {
 
     pub(super) fn forget(&mut self, removed: Removed) {
         self.files.forget(|segment| removed.covers(segment));
+        self.overwrites.forget(removed);
+    }
+
+    /// Writes commits and their runs, for one flush.
+    pub(super) fn commit(
+        &mut self,
+        commits: Vec<SharedCommit>,
+        runs: Vec<WriteSegment>,
+        ring: &mut Ring<BulkOp>,
+    ) {
+        let ids = commits.iter().map(|(write, _)| write.id).chain(runs.iter().map(|run| run.id));
+        let files = commits.iter().map(|(_, journal)| journal.file.clone());
+        self.groups.begin(ids.collect(), files.collect());
+        let device = commits[0].1.device;
+        runs.into_iter().for_each(|run| self.start_on(run, Some(device), ring));
+        for (WriteJournal { id, at, bytes, .. }, journal) in commits {
+            let purpose = BulkOp::Commit(id, bytes.len());
+            ring.submit(Op::Write { file: journal.file, at, from: bytes }, purpose);
+        }
+    }
+
+    pub(super) fn commit_written(&mut self, id: EffectId, outcome: Outcome) {
+        let is_written = matches!(outcome, Outcome::Done);
+        self.groups.write_ended(id, is_written);
+        if !is_written {
+            self.report(id, outcome);
+        }
+    }
+
+    /// Starts the next shared flush, if one is due.
+    pub(super) fn flush(&mut self, ring: &mut Ring<BulkOp>) {
+        for file in self.groups.next_round() {
+            ring.submit(Op::SyncData { file }, BulkOp::Sync);
+        }
+    }
+
+    /// A sync of a shared flush has ended.
+    pub(super) fn synced(&mut self, result: &io::Result<u32>) {
+        if let Err(error) = result {
+            let path = self.layout.root().display();
+            tracing::error!(%error, %path, "cannot sync a commit and its segments");
+        }
+        let (mut writes, is_durable) = self.groups.sync_ended(result.is_ok());
+        // Runs come before their commit: a failed sync of theirs fails the directory.
+        writes.sort_unstable();
+        self.in_flight.retain(|(id, ..)| !writes.contains(id));
+        for id in writes {
+            self.needs_wake = true;
+            self.report(
+                id,
+                if is_durable { Outcome::Done } else { Outcome::Failed(Failure::Lost) },
+            );
+        }
     }
 
     pub(super) fn start(&mut self, write: WriteSegment, ring: &mut Ring<BulkOp>) {
+        self.start_on(write, None, ring);
+    }
+
+    /// `flushed` is the device of the write's shared flush.
+    fn start_on(&mut self, write: WriteSegment, flushed: Option<Device>, ring: &mut Ring<BulkOp>) {
         let WriteSegment { id, segment, at, bytes, durability, reach } = write;
         let opened = self.open(segment, reach, durability);
         match opened.and_then(|file| Ok((segment_file::status_from(&file, reach)?, file))) {
@@ -126,7 +196,11 @@ impl SegmentWrites {
                 self.started = self.clock.instant();
                 let end = at + bytes.iter().map(|piece| piece.len() as u64).sum::<u64>();
                 let pieces = bytes.into();
+                let overwrite = flushed.and_then(|device| {
+                    self.overwrites.classify(segment, (&file, size), at..end, device)
+                });
                 let then = match durability {
+                    _ if flushed.is_some() => Then::Share,
                     Durability::AtBarrier => Then::Report,
                     Durability::Durable(_) => match self.syncing.entry(segment) {
                         Entry::Vacant(free) if end <= size => {
@@ -137,11 +211,23 @@ impl SegmentWrites {
                     },
                 };
                 let dense = if allocated >= reach { reach } else { 0 };
-                let write =
-                    SegmentWrite { id, segment, file, at, pieces, submitted: 0, then, dense };
+                let write = SegmentWrite {
+                    id,
+                    segment,
+                    file,
+                    at,
+                    pieces,
+                    submitted: 0,
+                    then,
+                    dense,
+                    overwrite,
+                };
                 submit(write, ring);
             }
             Err(error) => {
+                if flushed.is_some() {
+                    self.groups.write_ended(id, false);
+                }
                 self.files.forget(|open| open == segment);
                 self.report(id, Outcome::Failed(failure(&error)));
             }
@@ -164,7 +250,7 @@ impl SegmentWrites {
                 match write.advance(count as usize).and_then(|()| write.check(count)) {
                     Ok(()) if !write.pieces.is_empty() => return submit(write, ring),
                     Ok(()) if then == Then::Sync => return self.sync(write, ring),
-                    Ok(()) if then == Then::Durable => Outcome::Done,
+                    Ok(()) if matches!(then, Then::Durable | Then::Share) => Outcome::Done,
                     Ok(()) => {
                         self.unsynced.add(write.segment, write.file.clone());
                         Outcome::Done
@@ -173,6 +259,16 @@ impl SegmentWrites {
                 }
             }
         };
+        if write.then == Then::Share {
+            if !write.overwrite.is_some_and(|blocks| blocks.is_in_place(&write.file)) {
+                self.groups.needs_sync(write.id, &write.file);
+            }
+            let is_written = matches!(outcome, Outcome::Done);
+            self.groups.write_ended(write.id, is_written);
+            if is_written {
+                return;
+            }
+        }
         self.end(&write, outcome);
         if matches!(write.then, Then::Synced | Then::Durable) {
             self.sync_next(write.segment, ring);
@@ -311,259 +407,4 @@ fn submit_sync(mut write: SegmentWrite, ring: &mut Ring<BulkOp>) {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use corelog_core::id::{Offset, TopicPartition};
-    use corelog_core::journal::commit::Seq;
-    use corelog_mem::SlabWriter;
-    use corelog_os::event::EventFd;
-    use corelog_os::ring::Backend;
-
-    use crate::testdir::TestDir;
-
-    const SEGMENT: SegmentId = SegmentId::new(TopicPartition::METADATA, Offset(0));
-
-    fn write_of(blocks: &[usize]) -> SegmentWrite {
-        let pieces = blocks.iter().map(|blocks| {
-            let mut slab = SlabWriter::new(blocks * BLOCK);
-            slab.append_zeros(blocks * BLOCK);
-            slab.slice(0..blocks * BLOCK)
-        });
-        SegmentWrite {
-            id: EffectId(1),
-            segment: SEGMENT,
-            file: EventFd::new().expect("eventfd").descriptor(),
-            at: 0,
-            pieces: pieces.collect(),
-            submitted: blocks.iter().sum::<usize>() * BLOCK,
-            then: Then::Report,
-            dense: 0,
-        }
-    }
-
-    #[test]
-    fn a_short_write_goes_on_only_from_a_whole_block() {
-        let rows: [(usize, Result<&[usize], Failure>); 7] = [
-            (6 * BLOCK, Ok(&[])),
-            (BLOCK, Ok(&[2, 3])),
-            (2 * BLOCK, Ok(&[1, 3])),
-            (5 * BLOCK, Ok(&[1])),
-            (BLOCK + 512, Err(NOT_WHOLE)),
-            (0, Err(NOT_WHOLE)),
-            (7 * BLOCK, Err(NOT_WHOLE)),
-        ];
-        for (count, expected) in rows {
-            let mut write = write_of(&[1, 2, 3]);
-            let left = write.advance(count).map(|()| {
-                assert_eq!(write.at, count as u64);
-                write.pieces.iter().map(|piece| piece.len() / BLOCK).collect::<Vec<_>>()
-            });
-            assert_eq!(left, expected.map(<[usize]>::to_vec), "{count}");
-        }
-    }
-    /// Carries out one write of `len` bytes at the segment's start.
-    fn write(segments: &mut SegmentWrites, ring: &mut Ring<BulkOp>, len: usize) {
-        let mut slab = SlabWriter::new(BLOCK);
-        slab.append_zeros(BLOCK);
-        let (id, bytes) = (EffectId(1), vec![slab.slice(0..len)]);
-        segments.start(
-            WriteSegment {
-                id,
-                segment: SEGMENT,
-                at: 0,
-                bytes,
-                durability: Durability::AtBarrier,
-                reach: 0,
-            },
-            ring,
-        );
-        finish(segments, ring);
-    }
-
-    fn finish(segments: &mut SegmentWrites, ring: &mut Ring<BulkOp>) {
-        while segments.in_flight() > 0 {
-            ring.wait(None).expect("wait");
-            for done in ring.completions().collect::<Vec<_>>() {
-                let BulkOp::Write(write) = done.payload else { panic!("only writes were ordered") };
-                segments.complete(write, done.result, ring);
-            }
-        }
-    }
-
-    #[test]
-    fn a_truncation_between_the_size_check_and_the_write_fails_the_write() {
-        for backend in Backend::ALL {
-            const REACH: u64 = 8 * BLOCK as u64;
-            let rows = [(REACH, REACH + 4096), (4096, 4096), (0, 0)];
-            for durability in [Durability::AtBarrier, Durability::Durable(Seq(1))] {
-                for (left, size) in rows {
-                    let dir = TestDir::new();
-                    let (layout, mailbox) =
-                        (Layout::new(dir.path()), Mailbox::new().expect("eventfd"));
-                    let file = segment_file::open(&layout, SEGMENT, 0).0.expect("a file");
-                    std::fs::write(layout.segment(SEGMENT), [7; REACH as usize]).expect("written");
-                    let mut segments = SegmentWrites::new(
-                        layout,
-                        mailbox.into(),
-                        Arc::default(),
-                        Clock::start(),
-                        1,
-                    );
-                    let (mut ring, bytes) =
-                        (Ring::new(backend, 8).expect("a ring"), write_of(&[1]).pieces.into());
-                    let (id, segment) = (EffectId(1), SEGMENT);
-                    segments.start(
-                        WriteSegment { id, segment, at: REACH, bytes, durability, reach: REACH },
-                        &mut ring,
-                    );
-                    // The kernel gets the write only with the first wait.
-                    file::truncate(&file, left).expect("truncated");
-                    finish(&mut segments, &mut ring);
-                    let has_failed = matches!(
-                        segments.mailbox.pop(),
-                        Some(MailboxMessage::EffectDone(_, Outcome::Failed(Failure::Short)))
-                    );
-                    assert_eq!(
-                        (has_failed, file::status(&file).expect("open").size),
-                        (left < REACH, size)
-                    );
-                }
-            }
-        }
-    }
-
-    #[test]
-    fn a_file_is_synced_for_one_write_at_a_time() {
-        for backend in Backend::ALL {
-            let dir = TestDir::new();
-            let mailbox = Arc::new(Mailbox::new().expect("eventfd"));
-            let layout = Layout::new(dir.path());
-            let mut segments =
-                SegmentWrites::new(layout, mailbox, Arc::default(), Clock::start(), 1);
-            let mut ring = Ring::new(backend, 8).expect("a ring");
-            for id in (0..3).map(EffectId) {
-                let write = SegmentWrite { id, then: Then::Sync, ..write_of(&[1]) };
-                segments.in_flight.push((id, SEGMENT, Durability::Durable(Seq(1))));
-                segments.complete(write, Ok(BLOCK as u32), &mut ring);
-            }
-            for left in (0..3).rev() {
-                assert_eq!(segments.syncing[&SEGMENT].len(), left, "all but one wait");
-                while segments.in_flight() > left {
-                    ring.wait(None).expect("wait");
-                    for done in ring.completions().collect::<Vec<_>>() {
-                        let BulkOp::Write(write) = done.payload else { panic!("only syncs") };
-                        segments.complete(write, done.result, &mut ring);
-                    }
-                }
-            }
-            assert!(segments.syncing.is_empty());
-        }
-    }
-
-    #[test]
-    fn a_preallocated_write_is_its_own_sync_unless_another_is_under_way() {
-        for backend in Backend::ALL {
-            // Preallocated blocks, writes, and an operation with its errno; then all operations
-            // (Durable write, plain Write, Sync) and the failure of the last write.
-            let rows = [
-                (1, 1, None, "D", None),
-                (0, 1, None, "SW", None),
-                (2, 2, None, "DSW", None),
-                (1, 1, Some(('D', 5)), "D", Some(Failure::Lost)),
-                (1, 1, Some(('D', 28)), "D", Some(Failure::Lost)),
-                (1, 1, Some(('D', 1)), "D", Some(Failure::Io(1))),
-                (0, 1, Some(('W', 5)), "W", Some(Failure::Io(5))),
-                (2, 2, Some(('S', 5)), "DSW", Some(Failure::Lost)),
-            ];
-            for (blocks, writes, failing, expected, expected_failure) in rows {
-                let dir = TestDir::new();
-                let (layout, mailbox) = (Layout::new(dir.path()), Mailbox::new().expect("eventfd"));
-                let file = segment_file::open(&layout, SEGMENT, 0).0.expect("a file");
-                file::truncate(&file, blocks * BLOCK as u64).expect("extended");
-                let mut segments =
-                    SegmentWrites::new(layout, mailbox.into(), Arc::default(), Clock::start(), 1);
-                let (mut ring, mut kinds) = (Ring::new(backend, 8).expect("a ring"), Vec::new());
-                for number in 0..writes {
-                    let (id, at) = (EffectId(number), number * BLOCK as u64);
-                    let (bytes, durability) =
-                        (write_of(&[1]).pieces.into(), Durability::Durable(Seq(1)));
-                    let write =
-                        WriteSegment { id, segment: SEGMENT, at, bytes, durability, reach: 0 };
-                    segments.start(write, &mut ring);
-                }
-                while segments.in_flight() > 0 {
-                    ring.wait(None).expect("wait");
-                    for done in ring.completions().collect::<Vec<_>>() {
-                        let BulkOp::Write(write) = done.payload else { panic!("only writes") };
-                        let kind = match done.op {
-                            Op::WriteVectored { syncs: true, .. } => 'D',
-                            Op::WriteVectored { .. } => 'W',
-                            _ => 'S',
-                        };
-                        kinds.push(kind);
-                        let errno = failing.filter(|(failing, _)| *failing == kind);
-                        let error = errno.map(|(_, errno)| io::Error::from_raw_os_error(errno));
-                        segments.complete(write, error.map_or(done.result, Err), &mut ring);
-                    }
-                }
-                kinds.sort_unstable();
-                let failure = match std::iter::from_fn(|| segments.mailbox.pop()).last() {
-                    Some(MailboxMessage::EffectDone(_, Outcome::Failed(failure))) => Some(failure),
-                    Some(MailboxMessage::EffectDone(_, Outcome::Done)) => None,
-                    other => panic!("{other:?}"),
-                };
-                assert_eq!((&*String::from_iter(kinds), failure), (expected, expected_failure));
-                assert!(segments.syncing.is_empty());
-            }
-        }
-    }
-
-    #[test]
-    fn the_shard_is_woken_when_a_commit_can_be_complete_or_a_write_has_failed() {
-        // The commits of writes in the order of their ends (0 is none), a failing write, wake-ups.
-        let rows: [(&[u64], _, _); 5] = [
-            (&[1, 1, 1], None, "--w"),
-            (&[1, 2, 1, 2], None, "--ww"),
-            (&[2, 1], None, "-w"),
-            (&[0, 1, 0], None, "www"),
-            (&[1, 1, 1], Some(1), "-ww"),
-        ];
-        for (commits, failing, expected) in rows {
-            let dir = TestDir::new();
-            let (layout, mailbox) = (Layout::new(dir.path()), Mailbox::new().expect("eventfd"));
-            let mut segments =
-                SegmentWrites::new(layout, mailbox.into(), Arc::default(), Clock::start(), 1);
-            segments.in_flight.extend((0..).zip(commits).map(|(id, commit)| match commit {
-                0 => (EffectId(id), SEGMENT, Durability::AtBarrier),
-                _ => (EffectId(id), SEGMENT, Durability::Durable(Seq(*commit))),
-            }));
-            let wakes = (0..commits.len() as u64).map(|id| {
-                let outcome =
-                    if failing == Some(id) { Outcome::Failed(NOT_WHOLE) } else { Outcome::Done };
-                segments.end(&SegmentWrite { id: EffectId(id), ..write_of(&[1]) }, outcome);
-                assert!(segments.mailbox.pop().is_some(), "every result is reported");
-                if std::mem::take(&mut segments.needs_wake) { 'w' } else { '-' }
-            });
-            assert_eq!(String::from_iter(wakes), expected, "{commits:?}");
-        }
-    }
-
-    #[test]
-    fn a_new_name_is_noted_though_its_first_write_fails() {
-        for backend in Backend::ALL {
-            let dir = TestDir::new();
-            let mailbox = Arc::new(Mailbox::new().expect("eventfd"));
-            let written = Arc::new(UnsyncedFiles::default());
-            let layout = Layout::new(dir.path());
-            let mut segments =
-                SegmentWrites::new(layout, mailbox, written.clone(), Clock::start(), 1);
-            let mut ring = Ring::new(backend, 8).expect("a ring");
-            // Not a whole block: the kernel refuses it, in a file that is there by now.
-            write(&mut segments, &mut ring, BLOCK / 3);
-            assert!(!written.covers(SEGMENT));
-            write(&mut segments, &mut ring, BLOCK);
-            assert!(written.covers(SEGMENT));
-            assert_eq!(written.names(), Names::Changed);
-        }
-    }
-}
+mod tests;
