@@ -12,6 +12,7 @@ mod records;
 mod scram;
 mod tokens;
 mod topic;
+mod topics;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -34,6 +35,7 @@ pub(super) use records::History;
 pub use scram::StoredCredential;
 pub use tokens::{DelegationToken, HmacCache};
 pub use topic::{Configs, PartitionEpochs, PartitionState, Topic};
+pub(crate) use topics::{TopicPairs, Topics};
 
 /// The feature that says which records the log may hold.
 pub const METADATA_VERSION: &str = "metadata.version";
@@ -59,7 +61,7 @@ pub struct Image {
     features: Arc<BTreeMap<String, i16>>,
     /// Features that were turned off.
     disabled: Arc<BTreeSet<String>>,
-    by_id: Sorted<Arc<Topic>>,
+    by_id: Topics,
     /// By name.
     ids: Sorted<(Arc<str>, TopicId)>,
     /// The names that can collide, those that do beside each other.
@@ -121,7 +123,7 @@ impl Image {
     /// The topic of this id.
     #[must_use]
     pub fn topic_by_id(&self, id: TopicId) -> Option<&Arc<Topic>> {
-        self.by_id.get(|topic| topic.id.cmp(&id))
+        self.by_id.get(id)
     }
 
     /// Whether there was a topic of this id, which has been deleted.
@@ -137,13 +139,18 @@ impl Image {
 
     /// All topics, by ascending id. Faster than [`Image::topics`], which looks each one up.
     pub fn topics_by_id(&self) -> impl Iterator<Item = &Topic> {
-        self.by_id.iter().map(Arc::as_ref)
+        self.by_id.iter()
+    }
+
+    /// The same, for a comparison with another image's.
+    pub(crate) fn topic_set(&self) -> &Topics {
+        &self.by_id
     }
 
     /// The topic with the next higher id, or with `None` the lowest.
     #[must_use]
     pub fn topic_after(&self, id: Option<TopicId>) -> Option<&Arc<Topic>> {
-        self.by_id.after(|topic| Some(topic.id).cmp(&id))
+        self.by_id.after(id)
     }
 
     /// How many topics there are.
@@ -322,8 +329,7 @@ impl Image {
         if self.topic(name).is_some() {
             return Err(ReplayError::TopicNameTaken { name: name.clone() });
         }
-        let topic = Arc::new(Topic::new(id, name.clone()));
-        self.by_id.insert(topic, |other| other.id.cmp(&id));
+        self.by_id.insert(Topic::new(id, name.clone()));
         self.ids.insert((name.clone(), id), |(other, _)| other.cmp(name));
         if name::can_collide(name) {
             self.collidable.insert(name.clone(), collidable_place(name));
@@ -427,8 +433,7 @@ impl Image {
     }
 
     fn replay_removal(&mut self, id: TopicId) -> Result<(), ReplayError> {
-        let removed = self.by_id.remove(|topic| topic.id.cmp(&id));
-        let topic = removed.ok_or(ReplayError::UnknownTopicId(id))?;
+        let topic = self.by_id.remove(id).ok_or(ReplayError::UnknownTopicId(id))?;
         self.removed.insert((id, self.version), |(other, _)| other.cmp(&id));
         self.ids.remove(|(other, _)| other.cmp(&topic.name));
         self.collidable.remove(collidable_place(&topic.name));
@@ -469,7 +474,7 @@ impl Image {
     }
 
     fn topic_mut(&mut self, id: TopicId) -> Option<&mut Topic> {
-        self.by_id.get_mut(|topic| topic.id.cmp(&id)).map(Arc::make_mut)
+        self.by_id.get_mut(id)
     }
 }
 

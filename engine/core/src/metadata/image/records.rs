@@ -2,7 +2,6 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use crate::id::TopicId;
 use crate::metadata::image::{Image, METADATA_VERSION};
@@ -66,14 +65,8 @@ impl Image {
 
     /// The topics that may differ in `other`. Fast if one image derives from the other.
     pub(in crate::metadata) fn changed_topics(&self, other: &Image) -> BTreeSet<TopicId> {
-        let unshared = self.by_id.unshared(&other.by_id).chain(other.by_id.unshared(&self.by_id));
-        let is_changed = |id: &TopicId| {
-            !self
-                .topic_by_id(*id)
-                .zip(other.topic_by_id(*id))
-                .is_some_and(|(a, b)| Arc::ptr_eq(a, b))
-        };
-        unshared.map(|topic| topic.id).filter(is_changed).collect()
+        let pairs = self.by_id.clone().compare(&other.by_id);
+        pairs.filter_map(|[old, new]| Some(old.or(new)?.id)).collect()
     }
 
     pub(in crate::metadata) fn history(&self) -> History {
