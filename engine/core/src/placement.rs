@@ -10,9 +10,9 @@ mod shard_map;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::id::{BrokerEpoch, DirectoryIndex, ShardId, TopicPartition};
-use crate::metadata::Image;
+use crate::id::{BrokerEpoch, DirectoryIndex, PartitionIndex, ShardId, TopicPartition};
 use crate::metadata::record::{BrokerId, DirectoryId};
+use crate::metadata::{Image, Topic};
 
 pub use assignment::{Slot, assign};
 pub use shard_map::ShardMap;
@@ -166,7 +166,12 @@ impl Placement {
         let Some(topic) = topic.filter(|topic| partition.index.0 < topic.partitions) else {
             return Location::Hosted(DirectoryIndex::METADATA);
         };
-        let replicas = || topic.replicas(partition.index);
+        self.location_in(topic, partition.index)
+    }
+
+    /// The same for a partition that exists in a topic of any image.
+    pub(crate) fn location_in(&self, topic: &Topic, index: PartitionIndex) -> Location {
+        let replicas = || topic.replicas(index);
         let Some((_, id)) = replicas().find(|(broker, _)| *broker == self.broker) else {
             // A directory belongs to one broker, so a replica in one of ours is ours, also after an
             // operator has changed `node.id` in `meta.properties`. In a cluster it is a copy's.
@@ -273,7 +278,7 @@ fn turn(partition: TopicPartition) -> u32 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::id::{PartitionIndex, TopicId};
+    use crate::id::TopicId;
     use crate::metadata::record::{Broker, PartitionRecord};
     use crate::metadata::{Record, first_state};
 

@@ -9,7 +9,7 @@ use crate::id::{Instant, ShardId, TopicPartition};
 use crate::io::disk::Health;
 use crate::io::lifecycle::MembershipSetup;
 use crate::io::notice::lifecycle::LifecycleNotice;
-use crate::lifecycle::survey::{Local, Survey};
+use crate::lifecycle::survey::{Local, Survey, Surveyor};
 use crate::lifecycle::{Action, Step};
 use crate::metadata::Image;
 use crate::metadata::record::DirectoryId;
@@ -20,7 +20,7 @@ const AT_ONCE: usize = if cfg!(test) { 2 } else { 1_000 };
 
 /// Milliseconds between two passes, for each piece of a pass but the first. It bounds the share of
 /// time that passes take while the metadata keep changing.
-const PAUSE_MS: u64 = 10;
+const PAUSE_MS: u64 = 3;
 
 /// Milliseconds before a failed assignment is tried again.
 const RETRY_MS: u64 = 1_000;
@@ -50,6 +50,7 @@ pub(super) struct Directories {
     offline: BTreeSet<TopicPartition>,
     /// The placement at the start, until every replica has its directory.
     recovered: Option<Placement>,
+    surveyor: Surveyor,
     work: Work,
     /// The version of the topics in the last pass; `None` if another is needed anyway.
     surveyed: Option<u64>,
@@ -79,6 +80,7 @@ impl Directories {
             configured: None,
             offline: setup.offline.iter().copied().collect(),
             recovered,
+            surveyor: Surveyor::default(),
             work: Work::Idle(Instant::default()),
             surveyed: None,
             chosen: BTreeMap::new(),
@@ -117,6 +119,7 @@ impl Directories {
             Health::Offline => self.offline.insert(partition),
             Health::Online => self.offline.remove(&partition),
         };
+        self.surveyor.revisit(partition);
         self.surveyed = None;
     }
 
@@ -143,18 +146,19 @@ impl Directories {
             && step.is_due(until)
         {
             self.surveyed = Some(image.topics_version());
-            self.work = Work::Surveying(Survey::new(placement.with(image.clone())));
+            self.surveyor.begin(image, placement.directories().len(), self.min_isr);
+            self.work = Work::Surveying(Survey::default());
         }
         if let Work::Surveying(survey) = &mut self.work {
             let has_unusable_directories = self.setup.has_unusable_directories;
             let local = Local {
                 offline: &self.offline,
                 lost: &self.lost,
-                min_isr: self.min_isr,
+                placement,
                 has_unusable_directories,
                 recovered: self.recovered.as_ref(),
             };
-            if !survey.next_piece(local) {
+            if !self.surveyor.next_piece(survey, local) {
                 return step.wake_at(step.now);
             }
             // Before `metadata.version` 17, registrations and partitions have no directories.

@@ -1,19 +1,20 @@
 //! Reports the log ends of partitions without a leader, so that the controller can compare them.
 //!
-//! A pass over the metadata finds those partitions in pieces. The shards look up the logs of one
+//! A pass over changed topics finds those partitions in pieces. The shards look up the logs of one
 //! piece, a heartbeat carries the result, and its response starts the next piece.
 
 use std::collections::BTreeMap;
 use std::mem::take;
 use std::sync::Arc;
 
-use crate::id::{Instant, LeaderEpoch, Offset, PartitionIndex, TopicPartition};
+use crate::id::{Instant, LeaderEpoch, Offset, TopicPartition};
 use crate::io::lifecycle::LifecycleMessage;
 use crate::io::log_end::{LogEnd, REPORTED_EPOCHS};
 use crate::io::message::Message;
+use crate::lifecycle::walk::{Visit, Walk};
 use crate::lifecycle::{Action, Step};
 use crate::metadata::Image;
-use crate::metadata::image::{PartitionState, Topic};
+use crate::metadata::image::PartitionState;
 use crate::metadata::record::BrokerId;
 use crate::partition::Partitions;
 
@@ -40,9 +41,6 @@ struct Tracked {
 
 #[derive(Debug)]
 struct Pass {
-    image: Arc<Image>,
-    /// The current topic, and its next partition.
-    at: Option<(Arc<Topic>, u32)>,
     pieces: u64,
     /// The previous pass's replicas that this one has not reached; `None` in the first pass.
     previous: Option<BTreeMap<TopicPartition, Tracked>>,
@@ -52,6 +50,7 @@ struct Pass {
 #[derive(Debug, Default)]
 pub(super) struct LogEnds {
     tracked: BTreeMap<TopicPartition, Tracked>,
+    walk: Walk,
     pass: Option<Pass>,
     /// The round and the version of the topics when the last pass began.
     scanned: Option<(u64, u64)>,
@@ -127,7 +126,7 @@ impl LogEnds {
             step.actions.push(Action::Broadcast(Message::Lifecycle(message)));
         }
         self.idle_until = step.now.plus_ms(pass.pieces * PAUSE_MS);
-        if pass.at.is_some() {
+        if !self.walk.is_complete() {
             self.pass = Some(Pass { pieces: pass.pieces + 1, ..pass });
             step.wake_at(step.now);
         } else if pass.pieces > 0 {
@@ -142,9 +141,8 @@ impl LogEnds {
             self.scanned != Some(current) || self.retry_at.is_some_and(|at| step.is_due(at));
         (is_needed && step.is_due(self.idle_until)).then(|| {
             self.retry_at = None;
+            self.walk.begin(image);
             Pass {
-                image: image.clone(),
-                at: image.topic_after(None).map(|topic| (topic.clone(), 0)),
                 pieces: 0,
                 previous: self.scanned.replace(current).map(|_| take(&mut self.tracked)),
             }
@@ -158,27 +156,32 @@ impl LogEnds {
     ) -> Vec<(TopicPartition, LeaderEpoch)> {
         let mut wanted = Vec::new();
         for _ in 0..PIECE {
-            let Some((topic, next)) = pass.at.take_if(|_| wanted.len() < AT_ONCE) else { break };
-            let partition = TopicPartition { topic: topic.id, index: PartitionIndex(next) };
-            let Some(state) = topic.partition(partition.index) else {
-                pass.at = pass.image.topic_after(Some(topic.id)).map(|topic| (topic.clone(), 0));
-                continue;
+            let (topic, index) = match self.walk.step() {
+                Some(Visit::Current(topic, index)) => (topic, index),
+                Some(Visit::Outdated(..) | Visit::Between) => continue,
+                None => break,
             };
-            if state.replicas.contains(&broker) {
-                let known = match &mut pass.previous {
-                    Some(previous) => previous.remove(&partition).unwrap_or_default(),
-                    None => Tracked { is_unverified: true, reported: None },
-                };
-                let is_unverified = known.is_unverified && awaits_election(broker, &state);
-                let is_compared = state.leader == BrokerId::NONE && state.replicas.len() > 1;
-                if is_unverified || is_compared {
-                    self.tracked.insert(partition, Tracked { is_unverified, ..known });
-                }
-                if is_compared && known.reported != Some((self.round, state.epochs.leader)) {
-                    wanted.push((partition, state.epochs.leader));
-                }
+            let partition = TopicPartition { topic: topic.id, index };
+            let state = topic.partition(index).expect("a partition of the topic");
+            if !state.replicas.contains(&broker) {
+                continue;
             }
-            pass.at = Some((topic, next + 1));
+            let known = match &mut pass.previous {
+                Some(previous) => previous.remove(&partition).unwrap_or_default(),
+                None => Tracked { is_unverified: true, reported: None },
+            };
+            let is_unverified = known.is_unverified && awaits_election(broker, &state);
+            let is_compared = state.leader == BrokerId::NONE && state.replicas.len() > 1;
+            if is_compared && known.reported != Some((self.round, state.epochs.leader)) {
+                wanted.push((partition, state.epochs.leader));
+            }
+            if is_unverified || is_compared {
+                self.tracked.insert(partition, Tracked { is_unverified, ..known });
+                self.walk.revisit(partition);
+            }
+            if wanted.len() == AT_ONCE {
+                break;
+            }
         }
         wanted
     }

@@ -17,6 +17,7 @@ mod membership;
 mod survey;
 #[cfg(test)]
 pub(crate) mod tests;
+mod walk;
 mod watch;
 
 use std::collections::BTreeSet;

@@ -1,16 +1,17 @@
-//! One pass over all partitions, in pieces: which replicas of this broker need a directory, and
+//! Passes over the partitions, in pieces: which replicas of this broker need a directory, and
 //! whether any partition depends on this broker.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
-use crate::id::{PartitionIndex, TopicPartition};
-use crate::metadata::image::{PartitionState, Topic};
+use crate::id::TopicPartition;
+use crate::lifecycle::walk::{Visit, Walk};
+use crate::metadata::Image;
+use crate::metadata::image::{Configs, PartitionState, Topic};
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::placement::{Location, Placement, offline_id};
 
 /// Partitions and topics that one step looks at.
-const PIECE: usize = if cfg!(test) { 3 } else { 2_048 };
+const PIECE: usize = if cfg!(test) { 3 } else { 1_024 };
 
 const MIN_ISR: &str = "min.insync.replicas";
 
@@ -22,8 +23,8 @@ pub(super) struct Local<'a> {
     /// `lost.log.dirs`
     pub(super) lost: &'a [DirectoryId],
     pub(super) has_unusable_directories: bool,
-    /// The static `min.insync.replicas`.
-    pub(super) min_isr: u32,
+    /// Its metadata are not read.
+    pub(super) placement: &'a Placement,
     /// The placement by which recovery has opened the logs.
     pub(super) recovered: Option<&'a Placement>,
 }
@@ -36,12 +37,21 @@ impl Local<'_> {
     }
 }
 
-/// A pass and its findings.
-#[derive(Debug)]
+/// The state that one pass leaves to the next.
+#[derive(Debug, Default)]
+pub(super) struct Surveyor {
+    walk: Walk,
+    /// The default `min.insync.replicas` by which `needed` was counted.
+    min_isr: usize,
+    /// The replicas in each directory.
+    counts: Vec<u64>,
+    /// The replicas whose partitions have too few in-sync replicas on other brokers.
+    needed: u64,
+}
+
+/// The findings of a pass.
+#[derive(Debug, Default)]
 pub(super) struct Survey {
-    placement: Placement,
-    /// The current topic, and its next partition.
-    at: Option<(Arc<Topic>, u32)>,
     pub(super) pieces: u64,
     /// The replicas in each directory.
     pub(super) counts: Vec<u64>,
@@ -55,67 +65,90 @@ pub(super) struct Survey {
     pub(super) is_dispensable: bool,
 }
 
-impl Survey {
-    pub(super) fn new(placement: Placement) -> Survey {
-        Survey {
-            at: placement.image().topic_after(None).map(|topic| (topic.clone(), 0)),
-            pieces: 0,
-            counts: vec![0; placement.directories().len()],
-            misplaced: Vec::new(),
-            replaced: 0,
-            waiting: None,
-            is_dispensable: true,
-            placement,
+impl Surveyor {
+    /// Begins a pass. `min_isr` is the static `min.insync.replicas`.
+    pub(super) fn begin(&mut self, image: &Image, directories: usize, min_isr: u32) {
+        let min_isr = min_isr_of(&image.broker_configs(None)).unwrap_or(min_isr as usize);
+        if !self.walk.is_complete() || (self.min_isr, self.counts.len()) != (min_isr, directories) {
+            *self = Surveyor { min_isr, counts: vec![0; directories], ..Surveyor::default() };
         }
+        self.walk.begin(image);
+    }
+
+    /// Has the next pass look at a partition whose [`Local`] facts have changed.
+    pub(super) fn revisit(&mut self, partition: TopicPartition) {
+        self.walk.revisit(partition);
     }
 
     /// Looks at the next partitions. Returns whether the pass is complete.
-    pub(super) fn next_piece(&mut self, local: Local<'_>) -> bool {
-        self.pieces += 1;
-        let mut left = PIECE;
-        while let Some((topic, first)) = self.at.take_if(|_| left > 0) {
-            let end = topic.partitions.min(first.saturating_add(left as u32));
-            let min_isr = self.min_isr(&topic).unwrap_or(local.min_isr as usize).max(1);
-            (first..end).for_each(|index| self.look(&topic, PartitionIndex(index), min_isr, local));
-            left = left.saturating_sub((end - first) as usize + 1);
-            self.at = match end < topic.partitions {
-                true => Some((topic, end)),
-                false => self.placement.image().topic_after(Some(topic.id)).map(|t| (t.clone(), 0)),
-            };
-        }
-        self.at.is_none()
-    }
-
-    /// The value that the metadata have for the topic or the cluster.
-    fn min_isr(&self, topic: &Topic) -> Option<usize> {
-        let cluster = self.placement.image().broker_configs(None);
-        let text = topic.configs.get(MIN_ISR).or_else(|| cluster.get(MIN_ISR));
-        text.and_then(|text| text.trim().parse().ok())
-    }
-
-    fn look(&mut self, topic: &Topic, index: PartitionIndex, min_isr: usize, local: Local<'_>) {
-        let (broker, partition) =
-            (self.placement.broker(), TopicPartition { topic: topic.id, index });
-        let Some((_, recorded)) = topic.replicas(index).find(|(one, _)| *one == broker) else {
-            return;
-        };
-        let state = topic.partition(index).expect("a partition of the topic");
-        self.is_dispensable &= state.leader != BrokerId::NONE
-            && state.isr.iter().filter(|one| **one != broker).count() >= min_isr;
-        match self.placement.location(partition) {
-            Location::Hosted(directory) => {
-                self.counts[usize::from(directory.0)] += 1;
-                let id = self.placement.directories()[usize::from(directory.0)];
-                let id = if local.offline.contains(&partition) { offline_id(id) } else { id };
-                if recorded != Some(id) {
-                    self.misplaced.push((partition, Some(id)));
+    pub(super) fn next_piece(&mut self, survey: &mut Survey, local: Local<'_>) -> bool {
+        survey.pieces += 1;
+        let broker = local.placement.broker();
+        for _ in 0..PIECE {
+            let (topic, index, sign) = match self.walk.step() {
+                Some(Visit::Outdated(topic, index)) => (topic, index, -1),
+                Some(Visit::Current(topic, index)) => (topic, index, 1),
+                Some(Visit::Between) => continue,
+                None => {
+                    (survey.counts, survey.is_dispensable) =
+                        (self.counts.clone(), self.needed == 0);
+                    return true;
                 }
+            };
+            let state = topic.partition(index).expect("a partition of the topic");
+            if !state.replicas.contains(&broker) {
+                continue;
+            }
+            let count =
+                |sum: &mut u64| *sum = sum.checked_add_signed(sign).expect("it was counted");
+            let min_isr = min_isr_of(&topic.configs).unwrap_or(self.min_isr).max(1);
+            let others = state.isr.iter().filter(|one| **one != broker).count();
+            if state.leader == BrokerId::NONE || others < min_isr {
+                count(&mut self.needed);
+            }
+            let location = local.placement.location_in(topic, index);
+            if let Location::Hosted(directory) = location {
+                count(&mut self.counts[usize::from(directory.0)]);
+            }
+            let partition = TopicPartition { topic: topic.id, index };
+            if sign > 0 && survey.look(topic, partition, location, local) {
+                self.walk.revisit(partition);
+            }
+        }
+        false
+    }
+}
+
+fn min_isr_of(configs: &Configs) -> Option<usize> {
+    configs.get(MIN_ISR).and_then(|text| text.trim().parse().ok())
+}
+
+impl Survey {
+    /// Returns whether this broker's replica is among the findings.
+    fn look(
+        &mut self,
+        topic: &Topic,
+        partition: TopicPartition,
+        location: Location,
+        local: Local<'_>,
+    ) -> bool {
+        let broker = local.placement.broker();
+        let state = topic.partition(partition.index).expect("a partition of the topic");
+        match location {
+            Location::Hosted(directory) => {
+                let id = local.placement.directories()[usize::from(directory.0)];
+                let id = if local.offline.contains(&partition) { offline_id(id) } else { id };
+                if topic.replicas(partition.index).any(|one| one == (broker, Some(id))) {
+                    return false;
+                }
+                self.misplaced.push((partition, Some(id)));
             }
             Location::NotHosted => self.misplaced.push((partition, None)),
             Location::Offline(id) => {
                 let is_given_up = [id, offline_id(id)].iter().any(|id| local.lost.contains(id));
                 if !is_given_up && local.has_unusable_directories {
                     // Its directory may come back.
+                    return false;
                 } else if is_given_up || may_start_empty(broker, state) {
                     // A run on other directories, such as the mount points of absent disks, may
                     // have had the replica since. The log that is still here is then used again.
@@ -127,6 +160,7 @@ impl Survey {
                 }
             }
         }
+        true
     }
 }
 

@@ -5,3 +5,4 @@ mod directories;
 mod health;
 mod log_ends;
 mod membership;
+mod survey;
