@@ -31,6 +31,8 @@ type Entry = Arc<(Acl, AclId)>;
 struct Index {
     /// In the order of [`order`], then by id.
     all: Sorted<Entry>,
+    /// By resource name, then in that order.
+    by_name: Sorted<Entry>,
     /// For the hash of each pattern, its ACLs by [`scope`]. If two patterns collide, a resource
     /// without ACLs may count as one with some, which only denies.
     patterns: Table<[u32; 4]>,
@@ -153,6 +155,14 @@ impl Index {
         self.fingerprint ^= FixedState::default().hash_one(entry);
         self.ranges.update(entry, is_added);
         let (acl, pattern) = (&entry.0, Pattern::of(&entry.0));
+        let place = |other: &Entry| {
+            let by_name = other.0.resource_name.cmp(&acl.resource_name);
+            by_name.then_with(|| order(&other.0, acl).then(other.1.cmp(&entry.1)))
+        };
+        match is_added {
+            true => _ = self.by_name.insert(entry.clone(), place),
+            false => _ = self.by_name.remove(place),
+        }
         let mut scopes = self.patterns.remove(pattern.hash, |_| true).unwrap_or_default();
         let count = &mut scopes[scope(acl)];
         *count = if is_added { *count + 1 } else { *count - 1 };
@@ -229,10 +239,16 @@ impl Acls {
         self.candidates(filter).map(|(acl, _)| acl).filter(move |acl| filter.matches(acl))
     }
 
-    /// A superset of them, with their ids: all ACLs, unless the filter names a principal.
+    /// A superset of them, with their ids: all ACLs, unless the filter has a principal or an exact
+    /// resource name.
     pub(crate) fn candidates(&self, filter: &AclFilter) -> impl Iterator<Item = &(Acl, AclId)> {
-        let place = move |entry: &Entry| leading_order(&entry.0, filter);
-        self.index.iter().flat_map(move |index| index.all.range(place)).map(Arc::as_ref)
+        let name = filter.resource_name.as_ref().filter(|_| filter.pattern != PatternFilter::Match);
+        let place = move |entry: &Entry| {
+            let by_name = name.map_or(Ordering::Equal, |name| entry.0.resource_name.cmp(name));
+            by_name.then_with(|| leading_order(&entry.0, filter))
+        };
+        let list = self.index.iter().map(move |index| name.map_or(&index.all, |_| &index.by_name));
+        list.flat_map(move |list| list.range(place)).map(Arc::as_ref)
     }
 
     pub(crate) fn insert(&mut self, id: AclId, acl: Acl) {

@@ -203,6 +203,11 @@ proptest! {
             let filter = AclFilter { principal, ..AclFilter::default() };
             let own = list.iter().filter(|acl| acl.principal == ANN.principal);
             assert_eq!(index.matching(&filter).count(), own.count());
+            for name in list.iter().map(|acl| &acl.resource_name) {
+                let filter = AclFilter { resource_name: Some(name.clone()), ..Default::default() };
+                let named = index.iter().filter(|acl| acl.resource_name == *name);
+                assert!(index.candidates(&filter).map(|(acl, _)| acl).eq(named), "{name}");
+            }
         }
     }
 }

@@ -107,7 +107,7 @@ pub(super) fn delete(
             if ids.len() > PER_REQUEST {
                 return Err(SecurityRefusal::TooManyDeletions(PER_REQUEST));
             } else if comparisons > COMPARISONS {
-                let remedy = "send fewer filters, or name a principal in each";
+                let remedy = "send fewer filters, or give each a principal or an exact name";
                 return Err(Limit(COMPARISONS, "comparisons of a filter with an ACL", remedy));
             } else if bytes > LISTED_BYTES {
                 return Err(Limit(LISTED_BYTES, "bytes of deleted ACLs in a response", SPLIT));
