@@ -1,11 +1,13 @@
 //! `corelog acl add` and `corelog acl remove`
 
+use std::collections::HashSet;
+
 use corelog_core::acl::Acl;
 use corelog_wire::messages::acls::{
     AclCreation, CreateAclsRequest, DeleteAclsFilter, DeleteAclsRequest,
 };
 
-use super::binding::{Listing, Row, describe};
+use super::binding::{Listing, describe};
 use super::selection::Selection;
 use crate::client::{ClientArguments, Cluster, Connection};
 use crate::confirm::confirm;
@@ -35,7 +37,8 @@ pub(super) fn remove(
     let mut cluster = Cluster::connect(&client.bootstrap)?;
     let mut acls = cluster.retrying(|cluster| describe(cluster.any()?))?;
     selection.trim(&acls);
-    acls.retain(|acl| selection.removes(acl));
+    let matcher = selection.matcher();
+    acls.retain(|acl| matcher.removes(acl));
     if !(is_confirmed || selection.is_complete() || acls.is_empty()) {
         print(client.output, &Listing::new(None, &acls))?;
         confirm(client.output, "remove", &counted(acls.len(), "ACL"))?;
@@ -50,10 +53,8 @@ pub(super) fn remove(
 /// Waits until every broker has applied the change.
 fn await_change(cluster: &mut Cluster, acls: &[Acl], is_present: bool) {
     cluster.await_brokers(|_, broker| {
-        let all = describe(broker)?;
-        Ok(acls
-            .iter()
-            .all(|acl| all.binary_search_by_key(&Row::new(acl), Row::new).is_ok() == is_present))
+        let all: HashSet<Acl> = describe(broker)?.into_iter().collect();
+        Ok(acls.iter().all(|acl| all.contains(acl) == is_present))
     });
 }
 

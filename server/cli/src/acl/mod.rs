@@ -60,7 +60,8 @@ pub(super) fn run(command: AclCommand) -> Result<ExitCode, Failure> {
 fn list(AclArguments { mut selection, client }: AclArguments) -> Result<(), Failure> {
     let mut acls = Cluster::connect(&client.bootstrap)?.retrying(|at| describe(at.any()?))?;
     selection.trim(&acls);
-    acls.retain(|acl| selection.lists(acl));
+    let matcher = selection.matcher();
+    acls.retain(|acl| matcher.lists(acl));
     print(client.output, &Listing::new(None, &acls))?;
     suspect::warn(&acls);
     Ok(())

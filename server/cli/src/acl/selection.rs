@@ -1,5 +1,7 @@
 //! The flags of `acl list`, `add` and `remove`, and the ACLs that they select.
 
+use std::collections::{BTreeSet, HashSet};
+
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser as Name;
 use corelog_core::acl::{Acl, CLUSTER, Operation, PatternType, Permission, ResourceType, WILDCARD};
@@ -65,11 +67,9 @@ impl Selection {
         if self.verbatim {
             return;
         }
-        let is_new = |name: &&mut String| {
-            !stored
-                .iter()
-                .any(|acl| [&acl.principal, &acl.resource_name, &acl.host].contains(&&**name))
-        };
+        let stored = stored.iter().flat_map(|acl| [&acl.principal, &acl.resource_name, &acl.host]);
+        let stored: HashSet<&String> = stored.collect();
+        let is_new = |name: &&mut String| !stored.contains(&**name);
         for name in self.principal.iter_mut().chain(&mut self.user_principal).filter(is_new) {
             names::correct(name, |name| {
                 Vec::from_iter(name.splitn(2, ':').map(names::trim)).join(":")
@@ -142,47 +142,15 @@ impl Selection {
         Err(Failure::Usage(why.to_owned()))
     }
 
-    /// Whether `list` shows an ACL.
-    pub(super) fn lists(&self, acl: &Acl) -> bool {
-        let covers = |name: &str| match acl.pattern_type {
-            PatternType::Literal => [name, WILDCARD].contains(&acl.resource_name.as_str()),
-            PatternType::Prefixed => name.starts_with(&acl.resource_name),
-        };
-        if self.prefixed { self.matches_exactly(acl) } else { self.matches(acl, covers) }
-    }
-
-    /// Whether `remove` removes an ACL.
-    pub(super) fn removes(&self, acl: &Acl) -> bool {
-        let has_defaults = || {
-            (self.deny || acl.permission == Permission::Allow)
-                && (!self.host.is_empty() || acl.host == WILDCARD)
-        };
-        self.matches_exactly(acl) && (!self.is_complete() || has_defaults())
-    }
-
-    fn matches_exactly(&self, acl: &Acl) -> bool {
-        let pattern_type = self.pattern_type(acl.resource_type);
-        self.matches(acl, |name| name == acl.resource_name && acl.pattern_type == pattern_type)
-    }
-
-    /// A flag that is absent matches every ACL.
-    fn matches(&self, acl: &Acl, has_name: impl Fn(&str) -> bool) -> bool {
-        let resources = self.resources();
-        let has_resource = match resources.is_empty() {
-            true => !self.prefixed || acl.pattern_type == PatternType::Prefixed,
-            false => {
-                resources.iter().any(|(kind, name)| *kind == acl.resource_type && has_name(name))
-            }
-        };
-        has_resource
-            && (self.principal.is_empty() || self.principal.contains(&acl.principal))
-            && (self.host.is_empty()
-                || self.host.contains(&acl.host)
-                || self.hosts().contains(&acl.host))
-            && (!self.has_operations()
-                || self.operations(acl.resource_type).contains(&acl.operation))
-            && (!self.deny || acl.permission == Permission::Deny)
-            && (!self.suspect || suspect::reason(acl).is_some())
+    /// The flags as a test of many ACLs.
+    pub(super) fn matcher(&self) -> Matcher<'_> {
+        Matcher {
+            flags: self,
+            is_complete: self.is_complete(),
+            resources: self.resources().into_iter().collect(),
+            principals: self.principal.iter().collect(),
+            hosts: self.host.iter().cloned().chain(self.hosts()).collect(),
+        }
     }
 
     fn resources(&self) -> Vec<(ResourceType, &str)> {
@@ -222,6 +190,62 @@ impl Selection {
         ];
         let chosen = roles.into_iter().filter(|(is_chosen, on, _)| *is_chosen && *on == kind);
         chosen.flat_map(|(.., operations)| operations).chain(&self.operation).copied().collect()
+    }
+}
+
+/// A selection with its names in sets, so that an ACL costs no look at each name.
+pub(super) struct Matcher<'a> {
+    flags: &'a Selection,
+    is_complete: bool,
+    resources: BTreeSet<(ResourceType, &'a str)>,
+    principals: HashSet<&'a String>,
+    /// As given, and as brokers write them.
+    hosts: HashSet<String>,
+}
+
+impl Matcher<'_> {
+    /// Whether `list` shows an ACL.
+    pub(super) fn lists(&self, acl: &Acl) -> bool {
+        let (kind, name) = (acl.resource_type, acl.resource_name.as_str());
+        let has_prefix = |prefix: &str| {
+            let next = self.resources.range((kind, prefix)..).next();
+            next.is_some_and(|next| next.0 == kind && next.1.starts_with(prefix))
+        };
+        match acl.pattern_type {
+            _ if self.flags.prefixed => self.matches_exactly(acl),
+            PatternType::Literal if name == WILDCARD => self.matches(acl, has_prefix("")),
+            PatternType::Literal => self.matches_exactly(acl),
+            PatternType::Prefixed => self.matches(acl, has_prefix(name)),
+        }
+    }
+
+    /// Whether `remove` removes an ACL.
+    pub(super) fn removes(&self, acl: &Acl) -> bool {
+        let has_defaults = (self.flags.deny || acl.permission == Permission::Allow)
+            && (!self.hosts.is_empty() || acl.host == WILDCARD);
+        self.matches_exactly(acl) && (!self.is_complete || has_defaults)
+    }
+
+    fn matches_exactly(&self, acl: &Acl) -> bool {
+        let is_named = acl.pattern_type == self.flags.pattern_type(acl.resource_type)
+            && self.resources.contains(&(acl.resource_type, acl.resource_name.as_str()));
+        self.matches(acl, is_named)
+    }
+
+    /// A flag that is absent matches every ACL.
+    fn matches(&self, acl: &Acl, is_named: bool) -> bool {
+        let flags = self.flags;
+        let has_resource = match self.resources.is_empty() {
+            true => !flags.prefixed || acl.pattern_type == PatternType::Prefixed,
+            false => is_named,
+        };
+        has_resource
+            && (self.principals.is_empty() || self.principals.contains(&acl.principal))
+            && (self.hosts.is_empty() || self.hosts.contains(&acl.host))
+            && (!flags.has_operations()
+                || flags.operations(acl.resource_type).contains(&acl.operation))
+            && (!flags.deny || acl.permission == Permission::Deny)
+            && (!flags.suspect || suspect::reason(acl).is_some())
     }
 }
 
@@ -328,10 +352,13 @@ pub(super) mod tests {
                 selection
             };
             assert_eq!(trimmed(&[]).acls().expect(flags), clean);
-            assert!(trimmed(&clean).removes(&clean[0]), "{flags:?}");
+            assert!(trimmed(&clean).matcher().removes(&clean[0]), "{flags:?}");
             let both = [added(&[&format!("{flags} --verbatim")]).remove(0), clean[0].clone()];
             for selection in [trimmed(&both), parse("--suspect")] {
-                assert_eq!(both.each_ref().map(|acl| selection.removes(acl)), [true, false]);
+                assert_eq!(
+                    both.each_ref().map(|acl| selection.matcher().removes(acl)),
+                    [true, false]
+                );
             }
         }
     }
@@ -350,6 +377,9 @@ pub(super) mod tests {
             ("", "012345", "012345"),
             ("--topic ab", "01234", "034"),
             ("--topic a --prefixed", "1", "1"),
+            ("--topic A --topic ac --topic b", "12", ""),
+            ("--topic A --group ab", "25", "5"),
+            ("--group a", "", ""),
             ("--prefixed", "1", "1"),
             ("--principal b", "2", "2"),
             ("--operation write", "", ""),
@@ -357,12 +387,12 @@ pub(super) mod tests {
             ("--principal a --topic ab --operation read --deny", "3", "3"),
             ("--principal a --topic ab --operation read --host ::1", "4", "4"),
         ] {
-            let chosen = |test: fn(&Selection, &Acl) -> bool| -> String {
-                let all = (0..acls.len()).filter(|at| test(&parse(flags), &acls[*at]));
+            let chosen = |test: fn(&Matcher<'_>, &Acl) -> bool| -> String {
+                let all = (0..acls.len()).filter(|at| test(&parse(flags).matcher(), &acls[*at]));
                 all.map(|at| at.to_string()).collect()
             };
             assert_eq!(
-                [Selection::lists, Selection::removes].map(chosen),
+                [chosen(|it, acl| it.lists(acl)), chosen(|it, acl| it.removes(acl))],
                 [listed, removed],
                 "{flags}"
             );
